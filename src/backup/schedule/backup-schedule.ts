@@ -9,9 +9,15 @@ import { Scope, Task } from "../../env/tasks/scope.ts";
 import { type FeatureLevel, incarnationLevel } from "../../kv/feature-level.ts";
 import { messageOf } from "../../lib/error.ts";
 import { type ClusterName, lastBackupOf } from "../backup-name.ts";
+import {
+  type BackupMember,
+  type BackupMemberRole,
+  NoChain,
+  retryMsMax,
+  type Shift,
+} from "./backup-member.ts";
 import { begunAnew, isBroken, type SharedRecord } from "./backup-record.ts";
 import { agreeOnKey, keyObstacleOf, lacksKey, type VoterAnswer } from "./key-agreement.ts";
-import { NoChain, retryMsMax, type Saver, type SaverRole, type Shift } from "./saver.ts";
 
 /** What another member has answered. `status` is undefined if it has no setting `backup`. */
 export interface PeerBackups {
@@ -19,11 +25,14 @@ export interface PeerBackups {
   readonly status: VoterAnswer;
 }
 
-type ShownSaver = Pick<Saver, "role" | "problem" | "rotationProblem" | "isBackingUp" | "finish">;
+type ShownBackupMember = Pick<
+  BackupMember,
+  "role" | "problem" | "rotationProblem" | "isBackingUp" | "finish"
+>;
 
 /** From a member's claim until the end of its shift. */
 interface Claim {
-  saver?: ShownSaver;
+  backupMember?: ShownBackupMember;
   readonly continuousMs: number | undefined;
 }
 
@@ -50,19 +59,19 @@ export interface ScheduleOptions {
   readonly catchUp: () => Promise<boolean>;
   /** Rejects if this member cannot list the storage. */
   readonly tryStorage: () => Promise<void>;
-  /** Saves for as long as this member can. `begun` gets the saver at once. */
-  readonly runShift: (shift: Shift, begun: (saver: ShownSaver) => void) => Promise<void>;
+  /** Saves for as long as this member can. `begun` gets the backup member at once. */
+  readonly runShift: (shift: Shift, begun: (backupMember: ShownBackupMember) => void) => Promise<void>;
   /** The incarnation that the cluster must get before this member saves, after `--force-new-cluster`. */
   readonly newIncarnation?: string | undefined;
   /** The longest time between two checks of the storage. Only tests set it. */
   readonly checkMsMax?: number | undefined;
 }
 
-/** A member looks about this often whether there is a saver. */
+/** A member looks about this often whether there is a backup member. */
 const lookMs = 500;
 /** While there is one, it looks only this often in each round of that member. */
 const looksPerRound = 3;
-/** A leader becomes the saver when it has looked this often in a row, and no follower was at work. */
+/** A leader becomes the backup member when it has looked this often in a row, and no follower was at work. */
 const leaderPatience = 6;
 /** For this many checks after its start, a member waits for silent voters before the first plain backup of a cluster. */
 const silentVoterChecks = 3;
@@ -70,7 +79,7 @@ const defaultCheckMsMax = 20_000;
 const retryMsMin = 2_000;
 const levelProblem = `backup.continuous needs level ${incarnationLevel}; upgrade all members, and check levelMax`;
 
-/** Decides when this member is the saver, and reports on the backups. DESIGN.md has the rules. */
+/** Decides when this member is the backup member, and reports on the backups. DESIGN.md has the rules. */
 export class BackupSchedule {
   readonly #options: ScheduleOptions;
   readonly #startedAtMs: number;
@@ -79,8 +88,8 @@ export class BackupSchedule {
   #last: ReturnType<typeof lastBackupOf>;
   /** The last `Shift.saved` of any member. */
   #saved: { readonly revision: number; readonly atMs: number } | undefined;
-  /** The roles of the other savers at the last look. */
-  #others: readonly SaverRole[] = [];
+  /** The roles of the other backup members at the last look. */
+  #others: readonly BackupMemberRole[] = [];
   /** The answers of the other voters at the last look. */
   #voters: readonly VoterAnswer[] = [];
   #shift: Claim | undefined;
@@ -106,17 +115,17 @@ export class BackupSchedule {
 
   get status(): BackupStatus {
     const { clock, settings, keys, record, member } = this.#options;
-    const [{ continuousMs }, saver] = [settings, this.#shift?.saver];
+    const [{ continuousMs }, backupMember] = [settings, this.#shift?.backupMember];
     this.#learn([]);
     const [last, saved] = [this.#last, isBroken(record.value) ? undefined : this.#saved];
     const ageMs = last === undefined ? clock.monotonicMs() - this.#startedAtMs : clock.wallMs() - last.timeMs;
     const lagMs = Math.ceil(clock.monotonicMs() - (saved?.atMs ?? this.#startedAtMs));
     const problem =
-      saver?.problem ??
-      (saver?.role === "saving" ? undefined : this.#trouble?.problem) ??
+      backupMember?.problem ??
+      (backupMember?.role === "saving" ? undefined : this.#trouble?.problem) ??
       (member() && keyObstacleOf(keys, this.#voters, record)) ??
       (continuousMs === this.#continuousMs ? undefined : levelProblem);
-    const role = this.#shift && (saver?.role ?? "starting");
+    const role = this.#shift && (backupMember?.role ?? "starting");
     return {
       to: settings.to,
       everyMs: settings.everyMs,
@@ -125,7 +134,7 @@ export class BackupSchedule {
       isRunning:
         role !== undefined &&
         role !== "relieved" &&
-        (this.#shift?.continuousMs !== undefined || saver?.isBackingUp !== false),
+        (this.#shift?.continuousMs !== undefined || backupMember?.isBackingUp !== false),
       failures: this.#failures,
       ...(problem !== undefined && { problem }),
       ...(continuousMs !== undefined && { continuousMs, lagMs }),
@@ -133,7 +142,7 @@ export class BackupSchedule {
       ...(role && { saver: role }),
       ...(keys.publicKey !== undefined && { publicKey: keys.publicKey }),
       ...(lacksKey(keys, this.#voters, record) && { lacksKey: true }),
-      ...(saver?.rotationProblem !== undefined && { rotationProblem: saver.rotationProblem }),
+      ...(backupMember?.rotationProblem !== undefined && { rotationProblem: backupMember.rotationProblem }),
       ...this.#recordStatus,
     };
   }
@@ -184,7 +193,7 @@ export class BackupSchedule {
     if (member()?.isLeader && hasHelp && ++this.#idleLooks < leaderPatience) return;
     if (clock.monotonicMs() < (this.#trouble?.retryAtMs ?? 0) || !(await catchUp())) return;
     if (this.#others.length > 0) {
-      // A saver that fails has changes in its spool. It is relieved only if the storage works, but not for it.
+      // A backup member that fails has changes in its spool. It is relieved only if the storage works, but not for it.
       await tryStorage();
       if (!(await this.#scope.sleep(2 * this.#roundMs + lookMs))) return;
     }
@@ -197,8 +206,8 @@ export class BackupSchedule {
       return;
     this.#idleLooks = 0;
     await record.catchUp();
-    await runShift(this.#shiftOf(claim), (saver) => {
-      claim.saver = saver;
+    await runShift(this.#shiftOf(claim), (backupMember) => {
+      claim.backupMember = backupMember;
     });
   }
 
@@ -224,14 +233,14 @@ export class BackupSchedule {
       found: (name) => this.#learn([name]),
       saved: (revision, atMs) => this.#noteSaved(revision, atMs),
       failed: (problem, pauseMs) => this.#failed(problem, pauseMs),
-      otherSavers: async () => {
+      otherBackupMembers: async () => {
         await this.#askPeers();
-        if (claim.saver?.role === "saving") this.#trouble = undefined;
+        if (claim.backupMember?.role === "saving") this.#trouble = undefined;
         if (
           claim.continuousMs !== this.#continuousMs ||
           keyObstacleOf(keys, this.#voters, record) !== undefined
         )
-          claim.saver?.finish();
+          claim.backupMember?.finish();
         return this.#others;
       },
     };
@@ -259,7 +268,7 @@ export class BackupSchedule {
     this.#learn(peers.map(({ last }) => last));
     // A server before 0.9.0 tells only whether it is at work.
     this.#others = peers.flatMap(
-      ({ saver, isRunning }) => (saver as SaverRole | undefined) ?? (isRunning ? "saving" : []),
+      ({ saver, isRunning }) => (saver as BackupMemberRole | undefined) ?? (isRunning ? "saving" : []),
     );
     if (this.#others.includes("saving")) this.#trouble = undefined;
     await this.#agreeOnKey(answers).catch(() => {});

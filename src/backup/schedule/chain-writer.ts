@@ -44,8 +44,8 @@ export interface WriterParts {
 }
 
 /**
- * Compresses changes, keeps them in the spool, and stores them as increments. It runs in the saver's helper process. An
- * increment has a number of the server's choice, `id`, until it gets its place in a chain.
+ * Compresses changes, keeps them in the spool, and stores them as increments. It runs in the backup member's helper process.
+ * An increment has a number of the server's choice, `id`, until it gets its place in a chain.
  */
 export class ChainWriter {
   readonly #parts: WriterParts;

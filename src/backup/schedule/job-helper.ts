@@ -2,15 +2,15 @@
 import { type HelperParent, serveHelper } from "../../env/helper.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import { type DatedSnapshot, runBackup } from "./backup-job.ts";
-import type { HelperTask, JobPiece, JobSnapshot, SaverCall } from "./job-process.ts";
+import { backupMemberSideOf } from "./backup-member-calls.ts";
+import type { BackupMemberCall, HelperTask, JobPiece, JobSnapshot } from "./job-process.ts";
 import { type JobSetup, jobStorageOf } from "./job-storage.ts";
 import { runRestoreTest } from "./restore-test.ts";
-import { saverSideOf } from "./saver-calls.ts";
 
 export function serveBackupJob(): Promise<void> {
   return serveHelper(async (parent) => {
     const task = (await parent.ask("task")) as HelperTask;
-    if (task.kind === "saver") return serveSaver(task.setup, parent);
+    if (task.kind === "saver") return serveBackupMember(task.setup, parent);
     const host = { openStorage: jobStorageOf(task.setup, parent.moved), moved: parent.moved };
     if (task.kind === "test") return runRestoreTest(task.setup, task.order, host);
     return runBackup(task.setup, task.order, {
@@ -20,15 +20,15 @@ export function serveBackupJob(): Promise<void> {
   });
 }
 
-function serveSaver(setup: JobSetup, { serve }: HelperParent): Promise<never> {
+function serveBackupMember(setup: JobSetup, { serve }: HelperParent): Promise<never> {
   const open = jobStorageOf(setup, () => {});
-  const side = saverSideOf(
+  const side = backupMemberSideOf(
     setup.spool.dataDir,
     (publicKey) => open({ publicKey }),
     () => performance.now(),
   );
   return serve(async (request) => {
-    const { part, method, args } = request as SaverCall;
+    const { part, method, args } = request as BackupMemberCall;
     try {
       return await Reflect.apply(Reflect.get(side[part], method), side[part], args);
     } catch (error) {

@@ -2,9 +2,9 @@
 import { type Helper, startHelper } from "../../env/helper.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import type { BackupOrder, BackupResult, DatedSnapshot } from "./backup-job.ts";
+import type { BackupMemberCalls } from "./backup-member-calls.ts";
 import type { JobSetup } from "./job-storage.ts";
 import type { TestOrder, TestResult } from "./restore-test.ts";
-import type { SaverCalls } from "./saver-calls.ts";
 
 export type JobSnapshot = Pick<
   DatedSnapshot,
@@ -20,8 +20,8 @@ export type HelperTask = { readonly setup: JobSetup } & (
   | { readonly kind: "saver" }
 );
 
-export interface SaverCall {
-  readonly part: keyof SaverCalls;
+export interface BackupMemberCall {
+  readonly part: keyof BackupMemberCalls;
   readonly method: string;
   readonly args: unknown[];
 }
@@ -59,15 +59,15 @@ export class JobProcesses {
     return (await this.#start({ kind: "test", setup, order }).result) as TestResult;
   }
 
-  /** Starts the saver's helper, which stays until `stop`. `ended` rejects when it is gone. */
-  openSaver(setup: JobSetup): SaverCalls & { readonly ended: Promise<unknown> } {
+  /** Starts the backup member's helper, which stays until `stop`. `ended` rejects when it is gone. */
+  openBackupMember(setup: JobSetup): BackupMemberCalls & { readonly ended: Promise<unknown> } {
     const helper = this.#start({ kind: "saver", setup });
-    const remote = <Part extends keyof SaverCalls>(part: Part) =>
-      new Proxy({} as SaverCalls[Part], {
+    const remote = <Part extends keyof BackupMemberCalls>(part: Part) =>
+      new Proxy({} as BackupMemberCalls[Part], {
         get:
           (_, method: string) =>
           (...args: unknown[]) =>
-            helper.call({ part, method, args } satisfies SaverCall),
+            helper.call({ part, method, args } satisfies BackupMemberCall),
       });
     return { writer: remote("writer"), watch: remote("watch"), ended: helper.result };
   }

@@ -6,13 +6,13 @@ import type { ChangeFeed } from "../../kv/history/change-feed.ts";
 import type { ChangeSteps } from "../../kv/history/history-view.ts";
 import { ByteWriter } from "../../lib/codec.ts";
 import type { ChangeSource, StateMark } from "../../replica/history/change-source.ts";
+import type { BackupMemberCalls } from "./backup-member-calls.ts";
 import type { ChainTip, IncrementEnd } from "./chain-writer.ts";
-import type { SaverCalls } from "./saver-calls.ts";
 
 export interface ChainParts {
   readonly clock: Clock;
   readonly source: ChangeSource;
-  readonly writer: SaverCalls["writer"];
+  readonly writer: BackupMemberCalls["writer"];
   /** An increment ends with the revision that passes this size, before compression. Only tests set it. */
   readonly incrementBytes?: number | undefined;
 }

@@ -14,7 +14,7 @@ export interface ListedFile {
   /** What its name says. */
   readonly cluster: ClusterName;
   readonly revision: number;
-  /** Whether it has appeared since this member became the saver. */
+  /** Whether it has appeared since this member became the backup member. */
   readonly isNew: boolean;
   readonly head: FileHead | UnreadHead;
 }
@@ -48,7 +48,8 @@ async function evidenceIn(listedFile: ListedFile, own: OwnState): Promise<string
   if (head.flaw !== undefined)
     return isNew && head.flaw === "no key" ? "is encrypted with another key" : undefined;
   if (!isOwnWriter(head, record)) return "was not written by this cluster";
-  // The original's saver has a writer that its copy knows. But the copy has elected a leader since, or has other times.
+  // The original's backup member has a writer that its copy knows. But the copy has elected a leader since, or has other
+  // times.
   if (head.index > source.mark.index || (source.termAt(head.index) ?? head.term) !== head.term)
     return unknownChanges;
   const stamp = head.stamp === undefined ? undefined : await source.stampOf(head.revision);

@@ -7,10 +7,10 @@ import type { ChangeSource } from "../../replica/history/change-source.ts";
 import { type ClusterName, clusterKeyOf, formatBackupName } from "../backup-name.ts";
 import { chainPrefix } from "../chain/increment-name.ts";
 import type { Writer } from "../writer.ts";
+import type { BackupMemberCalls } from "./backup-member-calls.ts";
 import { begunAnew, isBroken, type SharedRecord, withDamage, withGap, writersOf } from "./backup-record.ts";
 import type { ChainTip } from "./chain-writer.ts";
 import { forkIn, type ListedFile, writersMax } from "./ownership.ts";
-import type { SaverCalls } from "./saver-calls.ts";
 import type { Damage, Findings } from "./storage-watch.ts";
 
 export interface StorageOwnershipParts {
@@ -19,7 +19,7 @@ export interface StorageOwnershipParts {
   readonly log: (level: LogLevel, line: string) => void;
   readonly source: ChangeSource;
   readonly record: SharedRecord;
-  readonly watch: SaverCalls["watch"];
+  readonly watch: BackupMemberCalls["watch"];
   /** See `Writer.host`. */
   readonly host: string;
   readonly newId: () => string;
@@ -29,8 +29,8 @@ export interface StorageOwnershipParts {
 const [earlierMax, atForkMax, parentsMax] = [96, 16, 16];
 
 /**
- * The saver's care of the files in the storage: it judges whose they are, notes what is lost, and removes what is old.
- * `dropped` hears of each chain that must not be written any more.
+ * The backup member's care of the files in the storage: it judges whose they are, notes what is lost, and removes what is
+ * old. `dropped` hears of each chain that must not be written any more.
  */
 export class StorageOwnership {
   /** This process, as its files name it. Undefined below feature level 8. */

@@ -44,7 +44,7 @@ const relistMsMax = 20_000;
 /** It sorts behind all that follows the prefix of a chain. */
 const pastChain = "~";
 
-/** Compares what the storage has with what this cluster has written. It runs in the saver's helper process. */
+/** Compares what the storage has with what this cluster has written. It runs in the backup member's helper process. */
 export class StorageWatch {
   readonly #storage: () => Promise<BackupStorage>;
   readonly #heads: FileHeads;

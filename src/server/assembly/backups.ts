@@ -1,4 +1,5 @@
 import type { DatedSnapshot } from "../../backup/schedule/backup-job.ts";
+import { BackupMember, type BackupMemberParts } from "../../backup/schedule/backup-member.ts";
 import { SharedRecord } from "../../backup/schedule/backup-record.ts";
 import {
   BackupSchedule,
@@ -7,7 +8,6 @@ import {
 } from "../../backup/schedule/backup-schedule.ts";
 import { JobProcesses } from "../../backup/schedule/job-process.ts";
 import type { JobSetup } from "../../backup/schedule/job-storage.ts";
-import { Saver, type SaverParts } from "../../backup/schedule/saver.ts";
 import { statusOfReply } from "../../client/cluster/cluster-status.ts";
 import type { BackupSettings } from "../../config/backup-settings.ts";
 import type { LogLevel, ServerConfig } from "../../config/config.ts";
@@ -40,7 +40,7 @@ export interface BackupOptions {
   readonly env: Pick<Env, "clock" | "random32">;
   /** Where the work on the storage is done. Only tests give other ones than processes. */
   readonly helpers?: Pick<JobProcesses, keyof JobProcesses> &
-    Pick<SaverParts, "incrementBytes"> &
+    Pick<BackupMemberParts, "incrementBytes"> &
     Pick<ScheduleOptions, "checkMsMax">;
 }
 
@@ -131,7 +131,7 @@ class BackupWork {
   readonly #server: KVServer;
   readonly #options: BackupOptions;
   readonly #helpers: NonNullable<BackupOptions["helpers"]>;
-  #shift: { readonly saver: Saver; readonly ended: Promise<unknown> } | undefined;
+  #shift: { readonly backupMember: BackupMember; readonly ended: Promise<unknown> } | undefined;
   #catchUpMsMax = catchUpMsMax;
   #isStopped = false;
 
@@ -152,7 +152,7 @@ class BackupWork {
   async tryStorage(): Promise<void> {
     const { cluster } = this.#member.changes;
     try {
-      await this.#helpers.openSaver(this.#setup).watch.tryListing(cluster!);
+      await this.#helpers.openBackupMember(this.#setup).watch.tryListing(cluster!);
     } finally {
       await this.#helpers.stop();
     }
@@ -160,8 +160,8 @@ class BackupWork {
 
   readonly runShift: ScheduleOptions["runShift"] = async (shift, begun) => {
     const [{ config, settings, log, env }, helpers, member] = [this.#options, this.#helpers, this.#member];
-    const { writer, watch, ended } = helpers.openSaver(this.#setup);
-    const saver = new Saver({
+    const { writer, watch, ended } = helpers.openBackupMember(this.#setup);
+    const backupMember = new BackupMember({
       ...{
         shift,
         settings,
@@ -188,13 +188,13 @@ class BackupWork {
       },
       testRestore: (order) => helpers.testRestore(this.#setup, order),
     });
-    begun(saver);
-    this.#shift = { saver, ended: Promise.race([saver.run(), ended]) };
+    begun(backupMember);
+    this.#shift = { backupMember, ended: Promise.race([backupMember.run(), ended]) };
     try {
       await this.#shift.ended;
     } finally {
       this.#shift = undefined;
-      saver.finish();
+      backupMember.finish();
       await helpers.stop();
     }
   };
@@ -202,15 +202,15 @@ class BackupWork {
   /** Saves the last changes, because the other members may stop, too. */
   async finishShift(): Promise<void> {
     if (this.#shift === undefined) return;
-    const { saver, ended } = this.#shift;
+    const { backupMember, ended } = this.#shift;
     this.#catchUpMsMax = lastCatchUpMsMax;
-    saver.finish();
+    backupMember.finish();
     await withTimeout(this.#options.env.clock, lastRoundMsMax, ended).catch(() => {});
   }
 
   stop(): void {
     this.#isStopped = true;
-    this.#shift?.saver.finish();
+    this.#shift?.backupMember.finish();
     void this.#helpers.stop();
   }
 

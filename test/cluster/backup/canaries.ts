@@ -18,7 +18,7 @@ export const canaries = {
     noticed: /^1: /m,
   },
   "an increment in the spool counts as saved": {
-    file: "src/backup/schedule/change-saver.ts",
+    file: "src/backup/schedule/continuous-backup.ts",
     from: "this.#report(chain, undefined);",
     to: "if (hasAllBeforeMs) this.#parts.saved(this.#parts.source.revision, hasAllBeforeMs);",
     seed: 3,

@@ -3,7 +3,7 @@ import { readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "no
 import { formatBackupName } from "../../../src/backup/backup-name.ts";
 import { decodeIncrement } from "../../../src/backup/chain/increment.ts";
 import { chainPrefix, formatIncrementName } from "../../../src/backup/chain/increment-name.ts";
-import { saverSideOf } from "../../../src/backup/schedule/saver-calls.ts";
+import { backupMemberSideOf } from "../../../src/backup/schedule/backup-member-calls.ts";
 import { attachedPrefix } from "../../../src/kv/keys.ts";
 import { cleanUp } from "../../unit/backup/folders.ts";
 import { continuousMs, Site } from "./site.ts";
@@ -99,7 +99,7 @@ test("a missing, damaged or foreign increment ends a restore with the last momen
 test("where two members have saved the same revisions, a restore takes the branch that reaches furthest", async () => {
   const { site, chain, paths } = await withChain();
   const [second, third] = [1, 2].map((at) => decodeIncrement(readFileSync(paths[at])));
-  const { writer: rival } = saverSideOf(
+  const { writer: rival } = backupMemberSideOf(
     site.settings.to,
     async () => site.store.storage,
     () => 0,

@@ -197,7 +197,7 @@ export async function runModel(seed) {
   const lastWhole = model.revision;
   deepStrictEqual(await site.stretches(), [["span", 1, lastWhole]], "the backup has a gap");
 
-  // Only the saver's spool has these changes, and it is lost with its process.
+  // Only the backup member's spool has these changes, and it is lost with its process.
   site.fault = "refused";
   await write(20);
   await world.wait(client.compact());

@@ -1,8 +1,8 @@
 /** Servers in virtual time that back up continuously into a SharedStore. Their helpers run in this process. */
 import { statSync } from "node:fs";
 import { runBackup } from "../../../src/backup/schedule/backup-job.ts";
+import { backupMemberSideOf } from "../../../src/backup/schedule/backup-member-calls.ts";
 import { runRestoreTest } from "../../../src/backup/schedule/restore-test.ts";
-import { saverSideOf } from "../../../src/backup/schedule/saver-calls.ts";
 import { noKeys } from "../../../src/env/storage/backup-keys.ts";
 import { EncryptedStorage } from "../../../src/env/storage/encrypted-storage.ts";
 import { FolderStorage } from "../../../src/env/storage/folder-storage.ts";
@@ -130,7 +130,7 @@ export class Site {
     ];
   }
 
-  /** That of the saver, or of any server. */
+  /** That of the backup member, or of any server. */
   get status() {
     return this.statuses[this.saver?.place] ?? this.statuses.find(Boolean);
   }
@@ -190,13 +190,13 @@ export class Site {
         this.testError
           ? Promise.reject(this.testError)
           : job(setup, (host) => runRestoreTest(own(setup), order, host)),
-      openSaver: (setup) => {
+      openBackupMember: (setup) => {
         const helper = running;
         const open = async (publicKey) => ({
           ...this.#storageOf(machine, clock, setup, { publicKey }, () => helper !== running),
           folder: undefined,
         });
-        const side = saverSideOf(temporaryFolder(), open, () => 0, this.spoolBounds);
+        const side = backupMemberSideOf(temporaryFolder(), open, () => 0, this.spoolBounds);
         const addBlock = side.writer.addBlock.bind(side.writer);
         side.writer.addBlock = (...block) => store.inNoTime(() => addBlock(...block));
         helper.sides.push(side);

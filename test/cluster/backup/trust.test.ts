@@ -5,7 +5,7 @@ import { readFileSync, rmSync, statSync, truncateSync, writeFileSync } from "nod
 import { forkSidesOf } from "../../../src/backup/chain/forks.ts";
 import { decodeIncrement } from "../../../src/backup/chain/increment.ts";
 import { Lineage } from "../../../src/backup/chain/lineage.ts";
-import { saverSideOf } from "../../../src/backup/schedule/saver-calls.ts";
+import { backupMemberSideOf } from "../../../src/backup/schedule/backup-member-calls.ts";
 import { encodeStateChange } from "../../../src/kv/history/change-codec.ts";
 import { fromUtf8 } from "../../../src/lib/bytes.ts";
 import { ByteWriter } from "../../../src/lib/codec.ts";
@@ -494,7 +494,7 @@ test("a chain whose files are whole, but give other keys than the next full back
   const [before, last] = path.slice(-2).map((file) => decodeIncrement(readFileSync(store.pathOf(file.name))));
   const changes = Buffer.from(Bun.zstdDecompressSync(last.blocks[0]));
   changes.write("P", changes.indexOf("production"));
-  const { writer } = saverSideOf(
+  const { writer } = backupMemberSideOf(
     store.folder,
     async () => store.storage,
     () => 0,

@@ -6,8 +6,8 @@ import { BackupReader } from "../../../src/backup/backup-reader.ts";
 import { BackupWriter } from "../../../src/backup/backup-writer.ts";
 import { isGone } from "../../../src/backup/file-heads.ts";
 import { toEnd } from "../../../src/backup/schedule/backup-job.ts";
+import { backupMemberSideOf } from "../../../src/backup/schedule/backup-member-calls.ts";
 import { runRestoreTest } from "../../../src/backup/schedule/restore-test.ts";
-import { saverSideOf } from "../../../src/backup/schedule/saver-calls.ts";
 import { stateRowOf } from "../../../src/backup/state-row.ts";
 import { FolderStorage } from "../../../src/env/storage/folder-storage.ts";
 import { KeyMissing } from "../../../src/env/storage/storage.ts";
@@ -48,7 +48,7 @@ async function testRestore(chained, next) {
   const folder = temporaryFolder();
   const storage = new FolderStorage(folder);
   const { full, backup } = saveAfter(folder, chained, 1_000);
-  using side = saverSideOf(
+  using side = backupMemberSideOf(
     temporaryFolder(),
     async () => storage,
     () => 0,

@@ -1,8 +1,8 @@
 import { expect, test } from "bun:test";
 import { formatBackupName } from "../../../src/backup/backup-name.ts";
+import { NoChain } from "../../../src/backup/schedule/backup-member.ts";
 import { SharedRecord } from "../../../src/backup/schedule/backup-record.ts";
 import { BackupSchedule } from "../../../src/backup/schedule/backup-schedule.ts";
-import { NoChain } from "../../../src/backup/schedule/saver.ts";
 import { Prng } from "../../../src/env/prng.ts";
 import { noKeys } from "../../../src/env/storage/backup-keys.ts";
 import { ManualClock } from "../rpc/memory-net.ts";
@@ -10,7 +10,10 @@ import { ManualClock } from "../rpc/memory-net.ts";
 const clusterId = "00000000000000aa";
 const everyMs = 20_000;
 
-/** Three members in virtual time. Their messages take up to 300 ms each way, and a shift makes one backup in 6 s, and lasts until the next is due. */
+/**
+ * Three members in virtual time. Their messages take up to 300 ms each way, and a shift makes one backup in 6 s, and lasts
+ * until the next is due.
+ */
 function world(seed = 1) {
   const [clock, prng] = [new ManualClock(), new Prng(seed)];
   const sleep = (ms) => new Promise((resolve) => clock.after(ms, () => resolve(undefined)));
@@ -48,7 +51,7 @@ function world(seed = 1) {
           await sleep(6_000);
           shift.found(formatBackupName({ clusterId, timeMs, revision: 1 }));
           saver.role = "saving";
-          await shift.otherSavers();
+          await shift.otherBackupMembers();
           await sleep(everyMs - 6_000);
           state.running--;
         },

@@ -8,17 +8,17 @@ import { messageOf } from "../../lib/error.ts";
 import { roundedAge } from "../../lib/text.ts";
 import { type BackupName, clusterKeyOf, formatBackupName, lastBackupOf } from "../backup-name.ts";
 import type { BackupOrder, BackupResult } from "./backup-job.ts";
+import { BackupMemberJob } from "./backup-member-job.ts";
 import { isBroken } from "./backup-record.ts";
-import { ChangeSaver } from "./change-saver.ts";
+import { ContinuousBackup } from "./continuous-backup.ts";
 import type { ChainParts } from "./open-chain.ts";
 import type { TestOrder, TestResult } from "./restore-test.ts";
-import { SaverJob } from "./saver-job.ts";
 import { StorageOwnership, type StorageOwnershipParts } from "./storage-ownership.ts";
 
 /** See `BackupStatus.saver`. */
-export type SaverRole = "starting" | "saving" | "failing" | "relieved";
+export type BackupMemberRole = "starting" | "saving" | "failing" | "relieved";
 
-/** What the saver asks of its schedule, and tells it. Times are on the monotonic clock. */
+/** What the backup member asks of its schedule, and tells it. Times are on the monotonic clock. */
 export interface Shift {
   /** Undefined if only full backups are made. */
   readonly continuousMs: number | undefined;
@@ -29,11 +29,11 @@ export interface Shift {
   /** The storage has every write that was acknowledged before `atMs`. */
   saved(revision: number, atMs: number): void;
   failed(problem: string, pauseMs: number): void;
-  /** Resolves with the roles of the other members that are known to be savers. */
-  otherSavers(): Promise<readonly SaverRole[]>;
+  /** Resolves with the roles of the other members that are known to be backup members. */
+  otherBackupMembers(): Promise<readonly BackupMemberRole[]>;
 }
 
-export interface SaverParts extends StorageOwnershipParts, ChainParts {
+export interface BackupMemberParts extends StorageOwnershipParts, ChainParts {
   readonly shift: Shift;
   /** Resolves with true when this member has every write that was acknowledged before the call. */
   readonly catchUp: () => Promise<boolean>;
@@ -42,20 +42,22 @@ export interface SaverParts extends StorageOwnershipParts, ChainParts {
   readonly testRestore: (order: TestOrder) => Promise<TestResult>;
 }
 
-/** A saver that has no chain and cannot make one gives way to the other members. */
+/** A backup member that has no chain and cannot make one gives way to the other members. */
 export class NoChain extends Error {}
 
 export const retryMsMax = 300_000;
 const tickMsMax = 500;
 
-/** One member's time as the saver: it makes the full backups, saves the changes, and looks after the storage. */
-export class Saver {
-  readonly #parts: SaverParts;
+/** One member's time as the backup member: it makes the full backups, saves the changes, and looks after the storage. */
+export class BackupMember {
+  readonly #parts: BackupMemberParts;
   readonly #ownership: StorageOwnership;
-  readonly #changes: ChangeSaver;
-  readonly #jobs: Readonly<Record<"store" | "backup" | "check" | "rotation" | "test" | "look", SaverJob>>;
+  readonly #changes: ContinuousBackup;
+  readonly #jobs: Readonly<
+    Record<"store" | "backup" | "check" | "rotation" | "test" | "look", BackupMemberJob>
+  >;
   #hasSaved = false;
-  /** Whether another member has become the saver. This one then only stores what it has read. */
+  /** Whether another member has become the backup member. This one then only stores what it has read. */
   #isRelieved = false;
   /** Set once no more changes are read: until when those in the spool are still tried. */
   #endsAtMs: number | undefined;
@@ -63,14 +65,14 @@ export class Saver {
   #failure: unknown;
   /** Set by a restore test that has failed. */
   #needsBackup = false;
-  /** A chain that has ended, until its gap is counted. The spool of another saver may close that. */
+  /** A chain that has ended, until its gap is counted. The spool of another backup member may close that. */
   #ended: { readonly chain: BackupName; readonly problem: string; mayBeClosed: boolean } | undefined;
   /** Spaces the full backups that the schedule has not asked for. */
   readonly #unscheduled: Backoff;
   #unscheduledAtMs = -Infinity;
   /**
    * This may be a copy, so its first full backup must be there long enough for the original to see it, before it removes
-   * anything. The original checks at the pace of the last saver.
+   * anything. The original checks at the pace of the last backup member.
    */
   readonly #graceMs: number;
   #rotatesFromMs: number | undefined;
@@ -78,11 +80,11 @@ export class Saver {
   /** Ends the pause after the present turn. */
   readonly #wakeup: Wakeup;
 
-  constructor(parts: SaverParts) {
+  constructor(parts: BackupMemberParts) {
     const { clock, shift, settings, log, record } = parts;
     this.#parts = parts;
     this.#ownership = new StorageOwnership(parts, (chain) => this.#changes.drop(chain));
-    this.#changes = new ChangeSaver({
+    this.#changes = new ContinuousBackup({
       ...parts,
       isContinuous: shift.continuousMs !== undefined,
       seal: () => ({ writer: this.#ownership.writer, publicKey: record.value.publicKey }),
@@ -105,27 +107,27 @@ export class Saver {
     this.#wakeup = new Wakeup(new Scope(clock));
     this.#jobs = {
       // An increment is cheap to try, and changes wait for it. So its pauses do not grow beyond one round.
-      store: new SaverJob(clock, Math.min(shift.continuousMs ?? 0, shift.checkMs), failed),
-      backup: new SaverJob(clock, pauseMsMax, (problem, pauseMs) => {
+      store: new BackupMemberJob(clock, Math.min(shift.continuousMs ?? 0, shift.checkMs), failed),
+      backup: new BackupMemberJob(clock, pauseMsMax, (problem, pauseMs) => {
         if (this.#changes.hasWaiting || (this.#changes.hasChain && shift.continuousMs !== undefined))
           failed(problem, pauseMs);
         else this.#fail(new NoChain(problem));
       }),
-      check: new SaverJob(clock, shift.checkMs, failed),
-      rotation: new SaverJob(
+      check: new BackupMemberJob(clock, shift.checkMs, failed),
+      rotation: new BackupMemberJob(
         clock,
         pauseMsMax,
         (problem) => this.#isFinishing || log("warn", `old backups stay: ${problem}`),
       ),
-      test: new SaverJob(clock, pauseMsMax, () => {}),
-      look: new SaverJob(clock, shift.checkMs, () => {}),
+      test: new BackupMemberJob(clock, pauseMsMax, () => {}),
+      look: new BackupMemberJob(clock, shift.checkMs, () => {}),
     };
     this.#jobs.test.notBeforeMs = clock.monotonicMs() + shift.checkMs;
     this.#jobs.rotation.notBeforeMs = Infinity;
     this.#graceMs = 2 * Math.max(shift.checkMs, record.value.checkMs ?? 0);
   }
 
-  get role(): SaverRole {
+  get role(): BackupMemberRole {
     const { store, check } = this.#jobs;
     if (this.#isRelieved) return "relieved";
     if (store.problem !== undefined || check.problem !== undefined) return "failing";
@@ -223,14 +225,14 @@ export class Saver {
 
   readonly #store = (): Promise<void> => this.#changes.store();
 
-  /** Settles which of several savers goes on: the one that has committed its writer last. */
+  /** Settles which of several backup members goes on: the one that has committed its writer last. */
   async #look(): Promise<void> {
     const { clock, shift, record } = this.#parts;
     const ownership = this.#ownership;
     this.#jobs.look.notBeforeMs =
       clock.monotonicMs() + Math.min(shift.checkMs, shift.continuousMs ?? Infinity);
     const wasSuperseded = ownership.isSuperseded;
-    const others = await shift.otherSavers();
+    const others = await shift.otherBackupMembers();
     await this.#countGap(others.length > 0);
     // Below level 8 there are no writers. Both then end, and one claims the work again.
     if (others.includes("saving") && (wasSuperseded || !record.isReplicated)) {
@@ -368,7 +370,7 @@ export class Saver {
       this.#jobs.test.notBeforeMs = clock.monotonicMs() + shift.checkMs;
       return;
     }
-    // The rotation of another saver may have removed the files.
+    // The rotation of another backup member may have removed the files.
     if (this.#isFinishing || this.#ownership.isSuperseded) return;
     const [timeMs, durationMs] = [clock.wallMs(), Math.ceil(clock.monotonicMs() - beganMs)];
     if (outcome === "passed")

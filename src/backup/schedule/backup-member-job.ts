@@ -4,8 +4,8 @@ import { messageOf } from "../../lib/error.ts";
 
 const pauseMsMin = 2_000;
 
-/** One kind of the saver's work, which its turns begin when it is due. After a failure it backs off. */
-export class SaverJob {
+/** One kind of the backup member's work, which its turns begin when it is due. After a failure it backs off. */
+export class BackupMemberJob {
   /** Why the last run failed. */
   problem: string | undefined;
   /** No run begins before this monotonic time. */

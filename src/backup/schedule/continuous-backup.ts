@@ -5,7 +5,7 @@ import { type BackupName, formatBackupName } from "../backup-name.ts";
 import type { ChainTip, Seal } from "./chain-writer.ts";
 import { type ChainParts, OpenChain, type Waiting } from "./open-chain.ts";
 
-export interface ChangeSaverParts extends ChainParts {
+export interface ContinuousBackupParts extends ChainParts {
   /** False if only full backups are made. A chain then has no feed. */
   readonly isContinuous: boolean;
   readonly seal: () => Seal;
@@ -28,11 +28,11 @@ export interface NextChain {
 }
 
 /**
- * The chains of one saver. The old chain goes on until the new one has its full backup in the storage, so the two overlap.
- * Reading does not wait for storing: the spool lies between them.
+ * The chains of one backup member. The old chain goes on until the new one has its full backup in the storage, so the two
+ * overlap. Reading does not wait for storing: the spool lies between them.
  */
-export class ChangeSaver {
-  readonly #parts: ChangeSaverParts;
+export class ContinuousBackup {
+  readonly #parts: ContinuousBackupParts;
   /** Those whose full backup is stored, the oldest first. All but the present one only have increments left to store. */
   #chains: OpenChain[] = [];
   #present: OpenChain | undefined;
@@ -43,7 +43,7 @@ export class ChangeSaver {
   /** Whether the last file that was begun is not stored. */
   #hasFailed = false;
 
-  constructor(parts: ChangeSaverParts) {
+  constructor(parts: ContinuousBackupParts) {
     this.#parts = parts;
   }
 
@@ -122,7 +122,7 @@ export class ChangeSaver {
   async store(): Promise<void> {
     const { writer, seal, wake } = this.#parts;
     for (let chain = this.#firstWaiting(); chain !== undefined; chain = this.#firstWaiting()) {
-      // During a long failure, another saver may have removed the chain. Its increments would then count as saved.
+      // During a long failure, another backup member may have removed the chain. Its increments would then count as saved.
       if (this.#hasFailed && !(await writer.hasBackup(chain.tip!.full))) {
         this.drop(formatBackupName(chain.tip!.full));
         continue;

@@ -1,4 +1,4 @@
-/** What the saver asks of its helper process. */
+/** What the backup member asks of its helper process. */
 import { BlockSpool, type SpoolBounds } from "../../env/storage/block-spool.ts";
 import { checkRoomBeside } from "../../env/storage/shared-disk.ts";
 import type { BackupStorage } from "../../env/storage/storage.ts";
@@ -6,7 +6,7 @@ import { ChainWriter } from "./chain-writer.ts";
 import { StorageWatch } from "./storage-watch.ts";
 
 /** Any number of these calls may be under way. */
-export interface SaverCalls {
+export interface BackupMemberCalls {
   readonly writer: Pick<ChainWriter, keyof ChainWriter>;
   readonly watch: Pick<StorageWatch, keyof StorageWatch>;
 }
@@ -14,18 +14,18 @@ export interface SaverCalls {
 /** A storage is opened anew after this time, so that credentials can change while the server runs. */
 const reopenMs = 60_000;
 
-export interface SaverSide extends SaverCalls, Disposable {
+export interface BackupMemberSide extends BackupMemberCalls, Disposable {
   /** Lets the next call open the storage anew. */
   failed(): void;
 }
 
 /** Only tests give `bounds`. */
-export function saverSideOf(
+export function backupMemberSideOf(
   dataDir: string,
   open: (publicKey: string | undefined) => Promise<BackupStorage>,
   monotonicMs: () => number,
   bounds?: SpoolBounds,
-): SaverSide {
+): BackupMemberSide {
   const opened = new Map<string | undefined, Promise<BackupStorage>>();
   let openedAtMs = 0;
   const storage = (publicKey?: string): Promise<BackupStorage> => {
