@@ -7,7 +7,7 @@
  *
  * - `retired`: the store is damaged. The node still votes.
  * - `unusable`: the log is damaged. No node runs on the folder.
- * - `clearing`: the permit is there, and an earlier content of `folder` is being deleted.
+ * - `clearing`: the approval is there, and an earlier content of `folder` is being deleted.
  * - `moving`: the files are being moved into `folder`.
  * - `empty`: the data folder is empty, and its new node has not joined yet.
  */
@@ -59,7 +59,7 @@ export function finishSettingAside(disk: Disk, dataDir: string): RejoinMark | un
   // A killed process may have left the mark unsynced. If a power cut set it back, moved files would be deleted.
   if (mark !== undefined) disk.syncFolder(dataDir);
   if (mark?.stage !== "clearing" && mark?.stage !== "moving") return mark;
-  assert(mark.folder !== undefined, "a mark names its folder from the permit on");
+  assert(mark.folder !== undefined, "a mark names its folder from the approval on");
   const target = `${dataDir}/${mark.folder}`;
   if (mark.stage === "clearing") {
     deleteNodeFiles(disk, target);

@@ -24,8 +24,8 @@ export const wideLevel = 5;
 /** From this level on, the files of the store may have heads, which older builds cannot read. */
 const headsLevel = 5;
 
-/** From this level on, every member that may lead knows the permits to set a data folder aside. */
-export const permitLevel = 5;
+/** From this level on, every member that may lead knows the approvals to set a data folder aside. */
+export const approvalLevel = 5;
 
 /** From this feature level on, a session keeps the branches of a transaction whose result it has dropped. */
 export const branchesLevel = 5;

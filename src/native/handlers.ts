@@ -32,7 +32,7 @@ export function adminHandlersOf(services: MemberServices, statusJson: () => stri
     changeMembers: (change, caller) => members.change(caller, change),
     transferLeader: (to, caller) => members.transferLeadership(caller, to),
     join: (join, caller) => members.join(caller, join),
-    permit: (asker, caller) => members.permit(caller, asker, asker.rejoin!),
+    approval: (asker, caller) => members.approve(caller, asker, asker.rejoin!),
 
     openSnapshot: (isFresh, caller) => snapshots.open(caller, isFresh, caller.remainingMs),
     readSnapshot: ({ token, number, scale }, caller) => snapshots.read(caller, token, number, scale),

@@ -4,7 +4,7 @@ import { defaultScrubEveryMs, finalizeAfterMsOf, type ServerConfig } from "../co
 import type { Env } from "../env/env.ts";
 import type { Prng } from "../env/prng.ts";
 import { pollUntil } from "../env/tasks/waits.ts";
-import { type FeatureLevel, permitLevel } from "../kv/feature-level.ts";
+import { approvalLevel, type FeatureLevel } from "../kv/feature-level.ts";
 import { stateRetention } from "../kv/history/state-retention.ts";
 import { StateMachine } from "../kv/state-machine.ts";
 import { Store } from "../leveldb/store.ts";
@@ -354,9 +354,9 @@ export class Replica {
     if (this.peers === undefined) return false;
     if (this.driver.isRetired) return true;
     this.scrub.damage ??= error;
-    const hasPermits =
-      voters(this.raft.configuration).length >= 3 && this.machine.featureLevel >= permitLevel;
-    if (config.rejoin !== undefined && hasPermits) {
+    const hasApprovals =
+      voters(this.raft.configuration).length >= 3 && this.machine.featureLevel >= approvalLevel;
+    if (config.rejoin !== undefined && hasApprovals) {
       this.driver.retire();
       env.clock.soon(() => retired(error));
     } else if (env.clock.monotonicMs() - this.#toldDamageAtMs >= damageEveryMs) {

@@ -40,7 +40,7 @@ export const method = {
   login: 50,
   hashPassword: 51,
   users: 52,
-  permit: 53,
+  approval: 53,
   formCluster: 54,
   scrub: 55,
   revisionBefore: 56,

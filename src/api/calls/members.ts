@@ -1,7 +1,7 @@
 /**
  * The calls that list or change the members. Any node answers Members. Only the leader answers the others.
  *
- *     Join, Permit = node id, address bytes, peer address bytes, level u16, name bytes, [etcd URL bytes, [rejoin, [URLs]]]
+ *     Join, Approval = node id, address bytes, peer address bytes, level u16, name bytes, [etcd URL bytes, [rejoin, [URLs]]]
  *     rejoin       = old node id (zeros: unknown), rejoins per day varint, may be new u8
  *     URLs         = peer URLs bytes, client URLs bytes         each with spaces between them
  *
@@ -26,7 +26,7 @@
  * address for clients, its address for other members (the peer address), the highest feature level that it supports, and its
  * name. The peer address and the name may be empty. A later build may add fields after these.
  *
- * With `rejoin`, the learner will replace the server's earlier member. Permit asks whether the server may set its damaged
+ * With `rejoin`, the learner will replace the server's earlier member. Approval asks whether the server may set its damaged
  * data folder aside.
  *
  * With 0 rejoins per day, the server does not rejoin, and only `may be new` counts. A new server whose peer URL is reserved
@@ -108,10 +108,10 @@ export interface JoinAnswer {
   readonly claimedId: string | undefined;
 }
 
-export interface PermitAnswer {
+export interface ApprovalAnswer {
   readonly clusterId: string;
   readonly wasVoter: boolean;
-  /** Whether every other voter has the whole log up to the permit. */
+  /** Whether every other voter has the whole log up to the approval. */
   readonly allHold: boolean;
 }
 
@@ -171,10 +171,10 @@ export const memberCalls = {
     servers: ["member", "joiner"],
     audit: (server) => ({ server }),
   }),
-  permit: declareCall({
-    id: method.permit,
+  approval: declareCall({
+    id: method.approval,
     request: checked(join, ({ rejoin }) => rejoin === undefined && "it names no data folder"),
-    response: struct<PermitAnswer>({ clusterId: id, wasVoter: flag, allHold: flag }),
+    response: struct<ApprovalAnswer>({ clusterId: id, wasVoter: flag, allHold: flag }),
     permission: "join",
     route: "local",
     servers: ["joiner"],

@@ -49,7 +49,7 @@ export interface MemberRecord extends Profile {
   readonly replaces?: NodeId;
   /** When this member and its predecessors have rejoined, in seconds since 1970. Only the last day's times are kept. */
   readonly rejoins?: readonly number[];
-  /** The member has the permit to set its data folder aside. At most one member has it. */
+  /** The member has approval to set its data folder aside. At most one member has it. */
   readonly mayLeave?: true;
   /** The removed member has left through a rejoin, and not by a person's command. */
   readonly wasReplaced?: true;

@@ -82,8 +82,8 @@ export function withSuccession(members: Members, place: Member, learner: Member)
   );
 }
 
-/** Gives the permit to set its folder aside to `holder`, or to nobody. */
-export function withPermit({ list, removed, reserved }: Members, holder: Member | undefined): Members {
+/** Gives approval to set its folder aside to `holder`, or to nobody. */
+export function withApproval({ list, removed, reserved }: Members, holder: Member | undefined): Members {
   const changed = list.map(
     ({ mayLeave, ...member }): Member =>
       member.nodeId === holder?.nodeId ? { ...member, mayLeave: true } : member,

@@ -45,7 +45,7 @@ const askTimeoutMs = 5_000;
 
 /**
  * Asks a cluster's leader to add this server as a learner, or to update its address if it is already a member. The request
- * is idempotent, and is retried until it succeeds or is refused permanently. The call `permit` is sent in the same way.
+ * is idempotent, and is retried until it succeeds or is refused permanently. The call `approval` is sent likewise.
  */
 export class Joining<Joined> {
   readonly #call: AdminCall<Join, Joined>;
@@ -142,7 +142,8 @@ export class Joining<Joined> {
     const own = this.#options.address;
     const isUseless = (address: Address) =>
       formatAddress(address) === asked ||
-      (this.#call.id === method.permit && formatAddress(address) === formatAddress(joinAddressOf(own, own)));
+      (this.#call.id === method.approval &&
+        formatAddress(address) === formatAddress(joinAddressOf(own, own)));
     const leader = named !== undefined && !isUseless(named) ? named : undefined;
     const next = leader ?? this.#nextServer();
     if (formatAddress(next) === asked && this.#options.env.net.credentials === undefined) return;
@@ -200,7 +201,7 @@ export class Joining<Joined> {
   #tell(line: string, isAnswer = false): void {
     const asked = formatAddress(this.#asked);
     if (!this.obstacles.note(asked, line, isAnswer)) return;
-    const aim = this.#call.id === method.permit ? "for the permit to set the data folder aside," : "to join";
+    const aim = this.#call.id === method.approval ? "for approval to set the data folder aside," : "to join";
     this.#options.log(`waiting ${aim} through ${asked}: ${line}`);
   }
 }

@@ -83,9 +83,9 @@ type State =
  * The data folder of a server, and the way from it to a running node.
  *
  *     an empty folder --> Formation or Joining --> Node
- *     with `rejoin`: a damaged folder --> Joining asks for the permit --> set aside --> Joining --> Node, as a learner first
+ *     with `rejoin`: a damaged folder --> Joining asks for approval --> set aside --> Joining --> Node, as a learner first
  *
- * A node that finds damage while it runs keeps running while it asks for the permit.
+ * A node that finds damage while it runs keeps running while it asks for the approval.
  */
 export class NodeLifecycle {
   readonly #options: NodeLifecycleOptions;
@@ -182,7 +182,7 @@ export class NodeLifecycle {
     if (this.#formation !== undefined)
       return `This server waits for ${this.#formation.obstacle || "the other servers"}`;
     return this.#state.kind !== "open"
-      ? "The data folder is damaged or outdated, and this server waits for the permit to set it aside. If no " +
+      ? "The data folder is damaged or outdated, and this server waits for approval to set it aside. If no " +
           "majority is left to give it, start the furthest sound member with --force-new-cluster"
       : "This server waits to rejoin its cluster, which needs a majority of the voters";
   }
@@ -233,7 +233,7 @@ export class NodeLifecycle {
     if (!wasDropped && (!isLoss(error) || this.node === undefined)) return failed(error);
     if (isDamage(error)) this.#note("unusable", error);
     this.#leave();
-    this.#askPermit(error);
+    this.#askApproval(error);
   }
 
   /** Ends all asking and waiting. The caller stops the node. */
@@ -310,7 +310,7 @@ export class NodeLifecycle {
 
   #begin(): void {
     const { config, join } = this.#options;
-    if (this.#state.kind === "lost") return this.#askPermit(this.#state.loss);
+    if (this.#state.kind === "lost") return this.#askApproval(this.#state.loss);
     const { folder, mark } = this.#opened;
     const { identity } = folder;
     settleSeed(this.#options.env, config.dataDir);
@@ -400,7 +400,7 @@ export class NodeLifecycle {
       }
       const loss = this.#asLoss(error);
       this.#leave();
-      return this.#askPermit(loss);
+      return this.#askApproval(loss);
     }
     this.#state = { kind: "running", folder, node };
     this.#joinObstacles = new Obstacles();
@@ -528,7 +528,7 @@ export class NodeLifecycle {
     this.#note("retired", error);
     this.node!.retire();
     this.#options.changed("a file of this server is damaged", "clients");
-    this.#askPermit(error);
+    this.#askApproval(error);
   }
 
   /** Marks the folder, so that the next start need not find the damage again. */
@@ -542,12 +542,12 @@ export class NodeLifecycle {
     }
   }
 
-  #askPermit(loss: KvraftError): void {
+  #askApproval(loss: KvraftError): void {
     const { config, env, log } = this.#options;
     const why = withoutAdvice(loss);
     log(
       "error",
-      `${why}. This server asks the cluster for the permit to set its data folder aside, and to rejoin`,
+      `${why}. This server asks the cluster for approval to set its data folder aside, and to rejoin`,
     );
     this.#orFail(() => {
       const { nodeId: oldId = noId, clusterId = noId } =
@@ -559,7 +559,7 @@ export class NodeLifecycle {
       };
       const ask = (): void => {
         const before = this.node?.replica.members.inForce;
-        this.#ask(adminCalls.permit, asked, ({ clusterId, wasVoter, allHold }) => {
+        this.#ask(adminCalls.approval, asked, ({ clusterId, wasVoter, allHold }) => {
           const now = this.node?.replica.members.inForce;
           if (wasVoter && mayBeWithdrawn(oldId, before, now)) return askLater();
           const folder = wasVoter ? names.setAside : names.setAsideLearner;
@@ -647,10 +647,10 @@ export class NodeLifecycle {
 }
 
 /**
- * Whether the leader may have withdrawn the permit while its answer was under way, and counted on this node's log for the
- * permit of another member. The node's configuration has then changed since its request, and lacks the permit.
+ * Whether the leader may have withdrawn the approval while its answer was under way, and counted on this node's log for the
+ * approval of another member. The node's configuration has then changed since its request, and lacks the approval.
  *
- * An unchanged configuration need not have the permit. The entry may never arrive: a node whose store has failed cannot
+ * An unchanged configuration need not have the approval. The entry may never arrive: a node whose store has failed cannot
  * install a snapshot.
  */
 function mayBeWithdrawn(nodeId: string, before: Members | undefined, now: Members | undefined): boolean {

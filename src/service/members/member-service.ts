@@ -1,4 +1,4 @@
-import type { ChangeMembers, Join, JoinAnswer, PermitAnswer, Rejoin } from "../../api/calls/members.ts";
+import type { ApprovalAnswer, ChangeMembers, Join, JoinAnswer, Rejoin } from "../../api/calls/members.ts";
 import type { MemberReport } from "../../api/member-report.ts";
 import type { Sent } from "../../api/shape.ts";
 import type { FollowerStatus } from "../../api/status.ts";
@@ -95,9 +95,9 @@ export class MemberService {
   }
 
   /** Asks whether a server may set its damaged data folder aside. */
-  permit(caller: MemberCaller<PermitAnswer>, asker: Join, rejoin: Rejoin): void {
+  approve(caller: MemberCaller<ApprovalAnswer>, asker: Join, rejoin: Rejoin): void {
     this.#asLeader(caller, (deadlineMs) =>
-      this.#successions.permit(caller, asker.nodeId as NodeId, asker, rejoin, deadlineMs),
+      this.#successions.approve(caller, asker.nodeId as NodeId, asker, rejoin, deadlineMs),
     );
   }
 

@@ -1,5 +1,5 @@
-import type { PermitAnswer, Rejoin } from "../../api/calls/members.ts";
-import { permitLevel } from "../../kv/feature-level.ts";
+import type { ApprovalAnswer, Rejoin } from "../../api/calls/members.ts";
+import { approvalLevel } from "../../kv/feature-level.ts";
 import { advice, worded } from "../../lib/advice.ts";
 import type { NodeId } from "../../raft/types.ts";
 import { encodeMembers, type Member, type Members } from "../../replica/members/members.ts";
@@ -11,8 +11,8 @@ import {
   predecessorOf,
   rejoinsOf,
   successorsOf,
+  withApproval,
   withoutSuccessors,
-  withPermit,
   withSuccession,
   withSuccessor,
 } from "../../replica/members/succession.ts";
@@ -22,11 +22,11 @@ import { type MemberContext, silenceMsOf } from "./member-context.ts";
 import { progressOfMembers } from "./member-progress.ts";
 import type { PendingRequests } from "./pending-requests.ts";
 
-/** A member that goes on running loses its permit after this many ms, so that another one can have it. */
-const unusedPermitMs = 5_000;
+/** A member that goes on running loses its approval after this many ms, so that another one can have it. */
+const unusedApprovalMs = 5_000;
 
 /**
- * The leader's part of a rejoin: it gives permits, takes successors as learners, and lets them replace their predecessors.
+ * The leader's part of a rejoin: it gives approvals, takes successors as learners, and lets them replace their predecessors.
  */
 export class Successions {
   readonly #context: MemberContext;
@@ -34,7 +34,7 @@ export class Successions {
   readonly #pending: PendingRequests;
   /** For each successor: since when its predecessor is silent, and how long the log was then. */
   readonly #silences = new Map<NodeId, { readonly sinceMs: number; readonly index: number }>();
-  /** Since when the holder of the permit answers. */
+  /** Since when the holder of the approval answers. */
   #holderHeardMs: number | undefined;
 
   constructor(context: MemberContext, configurations: ConfigurationChanges, pending: PendingRequests) {
@@ -54,11 +54,11 @@ export class Successions {
   }
 
   /**
-   * Answers when the other voters alone hold all that the asker can have acknowledged, and know of its permit. A member that
-   * still votes asks with its own id as `nodeId`.
+   * Answers when the other voters alone hold all that the asker can have acknowledged, and know of its approval. A member
+   * that still votes asks with its own id as `nodeId`.
    */
-  permit(
-    caller: MemberCaller<PermitAnswer>,
+  approve(
+    caller: MemberCaller<ApprovalAnswer>,
     nodeId: NodeId,
     profile: Profile,
     rejoin: Rejoin,
@@ -73,10 +73,10 @@ export class Successions {
     // A learner has promised nothing.
     if (place.role === "learner" || members.inForce.learners.includes(rejoin.oldId as NodeId))
       return grant(false, true);
-    const text = this.#whyNoPermit(place);
+    const text = this.#whyNoApproval(place);
     if (text !== undefined) return caller.refused("ErrBusy", text);
     if (place.mayLeave === undefined) {
-      if (!this.#configurations.propose(caller, withPermit(members.inForce, place))) return;
+      if (!this.#configurations.propose(caller, withApproval(members.inForce, place))) return;
       this.#context.log(
         "warn",
         `${nameOf(place)} has a damaged or outdated data folder, and may set it aside`,
@@ -111,8 +111,8 @@ export class Successions {
       if (place !== undefined && this.#isAbandoned(place, learner))
         this.#propose(withoutSuccessors(members.inForce, place));
     }
-    if (clock.monotonicMs() - (this.#holderHeardMs ?? Number.POSITIVE_INFINITY) >= unusedPermitMs)
-      this.#propose(withPermit(members.inForce, undefined));
+    if (clock.monotonicMs() - (this.#holderHeardMs ?? Number.POSITIVE_INFINITY) >= unusedApprovalMs)
+      this.#propose(withApproval(members.inForce, undefined));
   }
 
   #isAbandoned(place: Member, learner: Member): boolean {
@@ -187,11 +187,11 @@ export class Successions {
     );
   }
 
-  #whyNoPermit(place: Member): string | undefined {
+  #whyNoApproval(place: Member): string | undefined {
     const { members, machine } = this.#context.replica;
-    if (machine.featureLevel < permitLevel)
+    if (machine.featureLevel < approvalLevel)
       return (
-        `the cluster has level ${machine.featureLevel}, and permits need level ${permitLevel}; stop this ` +
+        `the cluster has level ${machine.featureLevel}, and permits need level ${approvalLevel}; stop this ` +
         "server, move its data folder away, and start it again"
       );
     const holder = members.inForce.list.find(({ mayLeave }) => mayLeave);

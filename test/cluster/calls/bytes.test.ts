@@ -176,7 +176,7 @@ test("each call and its answer have the recorded bytes", async () => {
   });
   await world.run(1000);
   const asker = `${idOf(third)}08${hexOfText("sim:7003")}0008000000${idOf(third)}0300`;
-  await tap.record("permit", method.permit, () => ask(method.permit, asker));
+  await tap.record("permit", method.approval, () => ask(method.approval, asker));
 
   const site = world.add();
   site.level = 8;

@@ -143,7 +143,7 @@ test("a member does not use a permit that was withdrawn before it arrived, and p
   slow.isDiskHung = true;
   await retire(damaged);
   await says(world.leader, "may set it aside");
-  // The first request is lost. The second still waits for its answer when the unused permit is withdrawn, after 5 s.
+  // The first request is lost. The second still waits for its answer when the unused approval is withdrawn, after 5 s.
   await world.run(2000);
   request().reset();
   await world.run(2900);

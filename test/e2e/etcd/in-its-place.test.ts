@@ -107,7 +107,7 @@ test("kvraft server runs the printed settings, whose client URL takes no member"
   };
   for (const purpose of ["join", "form"])
     expect(await answerOf(address, "peer", purpose)).toContain("for clients only");
-  for (const number of [method.join, method.permit])
+  for (const number of [method.join, method.approval])
     expect(await answerOf(address, "client", "client", number)).toContain("on the port for members");
   expect(await answerOf(peerAddress, "client", "client")).toContain(`clients connect to ${url}`);
 });

@@ -5,7 +5,7 @@ export const canary: Canary = {
   edits: [
     {
       file: "src/service/members/successions.ts",
-      from: `    const text = this.#whyNoPermit(place);
+      from: `    const text = this.#whyNoApproval(place);
 `,
       to: `    const text = undefined;
     if (members.inForce.list.some((other) => other.mayLeave && other !== place)) return grant(true, false);
