@@ -17,7 +17,7 @@ import { checkLog, type LogCheck, type LogSummary, ownerOfLog } from "../raftlog
 import type { LogOwner } from "../raftlog/log-options.ts";
 import { BootList } from "../replica/boots/boot-list.ts";
 import { BootMemory } from "../replica/boots/boot-memory.ts";
-import { condemnationOf, restoredEntry } from "../replica/folder/data-folder.ts";
+import { quarantineOf, restoredEntry } from "../replica/folder/data-folder.ts";
 import { type FolderIdentity, readIdentity } from "../replica/folder/identity.ts";
 import { readRefusalNote } from "../replica/folder/refusal-note.ts";
 import { encodeMembers } from "../replica/members/members.ts";
@@ -58,7 +58,7 @@ export function* examineDataFolder(env: CheckEnv, directory: string): Generator<
   const { folder, objection } = opened.state;
   const examination = new Examination(env, folder);
   examination.readIdentity();
-  examination.readCondemnation();
+  examination.readQuarantine();
   examination.checkBoots();
   for (const progress of examination.checkLog()) yield { part: "log", ...progress };
   for (const progress of examination.checkStore()) yield { part: "store", ...progress };
@@ -94,14 +94,14 @@ class Examination {
     this.#folder = folder;
   }
 
-  readCondemnation(): void {
-    const condemned = condemnationOf(this.#env.disk, this.#folder);
-    if (condemned?.what === "state")
-      this.#find("CORRUPTION", `${this.#folder}/condemned`, condemned.why, "the state that a majority has");
-    else if (condemned !== undefined)
-      this.#find("IDENTITY", `${this.#folder}/condemned-boots`, condemned.why, "the folder that ran last");
+  readQuarantine(): void {
+    const quarantine = quarantineOf(this.#env.disk, this.#folder);
+    if (quarantine?.what === "state")
+      this.#find("CORRUPTION", `${this.#folder}/condemned`, quarantine.why, "the state that a majority has");
+    else if (quarantine !== undefined)
+      this.#find("IDENTITY", `${this.#folder}/condemned-boots`, quarantine.why, "the folder that ran last");
     const refusals = readRefusalNote(this.#env.disk, this.#folder);
-    if (refusals !== "" && condemned === undefined)
+    if (refusals !== "" && quarantine === undefined)
       this.#notes.push(`when this server ran last: ${refusals}`);
     const aside = setAsideFolderOf(this.#env.disk, this.#folder);
     if (aside !== undefined)

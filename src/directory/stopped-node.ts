@@ -23,9 +23,9 @@ import { Persister } from "../raftlog/persister.ts";
 import { BootMemory } from "../replica/boots/boot-memory.ts";
 import {
   appliedProblem,
-  condemnationOf,
   decodeLogMembers,
   followStore,
+  quarantineOf,
 } from "../replica/folder/data-folder.ts";
 import { type Members, noMembers } from "../replica/members/members.ts";
 import { inspectDirectory } from "./inspect.ts";
@@ -304,9 +304,10 @@ function replayOf(machine: StateMachine): Replay {
  */
 function doubtsAbout(disk: Disk, folder: string, lastBatch: number): string[] {
   const doubts: string[] = [];
-  const condemned = condemnationOf(disk, folder);
-  if (condemned !== undefined) {
-    const what = condemned.what === "state" ? "its state is wrong" : "it lacks writes that were acknowledged";
+  const quarantine = quarantineOf(disk, folder);
+  if (quarantine !== undefined) {
+    const what =
+      quarantine.what === "state" ? "its state is wrong" : "it lacks writes that were acknowledged";
     doubts.push(`"${folder}" was given up, because ${what}: use another node's folder if there is one`);
   }
   if (lastBatch < logBatchOf(disk, folder))

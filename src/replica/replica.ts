@@ -655,7 +655,7 @@ export class Replica {
       everyEntries: this.#options.config.limits.agreementEntries,
       configuration: () => this.raft.configuration,
       tell: (write) => this.#options.accepted.tellBack(method.stateHash, write),
-      corrupt: (error) => this.#condemnState(error),
+      corrupt: (error) => this.#quarantineState(error),
     });
   }
 
@@ -663,8 +663,8 @@ export class Replica {
    * Called when this node's state hash differs from the majority's. Stops the node, and marks its data folder as unusable.
    * Without the mark, the node could restart with the corrupt state, and even become the leader.
    */
-  #condemnState(error: KvraftError): void {
-    this.#options.folder.condemn("state", error.message);
+  #quarantineState(error: KvraftError): void {
+    this.#options.folder.quarantine("state", error.message);
     this.#options.failed(error);
   }
 

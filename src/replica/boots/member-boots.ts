@@ -99,7 +99,7 @@ export class MemberBoots {
   /** The start that each member has told last. */
   readonly #starts = new Map<NodeId, ProcessStart>();
   #toldProblem: string | undefined;
-  #isCondemned = false;
+  #isQuarantined = false;
   #ticks = 0;
   /**
    * The last term in which this node, as leader, compared the members' latest boots (process starts) with the replicated
@@ -154,7 +154,7 @@ export class MemberBoots {
   refusalOf(nodeId: NodeId, bootId: string): { code: RefusalCode; text: string } | undefined {
     const text = this.#admission.refusalOf(nodeId, bootId);
     if (text === undefined) return undefined;
-    return { code: this.#mayCondemn ? "condemned" : "boot", text };
+    return { code: this.#mayQuarantine ? "condemned" : "boot", text };
   }
 
   met(nodeId: NodeId, start: ProcessStart): void {
@@ -208,9 +208,9 @@ export class MemberBoots {
     this.#refusedBy.set(nodeId, text);
     const isMajority = isQuorum(raft.configuration, (id) => this.#refusedBy.has(id));
     if (isFinal && isVoter(raft.configuration, nodeId))
-      this.#condemn(`The leader, ${nameOf(nodeId)}, says: ${text}`, this.#ownAdvice);
+      this.#quarantine(`The leader, ${nameOf(nodeId)}, says: ${text}`, this.#ownAdvice);
     else if (isMajority)
-      this.#condemn(`A majority of the voters says: ${text}`, `${this.#ownAdvice}. ${this.#forceAdvice}`);
+      this.#quarantine(`A majority of the voters says: ${text}`, `${this.#ownAdvice}. ${this.#forceAdvice}`);
     else if (isNews)
       log(
         "warn",
@@ -310,7 +310,7 @@ export class MemberBoots {
 
   // ---- private ----
 
-  get #mayCondemn(): boolean {
+  get #mayQuarantine(): boolean {
     return this.#options.driver().isReady;
   }
 
@@ -456,12 +456,12 @@ export class MemberBoots {
     );
   }
 
-  #condemn(why: string, advice: string): void {
-    if (this.#isCondemned) return;
-    this.#isCondemned = true;
+  #quarantine(why: string, advice: string): void {
+    if (this.#isQuarantined) return;
+    this.#isQuarantined = true;
     const { folder, nodeId, dataDir, failed } = this.#options;
     const text = `Cannot go on as node ${nodeId} with "${dataDir}". ${why}. ${advice}`;
-    folder.condemn("boots", text);
+    folder.quarantine("boots", text);
     failed(new LostFolder(text));
   }
 }

@@ -156,8 +156,8 @@ export class DataFolder {
   }
 
   /** Writes a marker file with the reason `why`, which prevents any server from starting on this folder again. */
-  condemn(what: UnusableReason, why: string): void {
-    const name = what === "state" ? condemnedName : rolledBackName;
+  quarantine(what: UnusableReason, why: string): void {
+    const name = what === "state" ? quarantineName : rolledBackName;
     try {
       replaceFile(this.#env.disk, this.#config.dataDir, name, toUtf8(why));
     } catch (error) {
@@ -290,11 +290,11 @@ export function checkDataFolder(
   if (isJoining) checkMayJoin(dataDir, found, report);
   if (found.state === "formed") checkHasLog(disk, dataDir);
   if (found.origin !== undefined && found.state !== "formed") checkPrepared(disk, config, found);
-  const condemned = condemnationOf(disk, dataDir);
-  if (condemned === undefined) return found;
-  throw condemned.what === "state"
-    ? new KvraftError("CORRUPTION", condemned.why)
-    : new LostFolder(condemned.why);
+  const quarantine = quarantineOf(disk, dataDir);
+  if (quarantine === undefined) return found;
+  throw quarantine.what === "state"
+    ? new KvraftError("CORRUPTION", quarantine.why)
+    : new LostFolder(quarantine.why);
 }
 
 /**
@@ -306,13 +306,10 @@ export function followStore(log: Persister, { logStart, applied }: Store): void 
   if (isLatest && log.term(logStart.index) !== logStart.term) log.restartSync(logStart);
 }
 
-/** Returns the reason if `DataFolder.condemn` has marked this folder as unusable, otherwise undefined. */
-export function condemnationOf(
-  disk: Disk,
-  dataDir: string,
-): { what: UnusableReason; why: string } | undefined {
+/** Returns the reason if `DataFolder.quarantine` has marked this folder as unusable, otherwise undefined. */
+export function quarantineOf(disk: Disk, dataDir: string): { what: UnusableReason; why: string } | undefined {
   for (const [what, name] of [
-    ["state", condemnedName],
+    ["state", quarantineName],
     ["boots", rolledBackName],
   ] as const) {
     const bytes = disk.read(`${dataDir}/${name}`);
@@ -366,7 +363,7 @@ function foundingEntries(identity: Identity, index: Index): Entry[] {
   return entries;
 }
 
-const condemnedName = "condemned";
+const quarantineName = "condemned";
 const rolledBackName = "condemned-boots";
 
 function logFolder(dataDir: string): string {

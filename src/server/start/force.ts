@@ -12,7 +12,7 @@ import { supportedLevel } from "../../kv/feature-level.ts";
 import { type Address, formatAddress, formatAddresses, parseAddress } from "../../lib/address.ts";
 import { isDamage } from "../../lib/damage.ts";
 import { type ErrorCode, KvraftError, problemOf } from "../../lib/error.ts";
-import { condemnationOf } from "../../replica/folder/data-folder.ts";
+import { quarantineOf } from "../../replica/folder/data-folder.ts";
 import {
   type FolderIdentity,
   type Origin,
@@ -76,7 +76,7 @@ export async function forceNewCluster(
 async function force(forcing: Forcing, mark: RejoinMark | undefined): Promise<string | undefined> {
   const [{ disk }, { dataDir }] = [forcing.env, forcing.config];
   if (mark?.stage === "retired" || mark?.stage === "unusable") throw new KvraftError("CORRUPTION", mark.why);
-  if (condemnationOf(disk, dataDir)?.what === "state")
+  if (quarantineOf(disk, dataDir)?.what === "state")
     throw new KvraftError("CORRUPTION", "its state differs from that of the other members");
   const identity = readIdentity(disk, dataDir);
   if (identity?.state === "formed" || identity?.state === "joined") return forceMember(forcing, identity);

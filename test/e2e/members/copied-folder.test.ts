@@ -77,7 +77,7 @@ test("a folder that is set back to an older copy is condemned, and no write is l
   setBack(cluster, 2, copy);
   cluster.restart(2);
   cluster.restart(1);
-  // The other two are a majority again, and their leader condemns the folder.
+  // The other two are a majority again, and their leader quarantines the folder.
   expect(await cluster.servers[2]!.ended(20_000)).toBe(2);
   expect(cluster.logOf(2)).toMatch(saysWhatToDo);
   await until("the refusal in the log", () => /Refused .*went back|Refused .*copy/.test(cluster.logOf(0)));

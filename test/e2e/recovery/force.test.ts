@@ -1,5 +1,5 @@
-// Goal: --force-new-cluster brings a survivor back, and does no harm elsewhere. test/faults/sim/force-world.ts has the crashes.
-// CONTROL names an etcd for the test with learners.
+// Goal: --force-new-cluster brings a survivor back, and does no harm elsewhere. test/faults/sim/force-world.ts has the
+// crashes. CONTROL names an etcd for the test with learners.
 import { afterAll, expect, test } from "bun:test";
 import { cpSync, readdirSync, readFileSync, rmSync, statfsSync, writeFileSync } from "node:fs";
 import { kvraft } from "../binary.ts";
@@ -238,7 +238,7 @@ test("when all members were set back, the log, status and doctor name the furthe
     await using running = new AsyncDisposableStack();
     const servers = [0, 1, 2].map((at) => running.use(startCopy(at)));
     for (const server of servers) await server.logs(wayOut);
-    // The two older copies refuse each other. The first that a majority has refused is condemned.
+    // The two older copies refuse each other. The first that a majority has refused is quarantined.
     expect(await Promise.race([servers[0].child.exited, servers[1].child.exited])).toBe(2);
     const { stdout } = await kvraft(["status", "-e", members[2].address]);
     expect(stdout.replace(/\s+/g, " ")).toContain(wayOut);
@@ -251,7 +251,7 @@ test("when all members were set back, the log, status and doctor name the furthe
   }
   for (const at of [0, 1, 2])
     expect((await kvraft(["doctor", `${copies}/${at}`])).stdout).toContain("--force-new-cluster");
-  // To be condemned is no damage.
+  // To be quarantined is no damage.
   for (const at of [2, 1, 0]) {
     await using _ = startCopy(at, forced);
     await using client = clientOf([members[at]]);

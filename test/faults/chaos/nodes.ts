@@ -258,7 +258,7 @@ export class Nodes {
   /**
    * Starts a node whose folder was set back, and stops it again. Returns whether the others refused it. A refused node
    * ends by itself or logs the refusal. It only logs the refusal when its list of members is too old to find a leader
-   * that could condemn its folder.
+   * that could quarantine its folder.
    */
   async isRefused(index: number, timeoutMs: number): Promise<boolean> {
     const server = this.cluster.servers[index]!;
@@ -330,7 +330,10 @@ export class Nodes {
     this.start(index);
   }
 
-  /** Makes the syncs of a node's store, or the writes of its log, hang until `endHangs`. Resolves when a call hangs, or after `hangWaitMs`. */
+  /**
+   * Makes the syncs of a node's store, or the writes of its log, hang until `endHangs`. Resolves when a call hangs, or after
+   * `hangWaitMs`.
+   */
   async hang(index: number, what: "store" | "log"): Promise<void> {
     const path = join(hangsFolderOf(this.cluster, index), what);
     writeFileSync(path, "");

@@ -23,7 +23,7 @@ export interface Coverage
   restoredAgain: number;
   /** Founders that were forgotten when the other folders were prepared from the backup. */
   forgotten: number;
-  /** Folders that were replaced by an earlier copy, and how many of them were condemned by the members. */
+  /** Folders that were replaced by an earlier copy, and how many of them were quarantined by the members. */
   setBack: number;
   condemned: number;
   /** Members that reported a copy beside the original. */

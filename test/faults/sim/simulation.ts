@@ -879,7 +879,7 @@ export class Simulation implements Observer {
     const hasOnlyCopies = this.plan.incidents.every(({ kind }) => kind === "copy-beside") && !this.#prober;
     const ended: Ended = (copy, failure) => {
       const isOriginalHeard = hasOnlyCopies && !incidents.hasCutOneLink && this.#survivors === undefined;
-      // The copy was condemned. This is right when its original is away. Until then, the members let the copy wait.
+      // The copy was quarantined. This is right when its original is away. Until then, the members let the copy wait.
       if (failure?.code === "IDENTITY" && failure.message.includes("set back") && !isOriginalHeard) return;
       this.#loop.fail(`${copy.name} has ended by itself: ${failure?.code} ${failure?.message}`);
     };

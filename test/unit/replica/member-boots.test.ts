@@ -7,7 +7,7 @@ import { MemberBoots, type MemberBootsOptions } from "../../../src/replica/boots
 import type { Boot, ProcessStart } from "../../../src/rpc/hello.ts";
 import { ManualClock } from "../rpc/memory-net.ts";
 
-// Goal: one wrong member cannot condemn a folder, no message takes effect before its term is durable, and the log tells
+// Goal: one wrong member cannot quarantine a folder, no message takes effect before its term is durable, and the log tells
 // people when too few voters are left. Method: the `MemberBoots` of one member with a real core and folder. The
 // connections belong to the test.
 
