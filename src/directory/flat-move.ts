@@ -48,11 +48,11 @@ export function moveFlatDirectory(
       checkNotWiped(env, config);
       replaceFile(disk, dataDir, names.member, toUtf8(noteText));
     }
-    const obstacle = obstacleToMove(disk, config);
-    if (obstacle !== undefined) {
+    const reason = reasonNotToMove(disk, config);
+    if (reason !== undefined) {
       log(
         "warn",
-        `The data stays beside "${member}", because ${obstacle}. So a copy of "member" holds no data, and removing ` +
+        `The data stays beside "${member}", because ${reason}. So a copy of "member" holds no data, and removing ` +
           `it wipes nothing: copy or remove all of "${dataDir}"`,
       );
       return dataDir;
@@ -64,7 +64,7 @@ export function moveFlatDirectory(
   return db;
 }
 
-function obstacleToMove(disk: Disk, config: ServerConfig): string | undefined {
+function reasonNotToMove(disk: Disk, config: ServerConfig): string | undefined {
   const { dataDir, levelMax = layoutLevel } = config;
   if (levelMax < layoutLevel) return `levelMax is below ${layoutLevel}`;
   const part = immovablePartOf(disk, dataDir);

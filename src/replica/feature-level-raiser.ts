@@ -78,7 +78,7 @@ export class FeatureLevelRaiser {
 
   /**
    * Called several times a second. Logs a message if the cluster's feature level has risen. The leader also proposes the
-   * next level, unless `#obstacleTo` finds a reason against it, such as a member with an old build.
+   * next level, unless `#reasonAgainst` finds a reason against it, such as a member with an old build.
    */
   tick(): void {
     this.#noticeRise();
@@ -109,10 +109,10 @@ export class FeatureLevelRaiser {
     const { driver } = this.#options;
     if (driver.isReady && this.inLog >= level) return undefined;
     if (!driver.isReady) return { status: "ErrWrongLeader", text: "This node does not lead" };
-    const obstacle = this.#obstacleTo(level);
-    if (obstacle === undefined && this.#propose(level)) return undefined;
-    const text = `The cluster cannot rise to feature level ${level}: ${obstacle?.text ?? "the leader is busy; try again"}`;
-    return { status: obstacle?.isLasting ? "ErrLevel" : "ErrBusy", text };
+    const reason = this.#reasonAgainst(level);
+    if (reason === undefined && this.#propose(level)) return undefined;
+    const text = `The cluster cannot rise to feature level ${level}: ${reason?.text ?? "the leader is busy; try again"}`;
+    return { status: reason?.isLasting ? "ErrLevel" : "ErrBusy", text };
   }
 
   /**
@@ -120,14 +120,14 @@ export class FeatureLevelRaiser {
    * operator must upgrade a member, raise `levelMax` or finalize the upgrade. Otherwise it is ErrBusy, and clients retry.
    */
   refusalOf(level: FeatureLevel): Refusal {
-    const obstacle = this.#obstacleTo(level);
-    const steps = obstacle === undefined ? [] : [obstacle.text];
+    const reason = this.#reasonAgainst(level);
+    const steps = reason === undefined ? [] : [reason.text];
     const isWaiting =
       level > Math.max(lastImmediateLevel, this.inLog) && (!this.#hasWaited || this.#isAwaitingOthers);
     if (isWaiting) steps.push(`run ${finalizeCommand}, after which the members cannot be rolled back`);
     const why = steps.join(", and then ") || "the level rises in a moment: try again";
     const text = `The request needs level ${level}, and the cluster has level ${this.#options.machine.featureLevel}: ${why}`;
-    return { status: isWaiting || obstacle?.isLasting ? "ErrLevel" : "ErrBusy", text };
+    return { status: isWaiting || reason?.isLasting ? "ErrLevel" : "ErrBusy", text };
   }
 
   get #hasWaited(): boolean {
@@ -135,7 +135,7 @@ export class FeatureLevelRaiser {
   }
 
   #mayPropose(level: FeatureLevel): boolean {
-    return this.#options.driver.isReady && this.inLog < level && this.#obstacleTo(level) === undefined;
+    return this.#options.driver.isReady && this.inLog < level && this.#reasonAgainst(level) === undefined;
   }
 
   #propose(level: FeatureLevel): boolean {
@@ -178,7 +178,7 @@ export class FeatureLevelRaiser {
   }
 
   /** Returns why the cluster's feature level cannot be raised to `level` now, or undefined if it can. */
-  #obstacleTo(level: FeatureLevel): Obstacle | undefined {
+  #reasonAgainst(level: FeatureLevel): Reason | undefined {
     const { members, supportedBy, levelMax, raft } = this.#options;
     const { list } = members();
     // Find the members that do not support the feature level `level`. If a member is not connected, take its highest
@@ -211,17 +211,17 @@ interface Refusal {
 }
 
 /** A reason why the cluster's feature level cannot rise. */
-interface Obstacle {
+interface Reason {
   readonly text: string;
   /** True if an operator must act, for example upgrade a member, before the feature level can rise. */
   readonly isLasting: boolean;
 }
 
-function lasting(text: string): Obstacle {
+function lasting(text: string): Reason {
   return { text, isLasting: true };
 }
 
-function passing(text: string): Obstacle {
+function passing(text: string): Reason {
   return { text, isLasting: false };
 }
 

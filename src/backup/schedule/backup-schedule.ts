@@ -17,7 +17,7 @@ import {
   type Shift,
 } from "./backup-member.ts";
 import { begunAnew, isBroken, type SharedRecord } from "./backup-record.ts";
-import { agreeOnKey, keyObstacleOf, lacksKey, type VoterAnswer } from "./key-agreement.ts";
+import { agreeOnKey, keyErrorOf, lacksKey, type VoterAnswer } from "./key-agreement.ts";
 
 /** What another member has answered. `status` is undefined if it has no setting `backup`. */
 export interface PeerBackups {
@@ -123,7 +123,7 @@ export class BackupSchedule {
     const problem =
       backupMember?.problem ??
       (backupMember?.role === "saving" ? undefined : this.#trouble?.problem) ??
-      (member() && keyObstacleOf(keys, this.#voters, record)) ??
+      (member() && keyErrorOf(keys, this.#voters, record)) ??
       (continuousMs === this.#continuousMs ? undefined : levelProblem);
     const role = this.#shift && (backupMember?.role ?? "starting");
     return {
@@ -236,10 +236,7 @@ export class BackupSchedule {
       otherBackupMembers: async () => {
         await this.#askPeers();
         if (claim.backupMember?.role === "saving") this.#trouble = undefined;
-        if (
-          claim.continuousMs !== this.#continuousMs ||
-          keyObstacleOf(keys, this.#voters, record) !== undefined
-        )
+        if (claim.continuousMs !== this.#continuousMs || keyErrorOf(keys, this.#voters, record) !== undefined)
           claim.backupMember?.finish();
         return this.#others;
       },
@@ -295,7 +292,7 @@ export class BackupSchedule {
     }
     const isFree = this.#others.every((role) => role === "failing" || role === "relieved");
     if (!isFree) this.#idleLooks = 0;
-    return isFree && keyObstacleOf(keys, this.#voters, record) === undefined;
+    return isFree && keyErrorOf(keys, this.#voters, record) === undefined;
   }
 
   #noteSaved(revision: number, atMs: number): void {

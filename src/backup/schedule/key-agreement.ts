@@ -21,7 +21,7 @@ export function lacksKey(own: KeyFile, voters: readonly VoterAnswer[], record: S
 }
 
 /** Returns why a member with these keys must not save, or undefined if it may. */
-export function keyObstacleOf(
+export function keyErrorOf(
   own: KeyFile,
   voters: readonly VoterAnswer[],
   record: SharedRecord,

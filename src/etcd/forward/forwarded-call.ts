@@ -46,7 +46,7 @@ export class ForwardedCall {
   readonly #source: EtcdSource;
   readonly #deadlineMs: number;
   /** What the caller is told if the time ends before the request has left. */
-  #obstacle: Error = errors.timedOut;
+  #lastError: Error = errors.timedOut;
 
   /** Only if `forwards(call)`. */
   constructor(call: GrpcCall, caller: AsyncCaller = call) {
@@ -123,7 +123,7 @@ export class ForwardedCall {
       if (this.#caller.isGone) throw errors.canceled;
       if (users.meta.isEnabled) throw usersAreOn;
       if (hasHalted(standby.record)) throw ownError(code.failedPrecondition, trouble!.text);
-      if (this.#leftMs <= 0) throw this.#obstacle;
+      if (this.#leftMs <= 0) throw this.#lastError;
       const { link } = members;
       if (link?.clusterId === other!.clusterId && db.knowsLeader) {
         if (isTooOld(link)) throw tooOld;
@@ -131,7 +131,8 @@ export class ForwardedCall {
       }
       if (tries > 0) await this.#untilChange(undefined, retryMs);
       // Without a leader here, etcd would do a write whose answer cannot be given.
-      if (!db.knowsLeader) this.#obstacle = new ServiceError("ErrWrongLeader", "This member knows no leader");
+      if (!db.knowsLeader)
+        this.#lastError = new ServiceError("ErrWrongLeader", "This member knows no leader");
       else
         await this.#untilChange(
           members
@@ -145,7 +146,7 @@ export class ForwardedCall {
   #note(error: unknown): void {
     if (!(error instanceof SourceError)) throw error;
     if (error.trouble.kind !== "unreachable") throw ownError(code.failedPrecondition, error.message);
-    this.#obstacle = ownError(code.unavailable, error.message);
+    this.#lastError = ownError(code.unavailable, error.message);
   }
 
   /** If etcd turns users on, it must not take a caller for the standby's user, not even until the standby knows of it. */
@@ -156,7 +157,7 @@ export class ForwardedCall {
 
   #leave(link: MemberLink, { message }: RemoteError): void {
     link.retire();
-    this.#obstacle = ownError(code.unavailable, `Cannot reach etcd (${link.name}: ${message})`);
+    this.#lastError = ownError(code.unavailable, `Cannot reach etcd (${link.name}: ${message})`);
   }
 
   #unknown({ message }: RemoteError): ServiceError {
@@ -199,7 +200,7 @@ export class ForwardedCall {
   async #outlastFence(refusal: RemoteError): Promise<void> {
     const { standby } = this.#member;
     await this.#catchUp();
-    this.#obstacle = ownError(
+    this.#lastError = ownError(
       code.unavailable,
       'etcd is fenced, and the promotion has not ended; see "kvraft status"',
     );

@@ -154,7 +154,7 @@ export class Formation {
   }
 
   /** What a server with `rejoin` waits for. */
-  get obstacle(): string {
+  get waitReason(): string {
     return this.#waitingFor;
   }
 

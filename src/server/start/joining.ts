@@ -13,7 +13,7 @@ import { ClientEnd } from "../../rpc/client-end.ts";
 import { type SecuredDialer, withCredentials } from "../../rpc/dial-credentials.ts";
 import { makeHello, noId } from "../../rpc/hello.ts";
 import { method } from "../../rpc/method.ts";
-import { Obstacles } from "./obstacles.ts";
+import { JoinErrors } from "./join-errors.ts";
 
 export interface JoiningOptions {
   readonly env: { readonly clock: Clock; readonly net: SecuredDialer };
@@ -35,7 +35,7 @@ export interface JoiningOptions {
   /** If true, the server joins only if a member is reserved for it. */
   readonly needsReservation?: boolean;
   /** What an earlier attempt has met, and logged. */
-  readonly obstacles?: Obstacles;
+  readonly errors?: JoinErrors;
 }
 
 /** The delay before an unsuccessful join request is retried, in ms. */
@@ -67,13 +67,13 @@ export class Joining<Joined> {
   /** The index of the server that `#nextServer` chose last, among the known servers. */
   #at = 0;
   readonly #scope: Scope;
-  readonly obstacles: Obstacles;
+  readonly errors: JoinErrors;
 
   constructor(call: AdminCall<Join, Joined>, options: JoiningOptions) {
     this.#call = call;
     this.#options = options;
     this.#scope = new Scope(options.env.clock);
-    this.obstacles = options.obstacles ?? new Obstacles();
+    this.errors = options.errors ?? new JoinErrors();
     this.#asked = options.via()[0]!;
     this.#end = this.#endAt(this.#asked);
   }
@@ -200,7 +200,7 @@ export class Joining<Joined> {
 
   #tell(line: string, isAnswer = false): void {
     const asked = formatAddress(this.#asked);
-    if (!this.obstacles.note(asked, line, isAnswer)) return;
+    if (!this.errors.note(asked, line, isAnswer)) return;
     const aim = this.#call.id === method.approval ? "for approval to set the data folder aside," : "to join";
     this.#options.log(`waiting ${aim} through ${asked}: ${line}`);
   }

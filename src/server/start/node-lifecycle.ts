@@ -38,8 +38,8 @@ import { Formation, foundingServers } from "./formation.ts";
 import { answerFormed, formatServer, isSeeded, reservedFor } from "./formation-answers.ts";
 import { Majority } from "./formation-majority.ts";
 import type { FormReply, FormRequest } from "./formation-messages.ts";
+import { JoinErrors } from "./join-errors.ts";
 import { Joining, type JoiningOptions, joinRetryMs } from "./joining.ts";
-import { Obstacles } from "./obstacles.ts";
 import { Seed } from "./seed.ts";
 
 export interface NodeLifecycleOptions {
@@ -98,7 +98,7 @@ export class NodeLifecycle {
   /** Outlives each `Formation`, because it remembers who has data. */
   readonly #majority: Majority;
   /** Outlives each `Joining`, because a server that cannot join searches for its cluster again and again. */
-  #joinObstacles = new Obstacles();
+  #joinErrors = new JoinErrors();
   /** From the start of a standby's seed until its node runs. */
   #seed: Seed | undefined;
   #timer: Timer | undefined;
@@ -148,8 +148,8 @@ export class NodeLifecycle {
   /** `stage`, with the last refusal of another server. */
   get problem(): string | undefined {
     const { stage } = this;
-    const obstacle = this.#asking instanceof Joining && this.#asking.obstacles.main;
-    return stage !== undefined && obstacle ? `${stage}: ${obstacle}` : stage;
+    const waitReason = this.#asking instanceof Joining && this.#asking.errors.main;
+    return stage !== undefined && waitReason ? `${stage}: ${waitReason}` : stage;
   }
 
   /** What this server does to become a voter. Empty if it is a member, and has nothing to wait for. */
@@ -157,9 +157,9 @@ export class NodeLifecycle {
     const { problem } = this;
     if (this.#seed !== undefined) return { Seeding: this.#seed.stage };
     if (this.servingNode !== undefined) return { Rejoining: problem };
-    const obstacle = !this.#formation?.obstacle && this.#joinObstacles.main;
-    if (problem === undefined && obstacle)
-      return { Joining: `This server waits to join its cluster: ${obstacle}` };
+    const waitReason = !this.#formation?.waitReason && this.#joinErrors.main;
+    if (problem === undefined && waitReason)
+      return { Joining: `This server waits to join its cluster: ${waitReason}` };
     if (this.#formation !== undefined) return { Forming: problem ?? formingMessage };
     return problem === undefined ? { Joining: formingMessage } : { Rejoining: problem };
   }
@@ -180,7 +180,7 @@ export class NodeLifecycle {
     const node = this.servingNode;
     if (node !== undefined) return stageOfLearner(node.replica.members.inForce, this.identity.nodeId);
     if (this.#formation !== undefined)
-      return `This server waits for ${this.#formation.obstacle || "the other servers"}`;
+      return `This server waits for ${this.#formation.waitReason || "the other servers"}`;
     return this.#state.kind !== "open"
       ? "The data folder is damaged or outdated, and this server waits for approval to set it aside. If no " +
           "majority is left to give it, start the furthest sound member with --force-new-cluster"
@@ -403,7 +403,7 @@ export class NodeLifecycle {
       return this.#askApproval(loss);
     }
     this.#state = { kind: "running", folder, node };
-    this.#joinObstacles = new Obstacles();
+    this.#joinErrors = new JoinErrors();
     if (mark?.stage === "retired" && mark.oldId === identity.nodeId) node.replica.metDamage(damageOf(mark));
     else if (mark !== undefined) removeMark(env.disk, config.dataDir);
     // When clients connect again, the handshake gives them the cluster id and the members.
@@ -492,7 +492,7 @@ export class NodeLifecycle {
         via: () => via,
         nodeId: this.identity.nodeId,
         needsReservation,
-        obstacles: this.#joinObstacles,
+        errors: this.#joinErrors,
         rejoin,
         ...(clusterId && { clusterId }),
       },

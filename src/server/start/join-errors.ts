@@ -1,9 +1,9 @@
 /** Why the last request to each server has not succeeded. */
-export class Obstacles {
+export class JoinErrors {
   /** By address, the newest last. */
   readonly #all = new Map<string, { readonly line: string; readonly isAnswer: boolean }>();
 
-  /** An answer says more than a server that is out of reach. Empty if there is no obstacle. */
+  /** An answer says more than a server that is out of reach. Empty if there is no error. */
   get main(): string {
     const all = [...this.#all.values()];
     return (all.findLast(({ isAnswer }) => isAnswer) ?? all.at(-1))?.line ?? "";
