@@ -16,7 +16,7 @@ export interface FileHead
   extends Moment,
     StateMark,
     Partial<Pick<Increment, "chain" | "stamp" | "bytesBefore">> {
-  readonly flaw?: undefined;
+  readonly errorKind?: undefined;
   readonly checksum: string;
   readonly writer?: Writer | undefined;
   /** Only a full backup has it. */
@@ -24,7 +24,7 @@ export interface FileHead
 }
 
 export interface UnreadHead {
-  readonly flaw: "missing" | "damaged" | "archived" | "no key" | "too new";
+  readonly errorKind: "missing" | "damaged" | "archived" | "no key" | "too new";
   readonly problem: string;
 }
 
@@ -42,8 +42,8 @@ export class FileHeads {
 
   /** Rejects only if the storage fails. */
   async read(name: string): Promise<FileHead | UnreadHead> {
-    const head = this.#heads.get(name) ?? (await this.#fetch(name).catch(flawOf));
-    if (head.flaw === undefined) this.#heads.set(name, head);
+    const head = this.#heads.get(name) ?? (await this.#fetch(name).catch(unreadHeadOf));
+    if (head.errorKind === undefined) this.#heads.set(name, head);
     return head;
   }
 
@@ -54,7 +54,7 @@ export class FileHeads {
       if (!(error instanceof KvraftError)) throw error;
       return undefined;
     });
-    return head !== undefined && head.flaw === undefined ? head : undefined;
+    return head !== undefined && head.errorKind === undefined ? head : undefined;
   }
 
   async readAll(names: readonly string[]): Promise<(FileHead | UnreadHead)[]> {
@@ -71,7 +71,7 @@ export class FileHeads {
   async #fetch(name: string): Promise<FileHead | UnreadHead> {
     const storage = await this.#storage();
     const listed = name.endsWith(incrementEnding) ? parseIncrementName(name) : undefined;
-    const missing = { flaw: "missing", problem: "it is gone" } as const;
+    const missing = { errorKind: "missing", problem: "it is gone" } as const;
     if (listed !== undefined) {
       const content = await storage.read(name);
       if (content === undefined) return missing;
@@ -101,18 +101,18 @@ export class FileHeads {
 export function isGone(storage: Pick<BackupStorage, "readStart">, name: string): Promise<boolean> {
   return storage.readStart(name, 1).then(
     (start) => start === undefined,
-    (error: unknown) => flawOf(error).flaw === "missing",
+    (error: unknown) => unreadHeadOf(error).errorKind === "missing",
   );
 }
 
 /** Returns what an error says of the file that was read. Throws it again if it is about the storage. */
-export function flawOf(error: unknown): UnreadHead {
-  if (error instanceof DecodeError) return { flaw: "damaged", problem: error.message };
+export function unreadHeadOf(error: unknown): UnreadHead {
+  if (error instanceof DecodeError) return { errorKind: "damaged", problem: error.message };
   if (!(error instanceof KvraftError)) throw error;
   const { problem } = explanationOf(error);
-  if (error instanceof ArchivedFile) return { flaw: "archived", problem: "it lies in cold storage" };
-  if (error instanceof KeyMissing) return { flaw: "no key", problem };
-  if (error.code === "CORRUPTION") return { flaw: "damaged", problem };
-  if (error.code === "FORMAT" || error.code === "LEVEL") return { flaw: "too new", problem };
+  if (error instanceof ArchivedFile) return { errorKind: "archived", problem: "it lies in cold storage" };
+  if (error instanceof KeyMissing) return { errorKind: "no key", problem };
+  if (error.code === "CORRUPTION") return { errorKind: "damaged", problem };
+  if (error.code === "FORMAT" || error.code === "LEVEL") return { errorKind: "too new", problem };
   throw error;
 }

@@ -133,6 +133,6 @@ function sizeOf({ name, value }: HeaderField): number {
   return name.length + value.length + 32;
 }
 
-function malformed(flaw: string): ConnectionError {
-  return new ConnectionError(errorCode.compression, `a header block ${flaw}`);
+function malformed(error: string): ConnectionError {
+  return new ConnectionError(errorCode.compression, `a header block ${error}`);
 }

@@ -7,7 +7,7 @@ import type { Backup } from "../backup.ts";
 import type { Moment } from "../backup-name.ts";
 import type { BackupReader, CheckedBackup } from "../backup-reader.ts";
 import { BackupWriter } from "../backup-writer.ts";
-import { flawOf } from "../file-heads.ts";
+import { unreadHeadOf } from "../file-heads.ts";
 import type { ListedIncrement } from "./chains.ts";
 import { FoldedState } from "./folded-state.ts";
 import { changesOfIncrement, type Increment } from "./increment.ts";
@@ -57,8 +57,8 @@ export class Fold implements Disposable {
       try {
         if (!this.#apply(decodeListed(file, await content))) return;
       } catch (error) {
-        const { flaw, problem: why } = flawOf(error);
-        if (flaw !== "damaged") throw error;
+        const { errorKind, problem: why } = unreadHeadOf(error);
+        if (errorKind !== "damaged") throw error;
         // The way out that the error below names must not fail at the same file.
         if (this.#mark === before && hasReached(this.#link, this.#point)) return;
         const problem = `the increment "${storage.addressOf(file.name)}" cannot be used (${why})`;

@@ -4,7 +4,7 @@ import { encodeStateChange } from "../../kv/history/change-codec.ts";
 import { type Bytes, equalBytes } from "../../lib/bytes.ts";
 import { ByteWriter } from "../../lib/codec.ts";
 import { clusterKeyOf, type Moment } from "../backup-name.ts";
-import { FileHeads, flawOf } from "../file-heads.ts";
+import { FileHeads, unreadHeadOf } from "../file-heads.ts";
 import { hasCommitted } from "../writer.ts";
 import { type Chain, endOfChain, lastNameOf, splitBranches } from "./chains.ts";
 import { changesOfIncrement } from "./increment.ts";
@@ -190,7 +190,7 @@ export class Lineage {
       }
       return (await others.next()).value?.moment ?? "equal";
     } catch (error) {
-      if (flawOf(error).flaw === "no key" && a.name === b.name) throw error;
+      if (unreadHeadOf(error).errorKind === "no key" && a.name === b.name) throw error;
       return "unreadable";
     }
   }

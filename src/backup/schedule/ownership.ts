@@ -33,20 +33,20 @@ export const writersMax = 256;
 export async function forkIn(listedFile: ListedFile, own: OwnState): Promise<string | undefined> {
   const why = await evidenceIn(listedFile, own);
   const { name, head } = listedFile;
-  const host = head.flaw === undefined ? head.writer?.host : undefined;
+  const host = head.errorKind === undefined ? head.writer?.host : undefined;
   return why && `${name}${host === undefined ? "" : `, saved by ${withoutControls(host)},`} ${why}`;
 }
 
 async function evidenceIn(listedFile: ListedFile, own: OwnState): Promise<string | undefined> {
   const [{ head, isNew }, { record, source }, key] = [listedFile, own, clusterKeyOf(own.cluster)];
   if (clusterKeyOf(listedFile.cluster) !== key)
-    return head.flaw === undefined && head.writer?.parents?.includes(key)
+    return head.errorKind === undefined && head.writer?.parents?.includes(key)
       ? "has forked from this cluster"
       : undefined;
   const unknownChanges = "has changes that this cluster never had";
   if (listedFile.revision > source.revision) return unknownChanges;
-  if (head.flaw !== undefined)
-    return isNew && head.flaw === "no key" ? "is encrypted with another key" : undefined;
+  if (head.errorKind !== undefined)
+    return isNew && head.errorKind === "no key" ? "is encrypted with another key" : undefined;
   if (!isOwnWriter(head, record)) return "was not written by this cluster";
   // The original's backup member has a writer that its copy knows. But the copy has elected a leader since, or has other
   // times.

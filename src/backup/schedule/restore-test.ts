@@ -20,7 +20,7 @@ import { BackupReader } from "../backup-reader.ts";
 import { type Chain, chainsOf } from "../chain/chains.ts";
 import { Fold } from "../chain/fold.ts";
 import { latestPoint } from "../chain/point.ts";
-import { flawOf, isGone } from "../file-heads.ts";
+import { isGone, unreadHeadOf } from "../file-heads.ts";
 import { type JobHost, toEnd } from "./backup-job.ts";
 import type { LastBackup } from "./backup-record.ts";
 import type { JobSetup } from "./job-storage.ts";
@@ -167,15 +167,16 @@ class RestoreTest {
       return await test();
     } catch (error) {
       const isMissing = error instanceof KvraftError && error.code === "NOT_FOUND";
-      const { flaw } = isMissing ? { flaw: "missing" } : flawOf(error);
+      const { errorKind } = isMissing ? { errorKind: "missing" } : unreadHeadOf(error);
       const isPresent = chain.name === formatBackupName(this.#order.full);
       // Its owner has put an old backup away, or has given up its key.
       if (
         !isPresent &&
-        (flaw === "archived" || (flaw === "no key" && chain.full.revision <= this.#order.keyRevision))
+        (errorKind === "archived" ||
+          (errorKind === "no key" && chain.full.revision <= this.#order.keyRevision))
       )
         return passed;
-      if (flaw === "archived" || flaw === "too new") throw error;
+      if (errorKind === "archived" || errorKind === "too new") throw error;
       const { action, problem } = explanationOf(error as KvraftError);
       return failed(
         chain.name!,

@@ -56,11 +56,11 @@ async function ageOfSuccessor(
   const own = await heads.read(chain.name!);
   for (const { name, full } of newer) {
     const head = await heads.read(name!);
-    if (head.flaw === "missing" || head.flaw === "damaged") continue;
+    if (head.errorKind === "missing" || head.errorKind === "damaged") continue;
     // At one revision, a wrong clock puts the names out of order.
-    if (head.flaw === undefined && own.flaw === undefined && head.index < own.index) continue;
+    if (head.errorKind === undefined && own.errorKind === undefined && head.index < own.index) continue;
     // Only the commit of a writer makes the lease time of an idle cluster's backup recent.
-    if (head.flaw === undefined && head.writer !== undefined) return Math.max(0, leaseMs - head.clockMs);
+    if (head.errorKind === undefined && head.writer !== undefined) return Math.max(0, leaseMs - head.clockMs);
     if (full.timeMs <= wallMs) return wallMs - full.timeMs;
   }
   return undefined;

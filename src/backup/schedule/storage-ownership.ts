@@ -120,7 +120,7 @@ export class StorageOwnership {
     // Only a file from before the last change of the key can be ours although it cannot be read.
     const closed = listedFiles.find(
       ({ head, isNew, revision }) =>
-        !isNew && head.flaw === "no key" && revision > (keyChange?.revision ?? 0),
+        !isNew && head.errorKind === "no key" && revision > (keyChange?.revision ?? 0),
     );
     for (const full of fulls) {
       const name = formatBackupName(full);

@@ -201,9 +201,14 @@ export class StorageWatch {
     const names = [file.name, lastNameOf(chain)];
     const [first, last] = await this.#heads.readAll(names);
     for (const [at, head] of [first!, last!].entries())
-      if (head.flaw === "damaged" || head.flaw === "missing")
+      if (head.errorKind === "damaged" || head.errorKind === "missing")
         return `${storage.addressOf(names[at]!)} cannot be used: ${head.problem}`;
-    if (first === undefined || last === undefined || first.flaw !== undefined || last.flaw !== undefined)
+    if (
+      first === undefined ||
+      last === undefined ||
+      first.errorKind !== undefined ||
+      last.errorKind !== undefined
+    )
       return undefined;
     if ((last.chain ?? first.checksum) !== first.checksum)
       return `${address} is not the backup that its increments follow`;

@@ -51,7 +51,10 @@ export const snapshotListCommand: Command = {
         const lineage = new Lineage(storage);
         const forks = (await forkSidesOf(chains, lineage)).map(forkOf);
         const last = chains.at(-1)?.name;
-        if (last !== undefined && (await lineage.heads.read(last).catch(() => undefined))?.flaw === "no key")
+        if (
+          last !== undefined &&
+          (await lineage.heads.read(last).catch(() => undefined))?.errorKind === "no key"
+        )
           context.stderr.write(
             "the backups are encrypted, so forks show only with their key: add --backup-key\n",
           );

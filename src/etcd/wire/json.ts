@@ -60,7 +60,7 @@ export function descriptorOf(name: MessageName): DescMessage {
   return registry.getMessage(name)!;
 }
 
-/** Takes both spellings of a field, and ignores unknown fields, as etcd does. Throws an Error for any other flaw. */
+/** Takes both spellings of a field, and ignores unknown fields, as etcd does. Throws an Error for any other error. */
 export function decodeJson<Name extends MessageName>(name: Name, json: JsonValue): Message<Name> {
   const message: unknown = fromJson(descriptorOf(name), json, { ignoreUnknownFields: true });
   return message as Message<Name>;

@@ -33,7 +33,7 @@ export const canaries = {
   },
   "rotation goes by the clock": {
     file: "src/backup/schedule/rotation.ts",
-    from: "if (head.flaw === undefined && head.writer !== undefined)",
+    from: "if (head.errorKind === undefined && head.writer !== undefined)",
     to: "if (false)",
     seed: 1,
     noticed: /^3: the window has shrunk/m,

@@ -42,6 +42,6 @@ test.each([{ id: "00000000000000b2" }, { number: 3 }])(
 );
 
 test("a file under an unknown key shows a fork only if it is new", async () => {
-  expect(await judge({ flaw: "no key" })).toContain("is encrypted with another key");
-  expect(await judge({ flaw: "no key" }, { isNew: false })).toBeUndefined();
+  expect(await judge({ errorKind: "no key" })).toContain("is encrypted with another key");
+  expect(await judge({ errorKind: "no key" }, { isNew: false })).toBeUndefined();
 });

@@ -66,7 +66,7 @@ test("a damaged chain neither counts nor covers the window", async () => {
   ];
   expect(await going(2, chains)).toEqual([1, "in 0.5h"]);
   expect(await going(2, chains, { damaged: ["2"] })).toEqual(["in 0.5h"]);
-  expect(await going(2, chains.with(1, [2, 2, { flaw: "damaged" }]))).toEqual(["in 0.5h"]);
+  expect(await going(2, chains.with(1, [2, 2, { errorKind: "damaged" }]))).toEqual(["in 0.5h"]);
   expect(await going(2, chains, { damaged: ["2", "3"] })).toEqual([]);
 });
 
