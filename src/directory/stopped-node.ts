@@ -70,7 +70,7 @@ export class StoppedNode {
    */
   readonly uncommitted: EntryRange | undefined;
   /** Warnings that this data folder may have lost writes or hold a wrong state. If there are any, prefer another node. */
-  readonly doubts: readonly string[];
+  readonly warnings: readonly string[];
   readonly #options: StoppedNodeOptions;
   readonly #opened: HeldFolder;
   readonly #log: Persister;
@@ -153,7 +153,7 @@ export class StoppedNode {
       this.#target = options.withUncommitted ? lastIndex : Math.min(known, lastIndex);
       const refused =
         objection === undefined ? [] : [`no server starts on this directory: ${objection.problem}`];
-      this.doubts = [...refused, ...doubtsAbout(env.disk, folder, this.#log.lastBatch)];
+      this.warnings = [...refused, ...warningsAbout(env.disk, folder, this.#log.lastBatch)];
     } catch (error) {
       this.#store.close();
       this.#log.close();
@@ -302,20 +302,20 @@ function replayOf(machine: StateMachine): Replay {
  * refuse to start on such a folder. But a backup continues with these warnings, because this folder may be the last copy of
  * the data.
  */
-function doubtsAbout(disk: Disk, folder: string, lastBatch: number): string[] {
-  const doubts: string[] = [];
+function warningsAbout(disk: Disk, folder: string, lastBatch: number): string[] {
+  const warnings: string[] = [];
   const quarantine = quarantineOf(disk, folder);
   if (quarantine !== undefined) {
     const what =
       quarantine.what === "state" ? "its state is wrong" : "it lacks writes that were acknowledged";
-    doubts.push(`"${folder}" was given up, because ${what}: use another node's folder if there is one`);
+    warnings.push(`"${folder}" was given up, because ${what}: use another node's folder if there is one`);
   }
   if (lastBatch < logBatchOf(disk, folder))
-    doubts.push(
+    warnings.push(
       `the log in "${folder}" was longer: its newest files are missing, or were set back, and acknowledged writes with ` +
         "them; put the files back, or use another node's folder if there is one",
     );
-  return doubts;
+  return warnings;
 }
 
 /**

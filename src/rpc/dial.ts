@@ -115,13 +115,13 @@ class Dial<Context> implements ConnectionOwner<Context> {
     if (frame.kind !== frameKind.helloReply) throw new DecodeError("the first frame is no answer to a hello");
     const reply = decodeHelloReply(frame.reader());
     const refusal = refusalOf(this.#hello, reply);
-    const doubt = this.#doubtAbout(connection, reply, frame.body());
-    if (doubt !== undefined && refusal === undefined)
-      return this.#distrust(`Cannot use ${this.#name}: ${doubt}`);
+    const authenticationError = this.#authenticationErrorOf(connection, reply, frame.body());
+    if (authenticationError !== undefined && refusal === undefined)
+      return this.#distrust(`Cannot use ${this.#name}: ${authenticationError}`);
     if (refusal !== undefined) {
       this.#drop(refusal);
       const text = `${this.#name} refused the connection: ${refusal}`;
-      if (doubt !== undefined || reply.code === "credentials") return this.#distrust(text);
+      if (authenticationError !== undefined || reply.code === "credentials") return this.#distrust(text);
       this.#finish({ ok: false, reason: "refused", kind: "answer", text, reply });
       return;
     }
@@ -206,7 +206,11 @@ class Dial<Context> implements ConnectionOwner<Context> {
   }
 
   /** Authenticates the server's handshake reply. Returns an error text on failure, otherwise undefined. */
-  #doubtAbout(connection: Connection<Context>, reply: HelloReply, body: Bytes): string | undefined {
+  #authenticationErrorOf(
+    connection: Connection<Context>,
+    reply: HelloReply,
+    body: Bytes,
+  ): string | undefined {
     const { keys, check } = this.#net.credentials ?? {};
     if (keys !== undefined) {
       const exchange = this.#exchange;

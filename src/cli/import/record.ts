@@ -77,10 +77,12 @@ export function putOfAny(
     return foreignPut(fields, format, reading, line);
   }
   if (origin !== undefined && named !== "kvraft") {
-    const doubt = `the record has fields of ${origin.format}, which writes base64`;
+    const warning = `the record has fields of ${origin.format}, which writes base64`;
     if (named === undefined && !isLine && reading.format !== "yaml")
-      throw damaged(`${doubt}, and others; give --format ${origin.format} to decode it, or --format kvraft`);
-    reading.warn(line, `${doubt}, but is stored as it is written; --format ${origin.format} decodes it`);
+      throw damaged(
+        `${warning}, and others; give --format ${origin.format} to decode it, or --format kvraft`,
+      );
+    reading.warn(line, `${warning}, but is stored as it is written; --format ${origin.format} decodes it`);
   }
   reading.format ??= isLine ? "kvraft" : "json";
   return importedPutOf(fields, reading, line, textOf);

@@ -103,12 +103,12 @@ async function editAndStore(
       printDone(context, settings, "not changed", { ok: true, changed: false });
       return undefined;
     }
-    const doubt = flags.has("yes") ? undefined : doubtOf(old, value);
-    if (doubt !== undefined) {
-      const question = `${doubt}. Store it anyway, or edit again? [y/e/N] `;
+    const warning = flags.has("yes") ? undefined : warningOf(old, value);
+    if (warning !== undefined) {
+      const question = `${warning}. Store it anyway, or edit again? [y/e/N] `;
       const answer = context.stdin.isTerminal ? await context.ask(question) : "";
       if (/^e(dit)?$/i.test(answer.trim())) continue;
-      if (!isYes(answer)) return { code: "NotConfirmed", reason: `${doubt}; --yes stores it` };
+      if (!isYes(answer)) return { code: "NotConfirmed", reason: `${warning}; --yes stores it` };
     }
     const revision = await store(client, key, value, record);
     if (revision === undefined)
@@ -179,7 +179,7 @@ function hasContent(file: EditedFile, content: Bytes): boolean {
 }
 
 /** In git and kubectl, an emptied file means "cancel". */
-function doubtOf(old: Bytes, value: Bytes): string | undefined {
+function warningOf(old: Bytes, value: Bytes): string | undefined {
   if (value.length === 0) return "the file is empty";
   return isDocument(old) && !isJson(value) ? "the JSON is not valid any more" : undefined;
 }

@@ -32,7 +32,7 @@ export async function checkDocument(
   layout: DocumentLayout,
 ): Promise<number> {
   const clashOf = { keys: () => undefined, variables: sameNames(), nested: keysAsFolders() }[layout.names];
-  const doubts = new Map<string, { shown: string[]; count: number }>();
+  const warnings = new Map<string, { shown: string[]; count: number }>();
   let [count, expiring] = [0, 0];
   for await (const record of records) {
     const { key, value, lease, expires } = record;
@@ -40,15 +40,15 @@ export async function checkDocument(
     if (name === undefined) continue;
     const problem = layout.format.problemOf(name, value) ?? clashOf(name, key);
     if (problem !== undefined) throw cannotExport(key, problem);
-    for (const text of layout.format.doubtsOf?.(value) ?? []) {
-      const doubt = doubts.get(text) ?? { shown: [], count: 0 };
-      if (++doubt.count <= shownKeysMax) doubt.shown.push(shown(key));
-      doubts.set(text, doubt);
+    for (const text of layout.format.warningsOf?.(value) ?? []) {
+      const warning = warnings.get(text) ?? { shown: [], count: 0 };
+      if (++warning.count <= shownKeysMax) warning.shown.push(shown(key));
+      warnings.set(text, warning);
     }
     count++;
     if ((lease ?? expires) !== undefined) expiring++;
   }
-  for (const [text, { shown, count }] of doubts)
+  for (const [text, { shown, count }] of warnings)
     tellWarning(
       context,
       `${shown.join(", ")}${count > shown.length ? ` and ${count - shown.length} more` : ""}: ${text}`,

@@ -6,7 +6,7 @@ export interface ExportFormat {
   /** Says why the format cannot hold a key with its value. It quotes no value, which may be secret. */
   problemOf(key: string, value: Bytes): string | undefined;
   /** Says why a reader may get something else from a value than its user expects. */
-  doubtsOf?(value: Bytes): readonly string[];
+  warningsOf?(value: Bytes): readonly string[];
   /** Returns all text from the end of the previous entry to the end of this one. */
   entryOf(key: string, value: Bytes, previous: string | undefined): string;
   /** Returns the text after the last entry. */
@@ -43,10 +43,10 @@ export const exportFormats: ReadonlyMap<string, ExportFormat> = new Map(
         shellVariables.has(key)
           ? "a shell does not keep this variable as text"
           : variableProblemOf(key, value),
-      doubtsOf(value) {
+      warningsOf(value) {
         const text = fromUtf8Strict(value)!;
         const isForShells = dotenvString(text) !== shellString(text);
-        return [...lineBreakDoubts(text), ...(isForShells ? [onlyForShells] : [])];
+        return [...lineBreakWarnings(text), ...(isForShells ? [onlyForShells] : [])];
       },
       entryOf: (key, value) => `${key}=${shellString(fromUtf8Strict(value)!)}\n`,
       endOf: () => "",
@@ -55,7 +55,7 @@ export const exportFormats: ReadonlyMap<string, ExportFormat> = new Map(
       problemOf: (key, value) =>
         variableProblemOf(key, value) ??
         (dotenvString(fromUtf8Strict(value)!) === undefined ? notForDotenv : undefined),
-      doubtsOf: (value) => lineBreakDoubts(fromUtf8Strict(value)!),
+      warningsOf: (value) => lineBreakWarnings(fromUtf8Strict(value)!),
       entryOf: (key, value) => `${key}=${dotenvString(fromUtf8Strict(value)!)}\n`,
       endOf: () => "",
     },
@@ -87,7 +87,7 @@ function variableProblemOf(key: string, value: Bytes): string | undefined {
 }
 
 /** A text of several lines, such as a certificate, is meant to end with a line break. */
-function lineBreakDoubts(text: string): string[] {
+function lineBreakWarnings(text: string): string[] {
   const isOneLine = text.endsWith("\n") && !text.trimEnd().includes("\n");
   return isOneLine ? ["the value ends with a line break; import --trim removes that"] : [];
 }

@@ -171,9 +171,9 @@ export class ReplSession {
   tell(error: unknown): void {
     const context = { stderr: stderrFor(this.#format, this.#context.stderr) };
     if (reportedCodeOf(error) !== "Closed") return tellError(context, error);
-    const doubt =
+    const warning =
       failedOutcomeOf(error) === "unknown" ? "; the command may have taken effect, or still may" : "";
-    tellError(context, new Interruption(exitStatus.interrupted), doubt);
+    tellError(context, new Interruption(exitStatus.interrupted), warning);
   }
 
   /** Throws a KvraftError if a quote or a transaction is still open. Call this after the last line of a script. */

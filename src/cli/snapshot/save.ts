@@ -213,7 +213,7 @@ async function saveFolder(
   const env = { disk: new BunDisk(), tables: new SqliteTables() };
   const node = StoppedNode.open({ env, folder, withUncommitted, report: () => {} });
   try {
-    for (const doubt of node.doubts) note(`warning: ${doubt}`);
+    for (const warning of node.warnings) note(`warning: ${warning}`);
     await replay(context, node);
     const backup = await saving(context, (options) => saveStopped(path, node, options));
     if (node.uncommitted !== undefined) note(uncommittedText(node.uncommitted, withUncommitted));

@@ -17,7 +17,7 @@ import { withClient } from "../with-client.ts";
 import { EventProgram } from "./event-program.ts";
 import { runOnChange } from "./on-change.ts";
 import { waitingForServers } from "./wait-for-servers.ts";
-import { watchDoubts } from "./watch-doubts.ts";
+import { watchWarnings } from "./watch-warnings.ts";
 
 const defaultSettle = "200ms";
 const settleMsMax = 3_600_000;
@@ -99,7 +99,7 @@ export const watchCommand: Command = {
       new EventProgram(call.program, context.stderr, call.settings.encoding, new BunClock(), runTimeoutMs);
     const problem = program?.check();
     if (problem !== undefined) return problem;
-    for (const doubt of watchDoubts(context, call)) tellWarning(context, doubt);
+    for (const warning of watchWarnings(context, call)) tellWarning(context, warning);
     return withClient(context, call.settings, async (client) => {
       const onDelay = (reason: string | undefined) =>
         context.stderr.write(

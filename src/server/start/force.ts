@@ -118,7 +118,7 @@ async function buildSuccessor(
     throw refusal("IDENTITY", config, "its server has joined, but has got no data yet", "Use another member");
   const own = list.find((member) => member.nodeId === nodeId);
   const others = list.filter((member) => member !== own);
-  if (others.length + reserved.length + node.doubts.length === 0) return undefined;
+  if (others.length + reserved.length + node.warnings.length === 0) return undefined;
   const part = immovablePartOf(env.disk, config.dataDir);
   if (part !== undefined)
     throw refusal(
@@ -134,7 +134,7 @@ async function buildSuccessor(
       clusterId,
       others.flatMap((member) => parseAddress(peerAddressIn(member)) ?? []),
     );
-  for (const doubt of node.doubts) report(doubt);
+  for (const warning of node.warnings) report(warning);
   return await buildForcedNode(forcing, node);
 }
 

@@ -45,9 +45,10 @@ const ordinary = [
 
 test.each(["dotenv", "env"])(`%s is read alike by all, and by import; seed ${seed}`, async (format) => {
   await using cluster = await Cluster.start({ nodes: 1 });
-  const { problemOf, doubtsOf } = exportFormats.get(format);
+  const { problemOf, warningsOf } = exportFormats.get(format);
   const isPromised = (text) =>
-    problemOf("A", Buffer.from(text)) === undefined && !doubtsOf(Buffer.from(text)).join().includes("dotenv");
+    problemOf("A", Buffer.from(text)) === undefined &&
+    !warningsOf(Buffer.from(text)).join().includes("dotenv");
   const texts = [
     ...(format === "dotenv" ? ordinary : []),
     ...[...Object.values(awkwardValues), ...mixed].filter(isPromised),
