@@ -10,7 +10,7 @@ import { despiteClock } from "./wrong-clock.ts";
 
 export interface Chosen {
   readonly chain: Chain & { readonly name: string };
-  /** Where the fold ends. */
+  /** Where the replay ends. */
   readonly point: RestorePoint;
 }
 

@@ -17,8 +17,8 @@ import {
   parseBackupName,
 } from "../backup-name.ts";
 import { BackupReader } from "../backup-reader.ts";
+import { ChainReplay } from "../chain/chain-replay.ts";
 import { type Chain, chainsOf } from "../chain/chains.ts";
-import { Fold } from "../chain/fold.ts";
 import { latestPoint } from "../chain/point.ts";
 import { isGone, unreadHeadOf } from "../file-heads.ts";
 import { type JobHost, toEnd } from "./backup-job.ts";
@@ -54,8 +54,8 @@ const passed: TestResult = { outcome: "passed", problem: "" };
 const postponed: TestResult = { outcome: "postponed", problem: "" };
 
 /**
- * Restores the present chain to its end. Then it folds the chain before that up to the present full backup, which must
- * have the same keys and records. After a gap it folds that chain to its end, and without increments it checks the oldest
+ * Restores the present chain to its end. Then it replays the chain before that up to the present full backup, which must
+ * have the same keys and records. After a gap it replays that chain to its end, and without increments it checks the oldest
  * backup. It blocks: see `job-process.ts`.
  */
 export async function runRestoreTest(
@@ -130,12 +130,12 @@ class RestoreTest {
       );
     this.#checkRoom(roomFactor * Math.max(bytesOf(present), bytesOf(other)));
     return this.#judge(present, () =>
-      this.#withFold(present, Infinity, async (fold, reader) => {
+      this.#withReplay(present, Infinity, async (replay, reader) => {
         const path = `${this.#room}/restored`;
-        toEnd(fold.write(path, 0), this.#stepped);
+        toEnd(replay.write(path, 0), this.#stepped);
         if (other === undefined) return passed;
         return this.#judge(other, () =>
-          this.#withFold(other, overlaps ? full.revision : Infinity, async (earlier) =>
+          this.#withReplay(other, overlaps ? full.revision : Infinity, async (earlier) =>
             overlaps ? this.#compare(earlier, reader, other) : passed,
           ),
         );
@@ -185,10 +185,10 @@ class RestoreTest {
     }
   }
 
-  async #withFold(
+  async #withReplay(
     { name, path, stranded }: Chain,
     revision: number,
-    use: (fold: Fold, reader: BackupReader) => Promise<TestResult>,
+    use: (replay: ChainReplay, reader: BackupReader) => Promise<TestResult>,
   ): Promise<TestResult> {
     const storage = this.#storage;
     if (stranded !== undefined)
@@ -196,28 +196,28 @@ class RestoreTest {
     return storage.withFile(name!, async (file) => {
       using opened = new DisposableStack();
       const reader = opened.adopt(new BackupReader(file), (each) => each.close());
-      using fold = new Fold(
+      using replay = new ChainReplay(
         reader,
         toEnd(reader.check(), this.#moved),
         { ...latestPoint, revision },
         this.#room,
       );
-      for await (const _ of fold.read(storage, path)) this.#moved();
-      return await use(fold, reader);
+      for await (const _ of replay.read(storage, path)) this.#moved();
+      return await use(replay, reader);
     });
   }
 
-  #compare(fold: Fold, next: BackupReader, { name }: Chain): TestResult {
-    using folded = fold.keys();
-    let isEqual = fold.moment.revision === next.backup.revision;
+  #compare(replay: ChainReplay, next: BackupReader, { name }: Chain): TestResult {
+    using replayed = replay.keys();
+    let isEqual = replay.moment.revision === next.backup.revision;
     for (const row of next.rows()) {
       if ("storeKey" in row) continue;
-      const { done, value } = folded.next();
+      const { done, value } = replayed.next();
       isEqual &&= !done && equalBytes(value.key, row.key) && isSameRecord(value.record, row);
       if (!isEqual) break;
       this.#stepped();
     }
-    if (isEqual && folded.next().done) return passed;
+    if (isEqual && replayed.next().done) return passed;
     // The key itself may be a secret, and the status is no place for those.
     const problem = `gives other keys at revision ${next.backup.revision} than the next full backup has`;
     return failed(name!, `the chain of ${this.#storage.addressOf(name!)} ${problem}`);

@@ -37,9 +37,9 @@ export const snapshotInspectCommand: Command = {
       throw usageError('snapshot inspect found "", wanted the name of a file', snapshotInspectCommand);
     const access = accessOf(context, call, path, snapshotInspectCommand);
     const point = pointOf(call, snapshotInspectCommand);
-    return withBackup(context, { place: path, access, point }, async ({ checked, folded }) => {
+    return withBackup(context, { place: path, access, point }, async ({ checked, replayed }) => {
       context.stdout.write(
-        call.settings.format === "json" ? jsonLine({ ...checked, point: folded }) : describe(checked),
+        call.settings.format === "json" ? jsonLine({ ...checked, point: replayed }) : describe(checked),
       );
       return exitStatus.done;
     });

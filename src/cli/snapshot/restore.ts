@@ -75,7 +75,7 @@ export const snapshotRestoreCommand: Command = {
     const target = findFolder(env.disk, given.dataDir, "restore into");
     const config = { ...given, dataDir: target.folder };
     const access = accessOf(context, call, path, snapshotRestoreCommand, config.backup);
-    return withBackup(context, { place: path, access, point }, async ({ reader, checked, folded }) => {
+    return withBackup(context, { place: path, access, point }, async ({ reader, checked, replayed }) => {
       reader.checkSizes?.(config.limits.keyBytes);
       const line = new ProgressLine(context.stderr);
       try {
@@ -92,11 +92,11 @@ export const snapshotRestoreCommand: Command = {
           context.stderr.write(
             `replaced an earlier restore for place ${target.identity.place}, which no server had used\n`,
           );
-        if (folded !== undefined && servers.length > 1 && folded.to !== call.flags.get("to"))
-          context.stderr.write(`restore the other servers with --to ${folded.to}\n`);
+        if (replayed !== undefined && servers.length > 1 && replayed.to !== call.flags.get("to"))
+          context.stderr.write(`restore the other servers with --to ${replayed.to}\n`);
         context.stdout.write(
           call.settings.format === "json"
-            ? jsonLine({ dataDir, me, servers: servers.length, keys, revision, checksum, point: folded })
+            ? jsonLine({ dataDir, me, servers: servers.length, keys, revision, checksum, point: replayed })
             : `prepared ${JSON.stringify(dataDir)} with ${keysText(keys)} at revision ${revision}, for place ${me} of ` +
                 `${servers.length}; ${nextStep(servers.length)}\n`,
         );

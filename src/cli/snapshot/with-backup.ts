@@ -6,9 +6,9 @@ import type { Context } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
 import { untilInterrupted } from "../interruption.ts";
 import { tellError } from "../output/messages.ts";
-import type { FoldReport } from "./fold-to-point.ts";
 import type { OpenBackup } from "./open-backup.ts";
 import { type StorageAccess, withBackupFile } from "./places.ts";
+import type { ReplayReport } from "./replay-to-point.ts";
 import { showSteps } from "./show-steps.ts";
 import { receiveThroughFile } from "./through-file.ts";
 
@@ -26,7 +26,7 @@ interface FoundBackup {
   readonly checked: CheckedBackup;
   readonly path: string;
   /** Present if the backup was made from a chain. `path` is then a temporary file. */
-  readonly folded?: FoldReport;
+  readonly replayed?: ReplayReport;
 }
 
 type Use = (found: FoundBackup) => Promise<number>;
@@ -46,19 +46,19 @@ export function withBackup(
     return receiveThroughFile(context, (path) => withFullBackup(context, path, access, use, place));
   }
   if (point === undefined) return withFullBackup(context, place, access, use);
-  const useFolded = async (folder: string, signal: AbortSignal): Promise<number> => {
-    const { foldToPoint } = await import("./fold-to-point.ts");
-    return foldToPoint(context, { place, access, point, folder, signal }).then(
+  const useReplayed = async (folder: string, signal: AbortSignal): Promise<number> => {
+    const { replayToPoint } = await import("./replay-to-point.ts");
+    return replayToPoint(context, { place, access, point, folder, signal }).then(
       ({ path, backup, report }) =>
         withCheckedFile(context, path, path, (found) => {
           signal.throwIfAborted();
-          return use({ ...found, checked: { ...backup, ...found.checked }, folded: report });
+          return use({ ...found, checked: { ...backup, ...found.checked }, replayed: report });
         }),
       (error: unknown) => tellDamage(context, error, (message) => message),
     );
   };
   return inTemporaryFolder(
-    (folder) => untilInterrupted(context, (signal) => useFolded(folder, signal)),
+    (folder) => untilInterrupted(context, (signal) => useReplayed(folder, signal)),
     "kvraft-fold-",
     room,
   );

@@ -1,9 +1,9 @@
 /** A real folder into which clusters in virtual time back up, and the restores from it. */
 import { readdirSync, readFileSync, statSync } from "node:fs";
 import { BackupReader } from "../../../src/backup/backup-reader.ts";
+import { ChainReplay } from "../../../src/backup/chain/chain-replay.ts";
 import { chainsOf } from "../../../src/backup/chain/chains.ts";
 import { ChainChoice } from "../../../src/backup/chain/choice.ts";
-import { Fold } from "../../../src/backup/chain/fold.ts";
 import { latestPoint } from "../../../src/backup/chain/point.ts";
 import { stretchesOf } from "../../../src/backup/chain/spans.ts";
 import { listBackups } from "../../../src/backup/listing.ts";
@@ -109,14 +109,14 @@ export class SharedStore {
     const open = (path) => opened.adopt(new BackupReader(path), (reader) => reader.close());
     await storage.withFile(chain.name, async (path) => {
       const full = open(path);
-      using fold = new Fold(
+      using replay = new ChainReplay(
         full,
         toEnd(full.check(), () => {}),
         point,
         folder,
       );
-      await Array.fromAsync(fold.read(storage, chain.path));
-      toEnd(fold.write(`${folder}/backup`, 0), () => {});
+      await Array.fromAsync(replay.read(storage, chain.path));
+      toEnd(replay.write(`${folder}/backup`, 0), () => {});
     });
     const reader = open(`${folder}/backup`);
     const [backup, rows] = [toEnd(reader.check(), () => {}), [...reader.rows()]];

@@ -9,29 +9,29 @@ import type { BackupReader, CheckedBackup } from "../backup-reader.ts";
 import { BackupWriter } from "../backup-writer.ts";
 import { unreadHeadOf } from "../file-heads.ts";
 import type { ListedIncrement } from "./chains.ts";
-import { FoldedState } from "./folded-state.ts";
 import { changesOfIncrement, type Increment } from "./increment.ts";
 import { hasReached, isBeyond, outOfReach, type RestorePoint } from "./point.ts";
 import { decodeListed, fetchAhead } from "./read-chain.ts";
+import { ReplayedState } from "./replayed-state.ts";
 
 /** The last file of a chain that was applied whole. */
 type Link = Moment & { readonly checksum: string };
 
 /**
- * Folds a full backup and its increments into an ordinary backup: first `read`, then `write`. The result depends only on the
- * chain and the point, so that each server of a new cluster can make it by itself.
+ * Replays a full backup and its increments into an ordinary backup: first `read`, then `write`. The result depends only on
+ * the chain and the point, so that each server of a new cluster can make it by itself.
  */
-export class Fold implements Disposable {
+export class ChainReplay implements Disposable {
   /** The last revision that was applied, and when it was made. */
   moment: Moment;
   incrementCount = 0;
   /** `Writer.host` of the last increment from which anything was applied. */
   host: string | undefined;
-  /** Whether a fold to the revision of `moment` may have later users than this fold to a time. */
+  /** Whether a replay to the revision of `moment` may have later users than this replay to a time. */
   hasSkippedUsers = false;
   readonly #full: CheckedBackup;
   readonly #point: RestorePoint;
-  readonly #state: FoldedState;
+  readonly #state: ReplayedState;
   #link: Link;
   /** That of the last file from which anything was applied. */
   #mark: StateMark;
@@ -41,7 +41,7 @@ export class Fold implements Disposable {
     this.moment = { revision: full.revision, timeMs: Date.parse(full.createdAt) || 0 };
     this.#full = full;
     this.#point = point;
-    this.#state = new FoldedState(reader, folder);
+    this.#state = new ReplayedState(reader, folder);
     this.#link = { ...this.moment, checksum: full.checksum };
     this.#mark = full;
   }

@@ -23,7 +23,7 @@ import type { LastEvent } from "../last-events.ts";
 import { type StateRow, userByte } from "../state-row.ts";
 
 /** A full backup with changes on top. Keys lie in temporary files. Leases and users are in memory, as in a server. */
-export class FoldedState implements Disposable {
+export class ReplayedState implements Disposable {
   /** The events of the last revision. */
   lastEvents: LastEvent[] = [];
   /** How many changes of keys were applied. */

@@ -1,9 +1,9 @@
 /** What `--to` does: it makes an ordinary backup of one moment of a continuous backup. */
 import type { Backup } from "../../backup/backup.ts";
 import { BackupReader } from "../../backup/backup-reader.ts";
+import { ChainReplay } from "../../backup/chain/chain-replay.ts";
 import { describeMoment } from "../../backup/chain/chains.ts";
 import { ChainChoice, type Chosen } from "../../backup/chain/choice.ts";
-import { Fold } from "../../backup/chain/fold.ts";
 import { latestPoint, type RestorePoint } from "../../backup/chain/point.ts";
 import { chainsBeside, listBackups } from "../../backup/listing.ts";
 import { KvraftError } from "../../lib/error.ts";
@@ -14,7 +14,7 @@ import { ProgressLine, percentOf } from "../output/progress-line.ts";
 import { locate, type StorageAccess, tellUnread, withStorage } from "./places.ts";
 import { showSteps } from "./show-steps.ts";
 
-interface FoldRequest {
+interface ReplayRequest {
   readonly place: string;
   readonly access: StorageAccess;
   readonly point: RestorePoint;
@@ -26,7 +26,7 @@ interface FoldRequest {
 type Choose = (point: RestorePoint) => Promise<Chosen>;
 
 /** The field `point` in JSON. */
-export interface FoldReport {
+export interface ReplayReport {
   readonly revision: number;
   readonly time: string;
   readonly increments: number;
@@ -36,10 +36,10 @@ export interface FoldReport {
 }
 
 /** Tells on stderr what it has chosen. Throws CORRUPTION if the point lies behind a gap or damage. */
-export async function foldToPoint(
+export async function replayToPoint(
   context: Context,
-  request: FoldRequest,
-): Promise<{ path: string; backup: Backup; report: FoldReport }> {
+  request: ReplayRequest,
+): Promise<{ path: string; backup: Backup; report: ReplayReport }> {
   const { access, point, folder, signal } = request;
   const { place, name } = await locate(context, request.place, access);
   return withStorage(context, place, access, async (storage) => {
@@ -54,23 +54,23 @@ export async function foldToPoint(
     return storage.withFile(chain.name, async (fullPath) => {
       using opened = new DisposableStack();
       const reader = opened.adopt(new BackupReader(fullPath), (each) => each.close());
-      using fold = new Fold(
+      using replay = new ChainReplay(
         reader,
         await showSteps(context, "checking", reader.check(), signal),
         end,
         folder,
       );
-      await readIncrements(context, fold.read(storage, chain.path), signal);
+      await readIncrements(context, replay.read(storage, chain.path), signal);
       const [path, nowMs] = [`${folder}/backup`, Date.now()];
-      const { backup, expiredKeys } = await showSteps(context, "writing", fold.write(path, nowMs), signal);
-      const { moment, incrementCount: increments } = fold;
-      if (fold.host !== undefined)
-        context.stderr.write(`its last file was saved by ${withoutControls(fold.host)}\n`);
+      const { backup, expiredKeys } = await showSteps(context, "writing", replay.write(path, nowMs), signal);
+      const { moment, incrementCount: increments } = replay;
+      if (replay.host !== undefined)
+        context.stderr.write(`its last file was saved by ${withoutControls(replay.host)}\n`);
       context.stderr.write(
         `chose ${describeMoment(moment)}, ${roundedAge(Math.max(0, nowMs - moment.timeMs))} ago, from ${increments} of ` +
           `${chain.path.length} increments; ${keysText(expiredKeys)} expired since\n`,
       );
-      const to = await repeatablePoint(fold, point, choose, chain.name);
+      const to = await repeatablePoint(replay, point, choose, chain.name);
       return {
         path,
         backup,
@@ -82,7 +82,7 @@ export async function foldToPoint(
 
 async function readIncrements(
   context: Context,
-  steps: ReturnType<Fold["read"]>,
+  steps: ReturnType<ChainReplay["read"]>,
   signal: AbortSignal,
 ): Promise<void> {
   const line = new ProgressLine(context.stderr);
@@ -96,15 +96,15 @@ async function readIncrements(
   }
 }
 
-/** Returns the revision of a fold, or its point where the revision would mean other users or another chain. */
+/** Returns the revision of a replay, or its point where the revision would mean other users or another chain. */
 async function repeatablePoint(
-  fold: Fold,
+  replay: ChainReplay,
   { timeMs }: RestorePoint,
   choose: Choose,
   name: string,
 ): Promise<string> {
-  const { revision } = fold.moment;
-  if (!fold.hasSkippedUsers && (await chainFor(revision, choose)) === name) return `${revision}`;
+  const { revision } = replay.moment;
+  if (!replay.hasSkippedUsers && (await chainFor(revision, choose)) === name) return `${revision}`;
   return timeMs === Infinity ? "latest" : new Date(timeMs).toISOString();
 }
 
