@@ -130,7 +130,7 @@ export class ChainChoice {
 
   /**
    * Returns the first chains of the other sides of a fork that `chosen` has come from, if they begin after the point. The
-   * meant side may have had the point, and its rotation may have removed it.
+   * meant side may have had the point, and its retention may have removed it.
    */
   async #laterSidesOf(chosen: Chain, chains: readonly Chain[], begun: readonly Chain[]): Promise<Chain[]> {
     const begunKeys = new Set(begun.map(({ full }) => clusterKeyOf(full)));

@@ -54,7 +54,7 @@ export class BackupMember {
   readonly #ownership: StorageOwnership;
   readonly #changes: ContinuousBackup;
   readonly #jobs: Readonly<
-    Record<"store" | "backup" | "check" | "rotation" | "test" | "look", BackupMemberJob>
+    Record<"store" | "backup" | "check" | "retention" | "test" | "look", BackupMemberJob>
   >;
   #hasSaved = false;
   /** Whether another member has become the backup member. This one then only stores what it has read. */
@@ -75,7 +75,7 @@ export class BackupMember {
    * anything. The original checks at the pace of the last backup member.
    */
   readonly #graceMs: number;
-  #rotatesFromMs: number | undefined;
+  #retentionFromMs: number | undefined;
   #roundAtMs = 0;
   /** Ends the pause after the present turn. */
   readonly #wakeup: Wakeup;
@@ -114,7 +114,7 @@ export class BackupMember {
         else this.#fail(new NoChain(problem));
       }),
       check: new BackupMemberJob(clock, shift.checkMs, failed),
-      rotation: new BackupMemberJob(
+      retention: new BackupMemberJob(
         clock,
         pauseMsMax,
         (problem) => this.#isFinishing || log("warn", `old backups stay: ${problem}`),
@@ -123,7 +123,7 @@ export class BackupMember {
       look: new BackupMemberJob(clock, shift.checkMs, () => {}),
     };
     this.#jobs.test.notBeforeMs = clock.monotonicMs() + shift.checkMs;
-    this.#jobs.rotation.notBeforeMs = Infinity;
+    this.#jobs.retention.notBeforeMs = Infinity;
     this.#graceMs = 2 * Math.max(shift.checkMs, record.value.checkMs ?? 0);
   }
 
@@ -140,7 +140,7 @@ export class BackupMember {
   }
 
   get rotationProblem(): string | undefined {
-    return this.#jobs.rotation.problem;
+    return this.#jobs.retention.problem;
   }
 
   get isBackingUp(): boolean {
@@ -190,7 +190,7 @@ export class BackupMember {
   /** Returns whether another turn follows. */
   async #turn(): Promise<boolean> {
     const { clock, source } = this.#parts;
-    const [{ store, backup, check, rotation, test, look }, isLast] = [this.#jobs, this.#isFinishing];
+    const [{ store, backup, check, retention, test, look }, isLast] = [this.#jobs, this.#isFinishing];
     if (this.#failure !== undefined) throw this.#failure;
     source.checkRunning();
     const isCurrent = clock.monotonicMs() < this.#roundAtMs || (await this.#round());
@@ -206,8 +206,8 @@ export class BackupMember {
     if (this.#isRelieved || this.#isFinishing) return true;
     check.start(() => this.#check());
     if (this.#isBackupDue) backup.start(() => this.#backUp());
-    if (!test.isRunning) rotation.start(() => this.#rotate());
-    if (!rotation.isRunning && !backup.isRunning && this.#isTestDue) test.start(() => this.#testRestore());
+    if (!test.isRunning) retention.start(() => this.#applyRetention());
+    if (!retention.isRunning && !backup.isRunning && this.#isTestDue) test.start(() => this.#testRestore());
     return true;
   }
 
@@ -303,8 +303,8 @@ export class BackupMember {
       const name = formatBackupName(tip.full);
       await watch.wrote(tip.full, { name, bytes: tip.bytes });
       const before = await next.stored(tip);
-      this.#rotatesFromMs ??= clock.monotonicMs() + this.#graceMs;
-      this.#jobs.rotation.notBeforeMs = this.#rotatesFromMs;
+      this.#retentionFromMs ??= clock.monotonicMs() + this.#graceMs;
+      this.#jobs.retention.notBeforeMs = this.#retentionFromMs;
       if (!isScheduled) this.#pauseUnscheduled();
       // The new chain gets its first increment before it is reported, unless the storage is slow.
       const roundMs = Math.min(shift.checkMs, shift.continuousMs ?? 0);
@@ -336,14 +336,14 @@ export class BackupMember {
     this.#unscheduledAtMs = nowMs;
   }
 
-  async #rotate(): Promise<void> {
+  async #applyRetention(): Promise<void> {
     const { clock } = this.#parts;
-    const [{ rotation }, { tip }] = [this.#jobs, this.#changes];
-    rotation.notBeforeMs = Infinity;
+    const [{ retention }, { tip }] = [this.#jobs, this.#changes];
+    retention.notBeforeMs = Infinity;
     const waitMs = await this.#ownership.rotate(tip && formatBackupName(tip.full));
     if (waitMs === undefined) return;
-    const atMs = Math.max(clock.monotonicMs() + waitMs, this.#rotatesFromMs!);
-    rotation.notBeforeMs = Math.min(rotation.notBeforeMs, atMs);
+    const atMs = Math.max(clock.monotonicMs() + waitMs, this.#retentionFromMs!);
+    retention.notBeforeMs = Math.min(retention.notBeforeMs, atMs);
   }
 
   get #isTestDue(): boolean {
@@ -370,7 +370,7 @@ export class BackupMember {
       this.#jobs.test.notBeforeMs = clock.monotonicMs() + shift.checkMs;
       return;
     }
-    // The rotation of another backup member may have removed the files.
+    // The retention of another backup member may have removed the files.
     if (this.#isFinishing || this.#ownership.isSuperseded) return;
     const [timeMs, durationMs] = [clock.wallMs(), Math.ceil(clock.monotonicMs() - beganMs)];
     if (outcome === "passed")

@@ -115,7 +115,7 @@ export class StorageOwnership {
       leaseMs: clock.monotonicMs() + this.#leaseOffsetMs,
       wallMs: clock.wallMs(),
     };
-    const { fulls, waitMs, listedFiles } = await watch.planRotation(cluster, rule);
+    const { fulls, waitMs, listedFiles } = await watch.planRetention(cluster, rule);
     if (!(await this.#take({ listedFiles }, cluster))) return undefined;
     // Only a file from before the last change of the key can be ours although it cannot be read.
     const closed = listedFiles.find(

@@ -14,7 +14,7 @@ import { Lineage } from "../chain/lineage.ts";
 import { FileHeads, isGone } from "../file-heads.ts";
 import type { ChainTip } from "./chain-writer.ts";
 import type { ListedFile } from "./ownership.ts";
-import { planRotation, type RotationRule } from "./rotation.ts";
+import { planRetention, type RetentionRule } from "./retention.ts";
 
 /** A chain that has lost a file, or a part of one. */
 export interface Damage {
@@ -30,7 +30,7 @@ export interface Findings {
   readonly hasRelatives?: boolean | undefined;
 }
 
-export interface RotationPlan extends Findings {
+export interface RetentionPlan extends Findings {
   readonly fulls: readonly BackupName[];
   readonly waitMs?: number | undefined;
 }
@@ -158,10 +158,10 @@ export class StorageWatch {
   }
 
   /** Returns the chains that may go if no listed file shows a fork. */
-  async planRotation(cluster: ClusterName, rule: RotationRule): Promise<RotationPlan> {
+  async planRetention(cluster: ClusterName, rule: RetentionRule): Promise<RetentionPlan> {
     const files = await (await this.#storage()).list(clusterPrefix(cluster));
     const own = chainsOf(files).filter(({ full, name }) => name !== undefined && isOf(cluster, full));
-    const { chains, waitMs } = await planRotation(own, rule, this.#heads);
+    const { chains, waitMs } = await planRetention(own, rule, this.#heads);
     const kept = own.filter((chain) => !chains.includes(chain) && !rule.damaged.includes(chain.name!));
     assert(chains.length === 0 || kept.length >= rule.keep, "retention leaves as many chains as backup.keep");
     const listedFiles = [

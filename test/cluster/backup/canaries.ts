@@ -32,7 +32,7 @@ export const canaries = {
     noticed: /^2: a minute after .* was cut/m,
   },
   "rotation goes by the clock": {
-    file: "src/backup/schedule/rotation.ts",
+    file: "src/backup/schedule/retention.ts",
     from: "if (head.errorKind === undefined && head.writer !== undefined)",
     to: "if (false)",
     seed: 1,

@@ -59,7 +59,7 @@ class Run {
   #isAlone = true;
   /** Each file's cluster, and when it was stored. */
   readonly #files = new Map();
-  /** The stems of the chains that this run has harmed, and of those that rotation has removed. */
+  /** The stems of the chains that this run has harmed, and of those that retention has removed. */
   readonly #harmed = new Set();
   readonly #rotated = new Set();
   #violation;

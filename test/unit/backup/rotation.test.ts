@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { planRotation } from "../../../src/backup/schedule/rotation.ts";
+import { planRetention } from "../../../src/backup/schedule/retention.ts";
 
 const hourMs = 3_600_000;
 const nowMs = 1000 * hourMs;
@@ -17,7 +17,7 @@ async function going(keep, given, rule = {}) {
   );
   const heads = { read: async (name) => chains.find((chain) => chain.name === name).head };
   const usual = { keep, everyMs: hourMs, damaged: [], leaseMs: nowMs, wallMs: nowMs };
-  const { chains: found, waitMs } = await planRotation(chains, { ...usual, ...rule }, heads);
+  const { chains: found, waitMs } = await planRetention(chains, { ...usual, ...rule }, heads);
   return [
     ...found.map(({ full }) => full.revision),
     ...(waitMs === undefined ? [] : [`in ${waitMs / hourMs}h`]),

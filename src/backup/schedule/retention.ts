@@ -2,7 +2,7 @@
 import type { Chain } from "../chain/chains.ts";
 import type { FileHeads } from "../file-heads.ts";
 
-export interface RotationRule {
+export interface RetentionRule {
   readonly keep: number;
   readonly everyMs: number;
   /** The full backup of the chain that is being written. */
@@ -13,7 +13,7 @@ export interface RotationRule {
   readonly wallMs: number;
 }
 
-export interface Rotation {
+export interface ExpiredChains {
   readonly chains: readonly Chain[];
   /** How long it takes until the window lets another chain go. */
   readonly waitMs?: number;
@@ -23,11 +23,11 @@ export interface Rotation {
  * A chain goes when `keep` sound ones are newer, and its successor is older than the window of `keep` - 1 times `every`.
  * `chains` are those of one incarnation that have a full backup, the oldest first.
  */
-export async function planRotation(
+export async function planRetention(
   chains: readonly Chain[],
-  rule: RotationRule,
+  rule: RetentionRule,
   heads: Pick<FileHeads, "read">,
-): Promise<Rotation> {
+): Promise<ExpiredChains> {
   const isSound = ({ name, stranded }: Chain) => stranded === undefined && !rule.damaged.includes(name!);
   let newer = chains.filter(isSound);
   const going: Chain[] = [];
@@ -50,7 +50,7 @@ export async function planRotation(
 async function ageOfSuccessor(
   chain: Chain,
   newer: readonly Chain[],
-  { leaseMs, wallMs }: RotationRule,
+  { leaseMs, wallMs }: RetentionRule,
   heads: Pick<FileHeads, "read">,
 ): Promise<number | undefined> {
   const own = await heads.read(chain.name!);
