@@ -47,12 +47,17 @@ function upgradeText(status: UpgradeStatus, nowMs: number): string {
   const settings = members.flatMap(({ address, newSettings }) =>
     newSettings.map((name) => `${address}: remove the setting ${name} before a rollback to ${rollbackTo}`),
   );
-  return narrowTable(columns, members, [
-    `feature level: ${level}; ${progressOf(status)}`,
-    `rollback: ${rollbackOf(status, nowMs)}`,
-    ...(rollbackTo === undefined ? [] : settings),
-    ...pending.map((feature, at) => `waiting for level ${level + at + 1}: ${feature}`),
-  ]);
+  return narrowTable(
+    columns,
+    members,
+    [
+      `feature level: ${level}; ${progressOf(status)}`,
+      `rollback: ${rollbackOf(status, nowMs)}`,
+      ...(rollbackTo === undefined ? [] : settings),
+      ...pending.map((feature, at) => `waiting for level ${level + at + 1}: ${feature}`),
+    ],
+    false,
+  );
 }
 
 /** Says what the upgrade waits for. */
