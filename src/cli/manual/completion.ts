@@ -94,7 +94,8 @@ function candidates(before: readonly string[], typed: string, commands: readonly
   const command = commands.find(({ name, aliases = [] }) =>
     [name, ...aliases].some((each) => line.startsWith(`${each} `)),
   );
-  const flags = [...(command?.flags ?? []), ...globalFlags].filter(({ isHidden }) => !isHidden);
+  const own = command ?? commands.find(({ name }) => name === words[0]);
+  const flags = [...(own?.flags ?? []), ...globalFlags].filter(({ isHidden }) => !isHidden);
   const value = flagOf(before.at(-1), flags)?.value;
   if (value !== undefined) return choicesIn(value);
   const [name, begun] = typed.split("=");
