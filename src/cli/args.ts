@@ -319,15 +319,13 @@ function checkFlag(
   // After an unset variable, a flag would take the next flag for its value.
   const next = given.isInline || flag.takesProgram ? undefined : given.value;
   const isFlagNext = next !== undefined && isFlagOf(next, known);
-  if (flag.value !== undefined && (given.value === undefined || isFlagNext)) {
-    const problem = `${given.raw} needs a value`;
-    // etcdctl's --prefix has no value.
-    const word = command?.takesBytes ? positionals[wordsOf(command, positionals)] : undefined;
-    if (flag.name === "prefix" && word !== undefined)
-      throw usageError(
-        `${problem}; did you mean "${command!.name} --prefix ${word.toWellFormed()}"?`,
-        command,
-      );
+  const lacksValue = flag.value !== undefined && (given.value === undefined || isFlagNext);
+  const problem = `${given.raw} needs a value`;
+  // etcdctl's --prefix is a switch, and its prefix is a positional.
+  const word = command?.takesBytes ? positionals[wordsOf(command, positionals)] : undefined;
+  if (flag.name === "prefix" && word && lacksValue)
+    throw usageError(`${problem}; did you mean "${command!.name} --prefix ${word.toWellFormed()}"?`, command);
+  if (lacksValue) {
     const hint = isFlagNext
       ? `, and found the flag ${next}; if that is the value, write --${flag.name}=${next}`
       : `: ${given.raw} ${flag.value}`;

@@ -72,6 +72,33 @@ test("an export into a name with .gz is compressed, and another compression gets
   expect((await world.run("export", join(folder, "all.zst"))).err).toContain("the file is not compressed");
 });
 
+test("etcdctl's ways to delete all keys delete none, and suggest no such command", async () => {
+  const world = new World();
+  await world.run("put", "true", "1");
+  for (const args of [
+    ["--prefix", ""],
+    ["", "--prefix"],
+    ["--from-key", ""],
+    ["--prefix=true", ""],
+    ["--prefix=true", "a"],
+  ]) {
+    const { status, err } = await world.run("del", ...args);
+    expect([status, world.client.records.size, err.includes('"delete --prefix')]).toEqual([2, 1, false]);
+  }
+});
+
+test("a list of endpoints in brackets is refused with the right form", async () => {
+  const { status, err } = await new World().run("--endpoints=[a:2379]", "get", "k");
+  expect([status, err]).toEqual([2, expect.stringContaining("write it like 127.0.0.1:5001,")]);
+});
+
+test("--endpoints overrides its variable, and is no conflict", async () => {
+  const world = new World();
+  world.environment = { KVRAFT_ENDPOINTS: "a:1" };
+  await world.run("-e", "b:2", "get", "k");
+  expect(world.opened.servers).toEqual(["b:2"]);
+});
+
 test("endpoints may be URLs, and https is never dialled without TLS", async () => {
   const world = new World();
   await world.run("-e", "http://a:2379,http://[::1]:2379/", "get", "k");
