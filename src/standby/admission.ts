@@ -1,4 +1,6 @@
-/** What a standby does not take from its source. These checks depend on settings, so they run before a proposal. */
+/**
+ * Checks for changes that a standby must not take from its source. They depend on settings, so they run before a proposal.
+ */
 
 import { ServiceError } from "../api/service-error.ts";
 import type { Limits, ServerConfig } from "../config/config.ts";
@@ -35,9 +37,9 @@ export function checkSizes(key: Bytes, valueBytes: number, limits: Limits): void
 }
 
 /**
- * The standby's own quota does not count: it would refuse the very deletions that free the space. A corrupt member that
- * waits for its repair cannot free any, so its log holds the standby up. On a full disk, `bytes` of changes may use
- * the reserve, because deletions may lie behind them.
+ * Throws if the standby has no space for `bytes` of changes. Its quota does not count, because the quota would refuse the
+ * very deletions that free space. For the same reason, the changes may use the reserve of a full disk. A corrupt member that
+ * waits for its repair cannot free space, so its growing log halts the standby.
  */
 export function checkRoom({ clusterSpace, space, machine }: Replica, bytes: number): void {
   if (clusterSpace.retiredRefusal !== "")
@@ -56,7 +58,7 @@ export function checkRoom({ clusterSpace, space, machine }: Replica, bytes: numb
     );
 }
 
-/** Says so if anybody could read at the standby what needs a certificate at the source. */
+/** Returns an error message if anybody could read at the standby the data that needs a certificate at the source. */
 export function openPortProblemOf(
   { standby, tls, etcd, insecurePeers }: ServerConfig,
   usersAreOn: boolean,

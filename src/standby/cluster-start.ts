@@ -3,17 +3,17 @@ import { isVoter, voters } from "../raft/quorum.ts";
 import type { StandbyHost } from "./host.ts";
 import { askMembers } from "./members.ts";
 
-/** After a start of the whole cluster, its leaders ask the other site for this long. */
+/** After a start of the whole cluster, its leaders keep asking the other site for this long whether it has taken over. */
 const askingMsMax = 60_000;
-/** A leader's writes wait this long for the answer, because the other site may be down. */
+/** A new leader holds back writes at most this long for the other site's answer, because that site may be down. */
 const holdMsMax = 2_000;
 const askMembersEveryMs = 250;
 const memberMsMax = 1_000;
 
 /**
- * Tells a primary that has come back from one that has kept running. Only the first may fence itself, because a forced
- * promotion beside a running primary may be a drill. Each process begins as starting, and stops that as soon as another
- * member has. So a rolling restart is no start of the cluster.
+ * Distinguishes a primary that has restarted as a whole from a primary that has kept running. Only a restarted primary may
+ * fence itself, because a forced promotion next to a running primary may be a drill. Each process counts as starting until
+ * another member says that it is past its own start. So a rolling restart is no start of the cluster.
  */
 export class ClusterStart {
   isStarting: boolean;
@@ -28,7 +28,7 @@ export class ClusterStart {
     this.isStarting = host.config.standby?.kind === "kvraft";
   }
 
-  /** Only for the leader. */
+  /** Whether the leader still holds back writes while it asks the other site. Only the leader may call this getter. */
   get holdsWrites(): boolean {
     this.isStarting &&= this.#mayBeReplaced;
     if (!this.isStarting) return false;
@@ -59,7 +59,7 @@ export class ClusterStart {
     }
   }
 
-  /** A cluster without a write has just been formed, and has had no standby. */
+  /** Whether a standby may have replaced this cluster. A cluster without any write is new, and has had no standby. */
   get #mayBeReplaced(): boolean {
     const { role, featureLevel, revision } = this.#host.replica.machine;
     return role.role === "primary" && featureLevel >= standbyLevel && revision > 1;

@@ -8,7 +8,7 @@ import type { StandbyHost } from "./host.ts";
 import { otherIdentity, SourceError, type StandbySource } from "./source.ts";
 
 const pageBytes = 1024 * 1024;
-/** About what a row takes besides its key and value. */
+/** The approximate size of a row without its key and value. */
 const rowBytes = 32;
 const namedKeysMax = 100;
 
@@ -35,7 +35,10 @@ export async function readRecordPage(host: StandbyHost, revision: number, start:
   return { rows, next: read && successorOf(rows.at(-1)!.key) };
 }
 
-/** Compares the records from `start` on, as far as one page of each cluster reaches. Revision 0 is the standby's present. */
+/**
+ * Compares the records of the standby and its source from the key `start` on, as far as one page of each cluster reaches. If
+ * `wanted` is 0, the comparison uses the standby's current revision.
+ */
 export function compareRecords(
   host: StandbyHost,
   source: StandbySource,
@@ -46,7 +49,7 @@ export function compareRecords(
   return compareWith(host, readSource(host, source, revision, start, wanted === 0), revision, start);
 }
 
-/** `page` is the other cluster's page from `start` on. */
+/** Compares this member's records with `page`, which holds the other cluster's records from the key `start` on. */
 export async function compareWith(
   host: StandbyHost,
   page: Promise<RecordPage>,

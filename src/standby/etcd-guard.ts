@@ -16,13 +16,13 @@ import {
 import { replacedClusterId, wasForced } from "./split-brain.ts";
 
 const checkEveryMs = 500;
-/** The pause after etcd has not answered. It is usually stopped for good then. */
+/** The pause after etcd has not answered. A silent etcd has usually been stopped for good. */
 const silentPauseMs = 2_000;
 const fallenText = "The fence of etcd has fallen, and was raised again; stop etcd now";
 
 /**
- * The task of a primary that has replaced etcd. An alarm is a weak fence, so until etcd is stopped, the leader renews the
- * fence if it falls, reports any write that etcd has taken, and keeps the leases that etcd still renews.
+ * The leader task of a primary that has replaced etcd. An alarm is a weak fence. So until etcd is stopped, the leader raises
+ * the fence again if it fails, reports any write that etcd has taken, and keeps alive the leases that etcd still renews.
  */
 export class EtcdGuard extends LeaderTask {
   readonly #source: StandbySource | undefined;
@@ -58,7 +58,7 @@ export class EtcdGuard extends LeaderTask {
     const trouble = isSilent
       ? troubleWithoutAnswer(this.record, found)
       : await this.#check(source.oldEtcd, found);
-    // A probe that was under way must not undo a detach.
+    // Compare the record's version, so that a probe that was under way cannot undo a `standby detach`.
     await this.change((now) =>
       now.version !== version || isSameTrouble(now.trouble, trouble) ? undefined : { trouble },
     );
@@ -97,7 +97,7 @@ export class EtcdGuard extends LeaderTask {
     };
   }
 
-  /** Version 0.9.0 has not noted at which revision it fenced etcd. The fence is taken to have stood until now. */
+  /** Adds the promotion note that version 0.9.0 did not write. The note assumes that the fence has held until now. */
   #notePromotion({ clusterId: predecessor, mark }: SourceState): Promise<void> {
     const { revision, progress } = this.host.replica.machine;
     const note = {
@@ -109,12 +109,12 @@ export class EtcdGuard extends LeaderTask {
     return this.change(({ promotion }) => (promotion === undefined ? { promotion: note } : undefined));
   }
 
-  /** It is a task of its own, so that a slow check of the fence lets no lease expire. */
+  /** Keeps etcd's leases alive. This is a separate task, so that a slow check of the fence lets no lease expire. */
   async #keepLeases(): Promise<number | undefined> {
     const { record } = this;
     if (record.other === undefined) return undefined;
     try {
-      // After a forced promotion no etcd is expected to renew them.
+      // After a forced promotion, etcd is not expected to renew the leases, so their TTLs start now.
       if (!this.#haveLeasesStarted && wasForced(record)) await this.#leases.startAll();
       this.#haveLeasesStarted = true;
       const etcd = this.#source?.oldEtcd;

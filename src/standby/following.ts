@@ -24,16 +24,19 @@ import { SourceBarrier } from "./source-barrier.ts";
 import type { SpooledFeed } from "./spooled-feed.ts";
 import { continuesHistory, isSuccessor } from "./successor.ts";
 
-/** Keys would expire by this much too early or too late. */
+/** The largest tolerated clock skew between the two clusters. After a promotion, keys expire early or late by the skew. */
 const clocksApartMsMax = 5_000;
 const divergedPauseMs = 2_000;
 /** A promotion that has not fenced the source is given up when no request has asked for it for this long. */
 const unfencedMsMax = 10_000;
 
-/** The task of a standby's leader: it pulls the source's changes, and becomes the primary when they end at its own fence. */
+/**
+ * The leader task of a standby. The task pulls the source's changes, and makes the cluster the primary when the changes end
+ * at the fence of this standby's own promotion.
+ */
 export class Following extends LeaderTask {
   readonly barrier: SourceBarrier;
-  /** When the state last had all of the source, on this process's monotonic clock. */
+  /** The last time at which the standby had all of the source's writes, on this process's monotonic clock. */
   currentAtMs: number | undefined;
   readonly #source: StandbySource | undefined;
   readonly #reader: FeedReader;
@@ -41,13 +44,13 @@ export class Following extends LeaderTask {
   #feed: Pick<SpooledFeed, "next" | "close"> | undefined;
   #bridgeMs: number;
   #wallOffsetMs: number | undefined;
-  /** How many requests work on the promotion, and when the last one ended or this task began. */
+  /** The number of requests that work on the promotion, and the time when the last request ended or this task began. */
   #requests = 0;
   #wantedAtMs: number;
   /** The id of a successor of the source whose history does not continue the standby's. */
   #unfollowable: string | undefined;
 
-  /** `spooled` has the changes that came during the seed. */
+  /** `spooled` holds the changes that arrived while the standby was being seeded. */
   constructor(
     host: StandbyHost,
     reachability: Reachability,
@@ -103,7 +106,7 @@ export class Following extends LeaderTask {
         batch !== undefined && !this.scope.isClosed;
         batch = await feed.next()
       ) {
-        // A full standby may not be able to take the batch, after which it would compact.
+        // Compact first: a standby with a full disk may refuse the batch, and would then never reach the compaction.
         if (
           batch.current?.role === "primary" &&
           this.host.replica.space.isFull &&
@@ -123,7 +126,7 @@ export class Following extends LeaderTask {
     return 0;
   }
 
-  /** A standby that halts gives up its promotion, so that the source does not stay fenced. */
+  /** Commits the error. A standby that halts also gives up its promotion, so that the source does not stay fenced. */
   protected override report(trouble: Trouble | undefined): Promise<void> {
     if (this.record.trouble?.kind === "diverged") return Promise.resolve();
     if (trouble === undefined || trouble.kind === "unreachable" || this.record.attempt === undefined)
@@ -131,7 +134,7 @@ export class Following extends LeaderTask {
     return this.change((record) => ({ trouble, epoch: record.epoch + 1, ...withoutAttempt(record) }));
   }
 
-  /** The wall time of the source, if its feed has told it. */
+  /** The source's wall time, or undefined if the feed has not reported it. */
   get #sourceWallMs(): number | undefined {
     const offsetMs = this.#wallOffsetMs;
     return offsetMs === undefined ? undefined : this.host.env.clock.monotonicMs() + offsetMs;
@@ -145,7 +148,10 @@ export class Following extends LeaderTask {
     );
   }
 
-  /** Makes the cluster at `standby.of` the source, if it has replaced the source and has its history. Otherwise throws. */
+  /**
+   * Makes the cluster at `standby.of` the new source, if that cluster has replaced the old source and continues the
+   * standby's history. Otherwise throws.
+   */
   async #followSuccessor(mismatch: SourceError): Promise<void> {
     const found = await this.#known.describe();
     const { other, epoch } = this.record;
@@ -159,7 +165,7 @@ export class Following extends LeaderTask {
       this.#unfollowable = clusterId;
       throw unfollowableSuccessor(of, clusterId, other!.address);
     }
-    // The position is one in the log of the old source, so it goes first.
+    // The stored position refers to the old source's log, so forget the position before the source changes.
     await new Mirror(this.host).forgetPosition();
     await this.change((record) => ({
       epoch: record.epoch + 1,
@@ -185,7 +191,7 @@ export class Following extends LeaderTask {
     });
   }
 
-  /** Called when the state has all of the source at that moment. */
+  /** Called when the standby has applied all writes that the source had at `moment`. */
   async #reached(moment: SourceMoment, clusterId: string): Promise<void> {
     if (this.scope.isClosed || this.record.epoch !== this.epoch) return;
     await this.#liftWithdrawn(moment);
@@ -212,7 +218,7 @@ export class Following extends LeaderTask {
     await this.#compact(moment.compactRevision);
   }
 
-  /** A fence of etcd that was interrupted, or whose lifting was, may have left only its alarm NOSPACE. */
+  /** Lifts the fences of aborted promotions. An interrupted fence or lift may have left only the alarm NOSPACE at etcd. */
   async #liftWithdrawn(found: Pick<SourceState, "fences" | "spaceAlarms">): Promise<void> {
     for (const fence of withdrawnAt(this.record, found)) await this.#known.lift(fence);
   }
@@ -230,7 +236,7 @@ export class Following extends LeaderTask {
   }
 }
 
-/** Returns the aborted attempts of which the source still has a fence. */
+/** Returns the ids of the aborted promotion attempts whose fences the source still has. */
 export function withdrawnAt(
   { withdrawn }: RoleRecord,
   { fences, spaceAlarms = [] }: Pick<SourceState, "fences" | "spaceAlarms">,
@@ -238,7 +244,7 @@ export function withdrawnAt(
   return withdrawn.filter((attempt) => fences.includes(attempt) || spaceAlarms.includes(attempt));
 }
 
-/** Says so if the source may lack acknowledged writes, or is not the one of this standby. */
+/** Returns an error if the cluster `found` is not this standby's source, or may lack acknowledged writes. */
 export function problemOfSource(
   { other, attempt, withdrawn }: RoleRecord,
   found: Pick<SourceState, "clusterId" | "role" | "fences" | "other">,

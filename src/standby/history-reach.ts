@@ -7,9 +7,9 @@ interface Sample {
   readonly bytes: number;
 }
 
-/** The rate of writes is that of the last one to two such times. */
+/** The write rate is measured over the last one to two intervals of this length. */
 const sampleEveryMs = 30_000;
-/** A single write in a shorter time is no rate. */
+/** The shortest span over which a rate is measured, so that a single write does not look like a high rate. */
 const spanMsMin = 1_000;
 
 /** Estimates how far back the history reaches at the present rate of writes. */
@@ -21,7 +21,7 @@ export class HistoryReach {
     this.#machine = machine;
   }
 
-  /** Returns undefined if only clients compact the history. Call it regularly. */
+  /** Returns the estimate in ms, or undefined if only clients compact the history. Call this method regularly. */
   msAt(atMs: number, history: History): number | undefined {
     const now = { atMs, revision: this.#machine.revision, bytes: this.#machine.historyBytes };
     const last = this.#samples.at(-1);

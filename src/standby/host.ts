@@ -11,16 +11,16 @@ import { startOfText } from "../lib/text.ts";
 import type { Replica } from "../replica/replica.ts";
 import { assertRoleChange } from "./role-invariants.ts";
 
-/** The member on which the parts of this room run. Its calls never ask a source, and reject with a `ServiceError`. */
+/** The member on which this module runs. The host's calls never contact a source, and reject with a `ServiceError`. */
 export interface StandbyHost {
-  /** It closes when the node stops or retires. */
+  /** The scope closes when the node stops or retires. */
   readonly scope: Scope;
   readonly env: Env;
   readonly config: ServerConfig;
   readonly replica: Replica;
   readonly log: (level: LogLevel, line: string) => void;
   propose(command: Bytes): Promise<Result>;
-  /** Resolves when this member has applied all that was committed before the call. */
+  /** Resolves when this member has applied all entries that were committed before the call. */
   catchUp(): Promise<unknown>;
   range(
     read: RangeRead,
@@ -31,12 +31,13 @@ export function notLeading(): ServiceError {
   return new ServiceError("ErrWrongLeader", "This node does not lead");
 }
 
-/** Four bytes for each of so many characters still fit into the record. */
+/** The longest error text in the role record. The text fits even if each character takes four bytes. */
 const troubleLengthMax = 2000;
 
 /**
- * Commits the fields that `change` returns for the present record, and returns when this member has applied them. `change`
- * is called again if the record was outdated. Without fields, nothing is committed. A change of the role raises the epoch.
+ * Commits the fields that `change` returns for the current role record, and resolves when this member has applied them.
+ * `change` is called again if the record was outdated. If `change` returns undefined, nothing is committed. A change of the
+ * role raises the epoch.
  */
 export async function changeRole(
   host: StandbyHost,
@@ -61,7 +62,7 @@ export async function changeRole(
   }
 }
 
-/** Returns the fields that end the attempt of a record for good. */
+/** Returns the fields that withdraw the record's promotion attempt for good. */
 export function withoutAttempt({
   attempt,
   withdrawn,
@@ -72,7 +73,7 @@ export function withoutAttempt({
   };
 }
 
-/** Returns the fields that make this cluster the primary in place of the other one. */
+/** Returns the fields of the role record that make this cluster the primary instead of the other cluster. */
 export function asPrimary(
   { replica }: StandbyHost,
   { other }: RoleRecord,

@@ -5,24 +5,27 @@ import { renewalsMax } from "../kv/state-limits.ts";
 import type { StandbyHost } from "./host.ts";
 import type { OldEtcd } from "./source.ts";
 
-/** With less time than this left, etcd is asked about a lease in each round. It outlasts a few rounds and one retry. */
+/** etcd is asked in each round about a lease with less time than this left. The time covers a few rounds and one retry. */
 const lastMs = 3_000;
 const leasesPerRound = 128;
 
 /**
- * The leases that a new primary shares with etcd. A fenced etcd still renews them, so a holder may be told there that it
- * has its lock. Such a lease must not expire here.
+ * The leases that a new primary shares with etcd. A fenced etcd still renews leases, so etcd may tell a client that it still
+ * holds its lock. Such a lease must not expire on the new primary.
  */
 export class InheritedLeases {
   readonly #host: StandbyHost;
-  /** The lease time at which etcd is asked next, if the lease still has that deadline. Infinity if etcd lacks the lease. */
+  /**
+   * For each lease, the lease time at which to ask etcd next, as long as the lease keeps `deadlineMs`. `atMs` is Infinity if
+   * etcd does not have the lease.
+   */
   readonly #questions = new WeakMap<StoredLease, { readonly deadlineMs: number; readonly atMs: number }>();
 
   constructor(host: StandbyHost) {
     this.#host = host;
   }
 
-  /** Gives its full time to live to each lease that has no deadline yet. */
+  /** Starts the full TTL of each lease that has no deadline yet. */
   startAll(): Promise<void> {
     return this.#renew([...this.#host.replica.machine.leases.all()].filter(hasNoDeadline));
   }
@@ -50,7 +53,10 @@ export class InheritedLeases {
     }
   }
 
-  /** etcd is asked each time that the remaining time has halved, so a holder that renews here causes no question. */
+  /**
+   * Whether to ask etcd about a lease. etcd is asked each time that the remaining time has halved, so a lease that its
+   * holder renews at this cluster causes no request.
+   */
   #isDue(lease: StoredLease, nowMs: number): boolean {
     const { deadlineMs, ttlMs } = lease;
     if (deadlineMs - nowMs > Math.max(lastMs, ttlMs / 2)) return false;

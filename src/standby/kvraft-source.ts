@@ -31,21 +31,21 @@ import {
   tlsFailure,
 } from "./source.ts";
 
-/** It outlasts an election at the source. */
+/** The timeout of a call, long enough to outlast an election at the source. */
 const callMs = 4_000;
-/** A batch or a page may have a value of many megabytes. */
+/** The timeout for a batch or a page, which may hold a value of many megabytes. */
 const transferMs = 15_000;
 const checkEveryMs = 1_000;
-/** A slower answer tells little about the source's clock. */
+/** Only an answer that comes within this time is used to estimate the source's clock. */
 const quickMsMax = 1_000;
 
-/** A source that is kvraft, reached through its port for clients. */
+/** A kvraft cluster as the source of a standby, reached through its client port. */
 export class KvraftSource implements StandbySource {
   readonly #settings: StandbySettings;
   readonly #env: Env;
   readonly #password: () => string;
   readonly #scope: Scope;
-  /** Large answers have connections of their own, so that they delay no read. */
+  /** Small calls and large pages use separate connections, so that a page delays no linearizable read. */
   readonly #control: Link;
   readonly #pages: Link;
   #connections = 0;
@@ -138,7 +138,10 @@ export class KvraftSource implements StandbySource {
     return new Link(new Scope(this.#scope), this.#settings, () => this.#connect());
   }
 
-  /** A client keeps to the cluster that answers first. So each begins with another server, in case one address is wrong. */
+  /**
+   * Creates a client. A client stays with the cluster that answers first, so each new client begins with another server, in
+   * case one address is wrong.
+   */
   #connect(): ClientCore {
     const { servers, tls, user } = this.#settings;
     const first = this.#connections++ % servers.length;
@@ -149,12 +152,12 @@ export class KvraftSource implements StandbySource {
   }
 }
 
-/** Connections to the source, which are made anew after a failure. The calls under way keep theirs. */
+/** A client of the source that is replaced after a failure. Calls in flight keep the old client until they end. */
 class Link {
   readonly scope: Scope;
   readonly #settings: StandbySettings;
   readonly #connect: () => ClientCore;
-  /** How many calls each client has. */
+  /** The number of calls in flight on each client. */
   readonly #openCalls = new Map<ClientCore, number>();
   /** The client for new calls. */
   #core: ClientCore | undefined;
@@ -203,7 +206,7 @@ class KvraftFeed implements SourceFeed {
   readonly #reader: FeedReader;
   readonly #token: number;
   #number = 0;
-  /** When the source has begun the reading of which more batches follow. */
+  /** The time at which the source began its current reading. Undefined unless more batches of that reading follow. */
   #readAtMs: number | undefined;
 
   constructor(env: Env, link: Link, address: string, from: FeedStart | undefined, reader: FeedReader) {
@@ -256,7 +259,7 @@ class KvraftFeed implements SourceFeed {
   async #ask(request: FeedRequest) {
     const lost = new AbortController();
     let timer: Timer | undefined;
-    // The time limit must suit a large batch. The connection tells much sooner that its server is gone or silent.
+    // The timeout must be long enough for a large batch. The connection's state shows a dead server much sooner.
     const watch = (core: ClientCore, wasReady = true): void => {
       timer = this.#link.scope.after(checkEveryMs, () => {
         const { isReady } = core.search.current;
@@ -281,7 +284,10 @@ class KvraftFeed implements SourceFeed {
   }
 }
 
-/** While a server is connected, the call has failed for another reason, such as an election. */
+/**
+ * Returns the TLS errors of the client's connections. If any server is connected, the list is empty, because the call has
+ * then failed for another reason, such as an election.
+ */
 function tlsProblemsOf({ search: { ends } }: ClientCore): string[] {
   return ends.some((end) => end.isConnected) ? [] : ends.flatMap((end) => end.credentialsProblem ?? []);
 }

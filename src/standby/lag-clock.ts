@@ -2,19 +2,20 @@ import type { Clock } from "../env/clock.ts";
 import type { Replica } from "../replica/replica.ts";
 
 const sampleEveryMs = 500;
-/** A new leader has corrected the wall time long before so many samples are taken. */
+/** The number of clock samples to keep. A new leader corrects the wall time long before so many samples are taken. */
 const samplesKept = 6;
-/** The clocks of two members may differ by less. */
+/** A clock counts as reverted only if it is this far behind, because the clocks of two members may differ a little. */
 const setBackMsMin = 5_000;
 
 /**
- * Tells the lag that the log has noted, on any member. The cluster's clocks stand still without a leader, so it carries the
- * wall time on by the monotonic clock. Until it has heard a leader for a while, it counts this machine's wall clock too.
+ * Computes the standby's lag on any member, from the time that the log has recorded. The cluster's clocks pause without a
+ * leader, so this class extrapolates the wall time with the monotonic clock. Until the member has heard from a leader for a
+ * while, the machine's own wall clock counts too.
  */
 export class LagClock {
   readonly #clock: Clock;
   readonly #replica: Pick<Replica, "machine" | "time" | "freshness">;
-  /** The wall time minus the monotonic time. */
+  /** Recent samples of the wall time minus the monotonic time. */
   #offsets: number[];
   #sampledAtMs = Number.NEGATIVE_INFINITY;
 
@@ -24,7 +25,7 @@ export class LagClock {
     this.#offsets = [clock.wallMs() - clock.monotonicMs()];
   }
 
-  /** The lease clock counts too, because the wall time can be set back. */
+  /** The lag by the wall time or by the lease time, whichever is larger, because a wall clock can jump backwards. */
   get lagMs(): number {
     const { machine, time } = this.#replica;
     const { currentLeaseMs, currentWallMs } = machine.progress;
@@ -32,7 +33,7 @@ export class LagClock {
     return Math.max(0, time.leaseMs - currentLeaseMs, wallMs - currentWallMs);
   }
 
-  /** Whether this machine's clock is before the noted moment. Then `lagMs` lacks the time in which no server ran. */
+  /** Whether this machine's clock is earlier than the recorded time. `lagMs` then omits the time in which no server ran. */
   get isSetBack(): boolean {
     return this.#clock.wallMs() + setBackMsMin < this.#replica.machine.progress.currentWallMs;
   }

@@ -7,18 +7,20 @@ import { changeRole, notLeading, type StandbyHost } from "./host.ts";
 import type { Reachability } from "./reachability.ts";
 import { SourceError } from "./source.ts";
 
-/** An election at the source, or a lost connection, is over sooner. */
+/** A source is reported as unreachable only after this time, so that an election or a reconnect raises no alert. */
 const unreachableAfterMs = 3_000;
 const [pauseMsMin, pauseMsMax] = [20, 2_000];
-/** A halt lasts until a person acts, and each try costs the source some work. */
+/**
+ * The longest pause between retries after a halt. A halt lasts until a person acts, and each retry costs the source work.
+ */
 const haltedPauseMsMax = 5_000;
 
-/** What the leader does about the other cluster in one epoch. It repeats `step` until its scope is closed. */
+/** The leader's work concerning the other cluster during one epoch. The task repeats `step` until its scope is closed. */
 export abstract class LeaderTask {
   readonly epoch: number;
-  /** It closes with the leadership or the epoch. */
+  /** The scope closes when the leadership or the epoch ends. */
   readonly scope: Scope;
-  /** It proposes nothing after the scope has closed. */
+  /** This host refuses all proposals after the scope has closed. */
   protected readonly host: StandbyHost;
   protected readonly reachability: Reachability;
   readonly #backoff = new Backoff(pauseMsMin, pauseMsMax);
@@ -33,7 +35,7 @@ export abstract class LeaderTask {
     this.epoch = host.replica.machine.role.epoch;
   }
 
-  /** What only the leader knows, and the operator should. */
+  /** Warnings for the operator that only the leader knows, because they are not replicated. */
   get warnings(): readonly string[] {
     return [];
   }
@@ -49,14 +51,14 @@ export abstract class LeaderTask {
   /** Resolves with the pause before the next step, in ms. */
   protected abstract step(): Promise<number>;
 
-  /** Like `changeRole`, but only in this epoch. */
+  /** Like `changeRole`, but does nothing once this task's epoch or leadership has ended. */
   protected change(change: (record: RoleRecord) => Partial<RoleRecord> | undefined): Promise<void> {
     return changeRole(this.host, (record) =>
       this.scope.isClosed || record.epoch !== this.epoch ? undefined : change(record),
     );
   }
 
-  /** Commits the trouble, so that every member reports it. */
+  /** Commits the error to the role record, so that every member reports it. */
   protected report(trouble: Trouble | undefined): Promise<void> {
     return this.change((record) => (isSameTrouble(record.trouble, trouble) ? undefined : { trouble }));
   }
@@ -67,7 +69,9 @@ export abstract class LeaderTask {
     this.#backoff.reset();
   }
 
-  /** Resolves with true if another voter reaches the other cluster while this one does not, and so takes over. */
+  /**
+   * Transfers the leadership if another voter reaches the other cluster and this member does not. Resolves with true if so.
+   */
   protected transferIfCutOff(): Promise<boolean> {
     const { other } = this.record;
     if (other === undefined) return Promise.resolve(false);
@@ -88,25 +92,25 @@ export abstract class LeaderTask {
 
   async #failed(trouble: Trouble, beganMs: number): Promise<void> {
     const nowMs = this.host.env.clock.monotonicMs();
-    // A feed may have worked for days before it failed.
+    // Do not count from the start of the step alone: a feed may have worked for days before it failed.
     this.#failingSinceMs ??= Math.max(beganMs, nowMs - unreachableAfterMs / 2);
     if (trouble.kind === "unreachable") {
       if (nowMs - this.#failingSinceMs < unreachableAfterMs) return;
-      // The next try does not wait for the other members, because the link may come back first.
+      // Do not wait for the other members' probes, because this member's own link may come back first.
       void this.transferIfCutOff();
     }
-    // A halt ends a promotion and turns clients away, so a fault of this member alone must not be reported as one.
+    // A halt ends a promotion and turns clients away, so a fault of this member alone must not be reported as a halt.
     else if (trouble.kind === "halted" && (await this.transferIfCutOff())) return;
     await this.report(trouble);
   }
 }
 
-/** The text of an unreachable source differs with each server that was tried last. */
+/** Compares two errors. The text of an unreachable source is ignored, because it varies with the last server tried. */
 export function isSameTrouble(one: Trouble | undefined, other: Trouble | undefined): boolean {
   return one?.kind === other?.kind && (one?.kind === "unreachable" || one?.text === other?.text);
 }
 
-/** The member has lost its leadership, or is busy. */
+/** Swallows a ServiceError, which only means that this member has lost its leadership or is busy. */
 function ignoreRefusal(error: unknown): void {
   if (!(error instanceof ServiceError)) throw error;
 }

@@ -9,11 +9,11 @@ export interface MemberAnswer<Type extends Question> {
   readonly nodeId: NodeId;
   readonly address: string;
   readonly isVoter: boolean;
-  /** A member of version 0.9.0 does not know the question. */
+  /** "too old" means that the member runs version 0.9.0, which does not know the question. */
   readonly answer: StandbyAnswers[Type] | "silent" | "too old";
 }
 
-/** Asks each other member of this cluster. No promise rejects. */
+/** Sends the question to each other member of this cluster. The returned promises never reject. */
 export function askMembers<Type extends Question>(
   { members, identity, peers }: Replica,
   type: Type,

@@ -11,37 +11,37 @@ import { checkChange, checkRoom, halt } from "./admission.ts";
 import type { StandbyHost } from "./host.ts";
 import { divergence, type FeedBatch } from "./source.ts";
 
-/** More changes are divided into parts. */
+/** The size of one `follow` command. A larger batch is split into several commands. */
 const commandBytes = 3 * 1024 * 1024;
 const pendingBytesMax = 8 * 1024 * 1024;
 const pendingMax = 32;
-/** A revision is written into one memtable. This is more than any revision of kvraft has. */
+/** The limit for one revision, which must fit into one memtable. No revision of a kvraft source is this large. */
 const revisionBytesMax = 2 * (clearedBytesMax + changedBytesMax);
-/** While nothing changes, the log notes this often that the standby is not behind. So all members know the lag. */
+/** While nothing changes, the leader commits this often that the standby is current, so that all members know the lag. */
 const noteEveryMs = 750;
 
-/** That the standby is not behind with a batch. */
+/** Given with a batch if the standby has all of the source's writes, as of `atMs`, once the batch is applied. */
 export interface BatchFreshness {
   readonly atMs: number;
   readonly bridgeMs: number;
 }
 
-/** Commits the batches of one feed, without waiting for each. After a failure, the state is a whole revision. */
+/** Commits the batches of one feed in a pipeline. After a failure, the standby's state ends with a complete revision. */
 export class Mirror {
   readonly #host: StandbyHost;
   readonly #epoch: number;
   readonly #pending: { readonly bytes: number; readonly done: Promise<void> }[] = [];
-  /** It never rejects. */
+  /** Resolves when all steps so far have ended. The promise never rejects: an error goes to `#failure`. */
   #done: Promise<void> = Promise.resolve();
   #failure: { readonly error: unknown } | undefined;
   #after: number;
   #number: number;
   #isFirst = true;
-  /** The size of the parts that wait for the end of their revision. */
+  /** The size of the committed parts of a revision whose last part has not been proposed yet. */
   #storedBytes = 0;
   #notedAtMs = Number.NEGATIVE_INFINITY;
 
-  /** The feed must begin at the state of this moment. */
+  /** The feed must begin at the state that the replica has when this constructor runs. */
   constructor(host: StandbyHost) {
     const { env, replica } = host;
     this.#host = host;
@@ -50,7 +50,10 @@ export class Mirror {
     this.#number = env.random32() * 2 ** 20 + (env.random32() >>> 12);
   }
 
-  /** Resolves when there is room for another batch. Calls `applied` once the state has this one, and awaits it in order. */
+  /**
+   * Proposes a batch, and resolves when the pipeline can take another batch. `applied` is called once the batch is applied,
+   * and is awaited before the callbacks of later batches.
+   */
   async add(
     batch: FeedBatch,
     freshness: BatchFreshness | undefined,
@@ -74,7 +77,7 @@ export class Mirror {
     this.#throwFailure();
   }
 
-  /** Commits that nothing is known of the source's log, so that the next feed compares only the revision. */
+  /** Commits that the position in the source's log is unknown, so that the next feed compares only the revision. */
   forgetPosition(): Promise<void> {
     this.#commit(emptyBytes, { position: unknownPosition });
     return this.finish();
@@ -106,7 +109,7 @@ export class Mirror {
     const turn = { epoch: this.#epoch, after: this.#after, number, isFirst: this.#isFirst };
     const nothing = { position: undefined, ageMs: undefined, bridgeMs: 0, changes: [] };
     const result = this.#host.propose(followCommand({ ...turn, ...nothing, ...fields, bytes }));
-    // An earlier command may fail first, and then nobody awaits this one.
+    // If an earlier command fails first, nobody awaits this result.
     result.catch(() => {});
     this.#after = number;
     this.#isFirst = false;

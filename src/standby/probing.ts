@@ -8,14 +8,17 @@ import { SourceError, type SourceState, type StandbySource, stateOrFailureOf } f
 import { describeSide, fenceAfterReturn, summarize } from "./split-brain.ts";
 
 const probeEveryMs = 2_000;
-/** A fenced cluster should soon be a standby, and one that has come back should soon know whether it was replaced. */
+/**
+ * The shorter interval for a fenced cluster, which should soon become a standby, and for a restarted primary, which should
+ * soon know whether it was replaced.
+ */
 const urgentProbeEveryMs = 250;
 
-/** The task of a leader whose cluster has the setting, but follows nobody: it watches what the other cluster is. */
+/** The leader task of a cluster that has `standby.of` but follows nobody. The task watches the other cluster's role. */
 export class Probing extends LeaderTask {
-  /** Says so if a primary has the setting in vain. */
+  /** The warning for a primary on which `standby.of` has no effect. */
   #idleWarning: string | undefined;
-  /** Compares two clusters that have both taken writes. It changes with each write, so it is not committed. */
+  /** Lines that compare the two sides of a split brain. They change with each write, so they are not committed. */
   #sides: readonly string[] = [];
   readonly #source: StandbySource;
   readonly #address: string;
@@ -47,12 +50,15 @@ export class Probing extends LeaderTask {
     const found = await stateOrFailureOf(this.#source);
     if (this.#start.isStarting && !(found instanceof SourceError))
       await this.#yieldIfReplaced(found, version);
-    // A report of two primaries would make the other one old news.
+    // Report no split brain during the start: a cluster does not fence itself for a split brain that is already known.
     if (found instanceof SourceError || !this.#start.isStarting) await this.#watchOther(found, version);
     return this.#start.isStarting ? urgentProbeEveryMs : probeEveryMs;
   }
 
-  /** Ends the start of the cluster, unless too few members have answered, or the record has changed. */
+  /**
+   * Fences this restarted cluster if `found` has replaced it, and otherwise ends the starting phase. Does neither if too few
+   * members have answered, or if the role record has changed.
+   */
   async #yieldIfReplaced(found: SourceState, version: number): Promise<void> {
     const attempt = fenceAfterReturn(this.host.replica.identity.clusterId, this.record, found);
     if (attempt !== undefined && (await this.#start.isWholeCluster())) {
@@ -77,7 +83,10 @@ export class Probing extends LeaderTask {
     if (!(found instanceof SourceError)) await this.#compareSides(found);
   }
 
-  /** A successor that was promoted under this cluster's fence has begun with exactly this cluster's state. */
+  /**
+   * Makes this fenced cluster follow its successor once the successor is the primary. No seed is needed, because a successor
+   * that was promoted under this cluster's fence began with exactly this cluster's state.
+   */
   async #awaitSuccessor({ clusterId, role, promotedBy }: SourceState): Promise<void> {
     const { attempt, other } = this.record;
     if (promotedBy !== attempt)
@@ -98,7 +107,10 @@ export class Probing extends LeaderTask {
     }));
   }
 
-  /** `version` is that of the record before the probe, so that a probe that was under way cannot undo a detach. */
+  /**
+   * Commits what a probe of the other cluster has found. `version` is the role record's version before the probe, so that a
+   * probe that was under way cannot undo a `standby detach`.
+   */
   async #watchOther(found: SourceState | SourceError, version: number): Promise<void> {
     const { clusterId } = this.host.replica.identity;
     const { record } = this;
@@ -123,10 +135,10 @@ export class Probing extends LeaderTask {
     const { clusterId } = this.host.replica.identity;
     const { epoch, other } = this.record;
     const namesThis = found.other?.clusterId === clusterId;
-    // Two clusters that have never been a pair share only a setting, unless clients take this one for the other.
+    // Two primaries that were never a pair are no split brain, unless clients take this cluster for the other.
     const werePair = epoch > 0 || namesThis || this.host.config.standby!.forward === true;
     if (found.role !== "primary" || found.clusterId === clusterId || !werePair) return undefined;
-    // After several promotions, each may take the other for the old one. So only a person can choose.
+    // After several promotions, each cluster may take the other for the old primary. So only a person can choose.
     const replacedIt = other?.clusterId === found.clusterId;
     const which =
       namesThis === replacedIt
@@ -156,7 +168,10 @@ export class Probing extends LeaderTask {
     }
   }
 
-  /** Only a cluster that has never had another role, and that names a primary, may have been meant as a new standby. */
+  /**
+   * Returns the warning that `standby.of` has no effect. The warning suggests a seed only if this cluster has never had
+   * another role and the setting names a primary, because only then may a new standby have been meant.
+   */
   #idleSetting(state: SourceState | undefined, { epoch }: RoleRecord): string {
     const isItself = state?.clusterId === this.host.replica.identity.clusterId;
     const found =
@@ -176,7 +191,9 @@ export class Probing extends LeaderTask {
   }
 }
 
-/** The trouble of a primary whose probe has failed. Silence proves nothing, so it ends no alert. */
+/**
+ * Returns the error that a primary reports after a failed probe. Silence proves nothing, so a split brain stays reported.
+ */
 export function troubleWithoutAnswer(
   { other, trouble }: RoleRecord,
   failure: SourceError,

@@ -11,7 +11,7 @@ import { hasNoDeadline } from "./inherited-leases.ts";
 import { type MemberProbe, type Reachability, reachingVoter, toProbe } from "./reachability.ts";
 import { SourceError, type SourceState, type StandbySource, stateOrFailureOf } from "./source.ts";
 
-/** The leader waits so long for the last changes of a fenced source. It goes on also when nobody waits any more. */
+/** How long a request waits for the last changes of a fenced source. The promotion goes on after the request has ended. */
 const drainMsMax = 10_000;
 
 export interface PromotionParts {
@@ -25,7 +25,7 @@ export interface PromotionParts {
   readonly holdAttempt: () => Disposable | undefined;
 }
 
-/** The operator's requests that change the role. Each can be repeated. They run on the leader. */
+/** The operator's requests that change the role. They run on the leader, and each is safe to repeat. */
 export class Promotion {
   readonly #host: StandbyHost;
   readonly #parts: PromotionParts;
@@ -39,7 +39,7 @@ export class Promotion {
     return (await this.#examine()).plan;
   }
 
-  /** `isReached` says that a voter reaches the other cluster, although the leader does not. */
+  /** Builds the promotion plan. `isReached` is true if a voter reaches the other cluster although the leader does not. */
   async #examine(): Promise<{ readonly plan: PromotionPlan; readonly isReached: boolean }> {
     await this.#host.catchUp();
     const { machine, members } = this.#host.replica;
@@ -95,7 +95,7 @@ export class Promotion {
     );
   }
 
-  /** The new epoch comes first: from then on no leader can finish the attempt, so its fence may go. */
+  /** Aborts a promotion. The new epoch is committed first: no leader can then finish the attempt, so its fence may go. */
   async abort(): Promise<StandbyAnswers["abort"]> {
     await this.#host.catchUp();
     let wasPromoting = false;
@@ -107,7 +107,7 @@ export class Promotion {
           `this cluster is the source; run the command at its standby ${record.other!.address}`,
         );
       wasPromoting = record.attempt !== undefined;
-      // A request to promote may still be on its way.
+      // Raise the epoch even without an attempt, because a request to promote may still be on its way.
       return { epoch: record.epoch + 1, ...withoutAttempt(record) };
     });
     const { source } = this.#parts;
@@ -147,15 +147,16 @@ export class Promotion {
   }
 
   /**
-   * Resolves with what this member finds at `standby.of`, which is undefined without the setting. If that is not `other`, it
-   * adds what the other members find. If a voter that reaches `other` takes over, the client must ask there.
+   * Probes `standby.of` from this member; `found` is undefined without the setting. If the cluster `other` does not answer
+   * there, the other members' probes are added. If a voter that reaches `other` takes over the leadership, the call rejects,
+   * and the client must ask the new leader.
    */
   async #askSource(other: OtherCluster): Promise<{
     readonly found: SourceState | SourceError | undefined;
     readonly probes: readonly MemberProbe[];
   }> {
     const { source, reachability } = this.#parts;
-    // The members are asked meanwhile, because each needs seconds to find that the source is silent.
+    // Ask the members in parallel, because each member needs seconds to find that the source is silent.
     const asked = reachability.probeFromMembers(other.clusterId);
     const found = source && (await stateOrFailureOf(source));
     if (toProbe(found).clusterId === other.clusterId) return { found, probes: [] };
@@ -169,7 +170,10 @@ export class Promotion {
     return { found, probes };
   }
 
-  /** Whether any member finds a cluster there. A fenced one or a standby has a successor, which takes the writes. */
+  /**
+   * Whether any member finds a running cluster at `standby.of`. A cluster that is fenced by another standby, or follows
+   * another cluster, counts too, because its successor takes the writes.
+   */
   #isRunning(found: SourceState | SourceError | undefined, probes: readonly MemberProbe[]): boolean {
     const { clusterId } = this.#host.replica.identity;
     const { attempt, withdrawn } = this.#record;
@@ -190,7 +194,10 @@ export class Promotion {
     }
   }
 
-  /** Without the setting nobody can ask etcd, so the operator's word counts. */
+  /**
+   * Throws if etcd still answers and may renew this cluster's leases. Without `standby.of` nobody can ask etcd, so the
+   * operator is trusted.
+   */
   async #checkEtcdIsStopped(other: OtherCluster): Promise<void> {
     const { address, clusterId } = other;
     const { leases } = this.#host.replica.machine;
@@ -209,7 +216,7 @@ export class Promotion {
     );
   }
 
-  /** `found` is undefined without the setting. */
+  /** Returns why a planned promotion is impossible now, if it is. `found` is undefined without the setting `standby.of`. */
   #obstacle(
     record: RoleRecord,
     found: SourceState | SourceError | undefined,
@@ -250,7 +257,7 @@ export class Promotion {
         : `${successor.address} has replaced ${address}. If it still runs, two clusters take writes`;
     else if (unasked.length > 0)
       yield `${unasked.join(", ")} could not be asked, and may still reach ${address}; make sure that it is stopped`;
-    // Without the source, only a person can check the clock.
+    // Without the source's clock to compare with, only a person can check this cluster's clock.
     if (role !== "following" || machine.firstExpiryMs === Number.POSITIVE_INFINITY) return;
     const now = new Date(time.wallMs).toISOString();
     yield `keys will expire by this cluster's clock, which shows ${now}; correct it first if that is wrong`;
@@ -273,17 +280,21 @@ export class Promotion {
       );
     const fields = (record: RoleRecord): Partial<RoleRecord> => ({
       ...asPrimary(this.#host, record, true),
-      // A fenced cluster withdraws its fence, which overrules the other one. The fence that a standby has set must stay.
+      // A fenced cluster withdraws its fence, and so overrules its successor. A standby must not withdraw its attempt,
+      // because its fence at the source must stay.
       ...(role === "fenced" ? withoutAttempt(record) : { attempt: undefined }),
     });
     await changeRole(this.#host, (record) => (record.epoch === epoch ? fields(record) : undefined), true);
   }
 
-  /** `Following` commits the role when it meets the fence, also under another leader. Only a request sets a fence. */
+  /**
+   * Runs a switchover: commits an attempt, fences the source, and waits. `Following` commits the new role when its feed
+   * reaches the fence, also under another leader. Only an operator's request sets a fence.
+   */
   async #handOver(epoch: number): Promise<void> {
     const { env, replica } = this.#host;
     if (this.#record.attempt === undefined) {
-      // The writes stop only for what comes from now on.
+      // Catch up before fencing, so that writes stop only while the last few changes are copied.
       const problem = await this.#parts.reach();
       if (problem !== undefined) throw new ServiceError("ErrBusy", `${problem}; nothing was changed`);
       await changeRole(this.#host, (record) =>

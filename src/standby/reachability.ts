@@ -10,14 +10,17 @@ import { SourceError, type SourceState, type StandbySource, stateOrFailureOf } f
 const probeMsMax = 8_000;
 const transferMsMax = 2_000;
 /**
- * The pause between two transfers by one member doubles up to this, until the member reaches the other cluster itself. The
- * voter that it chooses may be unfit to lead, and each try interrupts the writes.
+ * The pause between two leadership transfers by one member doubles up to the maximum, until the member reaches the other
+ * cluster itself. The chosen voter may be unfit to lead, and each transfer interrupts the writes.
  */
 const [pauseMsMin, pauseMsMax] = [2_000, 300_000];
 
 export type MemberProbe = MemberAnswer<"probe">;
 
-/** One member's network is not the cluster's: a firewall, a route or a certificate may be wrong on one machine only. */
+/**
+ * Finds out which members reach the other cluster, and moves the leadership to such a member. A firewall, a route or a
+ * certificate may be wrong on one machine only.
+ */
 export class Reachability {
   readonly #host: StandbyHost;
   readonly #source: StandbySource | undefined;
@@ -42,7 +45,7 @@ export class Reachability {
     this.#backoff.reset();
   }
 
-  /** Resolves with what the other members find. It ends early with a voter that reaches `clusterId`. */
+  /** Resolves with the other members' probes, or at once with the probe of the first voter that reaches `clusterId`. */
   probeFromMembers(clusterId: string): Promise<MemberProbe[]> {
     const asked = askMembers(this.#host.replica, "probe", probeMsMax);
     const { promise, resolve } = Promise.withResolvers<MemberProbe[]>();
@@ -52,7 +55,7 @@ export class Reachability {
     return promise;
   }
 
-  /** Resolves with whether this member has stopped leading. */
+  /** Transfers the leadership to the probe's member, and resolves with true if this member has stopped leading. */
   async transferTo({ nodeId, address }: MemberProbe): Promise<boolean> {
     const { replica, env, log, scope } = this.#host;
     if (replica.driver.transferLeadership(nodeId))
@@ -65,8 +68,8 @@ export class Reachability {
   }
 
   /**
-   * Transfers the leadership if this member does not reach `clusterId` and a voter does, and resolves with whether it has.
-   * Both answer the same question, so the leadership does not circle when all fail alike.
+   * Transfers the leadership if this member does not reach `clusterId` and another voter does, and resolves with true if so.
+   * All members use the same probe, so the leadership does not circle when all of them fail alike.
    */
   transferIfCutOff(clusterId: string, leadership: Scope): Promise<boolean> {
     this.#transfer ??= this.#findAndTransfer(clusterId, leadership).finally(() => {
@@ -86,7 +89,7 @@ export class Reachability {
   }
 }
 
-/** `found` is undefined without the setting. */
+/** Turns the source's state or error into a probe. `found` is undefined without the setting `standby.of`. */
 export function toProbe(found: SourceState | SourceError | undefined): SourceProbe {
   if (found === undefined || found instanceof SourceError)
     return { isRefused: found !== undefined && found.trouble.kind !== "unreachable" };

@@ -1,7 +1,7 @@
 import type { Scope } from "../env/tasks/scope.ts";
 import { Wakeup } from "../env/tasks/wakeup.ts";
 
-/** Those who wait until this member has applied a revision. */
+/** Lets callers wait until this member has applied a revision. */
 export class RevisionWaits {
   readonly #wakeup: Wakeup;
   #revision = 0;
@@ -10,7 +10,7 @@ export class RevisionWaits {
     this.#wakeup = new Wakeup(scope);
   }
 
-  /** Resolves with false if the time or the node ends first. */
+  /** Resolves with true once `revision` is applied, or with false if the timeout passes or the node stops first. */
   wait(revision: number, timeoutMs: number): Promise<boolean> {
     return this.#wakeup.until(() => revision <= this.#revision, Math.max(0, timeoutMs));
   }

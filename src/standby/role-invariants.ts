@@ -1,7 +1,7 @@
 import { isSelfFenced, type RoleRecord } from "../kv/standby/role-record.ts";
 import { assert } from "../lib/assert.ts";
 
-/** Asserts the rules of DESIGN.md before a change of the role record is proposed. A wrong one could make two primaries. */
+/** Asserts the rules of DESIGN.md before a change of the role record is proposed. A wrong change could cause split brain. */
 export function assertRoleChange(before: RoleRecord, after: RoleRecord, isForced: boolean): void {
   const { attempt } = before;
   const isNewEpoch = after.epoch > before.epoch;
@@ -15,7 +15,7 @@ export function assertRoleChange(before: RoleRecord, after: RoleRecord, isForced
     assert(after.role === "primary" || after.attempt !== undefined, "each fence has an id");
   } else if (before.role === "following" && after.role !== "following") {
     assert(after.role === "primary", "a standby is never fenced");
-    // Once withdrawn, the fence at the source could be lifted.
+    // If the attempt were withdrawn, its fence at the source could be lifted.
     assert(attempt === undefined || !after.withdrawn.includes(attempt), "a new primary keeps its fence");
     assert(
       isForced || (attempt !== undefined && after.attempt === attempt),

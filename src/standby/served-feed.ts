@@ -15,15 +15,18 @@ import type { StandbyHost } from "./host.ts";
 
 /** A batch ends at the next revision after so many bytes, and within a revision after twice as many. */
 const batchBytes = 1024 * 1024;
-/** Without a new entry, a request is answered after this time. That tells the standby that it is not behind. */
+/** If no new entry arrives, a request is answered after this time. The empty answer tells the standby that it is current. */
 const holdMsMax = 400;
-/** Over a short link, a busy source would otherwise answer one request for each write. */
+/** The shortest time between readings. Over a fast link, a busy source would otherwise answer one request for each write. */
 const readEveryMs = 5;
 const changesPerLook = 64;
-/** A reading may take as much of a turn as all other work, up to this. With a fixed time, a busy source would outrun it. */
+/**
+ * In one event loop iteration, a reading may take as long as all other work, up to this limit. With a fixed share, a busy
+ * source would write faster than the feed could read.
+ */
 const turnMsMax = 20;
 
-/** One pass from the reader's position to a state. */
+/** One pass over the history, from the standby's position to the state that this member had when the pass began. */
 interface Reading extends EntryId {
   readonly steps: ChangeSteps;
   readonly moment: SentMoment;
@@ -31,9 +34,9 @@ interface Reading extends EntryId {
   held?: StateChange | undefined;
 }
 
-/** The feed of one standby on a member of its source. */
+/** The change feed that a member of the source serves to one standby. */
 export class ServedFeed {
-  /** The number of the request that it waits for. Undefined while it answers one. */
+  /** The number of the next request. Undefined while the feed answers a request. */
   expected: number | undefined = 0;
   askedAtMs = 0;
   readonly scope: Scope;
@@ -54,7 +57,7 @@ export class ServedFeed {
     this.#bridgeMs = bridgeMs;
   }
 
-  /** Resolves with a text if the history cannot continue the standby's. */
+  /** Resolves with the next batch, or with the reason why this member's history cannot continue the standby's history. */
   async next(): Promise<SentBatch | string> {
     const { clock } = this.#host.env;
     const arrivedMs = clock.monotonicMs();
@@ -73,7 +76,7 @@ export class ServedFeed {
     this.#wakeup.wake();
   }
 
-  /** Returns a time before which the state of the new reading has every acknowledged write. */
+  /** Begins a reading, and returns a monotonic time: the reading has every write that was acknowledged before that time. */
   async #begin(): Promise<number> {
     const { env, replica } = this.#host;
     const { machine, driver } = replica;

@@ -6,10 +6,13 @@ import { SourceError } from "./source.ts";
 const behindMsMax = 3_000;
 const closedText = "The leader or the role of the standby has changed";
 
-/** Gets the reason if the standby cannot be known to have the source's state. */
+/** Called when a wait ends. `problem` is set if the standby cannot prove that it has the source's state. */
 type Reached = (problem: string | undefined) => void;
 
-/** Lets reads wait until the standby has all that its source had when they arrived. Many reads share one question. */
+/**
+ * Holds each linearizable read until the standby has all writes that its source had when the read arrived. Many reads share
+ * one request to the source.
+ */
 export class SourceBarrier {
   readonly #scope: Scope;
   readonly #wakeup: Wakeup;
@@ -18,7 +21,7 @@ export class SourceBarrier {
   #unasked: Reached[] = [];
   #isAsking = false;
 
-  /** `askMark` rejects with a SourceError if the source's mark says nothing about the newest writes. */
+  /** `askMark` asks the source for its mark, and rejects with a SourceError if the source may lack the newest writes. */
   constructor(scope: Scope, askMark: () => Promise<number>) {
     this.#scope = scope;
     this.#wakeup = new Wakeup(scope);
@@ -33,7 +36,7 @@ export class SourceBarrier {
     return promise.finally(closing.cancel);
   }
 
-  /** Called when the state has all up to `mark`. */
+  /** Called when the standby has applied all changes up to `mark`. */
   advance(mark: number): void {
     this.#reachedMark = Math.max(this.#reachedMark, mark);
     this.#wakeup.wake();

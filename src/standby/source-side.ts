@@ -7,7 +7,7 @@ import { HistoryReach } from "./history-reach.ts";
 import { changeRole, type StandbyHost, withoutAttempt } from "./host.ts";
 import { lostFeed, ServedFeed } from "./served-feed.ts";
 
-/** Each feed may hold some of the history. A further one takes the place of the one that was silent for the longest. */
+/** The most feeds that a member serves, because each feed may hold back history. A new feed evicts the longest idle feed. */
 const feedsMax = 8;
 const feedIdleMsMax = 30_000;
 /** A standby that has fallen silent is shown for a day. */
@@ -17,13 +17,13 @@ interface Seen extends Omit<SeenStandby, "silentMs"> {
   readonly atMs: number;
 }
 
-/** What a member does for the standbys of its cluster. Any member answers, after a read index. */
+/** The work that a member does for the standbys of its cluster. Any member may answer, after a read index. */
 export class SourceSide {
   readonly #host: StandbyHost;
   readonly #reach: HistoryReach;
-  /** By their tokens. */
+  /** The open feeds by their tokens. */
   readonly #feeds = new Map<number, ServedFeed>();
-  /** By their addresses, so that a standby that was seeded again takes its own place. The last one has asked last. */
+  /** The standbys by their addresses, so that a reseeded standby replaces its old entry. The latest to ask comes last. */
   readonly #seen = new Map<string, Seen>();
 
   constructor(host: StandbyHost) {

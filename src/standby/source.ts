@@ -11,25 +11,27 @@ import type { Bytes } from "../lib/bytes.ts";
 import type { ClusterRole, OtherCluster, Trouble, TroubleKind } from "../lib/standby-status.ts";
 
 /**
- * The cluster that a standby follows: kvraft or etcd. Making one connects to nothing. Each call ends in a bounded time, and
- * rejects with a `SourceError`. After a failure, the next call tries another member.
+ * The cluster that a standby follows: kvraft or etcd. Creating a source opens no connection. Each call ends in a bounded
+ * time, and fails with a `SourceError`. After a failure, the next call tries another member.
  *
  * A *mark* is a number that rises with the source's changes: the log index of kvraft, or the revision of etcd.
  */
 export interface StandbySource {
-  /** What the operator should know about the source, although the standby follows it. Only the leader's feed finds it. */
+  /** Warnings about the source that do not stop the standby. Only the leader's feed finds them. */
   readonly warnings?: readonly string[];
-  /** Why the standby must not be promoted in place of this source, although it follows. Only the leader's feed finds it. */
+  /** Why the standby must not be promoted, although it follows this source. Only the leader's feed finds the reason. */
   readonly obstacle?: string | undefined;
-  /** Only etcd. */
+  /** Present only if the source is etcd. */
   readonly oldEtcd?: OldEtcd;
-  /** Linearizable. It works also while the source is fenced. */
+  /** Reads the source's state linearizably. The call also works while the source is fenced. */
   describe(): Promise<SourceState>;
-  /** The same for each linearizable read at the standby. If asking for `fences` is expensive, they may be a moment old. */
+  /** A cheaper `describe` for the standby's linearizable reads. `fences` may be slightly stale if they are costly to ask. */
   present(): Promise<Pick<SourceState, "clusterId" | "role" | "fences" | "mark">>;
-  /** Without `from`, the feed begins at the present. It fails if the source is not the cluster `from.clusterId`. */
+  /** Opens a change feed at `from`, or else at the present. The feed fails if the source is not `from.clusterId`. */
   openFeed(from: FeedStart | undefined, reader: FeedReader): SourceFeed;
-  /** `folder` is for temporary files, and the caller empties it. `progress` throws to end the work. */
+  /**
+   * Fetches a snapshot. `folder` is a directory for temporary files, which the caller empties. `progress` throws to cancel.
+   */
   snapshot(
     folder: string,
     progress: (stage: string, done: number, total: number) => void,
@@ -37,29 +39,33 @@ export interface StandbySource {
   /** Reads about a megabyte of records at `revision`, from the key `start` on. */
   page(revision: number, start: Bytes): Promise<SourcePage>;
   /**
-   * Stops the writes of the source, if it is `clusterId`. It can be repeated. Open feeds soon name the fence. etcd needs
-   * several calls first, and is left alone if `isWanted` has become false meanwhile.
+   * Stops the writes of the source, if the source is the cluster `clusterId`. The call is safe to repeat. Open feeds soon
+   * report the fence. Fencing etcd needs several calls first, and is skipped if `isWanted` has become false meanwhile.
    */
   fence(attempt: string, successor: OtherCluster, clusterId: string, isWanted?: () => boolean): Promise<void>;
-  /** Lifts this one fence, if it is there. */
+  /** Lifts the fence of `attempt`, if the source has that fence. Other fences stay. */
   lift(attempt: string): Promise<void>;
-  /** Only kvraft. Resolves with undefined if the other cluster runs version 0.9.0. */
+  /** Describes the last write of a kvraft source. Resolves with undefined if the source runs version 0.9.0. */
   summarize?(): Promise<SideSummary | undefined>;
   /** Fails all calls and feeds. */
   close(): void;
 }
 
-/** What a promotion and the new primary ask etcd, whose fence is weak. Each call rejects with a `SourceError`. */
+/**
+ * The extra calls that a promotion and the new primary make to etcd, whose fence is weak. They fail with a `SourceError`.
+ */
 export interface OldEtcd {
-  /** Tells the operator what a fence would not prevent. */
+  /** Returns warnings for the operator about what a fence of this etcd would not prevent. */
   fenceRisks(hasUsers: boolean): Promise<string[]>;
   /**
-   * Raises a fence that `state` lists anew if it has lost its effect, and resolves with whether it had. `hasStood` says
-   * that an earlier call has seen it stand.
+   * Raises the fence of `attempt` again if `state` lists it but etcd takes writes, and resolves with true if so. `hasStood`
+   * is true if an earlier call has found the fence effective.
    */
   renewFence(attempt: string, state: SourceState, hasStood: boolean): Promise<boolean>;
   leases(clusterId: string): Promise<string[]>;
-  /** Resolves with the longest time for which each lease may still last at etcd, or with undefined if etcd lacks it. */
+  /**
+   * Resolves, for each lease, with the longest time that it may still last at etcd, or undefined if etcd lacks the lease.
+   */
   remainingMs(leases: readonly string[], clusterId: string): Promise<(number | undefined)[]>;
 }
 
@@ -69,61 +75,61 @@ export interface SourceState {
   readonly clusterId: string;
   /** etcd is `fenced` while it has an alarm CORRUPT, and otherwise `primary`. */
   readonly role: ClusterRole;
-  /** The attempts of promotion that have fenced it, 16 hexadecimal digits each. */
+  /** The ids of the promotion attempts that have fenced the source, 16 hexadecimal digits each. */
   readonly fences: readonly string[];
-  /** Only etcd: the member ids of its alarms NOSPACE. */
+  /** Only for etcd: the member ids of its alarms NOSPACE. */
   readonly spaceAlarms?: readonly string[] | undefined;
   readonly mark: number;
-  /** Only kvraft: its own source, successor or old primary. */
+  /** Only for kvraft: the source's own source, successor or old primary. */
   readonly other?: OtherCluster | undefined;
-  /** Only kvraft: the planned promotion that has made it a primary, or is about to. */
+  /** Only for kvraft: the attempt of the switchover that has made the source a primary, or is about to. */
   readonly promotedBy?: string | undefined;
-  /** Only kvraft. */
+  /** Only for kvraft: the source's role record. */
   readonly record?: RoleRecord | undefined;
-  /** Only kvraft: its wall time, in ms since 1970. */
+  /** Only for kvraft: the source's wall time, in ms since 1970. */
   readonly wallMs?: number | undefined;
 }
 
 /** The standby, as its feed sees it. */
 export interface FeedReader {
-  /** Its cluster id and servers, which the source shows. */
+  /** The standby's cluster id and servers, which the source shows in its status. */
   readonly own: OtherCluster;
   lagMs(): number;
-  /** Its present users. Undefined while it is being seeded: a feed of etcd then tells no users. */
+  /** The standby's current users. Undefined while the standby is being seeded: a feed of etcd then sends no users. */
   users(): ReadonlyUserTable | undefined;
-  /** That of the position which it has applied. */
+  /** The version stamp of etcd's users in the position that the standby has applied. */
   usersStamp?(): number | undefined;
 }
 
 export interface SourceFeed {
-  /** Resolves with all that has come, up to a few megabytes, and after half a second at the latest. One call at a time. */
+  /** Resolves with the changes that have arrived, up to a few megabytes, within half a second. Calls must not overlap. */
   next(): Promise<FeedBatch>;
   close(): void;
 }
 
 export interface FeedBatch {
   readonly clusterId: string;
-  /** Revisions follow each other without a gap. Each has at least one key, and no key twice. */
+  /** The revisions follow each other without a gap. Each revision has at least one key, and no key twice. */
   readonly changes: readonly StateChange[];
-  /** The mark of the state from which they were read. A seed drops the batches that are older than its snapshot. */
+  /** The mark of the state from which the changes were read. A seed drops the batches that are older than its snapshot. */
   readonly mark: number;
   /** Absent if the changes end within a revision, or within a list of all leases. */
   readonly position?: SourcePosition | undefined;
-  /** Whether the standby has all up to `mark` with these changes. It requires `position`. */
+  /** Whether the standby has all changes up to `mark` once this batch is applied. True only with a `position`. */
   readonly reachesMark: boolean;
-  /** Present if with them the standby has all keys that the source had at some moment. It requires `reachesMark`. */
+  /** Set if this batch gives the standby all keys that the source had at some moment. Set only with `reachesMark`. */
   readonly current?: SourceMoment | undefined;
-  /** Only kvraft, and only in a quick answer: its wall time, less the monotonic clock of this process. */
+  /** The source's wall time minus this process's monotonic time. Set only for kvraft, and only in a quick answer. */
   readonly wallOffsetMs?: number | undefined;
 }
 
 export interface SourceMoment {
-  /** That moment, or an earlier one, on the monotonic clock of this process. */
+  /** A time on this process's monotonic clock that is no later than the moment at which the source had this state. */
   readonly atMs: number;
   readonly role: ClusterRole;
   /**
-   * A batch may name a fence only if it completes the state under that fence: with all keys, all leases and their true times
-   * to live, and all users. The standby becomes the primary after it.
+   * The source's fences. A batch may name a fence only if the batch completes the state under that fence: all keys, all
+   * leases with their true TTLs, and all users. The standby becomes the primary after such a batch.
    */
   readonly fences: readonly string[];
   /** See `SourceState`. */
@@ -131,7 +137,7 @@ export interface SourceMoment {
   readonly other?: OtherCluster | undefined;
   /** The oldest revision that the source keeps. 0 if unknown. */
   readonly compactRevision: number;
-  /** See `StandbyStatus.bridgeMs`. Without it, the standby notes how old a revision is when the source compacts it. */
+  /** See `StandbyStatus.bridgeMs`. If absent, the standby measures how old a revision is when the source compacts it. */
   readonly bridgeMs?: number | undefined;
 }
 
@@ -141,15 +147,15 @@ export interface SourceSnapshot extends Disposable {
   readonly mark: number;
   readonly position: SourcePosition;
   readonly level: FeatureLevel;
-  /** About the size of all chunks. */
+  /** The approximate size of all chunks. */
   readonly bytes: number;
-  /** The rows of a store with the meta row, as `restoredState` yields them, or a member sends them. */
+  /** The rows of a store, including the meta row, in the form that `restoredState` yields and that a member sends. */
   readonly chunks: AsyncIterable<Bytes> | Iterable<Bytes>;
 }
 
 export type SourcePage = RecordPage;
 
-/** Its message names the cause and the way out. */
+/** A failure to follow or reach the source. The message names the cause and the remedy. */
 export class SourceError extends Error {
   readonly trouble: Trouble;
 
@@ -173,7 +179,7 @@ export function stateOrFailureOf(source: StandbySource): Promise<SourceState | S
 const seedAgain =
   "To seed it again, stop the standby's servers, empty their data directories, and start them";
 
-/** `why` says how the histories of the source and the standby differ. */
+/** The error for a standby whose history has diverged from the source's. `why` says how the two histories differ. */
 export function divergence(why: string): SourceError {
   return new SourceError(
     "diverged",
@@ -182,7 +188,9 @@ export function divergence(why: string): SourceError {
   );
 }
 
-/** A source with which TLS fails runs, so this is no silence. Of several problems it names the same one each time. */
+/**
+ * The error for a failed TLS handshake, which proves that the source runs. The problems are sorted to keep the text stable.
+ */
 export function tlsFailure(address: string, problems: readonly string[]): SourceError {
   return new SourceError(
     "halted",
@@ -191,7 +199,7 @@ export function tlsFailure(address: string, problems: readonly string[]): Source
   );
 }
 
-/** Another cluster than the source answers at `standby.of`. */
+/** The error that the cluster which answers at `standby.of` is not the source. */
 export class OtherIdentity extends SourceError {}
 
 export function otherIdentity(address: string, found: string, wanted: string): SourceError {

@@ -1,4 +1,4 @@
-/** What two clusters know of each other after a forced promotion. */
+/** Recognizes and describes a split brain, from the role records of the two clusters after a forced promotion. */
 
 import type { SideSummary } from "../api/calls/standby.ts";
 import { revisionsAhead } from "../kv/history/restored-revision.ts";
@@ -9,9 +9,9 @@ import { KvraftError } from "../lib/error.ts";
 import type { SourceState } from "./source.ts";
 
 /**
- * Returns the id of the fence with which a primary that has come back yields to `found`, or undefined if it stays the
- * primary. The two clusters never both get one: only a forced cluster wins, and of two forced ones only the one that has
- * overruled the other by withdrawing its fence.
+ * Returns the id of the fence with which a restarted primary yields to the cluster `found`, or undefined if it stays the
+ * primary. The two clusters never both fence themselves: only a cluster that was promoted by force wins. If both were, the
+ * winner is the cluster that has overruled the other by withdrawing its own fence.
  */
 export function fenceAfterReturn(ownId: string, own: RoleRecord, found: SourceState): string | undefined {
   const other = found.record;
@@ -24,12 +24,15 @@ export function fenceAfterReturn(ownId: string, own: RoleRecord, found: SourceSt
   return !wasForcedToo || other.withdrawn.includes(selfFenceId(ownId, own.epoch)) ? fence : undefined;
 }
 
-/** The id of the cluster that a primary has replaced. Without a note, the record has it only until that one follows. */
+/**
+ * Returns the id of the cluster that a primary has replaced. Without a promotion note, the record keeps that id only until
+ * the replaced cluster follows this primary.
+ */
 export function replacedClusterId({ role, promotion, other }: RoleRecord): string | undefined {
   return role === "primary" ? (promotion?.predecessor ?? other?.clusterId) : undefined;
 }
 
-/** Only for a primary that has a predecessor. */
+/** Whether the last promotion was forced. The result is valid only for a primary that has replaced another cluster. */
 export function wasForced({ promotion, attempt }: RoleRecord): boolean {
   return promotion?.isForced ?? attempt === undefined;
 }
@@ -44,7 +47,7 @@ export function summarize(machine: StateMachine): SideSummary {
   }
 }
 
-/** One line for a person who must choose between two clusters. A cluster of version 0.9.0 gives no summary. */
+/** Describes one side of a split brain in one line for the operator. A cluster of version 0.9.0 gives no summary. */
 export function describeSide(name: string, record: RoleRecord, summary: SideSummary | undefined): string {
   return `${name}: ${promotionText(record)}; ${lastWriteText(record, summary)}`;
 }

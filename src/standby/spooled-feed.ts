@@ -17,15 +17,15 @@ import {
 
 const reopenAfterMs = 200;
 
-/** A batch whose changes are in the file. */
+/** A batch whose changes are stored in the spool file. */
 interface Spooled extends Omit<FeedBatch, "changes"> {
   readonly offset: number;
   readonly length: number;
 }
 
 /**
- * Keeps the source's changes in a file while its snapshot is fetched, so that no compaction overtakes the seed. It ends when
- * its reader has caught up. The file need not outlast the process.
+ * Keeps the source's changes in a file while the seed's snapshot is fetched, so that the source cannot compact changes that
+ * the standby still needs. This feed ends when its reader has caught up. The file need not outlast the process.
  */
 export class SpooledFeed {
   /** Why the spool has stopped growing. */
@@ -38,13 +38,13 @@ export class SpooledFeed {
   readonly #file: DiskFile;
   readonly #batches: Spooled[] = [];
   #feed: SourceFeed;
-  /** Where a new feed would go on, and how many batches lie before that. */
+  /** The position at which a new feed would resume, and the number of batches before that position. */
   #whole: { readonly from: FeedStart; readonly count: number } | undefined;
   /** The last revision that has begun in the spool. */
   #revision: number | undefined;
   #taken = 0;
   #seed: Pick<SourceSnapshot, "mark" | "revision"> = { mark: 0, revision: 0 };
-  /** Whether the revision that the reader is in is one that the seed has. */
+  /** Whether the seed already has the revision that the reader is in. */
   #isSkipping = true;
 
   constructor(env: Env, source: StandbySource, reader: FeedReader, path: string) {
@@ -57,7 +57,7 @@ export class SpooledFeed {
     this.#feed = source.openFeed(undefined, reader);
   }
 
-  /** Resolves with the first batch. A snapshot must not be older. */
+  /** Starts spooling, and resolves with the first batch. The seed's snapshot must not be older than this batch. */
   async begin(): Promise<FeedBatch> {
     const first = await this.#feed.next();
     this.#append(first);
@@ -65,13 +65,13 @@ export class SpooledFeed {
     return first;
   }
 
-  /** From now on, `next` gives what follows this snapshot. */
+  /** Makes `next` return only the changes that follow this snapshot. */
   continueAfter({ mark, revision }: SourceSnapshot): void {
     this.#seed = { mark, revision };
     this.#revision ??= revision;
   }
 
-  /** Resolves with undefined when nothing is left. */
+  /** Resolves with the next spooled batch, or with undefined when the spool is used up. */
   async next(): Promise<FeedBatch | undefined> {
     while (!this.#scope.isClosed && this.#taken < this.#batches.length) {
       const { offset, length, ...batch } = this.#batches[this.#taken++]!;
@@ -94,7 +94,7 @@ export class SpooledFeed {
     try {
       this.#env.disk.remove(this.#path, "soon");
     } catch (error) {
-      // The next start removes it.
+      // The next start of the server removes the file.
       if (!(error instanceof KvraftError)) throw error;
     }
   }
@@ -104,7 +104,7 @@ export class SpooledFeed {
       if (change.kind === "revision") this.#isSkipping = change.revision <= this.#seed.revision;
       return !this.#isSkipping || (change.kind !== "revision" && !("key" in change));
     });
-    // Such a batch may end at an earlier revision than the seed's.
+    // A batch that is being skipped may end before the seed's revision, so its position must not be stored.
     const isEarly = this.#isSkipping && !batch.reachesMark;
     return { ...batch, changes, position: isEarly ? undefined : batch.position };
   }
@@ -123,7 +123,9 @@ export class SpooledFeed {
       }
   }
 
-  /** A feed that has told no revision yet cannot go on, because nothing says where it has begun. */
+  /**
+   * Reopens the feed after a failure, and returns true if so. A feed that has sent no revision has no position to resume at.
+   */
   #reopen(): boolean {
     if (this.#scope.isClosed || this.#whole === undefined || this.#taken > this.#whole.count) return false;
     this.#batches.length = this.#whole.count;

@@ -28,9 +28,9 @@ import { SourceSide } from "./source-side.ts";
 import { summarize, wasForced } from "./split-brain.ts";
 import type { SpooledFeed } from "./spooled-feed.ts";
 
-/** All that one member does because its cluster is a standby, has one, or has been one. */
+/** All work that one member does because its cluster is a standby, has a standby, or has been a standby. */
 export class Standby {
-  /** This member's way to the other cluster. Undefined without the setting. */
+  /** This member's client of the other cluster. Undefined without the setting `standby.of`. */
   readonly source: StandbySource | undefined;
   readonly revisions: RevisionWaits;
   readonly #host: StandbyHost;
@@ -44,7 +44,7 @@ export class Standby {
   #spooled: SpooledFeed | undefined;
   #seen: RoleRecord;
 
-  /** `spooled` has the changes that came while this process seeded the cluster. */
+  /** `spooled` holds the changes that arrived while this process seeded the cluster. */
   constructor(host: StandbyHost, source: StandbySource | undefined, spooled: SpooledFeed | undefined) {
     this.source = source;
     this.revisions = new RevisionWaits(host.scope);
@@ -69,7 +69,7 @@ export class Standby {
     });
   }
 
-  /** As this member has applied it. */
+  /** The role record, as this member has applied it. */
   get record(): RoleRecord {
     return this.#host.replica.machine.role;
   }
@@ -78,7 +78,7 @@ export class Standby {
     return this.#host.config.standby;
   }
 
-  /** See `StandbyStatus.lagMs`. For a fenced cluster it is the time since the fence. Undefined for a primary. */
+  /** See `StandbyStatus.lagMs`. For a fenced cluster, the lag is the time since the fence. Undefined for a primary. */
   get lagMs(): number | undefined {
     if (this.record.role === "primary") return undefined;
     const atMs = this.#following?.currentAtMs;
@@ -117,8 +117,8 @@ export class Standby {
   }
 
   /**
-   * Why this primary must take no writes: its clients believe that they reach etcd. A restored cluster may have kept the
-   * settings of a finished migration, so it refuses only while etcd takes writes too.
+   * Why this primary must refuse writes: with `standby.forward`, its clients believe that their writes reach etcd. A
+   * restored cluster may have kept the settings of a finished migration, so it refuses only while etcd takes writes too.
    */
   get misconfiguration(): string | undefined {
     const { role, epoch, trouble } = this.record;
@@ -131,7 +131,7 @@ export class Standby {
     );
   }
 
-  /** Why the leader of a primary takes no write now. */
+  /** Why the leader of a primary refuses writes now, or undefined if it takes them. */
   get writeRefusal(): { readonly status: Status; readonly text: string } | undefined {
     if (this.source === undefined) return undefined;
     if (this.#start.holdsWrites)
@@ -148,19 +148,22 @@ export class Standby {
     return [...(this.#leaderTask?.warnings ?? []), ...(warning === undefined ? [] : [warning])];
   }
 
-  /** Calls `run` after each change of `record`. Returns a function that ends this. */
+  /** Calls `run` after each change of `record`. Returns a function that unsubscribes. */
   atChange(run: () => void): () => void {
     this.#listeners.add(run);
     return () => this.#listeners.delete(run);
   }
 
-  /** On the leader, resolves when the state has all that the source had at the call, or with the reason why it has not. */
+  /**
+   * Waits on the leader until the standby has all writes that the source had at the call. Resolves with undefined then, or
+   * with the reason why the standby has not caught up.
+   */
   reach(): Promise<string | undefined> {
     this.#review();
     return this.#following?.barrier.wait() ?? Promise.resolve("This node does not lead a standby");
   }
 
-  /** Rejects with a ServiceError. */
+  /** Answers a request of an operator, another member or a standby. Rejects with a ServiceError. */
   async ask(request: StandbyRequest): Promise<StandbyAnswer> {
     switch (request.type) {
       case "describe":
@@ -201,7 +204,7 @@ export class Standby {
     }
   }
 
-  /** Rejects with a ServiceError. */
+  /** Answers a standby's request for the next batch of changes. Rejects with a ServiceError. */
   async feed(request: FeedRequest): Promise<FeedAnswer> {
     return this.#sourceSide.feed(request);
   }
@@ -259,7 +262,7 @@ export class Standby {
     return ownCluster(replica.identity.clusterId, config);
   }
 
-  /** Gives the leader the task of the present epoch. */
+  /** Starts the leader task of the current epoch if this member leads, and announces changes of the role record. */
   #review(): void {
     const { record } = this;
     const { replica } = this.#host;
@@ -271,7 +274,7 @@ export class Standby {
     }
     if (record === this.#seen) return;
     this.#logChange(this.#seen, record);
-    // A lifted fence leaves no other cluster, and a promotion by force does.
+    // Lifting a fence clears `other`, and a forced promotion keeps `other`.
     const isForced = this.#seen.role === "fenced" && record.role === "primary" && record.other !== undefined;
     if (record.role === "following" || isForced) this.#sourceSide.forget();
     this.#seen = record;
@@ -292,7 +295,7 @@ export class Standby {
         this.#spooled,
       );
     }
-    // The setting may by now name a standby of this cluster instead of etcd.
+    // Ask the source for its kind, because `standby.of` may by now name a standby of this cluster instead of etcd.
     const hasReplacedEtcd =
       source === undefined ? record.other?.kind === "etcd" : source.oldEtcd !== undefined && record.epoch > 0;
     if (record.role === "primary" && hasReplacedEtcd) return new EtcdGuard(host, reachability, source);
@@ -313,9 +316,9 @@ export class Standby {
   }
 }
 
-/** How a cluster names itself to the other one. */
+/** Returns the id and address by which this cluster introduces itself to the other cluster. */
 export function ownCluster(clusterId: string, config: StandbyHost["config"]): OtherCluster {
-  // With etcd's flags, a server knows only the others' addresses for peers.
+  // With etcd's flags, a server knows only the peer addresses of the other members, so it names just itself.
   const listed = `kvraft://${ownServer(config).clientAddress ?? config.servers.map(formatAddress).join(",")}`;
   return { kind: "kvraft", clusterId, address: startOfText(listed, 2000) };
 }

@@ -1,4 +1,4 @@
-/** A standby whose setting now names the cluster that has replaced its source. */
+/** Whether the described cluster has replaced the source `sourceId`, so that the source's standbys may follow it. */
 import type { Scope } from "../env/tasks/scope.ts";
 import { emptyBytes } from "../lib/bytes.ts";
 import { compareWith } from "./comparison.ts";
@@ -12,7 +12,7 @@ export function isSuccessor({ record }: SourceState, sourceId: string): boolean 
 
 /**
  * Whether the successor had exactly the standby's records at the standby's revision, and still has the history from there
- * on. The digests of revisions cannot tell, because each cluster divides its events into rows of its own.
+ * on. The digests of revisions cannot prove this, because each cluster divides its events into rows in its own way.
  */
 export async function continuesHistory(
   host: StandbyHost,

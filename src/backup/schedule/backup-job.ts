@@ -24,29 +24,29 @@ export type BackupResult = ChainTip;
 
 export interface DatedSnapshot extends SnapshotSource {
   readonly revision: number;
-  /** A wall time just after the snapshot was taken, so that it has no later write. */
+  /** A wall time just after the snapshot was taken, so that the snapshot has no write after this time. */
   readonly timeMs: number;
 }
 
 /** What a job needs from its process. */
 export interface JobHost {
   readonly openStorage: OpenJobStorage;
-  /** Says that the job is not stuck. */
+  /** Reports progress, so that the server does not take the job for stuck. */
   moved(): void;
 }
 
 export interface BackupHost extends JobHost {
-  /** Opens a snapshot. `check` sees each chunk first, and may throw. */
+  /** Opens a snapshot. `check` is called with each chunk before the chunk is used, and may throw. */
   openSnapshot(check: (chunk: Bytes) => void): Promise<DatedSnapshot>;
 }
 
-/** Makes one full backup. It blocks: see `job-process.ts`. */
+/** Makes one full backup. The work blocks the event loop, so it runs in a helper process: see `job-process.ts`. */
 export async function runBackup(
   setup: JobSetup,
   order: BackupOrder,
   host: BackupHost,
 ): Promise<BackupResult> {
-  // What killed jobs have left goes first, because it may be the reason why the disk is full.
+  // Remove the leftovers of killed jobs first, because they may be the reason why the disk is full.
   clearSpool(setup.spool.dataDir, "upload");
   const { parent, prefix } = await chooseSpool(setup.spool, "upload");
   const storage = await host.openStorage({ publicKey: order.publicKey });
@@ -58,7 +58,7 @@ export async function runBackup(
   return inTemporaryFolder(write, prefix, parent);
 }
 
-/** While such a file is written, it has `.part` after its ending. */
+/** Whether `name` is an unverified backup of this cluster. Such a file also ends in `.part` while it is being written. */
 function isLeftOver(name: string, cluster: ClusterName): boolean {
   const [, full = ""] = /^(.*\.kvraft)(?:\.[0-9a-f]{8})?\.unverified(?:\.part)?$/.exec(name) ?? [];
   const origin = parseBackupName(full);
@@ -74,7 +74,7 @@ async function writeBackup(
 ): Promise<BackupResult> {
   const disk = new BunDisk();
   const checkRoom = roomCheckOf(folder);
-  // The encrypted file needs as much room as the plain one: beside it, or in the storage.
+  // The encrypted file needs as much space as the plain file, either in the same directory or in the backup storage.
   const isBeside = publicKey !== undefined && storage.folder === undefined;
   const checkStorage =
     publicKey !== undefined && storage.folder !== undefined ? roomCheckOf(storage.folder) : undefined;
@@ -108,7 +108,7 @@ function verify(path: string, host: JobHost): string {
   }
 }
 
-/** Runs the steps without a pause. */
+/** Runs an iterator to its end without yielding to the event loop, and calls `stepped` after each step. */
 export function toEnd<Result>(steps: Iterator<unknown, Result>, stepped: () => void): Result {
   for (let step = steps.next(); ; step = steps.next()) {
     if (step.done) return step.value;

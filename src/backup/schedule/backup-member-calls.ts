@@ -1,4 +1,4 @@
-/** What the backup member asks of its helper process. */
+/** The calls that the backup member makes to its helper process. */
 import { BlockSpool, type SpoolBounds } from "../../env/storage/block-spool.ts";
 import { checkRoomBeside } from "../../env/storage/shared-disk.ts";
 import type { BackupStorage } from "../../env/storage/storage.ts";
@@ -11,15 +11,15 @@ export interface BackupMemberCalls {
   readonly watch: Pick<StorageWatch, keyof StorageWatch>;
 }
 
-/** A storage is opened anew after this time, so that credentials can change while the server runs. */
+/** The backup storage is reopened after this time, so that its credentials can change while the server runs. */
 const reopenMs = 60_000;
 
 export interface BackupMemberSide extends BackupMemberCalls, Disposable {
-  /** Lets the next call open the storage anew. */
+  /** Called after a failure, so that the next call reopens the backup storage. */
   failed(): void;
 }
 
-/** Only tests give `bounds`. */
+/** Builds the helper's side of the calls. Only tests pass `bounds`. */
 export function backupMemberSideOf(
   dataDir: string,
   open: (publicKey: string | undefined) => Promise<BackupStorage>,

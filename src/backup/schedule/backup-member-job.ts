@@ -4,7 +4,7 @@ import { messageOf } from "../../lib/error.ts";
 
 const pauseMsMin = 2_000;
 
-/** One kind of the backup member's work, which its turns begin when it is due. After a failure it backs off. */
+/** One kind of the backup member's work, which the member's loop starts when it is due. A job backs off after a failure. */
 export class BackupMemberJob {
   /** Why the last run failed. */
   problem: string | undefined;
@@ -25,12 +25,12 @@ export class BackupMemberJob {
     return this.#running !== undefined;
   }
 
-  /** Begins a run, unless one lasts or it is too early. */
+  /** Starts a run, unless a run is in progress or `notBeforeMs` has not come yet. */
   start(work: () => Promise<void>): void {
     if (this.#clock.monotonicMs() >= this.notBeforeMs) void this.run(work);
   }
 
-  /** Begins a run unless one lasts, and resolves at the end of either. It never rejects. */
+  /** Starts a run unless a run is in progress, and resolves when the new or the existing run ends. Never rejects. */
   run(work: () => Promise<void>): Promise<void> {
     this.#running ??= work().then(
       () => this.#ended(undefined),

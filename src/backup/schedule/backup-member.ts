@@ -18,15 +18,18 @@ import { StorageOwnership, type StorageOwnershipParts } from "./storage-ownershi
 /** See `BackupStatus.saver`. */
 export type BackupMemberRole = "starting" | "saving" | "failing" | "relieved";
 
-/** What the backup member asks of its schedule, and tells it. Times are on the monotonic clock. */
+/**
+ * The backup member's view of the schedule during a *shift*, which is one member's time as the backup member. All times are
+ * on the monotonic clock.
+ */
 export interface Shift {
-  /** Undefined if only full backups are made. */
+  /** The time between two incremental backups. Undefined if only full backups are made. */
   readonly continuousMs: number | undefined;
   /** The time between two checks of the storage. */
   readonly checkMs: number;
-  /** The storage has this full backup. */
+  /** Reports that the backup storage has this full backup. */
   found(name: string): void;
-  /** The storage has every write that was acknowledged before `atMs`. */
+  /** Reports that the backup storage has every write that was acknowledged before `atMs`. */
   saved(revision: number, atMs: number): void;
   failed(problem: string, pauseMs: number): void;
   /** Resolves with the roles of the other members that are known to be backup members. */
@@ -37,18 +40,18 @@ export interface BackupMemberParts extends StorageOwnershipParts, ChainParts {
   readonly shift: Shift;
   /** Resolves with true when this member has every write that was acknowledged before the call. */
   readonly catchUp: () => Promise<boolean>;
-  /** `opened` hears the revision of the backup as soon as its snapshot is taken. */
+  /** Makes a full backup. `opened` is called with the backup's revision as soon as the snapshot is taken. */
   readonly backUp: (order: BackupOrder, opened: (revision: number) => void) => Promise<BackupResult>;
   readonly testRestore: (order: TestOrder) => Promise<TestResult>;
 }
 
-/** A backup member that has no chain and cannot make one gives way to the other members. */
+/** The error with which a backup member gives way to the other members, because it has no chain and cannot start a chain. */
 export class NoChain extends Error {}
 
 export const retryMsMax = 300_000;
 const tickMsMax = 500;
 
-/** One member's time as the backup member: it makes the full backups, saves the changes, and looks after the storage. */
+/** Runs one member's shift as the backup member: makes full and incremental backups, checks them, and applies retention. */
 export class BackupMember {
   readonly #parts: BackupMemberParts;
   readonly #ownership: StorageOwnership;
@@ -57,27 +60,30 @@ export class BackupMember {
     Record<"store" | "backup" | "check" | "retention" | "test" | "look", BackupMemberJob>
   >;
   #hasSaved = false;
-  /** Whether another member has become the backup member. This one then only stores what it has read. */
+  /** Whether another member has become the backup member. This member then only stores the changes that it has read. */
   #isRelieved = false;
-  /** Set once no more changes are read: until when those in the spool are still tried. */
+  /** Set once this member has stopped reading changes: the deadline for storing the changes that are left in the spool. */
   #endsAtMs: number | undefined;
   #isFinishing = false;
   #failure: unknown;
-  /** Set by a restore test that has failed. */
+  /** Set when a restore test has failed, so that a new full backup is made. */
   #needsBackup = false;
-  /** A chain that has ended, until its gap is counted. The spool of another backup member may close that. */
+  /**
+   * A chain that has ended, and whose gap is not counted yet. The spool of another backup member may still close the gap.
+   */
   #ended: { readonly chain: BackupName; readonly problem: string; mayBeClosed: boolean } | undefined;
-  /** Spaces the full backups that the schedule has not asked for. */
+  /** The backoff between unscheduled full backups. */
   readonly #unscheduled: Backoff;
   #unscheduledAtMs = -Infinity;
   /**
-   * This may be a copy, so its first full backup must be there long enough for the original to see it, before it removes
-   * anything. The original checks at the pace of the last backup member.
+   * The wait between this member's first full backup and its first removal of old backups. This cluster may run on a copy of
+   * another cluster's disks, and the original must have time to see that backup. The original checks the storage at the pace
+   * of the last backup member.
    */
   readonly #graceMs: number;
   #retentionFromMs: number | undefined;
   #roundAtMs = 0;
-  /** Ends the pause after the present turn. */
+  /** Ends the pause between two iterations of the loop in `run`. */
   readonly #wakeup: Wakeup;
 
   constructor(parts: BackupMemberParts) {
@@ -106,7 +112,7 @@ export class BackupMember {
     this.#unscheduled = new Backoff(shift.checkMs / 2, pauseMsMax);
     this.#wakeup = new Wakeup(new Scope(clock));
     this.#jobs = {
-      // An increment is cheap to try, and changes wait for it. So its pauses do not grow beyond one round.
+      // An incremental backup is cheap to retry, and changes wait for it. So this job's backoff stays within one round.
       store: new BackupMemberJob(clock, Math.min(shift.continuousMs ?? 0, shift.checkMs), failed),
       backup: new BackupMemberJob(clock, pauseMsMax, (problem, pauseMs) => {
         if (this.#changes.hasWaiting || (this.#changes.hasChain && shift.continuousMs !== undefined))
@@ -147,7 +153,9 @@ export class BackupMember {
     return this.#jobs.backup.isRunning;
   }
 
-  /** Resolves when another member should go on, or after `finish`. Rejects if this member cannot save. */
+  /**
+   * Runs the shift. Resolves when another member should take over, or after `finish`. Rejects if this member cannot save.
+   */
   async run(): Promise<void> {
     const { clock, shift } = this.#parts;
     try {
@@ -187,7 +195,7 @@ export class BackupMember {
     }
   }
 
-  /** Returns whether another turn follows. */
+  /** Runs one iteration of the shift's loop, and returns whether another iteration follows. */
   async #turn(): Promise<boolean> {
     const { clock, source } = this.#parts;
     const [{ store, backup, check, retention, test, look }, isLast] = [this.#jobs, this.#isFinishing];
@@ -195,7 +203,7 @@ export class BackupMember {
     source.checkRunning();
     const isCurrent = clock.monotonicMs() < this.#roundAtMs || (await this.#round());
     if (isLast) {
-      // A run that was just ending has not seen the last round.
+      // Store up to twice, because a run that was just ending has not seen the changes of the last round.
       for (let runs = 0; runs < 2 && this.#changes.hasWaiting; runs++) await store.run(this.#store);
       return false;
     }
@@ -211,13 +219,13 @@ export class BackupMember {
     return true;
   }
 
-  /** Spools the changes. Returns false if the member has no quorum. */
+  /** Runs one round: moves the new changes into the spool. Returns false if the member has no quorum. */
   async #round(): Promise<boolean> {
     const { clock, catchUp, shift } = this.#parts;
     const beganMs = clock.monotonicMs();
     this.#roundAtMs = beganMs + (shift.continuousMs ?? Infinity);
     if (shift.continuousMs === undefined) return true;
-    // Also a member without a quorum saves what it has, which may be the last writes of a lost cluster.
+    // A member without a quorum still saves its changes, because they may be the last writes of a lost cluster.
     const isCurrent = await catchUp();
     await this.#changes.read(isCurrent ? beganMs : undefined);
     return isCurrent;
@@ -225,7 +233,7 @@ export class BackupMember {
 
   readonly #store = (): Promise<void> => this.#changes.store();
 
-  /** Settles which of several backup members goes on: the one that has committed its writer last. */
+  /** Decides which of several backup members continues: the member that has committed its writer id last. */
   async #look(): Promise<void> {
     const { clock, shift, record } = this.#parts;
     const ownership = this.#ownership;
@@ -234,7 +242,7 @@ export class BackupMember {
     const wasSuperseded = ownership.isSuperseded;
     const others = await shift.otherBackupMembers();
     await this.#countGap(others.length > 0);
-    // Below level 8 there are no writers. Both then end, and one claims the work again.
+    // Below feature level 8 there are no writer ids. Both backup members then stop, and a member claims the role again.
     if (others.includes("saving") && (wasSuperseded || !record.isReplicated)) {
       this.#isRelieved = true;
       await this.#changes.read(undefined);
@@ -242,7 +250,7 @@ export class BackupMember {
       this.#endsAtMs = clock.monotonicMs() + retryMsMax;
       return;
     }
-    // A successor that fails gives the work back to one for which the storage works again.
+    // If the new backup member fails and the storage works again for this member, this member takes the role back.
     const { hasChain, hasWaiting } = this.#changes;
     const isWorking = hasChain && !hasWaiting && this.#jobs.store.problem === undefined;
     this.#isRelieved =
@@ -282,7 +290,7 @@ export class BackupMember {
     const { tip, hasChain } = this.#changes;
     if (clock.monotonicMs() < this.#unscheduled.untilMs) return false;
     if (tip === undefined || !hasChain || this.#needsBackup || isBroken(record.value)) return true;
-    // A chain of an earlier incarnation, with a date in the future, or under an earlier key is followed by a new one.
+    // Start a new chain if the current chain has an earlier incarnation, a date in the future, or an earlier key.
     const isDated =
       lastBackupOf([formatBackupName(tip.full)], this.#ownership.cluster, clock.wallMs()) !== undefined;
     return !isDated || tip.writerNumber <= (record.value.keyChange?.writerCount ?? -1);
@@ -292,7 +300,7 @@ export class BackupMember {
     const { clock, shift, record, settings, log, watch, backUp } = this.#parts;
     const isScheduled = this.#isScheduled;
     await this.#ownership.check();
-    // It is also the linearizable read that keeps a member which is cut off from passing old data off as new.
+    // This commit is also the linearizable read that keeps a partitioned member from saving stale data as a new backup.
     const writer = await this.#ownership.commitWriter();
     if (this.#isFinishing) return;
     const order = { cluster: this.#ownership.cluster, writer, publicKey: record.value.publicKey };
@@ -306,11 +314,11 @@ export class BackupMember {
       this.#retentionFromMs ??= clock.monotonicMs() + this.#graceMs;
       this.#jobs.retention.notBeforeMs = this.#retentionFromMs;
       if (!isScheduled) this.#pauseUnscheduled();
-      // The new chain gets its first increment before it is reported, unless the storage is slow.
+      // Store the new chain's first incremental backup before reporting the chain, unless the storage is slow.
       const roundMs = Math.min(shift.checkMs, shift.continuousMs ?? 0);
       await withTimeout(clock, roundMs, this.#jobs.store.run(this.#store));
       const end = before?.tip;
-      // Retention keeps no second chain with keep: 1, and a person may remove those of an earlier incarnation.
+      // Expect no previous chain with keep: 1, or from an earlier incarnation, whose files an operator may remove.
       const isKept =
         end !== undefined && settings.keep > 1 && clusterKeyOf(end.full) === clusterKeyOf(tip.full);
       const previous = isKept ? { name: formatBackupName(end.full), end: end.name } : undefined;
@@ -327,7 +335,7 @@ export class BackupMember {
     }
   }
 
-  /** A store that loses each backup must not be flooded with new ones. Only the first two come at once. */
+  /** Backs off unscheduled backups after the first two, so that a storage that loses every backup is not flooded. */
   #pauseUnscheduled(): void {
     const nowMs = this.#parts.clock.monotonicMs();
     const isRepeated = nowMs - this.#unscheduledAtMs < 2 * Math.min(retryMsMax, this.#parts.settings.everyMs);

@@ -4,7 +4,7 @@ import { emptyBytes, fromUtf8, toUtf8 } from "../../lib/bytes.ts";
 import type { ChangeSource } from "../../replica/history/change-source.ts";
 import type { WriterList } from "../writer.ts";
 
-/** Something that has happened, with its wall time. */
+/** A problem with the backups, and the wall time at which it was found. */
 export interface Incident {
   readonly timeMs: number;
   readonly problem: string;
@@ -13,39 +13,39 @@ export interface Incident {
 /** The last full backup. */
 export interface LastBackup {
   readonly name: string;
-  /** The setting `backup.to` of the member that has made it. */
+  /** The setting `backup.to` of the member that made the backup. */
   readonly to: string;
-  /** The chain that it has followed: its full backup, and a file up to which it was stored. 0.9.0 notes none. */
+  /** The previous chain: its full backup, and a file up to which it was stored. Version 0.9.0 does not record this field. */
   readonly previous?: { readonly name: string; readonly end: string } | undefined;
 }
 
-/** What all members know of the automatic backups. The replicated state keeps it as JSON, and no backup has it. */
+/** What all members know of the automatic backups. The replicated state keeps the record as JSON, and backups omit it. */
 export interface BackupRecord {
-  /** The newest ids of writers, the oldest first, and the number of the last one. See `Writer`. */
+  /** The most recent writer ids, oldest first, and the number of the last id. See `Writer`. */
   readonly writers: readonly string[];
   readonly writerCount: number;
-  /** A log index from which on the cluster has feature level 8. */
+  /** A log index from which on the cluster is known to have feature level 8. */
   readonly sinceIndex?: number;
   readonly parents: readonly string[];
   readonly atFork?: WriterList;
   /** The key with which new files are encrypted. */
   readonly publicKey?: string | undefined;
-  /** At the last change of `publicKey`. */
+  /** The number of writers and the revision at the last change of `publicKey`. */
   readonly keyChange?: { readonly writerCount: number; readonly revision: number };
   readonly last?: LastBackup | undefined;
-  /** How often the member that has made it checks the storage. */
+  /** How often the member that made the last full backup checks the storage. */
   readonly checkMs?: number;
-  /** The full backups of the last chains that were found damaged. */
+  /** The full backups of the most recent chains that were found corrupt. */
   readonly damaged: readonly string[];
   readonly gaps: number;
-  /** `chain` is the full backup before the gap. */
+  /** The last gap between two chains. `chain` is the full backup before the gap. */
   readonly gap?: Incident & { readonly chain: string };
   readonly fork?: Incident | undefined;
   readonly test?: (Incident & { readonly outcome: "passed" | "failed" | "skipped" }) | undefined;
   readonly passed?: { readonly timeMs: number; readonly durationMs: number } | undefined;
 }
 
-/** Commits a record in the place of that with `version`. Resolves with false if the state has another one by now. */
+/** Replaces the record by compare-and-set. Resolves with false if the stored record no longer has `version`. */
 export type CommitRecord = (version: number, record: Uint8Array, incarnation?: string) => Promise<boolean>;
 
 export interface RecordParts {
@@ -58,7 +58,7 @@ export interface RecordParts {
 const emptyRecord: BackupRecord = { writers: [], writerCount: 0, parents: [], damaged: [], gaps: 0 };
 const damagedMax = 32;
 
-/** The cluster's BackupRecord. Below feature level 8, each process has one of its own. */
+/** Reads and updates the cluster's BackupRecord. Below feature level 8, each process has a private record in memory. */
 export class SharedRecord {
   readonly #parts: RecordParts;
   #read = { bytes: emptyBytes, record: emptyRecord };
@@ -73,7 +73,7 @@ export class SharedRecord {
     return (this.#parts.source()?.mark.level ?? 0) >= backupRecordLevel;
   }
 
-  /** As this member has applied it. */
+  /** The record, as this member has applied it. */
   get value(): BackupRecord {
     if (!this.isReplicated) return this.#local;
     const bytes = this.#parts.source()!.backups.record;
@@ -88,8 +88,8 @@ export class SharedRecord {
   }
 
   /**
-   * Changes the present record, and resolves when this member has applied that. `change` may run again, and returns
-   * undefined to leave the record as it is. With `incarnation`, the cluster gets that at the same time.
+   * Changes the record, and resolves when this member has applied the change. `change` may run several times, and returns
+   * undefined to leave the record as it is. If `incarnation` is given, the cluster takes it in the same commit.
    */
   update(change: (record: BackupRecord) => BackupRecord | undefined, incarnation?: string): Promise<void> {
     const done = this.#turn.then(() => this.#update(change, incarnation));
@@ -121,12 +121,12 @@ export function writersOf({ writers, writerCount }: BackupRecord, count = Infini
   return { id: writers.at(-1) ?? "", number: writerCount, earlier: writers.slice(-count, -1) };
 }
 
-/** Whether the last full backup, or its chain, is known to be of no use. */
+/** Whether the last full backup, or its chain, is known to be corrupt. */
 export function isBroken({ last, damaged }: BackupRecord): boolean {
   return last !== undefined && damaged.includes(last.name);
 }
 
-/** Returns the record with one more gap, or undefined if the chain has been counted. */
+/** Returns the record with one more gap, or undefined if this chain's gap has already been counted. */
 export function withGap(
   record: BackupRecord,
   gap: NonNullable<BackupRecord["gap"]>,

@@ -19,7 +19,7 @@ import {
 import { begunAnew, isBroken, type SharedRecord } from "./backup-record.ts";
 import { agreeOnKey, keyErrorOf, lacksKey, type VoterAnswer } from "./key-agreement.ts";
 
-/** What another member has answered. `status` is undefined if it has no setting `backup`. */
+/** Another member's answer about its backups. `status` is undefined if that member lacks the setting `backup`. */
 export interface PeerBackups {
   readonly isVoter: boolean;
   readonly status: VoterAnswer;
@@ -30,7 +30,7 @@ type ShownBackupMember = Pick<
   "role" | "problem" | "rotationProblem" | "isBackingUp" | "finish"
 >;
 
-/** From a member's claim until the end of its shift. */
+/** This member's claim to be the backup member. The claim lasts until the end of the shift. */
 interface Claim {
   backupMember?: ShownBackupMember;
   readonly continuousMs: number | undefined;
@@ -51,15 +51,15 @@ export interface ScheduleOptions {
   readonly keys: KeyFile;
   readonly record: SharedRecord;
   readonly log: (level: LogLevel, line: string) => void;
-  /** Returns the present member of this server, or undefined while there is none. */
+  /** Returns this server's current membership, or undefined while the server is not a member. */
   readonly member: () => ScheduledMember | undefined;
-  /** No answer is older than the call. */
+  /** Asks the other members for their backup status. No answer is older than the call. */
   readonly askPeers: () => Promise<PeerBackups[]>;
   /** Resolves with true when this member has every write that was acknowledged before the call. */
   readonly catchUp: () => Promise<boolean>;
   /** Rejects if this member cannot list the storage. */
   readonly tryStorage: () => Promise<void>;
-  /** Saves for as long as this member can. `begun` gets the backup member at once. */
+  /** Acts as the backup member for as long as this member can. `begun` is called at once with the new backup member. */
   readonly runShift: (shift: Shift, begun: (backupMember: ShownBackupMember) => void) => Promise<void>;
   /** The incarnation that the cluster must get before this member saves, after `--force-new-cluster`. */
   readonly newIncarnation?: string | undefined;
@@ -67,13 +67,13 @@ export interface ScheduleOptions {
   readonly checkMsMax?: number | undefined;
 }
 
-/** A member looks about this often whether there is a backup member. */
+/** The approximate interval at which a member checks whether the cluster has a backup member. */
 const lookMs = 500;
-/** While there is one, it looks only this often in each round of that member. */
+/** While the cluster has a backup member, the other members check only this many times in each of its rounds. */
 const looksPerRound = 3;
-/** A leader becomes the backup member when it has looked this often in a row, and no follower was at work. */
+/** The leader becomes the backup member only after this many checks in a row have found no follower in that role. */
 const leaderPatience = 6;
-/** For this many checks after its start, a member waits for silent voters before the first plain backup of a cluster. */
+/** Before a cluster's first unencrypted backup, a member waits this many storage checks for voters that do not answer. */
 const silentVoterChecks = 3;
 const defaultCheckMsMax = 20_000;
 const retryMsMin = 2_000;
@@ -86,11 +86,11 @@ export class BackupSchedule {
   #awaitsVotersUntilMs: number | undefined;
   readonly #checkMs: number;
   #last: ReturnType<typeof lastBackupOf>;
-  /** The last `Shift.saved` of any member. */
+  /** The latest progress that any member has reported through `Shift.saved`. */
   #saved: { readonly revision: number; readonly atMs: number } | undefined;
-  /** The roles of the other backup members at the last look. */
+  /** The roles of the other backup members, as of the last time that the peers were asked. */
   #others: readonly BackupMemberRole[] = [];
-  /** The answers of the other voters at the last look. */
+  /** The answers of the other voters, as of the last time that the peers were asked. */
   #voters: readonly VoterAnswer[] = [];
   #shift: Claim | undefined;
   #newIncarnation: string | undefined;
@@ -193,11 +193,11 @@ export class BackupSchedule {
     if (member()?.isLeader && hasHelp && ++this.#idleLooks < leaderPatience) return;
     if (clock.monotonicMs() < (this.#trouble?.retryAtMs ?? 0) || !(await catchUp())) return;
     if (this.#others.length > 0) {
-      // A backup member that fails has changes in its spool. It is relieved only if the storage works, but not for it.
+      // A failing backup member has changes in its spool. Relieve it only if the storage works here, and still fails there.
       await tryStorage();
       if (!(await this.#scope.sleep(2 * this.#roundMs + lookMs))) return;
     }
-    // Claim first, then look. Of two members that do so at the same time, at least one sees the other's claim.
+    // Claim first, then ask. If two members claim at the same time, at least one of them sees the other's claim.
     const hadFailing = this.#others.includes("failing");
     const claim: Claim = { continuousMs: this.#continuousMs };
     this.#shift = claim;
@@ -243,7 +243,10 @@ export class BackupSchedule {
     };
   }
 
-  /** Undefined while only full backups are made. Older members would remove these without their increments. */
+  /**
+   * The interval of incremental backups. Undefined without the setting, and at a feature level whose members would remove a
+   * full backup without its incremental backups.
+   */
   get #continuousMs(): number | undefined {
     const { settings, member } = this.#options;
     return (member()?.level ?? incarnationLevel) < incarnationLevel ? undefined : settings.continuousMs;
@@ -255,7 +258,7 @@ export class BackupSchedule {
 
   async #askPeers(): Promise<BackupStatus[]> {
     const { clock, askPeers } = this.#options;
-    // Counting from before the question keeps a lag from shrinking as members pass it around.
+    // Count from before the request, so that the lag does not shrink as members pass it around.
     const askedAtMs = clock.monotonicMs();
     const answers = await askPeers();
     const peers = answers.flatMap(({ status }) => (typeof status === "object" ? status : []));
@@ -263,7 +266,7 @@ export class BackupSchedule {
       if (savedRevision !== undefined && lagMs !== undefined)
         this.#noteSaved(savedRevision, askedAtMs - lagMs);
     this.#learn(peers.map(({ last }) => last));
-    // A server before 0.9.0 tells only whether it is at work.
+    // A server before 0.9.0 reports only whether it is making a backup.
     this.#others = peers.flatMap(
       ({ saver, isRunning }) => (saver as BackupMemberRole | undefined) ?? (isRunning ? "saving" : []),
     );
@@ -299,7 +302,10 @@ export class BackupSchedule {
     if (atMs >= (this.#saved?.atMs ?? -Infinity)) this.#saved = { revision, atMs };
   }
 
-  /** Also drops a backup that is damaged, or lies in the future since the clock was set back. */
+  /**
+   * Updates the last known backup from `names`. Drops a backup that is corrupt, or is dated in the future after a clock
+   * jump.
+   */
   #learn(names: readonly (string | undefined)[]): void {
     const { clock, member, record } = this.#options;
     const cluster = member();
@@ -310,7 +316,7 @@ export class BackupSchedule {
 
   #giveWay(error: unknown): void {
     const { clock, settings } = this.#options;
-    // A takeover is cheap to try, and a full backup is not.
+    // Back off longer after a failed full backup, because a takeover is cheap to retry and a full backup is not.
     const pauseMsMax = error instanceof NoChain ? retryMsMax : Math.max(retryMsMin, this.#roundMs);
     if (this.#trouble === undefined) this.#backoff.reset();
     const pauseMs = this.#backoff.next(Math.min(pauseMsMax, settings.everyMs));

@@ -9,7 +9,7 @@ import { formatIncrementName, shortChecksum } from "../chain/increment-name.ts";
 import { isGone } from "../file-heads.ts";
 import type { Writer } from "../writer.ts";
 
-/** The last file of a chain. Its `number` is 0 if that is the full backup. */
+/** The last file of a chain. `number` is 0 if the last file is the full backup. */
 export interface ChainTip extends FeedPosition {
   readonly full: BackupName;
   readonly name: string;
@@ -23,13 +23,13 @@ export interface ChainTip extends FeedPosition {
   readonly writerNumber: number;
 }
 
-/** What an increment says of its last change. The rest of its head follows from its place in a chain. */
+/** The fields of an incremental backup's header that describe its last change. Its position in a chain gives the rest. */
 export type IncrementEnd = Omit<
   IncrementHead,
   "chain" | "previous" | "number" | "after" | "writer" | "bytesBefore"
 >;
 
-/** What a new file is marked and encrypted with. */
+/** The writer that a new file names, and the public key that encrypts the file. */
 export interface Seal {
   readonly writer: Writer | undefined;
   readonly publicKey: string | undefined;
@@ -39,13 +39,13 @@ export interface WriterParts {
   readonly storage: (publicKey?: string) => Promise<BackupStorage>;
   readonly spool: BlockSpool;
   readonly wrote: (full: BackupName, file: StoredFile) => Promise<void>;
-  /** Rejects if a file of that size must not be written. */
+  /** Rejects if there is too little free space for a file of this size. */
   readonly checkRoom: (bytes: number) => Promise<void>;
 }
 
 /**
- * Compresses changes, keeps them in the spool, and stores them as increments. It runs in the backup member's helper process.
- * An increment has a number of the server's choice, `id`, until it gets its place in a chain.
+ * Compresses changes, keeps them in the spool, and stores them as incremental backups. The writer runs in the backup
+ * member's helper process. Until an incremental backup gets its position in a chain, it has an `id` that the server chooses.
  */
 export class ChainWriter {
   readonly #parts: WriterParts;
@@ -62,7 +62,7 @@ export class ChainWriter {
     return !(await isGone(await this.#parts.storage(), formatBackupName(full)));
   }
 
-  /** Takes encoded changes as the next block of an increment. */
+  /** Adds encoded changes to the spool, as the next block of the incremental backup `id`. */
   addBlock(id: number, changes: Bytes): Promise<void> {
     return this.#parts.spool.add(id, packBlock(changes));
   }
@@ -71,7 +71,7 @@ export class ChainWriter {
     for (const id of ids) this.#parts.spool.remove(id);
   }
 
-  /** Stores increments as one file after `tip`, and returns the new tip. After a failure, they stay in the spool. */
+  /** Stores the spooled changes `ids` as one file after `tip`, and returns the new tip. On failure, the spool keeps them. */
   async append(
     ids: readonly number[],
     tip: ChainTip,

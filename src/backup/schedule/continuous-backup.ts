@@ -9,50 +9,50 @@ export interface ContinuousBackupParts extends ChainParts {
   /** False if only full backups are made. A chain then has no feed. */
   readonly isContinuous: boolean;
   readonly seal: () => Seal;
-  /** Asks for a read soon, to free what a feed holds. */
+  /** Asks for a read soon, to release the history that a feed holds back. */
   readonly wake: () => void;
-  /** The storage has every write that was acknowledged before the monotonic time `atMs`. */
+  /** Reports that the backup storage has every write that was acknowledged before the monotonic time `atMs`. */
   readonly saved: (revision: number, atMs: number) => void;
-  /** The chain of this full backup cannot go on. */
+  /** Reports that the chain of this full backup cannot continue. */
   readonly ended: (chain: BackupName, problem: string) => void;
 }
 
-/** The chain whose full backup is on its way. */
+/** A new chain whose full backup is still being made. */
 export interface NextChain {
-  /** The backup has this revision. The changes after it wait in the spool. */
+  /** Sets the revision of the full backup. The changes after that revision wait in the spool. */
   begin(revision: number): void;
-  /** The backup is in the storage, and its chain takes over. Resolves with the chain before, which may still grow. */
+  /** Makes the new chain current once its full backup is stored. Resolves with the previous chain, which may still grow. */
   stored(tip: ChainTip): Promise<Pick<OpenChain, "tip"> | undefined>;
-  /** Does nothing after `stored`. */
+  /** Gives up the new chain. Does nothing after `stored`. */
   abandon(): void;
 }
 
 /**
- * The chains of one backup member. The old chain goes on until the new one has its full backup in the storage, so the two
- * overlap. Reading does not wait for storing: the spool lies between them.
+ * Writes the chains of one backup member. The old chain continues until the new chain's full backup is stored, so the two
+ * chains overlap. Changes go through the spool, so reading them does not wait for the storage.
  */
 export class ContinuousBackup {
   readonly #parts: ContinuousBackupParts;
-  /** Those whose full backup is stored, the oldest first. All but the present one only have increments left to store. */
+  /** The chains whose full backup is stored, oldest first. All but the current chain only have spooled changes to store. */
   #chains: OpenChain[] = [];
   #present: OpenChain | undefined;
   #next: { readonly chain: OpenChain; hasBegun: boolean } | undefined;
   #idCount = 0;
-  /** Whether the last read has stopped for lack of room. */
+  /** Whether the last read stopped because the spool was full. */
   #isBehind = false;
-  /** Whether the last file that was begun is not stored. */
+  /** Whether the last attempt to store a file has not succeeded. */
   #hasFailed = false;
 
   constructor(parts: ContinuousBackupParts) {
     this.#parts = parts;
   }
 
-  /** The end of the present chain. Undefined if there is none. */
+  /** The last file of the current chain. Undefined if there is no chain. */
   get tip(): ChainTip | undefined {
     return this.#present?.tip;
   }
 
-  /** Whether there is a chain, and it takes the changes that are to be saved. */
+  /** Whether a current chain exists and, with continuous backups, still takes new changes. */
   get hasChain(): boolean {
     return this.#present !== undefined && (this.#present.isOpen || !this.#parts.isContinuous);
   }
@@ -61,7 +61,9 @@ export class ContinuousBackup {
     return this.#isBehind || this.#chains.some(({ waiting }) => waiting.length > 0);
   }
 
-  /** From this call on, the feed holds what compactions discard. */
+  /**
+   * Opens a change feed if backups are continuous. From this call on, the feed keeps the history that compactions discard.
+   */
   openFeed(): ChangeFeed | undefined {
     const { isContinuous, source, wake } = this.#parts;
     return isContinuous ? source.openFeed(wake) : undefined;
@@ -72,7 +74,7 @@ export class ContinuousBackup {
     this.#makePresent(this.#newChain(feed), tip);
   }
 
-  /** Call it before the snapshot is taken. */
+  /** Prepares the chain of a new full backup. Call this method before the backup's snapshot is taken. */
   prepareNext(): NextChain {
     assert(this.#next === undefined, "one full backup is made at a time");
     const feed = this.openFeed();
@@ -101,7 +103,7 @@ export class ContinuousBackup {
     };
   }
 
-  /** Spools what the member has applied. See `OpenChain.read`. */
+  /** Moves the changes that this member has applied into the spool. See `OpenChain.read`. */
   async read(hasAllBeforeMs: number | undefined): Promise<void> {
     const open = [this.#present, this.#next?.hasBegun ? this.#next.chain : undefined];
     this.#isBehind = false;
@@ -118,11 +120,11 @@ export class ContinuousBackup {
     }
   }
 
-  /** Stores the increments that wait, the oldest first. One call runs at a time. */
+  /** Stores the spooled changes as incremental backups, oldest first. Calls must not overlap. */
   async store(): Promise<void> {
     const { writer, seal, wake } = this.#parts;
     for (let chain = this.#firstWaiting(); chain !== undefined; chain = this.#firstWaiting()) {
-      // During a long failure, another backup member may have removed the chain. Its increments would then count as saved.
+      // During a long failure, another backup member may have removed the chain. Files added to it would be useless.
       if (this.#hasFailed && !(await writer.hasBackup(chain.tip!.full))) {
         this.drop(formatBackupName(chain.tip!.full));
         continue;
@@ -139,7 +141,7 @@ export class ContinuousBackup {
     if (this.#isBehind) wake();
   }
 
-  /** Gives up a chain that is damaged, or is removed. */
+  /** Gives up the chain of the full backup `name`, because the chain is corrupt or is being removed. */
   drop(name: string): void {
     const chain = this.#chains.find(({ tip }) => formatBackupName(tip!.full) === name);
     chain?.abandon();
@@ -147,7 +149,7 @@ export class ContinuousBackup {
     if (chain === this.#present) this.#present = undefined;
   }
 
-  /** Ends all reading. What waits can still be stored. */
+  /** Stops reading changes. The changes in the spool can still be stored. */
   close(): void {
     this.#present?.close();
     this.#next?.chain.abandon();

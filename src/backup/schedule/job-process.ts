@@ -1,4 +1,4 @@
-/** Runs all that touches the storage in helper processes. `job-helper.ts` is their side. */
+/** Runs all access to the backup storage in helper processes. `job-helper.ts` is the helpers' side. */
 import { type Helper, startHelper } from "../../env/helper.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import type { BackupOrder, BackupResult, DatedSnapshot } from "./backup-job.ts";
@@ -10,10 +10,10 @@ export type JobSnapshot = Pick<
   DatedSnapshot,
   "clusterId" | "index" | "term" | "bytes" | "revision" | "timeMs"
 >;
-/** The next chunk, or the number of rows after the last one. */
+/** The next chunk of the snapshot or, after the last chunk, the total number of rows. */
 export type JobPiece = { readonly chunk?: Bytes; readonly rowCount?: number | undefined };
 
-/** The answer to a helper's first question. */
+/** The task that the server gives a helper process when the helper first asks. */
 export type HelperTask = { readonly setup: JobSetup } & (
   | { readonly kind: "backup"; readonly order: BackupOrder }
   | { readonly kind: "test"; readonly order: TestOrder }
@@ -26,7 +26,10 @@ export interface BackupMemberCall {
   readonly args: unknown[];
 }
 
-/** A request to S3 gives signs of life until its own time limit, whose message says more. */
+/**
+ * A helper that is silent for this long is ended. A request to S3 reports progress until its own timeout, whose message is
+ * more helpful.
+ */
 const silenceMsMax = 120_000;
 
 /** Runs one helper of each kind at a time. */
@@ -49,7 +52,7 @@ export class JobProcesses {
         return { clusterId, index, term, bytes, revision, timeMs } satisfies JobSnapshot;
       }
       const { done, value } = await chunks.next();
-      // A view would be sent with its whole buffer.
+      // Copy the chunk, because a view would be sent with its whole underlying buffer.
       return (done ? { rowCount: snapshot.rowCount } : { chunk: new Uint8Array(value) }) satisfies JobPiece;
     };
     return (await this.#start({ kind: "backup", setup, order }, answer).result) as BackupResult;
@@ -59,7 +62,7 @@ export class JobProcesses {
     return (await this.#start({ kind: "test", setup, order }).result) as TestResult;
   }
 
-  /** Starts the backup member's helper, which stays until `stop`. `ended` rejects when it is gone. */
+  /** Starts the backup member's helper process, which runs until `stop`. `ended` rejects when the process is gone. */
   openBackupMember(setup: JobSetup): BackupMemberCalls & { readonly ended: Promise<unknown> } {
     const helper = this.#start({ kind: "saver", setup });
     const remote = <Part extends keyof BackupMemberCalls>(part: Part) =>
@@ -72,7 +75,7 @@ export class JobProcesses {
     return { writer: remote("writer"), watch: remote("watch"), ended: helper.result };
   }
 
-  /** Resolves when the helpers have ended, or were given up. */
+  /** Stops all helpers, and resolves when each has ended or has been abandoned. */
   async stop(): Promise<void> {
     const helpers = [...this.#helpers.values()];
     for (const helper of helpers) helper.stop();

@@ -4,23 +4,23 @@ import { createStorageFolder } from "../../env/storage/folder-storage.ts";
 import { openStorage } from "../../env/storage/open-storage.ts";
 import type { BackupStorage } from "../../env/storage/storage.ts";
 
-/** What each helper process is told of its server. */
+/** The configuration that a server passes to each helper process. */
 export interface JobSetup {
   readonly settings: BackupSettings;
-  /** Those of `backup.keyFile`. */
+  /** The secret keys in `backup.keyFile`. */
   readonly secretKeys: readonly string[];
   readonly spool: SpoolNeed;
-  /** The version of the program. */
+  /** The version of kvraft. */
   readonly version: string;
 }
 
-/** Opens the storage of the automatic backups. `room` is a folder for temporary files. */
+/** Opens the storage of the automatic backups. `room` is a directory for temporary files. */
 export type OpenJobStorage = (use: {
   readonly publicKey?: string | undefined;
   readonly room?: string;
 }) => Promise<BackupStorage>;
 
-/** A folder is made if it is missing. */
+/** Returns the function that opens the backup storage. A storage directory is created if it is missing. */
 export function jobStorageOf({ settings, secretKeys }: JobSetup, moved: () => void): OpenJobStorage {
   return async ({ publicKey, room }) => {
     const storage = await openStorage(

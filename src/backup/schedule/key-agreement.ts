@@ -1,26 +1,28 @@
-/** Which key encrypts the backups. The cluster has one, so that no member writes what the others cannot read. */
+/** Decides which key encrypts the backups. The cluster uses one key, so that every member can read every new file. */
 
 import type { BackupStatus } from "../../api/status.ts";
 import type { KeyFile } from "../../env/storage/backup-keys.ts";
 import { backupRecordLevel } from "../../kv/feature-level.ts";
 import type { SharedRecord } from "./backup-record.ts";
 
-/** What another voter has answered: "silent", or its status, if it has the setting `backup`. */
+/**
+ * Another voter's answer: its backup status, "silent" if it did not answer, or undefined if it lacks the setting `backup`.
+ */
 export type VoterAnswer = BackupStatus | "silent" | undefined;
 
-/** Returns the first key of any of these voters. */
+/** Returns the public key of the first voter that has a key. */
 function keyOfVoters(voters: readonly VoterAnswer[]): string | undefined {
   return voters.flatMap((voter) => (typeof voter === "object" && voter.publicKey) || [])[0];
 }
 
-/** Whether a member lacks the key in use, or has none while another voter has one. */
+/** Whether this member lacks the cluster's key, or has no key while another voter has a key. */
 export function lacksKey(own: KeyFile, voters: readonly VoterAnswer[], record: SharedRecord): boolean {
   const { publicKey } = record.value;
   if (publicKey !== undefined) return !own.publicKeys.includes(publicKey);
   return own.publicKey === undefined && keyOfVoters(voters) !== undefined;
 }
 
-/** Returns why a member with these keys must not save, or undefined if it may. */
+/** Returns why a member with the keys `own` must not write backups, or undefined if the member may write them. */
 export function keyErrorOf(
   own: KeyFile,
   voters: readonly VoterAnswer[],
@@ -39,8 +41,9 @@ export function keyErrorOf(
 }
 
 /**
- * A cluster without a key adopts that of any voter, so that one server which has lost the setting cannot write plain files.
- * The key changes or goes only if all voters agree with this member. Resolves with whether the cluster's key has changed.
+ * Updates the cluster's key, and resolves with true if the key has changed. A cluster without a key adopts any voter's key,
+ * so that a server which has lost the setting cannot write unencrypted files. The key is replaced or removed only if all
+ * voters agree with this member.
  */
 export async function agreeOnKey(
   own: KeyFile,

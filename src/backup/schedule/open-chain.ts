@@ -13,20 +13,20 @@ export interface ChainParts {
   readonly clock: Clock;
   readonly source: ChangeSource;
   readonly writer: BackupMemberCalls["writer"];
-  /** An increment ends with the revision that passes this size, before compression. Only tests set it. */
+  /** An incremental backup ends with the revision that exceeds this size, before compression. Only tests set the size. */
   readonly incrementBytes?: number | undefined;
 }
 
-/** An increment in the spool. */
+/** An incremental backup that waits in the spool. */
 export interface Waiting {
   readonly id: number;
-  /** Before compression. */
+  /** The size before compression. */
   readonly bytes: number;
   readonly hasUsers: boolean;
   readonly end: IncrementEnd;
 }
 
-/** One read of the feed, up to the state at its beginning. */
+/** One read of the feed, up to the state that the member had when the read began. */
 interface Pass {
   readonly steps: ChangeSteps;
   readonly mark: StateMark;
@@ -39,24 +39,24 @@ interface Pass {
 const blockBytes = 256 * 1024;
 const defaultIncrementBytes = 16 * 1024 * 1024;
 
-/** A chain that this member writes. It moves the feed into the spool, in slices, and holds one block at a time. */
+/** A chain that this member writes. The class copies the feed into the spool in time slices, one block at a time. */
 export class OpenChain {
-  /** The last file in the storage. Undefined while the full backup is on its way. */
+  /** The chain's last file in the storage. Undefined while the full backup is still being made. */
   tip: ChainTip | undefined;
   readonly waiting: Waiting[] = [];
   /**
-   * For a waiting increment, or for `undefined` if none waits: once that is stored, the chain has every write that was
-   * acknowledged before this monotonic time.
+   * Maps a waiting incremental backup to a monotonic time: once that backup is stored, the chain has every write that was
+   * acknowledged before the time. The key `undefined` is used if nothing waits.
    */
   readonly hasAllBeforeMs = new Map<Waiting | undefined, number>();
   readonly #parts: ChainParts;
   readonly #newId: () => number;
   readonly #block = new ByteWriter();
-  /** Undefined after `close`. */
+  /** The chain's change feed. Undefined after `close`. */
   #feed: ChangeFeed | undefined;
-  /** The increment that is being read, and the bytes that the spool has of it. */
+  /** The incremental backup that is being read, and how many of its bytes the spool has. */
   #next: { readonly id: number; bytes: number; hasUsers: boolean };
-  /** Present while a read lasts, also while it waits for room. */
+  /** Set while a read is in progress, also while the read waits for space in the spool. */
   #pass: Pass | undefined;
   #turn: Promise<unknown> = Promise.resolve();
 
@@ -73,8 +73,9 @@ export class OpenChain {
   }
 
   /**
-   * Spools all that the member has applied, and resolves with false if the spool had no room for all. `hasAllBeforeMs` is
-   * a time before the member's last linearizable read. Rejects with COMPACTED at a gap; then only `close` may be called.
+   * Spools all changes that the member has applied, and resolves with false if the spool became full first. `hasAllBeforeMs`
+   * is a time before the member's last linearizable read. Rejects with COMPACTED if the history has a gap; after that, only
+   * `close` may be called.
    */
   read(hasAllBeforeMs: number | undefined): Promise<boolean> {
     const done = this.#turn.then(() => this.#read(hasAllBeforeMs));
@@ -83,8 +84,8 @@ export class OpenChain {
   }
 
   /**
-   * Returns the first waiting increments, as many as go into one file. So a storage that is slower than the rounds gets
-   * larger files. A file ends with a change of users, whose only time is that of its file.
+   * Returns as many of the first waiting incremental backups as fit into one file, so a slow storage gets larger files. A
+   * change of users ends a file, because such a change has no time other than the time of its file.
    */
   get nextFile(): Waiting[] {
     const { incrementBytes = defaultIncrementBytes } = this.#parts;
@@ -96,7 +97,7 @@ export class OpenChain {
     return this.waiting.slice(0, count === -1 ? undefined : count);
   }
 
-  /** Ends the reading. What waits can still be stored. */
+  /** Stops reading changes. The changes in the spool can still be stored. */
   close(): void {
     this.#feed?.close();
     this.#feed = undefined;
@@ -104,7 +105,7 @@ export class OpenChain {
     this.#pass = undefined;
   }
 
-  /** Ends the reading, and drops what waits. */
+  /** Stops reading changes, and discards the changes in the spool. */
   abandon(): void {
     this.close();
     this.hasAllBeforeMs.clear();
@@ -158,7 +159,9 @@ export class OpenChain {
     return true;
   }
 
-  /** One increment may always wait, so that a chain whose files cannot be stored yet holds up no other. */
+  /**
+   * Whether this chain may spool more. Each chain may always spool one incremental backup, so a stuck chain blocks no other.
+   */
   async #hasRoom(): Promise<boolean> {
     return this.waiting.length === 0 || this.#parts.writer.hasRoom();
   }

@@ -1,4 +1,4 @@
-/** Tells the files of this cluster from those of a copy of its disks. */
+/** Distinguishes the backups of this cluster from the backups of a cluster that runs on a copy of its disks. */
 
 import { backupRecordLevel } from "../../kv/feature-level.ts";
 import { withoutControls } from "../../lib/text.ts";
@@ -11,25 +11,25 @@ import { type BackupRecord, writersOf } from "./backup-record.ts";
 /** A file with this cluster's id that this process has not written. */
 export interface ListedFile {
   readonly name: string;
-  /** What its name says. */
+  /** The cluster and the revision that the file's name states. */
   readonly cluster: ClusterName;
   readonly revision: number;
-  /** Whether it has appeared since this member became the backup member. */
+  /** Whether the file has appeared since this member became the backup member. */
   readonly isNew: boolean;
   readonly head: FileHead | UnreadHead;
 }
 
-/** This cluster, after a linearizable read that has followed the listing. */
+/** This cluster's state, as of a linearizable read after the storage was listed. */
 export interface OwnState {
   readonly cluster: ClusterName;
   readonly record: BackupRecord;
   readonly source: Pick<ChangeSource, "mark" | "revision" | "termAt" | "stampOf">;
 }
 
-/** The record keeps so many ids. The files of older ones were judged when they appeared. */
+/** The number of writer ids that the record keeps. The files of older writers were checked when they appeared. */
 export const writersMax = 256;
 
-/** Returns how a file shows a fork, or undefined if it shows none. */
+/** Returns the evidence if a file proves a fork of the backups, and otherwise undefined. */
 export async function forkIn(listedFile: ListedFile, own: OwnState): Promise<string | undefined> {
   const why = await evidenceIn(listedFile, own);
   const { name, head } = listedFile;
@@ -48,8 +48,8 @@ async function evidenceIn(listedFile: ListedFile, own: OwnState): Promise<string
   if (head.errorKind !== undefined)
     return isNew && head.errorKind === "no key" ? "is encrypted with another key" : undefined;
   if (!isOwnWriter(head, record)) return "was not written by this cluster";
-  // The original's backup member has a writer that its copy knows. But the copy has elected a leader since, or has other
-  // times.
+  // A copy of the disks knows the writer id of the original's backup member. But the copy has since elected another leader,
+  // or its revisions have other timestamps.
   if (head.index > source.mark.index || (source.termAt(head.index) ?? head.term) !== head.term)
     return unknownChanges;
   const stamp = head.stamp === undefined ? undefined : await source.stampOf(head.revision);

@@ -1,4 +1,4 @@
-/** The cluster's test of its own restore, from the bytes in the storage. */
+/** The restore test: the cluster checks that the files in the backup storage can be restored. */
 
 import { freeDiskBytes } from "../../env/process-usage.ts";
 import { roomCheckOf } from "../../env/spool.ts";
@@ -26,37 +26,39 @@ import type { LastBackup } from "./backup-record.ts";
 import type { JobSetup } from "./job-storage.ts";
 
 export interface TestOrder {
-  /** The present chain. */
+  /** The full backup of the current chain. */
   readonly full: BackupName;
-  /** A listing cannot show that a chain has lost its last files. */
+  /** The previous chain and its known end, because a listing cannot show that a chain has lost its last files. */
   readonly previous: LastBackup["previous"];
   /** The setting `backup.keep`. */
   readonly keep: number;
-  /** The chains that are known to be damaged. */
+  /** The full backups of the chains that are known to be corrupt. */
   readonly damaged: readonly string[];
-  /** Files up to this revision may have a key that the servers no longer have. */
+  /** Files up to this revision may be encrypted with a key that the servers no longer have. */
   readonly keyRevision: number;
 }
 
 export interface TestResult {
-  /** It is `postponed` while the listing lags behind the files that it needs. */
+  /** The outcome is `postponed` while the storage's listing does not yet show the files that the test needs. */
   readonly outcome: "passed" | "failed" | "skipped" | "postponed";
-  /** Empty if it has passed. */
+  /** Empty if the test has passed. */
   readonly problem: string;
   /** The full backup of the chain that has failed. */
   readonly chain?: string;
 }
 
-/** Room for a download, its plain copy, the changed keys, and the result. */
+/**
+ * The test needs this multiple of a chain's size: for the download, its decrypted copy, the changed keys, and the result.
+ */
 const roomFactor = 4;
 const rowsPerSign = 256;
 const passed: TestResult = { outcome: "passed", problem: "" };
 const postponed: TestResult = { outcome: "postponed", problem: "" };
 
 /**
- * Restores the present chain to its end. Then it replays the chain before that up to the present full backup, which must
- * have the same keys and records. After a gap it replays that chain to its end, and without increments it checks the oldest
- * backup. It blocks: see `job-process.ts`.
+ * Restores the current chain to its end. Then replays the previous chain up to the current full backup, which must have the
+ * same keys and records. After a gap, the previous chain is replayed to its end. Without incremental backups, the oldest
+ * backup is checked instead. The work blocks the event loop, so it runs in a helper process: see `job-process.ts`.
  */
 export async function runRestoreTest(
   { spool }: JobSetup,
@@ -92,7 +94,7 @@ class RestoreTest {
     };
   }
 
-  /** Rejects if the test cannot tell. */
+  /** Runs the test. Rejects if the test cannot decide whether the backups are intact. */
   async run(): Promise<TestResult> {
     const { full, previous, keep, damaged } = this.#order;
     const [name, files] = [formatBackupName(full), await this.#storage.list(clusterPrefix(full))];
@@ -161,7 +163,7 @@ class RestoreTest {
       );
   }
 
-  /** Turns an error about the files of a chain into a result. */
+  /** Runs `test`, and turns an error about the files of `chain` into a test result. */
   async #judge(chain: Chain, test: () => Promise<TestResult>): Promise<TestResult> {
     try {
       return await test();
@@ -169,7 +171,7 @@ class RestoreTest {
       const isMissing = error instanceof KvraftError && error.code === "NOT_FOUND";
       const { errorKind } = isMissing ? { errorKind: "missing" } : unreadHeadOf(error);
       const isPresent = chain.name === formatBackupName(this.#order.full);
-      // Its owner has put an old backup away, or has given up its key.
+      // The operator has archived an old backup, or has retired its key. Neither is a failure.
       if (
         !isPresent &&
         (errorKind === "archived" ||
@@ -218,7 +220,7 @@ class RestoreTest {
       this.#stepped();
     }
     if (isEqual && replayed.next().done) return passed;
-    // The key itself may be a secret, and the status is no place for those.
+    // Do not name the differing key: a key's name may be a secret, and this text appears in the status.
     const problem = `gives other keys at revision ${next.backup.revision} than the next full backup has`;
     return failed(name!, `the chain of ${this.#storage.addressOf(name!)} ${problem}`);
   }

@@ -1,4 +1,4 @@
-/** Decides which chains go. */
+/** Retention: decides which chains to remove. */
 import type { Chain } from "../chain/chains.ts";
 import type { FileHeads } from "../file-heads.ts";
 
@@ -8,20 +8,21 @@ export interface RetentionRule {
   /** The full backup of the chain that is being written. */
   readonly current: string | undefined;
   readonly damaged: readonly string[];
-  /** The lease time just before the last full backup, and the time that has passed since. */
+  /** The lease time just before the last full backup, plus the time that has passed since. */
   readonly leaseMs: number;
   readonly wallMs: number;
 }
 
 export interface ExpiredChains {
   readonly chains: readonly Chain[];
-  /** How long it takes until the window lets another chain go. */
+  /** The time until the next chain leaves the retention window. */
   readonly waitMs?: number;
 }
 
 /**
- * A chain goes when `keep` sound ones are newer, and its successor is older than the window of `keep` - 1 times `every`.
- * `chains` are those of one incarnation that have a full backup, the oldest first.
+ * Returns the chains to remove. A chain is removed when `keep` valid chains are newer, and its successor is older than the
+ * retention window of (`keep` - 1) * `every`. `chains` are the chains of one incarnation that have a full backup, oldest
+ * first.
  */
 export async function planRetention(
   chains: readonly Chain[],
@@ -34,7 +35,7 @@ export async function planRetention(
   for (const chain of chains) {
     if (newer[0] === chain) newer = newer.slice(1);
     if (newer.length < rule.keep) break;
-    // Until a new chain has its first increment, the one before it has the last changes.
+    // Until a new chain has its first incremental backup, only the previous chain has the latest changes.
     if (chain.name === rule.current || newer.every(({ reach }) => reach.revision < chain.reach.revision))
       continue;
     const ageMs = await ageOfSuccessor(chain, newer, rule, heads);
@@ -46,7 +47,10 @@ export async function planRetention(
   return { chains: going };
 }
 
-/** The age goes by the lease time, which no wrong clock can advance. It does not count the time without a leader. */
+/**
+ * Returns the age of the full backup that follows `chain`. The age is measured in lease time, which a wrong clock cannot
+ * advance, and which omits the time without a leader.
+ */
 async function ageOfSuccessor(
   chain: Chain,
   newer: readonly Chain[],
@@ -57,9 +61,9 @@ async function ageOfSuccessor(
   for (const { name, full } of newer) {
     const head = await heads.read(name!);
     if (head.errorKind === "missing" || head.errorKind === "damaged") continue;
-    // At one revision, a wrong clock puts the names out of order.
+    // Skip a backup that is really older: at the same revision, a wrong clock can put the names out of order.
     if (head.errorKind === undefined && own.errorKind === undefined && head.index < own.index) continue;
-    // Only the commit of a writer makes the lease time of an idle cluster's backup recent.
+    // Trust the lease time only with a writer id: in an idle cluster, only the id's commit brings that time up to date.
     if (head.errorKind === undefined && head.writer !== undefined) return Math.max(0, leaseMs - head.clockMs);
     if (full.timeMs <= wallMs) return wallMs - full.timeMs;
   }

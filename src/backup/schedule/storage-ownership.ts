@@ -25,22 +25,25 @@ export interface StorageOwnershipParts {
   readonly newId: () => string;
 }
 
-/** So many earlier ids, and parents, fit into the first pages of a full backup. */
+/** The numbers of earlier writer ids and of parent incarnations that fit into the first pages of a full backup. */
 const [earlierMax, atForkMax, parentsMax] = [96, 16, 16];
 
 /**
- * The backup member's care of the files in the storage: it judges whose they are, notes what is lost, and removes what is
- * old. `dropped` hears of each chain that must not be written any more.
+ * Looks after the files in the backup storage: decides which cluster wrote them, records losses, and applies retention.
+ * `dropped` is called for each chain that must not be continued.
  */
 export class StorageOwnership {
-  /** This process, as its files name it. Undefined below feature level 8. */
+  /** The writer that this process names in its files. Undefined below feature level 8. */
   writer: Writer | undefined;
   readonly #parts: StorageOwnershipParts;
   readonly #dropped: (chain: string) => void;
-  /** The helper reports each file once. So these stay until they are judged, and below level 8 while they show a fork. */
+  /**
+   * The listed files that still need a check for a fork, because the helper reports each file only once. Below feature level
+   * 8, a file that shows a fork stays here.
+   */
   #unjudged: ListedFile[] = [];
   #turn: Promise<unknown> = Promise.resolve();
-  /** Add this to the monotonic time to get the lease time of the last `commitWriter`, and the time since. */
+  /** Add this offset to the monotonic time to get the lease time of the last `commitWriter`, plus the time since. */
   #leaseOffsetMs = -Infinity;
 
   constructor(parts: StorageOwnershipParts, dropped: (chain: string) => void) {
@@ -54,12 +57,12 @@ export class StorageOwnership {
     return cluster;
   }
 
-  /** Whether another member has committed a writer since this one. */
+  /** Whether another member has committed a writer id after this member did. */
   get isSuperseded(): boolean {
     return this.writer !== undefined && this.writer.number < this.#parts.record.value.writerCount;
   }
 
-  /** Commits a new id for the files that follow, and returns it with what a full backup says beside it. */
+  /** Commits a new writer id for the files that follow, and returns the id with the lineage that a full backup records. */
   async commitWriter(): Promise<Writer | undefined> {
     const { clock, record, source, host, newId } = this.#parts;
     const id = newId();
@@ -84,7 +87,7 @@ export class StorageOwnership {
     return writer;
   }
 
-  /** Returns the end of the newest chain, if that is this cluster's own and sound. */
+  /** Returns the last file of the newest chain, if that chain belongs to this cluster and is intact. */
   async takeOver(): Promise<ChainTip | undefined> {
     const { watch, record, settings } = this.#parts;
     const [{ cluster }, { last, damaged }] = [this, record.value];
@@ -102,7 +105,7 @@ export class StorageOwnership {
     await this.#take(await this.#parts.watch.check(cluster), cluster);
   }
 
-  /** Removes old chains, but not `current`. Returns how long it takes until another one may go. */
+  /** Applies retention, and never removes the chain `current`. Returns the time until the next chain may be removed. */
   async rotate(current: string | undefined): Promise<number | undefined> {
     const { clock, watch, record, settings } = this.#parts;
     const [{ cluster }, { damaged, keyChange }] = [this, record.value];
@@ -117,7 +120,7 @@ export class StorageOwnership {
     };
     const { fulls, waitMs, listedFiles } = await watch.planRetention(cluster, rule);
     if (!(await this.#take({ listedFiles }, cluster))) return undefined;
-    // Only a file from before the last change of the key can be ours although it cannot be read.
+    // A file that no key opens can belong to this cluster only if the file is older than the last change of the key.
     const closed = listedFiles.find(
       ({ head, isNew, revision }) =>
         !isNew && head.errorKind === "no key" && revision > (keyChange?.revision ?? 0),
@@ -139,7 +142,7 @@ export class StorageOwnership {
     return waitMs;
   }
 
-  /** Notes that a chain ends before the next one begins. */
+  /** Records that a chain ends before the next chain begins. */
   async noteGap(chain: string, problem: string): Promise<void> {
     const { clock, record } = this.#parts;
     await record.update((old) => withGap(old, { chain, problem, timeMs: clock.wallMs() }));
@@ -153,14 +156,16 @@ export class StorageOwnership {
     await record.update((old) => withDamage(old, { chain, problem, timeMs: clock.wallMs() }));
   }
 
-  /** Resolves with whether the files of `cluster` are still this cluster's own. One call runs at a time. */
+  /**
+   * Acts on the helper's findings, one call at a time. Resolves with whether `cluster`'s files still belong to this cluster.
+   */
   #take(findings: Findings, cluster: ClusterName): Promise<boolean> {
     this.#unjudged.push(...findings.listedFiles);
     const done = this.#turn.then(async () => {
       const { record } = this.#parts;
       const isOwn = (await this.#judge()) && clusterKeyOf(this.cluster) === clusterKeyOf(cluster);
       if (findings.damage !== undefined) await this.noteDamage(findings.damage);
-      // A fork is shown while the storage has backups of another incarnation, so that a restore would ask.
+      // Report a fork only while the storage has backups of another incarnation, because only then must a restore choose.
       if (isOwn && findings.hasRelatives === false && record.isReplicated && record.value.fork !== undefined)
         await record.update((old) => ({ ...old, fork: undefined }));
       return isOwn;
@@ -169,12 +174,12 @@ export class StorageOwnership {
     return done;
   }
 
-  /** Resolves with false if there is a fork. */
+  /** Checks the listed files for a fork, and resolves with false if a file shows a fork. */
   async #judge(): Promise<boolean> {
     const { record, source } = this.#parts;
     const listedFiles = [...this.#unjudged];
     if (listedFiles.length === 0) return true;
-    // Another member may have written the file just now, so this one must have all that that one had.
+    // Catch up first: the file may come from a member whose state is ahead of this member's state.
     await record.catchUp();
     const own = { cluster: this.cluster, record: record.value, source };
     for (const listedFile of listedFiles) {

@@ -16,9 +16,9 @@ import type { ChainTip } from "./chain-writer.ts";
 import type { ListedFile } from "./ownership.ts";
 import { planRetention, type RetentionRule } from "./retention.ts";
 
-/** A chain that has lost a file, or a part of one. */
+/** A corrupt chain: one of its files is missing or incomplete. */
 export interface Damage {
-  /** Its full backup. */
+  /** The name of the chain's full backup. */
   readonly chain: string;
   readonly problem: string;
 }
@@ -26,7 +26,7 @@ export interface Damage {
 export interface Findings {
   readonly listedFiles: readonly ListedFile[];
   readonly damage?: Damage | undefined;
-  /** Whether there are files of other incarnations. Undefined unless all names have been seen since the last answer. */
+  /** Whether the storage has files of other incarnations. Undefined unless all names were listed since the last answer. */
   readonly hasRelatives?: boolean | undefined;
 }
 
@@ -35,24 +35,24 @@ export interface RetentionPlan extends Findings {
   readonly waitMs?: number | undefined;
 }
 
-/** At a takeover, the ends of so many of the newest chains are read. Older ones are read before they are removed. */
+/** A takeover reads the ends of this many of the newest chains. An older chain is read before it is removed. */
 const judgedChains = 3;
 const judgedBranches = 8;
 const tailPagesMax = 20;
-/** Retention looks again after this time if the listing lacks the newest backup. */
+/** Retention lists the storage again after this time if the listing lacks the newest backup. */
 const relistMsMax = 20_000;
-/** It sorts behind all that follows the prefix of a chain. */
+/** A text that sorts after every name of a backup file. */
 const pastChain = "~";
 
-/** Compares what the storage has with what this cluster has written. It runs in the backup member's helper process. */
+/** Compares the files in the storage with the files that this cluster has written. Runs in the backup member's helper. */
 export class StorageWatch {
   readonly #storage: () => Promise<BackupStorage>;
   readonly #heads: FileHeads;
-  /** The names that need no judgement any more. */
+  /** The names of the files that need no further check for a fork. */
   #seen = new Set<string>();
   /** The files of the present chain with their sizes, in the order of the chain. */
   #followed: { readonly full: BackupName; readonly sizes: Map<string, number> } | undefined;
-  /** Where the next check goes on: among all names, among those of the present chain, and at its end. */
+  /** Where the next check resumes its listings: among all names, within the current chain, and at that chain's end. */
   #after = { all: "", chain: "", tail: "" };
   #hasRelatives = false;
 
@@ -61,7 +61,7 @@ export class StorageWatch {
     this.#heads = new FileHeads(storage);
   }
 
-  /** Notes a file of this process. A full backup becomes the chain that is checked. */
+  /** Records a file that this process has written. After a full backup, the checks follow that backup's chain. */
   async wrote(full: BackupName, { name, bytes }: StoredFile): Promise<void> {
     this.#seen.add(name);
     if (name === formatBackupName(full)) this.#follow(full, []);
@@ -73,7 +73,7 @@ export class StorageWatch {
     await (await this.#storage()).listPage(clusterPrefix(cluster), "");
   }
 
-  /** Lists all, and finds the end of the newest chain. `last` is a full backup that should be there. */
+  /** Lists all of the cluster's files, and finds the end of the newest chain. `last` is a full backup that should exist. */
   async survey(
     cluster: ClusterName,
     last: string | undefined,
@@ -106,7 +106,7 @@ export class StorageWatch {
     };
   }
 
-  /** Lists the end of the present chain with all that follows it, and a page of the rest in turn. */
+  /** Lists the end of the current chain and all later names, plus the next page of the other names. */
   async check(cluster: ClusterName): Promise<Findings> {
     const storage = await this.#storage();
     const followed = this.#followed;
@@ -130,7 +130,7 @@ export class StorageWatch {
         pages++
       ) {
         from = await list(clusterPrefix(cluster), from);
-        // Of another chain, the first increments and the full backup tell enough.
+        // Skip ahead in another chain: its first incremental backups and its full backup are enough to detect a fork.
         if (from !== undefined && !from.startsWith(own)) from = from.replace(/\..*/s, ".k");
       }
     }
@@ -157,7 +157,7 @@ export class StorageWatch {
     return chainsOf(await (await this.#storage()).list(chainPrefix(full)))[0]?.reach.revision ?? 0;
   }
 
-  /** Returns the chains that may go if no listed file shows a fork. */
+  /** Returns the chains that retention may remove, provided that no listed file shows a fork. */
   async planRetention(cluster: ClusterName, rule: RetentionRule): Promise<RetentionPlan> {
     const files = await (await this.#storage()).list(clusterPrefix(cluster));
     const own = chainsOf(files).filter(({ full, name }) => name !== undefined && isOf(cluster, full));
@@ -189,7 +189,7 @@ export class StorageWatch {
     }
   }
 
-  /** Returns the problem if the chain is damaged, and undefined if it cannot be read for another reason. */
+  /** Returns the chain's last file, or an error text if the chain is corrupt, or undefined if it is otherwise unreadable. */
   async #tipOf(
     chain: Chain,
     file: StoredFile,
@@ -236,7 +236,7 @@ export class StorageWatch {
     this.#after = { all: this.#after.all, chain: "", tail: tailOf(full, files.at(-1)?.name) };
   }
 
-  /** Reads what has appeared: each full backup, and the end of each branch of this incarnation. */
+  /** Reads the headers of new files: each full backup, and the last file of each branch of this incarnation. */
   async #sightNew(listed: readonly string[], cluster: ClusterName): Promise<ListedFile[]> {
     const names = listed.filter((name) => !this.#seen.has(name));
     const chains = chainsOf(names.map((name) => ({ name, bytes: 0 })));
@@ -253,7 +253,7 @@ export class StorageWatch {
       const name = names[at]!;
       const increment = parseIncrementName(name);
       const full = increment?.full ?? parseBackupName(name)!;
-      // What others have written is not needed again.
+      // Do not cache the header of a file that another process has written, because the header is not needed again.
       if (isNew) this.#heads.forget(name);
       return { name, cluster: full, revision: (increment ?? full).revision, isNew, head };
     });
@@ -274,7 +274,7 @@ function endsOf({ name, increments }: Chain): string[] {
   return [...(name === undefined ? [] : [name]), ...ends.map((each) => each.name)];
 }
 
-/** Returns what sorts just before all increments with the number of `last`. */
+/** Returns a text that sorts just before all incremental backups that have the same number as the file `last`. */
 function tailOf(full: BackupName | undefined, last = ""): string {
   return full === undefined ? "" : chainPrefix(full) + (/\.(\d+)-/.exec(last)?.[1] ?? "");
 }

@@ -1,20 +1,24 @@
 /**
- * The version of etcd's cluster, which is at most that of its oldest member. A member's own version proves nothing about it.
+ * Finds the version of etcd's cluster, which is at most the version of its oldest member. A single member's version proves
+ * nothing about the cluster's version.
  *
- * etcd also tells it at GET /version. But --listen-client-http-urls moves that page to an address that the standby does not
- * know, and a proxy of gRPC does not pass it on. These calls take the same connection as the calls that depend on them.
+ * etcd also reports the version at GET /version. But --listen-client-http-urls moves that page to an address that the
+ * standby does not know, and a gRPC proxy does not forward the page. The calls in this file use the same connection as the
+ * calls that depend on the version.
  */
 import { code } from "../errors.ts";
 import { type MemberLink, RemoteError } from "./member-link.ts";
 import { minorOf, oldestMinor } from "./remote-methods.ts";
 
-/** From this version on, the schema of a member's storage follows the cluster's version, and the status tells it. */
+/** From etcd 3.6 on, a member's storage version follows the cluster's version, and the member's status reports it. */
 const storageMinor = 6;
 const validateAction = 0;
-/** etcd says this only after it has found the target right. Other refusals share its code. */
+/** etcd gives this error only after it has accepted the target version. Other errors have the same code. */
 const downgradingText = "etcdserver: cluster has a downgrade job in progress";
 
-/** Asks etcd, and notes the answer in the link. Resolves with 5 for 3.5, and with 4 for 3.4 or an unknown version. */
+/**
+ * Asks etcd for the cluster's minor version, and stores it in the link. Resolves with 5 for 3.5, and 4 for 3.4 or unknown.
+ */
 export async function clusterMinorOf(link: MemberLink): Promise<number> {
   const { version, storageVersion, downgradeInfo } = await link.call("Status", {});
   link.version = version;
@@ -26,7 +30,7 @@ export async function clusterMinorOf(link: MemberLink): Promise<number> {
   return link.clusterMinor;
 }
 
-/** The only valid target of a downgrade is the version just below the cluster's. The check is linearizable. */
+/** Tests the cluster's version by validating a downgrade, whose only valid target is one version lower. Linearizable. */
 async function isClusterAt(link: MemberLink, minor: number): Promise<boolean> {
   try {
     await link.call("Downgrade", { action: validateAction, version: `3.${minor - 1}.0` });

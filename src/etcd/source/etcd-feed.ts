@@ -19,9 +19,9 @@ import { KeyChanges } from "./key-changes.ts";
 import { type Survey, type SurveyOwner, Surveys } from "./surveys.ts";
 import { UsersCheck, type UsersCheckOwner } from "./users-check.ts";
 
-/** How often the feed asks for etcd's revision. Only that tells a quiet source from a silent link. */
+/** How often the feed asks for etcd's revision. Only this request distinguishes an idle etcd from a dead connection. */
 const beatMs = 250;
-/** The pause between two surveys. After a long one, it is longer. */
+/** The bounds of the pause between two surveys. A slow survey is followed by a longer pause. */
 const [surveyPauseMsMin, surveyPauseMsMax] = [1_000, 10_000];
 const batchMsMax = 400;
 /** A watch may be silent for this long after its member has failed a call. */
@@ -35,7 +35,10 @@ export interface FeedOwner extends SurveyOwner {
   closed(feed: EtcdFeed): void;
 }
 
-/** The changes of etcd: keys from a watch, and all else from surveys. A watch that has worked is replaced when it fails. */
+/**
+ * The change feed of etcd. Keys come from a watch, and leases, users and alarms come from periodic surveys. A watch that has
+ * worked before is replaced when it fails.
+ */
 export class EtcdFeed implements SourceFeed, UsersCheckOwner {
   readonly #owner: FeedOwner;
   readonly #clock: Clock;
@@ -51,15 +54,15 @@ export class EtcdFeed implements SourceFeed, UsersCheckOwner {
   #wasCurrent = false;
   /** When the watch last showed that it works. */
   #heard = { bytes: 0, atMs: 0 };
-  /** etcd's revision at moments that the feed has not reached yet. */
+  /** Samples of etcd's revision, with their times, that the feed has not reached yet. */
   readonly #beats = new Queue<{ readonly atMs: number; readonly revision: number }>();
-  /** What waits to be told. */
+  /** The survey that has not been passed to the standby yet. */
   #survey: Survey | undefined;
   #lastSurvey: Survey | undefined;
   /** Resolves after the first survey, or when the feed has failed. */
   readonly #surveyed = Promise.withResolvers<void>();
   #wantsSurvey = false;
-  /** It closes at the failure. */
+  /** The scope closes when the feed fails. */
   readonly #scope: Scope;
   readonly #reader: Wakeup;
   readonly #surveyor: Wakeup;
@@ -112,7 +115,7 @@ export class EtcdFeed implements SourceFeed, UsersCheckOwner {
     this.#owner.closed(this);
   }
 
-  /** The fences or the users have changed. */
+  /** Asks for a survey now, because etcd's fences or users have changed. */
   surveySoon(): void {
     this.#wantsSurvey = true;
     this.#surveyor.wake();
@@ -147,7 +150,7 @@ export class EtcdFeed implements SourceFeed, UsersCheckOwner {
         atMs: this.#clock.monotonicMs(),
         revision: await newestRevision(link),
       }));
-      // The next watch finds out why it has fallen.
+      // If etcd's revision has fallen, replace the watch: opening the next watch finds out why.
       if (beat.revision >= had) this.#beats.push(beat);
       else this.#keys!.watch.link.retire();
       this.#reader.wake();
@@ -190,7 +193,10 @@ export class EtcdFeed implements SourceFeed, UsersCheckOwner {
     return { clusterId, changes: all, mark, position: this.#positionOf(keys), reachesMark: true, current };
   }
 
-  /** While etcd is fenced, only a survey knows that the fence still stands. */
+  /**
+   * Returns the latest moment at which etcd had no more than `revision`. While etcd is fenced, only a survey gives such a
+   * moment, because only a survey proves that the fence still holds.
+   */
   #momentAt(revision: number, survey: Survey | undefined): SourceMoment | undefined {
     let atMs = survey?.atMs;
     while (this.#beats.length > 0 && this.#beats.first!.revision <= revision)
@@ -199,7 +205,7 @@ export class EtcdFeed implements SourceFeed, UsersCheckOwner {
     this.#heard.atMs = Math.max(this.#heard.atMs, atMs);
     this.#wasCurrent = true;
     this.#owner.watchWas("current");
-    // The first survey may find a reason to halt. But with many leases it takes long, and the keys are current meanwhile.
+    // Wait for the first survey, which may find a reason to halt, but not for long: with many leases a survey is slow.
     const isOverdue = atMs - this.#openedAtMs > surveyPauseMsMin;
     if (this.#lastSurvey === undefined && !isOverdue) return undefined;
     const {
@@ -249,7 +255,7 @@ export class EtcdFeed implements SourceFeed, UsersCheckOwner {
     };
   }
 
-  /** What has already arrived is still given out. */
+  /** Ends the feed with an error. `next` still returns the changes that have already arrived. */
   #fail(error: unknown): void {
     if (this.#failure !== undefined) return;
     this.#failure = error;

@@ -9,15 +9,15 @@ import { type MemberLink, RemoteError } from "./member-link.ts";
 
 /** From etcd 3.6 on, each kind of alarm has a guard of its own. */
 const ownGuardsMinor = 6;
-/** From this release of etcd 3.5 on, the guard of an alarm keeps the check of permissions. */
+/** From this patch release of etcd 3.5 on, etcd still checks permissions while an alarm is raised. */
 const safePatchOf35 = 36;
 
 /**
- * The alarms with which a promotion stops etcd's writes.
+ * Raises and lifts the alarms with which a promotion stops etcd's writes.
  *
- * etcd 3.4 and 3.5 have one guard for all alarms. They replace it when the first alarm of a kind is raised, or the last one
- * is cleared. So a put that does not fit would raise NOSPACE and end the effect of CORRUPT. There the fence raises NOSPACE
- * itself first, and no later NOSPACE is the first.
+ * etcd 3.4 and 3.5 have one write guard for all alarms, and replace the guard when the first alarm of a kind is raised or
+ * the last alarm of a kind is cleared. So a put that exceeds the quota would raise NOSPACE and end the effect of CORRUPT. On
+ * these versions the fence raises NOSPACE itself before CORRUPT, so that no later NOSPACE is the first of its kind.
  */
 export class EtcdFence implements OldEtcd {
   readonly #members: EtcdMembers;
@@ -32,7 +32,7 @@ export class EtcdFence implements OldEtcd {
   async raise(attempt: string, clusterId: string, isWanted = (): boolean => true): Promise<void> {
     await this.#members.askCluster(clusterId, async (link) => {
       const { fences, spaceAlarms } = await stateOf(link);
-      // Version 0.9.0 raises only CORRUPT. After that, the first NOSPACE would replace the guard.
+      // A fence of kvraft 0.9.0 has only CORRUPT. Raising the first NOSPACE after that fence would replace the guard.
       const isSafe = fences.length === 0 || spaceAlarms.length > 0;
       const needsSpaceAlarm = isSafe && (await clusterMinorOf(link)) < ownGuardsMinor;
       if (!isWanted()) return;
@@ -55,7 +55,7 @@ export class EtcdFence implements OldEtcd {
     { clusterId, spaceAlarms }: SourceState,
     hasStood: boolean,
   ): Promise<boolean> {
-    // etcd logs each refused write, so the guard is tried only if something may have replaced it.
+    // etcd logs each refused write, so test the guard only if something may have replaced it.
     if (hasStood && spaceAlarms?.includes(attempt)) return false;
     const hasFallen = await this.#members.askCluster(
       clusterId,
@@ -65,7 +65,7 @@ export class EtcdFence implements OldEtcd {
     const wasListed = await this.#members.askCluster(clusterId, (link) =>
       setAlarm(link, alarmAction.deactivate, corruptAlarm, attempt),
     );
-    // Otherwise an operator has disarmed it meanwhile, and has gone back to etcd.
+    // If the alarm was not listed, an operator has disarmed it meanwhile to roll back to etcd.
     if (wasListed) await this.raise(attempt, clusterId);
     return wasListed;
   }
@@ -99,7 +99,7 @@ export class EtcdFence implements OldEtcd {
       Promise.all(
         leases.map(async (lease) => {
           const { TTL, grantedTTL } = await link.call("LeaseTimeToLive", { ID: idOf(lease) });
-          // etcd cuts off the fraction of a second. Under the fence, the number goes on falling below 0.
+          // etcd truncates the TTL to seconds. Under the fence, the TTL keeps falling below 0.
           return grantedTTL === 0n ? undefined : 1000 * Number(TTL + 1n);
         }),
       ),
@@ -107,7 +107,7 @@ export class EtcdFence implements OldEtcd {
   }
 }
 
-/** Resolves with whether etcd names the alarm in its answer. After a deactivation, that means that it was listed. */
+/** Resolves with whether etcd's answer names the alarm. After a deactivation, true means that the alarm had been raised. */
 async function setAlarm(link: MemberLink, action: number, alarm: number, attempt: string): Promise<boolean> {
   try {
     return (await link.call("Alarm", { action, alarm, memberID: BigInt(`0x${attempt}`) })).alarms.length > 0;
@@ -118,7 +118,9 @@ async function setAlarm(link: MemberLink, action: number, alarm: number, attempt
   }
 }
 
-/** No lease has the id 0, so its revocation changes nothing, but it passes the guard as any write does. */
+/**
+ * Tests the fence by revoking lease 0. No lease has that id, so nothing changes, but the guard treats the call as a write.
+ */
 async function refusesWrites(link: MemberLink): Promise<boolean> {
   try {
     await link.call("LeaseRevoke", { ID: 0n });

@@ -12,10 +12,10 @@ import { answerMsMax, counted, MemberLink, RemoteError } from "./member-link.ts"
 
 /** The pause between two rounds over all members. An election takes about a second. */
 const roundPauseMs = 100;
-/** The lowest key. Counting it is the cheapest read. */
+/** The lowest possible key. Counting this key is the cheapest read. */
 export const firstKey = Uint8Array.of(0);
 
-/** The members of etcd. All calls go to one of them, until it fails. */
+/** The members of etcd. All calls go to one member until that member fails. */
 export class EtcdMembers {
   readonly clock: Clock;
   readonly settings: StandbySettings;
@@ -43,8 +43,8 @@ export class EtcdMembers {
   }
 
   /**
-   * Runs `work` on a member that has answered a linearizable read. While members are away, it runs again on the next
-   * one, for a whole round and at least `patienceMs`. Rejects with a SourceError, or with what `work` throws itself.
+   * Runs `work` on a member that has answered a linearizable read. If the member is unavailable, `work` runs again on the
+   * next member, for a full round and at least `patienceMs`. Rejects with a SourceError, or with the error of `work`.
    */
   async ask<Answer>(work: (link: MemberLink) => Promise<Answer>, patienceMs = answerMsMax): Promise<Answer> {
     const untilMs = this.clock.monotonicMs() + patienceMs;
@@ -81,7 +81,7 @@ export class EtcdMembers {
     );
   }
 
-  /** Like `ask`, but halts at a member of another cluster. */
+  /** Like `ask`, but halts the standby if the member belongs to another cluster than `clusterId`. */
   askCluster<Answer>(
     clusterId: string | undefined,
     work: (link: MemberLink) => Promise<Answer>,
@@ -129,7 +129,7 @@ export class EtcdMembers {
     return this.#opening;
   }
 
-  /** Each connection takes the newest files. Files that are being replaced do not end the use of the old ones. */
+  /** Reloads the TLS files for each new connection. If the files are just being replaced, the old contents stay in use. */
   #tls(): TlsFiles["context"] | undefined {
     if (this.settings.tls === undefined) return undefined;
     try {
@@ -167,7 +167,9 @@ export function revisionOf({ header }: Message<"Done">): number {
   return counted(header?.revision ?? 0n);
 }
 
-/** Linearizable. Afterwards the member has applied all that etcd had acknowledged before the call. */
+/**
+ * Reads etcd's revision linearizably. Afterwards the member has applied all writes that etcd acknowledged before the call.
+ */
 export async function newestRevision(link: MemberLink): Promise<number> {
   return revisionOf(await link.call("Range", { key: firstKey, countOnly: true }));
 }

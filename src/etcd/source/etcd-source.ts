@@ -23,12 +23,12 @@ import { recordOf } from "./revisions.ts";
 import { seedFrom } from "./snapshots.ts";
 import { UsersReader } from "./users-reader.ts";
 
-/** For so long, linearizable reads do not ask for the fences again. */
+/** For this long, linearizable reads reuse the last known fences instead of asking etcd again. */
 const fencesMsMax = 1_000;
 const patienceMsMax = 60_000;
 const pageBytes = 1024 * 1024;
 const [pageKeysMin, pageKeysMax] = [16, 8192];
-/** etcd counts all keys after the start of a page, however few it returns. */
+/** The timeout for a page, which is long because etcd counts all keys after the page's start, however few it returns. */
 const pageMsMax = 30_000;
 
 const fullWarning =
@@ -38,25 +38,25 @@ const unstampedWarning =
   "etcd before 3.5 does not tell when a password or a permission changes, so a right that it has revoked may still work " +
   "here until the promotion. Upgrade all members of etcd to 3.5, or keep its users away from this standby";
 
-/** A cluster of etcd 3.4 to 3.7 as the source of a standby. Only `fence` and `lift` change anything there. */
+/** A cluster of etcd 3.4 to 3.7 as the source of a standby. Only raising and lifting a fence change anything in etcd. */
 export class EtcdSource implements StandbySource, FeedOwner {
   readonly members: EtcdMembers;
   readonly oldEtcd: EtcdFence;
   readonly users: UsersReader;
   readonly streams: RevisionStreams;
-  /** It doubles with each silent watch, because etcd may need long for the first answer of one that is far behind. */
+  /** The timeout of a silent watch. The timeout doubles each time, because etcd answers slowly if a watch is far behind. */
   patienceMs = answerMsMax;
   readonly #env: Env;
   readonly #feeds = new Set<EtcdFeed>();
   #described: { readonly atMs: number; readonly state: SourceState } | undefined;
-  /** That of the last feed. */
+  /** The reader of the feed that was opened last. */
   #reader: FeedReader | undefined;
   #surveyed: EtcdState | undefined;
-  /** The attempts of promotion that this process has seen. A fence may have an alarm NOSPACE of its own. */
+  /** The promotion attempts that this process has seen. An alarm NOSPACE with such an id is part of a fence. */
   readonly #attempts = new Set<string>();
   #pageKeys = pageKeysMin;
 
-  /** Scratch files go to `folder`, and leave nothing there. */
+  /** Scratch files go to the directory `folder`, and leave nothing behind. */
   constructor(settings: StandbySettings, env: Env, password: () => string, folder: string) {
     this.members = new EtcdMembers(settings, env.clock, env.grpc ?? new NodeGrpc(env.clock), password);
     this.oldEtcd = new EtcdFence(this.members, () => {
@@ -95,7 +95,7 @@ export class EtcdSource implements StandbySource, FeedOwner {
   async present(): Promise<SourceState> {
     const reader = this.#reader;
     const state = await this.#present();
-    // A feed that opens later checks the users before it reaches any mark.
+    // Without a feed there is nothing to wait for: a feed that opens later checks the users before it reaches any mark.
     if (reader !== undefined)
       await this.users.awaitApplied(
         state.clusterId,
@@ -149,7 +149,7 @@ export class EtcdSource implements StandbySource, FeedOwner {
 
   async fence(attempt: string, _: unknown, clusterId: string, isWanted?: () => boolean): Promise<void> {
     this.#attempts.add(attempt);
-    // Writes go on while the users are read.
+    // Read the users before fencing, so that etcd keeps taking writes during this slow step.
     const state = await this.users.current(clusterId);
     if (state.stamp === undefined ? state.names !== noNames : state.stamp !== this.#reader?.usersStamp?.()) {
       const { problem } = await this.users.read(clusterId, state, [attempt], () => {});

@@ -1,4 +1,4 @@
-/** Questions about etcd as a whole. */
+/** Reads the state of etcd as a whole: revision, size, alarms and compaction. */
 
 import { code, errors } from "../errors.ts";
 import { corruptAlarm, listAlarms, spaceAlarm } from "./alarm-list.ts";
@@ -7,7 +7,7 @@ import { answerMsMax, counted, type MemberLink, RemoteError, responseOf } from "
 
 export interface EtcdState {
   readonly revision: number;
-  /** Of the last entry that the member has applied. */
+  /** The index of the last log entry that the member has applied. */
   readonly index: number;
   readonly term: number;
   /** The size of the member's database, and of its pages that are in use. */
@@ -18,7 +18,7 @@ export interface EtcdState {
   readonly spaceAlarms: readonly string[];
 }
 
-/** Linearizable. */
+/** Reads etcd's state linearizably. */
 export async function stateOf(link: MemberLink): Promise<EtcdState> {
   const revision = await newestRevision(link);
   const { raftAppliedIndex, raftTerm, dbSize, dbSizeInUse, errors: problems } = await link.call("Status", {});
@@ -43,9 +43,9 @@ export async function isCompacted(link: MemberLink, revision: number): Promise<b
   }
 }
 
-/** Returns the oldest revision that can be read. It was `known` before. */
+/** Returns the oldest revision that can be read. `known` is the result of the previous call. */
 export async function compactRevisionOf(link: MemberLink, known: number): Promise<number> {
-  // Only a watch tells the number. If its start were not compacted, etcd would load its whole history for it.
+  // Only a watch reports the number. A watch from a revision that is not compacted would make etcd load its whole history.
   if (!(await isCompacted(link, known))) return known;
   const request = { createRequest: { key: firstKey, startRevision: known } };
   const revision = await link.probeWatch(request, answerMsMax, (bytes) => {

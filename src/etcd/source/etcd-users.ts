@@ -1,4 +1,4 @@
-/** etcd tells the hashes of passwords only in a snapshot. */
+/** What etcd's API reveals about its users. The password hashes are available only in a snapshot. */
 import type { PlainRow } from "../../kv/history/state-change.ts";
 import { encodeUserRow, keyOfUserRow, type UserRow, type UsersMeta } from "../../kv/users/user-rows.ts";
 import type { ReadonlyUserTable } from "../../kv/users/user-table.ts";
@@ -8,15 +8,15 @@ import { firstKey, revisionOf } from "./etcd-members.ts";
 import { answerMsMax, type MemberLink, RemoteError } from "./member-link.ts";
 
 export interface UsersState {
-  /** For etcd 3.4, it is false also if users are on and one of them has the name of the standby's certificate. */
+  /** Whether authentication is enabled. With etcd 3.4, this is also false if the standby's certificate names a user. */
   readonly isEnabled: boolean;
-  /** Undefined if etcd cannot be asked for it. */
+  /** The version of the users: see `usersStamp`. Undefined if this etcd cannot be asked for it. */
   readonly stamp: number | undefined;
-  /** Only with a stamp: etcd's revision at that moment. */
+  /** etcd's revision when the stamp was read, or 0 without a stamp. */
   readonly revision: number;
-  /** Only without a stamp: the names of all users and roles, as one text. */
+  /** The names of all users and roles, as one text. Set only without a stamp. */
   readonly names?: string;
-  /** How many entries the question has added to etcd's log. */
+  /** The number of entries that these requests have added to etcd's log. */
   readonly entries: number;
 }
 
@@ -25,11 +25,11 @@ export interface SnapshotUsers {
   readonly stamp: number;
   readonly names: string;
   readonly rows: readonly UserRow[];
-  /** Why kvraft cannot hold them. Then `rows` has no user and no role. */
+  /** Why kvraft cannot import these users. If set, `rows` has no user and no role. */
   readonly problem: string | undefined;
 }
 
-/** The role root is left out, because kvraft has its own in its place. */
+/** Joins the names into one comparable text. The role root is left out, because kvraft has a built-in role instead. */
 export function namesText(users: readonly string[], roles: readonly string[]): string {
   return JSON.stringify([users.toSorted(), roles.filter((name) => name !== "root").sort()]);
 }
@@ -42,14 +42,15 @@ export function namesOfRows(rows: readonly UserRow[]): string {
   return namesText(namesOf("user"), namesOf("role"));
 }
 
-/** Rises with each change of the users. etcd counts every change but that of turning them on. */
+/** Returns a number that rises with each change of the users. etcd's `authRevision` omits the enabling of authentication. */
 export function usersStamp(authRevision: number, isEnabled: boolean): number {
   return 2 * (authRevision % 2 ** 50) + Number(isEnabled);
 }
 
 /**
- * A member of 3.4 panics at AuthStatus. A cluster of 3.5 can go back to 3.4 without notice, and a member that has been away
- * for that would find the entry later. But etcd supports that only without users, and then authentication is disabled.
+ * Reads the state of the users, and calls AuthStatus only where that is safe, because a member of 3.4 panics at its log
+ * entry. A cluster of 3.5 can be downgraded to 3.4 without notice, and a member that was down for the downgrade would apply
+ * the entry later. But etcd supports that downgrade only without users, and authentication is then disabled.
  */
 export async function usersStateOf(link: MemberLink): Promise<UsersState> {
   const minor = await clusterMinorOf(link);
@@ -61,7 +62,7 @@ export async function usersStateOf(link: MemberLink): Promise<UsersState> {
   return { isEnabled, stamp: undefined, revision: 0, names, entries: 2 };
 }
 
-/** Only right after `usersStateOf` has found a stamp. */
+/** Calls AuthStatus. This is safe only right after `usersStateOf` has found a stamp. */
 export async function stampedStateOf(link: MemberLink): Promise<UsersState> {
   const status = await link.call("AuthStatus", {});
   const stamp = usersStamp(Number(status.authRevision), status.enabled);
@@ -87,8 +88,9 @@ export function metaOf(rows: readonly UserRow[]): UsersMeta {
 }
 
 /**
- * A snapshot numbers its users by position. Tokens and the history name users by number, so a user keeps the number of its
- * name, and no number is given twice. A new hash ends the user's tokens.
+ * Merges the users of a snapshot into the standby's users. A snapshot numbers its users by position, but tokens and the
+ * history refer to users by number. So each name keeps its number, and no number is reused. A new password hash invalidates
+ * the user's tokens.
  */
 export function mergeUsers(before: readonly UserRow[], imported: readonly UserRow[]): UserRow[] {
   const known = new Map(before.flatMap((row) => (row.kind === "user" ? [[row.name, row]] : [])));

@@ -9,21 +9,21 @@ import type { MemberLink } from "./member-link.ts";
 import { digestOf, type KeyChange, putsOfDigest, type WholeRevision } from "./revisions.ts";
 
 const batchBytesMax = 2 * 1024 * 1024;
-/** What a change counts besides its key and value. */
+/** The size that a change counts for in a batch, in addition to its key and value. */
 const changeBytes = 256;
-/** Catching up leaves a multiple of its bytes as garbage, so it collects after this many full batches. */
+/** Catching up creates several times its size in garbage, so a garbage collection runs after this many full batches. */
 const collectEveryBatches = 16;
 /** The event loop runs after this many steps of a long revision. */
 const stepsPerTurn = 8;
 /** From this version on, a compaction keeps the deletions of its own revision. */
 const wholeCompactionMinor = 6;
 
-/** The revisions of one watch, without a gap, and only if they continue the history that the standby has. */
+/** Turns one watch into gapless batches of revisions, and checks that they continue the standby's history. */
 export class KeyChanges {
   readonly watch: RevisionStream;
-  /** etcd, just before the watch began. */
+  /** etcd's state just before the watch began. */
   readonly state: EtcdState;
-  /** The last revision that was taken whole, and its digest. */
+  /** The last revision that was taken completely, and its digest. */
   revision: number;
   digest: number;
   /** Whether etcd is known to have the standby's history. */
@@ -31,7 +31,7 @@ export class KeyChanges {
   readonly #members: EtcdMembers;
   readonly #collect: (() => void) | undefined;
   #fullBatches = 0;
-  /** The watch begins with the standby's last revision, so that the two can be compared. */
+  /** True until the watch has repeated the standby's last revision, with which it begins so that the two can be compared. */
   #awaitsRepetition: boolean;
   readonly #compactedAt: number | undefined;
   /** The revision that comes next, and how many of its changes were taken. */
@@ -50,7 +50,7 @@ export class KeyChanges {
       const compactedAt = from && (await bridgeableCompactionOf(link, from, state));
       const start = { ...feed, link, state, from: from?.revision ?? state.revision + 1, compactedAt };
       const changes = new KeyChanges(streams, start, from);
-      // Then the repetition may be empty, and an empty one never comes.
+      // A compaction at a revision without puts may leave no event to compare, and a watch never sends an empty revision.
       if (!changes.isProven && putsOfDigest(changes.digest) === 0)
         changes.isProven = await changes.#isAtCompaction().catch((error: unknown) => {
           changes.watch.close();
@@ -88,8 +88,8 @@ export class KeyChanges {
   }
 
   /**
-   * Returns a batch of changes. It begins no revision beyond `revisionMax`. The end of a divided revision is a batch of its
-   * own, so that a seed can drop all batches of one revision. Rejects with a SourceError.
+   * Returns a batch of changes that begins no revision beyond `revisionMax`. The last part of a split revision is a batch of
+   * its own, so that a seed can drop all batches of one revision. Rejects with a SourceError.
    */
   async take(revisionMax: number, untilMs: number): Promise<StateChange[]> {
     const { clock } = this.#members;
@@ -154,8 +154,9 @@ export class KeyChanges {
 }
 
 /**
- * Returns the revision after the standby's, if etcd has compacted just there. That revision is still whole, and the puts
- * that are left of the standby's own may prove that the history is the same. A later compaction drops events without trace.
+ * Returns the revision after the standby's revision, if etcd has compacted exactly there. The compacted revision is still
+ * complete, and the remaining puts of the standby's revision may prove that the history is the same. A later compaction
+ * drops events without a trace.
  */
 async function bridgeableCompactionOf(
   link: MemberLink,
@@ -173,7 +174,7 @@ async function bridgeableCompactionOf(
     : undefined;
 }
 
-/** A restored etcd keeps its ids, and a watch would silently go on with its new history. */
+/** Throws if etcd was restored. A restored etcd keeps its ids, so a watch would silently continue with the new history. */
 function checkNotRestored({ revision, position }: FeedStart, state: EtcdState): void {
   const numbers = [
     ["revision", revision, state.revision],

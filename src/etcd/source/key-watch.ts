@@ -9,30 +9,30 @@ import { type MemberLink, type MemberStream, RemoteError, unreadable } from "./m
 import { firstRevisionIn, revisionsIn, splitResponse, type WholeRevision } from "./revisions.ts";
 import type { ScratchPlace } from "./scratch-files.ts";
 
-/** A larger response is not read into memory. */
+/** The largest watch response that is read into memory. */
 const responseBytesMax = 64 * 1024 * 1024;
 
-/** The revisions of etcd from one on, in order. */
+/** The revisions of etcd in order, from a given revision on. */
 export interface RevisionStream {
   readonly link: MemberLink;
   readonly receivedBytes: number;
-  /** Whether it is silent for a reason of its own, and watches over its own time. */
+  /** Whether the stream is still measuring or fetching its backlog. Meanwhile the stream enforces its own timeouts. */
   readonly isPreparing: boolean;
   readonly hasMore: boolean;
-  /** Whether the last `take` has ended within a long piece of work. */
+  /** Whether the last `take` stopped in the middle of a response or a snapshot. */
   readonly isBusy: boolean;
-  /** Why nothing more will come. */
+  /** The error that has ended the stream. */
   readonly failure: SourceError | undefined;
-  /** Whether it has failed only because etcd had more than it could take. */
+  /** Whether the stream has failed only because etcd had more changes than the stream could take. */
   readonly isOverrun: boolean;
-  /** Only while `hasMore`. Returns undefined after a step that has completed no revision. Throws a SourceError. */
+  /** Takes the next revision while `hasMore`. Returns undefined if this step has completed none. Throws a SourceError. */
   take(): WholeRevision | undefined;
-  /** What has arrived can still be taken. */
+  /** Stops receiving. The revisions that have arrived can still be taken. */
   stop(): void;
   close(): void;
 }
 
-/** A watch of all keys at one member of etcd. It is never paused, because a watch that is behind is what costs etcd. */
+/** A watch of all keys at one member of etcd. The watch is never paused, because a lagging watch is expensive for etcd. */
 export class KeyWatch implements RevisionStream {
   readonly link: MemberLink;
   readonly isPreparing = false;
@@ -46,8 +46,8 @@ export class KeyWatch implements RevisionStream {
   #reading: ReturnType<typeof revisionsIn> | undefined;
 
   /**
-   * Calls `wake` when there is something to take, and `overran` if another watch from there would be too expensive. It asks
-   * for no fragments, whose cost in etcd is quadratic.
+   * Calls `wake` when there is a revision to take, and `overran` if another watch from the same revision would be too
+   * expensive. The watch does not ask for fragmented responses, whose cost in etcd is quadratic.
    */
   constructor(
     members: EtcdMembers,

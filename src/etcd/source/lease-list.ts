@@ -4,14 +4,14 @@ import { SourceError } from "../../standby/source.ts";
 import { idOf, leaseOf } from "../kv/translation.ts";
 import { counted, type MemberLink } from "./member-link.ts";
 
-/** So many leases are asked for their times to live at once. */
+/** The number of concurrent requests for the TTLs of leases. */
 const askedAtOnce = 64;
 
-/** Finds the changes of etcd's leases, which make no events. */
+/** Finds the changes of etcd's leases by comparing lists, because leases produce no watch events. */
 export class LeaseList {
-  /** The leases of the last list. Undefined before the first one. */
+  /** The leases of the last list. Undefined before the first list. */
   #listed: ReadonlySet<string> | undefined;
-  /** Those that keys have named since. The standby has made them, perhaps as placeholders. */
+  /** The leases that keys have named since the last list. The standby has created these leases, perhaps as placeholders. */
   readonly #used = new Set<string>();
 
   use(lease: string): void {
@@ -19,8 +19,8 @@ export class LeaseList {
   }
 
   /**
-   * Returns the changes since the last list that was kept, or with `isWhole` all leases. The member must have just answered
-   * a linearizable read. An id can be granted again with another time to live, which only a whole list shows.
+   * Returns the changes since the last list that was kept, or all leases if `isWhole`. The member must have just answered a
+   * linearizable read. A lease id can be granted again with another TTL, which only a full list shows.
    */
   async read(link: MemberLink, isWhole: boolean, used: readonly string[]): Promise<ListedLeases> {
     const before = isWhole ? undefined : this.#listed;
@@ -45,7 +45,10 @@ export class LeaseList {
     return { changes, keep };
   }
 
-  /** Call it before the linearizable read. A lease that a key names later may be missing from the list, and yet be alive. */
+  /**
+   * Takes the leases that keys have named. Call this method before the linearizable read, because a lease that a key names
+   * later may be alive and yet missing from the list.
+   */
   takeUsed(): string[] {
     const used = [...this.#used];
     this.#used.clear();
@@ -55,11 +58,11 @@ export class LeaseList {
 
 export interface ListedLeases {
   readonly changes: readonly StateChange[];
-  /** Notes that the standby gets them. */
+  /** Makes this list the base of the next comparison. Call this method when the standby will get the changes. */
   keep(): void;
 }
 
-/** Returns 0 if the lease has ended. */
+/** Returns the granted TTL of a lease in ms, or 0 if the lease has expired or was revoked. */
 async function ttlOf(link: MemberLink, id: string): Promise<number> {
   const ttlMs = counted((await link.call("LeaseTimeToLive", { ID: idOf(id) })).grantedTTL) * 1000;
   if (ttlMs <= ttlMsMax) return ttlMs;

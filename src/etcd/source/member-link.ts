@@ -20,14 +20,14 @@ import {
 
 export type { RemoteMethod, RemoteRequest, RemoteResponse };
 
-/** A member that needs longer for a small call is taken to be away. */
+/** The timeout of a small call. A member that needs longer counts as unavailable. */
 export const answerMsMax = 3_000;
-/** etcd's newer versions say this when a token is older than a change of the users. */
+/** Newer versions of etcd give this error when a token is older than the last change of the users. */
 const oldTokenText = "etcdserver: revision of auth store is old";
-/** A member without a leader then refuses a call at once, and ends its streams. */
+/** With this metadata, a member without a leader refuses a call at once, and ends its streams. */
 const needsLeader = { hasleader: "true" };
 
-/** A call of etcd that has failed. */
+/** The error of a failed call to etcd. */
 export class RemoteError extends Error {
   readonly end: GrpcEnd;
 
@@ -36,12 +36,12 @@ export class RemoteError extends Error {
     this.end = end;
   }
 
-  /** Undefined if etcd has not answered. */
+  /** The gRPC status code. Undefined if etcd has not answered. */
   get code(): number | undefined {
     return this.end.kind === "status" ? this.end.code : undefined;
   }
 
-  /** Whether another member may do better. */
+  /** Whether the member is unavailable, so that the call may succeed at another member. */
   get isAway(): boolean {
     // A member that stops cancels its calls, and Raft's own errors have no code.
     const codes: unknown[] = [
@@ -54,7 +54,7 @@ export class RemoteError extends Error {
     return codes.includes(this.code);
   }
 
-  /** Whether the member was away before the call could have an effect. */
+  /** Whether the call failed before it could have any effect. */
   get isUnsent(): boolean {
     return this.end.kind === "unsent" || this.message === errors.noLeader.message;
   }
@@ -63,7 +63,7 @@ export class RemoteError extends Error {
     return this.end.kind === "oversized";
   }
 
-  /** Whether etcd has users on, and does not accept the caller. */
+  /** Whether etcd has authentication enabled, and rejects the caller. */
   get isForbidden(): boolean {
     return (
       this.code === code.unauthenticated ||
@@ -83,10 +83,10 @@ export interface MemberOptions {
 /** A connection to one member of etcd. Its calls reject with a RemoteError. */
 export class MemberLink {
   readonly name: string;
-  /** Both are known after the first calls. */
+  /** The cluster id and the member's version are empty until the first calls have been answered. */
   clusterId = "";
   version = "";
-  /** What `clusterMinorOf` has found last. */
+  /** The last result of `clusterMinorOf`. */
   clusterMinor = oldestMinor;
   /** Whether new calls should go to another link. */
   isRetired = false;
@@ -104,7 +104,7 @@ export class MemberLink {
     this.#channel = options.dialer.connect(address, options.tls, () => this.retire());
   }
 
-  /** The user as whom etcd may take the standby by its certificate. */
+  /** The name in the standby's client certificate, which etcd may take as the user name. */
   get certificateName(): string | undefined {
     return this.#options.tls?.own?.name;
   }
@@ -168,7 +168,7 @@ export class MemberLink {
     return promise;
   }
 
-  /** Uses a connection of its own, so that much data delays no call. */
+  /** Opens a streaming call on a connection of its own, so that a large transfer delays no other call. */
   stream<Method extends "Watch" | "Snapshot">(
     method: Method,
     request: RemoteRequest<Method>,
@@ -191,7 +191,7 @@ export class MemberLink {
 
   /**
    * Opens a watch, and resolves with the first answer that `read` finds in a response. Resolves with undefined if the watch
-   * or the time ends first.
+   * ends or the timeout passes first.
    */
   probeWatch<Answer>(
     request: RemoteRequest<"Watch">,
@@ -220,7 +220,7 @@ export class MemberLink {
     return this.#login;
   }
 
-  /** The calls under way still get their answers. */
+  /** Takes the link out of use. Calls in flight still get their answers. */
   retire(): void {
     this.isRetired = true;
     if (this.#openCalls === 0) this.#channel.close();
@@ -277,7 +277,7 @@ export function unreadable({ message }: DecodeError): RemoteError {
   return new RemoteError({ kind: "broken", text: `its answer cannot be read: ${message}` });
 }
 
-/** Returns a revision, an index or the like. Throws a RemoteError if no etcd can have it. */
+/** Converts a revision, an index or a size to a number. Throws a RemoteError if the value is impossible for etcd. */
 export function counted(value: bigint): number {
   if (value >= 0n && value < 2n ** 50n) return Number(value);
   throw unreadable(new DecodeError(`it has the number ${value}`));

@@ -1,4 +1,4 @@
-/** Every call that a standby makes of etcd. MemberLink makes no other, and none that the cluster is too old for. */
+/** Every call that a standby makes to etcd. MemberLink makes no other call, and no call that the cluster is too old for. */
 import type { Draft, Message, MessageName } from "../wire/messages.ts";
 
 /** The minor version of etcd 3.4, which is the oldest that a standby follows. */
@@ -8,11 +8,12 @@ interface RemoteMethodRow {
   readonly service: string;
   readonly input: MessageName;
   readonly output: MessageName;
-  /** The minor version of etcd that has the call, and each field of its request that we set. */
+  /** The first minor version of etcd that has the call and every request field that kvraft sets. */
   readonly since: number;
   /**
-   * Whether the call becomes an entry in etcd's log. All members then apply it, and a member that does not know it panics,
-   * also at each later start. So the cluster's version must know such a call. For another call, the member's own is enough.
+   * Whether the call becomes an entry in etcd's log. All members then apply the entry, and a member that does not know the
+   * call panics, also at each later start. So such a call depends on the cluster's version. Any other call depends only on
+   * the version of the member that gets it.
    */
   readonly isLogged: boolean;
 }
@@ -30,31 +31,31 @@ function row<const Input extends MessageName, const Output extends MessageName>(
 /** Each comment says what the call costs etcd. Each logged call also costs a sync on every member. */
 export const remoteMethods = {
   // ---- Following ----
-  /** A read index. A page of `standby verify` also walks the index of all keys after its start. */
+  /** Costs a read index. A page of `standby verify` also walks the index of all keys after the page's start. */
   Range: row("KV", "RangeRequest", "RangeResponse", 4, "local"),
-  /** Little from the present on. While a watch is behind, etcd reads its whole backlog every 100 ms, and writes wait. */
+  /** Cheap while current. While a watch is behind, etcd reads its whole backlog every 100 ms, and writes wait. */
   Watch: row("Watch", "WatchRequest", "WatchResponse", 4, "local"),
-  /** A sequential read of the database. Meanwhile etcd reuses no page that it frees. */
+  /** Costs a sequential read of the database. Meanwhile etcd reuses no page that it frees. */
   Snapshot: row("Maintenance", "Nothing", "SnapshotResponse", 4, "local"),
-  /** Next to nothing. Only 3.6 and later fill `storageVersion`, `dbSizeQuota` and `downgradeInfo`. */
+  /** Costs almost nothing. Only 3.6 and later fill `storageVersion`, `dbSizeQuota` and `downgradeInfo`. */
   Status: row("Maintenance", "Nothing", "StatusResponse", 4, "local"),
-  /** A read index. Only its action VALIDATE is sent, which changes nothing, and is not logged as the others are. */
+  /** Costs a read index. kvraft sends only the action VALIDATE, which changes nothing and is not logged. */
   Downgrade: row("Maintenance", "DowngradeRequest", "DowngradeResponse", 5, "local"),
-  /** Sorts all leases. */
+  /** Costs a sort of all leases. */
   LeaseLeases: row("Lease", "Nothing", "LeaseLeasesResponse", 4, "local"),
-  /** A request to the leader. */
+  /** Costs a request to etcd's leader. */
   LeaseTimeToLive: row("Lease", "LeaseTimeToLiveRequest", "LeaseTimeToLiveResponse", 4, "local"),
-  /** A bcrypt hash. It is logged only if it succeeds. */
+  /** Costs a bcrypt hash. The call is logged only if it succeeds. */
   Authenticate: row("Auth", "AuthenticateRequest", "AuthenticateResponse", 4, "logged"),
-  /** Only its entry. */
+  /** Costs only its log entry. */
   AuthStatus: row("Auth", "Nothing", "AuthStatusResponse", 5, "logged"),
-  /** Both read their whole bucket. */
+  /** UserList and RoleList each read their whole bucket. */
   UserList: row("Auth", "Nothing", "AuthUserListResponse", 4, "logged"),
   RoleList: row("Auth", "Nothing", "AuthRoleListResponse", 4, "logged"),
-  /** Only its entry, which even the action GET makes. It also raises and lifts the fence. */
+  /** Costs only its log entry, which even the action GET makes. This call also raises and lifts the fence. */
   Alarm: row("Maintenance", "AlarmRequest", "AlarmResponse", 4, "logged"),
 
-  // ---- Forwarding. Each costs what it would cost if the client made it itself. ----
+  // ---- Forwarding. Each call costs etcd the same as if the client had made it directly. ----
   Put: row("KV", "PutRequest", "PutResponse", 4, "logged"),
   DeleteRange: row("KV", "DeleteRangeRequest", "DeleteRangeResponse", 4, "logged"),
   Txn: row("KV", "TxnRequest", "TxnResponse", 4, "logged"),

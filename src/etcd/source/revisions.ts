@@ -14,7 +14,7 @@ import { counted } from "./member-link.ts";
 
 export type KeyChange = Extract<StateChange, { readonly kind: "put" | "delete" }>;
 
-/** Has each key once. */
+/** All changes of one revision, with each key at most once. */
 export interface WholeRevision {
   readonly revision: number;
   readonly changes: readonly KeyChange[];
@@ -23,7 +23,7 @@ export interface WholeRevision {
 const eventsTag = messages.WatchResponse.events[0] * 8 + wireType.delimited;
 /** A long revision lets the event loop run after this many events. */
 const eventsPerStep = 1024;
-/** A digest has this range for the deletions, and above it 32 bits for the puts. */
+/** A digest keeps the hash of the deletions below this number, and a 32-bit hash of the puts above it. */
 const deletionsRange = 2 ** 20;
 const digestedDeletionsMax = 1024;
 
@@ -43,7 +43,7 @@ export function recordOf({
   return lease === 0n ? record : { ...record, lease: leaseOf(lease) };
 }
 
-/** An event does not tell the time to live of its lease. The list of leases brings that. */
+/** Converts an event. An event does not carry the TTL of its lease; the TTL comes later, with the list of leases. */
 export function changeOfEvent(isDeletion: boolean, kv: Message<"KeyValue">): KeyChange {
   const { key } = kv;
   return isDeletion
@@ -51,7 +51,9 @@ export function changeOfEvent(isDeletion: boolean, kv: Message<"KeyValue">): Key
     : { kind: "put", key, record: recordOf(kv), ttlMs: 0, isPinned: false };
 }
 
-/** Splits a WatchResponse before its events, which come last. One may have millions, so they are decoded in steps. */
+/**
+ * Splits a WatchResponse before its events, which come last. There may be millions of events, which are decoded in steps.
+ */
 export function splitResponse(bytes: Bytes): {
   readonly head: Message<"WatchResponse">;
   readonly events: Bytes;
@@ -87,7 +89,7 @@ export function firstRevisionIn(events: Bytes): number {
   return eventOf(new ByteReader(events))[0];
 }
 
-/** Yields the revisions in the events of one response, and undefined between the steps of a long one. */
+/** Yields the revisions in the events of one response, and undefined between the steps of a long revision. */
 export function revisionsIn(events: Bytes): Generator<WholeRevision | undefined, void> {
   const reader = new ByteReader(events);
   return wholeRevisions(() => (reader.remaining > 0 ? eventOf(reader) : undefined));
@@ -114,7 +116,7 @@ export function* wholeRevisions(
   if (changes.length > 0) yield { revision, changes: isAscending ? changes : yield* lastOfEachKey(changes) };
 }
 
-/** A transaction of etcd can put a key and delete it. A key of kvraft has one version in a revision. */
+/** Keeps each key's last change. An etcd transaction can put and delete a key, but kvraft has one version per revision. */
 export function* lastOfEachKey(changes: readonly KeyChange[]): Generator<undefined, KeyChange[]> {
   const seen = new Set<string>();
   const kept: KeyChange[] = [];
@@ -126,7 +128,7 @@ export function* lastOfEachKey(changes: readonly KeyChange[]): Generator<undefin
   return kept.reverse();
 }
 
-/** Is 0 for no changes, which means unknown. */
+/** Returns a checksum of a revision's changes. The result is 0 for no changes, and a digest of 0 means unknown. */
 export function digestOf(changes: readonly KeyChange[]): number {
   let [puts, deletions, deletionCount] = [0, 0, 0];
   for (const change of changes) {
@@ -139,7 +141,7 @@ export function digestOf(changes: readonly KeyChange[]): number {
   return puts * deletionsRange + ((deletions + deletionCount) % deletionsRange);
 }
 
-/** The part of a digest that survives a compaction at its revision. Older versions of etcd then drop the deletions. */
+/** Returns the part of a digest that survives a compaction at its revision, where etcd before 3.6 drops the deletions. */
 export function putsOfDigest(digest: number): number {
   return Math.floor(digest / deletionsRange);
 }

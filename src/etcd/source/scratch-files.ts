@@ -7,7 +7,7 @@ export interface ScratchPlace {
   readonly folder: string;
 }
 
-/** The file has secrets. It has no name, so it does not outlive a crash. */
+/** Opens a scratch file and unlinks it at once, so that the secrets in the file do not outlive a crash. */
 export function openScratchFile({ env, folder }: ScratchPlace): DiskFile {
   const path = `${folder}/scratch-etcd-${env.random32().toString(16)}`;
   const file = env.disk.open(path, "create");

@@ -25,14 +25,14 @@ import { freeScratchBytes, openScratchFile, type ScratchPlace } from "./scratch-
 
 type Progress = Parameters<StandbySource["snapshot"]>[1];
 
-/** A snapshot is given up if none of it has come for this long. */
+/** A download of a snapshot fails if no data has arrived for this long. */
 const silenceMsMax = 15_000;
 const checkEveryMs = 250;
-/** At full speed, a snapshot takes a core of etcd, and the bandwidth that its members need for each other. */
+/** The download's rate limit. At full speed, a snapshot takes a core of etcd, and the bandwidth that its members need. */
 const bytesPerMsMax = 64_000;
-/** A pause is worth this many bytes at least. */
+/** The download pauses only when it is at least this many bytes ahead of the rate limit. */
 const burstBytes = 1024 * 1024;
-/** A snapshot leaves as much space free as it takes, up to this, because the log must go on meanwhile. */
+/** A snapshot must leave as much space free as it takes, up to this limit, because the Raft log keeps growing meanwhile. */
 const spareBytesMax = 128 * 1024 * 1024;
 
 export async function seedFrom(
@@ -67,7 +67,7 @@ export async function seedFrom(
   });
 }
 
-/** Returns the users of a new snapshot. `progress` throws to end the work. */
+/** Fetches a new snapshot, and returns its users. `progress` throws to cancel. */
 export async function usersFrom(
   members: EtcdMembers,
   place: ScratchPlace,
@@ -81,13 +81,13 @@ export async function usersFrom(
 }
 
 export interface SnapshotHistory extends Disposable {
-  /** The revisions up to this one may lack events. */
+  /** The revisions up to and including this revision may lack events. */
   readonly compactRevision: number;
   /** Yields undefined between the steps of a long revision. Throws a SourceError. */
   readonly revisions: Generator<WholeRevision | undefined, void>;
 }
 
-/** Returns the revisions `first` to `last` of a new snapshot. `progress` throws to end the work. */
+/** Fetches a new snapshot, and returns its revisions `first` to `last`. `progress` throws to cancel. */
 export async function historyFrom(
   members: EtcdMembers,
   place: ScratchPlace,
@@ -158,7 +158,7 @@ function fetchSnapshot(
       throw error;
     }
     opened.defer(() => file.close());
-    // SQLite needs a real folder, and a replaced etcd comes with a simulated disk.
+    // SQLite needs a real directory, but a simulated etcd comes with a simulated disk.
     const options = {
       scratchFolder: place.env.grpc === undefined ? place.folder : undefined,
       isLenient: true,
@@ -170,7 +170,7 @@ function fetchSnapshot(
   });
 }
 
-/** The text has no number, because each new text is committed and logged. */
+/** Throws if a snapshot does not fit. The message has no sizes, because each new error text is committed and logged. */
 function checkSpace(place: ScratchPlace, bytes: number): void {
   if (freeScratchBytes(place) >= bytes + Math.min(bytes, spareBytesMax)) return;
   throw new SourceError(
@@ -184,7 +184,7 @@ function download(members: EtcdMembers, link: MemberLink, file: DiskFile, progre
   const { clock } = members;
   const { promise, resolve, reject } = Promise.withResolvers<void>();
   let [done, total, heardAtMs] = [0, 0, clock.monotonicMs()];
-  /** When the bytes so far would have come at the highest rate. */
+  /** The time at which the bytes so far would have arrived at the rate limit. */
   let dueMs = heardAtMs;
   const scope = new Scope(members.scope);
   const resumption = new Task(scope, () => void stream.exchange.resume());

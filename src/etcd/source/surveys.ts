@@ -7,12 +7,12 @@ import type { MemberLink } from "./member-link.ts";
 import type { UsersCheck } from "./users-check.ts";
 import type { UsersReader } from "./users-reader.ts";
 
-/** What etcd was like at one moment, besides its keys. The changes may follow only the keys up to its revision. */
+/** etcd's state at one moment, apart from its keys. Apply `changes` only after the keys up to `revision`. */
 export interface Survey extends EtcdState {
   readonly atMs: number;
   readonly compactRevision: number;
   readonly changes: readonly StateChange[];
-  /** Whether the standby has all leases and users with it. Not so while it is being seeded. */
+  /** Whether this survey gives the standby all leases and users. False while the standby is being seeded. */
   readonly isComplete: boolean;
 }
 
@@ -22,7 +22,7 @@ export interface SurveyOwner {
   surveyed(state: EtcdState): void;
 }
 
-/** Asks etcd for all that its watch does not tell. Each survey must reach the standby before the next one is taken. */
+/** Asks etcd for the state that a watch does not report. Each survey must reach the standby before the next is taken. */
 export class Surveys {
   readonly leases = new LeaseList();
   readonly #owner: SurveyOwner;
@@ -49,17 +49,17 @@ export class Surveys {
     const hasNewFence = fences !== "" && fences !== this.#fences;
     this.#owner.surveyed(state);
     await this.#users.check(state.index, hasNewFence ? state.fences : []);
-    // A survey that names a fence would complete the promotion.
+    // Halt here, because a survey that names a fence would complete the promotion without etcd's users.
     const { obstacle } = this.#owner.users;
     if (fences !== "" && obstacle !== undefined) throw new SourceError("halted", obstacle);
     const { leases, compactRevision, revision } = await this.#ask(async (link) => {
-      // A member lists its own copy of the leases.
+      // Catch the member up first, because a member lists its own copy of the leases.
       await newestRevision(link);
       const [leases, compactRevision] = await Promise.all([
         table && this.leases.read(link, hasNewFence, used),
         compactRevisionOf(link, this.#compactRevision),
       ]);
-      // The keys of a lease that has left the list are deleted by this revision.
+      // Read the revision last: by this revision, the keys of each lease that has left the list are deleted.
       return { leases, compactRevision, revision: await newestRevision(link) };
     });
     leases?.keep();

@@ -15,17 +15,17 @@ import {
 import { tellsRevocations, type UsersReader } from "./users-reader.ts";
 
 export interface UsersCheckOwner {
-  /** Throws if the work should end. */
+  /** Throws if the feed has failed or is closed. */
   checkOpen(): void;
-  /** Called when there are users to take, or more keys may pass. */
+  /** Called when there are new users to take, or when more keys may pass to the standby. */
   usersChecked(): void;
 }
 
-/** Keeps the users of one feed ahead of its keys, so that nobody reads a key that was written after a revocation. */
+/** Sends changes of the users before later keys, so that nobody reads a key that was written after a right was revoked. */
 export class UsersCheck {
-  /** Of the users that were taken last. */
+  /** The version stamp of the users that were taken last. */
   stamp: number | undefined;
-  /** Whether the standby's users may be used, with those that wait to be taken. */
+  /** Whether the standby's users, together with the change that waits to be taken, have been checked against etcd. */
   isChecked = false;
   readonly #etcd: UsersReader;
   readonly #reader: FeedReader;
@@ -35,7 +35,7 @@ export class UsersCheck {
   /** The newest users, which the standby may not have applied yet. */
   #rows: readonly UserRow[] | undefined;
   #news: { readonly change: StateChange; readonly stamp: number | undefined } | undefined;
-  /** Asking makes entries in etcd's log. While those are the last ones, the users cannot have changed. */
+  /** etcd's log index after the last check's own entries. While the index stays there, the users cannot have changed. */
   #askedIndex: number | undefined;
   #isSeedOutdated = false;
   #lastCheck: Promise<void> = Promise.resolve();
@@ -67,7 +67,7 @@ export class UsersCheck {
     return [news.change];
   }
 
-  /** `index` is that of etcd's log just before, if it is known. Rejects with a SourceError. */
+  /** Checks whether etcd's users have changed. `index` is etcd's latest log index, if known. Rejects with a SourceError. */
   check(index?: number, newFences: readonly string[] = []): Promise<void> {
     this.#openChecks++;
     this.#lastCheck = this.#lastCheck
@@ -120,7 +120,7 @@ export class UsersCheck {
     if (found.problem === undefined) return this.#tell(mergeUsers(before, found.rows), found.stamp);
     if (found.isEnabled) throw new SourceError("halted", found.problem);
     if (state.stamp === undefined) this.#askedIndex = undefined;
-    // Without a stamp, each later leader finds the problem again.
+    // Store no stamp, so that each later leader finds the problem again.
     if (metaOf(before).isEnabled) this.#tell(mergeUsers(before, found.rows), undefined);
   }
 
@@ -129,7 +129,10 @@ export class UsersCheck {
     this.#news = { change: { kind: "users", rows: plainRowsOf(rows) }, stamp };
   }
 
-  /** A seed's feed cannot tell users. After a change it passes no more keys, and leaves them to the standby's own feed. */
+  /**
+   * The check during a seed, whose feed cannot send users. After the users have changed, the seed's feed passes no more
+   * keys, and leaves them to the standby's own feed.
+   */
   #checkForSeed(state: UsersState): void {
     this.#etcd.stateOfSeed ??= state;
     this.#isSeedOutdated = tellsRevocations(state) && state.stamp !== this.#etcd.stateOfSeed.stamp;

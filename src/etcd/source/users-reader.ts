@@ -6,32 +6,38 @@ import { answerMsMax, type MemberLink } from "./member-link.ts";
 import type { ScratchPlace } from "./scratch-files.ts";
 import { usersFrom } from "./snapshots.ts";
 
-/** Each question is an entry in etcd's log. All batches and reads of this time share one. */
+/**
+ * The shortest time between two requests for the users' state, because each request is an entry in etcd's log. All batches
+ * and reads within this time share one request.
+ */
 const questionPauseMs = 20;
 /**
- * For so long, the cluster's version is not asked again while authentication is enabled. To reach 3.4, an operator would
- * have to disable it, delete all users, and replace a member.
+ * While authentication is enabled, the cluster's version is cached for this long. To downgrade to 3.4, an operator would
+ * have to disable authentication, delete all users, and replace a member.
  */
 const versionMsMax = 1_000;
-/** Without a stamp, only another snapshot shows that unusable users with the same names have been corrected. */
+/**
+ * How long the users of a snapshot are reused without a stamp. Only a new snapshot shows that users which could not be
+ * imported have been corrected under the same names.
+ */
 const unstampedMsMax = 300_000;
 const appliedCheckMs = 5;
 
 /** Asks etcd for its users, for all feeds and reads of this process. */
 export class UsersReader {
-  /** Why the standby lacks etcd's users, although it follows. */
+  /** Why the standby lacks etcd's users, although it follows etcd's keys. */
   obstacle: string | undefined;
-  /** The answer to the last question. */
+  /** etcd's answer to the last request. */
   state: UsersState | undefined;
-  /** The first answer since the seed's feed was opened. The seed's users are at least that new. */
+  /** etcd's first answer since the seed's feed was opened. The seed's users are at least as new as this answer. */
   stateOfSeed: UsersState | undefined;
   readonly #members: EtcdMembers;
   readonly #place: ScratchPlace;
-  /** The question that has not left yet. */
+  /** The next request, which has not been sent yet, so that new callers can share it. */
   #next: { readonly clusterId: string; readonly answer: Promise<UsersState> } | undefined;
   #nextAtMs = Number.NEGATIVE_INFINITY;
   #versionKnown: { readonly link: MemberLink; readonly untilMs: number } | undefined;
-  /** Those of the last snapshot, and the fence for which it was taken. */
+  /** The users of the last snapshot, and the fence for which that snapshot was taken. */
   #read: { readonly users: SnapshotUsers; readonly atMs: number; readonly fence?: string } | undefined;
   #seeded: SnapshotUsers | undefined;
 
@@ -40,7 +46,7 @@ export class UsersReader {
     this.#place = place;
   }
 
-  /** Linearizable. */
+  /** Reads the state of etcd's users linearizably. */
   current(clusterId: string): Promise<UsersState> {
     if (this.#next?.clusterId !== clusterId) this.#next = { clusterId, answer: this.#ask(clusterId) };
     return this.#next.answer;
@@ -52,8 +58,8 @@ export class UsersReader {
   }
 
   /**
-   * Returns the users of `state` or newer ones, if possible without a new snapshot. Without a stamp, a promotion needs those
-   * of a snapshot that was taken for one of its `fences`. `progress` throws to end the work.
+   * Returns the users of `state` or newer users, if possible without a new snapshot. Without a stamp, a promotion needs the
+   * users of a snapshot that was taken for one of its `fences`. `progress` throws to cancel.
    */
   async read(
     clusterId: string,
@@ -75,8 +81,8 @@ export class UsersReader {
   }
 
   /**
-   * Resolves when the standby has applied each revocation that etcd had made at the call. Calls `hurry` if one is missing.
-   * `appliedStamp` is undefined while the standby has the users of its seed.
+   * Resolves when the standby has applied every revocation that etcd had made before the call. Calls `hurry` if a revocation
+   * is missing. `appliedStamp` returns undefined while the standby has the users of its seed.
    */
   async awaitApplied(
     clusterId: string,
@@ -114,7 +120,7 @@ export class UsersReader {
   }
 }
 
-/** Whether etcd has rights that it could revoke, and one question shows that it has not. */
+/** Whether etcd has rights that it could revoke, and a stamp that shows in one request whether they have changed. */
 export function tellsRevocations({ isEnabled, stamp }: UsersState): boolean {
   return isEnabled && stamp !== undefined;
 }

@@ -9,30 +9,30 @@ import type { ScratchPlace } from "../scratch-files.ts";
 import { historyFrom, type SnapshotHistory } from "../snapshots.ts";
 import { isSmall, provesSmall } from "./watch-cost.ts";
 
-/** A standby that cannot apply its backlog spends at most one part in so many of its time fetching it again. */
+/** A standby that cannot apply a backlog pauses for this multiple of the fetch time before it fetches the backlog again. */
 const pauseFactor = 30;
 
 /** Where a stream of revisions begins. */
 export interface StreamStart {
   readonly link: MemberLink;
-  /** etcd, just before. */
+  /** etcd's state just before the stream was opened. */
   readonly state: EtcdState;
   readonly from: number;
-  /** The revision after `from`, if etcd has compacted just there. Then only a snapshot has what is left of `from`. */
+  /** The revision after `from`, if etcd has compacted exactly there. Only a snapshot then has the remains of `from`. */
   readonly compactedAt: number | undefined;
-  /** Nothing expensive begins before it has resolved, because the feed may still find a reason to halt. */
+  /** No expensive work begins before this promise resolves, because the feed may still find a reason to halt. */
   readonly mayFetch: Promise<void>;
-  /** Called when there is something to take, or the stream has failed. */
+  /** Called when the stream has a revision to take, or has failed. */
   readonly wake: () => void;
 }
 
-/** Opens the streams of all feeds of this process, each in the way that etcd can afford. */
+/** Opens the revision streams of this process's feeds: a watch if etcd can afford the backlog, and otherwise a snapshot. */
 export class RevisionStreams {
   readonly members: EtcdMembers;
   readonly place: ScratchPlace;
-  /** Set when a watch has proved too expensive, so that the next stream does not begin with the same one. */
+  /** Set when a watch has proved too expensive, so that the next stream does not begin with the same watch. */
   needsSnapshot = false;
-  /** Where the last backlog began, and until when the same one is not fetched again. */
+  /** The revision at which the last backlog began, and the time before which the same backlog is not fetched again. */
   fetched: { readonly from: number; readonly untilMs: number } | undefined;
 
   constructor(members: EtcdMembers, place: ScratchPlace) {
@@ -52,8 +52,8 @@ export class RevisionStreams {
 }
 
 /**
- * A backlog that may be large, and all that follows it. A large one comes from the history in a snapshot. Meanwhile a watch
- * keeps the new revisions, so one snapshot is enough however long it takes.
+ * Streams a backlog that may be large, and then all later revisions. A large backlog comes from the history in a snapshot.
+ * Meanwhile a watch collects the new revisions, so one snapshot is enough however long the download takes.
  */
 class CatchUp implements RevisionStream {
   link: MemberLink;
@@ -155,7 +155,7 @@ class CatchUp implements RevisionStream {
       const { compactRevision } = this.#history;
       if (compactRevision > (compactedAt ?? from)) throw compactedBeyond(compactRevision);
     }
-    // The first repetition is free, because a change of the leader causes one, too.
+    // The first repetition needs no pause, because a change of the leader also causes a repetition.
     const nowMs = clock.monotonicMs();
     streams.fetched = { from, untilMs: isRepeated ? nowMs + pauseFactor * (nowMs - beganMs) : nowMs };
   }

@@ -5,9 +5,9 @@ import { KvraftError } from "../../../lib/error.ts";
 import { Queue } from "../../../lib/queue.ts";
 import { freeScratchBytes, openScratchFile, type ScratchPlace } from "../scratch-files.ts";
 
-/** So much waits in memory at each end of the queue. */
+/** The number of bytes that wait in memory at each end of the queue. */
 const blockBytes = 8 * 1024 * 1024;
-/** A file's space is free again only when all its blocks are read. */
+/** The size limit of a scratch file, because a file's space is freed only when all its blocks have been read. */
 const fileBytesMax = 128 * 1024 * 1024;
 
 interface Block {
@@ -30,8 +30,8 @@ export class ResponseQueue {
   }
 
   /**
-   * Always keeps the response. Returns false if no more should follow, because the files would take over half of the free
-   * space, or cannot be written.
+   * Adds a response, and never drops it. Returns false if no more responses should follow, because the scratch files would
+   * take over half of the free space, or cannot be written.
    */
   push(response: Bytes): boolean {
     const isRoomy = this.#tailBytes < blockBytes || this.#spill();
@@ -41,7 +41,7 @@ export class ResponseQueue {
     return isRoomy;
   }
 
-  /** Throws a KvraftError if the disk fails. */
+  /** Takes the oldest response. Throws a KvraftError if the disk fails. */
   shift(): Bytes {
     if (this.#head.length === 0 && this.#blocks.length > 0) this.#load();
     this.length--;

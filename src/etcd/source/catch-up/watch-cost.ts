@@ -1,30 +1,30 @@
 /**
- * Whether etcd can afford a watch from an old revision.
+ * Estimates whether etcd can afford a watch from an old revision.
  *
- * Every 100 ms, etcd reads the whole backlog of such a watch into memory, while all writes wait, and sends its first 1,000
- * revisions as one message. etcd tells nothing about a backlog's size but the number of its revisions.
+ * Every 100 ms, etcd reads the whole backlog of such a watch into memory while all writes wait, and sends the first 1,000
+ * revisions as one message. etcd does not report a backlog's size, only the number of its revisions.
  */
 import { firstKey } from "../etcd-members.ts";
 import type { EtcdState } from "../etcd-state.ts";
 import { counted, type MemberLink, RemoteError } from "../member-link.ts";
 import { splitResponse } from "../revisions.ts";
 
-/** etcd reads such a backlog in about 30 ms. */
+/** The largest backlog that a watch may have. etcd reads such a backlog in about 30 ms. */
 const [backlogBytesMax, backlogRevisionsMax] = [24 * 1024 * 1024, 16_000];
 const [responseRevisions, roundMs] = [1_000, 100];
-/** A probe makes etcd read this many revisions of unknown size. It divides `responseRevisions`. */
+/** A probe makes etcd read this many more revisions of unknown size. The number must divide `responseRevisions`. */
 const probeRevisions = 50;
-/** About how fast a snapshot is fetched and checked. */
+/** The approximate rate at which a snapshot is fetched and checked. */
 const snapshotBytesPerMs = 50_000;
 const probeMsMax = 15_000;
 
-/** Whether the backlog from `from` on is small without doubt, or no larger than a probe. */
+/** Whether the backlog from the revision `from` on is certainly small, or is no larger than a probe. */
 export function isSmall(from: number, { revision, usedBytes }: EtcdState): boolean {
   const count = revision - from;
   return count <= probeRevisions || (count <= backlogRevisionsMax && usedBytes <= backlogBytesMax);
 }
 
-/** Whether a watch is too far behind, by one response of `bytes` that begins `count` revisions before etcd's newest. */
+/** Whether a watch is too far behind, judged by a response of `bytes` that begins `count` revisions before etcd's newest. */
 export function isFarBehind(count: number, bytes: number): boolean {
   const backlogBytes = (bytes * count) / responseRevisions;
   return count > 2 * backlogRevisionsMax || (count > responseRevisions && backlogBytes > 2 * backlogBytesMax);
@@ -32,7 +32,7 @@ export function isFarBehind(count: number, bytes: number): boolean {
 
 /**
  * Measures the backlog with watches that begin ever earlier, so that etcd never reads much more than it can afford. Resolves
- * with false if it is too large, or if a snapshot would be quicker than that. `progress` throws to end the work.
+ * with false if the backlog is too large, or if a snapshot would be quicker than the probes. `progress` throws to cancel.
  */
 export async function provesSmall(
   link: MemberLink,
@@ -49,7 +49,7 @@ export async function provesSmall(
     const { bytes, newest = revision } = await probe(link, start);
     const sum = bytes + (sums.at(-responseRevisions / probeRevisions) ?? 0);
     sums.push(sum);
-    // The rest is probably like the part that is known.
+    // Extrapolate: the rest of the backlog is probably like the measured part.
     const known = Math.max(revision - start, Math.min(newest - start, responseRevisions));
     if ((sum * (newest - from)) / known > backlogBytesMax || newest - from > backlogRevisionsMax)
       return false;
@@ -57,7 +57,7 @@ export async function provesSmall(
   return true;
 }
 
-/** Resolves with the size of the first events from `start` on. It is infinite if they are compacted, or too many. */
+/** Resolves with the size of a watch's first events from `start` on, or Infinity if they are compacted or too large. */
 async function probe(link: MemberLink, start: number): Promise<{ bytes: number; newest?: number }> {
   const tooMuch = { bytes: Number.POSITIVE_INFINITY };
   const read = (response: Uint8Array): { bytes: number; newest?: number } | undefined => {
