@@ -42,7 +42,7 @@ servers:
 # A file for one line of JSON for each change of users or members, and for each refusal (docs/reference/permissions.md).
 # auditLog: none
 
-# With rejoin, a server whose data folder is empty, damaged or set back replaces its own member (docs/members.md#self-repair). A new
+# With rejoin, a server whose data directory is empty, damaged or set back replaces its own member (docs/members.md#self-repair). A new
 # cluster then needs "kvraft form", once. Beyond loopback, this needs clusterKey or peerTls.
 # rejoin: false
 # A server that would rejoin more often than this within 24 hours stops instead: its disk is bad.
@@ -91,7 +91,7 @@ servers:
 #   logTailBytes: 64MiB       # or fewer, when they take so many bytes
 #   agreementEntries: 4096    # the nodes compare the hashes of their states once in so many entries; 0 for never
 #   uncommittedBytes: 64MiB   # commands no majority has stored yet; a further one is refused as busy
-#   quotaBytes: 0             # beyond this size of the data folder, writes that need space are refused; 0 for no quota.
+#   quotaBytes: 0             # beyond this size of the data directory, writes that need space are refused; 0 for no quota.
 #                             # Below 32MiB, the default of segmentBytes is a quarter of it
 #   transferBytesPerSecond: 256MiB # how fast this server sends its state, to all members and backups together
 

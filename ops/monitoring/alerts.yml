@@ -116,7 +116,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The p99 of log syncs on {{ $labels.instance }} is {{ $value | humanizeDuration }}."
-          description: "Give the data folder a faster disk, or a disk of its own."
+          description: "Give the data directory a faster disk, or a disk of its own."
           runbook: "docs/monitoring.md#requests-are-slow"
 
       - alert: KvraftVerySlowLogSync
@@ -393,7 +393,7 @@ groups:
         for: 15m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} has no usable data folder, and has not replaced its member."
+          summary: "{{ $labels.instance }} has no usable data directory, and has not replaced its member."
           description: "Run kvraft status to see what it waits for."
           runbook: "docs/reference/members.md#how-a-server-rejoins"
 
@@ -402,7 +402,7 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} has replaced a lost or damaged data folder."
+          summary: "{{ $labels.instance }} has replaced a lost or damaged data directory."
           description: "Its log says why. Check the disk, and delete the folder set-aside."
           runbook: "docs/reference/members.md#how-a-server-rejoins"
 

@@ -252,7 +252,7 @@ const statusFields = {
   firstIndex: numberField,
   lastIndex: numberField,
   revision: numberField,
-  /** Present while the node's data folder is over its quota, or a full disk makes the cluster refuse new data. */
+  /** Present while the node's data directory is over its quota, or a full disk makes the cluster refuse new data. */
   isOverQuota: flagField,
   /**
    * `level` is the cluster's feature level as this node knows it. `supportedLevel` is the highest feature level that the
@@ -285,7 +285,7 @@ const statusFields = {
   /** The number of leases in the cluster. Servers before 0.8.0 tell neither this nor their setting `keySeparators`. */
   leases: numberField,
   keySeparators: textField,
-  /** When the server last replaced a lost data folder, in ms since 1970. Absent if that is more than a day ago. */
+  /** When the server last replaced a lost data directory, in ms since 1970. Absent if that is more than a day ago. */
   rejoinedAtMs: numberField,
   /** The number of complete checks of all files since the start of the node. */
   scrubs: numberField,

@@ -9,19 +9,19 @@ import { ProgressLine, percentOf } from "./output/progress-line.ts";
 
 export const doctorCommand: Command = {
   name: "doctor",
-  summary: "Check the data folder of a stopped server",
-  usage: "<data folder>",
+  summary: "Check the data directory of a stopped server",
+  usage: "<data directory>",
   argumentsMin: 1,
   argumentsMax: 1,
   flags: [],
   details: [
-    "Reads the whole data folder (dataDir in the server's configuration): identity, Raft log and store. Changes nothing.",
+    "Reads the whole data directory (dataDir in the server's configuration): identity, Raft log and store. Changes nothing.",
     "Prints a summary. For each problem, prints the file, what was found, what was wanted, and what to do.",
     "",
     "Exit status:",
     "  0  the folder is whole",
     "  1  the folder is damaged",
-    "  2  the folder is in use, or is not a data folder",
+    "  2  the directory is in use, or is not a data directory",
   ].join("\n"),
   examples: ["kvraft doctor data/server1", "kvraft doctor -o json data/server1"],
   run: async (context, call) => {
@@ -37,7 +37,7 @@ export const doctorCommand: Command = {
 /** Returns the folder argument without trailing slashes, so that printed file paths contain no "//". Throws if empty. */
 function folderOf(argument: string): string {
   if (argument === "")
-    throw new KvraftError("USAGE", 'Cannot check "": wanted the path of a data folder, like data/server1');
+    throw new KvraftError("USAGE", 'Cannot check "": wanted the path of a data directory, like data/server1');
   return argument.replace(/(?<=.)\/+$/, "");
 }
 

@@ -101,7 +101,7 @@ export const endpointsHelp = [
 export const exitStatusHelp = [
   "  0  done",
   "  1  the answer is no (for example: key not found), or a server stopped because of a fault",
-  "  2  wrong arguments, configuration, file or data folder",
+  "  2  wrong arguments, configuration, file or data directory",
   "  3  no server accepted the request; nothing was changed",
   "  4  the server refused the request",
   "  5  the outcome is unknown: the request may have been carried out, or may still be; or it was carried out, but its",

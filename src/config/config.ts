@@ -216,7 +216,7 @@ export interface Limits {
  * - A revision that a client is still reading is kept for a limited extra time.
  */
 export interface History {
-  /** If false, only clients compact the history, unless the data folder is over its quota. */
+  /** If false, only clients compact the history, unless the data directory is over its quota. */
   readonly automatic?: boolean;
   /** The maximum number of old revisions to keep. Each change to the database has a revision. */
   readonly revisions: number;

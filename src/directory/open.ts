@@ -190,7 +190,7 @@ function noNode(disk: Disk, state: DirectoryState): Refusal {
   return {
     code: "NOT_FOUND",
     problem: disk.exists(state.folder)
-      ? `it is no node's data folder: it holds ${lacks}`
+      ? `it is no node's data directory: it holds ${lacks}`
       : "there is no such folder",
     advice:
       setAsideAdvice(disk, state.folder) ??

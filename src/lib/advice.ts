@@ -38,7 +38,7 @@ const peerTls = "give all members https peer URLs with --peer-cert-file and --pe
 export const advice = {
   /** Never advise a copy of the folder: it lacks votes and entries that the node has confirmed to other members. */
   replaceNode: either(
-    "replace this node: empty its data folder, start the server with --join, then run kvraft member replace",
+    "replace this node: empty its data directory, start the server with --join, then run kvraft member replace",
     "replace this member: ",
     wipe,
     `, ${addAgain}`,
@@ -55,7 +55,7 @@ export const advice = {
       `, ${addAgain}`,
     ),
   startEmpty: either("start with an empty folder", `${wipeOther}, ${addAgain}`),
-  joinEmpty: either("empty its data folder and start it with --join", `${wipeOther}, ${addAgain}`),
+  joinEmpty: either("empty its data directory and start it with --join", `${wipeOther}, ${addAgain}`),
   joinNew: either('start it with --join and run "kvraft member add"', 'run "etcdctl member add"'),
   comeBackEmpty: either("as a new member: empty the folder", "as a new member: ", wipe),
   emptyCopy: either("stop this server and empty the folder", `stop this server and ${wipeOther}`),

@@ -8,9 +8,9 @@ import type { Advice, Dialect } from "./advice.ts";
  * - `USAGE`            the command line cannot be understood
  * - `CORRUPTION`       the bytes on disk are not the bytes that were written
  * - `FORMAT`           the file has a format version that this build cannot read
- * - `LEVEL`            the cluster, the data folder or the backup uses features that only a newer build supports
- * - `IDENTITY`         the data folder belongs to another node or cluster, or has lost a part of its content
- * - `LOCKED`           another process uses the data folder
+ * - `LEVEL`            the cluster, the data directory or the backup uses features that only a newer build supports
+ * - `IDENTITY`         the data directory belongs to another node or cluster, or has lost a part of its content
+ * - `LOCKED`           another process uses the data directory
  * - `IO_ERROR`         an operation of the disk or the network failed
  * - `NO_SPACE`         the disk is full
  * - `NO_ADDRESS`       this machine does not have the address to listen on, or cannot resolve its name

@@ -108,7 +108,7 @@ export class Quota {
     this.problem = this.ownProblem || clusterSpace.refusal;
     if (this.ownProblem !== "" && !wasExceeded)
       log("warn", `${this.problem}. As the leader, this node refuses writes that need space`);
-    if (wasExceeded && this.ownProblem === "") log("info", "The data folder is within its quota again");
+    if (wasExceeded && this.ownProblem === "") log("info", "The data directory is within its quota again");
     this.#checkDisks();
     if (this.isTight || this.staysFull) this.#freeSpace();
     this.#limitGarbage();
@@ -132,7 +132,7 @@ export class Quota {
     if (this.ownProblem === "") this.#exceededAtMs = clock.monotonicMs();
     this.staysExceeded = isExceeded && clock.monotonicMs() - this.#exceededAtMs >= staysExceededMs;
     this.ownProblem = isExceeded
-      ? `The data folder holds ${(Math.ceil((10 * usedBytes) / 2 ** 20) / 10).toFixed(1)}MiB, and its quota is ` +
+      ? `The data directory holds ${(Math.ceil((10 * usedBytes) / 2 ** 20) / 10).toFixed(1)}MiB, and its quota is ` +
         `${formatSize(bytesMax)}; ${worded(advice.freeSpace, this.#options.dialect)}; ` +
         "kvraft du shows what takes the space"
       : "";

@@ -18,7 +18,7 @@ const sampleAgeMsMax = 60_000;
 const warnEveryMs = 300_000;
 
 const advice: Record<DelayName, string> = {
-  syncMs: "check what else uses the disk of the data folder",
+  syncMs: "check what else uses the disk of the data directory",
   roundTripMs: "check the links to the other members",
   loopDelayMs: "check whether the machine is overloaded or swaps",
 };

@@ -182,7 +182,7 @@ export class Probing extends LeaderTask {
           : "which does not follow this cluster";
     const wayOut =
       epoch === 0 && state?.role === "primary" && !isItself
-        ? "Remove the setting, or empty the data folders of all servers to seed a standby"
+        ? "Remove the setting, or empty the data directories of all servers to seed a standby"
         : "Unless the setting names its standby, remove it";
     return (
       `standby.of names ${this.#address}, ${found}. This cluster is a primary with data of its own, and the setting ` +

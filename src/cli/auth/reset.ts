@@ -6,24 +6,24 @@ import { jsonLine } from "../output/output.ts";
 export const authResetCommand: Command = {
   name: "auth reset",
   summary: "Switch users off when no administrator can log in",
-  usage: "<data folder>",
+  usage: "<data directory>",
   argumentsMin: 1,
   argumentsMax: 1,
   flags: [],
   details: [
-    "Stop one server, run this command on its data folder (dataDir), and start the server within an hour.",
+    "Stop one server, run this command on its data directory (dataDir), and start the server within an hour.",
     "The server then switches users off in the whole cluster, once. That needs a majority of the servers.",
     "Keys, users and roles stay. All tokens end. Until `kvraft auth enable`, every client may do everything.",
     "",
     "Exit status:",
     "  0  the folder is marked",
-    "  2  the folder is in use, or is not a data folder",
+    "  2  the directory is in use, or is not a data directory",
   ].join("\n"),
   examples: ["kvraft auth reset data/server1"],
   run: async (context, call) => {
     const folder = call.positionals[0]!;
     if (folder === "")
-      throw usageError('the data folder is "", must be a path like data/server1', authResetCommand);
+      throw usageError('the data directory is "", must be a path like data/server1', authResetCommand);
     const { realEnv } = await import("../../env/real-env.ts");
     const { writeResetMark } = await import("../../directory/reset-mark.ts");
     writeResetMark(realEnv(), folder);

@@ -40,7 +40,7 @@ export function configurationOf(answers: Answers): string {
     clusterKey &&
       part("The secret by which the servers know each other. The same on each of them.", { clusterKey }),
     rejoin &&
-      part("This server replaces its own member when its data folder is lost or damaged.", { rejoin }),
+      part("This server replaces its own member when its data directory is lost or damaged.", { rejoin }),
   ]
     .filter(Boolean)
     .join("\n");

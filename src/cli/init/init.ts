@@ -51,7 +51,7 @@ export const initCommand: Command = {
       value: "HOST:PORT",
       summary: "the address of etcd's API, such as 0.0.0.0:2379 (default: none)",
     },
-    { name: "rejoin", summary: "let the server repair a lost or damaged data folder by itself" },
+    { name: "rejoin", summary: "let the server repair a lost or damaged data directory by itself" },
     {
       name: "cluster-key",
       value: "FILE",
@@ -62,7 +62,7 @@ export const initCommand: Command = {
   details: [
     "At a terminal, init asks four questions, except for those that flags answer. Without a terminal it takes the",
     "defaults. The file is kvraft.yml by default, and - is stdout. An existing file is never overwritten.",
-    "The default data folder is /var/lib/kvraft/data for a file below /etc, and data/serverN for any other file.",
+    "The default data directory is /var/lib/kvraft/data for a file below /etc, and data/serverN for any other file.",
     "With --me hostname all machines can use the same file: each server finds its own entry by its host name.",
   ].join("\n"),
   examples: ["kvraft init", "kvraft init /etc/kvraft/kvraft.yml --servers db1,db2,db3 --me db1 --yes"],

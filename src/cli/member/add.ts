@@ -12,7 +12,7 @@ export const memberAddCommand: Command = {
   argumentsMax: 1,
   flags: [],
   details: [
-    "First start the new server with an empty data folder: kvraft server CONFIG --join HOST:PORT. It becomes a learner:",
+    "First start the new server with an empty data directory: kvraft server CONFIG --join HOST:PORT. It becomes a learner:",
     "it receives all data and does not vote. Then run this command. It waits until the learner has nearly all data,",
     "however long that takes, and makes it a voter. Ctrl-C stops waiting, and the server stays a learner.",
     "",

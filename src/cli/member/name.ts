@@ -87,7 +87,7 @@ export function noMember(action: string, name: MemberName, list: MemberList): Kv
   return new KvraftError(
     "NOT_FOUND",
     `Cannot ${action} ${name}: it is not a member of cluster ${list.clusterId} (members: ${known}); to add a new server, ` +
-      `start it with an empty data folder: kvraft server CONFIG --join ${shellWord(list.leader || "HOST:PORT")}`,
+      `start it with an empty data directory: kvraft server CONFIG --join ${shellWord(list.leader || "HOST:PORT")}`,
   );
 }
 

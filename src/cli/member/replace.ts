@@ -18,7 +18,7 @@ export const memberReplaceCommand: Command = {
     "The command waits until every NEW has caught up. Then it makes them voters and removes every OLD in one change, so",
     "that there are never fewer voters than before.",
     "",
-    "To replace a server that has lost its data folder, start it again at its address with --join. Then two members have",
+    "To replace a server that has lost its data directory, start it again at its address with --join. Then two members have",
     "this address, so use their ids: kvraft member list shows them.",
     "",
     "Exit status:",

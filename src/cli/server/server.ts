@@ -32,7 +32,7 @@ export const serverCommand: Command = {
     {
       name: "join",
       value: "HOST:PORT",
-      summary: "become a learner of that server's cluster; the data folder must be empty",
+      summary: "become a learner of that server's cluster; the data directory must be empty",
     },
     {
       name: "force-new-cluster",
@@ -56,7 +56,7 @@ export const serverCommand: Command = {
     "The server logs to stderr. SIGTERM and SIGINT stop it in order (status 0); a second signal ends it at once.",
     "SIGHUP stops it in order when stderr is a terminal. Otherwise SIGHUP makes the server read its configuration",
     "again, for logLevel and the limits that can change while it runs. The status is 2 when the server cannot start",
-    "(configuration, data folder, port), 3 when a later start may succeed (the machine lacks its address, or the",
+    "(configuration, data directory, port), 3 when a later start may succeed (the machine lacks its address, or the",
     "disk is full), and 1 when a fault has stopped it.",
     "--check-config prints OK or every problem. config/every-option.yml explains all settings, such as names for",
     "servers and a separate port for the other members.",

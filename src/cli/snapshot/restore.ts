@@ -13,7 +13,7 @@ import { withBackup } from "./with-backup.ts";
 export const snapshotRestoreCommand: Command = {
   name: "snapshot restore",
   foreignNames: ["restore"],
-  summary: "Make a data folder for a server of a new cluster from a backup",
+  summary: "Make a data directory for a server of a new cluster from a backup",
   usage: "(<file> | <folder> | s3://... | -) [config.yml]",
   argumentsMin: 1,
   argumentsMax: 2,
@@ -21,7 +21,7 @@ export const snapshotRestoreCommand: Command = {
     {
       name: "data-dir",
       value: "DIR",
-      summary: "the data folder to make (default: dataDir in the configuration)",
+      summary: "the data directory to make (default: dataDir in the configuration)",
     },
     { name: "token", value: "TEXT", summary: "not needed: each restore makes a cluster with a new id" },
     pointFlag,
@@ -41,7 +41,7 @@ export const snapshotRestoreCommand: Command = {
     "is another moment on each machine, so the command prints the --to for the other servers. Every lease gets its full",
     "time to live. This needs room for three times the data in $TMPDIR or /tmp.",
     "",
-    "Do not use this command for one server of a running cluster. Empty the data folder of that server instead, start it",
+    "Do not use this command for one server of a running cluster. Empty the data directory of that server instead, start it",
     "with --join, and run kvraft member replace.",
     "",
     "Each key keeps its history: created, modified and count. New revisions begin 2^32 after the last one of the backup,",

@@ -34,7 +34,7 @@ export const snapshotSaveCommand: Command = {
     {
       name: "data-dir",
       value: "DIR",
-      summary: "read the data folder of a stopped server, not a running cluster",
+      summary: "read the data directory of a stopped server, not a running cluster",
     },
     {
       name: "uncommitted",
@@ -65,7 +65,7 @@ export const snapshotSaveCommand: Command = {
     "",
     "Exit status:",
     "  0  the backup is complete",
-    "  2  the file already exists, a server uses the data folder, or S3 cannot be used",
+    "  2  the file already exists, a server uses the data directory, or S3 cannot be used",
     "  3  the data could not be read to the end",
     "  5  with -, stdout took only a part of the backup",
   ].join("\n"),
@@ -171,7 +171,7 @@ function sourceOf({ flags }: Call): { server: Address | undefined; folder: strin
   const server = typeof serverText === "string" ? parseAddress(serverText) : undefined;
   if (serverText !== undefined && server === undefined)
     throw usageError(`--server is ${JSON.stringify(serverText)}, must be host:port`, snapshotSaveCommand);
-  if (folder === "") throw usageError('--data-dir is "", must be a data folder', snapshotSaveCommand);
+  if (folder === "") throw usageError('--data-dir is "", must be a data directory', snapshotSaveCommand);
   return { server, folder: typeof folder === "string" ? folder.replace(/(?<=.)\/+$/, "") : undefined };
 }
 

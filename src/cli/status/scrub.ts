@@ -78,7 +78,7 @@ function verdictOf(first: NodeStatus, now: NodeStatus): Verdict | undefined {
   const verdict = (result: Verdict["result"], text: string) => ({ address, result, bytes, text });
   if (first.scrubBytes === undefined || !now.reachable) return verdict("unchecked", told);
   if (now.role === "waiting" || now.nodeId !== first.nodeId)
-    return verdict("damaged", "it sets its data folder aside, and rejoins; its log names the file");
+    return verdict("damaged", "it sets its data directory aside, and rejoins; its log names the file");
   if (now.scrubBytes !== undefined) return undefined;
   if (now.isDamaged === true) return verdict("damaged", told);
   if ((now.scrubs ?? 0) > scrubs) return verdict("sound", roundedSize(bytes));

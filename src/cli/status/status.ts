@@ -171,5 +171,5 @@ export function statusTable(nodes: readonly NodeStatus[], hasLegend: boolean): s
 
 function rejoinOf({ address, rejoinedAtMs }: NodeStatus): string[] {
   if (rejoinedAtMs === undefined) return [];
-  return [`${address}: had lost its data folder, and rejoined at ${new Date(rejoinedAtMs).toISOString()}`];
+  return [`${address}: had lost its data directory, and rejoined at ${new Date(rejoinedAtMs).toISOString()}`];
 }

@@ -129,7 +129,7 @@ function checkRights(path: string, { uid, mode }: fs.Stats): void {
 }
 
 const rightsAdvice =
-  "run as the user that owns the data folder, or give this user the whole folder (chown -R)";
+  "run as the user that owns the data directory, or give this user the whole directory (chown -R)";
 const removeAdvice = "make sure that no server uses the folder, remove it, and try again";
 
 function unusable(path: string, found: string, advice: string): KvraftError {

@@ -15,7 +15,7 @@ export async function checkRoomBeside(dataDir: string, folder: string, bytes: nu
   if (blocks === 0 || bavail * bsize - bytes >= Math.min(reservedBytesMax, (blocks * bsize) / 10)) return;
   throw new KvraftError("NO_SPACE", {
     action: `write into "${folder}"`,
-    problem: `its disk has only ${bavail * bsize} bytes free, which the data folder needs`,
+    problem: `its disk has only ${bavail * bsize} bytes free, which the data directory needs`,
     advice: "lower backup.keep, or use another disk",
   });
 }

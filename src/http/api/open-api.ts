@@ -46,7 +46,7 @@ const failures = {
   431: "The path and the headers are too large.",
   503: "Nothing was done. The request can be sent again.",
   504: "The write may have been applied, or may still be applied.",
-  507: "The data folder has reached its quota. Nothing was changed.",
+  507: "The data directory has reached its quota. Nothing was changed.",
 };
 
 /** Returns the OpenAPI 3.1 description of the routes. */

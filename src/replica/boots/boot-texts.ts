@@ -19,7 +19,7 @@ export function refusalText(nodeId: NodeId, boot: Boot, problem: BootProblem): s
         : `had the log up to entry ${problem.found} when it was started, and node ${nodeId} had already acknowledged ` +
           `entry ${problem.remembered}`;
   return (
-    `The data folder of node ${nodeId}, ${bootName(boot)}, ${what}: it is a copy of the node's folder, or was set back ` +
+    `The data directory of node ${nodeId}, ${bootName(boot)}, ${what}: it is a copy of the node's folder, or was set back ` +
     "to an earlier state, and has lost what the node promised"
   );
 }
@@ -31,7 +31,7 @@ export function refusalText(nodeId: NodeId, boot: Boot, problem: BootProblem): s
 export function duplicateText(nodeId: NodeId, waiting: Boot, reason: string): string {
   return (
     `Two processes say that they are node ${nodeId}, and both answer. ${reason}, and ${bootName(waiting)} waits until ` +
-    "that one has ended. If neither ends by itself, one of their data folders is a copy of the other: stop the server " +
+    "that one has ended. If neither ends by itself, one of their data directories is a copy of the other: stop the server " +
     "that you do not want, and never start it again"
   );
 }

@@ -142,7 +142,7 @@ export class MemberBoots {
     if (raft.leader !== undefined) return "";
     const refused = this.#heardIds.filter((id) => this.#isRefused(id)).map(nameOf);
     if (refused.length === 0) return "";
-    return `Members are refused, because their data folders were set back: ${refused.join(", ")}. ${this.#forceAdvice}`;
+    return `Members are refused, because their data directories were set back: ${refused.join(", ")}. ${this.#forceAdvice}`;
   }
 
   // ---- connections ----
@@ -428,7 +428,7 @@ export class MemberBoots {
     if (links.send(nodeId, bootId, { kind: "refused", text })) this.#toldProcesses.add(bootId);
     // Delay the disconnect, so that the refused peer has time to read the reason.
     scope.after(hangUpAfterMs, () =>
-      links.hangUp(nodeId, (id) => id === bootId, "its data folder went back in time"),
+      links.hangUp(nodeId, (id) => id === bootId, "its data directory went back in time"),
     );
   }
 
@@ -452,7 +452,7 @@ export class MemberBoots {
     log(
       "warn",
       `${nameOf(by)} is connected to another process of node ${nodeId}: this process waits until that one has ended. If ` +
-        `"${dataDir}" is a copy of its data folder, stop this server and never start it again`,
+        `"${dataDir}" is a copy of its data directory, stop this server and never start it again`,
     );
   }
 

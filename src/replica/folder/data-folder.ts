@@ -454,7 +454,7 @@ function checkMayJoin(
   const why = origin === undefined ? "has begun to form one" : "was prepared from a backup, to form one";
   throw new KvraftError(
     "IDENTITY",
-    `Cannot join a cluster: the data folder "${dataDir}" ${why}; empty it first, or start without --join`,
+    `Cannot join a cluster: the data directory "${dataDir}" ${why}; empty it first, or start without --join`,
   );
 }
 

@@ -18,7 +18,7 @@ import { portHostOf } from "./port-host-of.ts";
 
 /** The errors themselves advise replacing the node, which needs a cluster that works. */
 const lastCopyAdvice =
-  "The data folder is damaged, or it was copied while its server ran, so that its files are of different moments. Keep " +
+  "The data directory is damaged, or it was copied while its server ran, so that its files are of different moments. Keep " +
   "it if no cluster has its data: --force-new-cluster takes a copy whose log only ends too early. Otherwise " +
   "restore a snapshot";
 

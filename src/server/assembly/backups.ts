@@ -65,7 +65,7 @@ export async function checkBackupSettings(
   const refusal = (key: string, found: string, wanted: string) =>
     new KvraftError("CONFIG", `backup.${key}: found ${JSON.stringify(found)}; wanted ${wanted}`);
   if (!hasScheme(to) && isWithinFolder(to, dataDir))
-    throw refusal("to", to, "a folder outside of the data folder");
+    throw refusal("to", to, "a directory outside of the data directory");
   if (ca !== undefined) (await import("../../env/storage/aws-http.ts")).readCas(ca);
   if (keyFile === undefined) return noKeys;
   if (!hasScheme(to) && isWithinFolder(keyFile, to))

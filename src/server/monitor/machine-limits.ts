@@ -9,7 +9,7 @@ export function describeLimits(env: Env, { dataDir, limits }: ServerConfig): str
     processors: usage?.processors,
     memory: gibibytes(usage?.memoryBytesMax),
     "file descriptors": env.descriptorsMax,
-    "data folder": JSON.stringify(dataDir),
+    "data directory": JSON.stringify(dataDir),
     "free disk": gibibytes(env.freeDiskBytes?.(dataDir)),
     quota: limits.quotaBytes === 0 ? "none" : formatSize(limits.quotaBytes),
   };

@@ -125,7 +125,7 @@ export class Monitor {
     const isRejoining = lifecycle.problem !== undefined;
     out.gauge(
       "rejoining",
-      "1 while this server replaces a lost data folder, or waits for a cluster.",
+      "1 while this server replaces a lost data directory, or waits for a cluster.",
       Number(isRejoining),
     );
     out.gauge(
@@ -175,7 +175,7 @@ export class Monitor {
         by("code", this.#responses[name]),
       );
     }
-    out.gauge("disk_free_bytes", "Free space on the disk of the data folder.", this.#freeDiskBytes);
+    out.gauge("disk_free_bytes", "Free space on the disk of the data directory.", this.#freeDiskBytes);
     const ends: Record<string, number> = {};
     for (const { use, notAfterMs } of security.expiries())
       ends[use] = Math.min(ends[use] ?? Number.POSITIVE_INFINITY, notAfterMs / 1000);

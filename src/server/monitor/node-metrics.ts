@@ -112,7 +112,11 @@ function writeLog(out: Exposition, { log, driver: { meter }, quota, space, store
   out.counter("snapshots_installed_total", "Snapshots that replaced this node's state.", meter.snapshots);
   out.gauge("data_bytes", "The size of log and store, which the quota limits.", quota.usedBytes);
   out.gauge("quota_bytes", "The setting limits.quotaBytes. 0 means no quota.", quota.bytesMax);
-  out.gauge("quota_exceeded", "1 while the data folder is over its quota.", Number(quota.ownProblem !== ""));
+  out.gauge(
+    "quota_exceeded",
+    "1 while the data directory is over its quota.",
+    Number(quota.ownProblem !== ""),
+  );
   out.gauge(
     "disk_writable_bytes",
     "Free space for new data, without the reserve.",

@@ -81,7 +81,7 @@ async function force(forcing: Forcing, mark: RejoinMark | undefined): Promise<st
   const identity = readIdentity(disk, dataDir);
   if (identity?.state === "formed" || identity?.state === "joined") return forceMember(forcing, identity);
   if (identity?.origin !== undefined) return forceRestored(forcing, identity.origin);
-  return unchanged("the data folder has no cluster");
+  return unchanged("the data directory has no cluster");
 }
 
 async function forceMember(forcing: Forcing, identity: FolderIdentity): Promise<string | undefined> {

@@ -97,7 +97,7 @@ async function linkState(forcing: Forcing, node: StoppedNode, folder: string): P
   }
   env.disk.createFolder(folder, "private");
   if (!linkStore(env.disk, oldStore, `${folder}/${names.store}`, restoredEntry)) {
-    log("info", "forcing a new cluster: hard links fail in the data folder, so the keys are copied");
+    log("info", "forcing a new cluster: hard links fail in the data directory, so the keys are copied");
     deleteNodeFiles(env.disk, folder);
     return undefined;
   }

@@ -104,7 +104,7 @@ export function differenceOfFolders(
       ? `${worded(advice.restoreAll, dialect)}, or ${worded(advice.emptyAll, dialect)}`
       : "stop the members, move their data directories aside, and " +
         "run etcdutl snapshot restore on each machine with the same snapshot, members, token and --bump-revision";
-  return `the data folders differ: ${told.join(", ")}; ${wayOut}`;
+  return `the data directories differ: ${told.join(", ")}; ${wayOut}`;
 }
 
 export function disagreementWith(
@@ -127,7 +127,10 @@ export function disagreementWith(
     return `Two servers claim place ${identity.place} of the list; give each ${worded(advice.ownPlace, dialect)}`;
   const backup = originChecksum(identity);
   if (request.backup !== backup)
-    return `The data folders differ: ${here} has ${describeBackup(backup)}, ${there} has ${describeBackup(request.backup)}`;
+    return (
+      `The data directories differ: ${here} has ${describeBackup(backup)}, ` +
+      `${there} has ${describeBackup(request.backup)}`
+    );
   return undefined;
 }
 

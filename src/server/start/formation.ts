@@ -447,7 +447,7 @@ export class Formation {
     throw new KvraftError("IDENTITY", {
       action: "join",
       problem:
-        `the data folder "${folder}" ${this.#whatFolderIs()}, but ${member} belongs to the formed cluster ` +
+        `the data directory "${folder}" ${this.#whatFolderIs()}, but ${member} belongs to the formed cluster ` +
         `${reply.clusterId}; a server that lost its folder must not vote again, also not with a folder that was restored`,
       advice: joined(
         "Bring this server back ",
@@ -474,9 +474,9 @@ export class Formation {
     throw new KvraftError(
       "IDENTITY",
       `Cannot form a cluster: ${formatServer(server)} has begun to form cluster ${reply.clusterId}, and the data ` +
-        `folder "${this.#options.folder}" ${state === "alone" ? "knows nothing of it" : `belongs to ${clusterId}`}. If any` +
-        " server has ever said that the cluster is formed, start that one: it tells how this one comes back. If none has, " +
-        "then no data was written: empty or restore the folders of all servers and start them again",
+        `directory "${this.#options.folder}" ${state === "alone" ? "knows nothing of it" : `belongs to ${clusterId}`}. ` +
+        "If any server has ever said that the cluster is formed, start that one: it tells how this one comes back. " +
+        "If none has, then no data was written: empty or restore the folders of all servers and start them again",
     );
   }
 
@@ -607,7 +607,7 @@ function formedClusters(replies: readonly FormReply[]): string[] {
 function clashingFolders(folder: string): KvraftError {
   return new KvraftError(
     "IDENTITY",
-    `Cannot form a cluster: two servers have the same node id, so one of their data folders is a copy; this one's is ` +
+    `Cannot form a cluster: two servers have the same node id, so one of their data directories is a copy; this one's is ` +
       `"${folder}". Give each server an empty folder of its own`,
   );
 }

@@ -201,7 +201,8 @@ export class Joining<Joined> {
   #tell(line: string, isAnswer = false): void {
     const asked = formatAddress(this.#asked);
     if (!this.errors.note(asked, line, isAnswer)) return;
-    const aim = this.#call.id === method.approval ? "for approval to set the data folder aside," : "to join";
+    const aim =
+      this.#call.id === method.approval ? "for approval to set the data directory aside," : "to join";
     this.#options.log(`waiting ${aim} through ${asked}: ${line}`);
   }
 }

@@ -182,7 +182,7 @@ export class NodeLifecycle {
     if (this.#formation !== undefined)
       return `This server waits for ${this.#formation.waitReason || "the other servers"}`;
     return this.#state.kind !== "open"
-      ? "The data folder is damaged or outdated, and this server waits for approval to set it aside. If no " +
+      ? "The data directory is damaged or outdated, and this server waits for approval to set it aside. If no " +
           "majority is left to give it, start the furthest sound member with --force-new-cluster"
       : "This server waits to rejoin its cluster, which needs a majority of the voters";
   }
@@ -547,7 +547,7 @@ export class NodeLifecycle {
     const why = withoutAdvice(loss);
     log(
       "error",
-      `${why}. This server asks the cluster for approval to set its data folder aside, and to rejoin`,
+      `${why}. This server asks the cluster for approval to set its data directory aside, and to rejoin`,
     );
     this.#orFail(() => {
       const { nodeId: oldId = noId, clusterId = noId } =
@@ -642,7 +642,7 @@ export class NodeLifecycle {
     this.#state = { kind: "closed" };
     node?.abandon();
     folder?.close(false);
-    this.#options.changed("this server has lost its data folder", "all");
+    this.#options.changed("this server has lost its data directory", "all");
   }
 }
 

@@ -100,8 +100,8 @@ export class Joins {
     const text =
       lost === undefined
         ? `no member is reserved for ${url}; run ${add} first`
-        : `member ${lost.nodeId} at ${url} has already been bootstrapped, and this data folder is empty; put its folder ` +
-          `back, or run "etcdctl member remove ${lost.nodeId}" and ${add}`;
+        : `member ${lost.nodeId} at ${url} has already been bootstrapped, and this data directory is empty; put its ` +
+          `directory back, or run "etcdctl member remove ${lost.nodeId}" and ${add}`;
     return { status: this.#configurations.isChanging ? "ErrBusy" : "ErrMembers", text };
   }
 
@@ -159,7 +159,7 @@ export class Joins {
     if (isSameProfile(member, profile) || announced === undefined || announced === address) return undefined;
     const text =
       `The admitted process of node ${member.nodeId} announces the address ${announced}, not ${address}; if the data ` +
-      `folder of this server is a copy, ${worded(advice.emptyCopy, this.#context.config.dialect)}`;
+      `directory of this server is a copy, ${worded(advice.emptyCopy, this.#context.config.dialect)}`;
     return { status: "ErrBusy", text };
   }
 }

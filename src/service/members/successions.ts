@@ -79,7 +79,7 @@ export class Successions {
       if (!this.#configurations.propose(caller, withApproval(members.inForce, place))) return;
       this.#context.log(
         "warn",
-        `${nameOf(place)} has a damaged or outdated data folder, and may set it aside`,
+        `${nameOf(place)} has a damaged or outdated data directory, and may set it aside`,
       );
     }
     const { index } = raft.getState().last;
@@ -182,7 +182,7 @@ export class Successions {
     const count = rejoinsOf(members.inForce, place, clock.wallMs()).length;
     if (count < perDay) return place;
     return final(
-      `this server has lost its data folder ${count + 1} times within 24 hours, and rejoinsPerDay is ${perDay}; check ` +
+      `this server has lost its data directory ${count + 1} times within 24 hours, and rejoinsPerDay is ${perDay}; check ` +
         "its disk and its volume, then raise rejoinsPerDay and start it again",
     );
   }
@@ -192,7 +192,7 @@ export class Successions {
     if (machine.featureLevel < approvalLevel)
       return (
         `the cluster has level ${machine.featureLevel}, and permits need level ${approvalLevel}; stop this ` +
-        "server, move its data folder away, and start it again"
+        "server, move its data directory away, and start it again"
       );
     const holder = members.inForce.list.find(({ mayLeave }) => mayLeave);
     if (holder !== undefined && holder !== place)

@@ -148,7 +148,7 @@ const readers = [
       const [newcomer] = othersThan(leader);
       wipe(newcomer);
       await world.until(() => isReady(newcomer), "the newcomer is ready");
-      expect(newcomer.lines.filter((line) => /data\/store|empty its data folder/.test(line))).toEqual([]);
+      expect(newcomer.lines.filter((line) => /data\/store|empty its data directory/.test(line))).toEqual([]);
     },
   ],
 ];

@@ -91,7 +91,7 @@ test("a full node does not merge again and again, still refuses after a restart,
 
 test("a quota that a shorter log can meet costs no history", async () => {
   const { world, client } = await fullCluster(1, 400 * 1024);
-  expect(world.leader!.lines).toContain("The data folder is within its quota again");
+  expect(world.leader!.lines).toContain("The data directory is within its quota again");
   expect(await world.wait(client.getRecord("k0", { revision: 2 }))).toBeDefined();
 });
 

@@ -158,5 +158,8 @@ test("list and restore know backups that a person has named, and do not guess", 
 
   const env = { KVRAFT_BACKUP_TO: join(cluster.dataDir(0), "backups") };
   const checked = await kvraft(["server", "--check-config", cluster.servers[0]!.configPath], { env });
-  expect(checked).toMatchObject({ code: 2, stderr: expect.stringContaining("outside of the data folder") });
+  expect(checked).toMatchObject({
+    code: 2,
+    stderr: expect.stringContaining("outside of the data directory"),
+  });
 });

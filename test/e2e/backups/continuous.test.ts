@@ -195,7 +195,7 @@ test.skipIf(!canMount)(
     await checkRoomBeside(disk, disk, 8_000_000);
     await checkRoomBeside(temporaryFolder(), disk, 10_000_000);
     expect(await checkRoomBeside(disk, disk, 10_000_000).catch(String)).toContain(
-      "which the data folder needs",
+      "which the data directory needs",
     );
   },
 );

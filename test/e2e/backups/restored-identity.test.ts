@@ -80,7 +80,8 @@ test("a member whose folder is restored again forms no quorum without the writes
   cluster.restart(2);
   expect(await cluster.servers[1]!.ended()).toBe(2);
   expect(cluster.logOf(1)).toContain(
-    `the data folder "${cluster.dataDir(1)}" was prepared from a backup, but ${cluster.address(2)} belongs to the formed cluster`,
+    `the data directory "${cluster.dataDir(1)}" was prepared from a backup, but ` +
+      `${cluster.address(2)} belongs to the formed cluster`,
   );
   expect(cluster.logOf(1)).toContain("must not vote again");
   await Bun.sleep(1500);
@@ -167,7 +168,7 @@ test("a prepared folder starts only at its own place, with its own list, and wit
   expect(await refused()).toContain('it belongs to the server in place 0 of the list; "me" is 1');
   cluster.configure(0);
   expect(await refused(["--join", cluster.address(1)])).toMatch(
-    /Cannot join a cluster: the data folder ".*" was prepared from a backup/,
+    /Cannot join a cluster: the data directory ".*" was prepared from a backup/,
   );
   await startAll(cluster);
   expect(await cluster.client().get("old 1")).toBe("1");

@@ -59,8 +59,8 @@ describe.if(isRoot)("a lock file that this user may not write", () => {
       const server = run(...asNobody, binary, "server", cluster.servers[0]!.configPath);
       expect(server.text).toContain(
         `Cannot lock "${join(folder, name)}": it belongs to user 0 with mode 0444, and this process (user ${nobody}) may ` +
-          "not write it, so the lock would not exclude other processes; run as the user that owns the data folder, or " +
-          "give this user the whole folder (chown -R)",
+          "not write it, so the lock would not exclude other processes; run as the user that owns the data directory, or " +
+          "give this user the whole directory (chown -R)",
       );
       expect(server.code).toBe(2);
       if (name === "LOCK") expectRefused(cluster, asNobody, /Cannot lock ".*LOCK": it belongs to user 0/);

@@ -137,5 +137,5 @@ test("doctor refuses a folder that a server uses, with status 2", async () => {
   expect((await kvraft(["doctor", folder])).code).toBe(0);
   const parent = await kvraft(["doctor", cluster.folder]);
   expect(parent.code).toBe(2);
-  expect(parent.stderr).toContain("it is no node's data folder");
+  expect(parent.stderr).toContain("it is no node's data directory");
 });

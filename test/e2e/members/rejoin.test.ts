@@ -95,7 +95,7 @@ test("ten folders are wiped or damaged in turn, under load, and no acknowledged 
   );
   expect(await client.count({ prefix: "load/" })).toBe(acknowledged.length);
   expect(existsSync(join(cluster.dataDir(0), "set-aside", "identity"))).toBe(true);
-  expect((await cluster.cli(["status"])).stdout).toContain("had lost its data folder, and rejoined at");
+  expect((await cluster.cli(["status"])).stdout).toContain("had lost its data directory, and rejoined at");
   expect((await cluster.cli(["form"])).stdout).toContain("exists already; nothing has changed");
   process.stdout.write(`${acknowledged.length} writes were acknowledged during ten losses\n`);
 }, 300_000);

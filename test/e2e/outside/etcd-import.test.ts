@@ -89,7 +89,7 @@ test("three restored folders form their cluster only with the same content, alth
     cluster.restart(index);
     await logged("to do with fewer");
   }
-  await logged("the data folders differ");
+  await logged("the data directories differ");
   await cluster.kill9(2);
   await restore(cluster, 2);
   cluster.restart(2);

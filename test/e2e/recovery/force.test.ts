@@ -76,7 +76,7 @@ test("on an empty directory and a cluster of one, the flag changes nothing, and 
   const [member] = planMembers(["a"]);
   const ids = new Set();
   for (const [flags, words] of [
-    [forced, "changes nothing, because the data folder has no cluster"],
+    [forced, "changes nothing, because the data directory has no cluster"],
     [forced, "start once without it"],
     [{}, "ready"],
     [forced, "changes nothing, because this is the only member"],

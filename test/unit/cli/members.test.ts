@@ -162,7 +162,7 @@ describe("member promote", () => {
       out: "",
       err:
         "kvraft: Cannot promote 127.0.0.1:5004: it is not a member of cluster 00000000000000c1 (members: 127.0.0.1:5001, " +
-        "127.0.0.1:5002, 127.0.0.1:5003); to add a new server, start it with an empty data folder: " +
+        "127.0.0.1:5002, 127.0.0.1:5003); to add a new server, start it with an empty data directory: " +
         "kvraft server CONFIG --join 127.0.0.1:5001\n",
     });
   });
