@@ -109,7 +109,7 @@ export class BackupReader {
       if (!isRow || !isCount(created) || !isCount(modified) || !isCount(count))
         throw this.#damaged("a row has a value of another type");
       if (created < 1 || count < 1 || created > modified || modified > this.backup.revision)
-        throw this.#damaged("a row has a life that no key can have");
+        throw this.#damaged("a key has an invalid create revision, mod revision or version");
       yield withLifetime(
         { key, value, created, modified, count },
         this.#lifetimeOf(lease ?? undefined, expires ?? undefined),

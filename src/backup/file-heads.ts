@@ -81,7 +81,7 @@ export class FileHeads {
     const start = await storage.readStart(name, backupStartBytes);
     if (start === undefined) return missing;
     const found = readBackupStart(start.bytes);
-    if (found === undefined) throw new DecodeError("it does not begin as a backup");
+    if (found === undefined) throw new DecodeError("the file does not begin with the header of a backup");
     if (start.total < found.bytes) throw new DecodeError("it is cut short");
     const { fields } = found;
     const { createdAt, clusterId, revision, index, term, level, clockMs } = backupOf(

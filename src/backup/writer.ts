@@ -39,7 +39,7 @@ export function decodeWriter(text: string): Writer {
   const { host, parents = [], incarnation = "", atFork = writer } = writer;
   if (isWriterList(writer) && isWriterList(atFork) && areTexts([host, incarnation]) && areTexts(parents))
     return writer as Writer;
-  throw new DecodeError("the note of its writer is damaged");
+  throw new DecodeError("the record of which server wrote the backup is corrupt");
 }
 
 /** Whether the cluster of `later` has committed the id of `writer`. Undefined if `later` cannot tell. */

@@ -145,7 +145,7 @@ export function checkHead(reader: ByteReader): void {
 
 export function checkTime(timeMs: number): number {
   if (timeMs <= commandTimeMsMax) return timeMs;
-  throw new DecodeError(`a command has the time ${timeMs}, which no clock shows`);
+  throw new DecodeError(`a command has the invalid timestamp ${timeMs}`);
 }
 
 function checkStamp(sequence: number, acknowledged: number): void {

@@ -425,7 +425,9 @@ function encodedTypeOf(command: LogCommand): EncodedType {
 
 function checkType(type: EncodedType, level: FeatureLevel): void {
   if (typeLevels[type] !== level)
-    throw new DecodeError(`a command with operations of level ${level} has the type ${typeNumbers[type]}`);
+    throw new DecodeError(
+      `a command's type number ${typeNumbers[type]} does not match the feature level ${level} of its operations`,
+    );
 }
 
 function decodeType(reader: ByteReader): EncodedType {

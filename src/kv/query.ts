@@ -79,7 +79,7 @@ export function decodeQuery(reader: ByteReader): Query {
   const [reads, order] = [kinds[reader.u8()], reader.u8()];
   const sortBy = orders[order & ~descendingFlag];
   if (reads === undefined || sortBy === undefined)
-    throw new DecodeError("a query reads or sorts in an unknown way");
+    throw new DecodeError("a query has an unknown read mode or sort order");
   const range = decodeRange(reader);
   const numbers = Object.fromEntries(numberFields.map((field) => [field, reader.varint()]));
   return queryOf(range, { reads, sortBy, isDescending: order >= descendingFlag, ...numbers });

@@ -124,14 +124,14 @@ export function decodeRangeRead(reader: ByteReader): RangeRead {
   if (reader.remaining > rangeReadBytesMax)
     throw new DecodeError(`a read has ${reader.remaining} bytes, at most ${rangeReadBytesMax} are allowed`);
   const reads = kinds[reader.u8()];
-  if (reads === undefined) throw new DecodeError("a range is read in an unknown way");
+  if (reads === undefined) throw new DecodeError("a read of a range has an unknown mode");
   const flags = reader.u8();
   if ((flags & ~(reverseFlag | listFlag | (reads === "versions" ? originsFlag : 0))) !== 0)
     throw new DecodeError(`a read of a range has the unknown flags ${flags}`);
   const [revision, limit, bytesMax] = [reader.varint(), reader.varint(), reader.varint()];
   const keys = (flags & listFlag) === 0 ? decodeRange(reader) : decodeKeys(reader);
   if (reads === "versions" && !(isList(keys) && keys.length === 1))
-    throw new DecodeError("versions are read of exactly one key");
+    throw new DecodeError("a read of versions must name exactly one key");
   if (isAboutLeases({ reads }) && flags + revision + limit > 0)
     throw new DecodeError("leases are read forward, as a range of the present state, and without a limit");
   const read = { reads, isReverse: (flags & reverseFlag) !== 0, revision, limit, bytesMax, keys };
@@ -147,7 +147,7 @@ function decodeCursor(reader: ByteReader, flags: number, newest: number): Change
     reader.varint(),
   ];
   if (flags !== 0 || revision > newest || part > 0xffff_ffff)
-    throw new DecodeError("changes are read of a range, and go on before their revision");
+    throw new DecodeError("a read of changes needs a key range, and a continuation before its revision");
   return { after, keysMax, ...(revision > 0 && { before: { revision, part } }) };
 }
 

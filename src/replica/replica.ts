@@ -294,7 +294,7 @@ export class Replica {
     // folder as corrupt. Anyone can connect to this node and claim to be a member, so accept a hash only on a connection
     // that this node has opened.
     if (frame.method === method.stateHash && side === "accepted")
-      throw new DecodeError("a hash is believed only where this node has dialled");
+      throw new DecodeError("a state hash is accepted only on a connection that this node has opened");
     if (!this.boots.isAdmitted(from, bootId)) return;
     if (frame.method === method.stateHash) return this.#corruptionCheck.heard(from, frame.reader());
     if (frame.method === method.logFull) {

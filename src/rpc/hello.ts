@@ -224,7 +224,9 @@ export function decodeHello(input: ByteReader): Hello {
   const versionMin = input.u8();
   const versionMax = input.u8();
   if (versionMin > versionMax)
-    throw new DecodeError(`the hello's versions ${versionMin} to ${versionMax} are none`);
+    throw new DecodeError(
+      `the handshake's protocol versions ${versionMin} to ${versionMax} are an empty range`,
+    );
   const role = roles[input.u8()];
   const purpose = purposes[input.u8()];
   if (role === undefined || role === "") throw new DecodeError("the hello has an unknown role");
@@ -272,7 +274,7 @@ export function decodeHelloReply(input: ByteReader): HelloReply {
     keyBytesMax: input.u32(),
     valueBytesMax: input.u32(),
   };
-  if (reply.timeMs > timeMsMax) throw new DecodeError("the hello's answer has a time that no clock shows");
+  if (reply.timeMs > timeMsMax) throw new DecodeError("the hello's answer has an invalid timestamp");
   const { text, leader, bootId, servers, start } = readFields(input);
   return { ...reply, text, leader, bootId, servers, ...(start && { start }) };
 }

@@ -86,7 +86,7 @@ export class PortGuard<Context> {
   problemOfProof(connection: Connection<Context>, frame: Frame): string | undefined {
     const exchange = this.#exchanges.get(connection);
     if (exchange === undefined || frame.kind !== frameKind.hello || frame.method !== method.proof)
-      throw new DecodeError("the frame after the challenge is no proof");
+      throw new DecodeError("the peer did not answer the cluster key challenge with a proof");
     const message = dialMessage(exchange);
     connection.key = this.#security.keys?.all.find((key) => key.hasSigned(message, frame.body()));
     if (connection.key !== undefined) return undefined;

@@ -153,7 +153,7 @@ export function decodeRefusal(reader: ByteReader): Refusal {
     text: printableQuote(reader.text(refusalTextBytesMax)),
   };
   const timeMs = reader.varint();
-  if (timeMs > timeMsMax) throw new DecodeError("a refusal has a time that no clock shows");
+  if (timeMs > timeMsMax) throw new DecodeError("a refusal has an invalid timestamp");
   const oldest = (flags & 4) === 0 ? {} : { oldestRevision: reader.varint() };
   const reason = (flags & 8) === 0 ? undefined : reasons[reader.u8()];
   return { ...refusal, ...(timeMs === 0 ? {} : { timeMs }), ...oldest, ...(reason && { reason }) };

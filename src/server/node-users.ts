@@ -89,7 +89,7 @@ export class NodeUsers {
     this.#owesWarning = false;
     this.#options.log(
       "warn",
-      "Users are on, but anybody can get around them by connecting as a server; " +
+      "Authentication is enabled, but anybody can bypass it by connecting as a server; " +
         worded(advice.authenticatePeers, this.#options.config.dialect),
     );
   }

@@ -92,9 +92,10 @@ export class Probing extends LeaderTask {
     if (promotedBy !== attempt)
       throw new SourceError(
         "halted",
-        `This cluster is fenced, and cannot follow ${this.#address}, which has not taken over by that promotion. If it ` +
-          `was aborted, the standby ${other?.address} lifts the fence as soon as it reaches this cluster. If another ` +
-          'cluster is the primary, seed this one again from it. If none is, run "kvraft standby promote --force" here',
+        `This cluster is fenced, and cannot follow ${this.#address}, which is not the cluster whose promotion fenced it. ` +
+          `If that promotion was aborted, the standby ${other?.address} lifts the fence as soon as it reaches this cluster. ` +
+          "If another cluster is the primary, seed this one again from it. " +
+          'If none is, run "kvraft standby promote --force" here',
       );
     const source = { kind: "kvraft", clusterId, address: this.#address } as const;
     if (role !== "primary") return this.report(undefined);

@@ -199,7 +199,7 @@ function readUrls(reader: ByteReader, areValid: (urls: string[]) => boolean): st
   const text = reader.remaining > 0 ? reader.text(memberUrlsMax * addressBytesMax) : "";
   if (text === "") return undefined;
   const urls = text.split(" ");
-  if (!areValid(urls)) throw new DecodeError("its URLs are none");
+  if (!areValid(urls)) throw new DecodeError("its URLs are invalid");
   return urls;
 }
 

@@ -117,7 +117,7 @@ export function* changesOfIncrement({ blocks, after, revision: last }: Increment
         ("key" in change && revision === after) ||
         (change.kind === "put" && change.record.modified !== revision)
       )
-        throw new DecodeError("a key lies outside of its revision");
+        throw new DecodeError("a key in an incremental backup belongs to no revision of that file");
       yield change;
     }
   if (revision !== last) throw new DecodeError(`it ends at revision ${revision}, and not at ${last}`);

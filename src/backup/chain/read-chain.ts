@@ -31,11 +31,12 @@ export function* fetchAhead(
 
 /** Like `decodeIncrement`, but also throws DecodeError if the content is gone, or is not what the name says. */
 export function decodeListed(listed: IncrementName, bytes: Bytes | undefined): Increment {
-  if (bytes === undefined) throw new DecodeError("it was removed meanwhile, perhaps by rotation");
+  if (bytes === undefined)
+    throw new DecodeError("the file was removed meanwhile, perhaps by the retention policy");
   const increment = decodeIncrement(bytes);
   const isNamed = (["number", "revision", "timeMs"] as const).every(
     (field) => increment[field] === listed[field],
   );
   if (isNamed && shortChecksum(increment.checksum) === listed.checksum) return increment;
-  throw new DecodeError("it has the content of another increment");
+  throw new DecodeError("the file's content is that of another incremental backup than its name says");
 }

@@ -85,7 +85,7 @@ export class JobProcesses {
   #start(task: HelperTask, answer?: (question: unknown) => Promise<unknown>): Helper {
     if (this.#helpers.get(task.kind)?.hasExited === false)
       throw new Error(
-        `the process of the last attempt cannot be ended; check whether ${task.setup.settings.to} hangs`,
+        `the process of the last backup attempt cannot be killed; check whether ${task.setup.settings.to} hangs`,
       );
     const helper = startHelper({
       argument: "--backup-job",

@@ -53,7 +53,7 @@ export class StorageOwnership {
 
   get cluster(): ClusterName {
     const { cluster } = this.#parts.source;
-    if (cluster === undefined) throw new Error("this server is no member now");
+    if (cluster === undefined) throw new Error("this server is not a member of a cluster now");
     return cluster;
   }
 

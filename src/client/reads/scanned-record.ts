@@ -265,5 +265,5 @@ function readVersionRow(payload: ByteReader, mark: number): KeyVersion {
 }
 
 function unknownMark(mark: number): DecodeError {
-  return new DecodeError(`a page has a row with the unknown mark ${mark}`);
+  return new DecodeError(`a page has a row with the unknown tag ${mark}`);
 }

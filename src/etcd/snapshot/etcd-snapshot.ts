@@ -252,7 +252,7 @@ export class EtcdSnapshot {
         version > revision << 16n ||
         version >= numberMax
       )
-        throw new DecodeError("a row has a life that no key can have");
+        throw new DecodeError("a key has an invalid create revision, mod revision or version");
       else
         this.#keys.set(key, [
           place.at,

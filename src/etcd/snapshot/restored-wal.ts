@@ -62,7 +62,7 @@ function readRecords(file: ReadableFile): RestoredWal | "used" {
   }
   const place = members.findIndex(({ nodeId }) => nodeId === hexOf(ids?.nodeId ?? 0n));
   if (!isComplete || ids === undefined || place < 0)
-    throw new DecodeError("it is not that of a finished restore");
+    throw new DecodeError("the WAL is not one that a finished etcdutl snapshot restore leaves");
   return { clusterId: hexOf(ids.clusterId), members, place };
 }
 

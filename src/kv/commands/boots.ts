@@ -53,7 +53,7 @@ function bootsOrStop(data: Bytes): Map<string, BootRow> {
     if (!(error instanceof DecodeError)) throw error;
     throw new KvraftError(
       "FORMAT",
-      `Cannot apply a command about boots: ${error.message}; upgrade this node`,
+      `Cannot apply a command that records a member's restart: ${error.message}; upgrade this node`,
     );
   }
 }

@@ -72,7 +72,7 @@ export function decodeStateChange(reader: ByteReader): StateChange {
 function readPut(reader: ByteReader): KeyPut {
   const [key, record] = [reader.bytes(), decodeKeyRecord(reader)];
   if (record.created < 1 || record.count < 1 || record.created > record.modified)
-    throw new DecodeError("a key has a life that no key can have");
+    throw new DecodeError("a key has an invalid create revision, mod revision or version");
   return { kind: "put", key, record, ttlMs: readTtl(reader), isPinned: reader.u8() !== 0 };
 }
 
@@ -86,7 +86,8 @@ function readUsers(reader: ByteReader): PlainRow[] {
   const rows: PlainRow[] = [];
   for (let count = reader.varint(); count > 0; count--) {
     const [key, value] = [reader.bytes(), reader.bytes()];
-    if (decodeUserRow(key, value).kind === "keys") throw new DecodeError("it has keys that sign tokens");
+    if (decodeUserRow(key, value).kind === "keys")
+      throw new DecodeError("the copied users include token signing keys, which a source never sends");
     rows.push({ key, value });
   }
   return rows;

@@ -112,11 +112,10 @@ export function encodeOrder(writer: ByteWriter, order: WatchOrder): void {
 export function decodeOrders(reader: ByteReader): WatchOrder[] {
   const orders: WatchOrder[] = [];
   while (reader.remaining > 0) {
-    if (orders.length === ordersMax)
-      throw new DecodeError(`it has more than ${ordersMax} orders for watches`);
+    if (orders.length === ordersMax) throw new DecodeError(`it has more than ${ordersMax} watch requests`);
     const number = reader.u8();
     const type = orderTypes[number];
-    if (type === undefined) throw new DecodeError(`an order for a watch has the unknown type ${number}`);
+    if (type === undefined) throw new DecodeError(`a watch request has the unknown type ${number}`);
     const id = reader.varint();
     if (type === "open") orders.push({ type, id, from: reader.varint(), selection: decodeSelection(reader) });
     else orders.push({ type, id });

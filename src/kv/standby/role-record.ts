@@ -102,6 +102,7 @@ export function decodeOtherCluster(reader: ByteReader): OtherCluster {
 
 function wordOf<Word>(words: readonly Word[], reader: ByteReader): Word {
   const word = words[reader.u8()];
-  if (word === undefined) throw new DecodeError("a role has a part of an unknown kind");
+  if (word === undefined)
+    throw new DecodeError("the record of the cluster's standby role has a section of an unknown type");
   return word;
 }

@@ -395,6 +395,6 @@ function decodeFlags(reader: ByteReader, known: number): number {
 
 function decodeReads(reader: ByteReader): number {
   const number = reader.u8();
-  if (number >= reads.length) throw new DecodeError(`a range is read in the unknown way ${number}`);
+  if (number >= reads.length) throw new DecodeError(`a read of a range has the unknown mode ${number}`);
   return number;
 }

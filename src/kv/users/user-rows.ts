@@ -124,6 +124,6 @@ export function decodeUserRow(key: Bytes, value: Bytes): UserRow {
         keys: rest(() => ({ madeAtMs: reader.varint(), secret: reader.raw(secretBytes) })),
       };
     default:
-      throw new DecodeError("a row about users is of an unknown kind");
+      throw new DecodeError("a stored record of users and roles has an unknown type");
   }
 }

@@ -70,7 +70,7 @@ export function readHead(bytes: Bytes, row: ShownRow): void {
   let [length, scale] = [0, 1];
   for (let at = row.valueStart; at < row.valueEnd; at++, scale *= 128) length += (bytes[at]! & 0x7f) * scale;
   if (scale === 1 || !Number.isSafeInteger(length))
-    throw new DecodeError("a head lacks the length of its value");
+    throw new DecodeError("a row's header lacks the length of its value");
   row.valueBytes = length;
   row.valueEnd = row.valueStart;
 }

@@ -146,7 +146,7 @@ function decodeBody(reader: ByteReader): BootMessage {
     case "refused":
       return { kind, text: printable(reader.text(helloTextBytesMax)) };
     default:
-      throw new DecodeError("a message about boots has an unknown kind");
+      throw new DecodeError("a peer's message about server restarts has an unknown type");
   }
 }
 

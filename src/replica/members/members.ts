@@ -97,7 +97,8 @@ export function writeMembers(writer: ByteWriter, members: Members): void {
 
 export function readMembers(reader: ByteReader): Members {
   const found = reader.u8();
-  if (found !== version) throw new DecodeError(`the members have version ${found}, ${version} is known`);
+  if (found !== version)
+    throw new DecodeError(`the member list has format version ${found}, ${version} is known`);
   const list: Member[] = [];
   for (let count = reader.varint(); count > 0; count--) {
     const record = readMemberRecord(reader);

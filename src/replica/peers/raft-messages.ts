@@ -209,7 +209,7 @@ function readEntries(reader: ByteReader, prev: EntryId, envelope: Envelope): Ent
     if (index !== wanted || index > indexMax)
       throw new DecodeError(`a message has entry ${index} where entry ${wanted} belongs`);
     if (term < termBefore || term > envelope.term)
-      throw new DecodeError("an entry's term does not fit into its log");
+      throw new DecodeError("an entry's term is out of order with the terms of its message");
     termBefore = term;
     bytes += data.length;
     entries.push({ kind, term, index, data });
@@ -244,8 +244,7 @@ function readIndex(reader: ByteReader): number {
 
 function readTime(reader: ByteReader): number | undefined {
   const timeMs = reader.varint();
-  if (timeMs > commandTimeMsMax)
-    throw new DecodeError(`a message has the time ${timeMs}, which no clock shows`);
+  if (timeMs > commandTimeMsMax) throw new DecodeError(`a Raft message has the invalid timestamp ${timeMs}`);
   return timeMs === 0 ? undefined : timeMs;
 }
 

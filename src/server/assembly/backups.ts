@@ -217,7 +217,7 @@ class BackupWork {
   get #member(): MemberServices {
     const { member } = this.#server.gateway;
     if (this.#isStopped || member?.changes.cluster === undefined)
-      throw new Error("this server is no member now");
+      throw new Error("this server is not a member of a cluster now");
     return member;
   }
 

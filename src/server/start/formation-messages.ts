@@ -131,7 +131,8 @@ export function decodeFormReply(reader: ByteReader): FormReply {
   const nodeId = reader.id() as NodeId;
   const backup = reader.text(checksumBytesMax);
   const state = states[reader.u8()];
-  if (state === undefined) throw new DecodeError("a server is in an unknown state of formation");
+  if (state === undefined)
+    throw new DecodeError("a bootstrap message has an unknown value for its sender's state");
   const reply = { place, nodeId, backup, state, clusterId: reader.id() };
   const accepted = reader.u8() !== 0;
   const [text, level] = [reader.text(textBytesMax), reader.u16()];

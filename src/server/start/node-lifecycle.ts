@@ -449,7 +449,7 @@ export class NodeLifecycle {
       for (const absent of isSeeded(identity) ? [] : identity.members.reserved)
         log(
           "warn",
-          `${titleOf(absent)} was absent, and joins when it comes; until then the cluster bears fewer failures`,
+          `${titleOf(absent)} was absent, and joins when it comes; until then the cluster tolerates fewer failures`,
         );
       this.#startNode(identity);
     });

@@ -76,7 +76,7 @@ function openPorts({ env, config, log }: Preparing, security: ServerSecurity): S
       },
       frame: (connection, frame) => {
         if (frame.kind !== frameKind.request || frame.method !== method.form)
-          throw new DecodeError("a form connection does not carry frames of this kind");
+          throw new DecodeError("a connection for the cluster's bootstrap got a frame of another protocol");
         sendFormReply(connection, frame, reply);
       },
       closed: () => {},

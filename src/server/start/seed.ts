@@ -196,7 +196,7 @@ export class Seed {
         this.#env.collect?.();
       if (writer.length > 0) yield writer.take();
     }
-    if (!hasMeta) throw new DecodeError("it has no record of its revision");
+    if (!hasMeta) throw new DecodeError("the source's snapshot has no record of its revision");
     const problem = openPortProblemOf(this.#config, usersAreOn);
     if (problem !== undefined) throw new KvraftError("CONFIG", problem);
   }

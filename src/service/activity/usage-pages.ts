@@ -37,7 +37,10 @@ export class UsagePages {
   async page(caller: AsyncCaller, request: UsageRequest): Promise<UsagePage> {
     await this.#db.catchUp(caller);
     if (this.#waiting >= waitingMax)
-      throw new ServiceError("ErrBusy", "Too many clients measure the space; try again in a moment");
+      throw new ServiceError(
+        "ErrBusy",
+        "Too many clients ask for the disk usage (du); try again in a moment",
+      );
     this.#waiting++;
     const untilMs = this.#clock.monotonicMs() + pageMsMax;
     const page = this.#last.then(() =>

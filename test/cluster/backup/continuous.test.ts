@@ -85,7 +85,7 @@ test("a missing, damaged or foreign increment ends a restore with the last momen
   const cases = [
     ["checksum fails", () => writeFileSync(path, whole.subarray(0, -1))],
     ["checksum fails", () => writeFileSync(path, "")],
-    ["content of another", () => writeFileSync(path, readFileSync(other.paths[2]))],
+    ["that of another incremental backup", () => writeFileSync(path, readFileSync(other.paths[2]))],
     ["increment 3 of .* is missing", () => rmSync(path)],
     ["another chain", () => [rmSync(paths[3]), renameSync(other.paths[2], disguised)]],
   ];

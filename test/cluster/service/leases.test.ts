@@ -221,7 +221,7 @@ test("bad times, ids and renewals are refused with the reason, and append nothin
   ]);
   for (const [command, text] of [
     ...badTimes.map((operation) => [commandOf([operation]), "wanted 10 ms to 10 years"] as const),
-    [commandOf([put("a", { expiry: { atMs: Number.MAX_SAFE_INTEGER } })]), "no clock shows"],
+    [commandOf([put("a", { expiry: { atMs: Number.MAX_SAFE_INTEGER } })]), "invalid timestamp"],
     [commandOf([grant(leaseId(0), 1_000)]), "stands for no lease"],
     [renewCommand([]), "0 bytes of ids"],
     [renewCommand(new Array(renewalsMax + 1).fill(lease)), `more than ${renewalsMax} leases`],

@@ -165,7 +165,7 @@ test("a peer that skips its proof, or never sends it, is dropped", async () => {
   const hello = fromDialler.seen[0]!;
   const silent = new Tap(world, 7001).send(hello);
   new Tap(world, 7001).send(hello, [frameKind.request, method.form, new Uint8Array()]);
-  await logs(world.leader!, "the frame after the challenge is no proof");
+  await logs(world.leader!, "did not answer the cluster key challenge with a proof");
   await world.until(() => silent.isClosed, "the silent peer is dropped", helloTimeoutMs + 100);
 });
 

@@ -270,7 +270,7 @@ test("impossible rows are reported before the checksum is compared", () => {
     const database = new Database(path);
     database.run(change);
     database.close();
-    expect(() => check(path)).toThrow("a row has a life that no key can have");
+    expect(() => check(path)).toThrow("a key has an invalid create revision, mod revision or version");
   }
 });
 

@@ -77,5 +77,8 @@ test("the first pages of a backup tell its writer, also the largest one, unless 
   expect(await head()).toMatchObject({ writer, revision: 100, timeMs: nowMs, checksum: result.checksum });
   const bytes = readFileSync(`${to}/${made}`);
   writeFileSync(`${to}/${made}`, bytes.with(bytes.indexOf(writer.id), 0x62));
-  expect(await head()).toEqual({ errorKind: "damaged", problem: "the note of its writer is damaged" });
+  expect(await head()).toEqual({
+    errorKind: "damaged",
+    problem: "the record of which server wrote the backup is corrupt",
+  });
 });

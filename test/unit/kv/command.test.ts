@@ -90,9 +90,7 @@ test("the leader writes its time and the author into the head, and nothing else"
 });
 
 test("an impossible time is refused, because the time of the log could never go back from it", () => {
-  expect(() => decodeCommand(encode({ ...put, timeMs: commandTimeMsMax + 1 }))).toThrow(
-    "which no clock shows",
-  );
+  expect(() => decodeCommand(encode({ ...put, timeMs: commandTimeMsMax + 1 }))).toThrow("invalid timestamp");
 });
 
 test("a command that is cut off anywhere is refused, and so are bytes after a command", () => {

@@ -62,7 +62,7 @@ test("a transaction with leases or expiry cannot pass as one of level 2", () => 
     expect([levelOfType(bytes), levelOf(decodeCommand(bytes))]).toEqual([level, level]);
     bytes[1] = level === 3 ? 5 : 8;
     for (const read of [decodeCommand, checkCommand])
-      expect(() => read(bytes)).toThrow(/operations of level \d has the type/);
+      expect(() => read(bytes)).toThrow(/does not match the feature level \d of its operations/);
   }
 });
 
