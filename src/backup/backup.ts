@@ -35,9 +35,12 @@ export interface Backup {
   readonly createdAt: string;
   /** The version of the program that wrote the backup. */
   readonly version: string;
-  /** Returns the events of `revision`, or none if they are unknown. Only the source has them: the file does not. */
+  /**
+   * Returns the events of `revision`, or none if they are unknown. They come from the live state; a backup file does not
+   * store them.
+   */
   readonly lastEvents?: () => readonly LastEvent[];
-  /** Only the state of a forced new cluster keeps its role. No file has one. */
+  /** The cluster's standby role. Only a quorum recovery sets it; a backup file never stores it. */
   readonly standby?: StandbyMeta | undefined;
 }
 

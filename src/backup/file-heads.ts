@@ -19,7 +19,7 @@ export interface FileHead
   readonly errorKind?: undefined;
   readonly checksum: string;
   readonly writer?: Writer | undefined;
-  /** Only a full backup has it. */
+  /** The cluster id. Only a full backup stores it. */
   readonly clusterId?: string;
 }
 

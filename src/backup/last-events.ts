@@ -35,7 +35,7 @@ export class LastEventRows {
     this.#rows.push({ place, row: copyBytes(value) });
   }
 
-  /** `last` is the revision of the state. Returns no event if its history begins after that. */
+  /** Returns the events of the state's revision `last`, or none if the history begins after that revision. */
   eventsOf(last: number): LastEvent[] {
     return this.#rows
       .flatMap((row) => [...eventsIn(row)])
@@ -44,7 +44,10 @@ export class LastEventRows {
   }
 }
 
-/** Yields the rows of a history that has only this revision. They are so old that no later event is added to them. */
+/**
+ * Encodes `events` as the store's history rows for `revision`. The rows get the timestamp 0, so that the state machine
+ * treats them as old, and never appends later events to them.
+ */
 export function* eventRowsOf(revision: number, events: readonly LastEvent[]): Generator<Row> {
   const row = new ByteWriter();
   let part = 0;

@@ -111,12 +111,15 @@ export async function chainsBeside(storage: BackupStorage, name: string): Promis
   const files = await storage.list();
   if (parseIncrementName(name) !== undefined) return (await listBackups(storage, true)).chains;
   const origin = parseBackupName(name) ?? (await readOrigin(storage, name, files));
-  // A copy takes the place of its original.
+  // If the named file is a renamed copy of an automatic backup, it replaces that backup in the chain.
   const others = files.filter((file) => file.name !== (origin && formatBackupName(origin)));
   return chainsOf([...others, { name, bytes: 0, origin }]);
 }
 
-/** Only automatic backups tell an incarnation. Another file gets that of its cluster's last automatic one before it. */
+/**
+ * Reads the cluster and moment of a backup from the file. Only automatic backups record an incarnation, so any other file
+ * gets that of its cluster's last automatic backup before it.
+ */
 async function readOrigin(
   storage: BackupStorage,
   name: string,

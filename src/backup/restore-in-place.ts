@@ -8,7 +8,10 @@ import { eventRowsOf } from "./last-events.ts";
 import { restoredLease, restoredMeta } from "./restored-state.ts";
 import { kindOfRow, userByte } from "./state-row.ts";
 
-/** The first bytes of the rows that stay, and may be many. Merges drop the events, as after any compaction. */
+/**
+ * The key prefixes of the store's rows that a restore leaves unchanged. Later merges drop the old events, as after any
+ * compaction.
+ */
 const unchanged: ReadonlySet<number> = new Set([attachedPrefix, eventPrefix, userByte, expiryPrefix]);
 
 /** The history ends at `revision`. Yields after each row. Throws FORMAT for a row of an unknown kind. */
@@ -36,7 +39,8 @@ export function* restoreInPlace(
     rows.close();
   }
   const jumps = revision !== meta.revision;
-  // A search for a revision's row finds the last one before it. That must be none of the old cluster, whose times differ.
+  // Write a dummy history row just before the new revision. A lookup finds the last row before a revision, and must not find
+  // one of the old cluster, whose times differ.
   if (jumps && meta.level >= historyLevel)
     for (const { key, value } of eventRowsOf(revision - 1, [{ kind: "delete", key: emptyBytes }]))
       store.put(key, value, revision);

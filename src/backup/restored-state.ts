@@ -103,7 +103,7 @@ export function restoredMeta(
   return encodeMeta({
     ...empty,
     walkFrom,
-    // The stored parts of a revision are left out.
+    // A standby's partly received revision is not restored, so reset the count of its stored parts.
     standby: standby && { ...standby, progress: { ...standby.progress, parts: 0 } },
     level,
     revision,

@@ -29,7 +29,7 @@ export interface SaveOptions {
   readonly createdAt: string;
   /** The version of this program. */
   readonly version: string;
-  /** Only an automatic backup has one. */
+  /** Identifies the backup member that writes the file. Only an automatic backup has a writer. */
   readonly writer?: Writer | undefined;
   readonly progress: (progress: ExaminationProgress) => void;
 }

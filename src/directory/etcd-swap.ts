@@ -72,7 +72,7 @@ export function finishImport(disk: Disk, { dataDir, etcd }: SwapConfig): void {
   renameDurably(disk, importMark, imported);
 }
 
-/** Removes what an interrupted import has left. That of 0.7.0 lies beside `member`. */
+/** Removes what an interrupted import of etcd's data has left, including the files that 0.7.0 put beside `member`. */
 function removeEarlierImport(env: SwapEnv, dataDir: string): void {
   const { disk } = env;
   const { importMark, imported } = memberLayoutOf(dataDir);
@@ -82,6 +82,6 @@ function removeEarlierImport(env: SwapEnv, dataDir: string): void {
     Store.destroy(env, `${dataDir}/${names.store}`);
     removeDurably(disk, dataDir, [names.store, names.lock]);
   }
-  // It goes last, because it tells the next start that the rest is an import.
+  // Remove the identity last: it tells the next start that the other files belong to an unfinished import.
   removeDurably(disk, dataDir, [names.identity]);
 }

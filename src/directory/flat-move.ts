@@ -73,7 +73,7 @@ function reasonNotToMove(disk: Disk, config: ServerConfig): string | undefined {
     checkDataFolder(disk, config);
     return undefined;
   } catch (error) {
-    // The start reports it, or repairs it.
+    // Do not move a directory with an error. The start that follows reports the error, or repairs it.
     if (error instanceof KvraftError) return "no server can start on it as it is";
     throw error;
   }
@@ -85,7 +85,7 @@ function move(disk: Disk, dataDir: string): void {
   for (const folder of [dataDir, snap]) if (disk.exists(folder)) disk.syncFolder(folder);
   if (isFile(disk, member)) renameDurably(disk, member, moveMark);
   if (!disk.exists(member)) {
-    // A copy of an empty `member` would start as an empty database.
+    // Put a file into `member` before it gets its name, or a copy of the empty directory would start as an empty database.
     writeWalNote(disk, layoutBelow(newMember).wal);
     renameDurably(disk, newMember, member);
   }
@@ -104,7 +104,11 @@ function move(disk: Disk, dataDir: string): void {
   disk.syncFolder(dataDir);
 }
 
-/** Folders of `kvraft server` have no note either. So only a list of other servers shows that a wipe was meant. */
+/**
+ * Throws if an operator has removed `member` to wipe the server, but a flat directory's data remains. A directory of `kvraft
+ * server` has no `member` either, so only a list of servers that differs from the stored members shows that a wipe was
+ * meant.
+ */
 function checkNotWiped(env: Env, config: ServerConfig): void {
   const members = membersIn(env, config.dataDir);
   const stranger = config.servers

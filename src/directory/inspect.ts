@@ -14,7 +14,7 @@ import { layoutBelow, type MemberLayout, memberLayoutOf, names, namesWithRole, r
 import { readMark } from "./set-aside.ts";
 import { type OldIdentity, readOldIdentity } from "./version-0.1/old-identity.ts";
 
-/** Why no server may start, and the way out. */
+/** Why no server may start on the directory, and the remedy. */
 export interface Objection {
   readonly problem: string;
   readonly advice: string;
@@ -23,7 +23,7 @@ export interface Objection {
 /** What a data folder holds. */
 export type FolderContent =
   | { readonly kind: "empty" }
-  /** A crash has interrupted a force, or a rejoin, so the files of a node lie in two folders. */
+  /** A crash has interrupted a quorum recovery or a rejoin, so the node's files are split between two directories. */
   | { readonly kind: "swapping" }
   | { readonly kind: "setting aside"; readonly target: string }
   /** `waiting`: a server has started, and belongs to no cluster yet. */
@@ -38,12 +38,15 @@ export type DirectoryState = (
   | { readonly kind: "etcd" }
   /** A crash has interrupted the move to etcd's layout, or an import. */
   | { readonly kind: "moving" | "importing" }
-  /** It is another program's, or half of a member, or has two databases. */
+  /** The directory belongs to another program, holds only part of a member, or holds two databases. */
   | ({ readonly kind: "refused" } & Objection)
 ) & {
   /** The data folder, or where it will be. */
   readonly folder: string;
-  /** The folder is as `kind` says, but something around it shows that a person has meant another content. */
+  /**
+   * Set if the content matches `kind`, but other files suggest that the operator meant the server to start on different
+   * data.
+   */
   readonly objection?: Objection | undefined;
 };
 
@@ -111,7 +114,10 @@ const kinds = {
   joined: "member",
 } as const;
 
-/** Beside a file `db`, which a later restore has brought, the mark is only a leftover. */
+/**
+ * Whether an import of etcd's data was interrupted. If a later restore has brought a new file `db`, the marker is only a
+ * leftover.
+ */
 function isImportUnfinished(disk: Disk, { importMark, db }: MemberLayout): boolean {
   return disk.exists(importMark) && !isFile(disk, db);
 }
@@ -131,14 +137,14 @@ function hasLogOrStore(disk: Disk, folder: string): boolean {
   );
 }
 
-/** 0.7.0 imports beside `member`, and may have been interrupted. */
+/** Whether the directory holds an unfinished import by 0.7.0, which wrote its files beside `member`. */
 function isOfEarlierImport(disk: Disk, directory: string): boolean {
   const identity = readIdentity(disk, directory);
   return identity !== undefined && !isStarted(identity) && identity.origin?.founders !== undefined;
 }
 
 function objectionTo(disk: Disk, { member, db, wal }: MemberLayout): Objection | undefined {
-  // Only strangers are opened: closing a descriptor of LOCK would end the lock of a server in this process.
+  // Open only files with unknown names: closing a descriptor of LOCK would release the lock of a server in this process.
   const snapshot = disk
     .list(db)
     .find((name) => roleOf(name) === undefined && isSnapshot(disk, `${db}/${name}`));
@@ -190,7 +196,9 @@ function walFileIn(disk: Disk, folder: string): string | undefined {
   return name && `${folder}/${name}`;
 }
 
-/** `member` and `wal` may be fresh mounts. */
+/**
+ * Returns the first file below `folder`. Skips `lost+found`, because `member` and `wal` may be newly mounted file systems.
+ */
 function firstFileIn(disk: Disk, folder: string): string | undefined {
   for (const name of namesIn(disk, folder)) {
     if (name === names.lostAndFound) continue;

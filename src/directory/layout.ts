@@ -43,11 +43,11 @@ const table = {
   forceArriving: ["force-arriving", "swap"],
   setAside: ["set-aside", "old node"],
   setAsideLearner: ["set-aside-learner", "old node"],
-  /** The id of the forced cluster follows. */
+  /** The prefix of the directory that keeps the old files after a quorum recovery. The new cluster's id follows it. */
   beforeForce: ["before-force-", "old node"],
   lock: ["LOCK", "no data"],
   lostAndFound: ["lost+found", "no data"],
-  /** In a flat directory, a file of this name keeps etcd out: the note. */
+  /** In a flat directory, `member` is a text file, which keeps etcd from starting there. */
   member: ["member", "no data"],
 } as const satisfies Record<string, readonly [string, NameRole]>;
 
@@ -75,11 +75,11 @@ export interface MemberLayout {
   readonly newDb: string;
   /** A move makes this folder, which then becomes `member`. */
   readonly newMember: string;
-  /** The note has this name while a flat directory is being moved. */
+  /** The text file `member` of a flat directory has this name while the directory is being moved to etcd's layout. */
   readonly moveMark: string;
   /** etcd's file `db` has this name while an import takes its place. */
   readonly importMark: string;
-  /** And this name afterwards. */
+  /** etcd's file `db` has this name after the import. */
   readonly imported: string;
 }
 
@@ -91,7 +91,7 @@ export function memberLayoutOf(directory: string): MemberLayout {
   return layoutBelow(`${directory}/${names.member}`);
 }
 
-/** `member` may be a copy with another name. */
+/** Returns the paths of etcd's layout below `member`, which may also be a copy of that directory under another name. */
 export function layoutBelow(member: string): MemberLayout {
   const db = `${member}/snap/db`;
   return {

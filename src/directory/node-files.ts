@@ -32,7 +32,7 @@ export function moveNodeFiles(
 export function deleteNodeFiles(disk: Disk, folder: string): void {
   for (const part of parts) {
     for (const name of disk.list(folder + part)) disk.remove(`${folder}${part}/${name}`);
-    // Also when it is empty: a process that was killed here has left its removals unsynced.
+    // Sync even an empty directory: a process that was killed here may have left its removals unsynced.
     if (disk.exists(folder + part)) disk.syncFolder(folder + part);
   }
 }

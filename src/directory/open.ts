@@ -10,12 +10,15 @@ import { type DirectoryState, type EtcdLayoutSettings, inspectDirectory, inspect
 import { createDataFolder, layoutBelow, names, roleOf } from "./layout.ts";
 import { finishSettingAside, type RejoinMark, setAsideFolderOf } from "./set-aside.ts";
 
-/** Each is the verb of its errors. */
+/** Why a data directory is opened. The value is also the verb in error messages, as in "Cannot back up". */
 export type Purpose = "use" | "check" | "back up" | "restore into" | "mark";
 
 export interface OpenDirectory extends DiskLock, Disposable {
   readonly state: DirectoryState;
-  /** Throws LOCKED if a reader has found no file to lock, and a server has come since. Call it after the last read. */
+  /**
+   * Throws LOCKED if the directory had no lock file when it was opened, and a server has started since. Call it after the
+   * last read.
+   */
   confirm(): void;
 }
 
@@ -58,7 +61,7 @@ export function findFolder(
 /** Like `findFolder`, and locks the data folder. A server and a restore create it. A check and a backup write nothing. */
 export function openDirectory(disk: Disk, path: string, purpose: Purpose): OpenDirectory {
   const { folder } = findFolder(disk, path, purpose);
-  // A server is given its data folder, because only the start before it may import or move.
+  // A server must be given the resolved directory: only the step before its start may import data or change the layout.
   if (purpose === "use" && folder !== path) refuseEtcdFolder(disk, path, purpose);
   if (purpose === "use" || purpose === "restore into") createDataFolder(disk, folder);
   // A new LOCK would belong to this user, and could keep the server's user out.
@@ -82,7 +85,7 @@ export function openDirectory(disk: Disk, path: string, purpose: Purpose): OpenD
   }
 }
 
-/** For a step that changes the layout, and so has judged the directory itself. */
+/** Locks the directory without checking its content. For steps that change the layout, which do their own checks. */
 export function lockDataFolder(disk: Disk, folder: string, purpose: Purpose = "use"): DiskLock & Disposable {
   const lock = disk.lock(`${folder}/${names.lock}`);
   if (lock === undefined) throw lockedError(folder, purpose);
@@ -139,11 +142,11 @@ function refusalOf(disk: Disk, state: DirectoryState, purpose: Purpose): Refusal
   }
 }
 
-/** For a directory that has one data folder, with no step half done. */
+/** For each purpose, returns why the directory cannot be used. Expects one database, and no half-finished move or import. */
 const refusals: Record<Purpose, (disk: Disk, state: DirectoryState) => Refusal> = {
   use: (_, state) => {
     if (state.objection !== undefined) return { code: "FORMAT", ...state.objection };
-    // Damage passes, because a rejoin may mend it.
+    // Refuse only an unknown format. Corruption passes here, because a rejoin may repair it.
     if ("error" in state && state.error?.code === "FORMAT") return state.error;
     if (state.kind !== "restoring") return undefined;
     return {
@@ -208,14 +211,14 @@ function isReplaceable(disk: Disk, state: DirectoryState): boolean {
   const { folder } = state;
   if (disk.list(`${folder}/${names.log}`).length > 0) return false;
   if (state.kind === "restoring") return true;
-  // A folder with founders is the work of a server, which has imported or forced it.
+  // An earlier restore may be replaced, but not the result of an import or a quorum recovery, which lists founders.
   if (state.kind === "prepared") return state.identity.origin?.founders === undefined;
   const found = namesIn(disk, folder);
   if (state.kind === "empty")
     return found.every((name) => roleOf(name) === "no data" || name === `${names.identity}.new`);
   if (state.kind !== "waiting" || state.identity.state !== "alone" || state.identity.origin !== undefined)
     return false;
-  // Setting aside leaves the parts empty.
+  // Accept empty directories `log` and `store`, which remain after a rejoin has set their files aside.
   return found.every((name) =>
     roleOf(name) === "part" ? disk.list(`${folder}/${name}`).length === 0 : roleOf(name) !== undefined,
   );

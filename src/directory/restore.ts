@@ -70,7 +70,7 @@ interface Preparation {
   readonly revision: number;
   readonly place: number;
   readonly origin: Origin;
-  /** Gives the checksum of the origin, if that is known only after the last row. */
+  /** Returns the value for `origin.checksum`, if that is known only after the last row was written. */
   readonly lateChecksum?: () => string;
 }
 

@@ -19,7 +19,10 @@ export function beginSeed(env: Env, dataDir: string): string {
   return `${dataDir}/${names.scratch}`;
 }
 
-/** Call it when the identity that names the seed is durable. A mark that a power cut brings back does no harm then. */
+/**
+ * Removes the marker of a running seed. Call it once the identity that records the seed is durable, so that a marker which a
+ * power cut brings back does no harm.
+ */
 export function endSeed(disk: Disk, dataDir: string): void {
   disk.remove(`${dataDir}/${names.seeding}`);
 }

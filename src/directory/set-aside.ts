@@ -22,12 +22,12 @@ import { deleteNodeFiles, moveNodeFiles } from "./node-files.ts";
 export interface RejoinMark {
   readonly stage: "retired" | "unusable" | "clearing" | "moving" | "empty";
   readonly why: string;
-  /** Zeros while they are unknown. */
+  /** The ids of the lost member and of its cluster. All zeros while they are unknown. */
   readonly oldId: string;
   readonly clusterId: string;
   /** From `clearing` on. A learner's files have a folder of their own, so that they never replace those of a voter. */
   readonly folder?: typeof names.setAside | typeof names.setAsideLearner;
-  /** Whether all other voters hold what the files hold. */
+  /** Whether all other voters have the data in the set-aside files, so that these may be deleted to free space. */
   readonly isSpare?: boolean;
 }
 
@@ -56,7 +56,7 @@ export function removeMark(disk: Disk, dataDir: string): void {
 /** Does what a mark at `clearing` or `moving` has left to do. Returns the mark after that. */
 export function finishSettingAside(disk: Disk, dataDir: string): RejoinMark | undefined {
   const mark = readMark(disk, dataDir);
-  // A killed process may have left the mark unsynced. If a power cut set it back, moved files would be deleted.
+  // A killed process may have left the marker unsynced. If a power cut reverted it, the moved files would be deleted.
   if (mark !== undefined) disk.syncFolder(dataDir);
   if (mark?.stage !== "clearing" && mark?.stage !== "moving") return mark;
   assert(mark.folder !== undefined, "a mark names its folder from the approval on");

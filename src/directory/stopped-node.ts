@@ -34,7 +34,7 @@ import { OldStateMachine } from "./version-0.1/old-state-machine.ts";
 
 export interface StoppedNodeOptions {
   readonly env: Pick<Env, "disk" | "tables">;
-  /** The data folder. For `open`, also its data directory. */
+  /** The directory with the node's files. `open` also accepts a data directory in etcd's layout. */
   readonly folder: string;
   /** What an error says cannot be done with the folder. Default: "back up". */
   readonly action?: string;
@@ -205,7 +205,7 @@ export class StoppedNode {
     return newest === undefined ? noMembers : decodeLogMembers(newest, this.#options.folder);
   }
 
-  /** Call `replay` first. */
+  /** Returns the state's feature level, revision, lease time and standby role. Call `replay` first. */
   readMeta(): Pick<Backup, "level" | "revision" | "clockMs" | "standby"> {
     return readMeta(this.#store, this.#options.level);
   }
@@ -216,7 +216,7 @@ export class StoppedNode {
     this.#index = this.#target;
   }
 
-  /** Applies them to a copy of the store instead. Call it before `replay`. */
+  /** Applies the log entries that the store does not have yet to a copy of the store. Call it before `replay`. */
   replayOnCopy(copy: Store): Generator<ExaminationProgress> {
     return this.#replayOn(replayOf(new StateMachine(copy, this.#index, this.#options.level)));
   }

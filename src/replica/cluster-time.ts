@@ -30,7 +30,10 @@ const wallCheckEveryMs = 1_000;
  * clocks.
  */
 const wallOffMsMax = 100;
-/** An entry is applied after two durable writes: the one in flight, and its own. The third is a margin. */
+/**
+ * The number of durable writes that applying an entry may have to wait for: the one in flight, the entry's own, and one as a
+ * margin.
+ */
 const applyWrites = 3;
 
 export interface ClusterTimeOptions {
@@ -243,7 +246,10 @@ export class ClusterTime {
     return Math.floor(this.#leaseMs);
   }
 
-  /** Until this log entry is applied, the state's wall time may be far behind. Call `prepare` first. */
+  /**
+   * The log index of the last correction of the wall time. Until that entry is applied, the state machine's wall time may be
+   * far behind. Call `prepare` first.
+   */
   get correctedIndex(): number {
     return this.#correctedIndex;
   }

@@ -5,13 +5,16 @@ import type { Persister } from "../raftlog/persister.ts";
 import type { Driver } from "./driver.ts";
 import type { DiskSpace } from "./space/disk-space.ts";
 
-/** The log deletes one segment in a tick, after a short delay. It has finished when it has not shrunk for so many checks. */
+/**
+ * Log compaction counts as finished when the log has not shrunk for this many checks. It deletes only one segment per tick,
+ * after a short delay.
+ */
 const quietChecksMin = 12;
 const mebibyte = 1024 * 1024;
-/** For the log's new segment and the small files. */
+/** The extra free space that a defragmentation needs for a new log segment and for small files. */
 const reserveBytes = mebibyte / 4;
 
-/** Gets the reason if the defragmentation was refused. */
+/** Called when a defragmentation has ended, with the reason if it was refused. */
 export type Done = (problem?: string) => void;
 
 /** Frees the space of compacted revisions on request: a flush, a compaction of the whole store, and that of the log. */
@@ -23,7 +26,7 @@ export class Defragmentation {
   readonly #driver: Pick<Driver, "applied" | "sealUpTo" | "isInstalling" | "endSegment">;
   readonly #env: StoreEnv;
   readonly #space: Pick<DiskSpace, "freeBytes" | "measureAgain">;
-  /** Those that have asked since the present run began share the next one. */
+  /** The callbacks of the requests that arrived during the current defragmentation. They all share the next one. */
   readonly #waiting: Done[] = [];
   #run: Generator<undefined, void, undefined> | undefined;
 
@@ -79,7 +82,7 @@ export class Defragmentation {
     yield* this.#space.measureAgain();
     const { runs, spaceRatio } = this.#store.state;
     const keptBytes = this.#store.keptBytes(this.#env);
-    // A merge writes no garbage.
+    // Estimate the free space that the merge needs. Its output is at most the live data, because it drops the garbage.
     const mergeBytes = Math.min(mergeBytesOf(runs.runs) + keptBytes, runs.fileBytes / spaceRatio);
     const beforeMerge = this.#lackOfSpace(mergeBytes, keptBytes);
     if (beforeMerge !== undefined) return beforeMerge;

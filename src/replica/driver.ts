@@ -65,7 +65,7 @@ export interface DriverOwner {
 /** Gets the result of each applied command. That is the key-value service, in which the proposers wait. */
 export type Results = Pick<DriverOwner, "applied">;
 
-/** What answers requests. Its turn begins before that of the owner, and ends after it. */
+/** The service that answers requests. Its `turnBegins` is called before that of `DriverOwner`, and its `turnEnds` after. */
 export interface Answerer extends Pick<DriverOwner, "turnBegins" | "turnEnds"> {
   /**
    * Called when the reads that were registered with `readIndex(context)` may be answered: the log is now applied up to their
@@ -82,7 +82,7 @@ export interface DriverOptions {
   readonly store: Store;
   readonly compaction: LogCompaction;
   readonly tickMs: number;
-  /** See `Ticker`. */
+  /** An idle node wakes only once for this many ticks; see `Ticker`. */
   readonly restTicks: number;
   /** A node that avoids leading campaigns only after it has known no leader for this many ms. */
   readonly leaderlessMsMax: number;
@@ -99,11 +99,14 @@ export interface DriverOptions {
  * time for this turn of the event loop (`shareMs.apply`).
  */
 const applySliceBytesMax = 128 * 1024;
-/** The watches of a follower wait for the commit index. If no entries carry it there within this time, a heartbeat does. */
+/**
+ * A follower's watches wait for the new commit index. If no AppendEntries message carries that index to the follower within
+ * this many ms, the leader sends a heartbeat.
+ */
 const announceMs = 2;
 /**
- * After such a wait in vain, writes seem to come alone, so the commits of this many entries are announced at once. Doing so
- * always would cost a caller that writes without a pause a tenth more CPU time.
+ * When `announceMs` passes with no new entry, writes seem to be rare, so the leader announces the commits of the next this
+ * many entries at once. Always doing so would cost a tenth more CPU time under back-to-back writes.
  */
 const loneEntries = 32;
 /**
@@ -149,7 +152,7 @@ export class Driver {
   #results!: Results;
   #answerer!: Answerer;
   #announcement: Timer | undefined;
-  /** See `loneEntries`. */
+  /** Up to this log index, the leader announces each commit to the followers at once; see `loneEntries`. */
   #loneUpTo: Index = 0;
   #isScheduled = false;
   #isStopped = false;
@@ -227,7 +230,10 @@ export class Driver {
     this.schedule();
   }
 
-  /** Call this in the turn in which the driver is made. Both parts need the driver, so the constructor cannot take them. */
+  /**
+   * Sets the receiver of command results and the service that answers requests. Both need the driver, so the constructor
+   * cannot take them. Call this in the event loop iteration that creates the driver.
+   */
   serve(results: Results, answerer: Answerer): void {
     this.#results = results;
     this.#answerer = answerer;
@@ -366,8 +372,8 @@ export class Driver {
   }
 
   /**
-   * Leaves the store alone from now on, because it is damaged. The node still keeps its log and votes, so that the others
-   * keep their majority. It leads only if nobody else does, because its log may be the longest, and then hands over.
+   * Retires the node: it stops using its corrupt store. The node still keeps its log and votes, so that the cluster keeps
+   * its quorum. It leads only if nobody else does, because its log may be the longest, and then transfers the leadership.
    */
   retire(): void {
     this.#isRetired = true;
@@ -394,7 +400,7 @@ export class Driver {
     return this.#ticker.isResting;
   }
 
-  /** See `Ticker.workedAtMs`. */
+  /** The last time at which this process was certainly running, and not suspended; see `Ticker.workedAtMs`. */
   get workedAtMs(): number {
     return this.#ticker.workedAtMs;
   }
@@ -445,7 +451,8 @@ export class Driver {
       this.#raft.tick();
       this.#checkWriteRate();
       this.#evictEntries();
-      // A retired node sends no snapshot, so a voter that is behind can catch up with it only from its log.
+      // A retired node (one with a corrupt store) keeps its whole log: it sends no snapshot, so a lagging voter can catch up
+      // with it only from the log.
       if (!this.#isInstalling && !this.#isRetired) this.#options.compaction.tick();
     });
     this.schedule();
@@ -650,7 +657,7 @@ export class Driver {
    * A long command can pause before it is complete. This method then returns, and the next call continues that command.
    */
   #applySome(bytesMax: number): number {
-    // Damage that this meets is in the log, and must not count as damage of the store.
+    // Read the entries under `#guard`: corruption found here is in the log, and must not be reported as that of the store.
     if (this.#taken.length === 0) this.#guard(() => (this.#taken = this.#raft.takeCommitted(bytesMax)));
     const first = this.#next;
     while (this.#next < this.#taken.length && this.#apply(this.#taken[this.#next]!)) this.#next++;

@@ -20,7 +20,7 @@ export interface ExpirySweepOptions {
 
 /** One check searches at most this many rows. */
 const searchRowsMax = 4096;
-/** The pause between two passes is this long, plus `restMsPerRow` for each row that the last pass has read in vain. */
+/** The pause between two passes over the expiry index, in ms. Each row that the last pass kept adds `restMsPerRow`. */
 const restMs = 5_000;
 const restMsPerRow = 1;
 
@@ -56,7 +56,7 @@ export class ExpirySweep {
     try {
       this.#search();
     } catch (error) {
-      // A damaged block fails the reads of clients, which report it. The next pass tries again.
+      // Give up this pass at a corrupt block, and try again in the next. Clients' reads of that block report the corruption.
       if (!(error instanceof KvraftError)) throw error;
       this.#next = undefined;
     }

@@ -18,8 +18,8 @@ const usualCount = 256;
  */
 const backlogCountPerMs = 40;
 /**
- * The commands of clients wait for those before them in the log. So until this many ms after the last one, a backlog that
- * does not grow gets only commands of the usual size.
+ * Clients' commands wait behind `expire` commands in the log. So for this many ms after a client's command, the leader keeps
+ * `expire` commands at `usualCount` keys, unless the backlog of expired keys grows.
  */
 const sharedMs = 1_000;
 /**
@@ -69,9 +69,12 @@ export class Expiry {
   #countsBefore = { added: 0, freed: 0 };
   /** The index of the last applied `expire` command. */
   #appliedIndex = 0;
-  /** When other commands last lay between two `expire` commands of a backlog, on the lease clock. */
+  /** The last time, on the lease clock, at which other commands were applied between two `expire` commands of a backlog. */
   #sharedAtMs = Number.NEGATIVE_INFINITY;
-  /** The lease time of the last command of a client, and of the last one that found all earlier ones applied. */
+  /**
+   * The lease time of the last client command (`#lastCommandMs`), and of the last one that was proposed with all earlier
+   * ones already applied (`#busySinceMs`).
+   */
   #lastCommandMs = 0;
   #busySinceMs = 0;
 
@@ -92,8 +95,8 @@ export class Expiry {
   }
 
   /**
-   * The leader learns a deadline only when it applies the command that sets it, and the next deadline only when it applies
-   * `expire`. On slow disks each takes seconds, so it does not wait for that.
+   * Proposes an `expire` command every `slowApplyMs` while applying is slow, in case something has expired. The leader
+   * learns deadlines only by applying commands, which can take seconds on slow disks.
    */
   tick(): void {
     const { machine, time } = this.#options;
@@ -127,7 +130,7 @@ export class Expiry {
       this.#countsBefore = { added: expiringCount, freed: freedCount };
       return this.#propose(usualCount);
     }
-    // A backlog that gets few new keys ends at any pace, however late its last key is.
+    // Speed up only if new expiring keys keep arriving. Otherwise the backlog drains at any pace, however late its keys are.
     const isFed = 2 * (expiringCount - this.#countsBefore.added) > freedCount - this.#countsBefore.freed;
     const steps = isFed ? Math.floor((delayMs - this.#leastDelayMs) / delayStepMs) : 0;
     const urgent = Math.min(steps - 1, urgentCommandsMax);

@@ -13,7 +13,7 @@ import { isJoint } from "./members/membership.ts";
 import { titleOf } from "./members/profile.ts";
 import type { UpgradeWait } from "./upgrade-wait.ts";
 
-/** The leader asks the other members for their waits at most this often. */
+/** The leader asks the other members how long they have waited to finalize an upgrade at most once in this many ms. */
 const askEveryMs = 1_000;
 const finalizeCommand = '"kvraft upgrade finalize"';
 
@@ -23,7 +23,7 @@ export interface FeatureLevelRaiserOptions {
   readonly wait: Pick<UpgradeWait, "waitedMs" | "tick" | "reset" | "close">;
   /** The setting `upgrade.finalizeAfter`. Infinity for `never`. */
   readonly finalizeAfterMs: number;
-  /** Asks another member for its wait. Resolves with undefined if the member does not tell it. */
+  /** Asks another member how long it has waited to finalize the upgrade. Resolves with undefined if it does not say. */
   readonly askWait: (nodeId: NodeId) => Promise<MemberUpgradeStatus | undefined>;
   /** The highest feature level to which this server, as the leader, may raise the cluster. */
   readonly levelMax: FeatureLevel;
@@ -55,9 +55,9 @@ export class FeatureLevelRaiser {
   /** The cluster's feature level at the last check, or at startup. Used to log a message only when the level has changed. */
   #told: number;
   #hasToldWait = false;
-  /** When the leader may ask for the waits again. Infinity while it is asking. */
+  /** When the leader may next ask the members how long they have waited to finalize. Infinity while it is asking. */
   #askAtMs = 0;
-  /** Whether the last answers have shown a member that still waits. */
+  /** Whether, by the last answers, some member has not yet waited long enough to finalize the upgrade. */
   #isAwaitingOthers = false;
   #isStopped = false;
 
@@ -94,7 +94,7 @@ export class FeatureLevelRaiser {
     this.#options.wait.close();
   }
 
-  /** This member's part of the wait for the finalization. */
+  /** How long this member has waited so far for the automatic finalization of the upgrade. */
   get waitedMs(): number {
     return this.#options.wait.waitedMs;
   }
@@ -104,7 +104,10 @@ export class FeatureLevelRaiser {
     return this.#options.supportedBy(nodeId);
   }
 
-  /** Proposes `level` without the wait. Returns the refusal, or undefined if the log has that level now. */
+  /**
+   * Finalizes an upgrade: proposes `level` without waiting for `upgrade.finalizeAfter`. Returns the refusal, or undefined if
+   * the log now has that level.
+   */
   finalize(level: FeatureLevel): Refusal | undefined {
     const { driver } = this.#options;
     if (driver.isReady && this.inLog >= level) return undefined;
@@ -145,7 +148,10 @@ export class FeatureLevelRaiser {
     return ok;
   }
 
-  /** The time counts only while every member is known to be upgraded, so the removal of the last old one ends no wait. */
+  /**
+   * Counts the time towards the automatic finalization of an upgrade. Time counts only while every member is known to be
+   * upgraded, so removing the last old member starts the wait rather than ending it.
+   */
   #countWait(): void {
     const { machine, members, supportedBy, nodeId, wait, finalizeAfterMs, log } = this.#options;
     const level = machine.featureLevel;

@@ -9,7 +9,9 @@ export interface StoreLoad {
 }
 
 const mebibyte = 1024 * 1024;
-/** The more a merge would rewrite, the longer a pause must last before the store counts as resting. */
+/**
+ * The store counts as idle after a quiet period of this many ms per stored byte, because a larger store costs more to merge.
+ */
 const quietMsPerByte = 1_000 / mebibyte;
 const [quietMsMin, quietMsMax] = [2_000, 60_000];
 /** A period is quiet if its writes stay below this part of the store, or below `quietBytesMin`. */
@@ -17,8 +19,8 @@ const quietPart = 1 / 500;
 const quietBytesMin = mebibyte / 4;
 
 /**
- * Decides how much garbage a member's store keeps. Removing garbage early costs many writes, so that happens only at rest,
- * when the space stays free. Under load, a store that could double in size trades space for fewer writes.
+ * Decides how much garbage a member's store keeps. Removing garbage early costs many writes, so it is done only when the
+ * store is idle. Under load, a store with enough free space to double keeps more garbage to save writes.
  */
 export class GarbageLimit {
   #period: { readonly sinceMs: number; readonly loggedBytes: number } | undefined;

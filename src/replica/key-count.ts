@@ -27,7 +27,7 @@ export class KeyCount {
     this.#machine = machine;
   }
 
-  /** Returns the last complete count, or undefined before the first one. Begins a new one if keys have changed. */
+  /** Returns the last complete count of keys, or undefined before the first. Starts a new count if keys have changed. */
   ask(): number | undefined {
     const [{ revision }, nowMs] = [this.#machine, this.#scope.clock.monotonicMs()];
     if (this.#running === undefined && revision !== this.#last?.revision && nowMs >= this.#restUntilMs) {
@@ -51,7 +51,7 @@ export class KeyCount {
       }
       this.#last = running;
     } catch (error) {
-      // Requests report a damaged file. The number stays as it was.
+      // Keep the previous count if a file is corrupt. Clients' requests report the corruption.
       if (!(error instanceof KvraftError)) throw error;
     }
     const nowMs = this.#scope.clock.monotonicMs();

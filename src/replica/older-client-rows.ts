@@ -31,7 +31,7 @@ export function rowsAtLevel(chunk: Bytes, level: FeatureLevel): Bytes {
 
 function metaAt(record: Bytes, level: FeatureLevel): Bytes {
   const stored = decodeRecord(record);
-  // This server runs on that state, so it knows its level.
+  // Accept any feature level here: this server runs on that state, so it supports the level.
   const meta = readMeta({ get: () => stored.value }, Number.POSITIVE_INFINITY);
   return encodeRecord({ ...stored, value: encodeMeta({ ...meta, level: Math.min(meta.level, level) }) });
 }

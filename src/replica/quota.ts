@@ -52,7 +52,7 @@ export class Quota {
   isTight = false;
   /** Why a leader refuses writes that need more space, with advice for the operator. Empty if it does not. */
   problem = "";
-  /** The same, as far as this node's own quota is the cause. */
+  /** The text for `problem` if this node's own quota is exceeded, otherwise empty. */
   ownProblem = "";
   readonly defragmentation: Defragmentation;
   readonly #options: QuotaOptions;
@@ -65,7 +65,10 @@ export class Quota {
    * files. A merge frees the versions below that floor, so another one is useful only after the floor has risen.
    */
   #mergedFloor = 0;
-  /** `machine.freedCount` at the same moment. Ended leases and swept rows free space without a new floor. */
+  /**
+   * `machine.freedCount` at the last full merge. Expired leases and removed index rows leave garbage even if `historyFloor`
+   * stays.
+   */
   #mergedFreedCount = 0;
   /**
    * Set while a full compaction is planned: the log index up to which the store must flush before the compaction starts. The

@@ -14,7 +14,7 @@ const sampleEveryMs = 1_000;
 const samplesMin = 3;
 const samplesMax = 5;
 const sampleAgeMsMax = 60_000;
-/** The log names each part at most once in this time. */
+/** A warning about a slow disk, network or event loop is logged at most once in this many ms for each of the three. */
 const warnEveryMs = 300_000;
 
 const advice: Record<DelayName, string> = {
@@ -71,7 +71,8 @@ export class RecentDelays {
     const trips = [...peers.all.values()].flatMap(({ roundTrips }) => this.#sample(roundTrips) ?? []);
     this.values = {
       ...(syncMs !== undefined && { syncMs }),
-      // Everybody has a long way to a member with a bad link, but only that member has no short one.
+      // Report the shortest round trip. Every member has a slow trip to a member with a bad link, but only that member has
+      // no fast one.
       ...(trips.length > 0 && { roundTripMs: Math.min(...trips) }),
       ...(loopDelayMs !== undefined && { loopDelayMs }),
     };

@@ -69,13 +69,21 @@ import { UpgradeWait } from "./upgrade-wait.ts";
 const unsealedMemtables = 4;
 /** Before it stops, a leader tries for at most this many milliseconds to transfer the leadership. */
 const transferMsMax = 1_000;
-/** On slow disks, it tries for the time of this many durable writes: the successor needs its vote. */
+/**
+ * On slow disks, a stopping leader tries to transfer the leadership for the time of this many durable writes, because votes
+ * must be synced to disk.
+ */
 const transferWrites = 8;
 /** A node that learns of its removal keeps running for this many milliseconds, so that it can send its last replies. */
 const removedLingerMs = 500;
-/** A node that goes on with damage says so, and hands over, at most this often. The others may be damaged, too. */
+/**
+ * A node that keeps running with a corrupt file logs that, and gives up the leadership, at most once in this many ms. The
+ * other members may be corrupt too.
+ */
 const damageEveryMs = 60_000;
-/** The leader waits so long for the answers about the wait for a finalization. Later ones may be out of date. */
+/**
+ * How long the leader waits for a member to report its progress towards finalizing an upgrade. A later answer may be stale.
+ */
 const askWaitMsMax = 1_000;
 
 /** The replica's interface to the incoming connections from its peers. */
@@ -299,7 +307,7 @@ export class Replica {
     if (frame.method === method.stateHash) return this.#corruptionCheck.heard(from, frame.reader());
     if (frame.method === method.logFull) {
       frame.reader().end();
-      // As with a hash: anyone can connect and claim to be a member.
+      // Trust LogFull only on a connection that this node has dialled: anyone can connect and claim to be a member.
       if (side === "dialled") this.clusterSpace.peers.heardFull(from);
       return;
     }
@@ -345,8 +353,8 @@ export class Replica {
   }
 
   /**
-   * All damage that leaves Raft able to run comes here. If the node can be repaired by a rejoin, it retires, and this
-   * returns true. Otherwise it goes on, preferably as a follower, and only what needs the damaged block fails.
+   * Handles corruption that leaves Raft able to run. If a rejoin can repair the node, it stops using its store (retires),
+   * and this returns true. Otherwise it keeps running, preferably as a follower, and only reads of the corrupt block fail.
    */
   metDamage(error: KvraftError): boolean {
     const { config, env, retired, log } = this.#options;
@@ -367,7 +375,10 @@ export class Replica {
     return this.driver.isRetired;
   }
 
-  /** The reader may pass the returned error on to a client or a peer, so it names this member. */
+  /**
+   * Handles corruption that a read has found. Returns an error that names this member, since it may reach a client or a
+   * peer.
+   */
   #readMetDamage(error: KvraftError): KvraftError {
     if (this.peers === undefined) return error;
     const { config, level } = this.#options;
@@ -488,7 +499,8 @@ export class Replica {
       raft: this.raft,
       machine: this.machine,
       isReady: () => this.driver.isReady,
-      // No renewal is proposed while a correction of the clock is due.
+      // Clock commands may use the reserve of the proposal limit, because lease renewals wait while a clock correction is
+      // due.
       propose: (command) => this.driver.propose(command, true),
       electionMs: config.timings.electionMaxMs,
       writeMs: () => this.writeMs,
@@ -596,7 +608,8 @@ export class Replica {
       nameOf: (nodeId) => this.members.addressOf(nodeId) || `node ${nodeId}`,
       admitted: (nodeId, bootId) => {
         this.addresses.met(nodeId, accepted.addressOf(nodeId, bootId));
-        // All servers of a new cluster are about to come, and its first clients expect them.
+        // At the first boot, report an arrival only once all peers are admitted: a new cluster's first clients expect all
+        // servers.
         const isComplete = this.members.others.every(
           (each) => this.boots.admittedBoot(each.nodeId) !== undefined,
         );

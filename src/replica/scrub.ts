@@ -11,7 +11,7 @@ export interface ScrubOptions {
   readonly scope: Scope;
   /** The time from the end of one pass to the next. 0 means that only a person starts one. */
   readonly everyMs: number;
-  /** From 0 to 1. It spreads the first passes of the members. */
+  /** A fraction from 0 to 1 that delays the first pass, so that the members do not all scrub at the same time. */
   readonly phase: number;
   readonly files: () => FileScrub[];
   readonly damaged: (error: KvraftError) => void;
@@ -22,13 +22,17 @@ interface Pass {
   readonly files: FileScrub[];
   readonly pauseMs: number;
   readonly total: number;
-  /** The bytes of the files that are done, and those checked in the next one. */
+  /**
+   * The bytes of the files that are fully checked (`doneBytes`), and those checked so far in the current file (`partBytes`).
+   */
   doneBytes: number;
   partBytes: number;
   damage: KvraftError | undefined;
 }
 
-/** The pauses between steps. They give about 16 MB/s, and 100 MB/s when a person waits. */
+/**
+ * The pauses between steps, in ms. A scheduled scrub then reads about 16 MB/s, and one that an operator asked for 100 MB/s.
+ */
 const pausesMs = { due: 8, asked: 1 };
 /** The first pass begins within this time, so that a server that is restarted every night is checked too. */
 const firstMsMax = 3_600_000;
@@ -39,7 +43,7 @@ const retryMs = 60_000;
 export class Scrub {
   /** The number of complete passes. */
   passes = 0;
-  /** The first damage that the present pass has found, or else the last complete one, or a read since then. */
+  /** The first corruption found by the current pass, by the last complete pass, or by a read since then. */
   damage: KvraftError | undefined;
   readonly #options: ScrubOptions;
   #pass: Pass | undefined;
@@ -70,7 +74,9 @@ export class Scrub {
       this.begin("due");
   }
 
-  /** Begins a pass. One that is under way is dropped, because its first files may have been damaged since. */
+  /**
+   * Starts a pass over all files. A running pass is dropped, because the files that it has checked may be corrupt by now.
+   */
   begin(why: keyof typeof pausesMs): void {
     this.stop();
     const files = this.#options.files().reverse();

@@ -53,7 +53,7 @@ const pauseMsMax = 10_000;
  * took. The sender does not get this extra time if the last request to it has failed.
  */
 const slowPieces = 4;
-/** A transfer asks ahead only while pieces come within this time. On a slower link, the later requests would time out. */
+/** A transfer pipelines its requests only while pieces arrive within this many ms. On a slower link, they would time out. */
 const quickPieceMs = 500;
 /** Milliseconds between two log lines about the progress of a snapshot transfer. */
 const progressEveryMs = 5_000;
@@ -131,7 +131,7 @@ class Transfer {
   #receivedBytes = 0;
   #waitingBytes = 0;
   #crc = 0;
-  /** The requests under way, from that for the next piece on. */
+  /** The pipelined requests for snapshot pieces, in order, starting with the request for the next piece. */
   #ahead: Promise<AdminReply<SnapshotPiece>>[] = [];
   #loggedAtMs: number;
   readonly #wakeup: Wakeup;
@@ -198,7 +198,8 @@ class Transfer {
     }
     if (this.#scope.isClosed || head.index <= driver.applied.index) return undefined;
     const [lacked, { freeBytes }] = [space.lackedSnapshot, space];
-    // The size is an overestimate, so only an attempt can tell. But it is not repeated while nothing has changed.
+    // The snapshot's size is an overestimate, so only an attempt shows whether it fits on the disk. After an attempt that
+    // ran out of space, retry only when the shortfall has shrunk.
     if (
       lacked !== undefined &&
       head.bytes > freeBytes &&
@@ -283,7 +284,7 @@ class Transfer {
       const reply = await this.#replyTo(this.#ahead.shift()!);
       if (reply.kind === "answer") return reply.payload;
       if (reply.lost === undefined) return textOf(reply);
-      // The sender refuses the later requests if it never got this one.
+      // Drop the pipelined requests too: the sender refuses later pieces if it never got the request for this one.
       this.#ahead = [];
       if (this.#isReplaced) return replacedText;
       if (clock.monotonicMs() > untilMs || !(await this.#scope.sleep(retryMs)))
@@ -348,7 +349,10 @@ class Transfer {
   }
 }
 
-/** With ErrLevelDB, the source's text is about its own folder. In this node's log, its advice would hit the wrong member. */
+/**
+ * Returns the text to log for a failed snapshot request. The sender's text for ErrLevelDB is replaced: its advice is about
+ * the sender's data directory, and would be misread as being about this node's.
+ */
 function textOf({ code, text }: Failure): string {
   return code === "ErrLevelDB" ? "that member cannot read its own files, and its log says why" : text;
 }

@@ -62,7 +62,8 @@ export class Ticker {
   wake(): void {
     this.#idleTicks = 0;
     if (this.#stride === 1 || this.#isStopped) return;
-    // A timer that is due must still fire, or nobody would notice a suspension.
+    // Restart the timer with a shorter delay, unless it is already due: only a late timer reveals that the process was
+    // suspended.
     const { clock, tickMs } = this.#options;
     const isDue = clock.monotonicMs() - this.#tickedAtMs >= this.#stride * tickMs;
     if (!isDue) this.#sleep();
@@ -99,7 +100,7 @@ export class Ticker {
   /** Runs the ticks that were planned, even if more are overdue. */
   #tick(): void {
     if (this.#isStopped) return;
-    // Work that began during the rest must not look as if it had taken all of it.
+    // Run only one tick if work arrived during the idle sleep, or that work would seem to have taken the whole sleep.
     const count = this.#idleTicks === 0 ? 1 : this.#stride;
     this.#idleTicks += count;
     this.#sleep();

@@ -9,7 +9,10 @@ import { createScratchFile, keptScratchPaths } from "./folder/scratch.ts";
 
 /** A kill loses at most this much of the waited time. */
 const saveEveryMs = 60_000;
-/** A longer gap between two ticks is a suspended machine or a jump of the clock, in which the release has proven nothing. */
+/**
+ * One tick adds at most this many ms to the wait. A longer gap is a suspension or a clock jump, which does not test the
+ * release.
+ */
 const stepMsMax = 5_000;
 const recordBytes = 20;
 

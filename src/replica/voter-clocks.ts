@@ -1,6 +1,9 @@
 import type { NodeId, Term } from "../raft/types.ts";
 
-/** Reads begin thousands of rounds a second. A round that begins sooner than this after a noted one shares its time. */
+/**
+ * A heartbeat round that begins within this many ms of the last recorded one shares its time, since reads begin thousands a
+ * second.
+ */
 const roundGapMsMin = 10;
 const roundsMax = 1024;
 
@@ -24,7 +27,7 @@ export class VoterClocks {
   asked(round: number, nowMs: number): void {
     const last = this.#rounds.at(-1);
     if (last !== undefined && (round <= last.round || nowMs - last.atMs < roundGapMsMin)) return;
-    // The first one stays as the bound for replies that are older than all others.
+    // Drop old rounds, but keep the first: its time is the lower bound for replies to the dropped rounds.
     if (this.#rounds.push({ round, atMs: nowMs }) > roundsMax) this.#rounds.splice(1, roundsMax / 2);
   }
 
@@ -36,7 +39,7 @@ export class VoterClocks {
     const ownMs = ownWallMs - nowMs;
     const beforeMs = this.#aheadMs.get(id) ?? ownMs;
     const nearestMs = Math.min(Math.max(beforeMs, leastMs), mostMs);
-    // Clocks usually agree, so this node's own is the best new estimate if it fits.
+    // Clocks usually agree, so if the estimate must change, use this node's own clock when that lies within the interval.
     const takesOwn = nearestMs !== beforeMs && leastMs <= ownMs && ownMs <= mostMs;
     this.#aheadMs.set(id, takesOwn ? ownMs : nearestMs);
   }

@@ -1,15 +1,15 @@
 import type { BudgetedPort, PortShare } from "../rpc/port-share.ts";
 
 interface Account {
-  /** The connections that no other port can take. */
+  /** The number of connections that are reserved for this port alone. */
   readonly own: number;
   readonly wanted: number;
   port?: BudgetedPort;
 }
 
 /**
- * Lends the descriptors that no port owns to the ports that need them. A port keeps what it has borrowed for busy
- * connections. Its other connections give way, so a leak on one port keeps nobody out of another.
+ * Lends the shared file descriptors to the ports that need them. A port keeps what it has borrowed for busy connections, but
+ * its idle ones are closed on demand, so a connection leak on one port cannot block another port.
  */
 export class ConnectionBudget {
   readonly #common: number;

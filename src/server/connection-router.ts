@@ -150,7 +150,8 @@ export class ConnectionRouter implements Router {
     const leader = this.node?.replica.leaderAddress ?? "";
     const timeMs = this.node?.replica.time.leaseMs ?? 0;
     const welcome = {
-      // A client keeps the first id that it hears, and a proposal may be withdrawn.
+      // Send no cluster id while forming: the proposed cluster may be withdrawn, but a client keeps the first id that it
+      // gets.
       clusterId: state === "forming" ? noId : clusterId,
       nodeId,
       timeMs,
@@ -237,7 +238,8 @@ export class ConnectionRouter implements Router {
 
   #formRequest(connection: Connection<ConnectionInfo>, frame: Frame): void {
     const request = decodeFormRequest(frame.reader());
-    // The certificate of a server that proposes a cluster must match its place. `formReply` refuses an unknown place.
+    // A server that proposes a cluster needs a certificate for its entry in the list of servers. `formReply` refuses an
+    // unknown entry.
     const { config, lifecycle, level, security } = this.#options;
     const proposer = request.prepare && foundingServers(config, lifecycle.identity)[request.place];
     const problem =
@@ -255,7 +257,10 @@ export class ConnectionRouter implements Router {
   }
 }
 
-/** Apart from the calls that name them, members may send the methods of keys, to forward the requests of clients. */
+/**
+ * Whether this connection may send the method `number`. Members may send the administrative calls that are declared for
+ * them, and the key-value methods, to forward clients' requests.
+ */
 function maySend({ purpose, peer }: ConnectionInfo, number: number): boolean {
   if (purpose === "client") return true;
   if (peer === undefined) return purpose === "join" && isOfJoin(number);

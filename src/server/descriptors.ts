@@ -96,7 +96,8 @@ const manyClients = 10_000;
  */
 export function clientsMaxOf(descriptors: Descriptors, connections: number, wanted: number): number {
   const room = connections - besideClientsOf(descriptors);
-  // A new server of a large cluster needs places for members that it does not know yet. Few descriptors go to clients.
+  // Keep connections for members that a new server of a large cluster does not know yet. If descriptors are scarce, clients
+  // come first.
   const forUnknownPeers = unknownPeerConnectionsMax - unknownPeerConnectionsMin;
   return Math.max(0, Math.min(wanted, Math.max(room - forUnknownPeers, Math.min(room, manyClients))));
 }

@@ -16,7 +16,7 @@ function oldDirectoriesIn(disk: Disk, dataDir: string): string[] {
       .listFolders(dataDir)
       .filter((name) => roleOf(name) === "old node" && disk.list(`${dataDir}/${name}/store`).length > 0);
   } catch (error) {
-    // A status must be given also when no descriptor is free.
+    // Ignore disk errors, because the status must be available even when no file descriptor is free.
     if (error instanceof KvraftError) return [];
     throw error;
   }

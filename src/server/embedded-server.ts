@@ -51,7 +51,7 @@ export async function startKVServer(
   for (const warning of warnings)
     if (options.log === undefined) warn("KVRAFT_CONFIG", warning);
     else options.log("warn", warning);
-  // The threads of the embedded database do the same work, and do not keep the program alive.
+  // Use the worker threads of the embedded database: they do the same work, and do not keep the process alive.
   const { workers } = envOf({});
   return assembleServer(obeyed, { ...options, env: { ...realEnv(), workers } });
 }

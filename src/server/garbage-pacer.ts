@@ -37,7 +37,10 @@ export class GarbagePacer {
     this.#env.collect?.();
   }
 
-  /** A small request can leave much garbage, such as a scan that reads blocks of large values. */
+  /**
+   * Requests a collection if the heap has grown. Network bytes alone miss small requests that leave much garbage, such as
+   * scans.
+   */
   #checkGrowth(): void {
     const { clock, collectIfGrown } = this.#env;
     if (collectIfGrown === undefined || clock.monotonicMs() < this.#checkMs) return;

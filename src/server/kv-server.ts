@@ -215,7 +215,8 @@ export class KVServer {
         this.#node?.stop();
         // The flush blocks the event loop. Disconnect first, so that no client waits for the disk of this server.
         await this.#disconnect();
-        // A write that outlasts the lock of the folder could overwrite one of the next server there.
+        // Wait for pending disk writes before unlocking the data directory, or they could overwrite the next server's
+        // writes.
         await pollUntil(this.#env.clock, () => !this.#lifecycle.isWriting, 1, lastWritesMsMax);
         await this.#end(this.#closeStore());
       }

@@ -1,4 +1,4 @@
-/** Connects the room `standby` to a server. */
+/** Connects the module `standby` to a server. */
 
 import { passwordBytesMax } from "../api/calls/users.ts";
 import { ServiceError } from "../api/service-error.ts";
@@ -18,7 +18,7 @@ import { KvraftSource } from "../standby/kvraft-source.ts";
 import type { OpenSource, StandbySource } from "../standby/source.ts";
 import type { ReadFile } from "./security/cluster-key-files.ts";
 
-/** A command may be one revision with a million keys. */
+/** The timeout of a standby's commands, in ms. It is long, because one command may carry a revision with a million keys. */
 const commandMs = 60_000;
 const readMs = 3_000;
 
@@ -45,7 +45,7 @@ export function standbyHostOf(
   };
 }
 
-/** Returns undefined without the setting. Throws CONFIG if the password cannot be read. */
+/** Opens the client for the primary in `standby.of`, if that is set. Throws CONFIG if the password file cannot be read. */
 export function openSourceOf(
   env: Env,
   { standby }: ServerConfig,
@@ -59,14 +59,17 @@ export function openSourceOf(
     try {
       password = passwordFile === undefined ? "" : readStandbyPassword(passwordFile, readFile);
     } catch (error) {
-      // Somebody may be replacing the file.
+      // Keep the last password, because somebody may be replacing the file just now.
       if (!(error instanceof KvraftError)) throw error;
     }
     return password;
   });
 }
 
-/** Throws CONFIG if a file of the setting `standby` cannot be used. Later, a standby would only halt. */
+/**
+ * Throws CONFIG if a file of the setting `standby` cannot be used. Without this check at startup, the standby would halt
+ * later.
+ */
 export function checkStandbyFiles({ standby }: ServerConfig, readFile?: ReadFile): void {
   if (standby?.passwordFile !== undefined) readStandbyPassword(standby.passwordFile, readFile);
   try {
@@ -78,7 +81,7 @@ export function checkStandbyFiles({ standby }: ServerConfig, readFile?: ReadFile
   }
 }
 
-/** Throws CONFIG. */
+/** Reads the password from `standby.passwordFile`. Throws CONFIG if the file cannot be used. */
 function readStandbyPassword(path: string, readFile: ReadFile = readGivenFile): string {
   const unusable = (why: string): KvraftError =>
     new KvraftError(

@@ -52,7 +52,9 @@ export interface NodeOptions extends Omit<ReplicaOptions, "heldIndex">, NodeUser
   readonly statusJson: () => string;
   /** The address from the flag --join. Used to find the leader as long as this node has not received the list of members. */
   readonly join?: Address;
-  /** The way to the cluster of `standby.of`, and the changes that came during a seed. The node closes both. */
+  /**
+   * The client for the primary in `standby.of`, and the changes spooled during the first copy of it. The node closes both.
+   */
   readonly source: StandbySource | undefined;
   readonly spooled: SpooledFeed | undefined;
 }

@@ -59,7 +59,9 @@ export class OwnAddress {
    * warning from being logged twice.
    */
   #loggedMembers = "";
-  /** If the list has had this process's peer URL, then another one there is newer than the settings. */
+  /**
+   * Whether the list of members has had this process's peer URL. If so, a different URL there is newer than the settings.
+   */
   #wasListed = false;
   readonly #backoff = new Backoff(publishMsMin, publishMsMax);
 
@@ -107,7 +109,10 @@ export class OwnAddress {
     this.#asking?.stop();
   }
 
-  /** A founder is listed without its `clientAddress`, which the others cannot know. Telling it is no move. */
+  /**
+   * Whether this node's address differs from its record `known`. A new `clientAddress` is no move: founding members are
+   * first listed without it, because the others cannot know it.
+   */
   #hasMoved(known: Profile): boolean {
     if (this.#options.address.clientAddress === undefined) return placeOf(known) !== placeOf(this.#own);
     return peerAddressIn(known) !== peerAddressIn(updatedProfile(known, this.#own));

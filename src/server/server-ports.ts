@@ -221,7 +221,10 @@ export class ServerPorts implements BudgetedPort {
       this.#moreAcceptors.push(env.net.listen(host, port, (socket) => forPeers.accept(socket)));
   }
 
-  /** Without an address, the connections come from the etcd port, which has seen to their TLS. */
+  /**
+   * Creates a native listener. Without an address, it gets its connections from the etcd port, which has already handled
+   * TLS.
+   */
   #listenOn(
     address: Address | undefined,
     roles: Pick<ListenerOptions, "roles" | "otherRoleAddress">,

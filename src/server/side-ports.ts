@@ -1,11 +1,14 @@
 import type { ServerConfig } from "../config/config.ts";
 import type { ListenUrl } from "../lib/listen-url.ts";
 
-/** A port for a protocol other than the native one. The server budgets and measures it, and the program opens it. */
+/**
+ * A port for a protocol other than the native one: HTTP, etcd's API or metrics. `KVServer` reserves file descriptors for the
+ * port and reports its metrics, but assemble.ts opens it.
+ */
 export interface SidePort {
   /** The name of its setting, and of its metrics. */
   readonly name: SidePortName | "metrics";
-  /** Its name in a sentence. */
+  /** The port's name in messages. */
   readonly title: string;
   readonly listen: readonly ListenUrl[];
   /** How many connections the setting allows. */

@@ -137,7 +137,10 @@ export interface PinHolder extends AsyncCaller {
   atEnd(release: () => void): unknown;
 }
 
-/** Its answer is a `Result` only if the transaction has failed. */
+/**
+ * One attempt to choose the branch of a read-only transaction. It yields the branch and a pinned state, or a failed
+ * `Result`.
+ */
 export class BranchAttempt extends ReadAttempt<PinnedBranch | Result> implements TransactionRead {
   readonly type = "transaction";
   readonly isLocal = true;
@@ -152,7 +155,10 @@ export class BranchAttempt extends ReadAttempt<PinnedBranch | Result> implements
     this.transaction = transaction;
   }
 
-  /** The leader cannot answer in this member's place, but it ends the overdue keys that it meets. */
+  /**
+   * The encoded transaction. The leader cannot answer it for this member, but running it there deletes the expired keys it
+   * meets.
+   */
   get bytes(): Bytes {
     return transactionCommand(this.transaction);
   }

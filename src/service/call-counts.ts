@@ -30,7 +30,7 @@ export class CallCounts {
   readonly name: string;
   readonly type: "unary" | "server_stream" | "bidi_stream";
   started = 0;
-  /** By status code. */
+  /** The number of finished calls for each gRPC status code. */
   readonly handled = new Float64Array(grpcCodeNames.length);
   readonly durations = new Histogram(callBoundsMs);
 

@@ -23,7 +23,7 @@ export interface Source {
   readonly isOpen: boolean;
   /** Backpressure: true while this connection has too many buffered replies. The service should then send no more. */
   isBacklogged(): boolean;
-  /** Whatever waits for this connection makes its reservation from this one. */
+  /** The connection's memory reservation. Each request that waits on this connection reserves its memory from it. */
   readonly memory: Reservation;
 }
 
@@ -100,13 +100,13 @@ interface AnyRead extends Caller {
   /** Holds `waitingBytes` until the read is answered or forwarded. The service sets it. */
   memory?: Reservation;
   /**
-   * The leader's lease time when it gave the read index. The read shows nothing that is overdue then. 0 if the read needs no
-   * such check. The service sets it.
+   * The leader's lease time when it gave the read index. The read must show no key or lease that has expired by that time. 0
+   * if the read needs no such check. The service sets it.
    */
   leaseMs: number;
   /** Whether the read waits for this member however far it is behind, because the leader cannot answer it. */
   readonly isLocal?: boolean;
-  /** Whether it needs only this cluster's state, also on a standby. That is so for every read of `ownSource`. */
+  /** Whether a standby may answer the read without first catching up with its primary. True for all reads of `ownSource`. */
   readonly skipsSource?: boolean;
 }
 
@@ -151,9 +151,9 @@ export interface TransactionRead extends AnyRead {
   readonly transaction: Transaction;
   /** The encoded command, for the leader, if this member is too far behind. */
   readonly bytes: Bytes;
-  /** If set, this member answers here, with a branch or a failure. The receiver shares the pin to read the rows. */
+  /** If set, called in place of `done`, with the chosen branch or a failure. The receiver shares `pin` to read the rows. */
   readonly chosen?: ((branch: ChosenBranch | Result, pin: Pin) => void) | undefined;
-  /** See `PageRead`. */
+  /** When the caller stops waiting, in monotonic ms. The service sets it. */
   deadlineMs: number;
 }
 

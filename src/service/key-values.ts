@@ -81,7 +81,10 @@ export class KeyValues {
   readonly #service: RequestProcessor;
   readonly #machine: StateMachine;
   readonly #raft: Pick<Raft, "term" | "leader">;
-  /** A forwarded write is answered before this member has applied it. */
+  /**
+   * The highest revision in any answer so far. It can be ahead of this member's state, because the leader answers forwarded
+   * writes.
+   */
   #answeredRevision = 0;
 
   constructor(clock: Clock, service: RequestProcessor, { machine, raft }: Replica) {
@@ -316,7 +319,7 @@ export class KeyValues {
   ): Promise<Result> {
     let isFirst = true;
     const propose = (remainingMs: number, asStale = false): CommandAttempt => {
-      // The leader writes its time into the bytes, and its log keeps them.
+      // A retry needs its own copy of the bytes: the leader writes its time into them, and its log keeps them.
       const own = isFirst ? bytes : bytes.slice();
       isFirst = false;
       const attempt = new CommandAttempt(caller, remainingMs, asStale);
@@ -355,7 +358,7 @@ export class KeyValues {
   }
 }
 
-/** The decoder has the last word on the limits of a command, such as the number of its operations. */
+/** Decodes `bytes`, and turns a DecodeError into a refusal. The decoder enforces limits such as the number of operations. */
 function orRefused<Found>(decode: (bytes: Bytes) => Found, bytes: Bytes): Found {
   try {
     return decode(bytes);

@@ -6,12 +6,15 @@ import { Queue } from "../lib/queue.ts";
 import { type Caller, ownSource, type RefusalFacts, type Source } from "./caller.ts";
 
 const largeBytes = 32 * 1024;
-/** Beside other clients, a connection begins no further write while it has this much under way. */
+/** While other clients are active, a connection starts no further write as long as it has this many bytes in flight. */
 const runningBytesMax = 512 * 1024;
-/** Writes wait only within these bounds, so that on a slow disk or a long way they still share their round trips. */
+/**
+ * Large writes are held back only up to these limits of bytes and time, so that they are still batched on a slow disk or
+ * network.
+ */
 const waitingBytesMax = 96 * 1024 * 1024;
 const waitMsMax = 3000;
-/** A connection counts as another client for once to twice this long after a small request. */
+/** After a small request, a connection counts as active for between this many ms and twice as many. */
 const activeMs = 1000;
 
 interface Lane {
@@ -20,8 +23,8 @@ interface Lane {
 }
 
 /**
- * Paces the large writes of a connection while other clients are active. The log has one order, so whatever is in it before
- * a small write or a read holds that up.
+ * Paces the large writes of a connection while other clients are active. The log is applied in order, so large entries delay
+ * the small writes and reads that come after them.
  */
 export class LargeWrites {
   readonly #clock: Clock;
@@ -44,7 +47,10 @@ export class LargeWrites {
     this.#active = source;
   }
 
-  /** Whether a write must go through `add`. A connection's writes keep their order: its client may have given up on one. */
+  /**
+   * Whether a write must be queued with `add`. A small write also queues behind its connection's waiting writes, to keep
+   * their order.
+   */
   mustPace(source: Source, bytes: number): boolean {
     if (bytes < largeBytes) this.noteSmall(source);
     else if (this.#hasOthers(source)) return true;
@@ -106,7 +112,7 @@ export class LargeWrites {
   }
 }
 
-/** Tells its lane when the caller is answered. */
+/** A large write that is being paced. It wraps the caller, and tells the connection's queue when the write is answered. */
 class PacedWrite implements Caller {
   readonly source: Source;
   readonly login: Login | undefined;

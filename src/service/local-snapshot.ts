@@ -8,7 +8,7 @@ import type { SnapshotCaller } from "./snapshots.ts";
 /** The rows of this member's state, for a backup that its own server writes. */
 export interface LocalSnapshot extends SnapshotHead, AsyncIterable<Bytes> {
   readonly clusterId: string;
-  /** It is known after the last chunk. */
+  /** The number of rows in the snapshot. Undefined until the last chunk has been read. */
   rowCount: number | undefined;
 }
 
@@ -40,7 +40,7 @@ export async function openLocalSnapshot(
       for (let number = 0; this.rowCount === undefined; number++) {
         const { rows, end } = await ask<SnapshotPiece>((reply) => snapshots.read(reply, head.token, number));
         this.rowCount = end?.rowCount;
-        // Also an empty chunk is passed on: the wait for its reader gives other requests a turn.
+        // Yield empty chunks too: waiting for the consumer lets other requests run.
         if (end === undefined) yield rows;
       }
     },

@@ -34,7 +34,10 @@ function mayGrow({ ifTrue, ifFalse, continuesAfterFailure }: Transaction, wallMs
   );
 }
 
-/** Whether a branch begins by granting one lease twice. A write under a lock does that when the lock is lost. */
+/**
+ * Whether a transaction's branch is certain to fail, because it begins by granting one lease twice. A write under a lock
+ * uses such a branch to fail when the lock is lost.
+ */
 function mustFail([first, second]: readonly TxnOperation[]): boolean {
   return first?.type === "grant" && second?.type === "grant" && first.lease === second.lease;
 }

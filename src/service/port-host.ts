@@ -16,7 +16,7 @@ export interface PortHost<Settings> {
   readonly env: Pick<Env, "clock" | "net" | "collect" | "random32">;
   readonly tls: ReloadableTls | undefined;
   readonly dataDir: string;
-  /** Set with `etcd.dialect`. */
+  /** The setting `etcd.dialect`, which chooses the wording of the advice in error messages. */
   readonly dialect?: Dialect | undefined;
   readonly limits: Limits;
   readonly timings: Timings;
@@ -46,7 +46,7 @@ export interface PortMonitor {
 
 /** What the etcd port knows about the source of a standby that forwards. */
 export interface ForwardingReport {
-  /** Why clients must go elsewhere. Probes show the text without a login, so it names no key and no file. */
+  /** Why clients should use another server. Health probes show the text without a login, so it names no key and no file. */
   readonly problem: string | undefined;
   readonly alarms: readonly SourceAlarm[];
 }

@@ -23,7 +23,7 @@ import { ownSource, type QueryRead, type Source } from "./caller.ts";
 
 /** Sorting is one step of the event loop, and this many keys take about 100 ms. */
 const sortedRowsMax = 200_000;
-/** Values count only if the rows are sorted by them. */
+/** The most bytes that a query may sort in memory. Values count only if the rows are sorted by value. */
 const sortedBytesMax = 64 * 1024 * 1024;
 
 /** The rows of one query. It keeps memory and files of the store from its first read until `close`. */
@@ -31,11 +31,11 @@ export class QueryReader {
   readonly query: Query;
   /** The revision of the state that has answered. */
   revision = 0;
-  /** Whether the rows were too many for the leader to send. */
+  /** Whether this member must answer the query itself, because the result was too large for the leader to send. */
   isLocal = false;
   readonly #machine: StateMachine;
   readonly #source: Source;
-  /** The rows that it keeps to sort them. */
+  /** The memory reservation for the rows that are held for sorting. */
   readonly #memory: Reservation;
   readonly #schedule: (reader: QueryReader) => Promise<unknown>;
   #cursor: QuerySink | ListCursor | undefined;
@@ -67,7 +67,10 @@ export class QueryReader {
     return this.#cursor!.hasMore;
   }
 
-  /** A full sink takes no further row, and holds memory until its slice has run. So that slice waits for no backlog. */
+  /**
+   * The connection whose backpressure pauses the next slice of the read. If the sink is full, that slice adds no row and
+   * only frees memory, so it uses `ownSource`, which is never paused.
+   */
   get source(): Source {
     return this.#sink?.isFull === true ? ownSource : this.#source;
   }
@@ -103,7 +106,10 @@ export class QueryReader {
     this.#memory.release();
   }
 
-  /** Shares a pin. The rights for the query, its revision and its overdue keys must have been checked at `present`. */
+  /**
+   * Makes the query read the pinned state `pin`. The caller must have checked the permissions, the requested revision and
+   * expired keys at the revision `present`.
+   */
   readFrom(pin: Pin, present = pin.revision): void {
     assert(this.#cursor === undefined, "a query reads one state");
     if (this.#isClosed) return;

@@ -103,7 +103,10 @@ export class ReadQueue implements ReadOwner {
     return [...this.#small.takeAll(), ...this.#long.takeAll()].map(({ read }) => read);
   }
 
-  /** While the unfinished results take too much memory, only the oldest transaction that can be sent gets on. */
+  /**
+   * Whether `task` may continue. While unfinished results take too much memory, only the oldest transaction whose connection
+   * can take a reply continues.
+   */
   hasMemoryFor(task: ReadTask): boolean {
     if (this.#pinnedBytes < slicedBytesMax) return true;
     for (const other of this.#pinned.keys())
@@ -145,7 +148,7 @@ export class ReadQueue implements ReadOwner {
     return task.answeredBytes;
   }
 
-  /** Nothing stays pinned for a client that has left or is late, also if the disk or the connection hangs. */
+  /** Releases the pins of reads whose client has left or timed out, even if the disk or the connection hangs. */
   #unpinAbandoned(): void {
     for (const task of this.#pinned.keys()) {
       if (task.source.isOpen && !task.isLate) continue;

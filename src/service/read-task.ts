@@ -56,14 +56,16 @@ export interface ReadOwner {
 export class ReadTask {
   readonly read: Read;
   readonly source: Source;
-  /** The size of the value that it has sent. A slice of a range or of a transaction counts as infinitely large. */
+  /** The size of the value that this task has sent. A slice of a range or of a transaction counts as infinitely large. */
   answeredBytes = 0;
-  /** When it was overdue first, in monotonic ms. */
+  /** When this read first met an expired key or lease that was not yet deleted, in monotonic ms. */
   overdueSinceMs: number | undefined;
   readonly #owner: ReadOwner;
   #work: PinnedRead<unknown> | undefined;
   #coldReads = 0;
-  /** A revision at which the range shows nothing overdue, so that a cold page needs no second search. */
+  /**
+   * A revision at which the range has no expired keys, so that a page that had to wait for the disk needs no second search.
+   */
   #searchedRevision = 0;
 
   constructor(owner: ReadOwner, read: Read) {
@@ -72,7 +74,7 @@ export class ReadTask {
     this.source = read.source;
   }
 
-  /** About how much memory its unfinished result takes. Undefined unless it holds a pin. */
+  /** About how much memory this task's unfinished result takes. Undefined unless the task holds a pin. */
   get pinnedBytes(): number | undefined {
     return this.#work?.heldBytes;
   }
@@ -94,7 +96,7 @@ export class ReadTask {
     }
   }
 
-  /** If the task gets another slice after this, it begins anew. */
+  /** Releases the pinned state and drops the partial result. If the task runs again, it starts over. */
   unpin(): void {
     this.#work?.close();
     this.#work = undefined;
@@ -102,7 +104,7 @@ export class ReadTask {
 
   #advance(): ReadProgress {
     const { read } = this;
-    // A pinned query was checked at its revision, and takes as long as its client.
+    // Skip the checks for a query that has pinned its state: it passed them at that revision, and its client sets the pace.
     if (read.type === "query" && read.isPinned) {
       // Another attempt may have pinned the query while this one searched for overdue keys.
       this.unpin();
@@ -122,7 +124,7 @@ export class ReadTask {
     const { read } = this;
     const { authorizer } = this.#owner.options;
     const isTransaction = read.type === "transaction";
-    // A transaction shows only the revision at which it was checked.
+    // Check a transaction's permissions only before its first slice, since all its slices read the same revision.
     const needsCheck = authorizer.isEnabled && !(isTransaction && this.#work !== undefined);
     const problem = needsCheck ? authorizer.refusalOf(read, read) : undefined;
     if (problem === undefined && !this.isLate) return false;
@@ -192,7 +194,7 @@ export class ReadTask {
       read.refused("ErrCompacted", text, { oldestRevision });
       return "done";
     }
-    // Changes say nothing about which keys are alive.
+    // A read of past changes needs no search for expired keys, because it does not claim that a key still exists.
     const present =
       revision === 0 && read.range.reads !== "changes"
         ? this.#revisionWithoutOverdue(read)
@@ -224,12 +226,15 @@ export class ReadTask {
     return "done";
   }
 
-  /** Returns a revision since the read's index at which it shows nothing overdue, or why it has none yet. */
+  /**
+   * Returns a revision, not older than the read index, at which the range has no expired keys, or else why the read must
+   * wait.
+   */
   #revisionWithoutOverdue({ range, leaseMs, endsAtLimit }: PageRead | QueryRead): number | ReadProgress {
     const { machine, revisionsInUse } = this.#owner.options;
     const needsLeases = isAboutLeases(range);
     if (needsLeases && !machine.areLeasesWhole) return this.#overdue([]);
-    // The usual case. It also ends a search that takes longer than the deletion of all that was due.
+    // Usually nothing has expired. This check also ends a search for expired keys once all of them have been deleted.
     if (!machine.isAnyDue(leaseMs)) {
       this.unpin();
       return machine.revision;

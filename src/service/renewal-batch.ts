@@ -51,7 +51,10 @@ export class RenewalBatch implements Proposer {
     return joinedRenewCommand(this.#requests);
   }
 
-  /** Asks `ttlOf` for each lease, and answers the requests for which it knows all, or which accept less. */
+  /**
+   * Answers renewals before their entry is applied. `ttlOf` predicts a lease's new TTL. A request is answered if all its
+   * TTLs can be predicted, or if it accepts undecided ones.
+   */
   answerEarly(revision: number, ttlOf: (lease: string, principal: number) => number | undefined): void {
     for (const request of this.#requests) {
       const ttlsMs: (number | undefined)[] = [];

@@ -16,21 +16,21 @@ type Proposal = { readonly index: number } & (
   | { readonly kind: "rights" }
 );
 
-/** What committed entries do to one lease. Each index is that of the last such entry, and counts until it is applied. */
+/** What the committed but unapplied log entries will do to one lease. */
 interface Outlook {
   usedIndex: number;
-  /** Of a grant or a revocation. */
+  /** The index of the last entry that grants or revokes the lease. */
   changeIndex: number;
-  /** Of a renewal whose outcome is not known. */
+  /** The index of the last renewal whose outcome is not known. */
   doubtIndex: number;
-  /** Of a renewal that succeeds, and gives `deadlineMs`. */
+  /** The index of the last renewal that will succeed. It sets the lease's deadline to `deadlineMs`. */
   renewalIndex: number;
   deadlineMs: number;
   /** The keys that may be attached. The holder must be allowed to write them. */
   readonly keys: { readonly index: number; readonly key: Bytes }[];
 }
 
-/** These take no right from anybody. */
+/** The changes of users and roles that take no permission away, and so cannot make a renewal fail. */
 const harmlessChanges: ReadonlySet<UserChange["type"]> = new Set([
   ...(["add-user", "add-role", "grant-role", "set-password", "add-signing-key"] as const),
 ]);
@@ -41,9 +41,12 @@ const harmlessChanges: ReadonlySet<UserChange["type"]> = new Set([
  */
 export class RenewalForecast {
   readonly #machine: StateMachine;
-  /** In the order of the log. Nearly always each is applied in the turn of its commit, and is dropped unread. */
+  /**
+   * The proposed entries that can affect renewals, in log order. Nearly all are applied as soon as they commit, and dropped
+   * unread.
+   */
   readonly #proposals = new Queue<Proposal>();
-  /** In the order of their last use. */
+  /** The predicted state of each lease, by lease id, least recently used first. */
   readonly #outlooks = new Map<string, Outlook>();
   #rightsIndex = 0;
   #enableIndex = 0;
@@ -63,7 +66,7 @@ export class RenewalForecast {
 
   commandProposed(index: number, command: LogCommand): void {
     if (command.type === "transaction") this.#noteOperation(index, command);
-    // A fence takes the right to renew from everybody.
+    // A role change may fence the cluster, after which nobody may renew. So treat it as a change of permissions.
     if (command.type === "role") this.#proposals.push({ index, kind: "rights" });
     if (command.type !== "users") return;
     if (command.change.type === "enable") this.#enableIndex = index;

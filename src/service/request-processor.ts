@@ -128,10 +128,12 @@ export class RequestProcessor {
   readonly #large: LargeWrites;
   /** The applied index at which the overdue reads were tried last. */
   #triedIndex = 0;
-  /** The number of commands under way that end overdue keys for reads. Those are tried again after the last. */
+  /**
+   * The number of commands in flight that delete expired keys for waiting reads. The reads are retried when it falls to 0.
+   */
   #touches = 0;
   #batchNumber = 0;
-  /** Until when new reads wait for the read index that this follower has asked for, to share the next. 0 without one. */
+  /** While this follower awaits a read index, new reads are held until this time, to share the next request. Otherwise 0. */
   #askedUntilMs = 0;
   /** The number of reads that wait for their ReadIndex round, or for this node to apply the resulting index. */
   #waitingReads = 0;
@@ -171,7 +173,7 @@ export class RequestProcessor {
   }
 
   #pace(caller: Caller, command: KeyCommand, bytes: Bytes, chunk: Bytes): void {
-    // A command has views of its bytes.
+    // A decoded command points into its bytes, so decode it again if the bytes had to be copied.
     const owned = ownedBytes(bytes, chunk);
     const kept = owned === bytes ? command : (decodeCommand(owned) as KeyCommand);
     this.#large.add(caller, owned.length, (paced) => this.#write(paced, kept, owned, owned));
@@ -214,13 +216,16 @@ export class RequestProcessor {
   #roleProblemOf(command: LogCommand, login: Login | undefined): Problem | undefined {
     const { machine, driver, writeRefusal } = this.#options;
     if (!needsPrimary(command, login?.principal)) return undefined;
-    // A renewal that had to wait could cost its lease.
+    // Lease renewals are exempt from `writeRefusal`, because a delayed renewal could lose its lease.
     if (machine.role.role === "primary") return command.type === "renew" ? undefined : writeRefusal();
     // A follower may have applied the promotion before this leader, and sends writes from then on.
     return driver.applied.index < this.#promotionIndex ? roleChanged : roleRefusalOf(machine.role);
   }
 
-  /** One with a session number stays in the log, or its session would have a gap. The leader refuses one with a problem. */
+  /**
+   * Whether a transaction can be answered as a read, without a log entry. One with a session number must be logged, or the
+   * session would have a gap. One that exceeds a limit takes the write path, where the leader refuses it.
+   */
   #isRead(command: TransactionCommand, bytes: Bytes): boolean {
     return (
       command.session === undefined &&
@@ -386,7 +391,9 @@ export class RequestProcessor {
     else this.#confirm(others, false);
   }
 
-  /** Gets a read index. `hasSource` says that the state has all that the source had when the reads arrived. */
+  /**
+   * Gets a read index for `reads`. `hasSource` says that this standby has all writes that its primary had when they arrived.
+   */
   #confirm(reads: readonly Read[], hasSource: boolean): void {
     const { driver } = this.#options;
     if (!driver.isReady) return this.#askLeader(reads);
@@ -396,7 +403,10 @@ export class RequestProcessor {
     else this.#askLeader(reads);
   }
 
-  /** The read index comes second, because it shows a promotion that this leader has missed. */
+  /**
+   * On a standby, catches up with the primary, and then gets a read index for `reads`. The read index comes second, because
+   * it reveals a promotion that this leader has missed.
+   */
   #reachSource(reads: readonly Read[]): void {
     const { machine, driver, reachSource } = this.#options;
     const { trouble } = machine.role;
@@ -406,7 +416,7 @@ export class RequestProcessor {
       for (const read of this.#countAsReady(reads)) this.#refuseRead(read, text, "ErrStandby");
       return;
     }
-    // The caller would give up before the standby does, and never learn the cause.
+    // Refuse the reads at once if the standby lags too far. Otherwise the client would time out, and never learn the cause.
     const { ageMs } = this.#options.freshness;
     const behind =
       ageMs !== "unknown" &&
@@ -565,7 +575,8 @@ export class RequestProcessor {
     for (const behind of this.#behind) if (nowMs - behind.sinceMs > behindMsMax) this.#passOn(behind, nowMs);
     if (this.#behind.length > 0) this.#behind = this.#behind.filter(({ reads }) => reads.length > 0);
     if (!this.#ready.hasOverdue) return;
-    // The keys for which a read waits may have ended between its pin and its last slice.
+    // Retry the reads that wait for expired keys to be deleted: the keys may have been deleted while such a read was
+    // running.
     this.#triedIndex = 0;
     const { isReady } = this.#options.driver;
     for (const read of this.#ready.takeOverdue((read) => (isReady ? read.remainingMs : behindMsMax))) {
@@ -576,7 +587,10 @@ export class RequestProcessor {
     }
   }
 
-  /** A read that began anew instead would never be answered by a member that is always a little behind. */
+  /**
+   * Forwards to the leader the reads that have waited too long for this member to catch up. Retrying them here would never
+   * succeed on a member that is always a little behind.
+   */
   #passOn(behind: Behind, nowMs: number): void {
     const stays = (read: Read): boolean => read.isLocal === true && nowMs - behind.sinceMs < read.remainingMs;
     const late = behind.reads.filter((read) => !stays(read));
@@ -624,7 +638,8 @@ export class RequestProcessor {
     const wanted = levelOf(command);
     if (wanted > machine.featureLevel) {
       const problem = level.refusalOf(wanted);
-      // A client has an older form of such a transaction. It must not wait for a member that is away.
+      // For a transaction that needs `wideLevel`, answer ErrLevel at once. The client then falls back to an older form,
+      // instead of waiting for an absent member.
       return command.type === "transaction" && wanted === wideLevel
         ? { ...problem, status: "ErrLevel" }
         : problem;
@@ -642,7 +657,8 @@ export class RequestProcessor {
     const admission = needsSpace(command, time.wallMs) ? space.admit(bytes) : "now";
     if (admission === "now" && (ranges === undefined || space.takeFromReserve(bytes, ranges)))
       return undefined;
-    // A leader that is left behind is about to hand over to one with space.
+    // Let the client retry if space is being freed, or if this full leader is about to hand over to a member with free
+    // space.
     if (admission === "soon" || isLeftBehind()) return freeingSpace;
     const text =
       admission === "never"
@@ -729,7 +745,10 @@ export class RequestProcessor {
     read.refused(status, text);
   }
 
-  /** Renewals have room of their own, so that a backlog of other requests ends no lease. */
+  /**
+   * Whether the limit of requests in flight admits the command. Renewals get twice the limit, so that a backlog expires no
+   * lease.
+   */
   #hasRoomFor({ type }: KeyCommand): boolean {
     return this.inFlightCount < (type === "renew" ? 2 : 1) * this.#options.limits.requestsInFlight;
   }
@@ -753,7 +772,7 @@ const leaderBusyText = "The leader transfers its leadership, or too many writes 
  * follower forwards the read to the leader.
  */
 const behindMsMax = 200;
-/** A leader that is far away or silent holds up the next request for a read index only this long. */
+/** New reads wait at most this many ms for the leader to answer the previous request for a read index. */
 const askedMsMax = 10;
 
 const clientCommands: ReadonlySet<LogCommand["type"]> = new Set<KeyCommand["type"]>([

@@ -31,7 +31,7 @@ export const snapshotLostMsMax = 3_000;
  * client's request gets ErrBusy. A low limit is enough, because only a few clients can fetch snapshots at once.
  */
 export const clientPiecesMax = 64;
-/** The same for the requests of one member. A real member never sends this many. */
+/** The most requests for snapshot pieces that one member may have queued. A real member never sends this many. */
 export const peerPiecesMax = 4 * snapshotPiecesAheadMax;
 
 /**
@@ -51,7 +51,7 @@ export const unansweredReadsMax = 1_024;
  * reply fits into a 128 KiB buffer and takes about 0.5 ms. Larger pages do not raise the throughput.
  */
 export const pageBytesMax = 124 * 1024;
-/** A read with a limit is a list that its client waits for as a whole. Its pages may be larger. */
+/** The page size for a range read that has a limit. It is larger, because the client waits for the whole list anyway. */
 export const listBytesMax = 2 * 1024 * 1024;
 /** The memory for the unfinished results of all transactions that only read. One of them may exceed it. */
 export const slicedBytesMax = 64 * 1024 * 1024;

@@ -32,10 +32,10 @@ export interface MemberServices {
   readonly db: KeyValues;
   readonly status: ReplicaStatus;
   readonly members: MemberService;
-  /** The calls of `members` with promises, on any member. */
+  /** A promise-based interface to `members` that also works on followers. */
   readonly membership: Membership;
   readonly snapshots: Snapshots;
-  /** For the continuous backup, which needs no permission. */
+  /** The replica's changes, for the continuous backup. Reading them checks no permissions. */
   readonly changes: ChangeSource;
   readonly standby: Standby;
   readonly quota: Pick<Quota, "usedBytes" | "bytesMax" | "isExceeded" | "reclaim">;
@@ -94,7 +94,7 @@ export class Services {
     return this.#router.member;
   }
 
-  /** Calls `run` whenever another node, or none, answers the clients from now on. */
+  /** Calls `run` whenever the server's node is replaced or stops serving clients, as during a rejoin. */
   atChange(run: () => void): void {
     this.#atChange.push(run);
   }
@@ -103,7 +103,7 @@ export class Services {
     for (const run of this.#atChange) run();
   }
 
-  /** The member of a call that is under way. Throws a ServiceError if it has gone since the call began. */
+  /** The member's services, for a call in progress. Throws a ServiceError if the member has stopped since the call began. */
   get parts(): MemberServices {
     const { member } = this;
     if (member === undefined) throw new ServiceError("ErrWrongLeader", "This server is being repaired");

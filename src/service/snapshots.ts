@@ -23,7 +23,7 @@ import {
 
 /** One request, which gets one answer. */
 export interface SnapshotCaller<Answer> {
-  /** Its connection, which `left` names when it ends. */
+  /** The caller's connection. `Snapshots.left` gets this object when the connection ends. */
   readonly source: object;
   /** The member that asks. Undefined for a client. */
   readonly peer: NodeId | undefined;
@@ -35,10 +35,10 @@ export interface SnapshotCaller<Answer> {
 
 /** One transfer to a member or a client. */
 interface Reading {
-  /** It is closed after the last row. */
+  /** The scan that reads the snapshot's rows from the store. It is closed after the last row. */
   readonly scan: ReturnType<Replica["store"]["scanDurable"]>;
   readonly peer: NodeId | undefined;
-  /** The level of a client that does not know the cluster's. */
+  /** The client's feature level, if that is below the cluster's. The rows are then converted to that level. */
   readonly olderLevel: FeatureLevel | undefined;
   /** The connection of the last request, and when it was lost. */
   source: object;
@@ -47,7 +47,7 @@ interface Reading {
   readAtMs: number;
   /** The number of the next new piece. */
   next: number;
-  /** The pieces before it whose answers may have been lost. */
+  /** The last pieces that were sent, kept for a retry in case their replies were lost. */
   readonly kept: SnapshotPiece[];
   isFinished: boolean;
   /** Whether the scan was closed early, because the disk needed its files. */
@@ -73,7 +73,10 @@ interface PieceRequest {
 const heldLogBytesMin = 256 * 1024 * 1024;
 /** Timers are late by about this much, which must not lower the rate. */
 const timerSlackMs = 1;
-/** While clients write, transfers get this share of the time. They keep this rate, so that a join outruns the log. */
+/**
+ * While clients write, snapshot transfers get this share of the time, but at least `busyBytesPerSecondMin`, so that a
+ * joining member catches up faster than the log grows.
+ */
 const busyShare = 1 / 6;
 const busyBytesPerSecondMin = 32 * 1024 * 1024;
 const busyText = "Too many requests wait already; try again in a moment";
@@ -86,7 +89,7 @@ const evictedText =
  * for backups. Opening one copies nothing. It pins the store's current files until it is closed.
  */
 export class Snapshots {
-  /** What the last snapshot for etcd has left out. Its client is not told, so the status shows it. */
+  /** What the last snapshot in etcd's format has left out. etcd's API cannot tell the client, so the status shows it. */
   warnings: readonly string[] = [];
   readonly #clock: Clock;
   readonly #replica: Replica;
@@ -97,7 +100,7 @@ export class Snapshots {
   /** The requests that wait for the rate limit. They keep their order, because a member asks ahead. */
   #queue: PieceRequest[] = [];
   #tokens = 0;
-  /** When the next piece of any transfer may be read. */
+  /** The earliest time at which the rate limit allows the next piece of any transfer (monotonic ms). */
   #freeAtMs = 0;
   /** The applied index when the last piece was sent. */
   #appliedIndex = 0;
@@ -118,8 +121,8 @@ export class Snapshots {
   }
 
   /**
-   * The index of the oldest snapshot that a member is fetching, or Infinity. The member needs the entries after it next. A
-   * slow one stops counting before the log can fill the disk.
+   * The log index of the oldest snapshot that a member is fetching, or Infinity. The log is kept from there on, because the
+   * member needs it next. A slow transfer stops counting before the log can fill the disk.
    */
   get heldIndex(): Index {
     let held = Number.POSITIVE_INFINITY;
@@ -219,7 +222,7 @@ export class Snapshots {
       caller.refused("ErrBusy", "The state was not on the disk in time; try again");
       return true;
     }
-    // Only a member must serve reads at past revisions.
+    // Include the history only for a member, which must serve reads at past revisions. A backup does not need it.
     const withHistory = peer !== undefined && machine.featureLevel >= historyLevel;
     // The secrets that sign tokens would let a client log in as any user.
     const limit = peer === undefined ? signingKeysKey : localPrefix;
@@ -243,7 +246,10 @@ export class Snapshots {
     return true;
   }
 
-  /** The clock is read once, so that the time spent on one piece never pays for the next, and other requests get turns. */
+  /**
+   * Answers queued requests for pieces as the rate limit allows. It reads the clock only once, so that the time spent on one
+   * piece cannot make the next one due, and other requests get to run.
+   */
   #serve(): void {
     const nowMs = this.#clock.monotonicMs();
     while (this.#queue.length > 0 && this.#freeAtMs <= nowMs) this.#answer(this.#queue.shift()!, nowMs);
@@ -304,7 +310,7 @@ export class Snapshots {
     scan.close();
     reading.isFinished = true;
     kept.push({ rows: emptyBytes, end: { rowCount: scan.rows, crc: reading.crc } });
-    // The newest finished transfers of members, and those of clients, stay: their last answers may have been lost.
+    // Keep the newest finished transfers, separately for members and for clients, in case their last replies were lost.
     const finished = [...this.#readings].filter(
       ([, each]) => each.isFinished && (each.peer === undefined) === (peer === undefined),
     );

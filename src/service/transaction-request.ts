@@ -10,7 +10,7 @@ import type { Caller, RefusalFacts, Source, TransactionRead } from "./caller.ts"
 /** About how much memory a decoded comparison or operation takes. */
 const partBytes = 200;
 
-/** Makes a read of a proposed transaction that cannot write. */
+/** Wraps a read-only transaction that came as a command, so that it is answered as a read, without a log entry. */
 export class TransactionRequest implements TransactionRead {
   readonly type = "transaction";
   readonly isStale: boolean;
@@ -52,7 +52,7 @@ export class TransactionRequest implements TransactionRead {
     this.#caller.refused(status, text, facts);
   }
 
-  /** A read may always be repeated. */
+  /** Reports an unknown outcome as a retryable refusal, because a read may always be repeated. */
   unknown(text: string): void {
     this.refused("ErrWrongLeader", text);
   }

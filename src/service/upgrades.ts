@@ -22,7 +22,8 @@ export class Upgrades {
   async finalize(level: FeatureLevel, timeoutMs: number): Promise<void> {
     const { jobs, machine, levelRaiser, driver } = this.#replica;
     const { leaderLevel } = this;
-    // The call is not forwarded to such a leader, and a client may have no other way to it.
+    // Refuse here if the leader's release is too old: the call is not forwarded to it, and the client may be unable to reach
+    // it.
     if (leaderLevel > 0 && leaderLevel < level)
       throw new ServiceError(
         "ErrLevel",

@@ -33,7 +33,7 @@ export class ChainReplay implements Disposable {
   readonly #point: RestorePoint;
   readonly #state: ReplayedState;
   #link: Link;
-  /** That of the last file from which anything was applied. */
+  /** The log position of the last file from which anything was applied. */
   #mark: StateMark;
 
   /** `folder` takes temporary files. */
@@ -59,7 +59,8 @@ export class ChainReplay implements Disposable {
       } catch (error) {
         const { errorKind, problem: why } = unreadHeadOf(error);
         if (errorKind !== "damaged") throw error;
-        // The way out that the error below names must not fail at the same file.
+        // Ignore a corrupt file if the point is already reached. Otherwise the earlier point that the error suggests would
+        // fail too.
         if (this.#mark === before && hasReached(this.#link, this.#point)) return;
         const problem = `the increment "${storage.addressOf(file.name)}" cannot be used (${why})`;
         throw outOfReach(this.#point, problem, this.#link);
@@ -121,7 +122,7 @@ export class ChainReplay implements Disposable {
       if (this.#mark !== increment) this.incrementCount++;
       this.#mark = increment;
       this.host = increment.writer?.host;
-      // A change of users makes no revision. Only a time can lie before it.
+      // A change of users has no revision of its own, so it is skipped only if the restore point is a time before it.
       if (change.kind === "users" && isBeyond(increment, this.#point)) this.hasSkippedUsers = true;
       else this.#state.apply(change);
     }

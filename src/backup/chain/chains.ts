@@ -16,11 +16,14 @@ export interface Chain {
   readonly full: BackupName;
   /** The file of the full backup. Undefined if it is missing. */
   readonly name: string | undefined;
-  /** The increments that follow it without a gap. Where two members have saved at once, the branch that reaches furthest. */
+  /**
+   * The incremental backups that follow the full backup without a gap. If two members have saved at once, the longer
+   * sequence.
+   */
   readonly path: readonly ListedIncrement[];
   /** The end of `path`. */
   readonly reach: Moment;
-  /** An increment that lies beyond `reach`, behind a missing file: the furthest one. */
+  /** The last incremental backup, if a missing file separates it from `reach`. */
   readonly stranded: ListedIncrement | undefined;
   /** All its increments, of every branch, by revision. */
   readonly increments: readonly ListedIncrement[];

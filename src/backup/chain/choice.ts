@@ -49,7 +49,7 @@ export class ChainChoice {
       return this.choose(chains.with(chains.indexOf(best), dated), point);
     }
     const found = await despiteClock(best, own, point, this.lineage.heads).catch(async (error: unknown) => {
-      // Times are also out of order between two histories, and then the question is which one is meant.
+      // The times may be out of order because two histories have diverged. If so, go on and ask which history is meant.
       if ((await this.#rivalsOf(best, own, point)).length === 0) throw error;
       return { chain: best, point };
     });
@@ -108,7 +108,7 @@ export class ChainChoice {
     const clusters = [...Map.groupBy(begun, ({ full }) => clusterKeyOf(full)).values()];
     const best = await Promise.all(clusters.map((chains) => this.#bestOf(chains, point)));
     const having = best.filter((chain) => endOfChain(chain).revision >= point.revision);
-    // After a fork, the meant side may have had the revision without saving it.
+    // Keep all clusters that have forked from the same one: the intended one may have had the revision without saving it.
     const meant =
       having.length === 1 ? await this.#familyOf(having[0]!, best) : having.length > 0 ? having : best;
     if (meant.length === 1) return meant[0]!;
@@ -129,8 +129,8 @@ export class ChainChoice {
   }
 
   /**
-   * Returns the first chains of the other sides of a fork that `chosen` has come from, if they begin after the point. The
-   * meant side may have had the point, and its retention may have removed it.
+   * Returns the first chain of each cluster that has forked from the same history as `chosen`, but has backups only after
+   * the restore point. It may be the intended cluster, whose retention has removed that point.
    */
   async #laterSidesOf(chosen: Chain, chains: readonly Chain[], begun: readonly Chain[]): Promise<Chain[]> {
     const begunKeys = new Set(begun.map(({ full }) => clusterKeyOf(full)));
@@ -162,7 +162,7 @@ export class ChainChoice {
 
   async #bestOf(chains: readonly Chain[], point: RestorePoint): Promise<Chain> {
     const reaching = chains.filter(({ name, reach }) => name !== undefined && hasReached(reach, point));
-    // Of two chains that have a time, the earlier one knows the time of every change before it.
+    // For a time, prefer the earliest chain that reaches it, because that chain knows the time of every change before it.
     return reaching.at(point.timeMs === Infinity ? -1 : 0) ?? this.lineage.newestOf(chains);
   }
 }

@@ -6,10 +6,10 @@ import type { Lineage } from "./lineage.ts";
 /** One of the histories that have come from one cluster. */
 export interface ForkSide extends Moment {
   readonly cluster: string;
-  /** Its last file, with the moment and the `Writer.host` of that. */
+  /** The name of this history's last file. The moment and `host` are those of that file. */
   readonly name: string;
   readonly host: string | undefined;
-  /** The incarnation from which it has forked. Undefined for that one itself, and for its branches. */
+  /** The incarnation from which this history has forked. Undefined for the histories within the original incarnation. */
   readonly parent: string | undefined;
 }
 

@@ -23,7 +23,7 @@ export interface IncrementHead extends StateMark {
   readonly stamp: number;
   /** The wall time at which the state had that revision, and these leases and users. */
   readonly timeMs: number;
-  /** It and `bytesBefore` are absent below feature level 8. */
+  /** Identifies the backup member that wrote the file. This field and `bytesBefore` are absent below feature level 8. */
   readonly writer?: Writer | undefined;
   /** The stored size of all earlier files of the chain, by which a listing shows that one was cut. */
   readonly bytesBefore?: number;

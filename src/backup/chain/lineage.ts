@@ -14,11 +14,14 @@ import { decodeListed } from "./read-chain.ts";
 /** A branch that may have another history than the chosen one. */
 export interface Rival {
   readonly chain: Chain;
-  /** False if only the times speak for it, which a wrong clock explains as well. */
+  /** False if only out-of-order timestamps suggest a different history, which a wrong clock would also explain. */
   readonly isProven: boolean;
 }
 
-/** What the revisions that two branches both have show. A difference comes as its moment. */
+/**
+ * The result of comparing the revisions that two sequences of backups share. If they differ, it is the moment of the
+ * difference.
+ */
 type Overlap = Moment | "equal" | "none" | "unreadable";
 
 /** The time in the name of a full backup may be this much too early. */
@@ -27,7 +30,7 @@ const nameErrorMs = 1_000;
 const tiesMax = 64;
 /** So many of the newest chains are searched for a fork, so many at once. */
 const [chainsMax, concurrency] = [256, 8];
-/** Histories that have parted stay apart, so the end of an old branch tells enough. */
+/** `#wasLeftBehind` compares only this many last revisions, because histories that have diverged stay different. */
 const lastRevisions = 64;
 
 export class Lineage {
@@ -49,7 +52,7 @@ export class Lineage {
     const whole = ending.filter(({ name, reach }) => name !== undefined && reach.revision === revision);
     const tied = (whole.length > 0 ? whole : ending).toSorted((a, b) => a.full.timeMs - b.full.timeMs);
     if (tied.length === 1) return tied[0]!;
-    // A clock that was behind puts the newest chain first.
+    // Also check the chain with the oldest timestamp: it may be the newest one, written with a clock that was behind.
     const some = [...new Set([tied[0]!, ...tied.slice(-tiesMax)])];
     const places = await Promise.all(
       some.map(async (chain) => {
@@ -61,18 +64,18 @@ export class Lineage {
       .flat()
       .sort((a, b) => a.last - b.last || a.first - b.first)
       .at(-1);
-    // Damage of what seems to be the newest must not be passed over in silence.
+    // If the chain with the newest timestamp is unreadable, choose it anyway, so that its corruption is reported.
     return newest === undefined || places.at(-1)!.length === 0 ? some.at(-1)! : newest.chain;
   }
 
-  /** Returns the branches of `chains` whose state at the point may be another one than that of `chosen`. */
+  /** Returns the sequences of backups in `chains` whose state at the restore point may differ from that of `chosen`. */
   async rivalsOf(
     chosen: Chain,
     chains: readonly Chain[],
     point: RestorePoint = latestPoint,
   ): Promise<Rival[]> {
     const { revision, timeMs } = chosen.full;
-    // Only a branch that has ended before the chosen chain began, by both revision and time, can be its past.
+    // A chain can be the past of `chosen` only if it ended before `chosen` began, by both revision and time.
     const isRecent = (moment: Moment) => moment.revision > revision || moment.timeMs >= timeMs;
     const begun = chains.filter(({ name, full }) => name !== undefined && !isBeyond(full, point));
     const branches = begun.slice(-chainsMax).flatMap(splitBranches);
@@ -89,7 +92,10 @@ export class Lineage {
     return rivals;
   }
 
-  /** Returns the first chains of the incarnations that have forked from that of `chosen` without its state at the point. */
+  /**
+   * Returns the first chain of each incarnation that has forked from that of `chosen`, and never had its state at the
+   * restore point.
+   */
   async disowning(chosen: Chain, chains: readonly Chain[], point: RestorePoint): Promise<Chain[]> {
     const key = clusterKeyOf(chosen.full);
     const relatives = chains.filter(
@@ -111,8 +117,8 @@ export class Lineage {
   }
 
   /**
-   * Whether a branch that ends before the chosen chain has other changes than one that goes further. It may be the end of
-   * the original, whose copy has run on.
+   * Whether `chain`, which ends before `chosen` begins, has different changes than another chain at the same revisions. That
+   * happens when a cluster's disks were copied, and the copy has kept running after the original stopped.
    */
   async #wasLeftBehind(chain: Chain, chosen: Chain, branches: readonly Chain[]): Promise<boolean> {
     const { revision } = chain.reach;
@@ -142,7 +148,7 @@ export class Lineage {
     if (overlap === "equal" || !isInverted(other, chosen)) return "same history";
     if (isKin && (other.reach.revision === other.full.revision || (await this.#precedes(other, chosen))))
       return "same history";
-    // The times are out of order. That was a wrong clock if a chain takes up the lower one where that ends.
+    // The times are out of order. A wrong clock explains that if some chain continues the lower one from where it ends.
     const lower =
       (other.reach.revision - chosen.reach.revision || other.full.revision - chosen.full.revision) <= 0
         ? other
@@ -154,7 +160,10 @@ export class Lineage {
     return "doubtful";
   }
 
-  /** Whether the last file of `earlier` lies before the full backup of `later` by all that no clock can move. */
+  /**
+   * Whether the last file of `earlier` precedes the full backup of `later` by writer id, revision, log position and lease
+   * time, none of which depend on a wall clock.
+   */
   async #precedes(earlier: Chain, later: Chain): Promise<boolean> {
     const [last, first] = [await this.heads.find(lastNameOf(earlier)), await this.heads.find(later.name)];
     if (last?.writer === undefined || first?.writer === undefined) return false;
@@ -164,7 +173,7 @@ export class Lineage {
     );
   }
 
-  /** Whether one cluster has committed the writers of both. Undefined if the files cannot tell. */
+  /** Whether the same cluster wrote both chains, judging by their writer ids. Undefined if the files cannot tell. */
   async #areKin(a: Chain, b: Chain): Promise<boolean | undefined> {
     const names = [a.name, b.name, lastNameOf(a), lastNameOf(b)];
     const writers = (await Promise.all(names.map((name) => this.heads.find(name)))).map(
@@ -195,7 +204,7 @@ export class Lineage {
     }
   }
 
-  /** Yields the changes of keys without what two members may tell differently. */
+  /** Yields a chain's changes of keys for comparison, without the fields that two members may record differently. */
   async *#keyChanges(
     { path }: Chain,
     after: number,
@@ -222,7 +231,9 @@ function earlierOf(a: Moment, b: Moment): Moment {
   return { revision: Math.min(a.revision, b.revision), timeMs: Math.min(a.timeMs, b.timeMs) };
 }
 
-/** Whether one of the two had passed a revision before the other one saved a lower one. */
+/**
+ * Whether the two chains' times contradict their revisions: one saved a higher revision before the other saved a lower one.
+ */
 function isInverted(a: Chain, b: Chain): boolean {
   const hasPassed = (one: Chain, other: Chain) =>
     [other.full, other.reach].some((low) =>

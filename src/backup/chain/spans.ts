@@ -1,7 +1,7 @@
 import { type ClusterName, clusterKeyOf, compareMoments, type Moment } from "../backup-name.ts";
 import { type Chain, endOfChain, furthestOf } from "./chains.ts";
 
-/** A span can be restored at each of its moments. A gap cannot be restored between its ends. */
+/** A period of a cluster's history. Any moment of a `span` can be restored, and no moment inside of a `gap`. */
 export interface Stretch extends ClusterName {
   readonly kind: "span" | "gap";
   readonly from: Moment;

@@ -7,7 +7,10 @@ import { actionOf, type RestorePoint } from "./point.ts";
 
 type File = Moment & { readonly name: string | undefined };
 
-/** Two files in a row, the first up to a time and the second behind it. At the end of the history, there is no second. */
+/**
+ * Two consecutive backup files, the first dated up to a given time and the second after it. The history's end has no second
+ * file.
+ */
 interface Crossing {
   readonly chain: Chain;
   readonly before: File;
@@ -18,9 +21,9 @@ interface Crossing {
 const slackMs = 2_000;
 
 /**
- * Returns `chosen`, unless later revisions have earlier times than the point. A clock has then passed the point more than
- * once. The lease time shows where it ran through it, and where it only jumped. Throws INVALID_ARGUMENT if that leaves
- * more than one place, or none.
+ * Resolves a restore time that a wrong wall clock has passed more than once; otherwise returns `chosen`. The lease time
+ * shows where the clock really ran through that time, and where it only jumped over it. Throws INVALID_ARGUMENT unless
+ * exactly one position in the history remains.
  */
 export async function despiteClock(
   chosen: Chain,
@@ -37,7 +40,7 @@ export async function despiteClock(
   for (const crossing of crossingsOf(own, point.timeMs))
     if (await hasRunThrough(crossing, point.timeMs, heads)) real.push(crossing);
   const [first] = real;
-  // Chains overlap, so several may have the same place.
+  // Chains overlap, so several crossings may describe the same position in the history. Accept them if they all do.
   if (
     first !== undefined &&
     real.every(({ before }) => before.revision <= (first.after ?? first.before).revision)

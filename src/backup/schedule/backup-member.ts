@@ -76,9 +76,9 @@ export class BackupMember {
   readonly #unscheduled: Backoff;
   #unscheduledAtMs = -Infinity;
   /**
-   * The wait between this member's first full backup and its first removal of old backups. This cluster may run on a copy of
-   * another cluster's disks, and the original must have time to see that backup. The original checks the storage at the pace
-   * of the last backup member.
+   * The wait between this member's first full backup and its first removal of old backups. If this cluster runs on a copy of
+   * another cluster's disks, that other cluster needs time to see the backup and detect the fork. It checks the storage at
+   * the interval that the last backup member recorded.
    */
   readonly #graceMs: number;
   #retentionFromMs: number | undefined;
@@ -318,7 +318,8 @@ export class BackupMember {
       const roundMs = Math.min(shift.checkMs, shift.continuousMs ?? 0);
       await withTimeout(clock, roundMs, this.#jobs.store.run(this.#store));
       const end = before?.tip;
-      // Expect no previous chain with keep: 1, or from an earlier incarnation, whose files an operator may remove.
+      // Record the previous chain, so that its loss is noticed. Skip that with keep: 1, or if the chain is from an earlier
+      // incarnation, whose files an operator may remove.
       const isKept =
         end !== undefined && settings.keep > 1 && clusterKeyOf(end.full) === clusterKeyOf(tip.full);
       const previous = isKept ? { name: formatBackupName(end.full), end: end.name } : undefined;

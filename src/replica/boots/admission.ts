@@ -541,7 +541,7 @@ export class Admission {
 
   #admit(nodeId: NodeId, { start, life, undo, phase, heldBy }: Applicant): void {
     const node = this.#processesOf(nodeId);
-    // The memory may have dropped a node that is no member.
+    // `BootMemory` may have evicted its record of a node that is not a member.
     const saved = this.#options.memory.of(nodeId) ?? start;
     assert(
       phase === "members" && heldBy === undefined,

@@ -43,7 +43,7 @@ export interface MemberBootsOptions {
   readonly links: ProcessLinks;
   /** Called when a peer has passed the check for a copied or rolled-back data folder. Its Raft messages are now accepted. */
   readonly admitted: (nodeId: NodeId, bootId: string) => void;
-  /** Called when `problem` has another text, and with an empty one when there is a leader. */
+  /** Called when the text of `MemberBoots.problem` changes. The text is empty when there is a leader. */
   readonly problemChanged: (problem: string) => void;
   readonly log: (level: "warn" | "debug", line: string) => void;
   readonly failed: (error: KvraftError) => void;
@@ -96,7 +96,7 @@ export class MemberBoots {
    */
   readonly #warnings: RateLimitedLog;
   readonly #news: RateLimitedLog;
-  /** The start that each member has told last. */
+  /** For each member, the boot, term and log index with which its latest process started. */
   readonly #starts = new Map<NodeId, ProcessStart>();
   #toldProblem: string | undefined;
   #isQuarantined = false;
@@ -136,7 +136,7 @@ export class MemberBoots {
     });
   }
 
-  /** Empty unless there is no leader while members refuse each other. */
+  /** The error text for a cluster that has no leader while members are refused for reverted data directories, or "". */
   get problem(): string {
     const { raft, nameOf } = this.#options;
     if (raft.leader !== undefined) return "";

@@ -22,8 +22,8 @@ export function folderAdvice(
 }
 
 /**
- * A peer tells only how far it was at its start, which may be long ago. But it refuses another member only if it knows a
- * later state, so a refusal counts first.
+ * Returns the advice on which member to use for a quorum recovery. A peer reports its term and index only as of its start,
+ * which may be long ago. But a member is refused only by one that knows a later state, so refused members rank last.
  */
 export function forceAdvice(members: readonly HeardMember[]): string {
   const [furthest] = members.toSorted(

@@ -80,7 +80,7 @@ export class DataFolder {
     }
   }
 
-  /** Returns the check of the small files. */
+  /** Returns the scrub (background corruption check) of the files `identity`, `boots`, `admitted` and `MANIFEST`. */
   scrub(): FileScrub {
     return { bytes: 0, isLive: () => true, steps: this.#checkSmallFiles() };
   }
@@ -281,7 +281,8 @@ export function checkDataFolder(
     return undefined;
   }
   assert(found.state !== "restoring", "an interrupted restore is refused before its folder is opened");
-  // etcd's flags give a member no place in a list, so the place counts only while the cluster forms.
+  // etcd's flags give a member no fixed position in a list of servers, so the position is checked only while the cluster
+  // forms.
   const hasNoPlace = config.etcd?.nativeClients === true;
   if (hasNoPlace && found.state === "alone" && found.origin === undefined)
     found = { ...found, place: config.me };
@@ -344,7 +345,7 @@ export const restoredEntry: Applied = { index: 1, term: 1 };
 
 /**
  * Returns the feature level of a new cluster: the highest that all its founding members support. A restore, a quorum
- * recovery or a seed must not finalize an upgrade, so it adds no level that has to wait.
+ * recovery or a standby's first copy must not finalize an upgrade, so it adds no level that needs finalization.
  */
 export function foundingLevel({ members: { list }, origin }: Identity): FeatureLevel {
   const levelMax = origin === undefined ? Infinity : Math.max(origin.level, lastImmediateLevel);
@@ -387,7 +388,7 @@ function removeLeftovers(
 /**
  * Creates and saves the node id of a folder that was restored from a backup. This happens at the server's first start, not
  * during the restore. So if an operator copies the folder before that start, each copy becomes a different node.
- * A folder of etcd brings its id, but no vote: it gets that only when all founders form the cluster together.
+ * A directory imported from etcd keeps its member id, but may vote only after all founding members have formed the cluster.
  */
 function startPrepared(env: Env, config: ServerConfig, { place, origin }: FolderIdentity): Identity {
   const nodeId = origin?.founders?.servers[place]?.nodeId ?? (newId(env) as NodeId);

@@ -61,11 +61,11 @@ export interface Origin {
   readonly servers: string;
   /** The feature level of the backup. A server may start on the restored folder only if it supports this level. */
   readonly level: FeatureLevel;
-  /** Present if the folder was imported from etcd. They count in place of the setting `servers`. */
+  /** The founding members, if the data directory was imported from etcd. They replace the setting `servers`. */
   readonly founders?: Founders;
 }
 
-/** The cluster that `etcdutl snapshot restore` has laid down. The addresses are those for peers. */
+/** The cluster that `etcdutl snapshot restore` has defined: its id, and its members with their peer addresses. */
 export interface Founders {
   readonly clusterId: string;
   readonly servers: readonly (ListedServer & { readonly nodeId: NodeId })[];

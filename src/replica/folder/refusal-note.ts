@@ -10,14 +10,14 @@ export function readRefusalNote(disk: Disk, dataDir: string): string {
   return fromUtf8(disk.read(`${dataDir}/${fileName}`) ?? emptyBytes);
 }
 
-/** An empty text removes the note. */
+/** Writes `text` to the file `refusals`, or removes that file if `text` is empty. */
 export function writeRefusalNote(disk: Disk, dataDir: string, text: string): void {
   try {
     if (text === readRefusalNote(disk, dataDir)) return;
     if (text === "") disk.remove(`${dataDir}/${fileName}`);
     else replaceFile(disk, dataDir, fileName, toUtf8(text));
   } catch (error) {
-    // The log and the status have the same text.
+    // Ignore a disk error: the server's log and its status report the same text.
     if (!(error instanceof KvraftError)) throw error;
   }
 }

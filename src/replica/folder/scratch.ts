@@ -6,7 +6,10 @@ import type { Disk, DiskFile } from "../../env/disk/disk.ts";
 
 export const scratchName = "standby-seed";
 
-/** The files that a start keeps, as paths below the data directory. All others are the leftovers of a seed. */
+/**
+ * The scratch files that survive a restart, as paths below the data directory. Any other scratch file is left over from a
+ * standby's first copy of its source.
+ */
 export const keptScratchPaths = {
   startReserve: `${scratchName}/reserve-start`,
   runningReserve: `${scratchName}/reserve-running`,

@@ -6,7 +6,7 @@ import type { StoredBackupRecord } from "../../kv/stored-backup-record.ts";
 import { KvraftError } from "../../lib/error.ts";
 import type { Replica } from "../replica.ts";
 
-/** Where a state is in the log. */
+/** Identifies a state of the state machine by its last applied log entry. */
 export interface StateMark {
   readonly index: number;
   readonly term: number;
@@ -15,7 +15,7 @@ export interface StateMark {
   readonly clockMs: number;
 }
 
-/** What the automatic backups know of a replica. */
+/** The interface through which automatic backups read a replica's state and changes. */
 export class ChangeSource {
   readonly #replica: Replica;
 
@@ -50,7 +50,10 @@ export class ChangeSource {
     return this.#replica.machine.backups;
   }
 
-  /** Whether a feed may be read now. Throws CLOSED if that will never be so again. */
+  /**
+   * Whether changes can be read now, which they cannot in the middle of a command. Throws CLOSED once the member has
+   * stopped.
+   */
   get isReadable(): boolean {
     this.checkRunning();
     return !this.#replica.machine.isWriting;

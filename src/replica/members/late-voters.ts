@@ -5,8 +5,8 @@ import { type Member, recordsOf } from "./members.ts";
 import { titleOf } from "./profile.ts";
 
 /**
- * Explains a missing leader where a person would count a majority: some servers are meant to vote, and do not yet. Returns
- * an empty text in any other case. A server that waits to join shows the text too, so it says "this server" of nobody.
+ * Explains why there is no leader although a majority of servers runs: some were added as voters, but are still learners.
+ * Returns "" in any other case. The text avoids "this server", because a server that waits to join shows it too.
  */
 export function lateVoterProblemOf({ raft, members, peers, identity }: Replica): string {
   const { inForce } = members;

@@ -49,13 +49,19 @@ export interface MemberRecord extends Profile {
   readonly replaces?: NodeId;
   /** When this member and its predecessors have rejoined, in seconds since 1970. Only the last day's times are kept. */
   readonly rejoins?: readonly number[];
-  /** The member has approval to set its data folder aside. At most one member has it. */
+  /**
+   * The leader has allowed this member to set its corrupt data directory aside and rejoin. At most one member has this
+   * approval.
+   */
   readonly mayLeave?: true;
-  /** The removed member has left through a rejoin, and not by a person's command. */
+  /** Set on a removed member that a rejoining server has replaced, as opposed to one that an operator has removed. */
   readonly wasReplaced?: true;
   /** A reservation: no server has this id yet. `address` is that of the first peer URL. */
   readonly isUnclaimed?: true;
-  /** The random number of the folder that has claimed this learner. Only that folder may repeat the claim. */
+  /**
+   * The random id of the data directory whose server has claimed this reserved member. Only that server may repeat the
+   * claim.
+   */
   readonly claimant?: NodeId;
   /** The learner was added as a voter, and becomes one when it has caught up. */
   readonly wantsVote?: true;

@@ -26,7 +26,10 @@ export type RemovedMember = Pick<MemberRecord, "nodeId" | "address" | "name" | "
 /** Raft's `Configuration` (the ids of voters and learners), plus each member's record and the recently removed nodes. */
 export interface Members extends Configuration {
   readonly list: readonly Member[];
-  /** The learners that no server has claimed. They stand apart from `list`, so that nothing dials, counts or awaits them. */
+  /**
+   * The reserved members: added by peer URL, but not yet claimed by a server. They are kept out of `list`, so that nothing
+   * dials, counts or awaits them.
+   */
   readonly reserved: readonly Member[];
   /** The last removed nodes, the newest at the end. When a removed node connects, it is told about its removal. */
   readonly removed: readonly RemovedMember[];

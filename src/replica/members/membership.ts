@@ -65,7 +65,7 @@ function asVoter({ claimant, wantsVote, ...member }: Member): Member {
   return { ...inOwnRight(member), role: "voter" };
 }
 
-/** Returns the member as one that replaces nobody any more. */
+/** Returns a copy of the member without `replaces`, so that it is no longer marked as the replacement of another member. */
 export function inOwnRight({ replaces, ...member }: Member): Member {
   return member;
 }

@@ -24,13 +24,13 @@ export interface Profile {
   readonly name?: string;
   /** Where clients of etcd find the node. Absent when it has no such port. */
   readonly etcdUrl?: string;
-  /** What etcd's tools know the member by, as they were given. */
+  /** The member's peer URLs as the operator gave them. etcd's tools identify the member by these URLs. */
   readonly peerUrls?: readonly string[];
   /** If present, etcd's list of members shows these instead of `etcdUrl`. */
   readonly clientUrls?: readonly string[];
 }
 
-/** A server as it knows itself. The list of servers does not tell the others its URL. */
+/** This server's entry in the setting `servers`, plus the URLs and client address that only its own settings contain. */
 export type OwnServer = ListedServer &
   Pick<Profile, "etcdUrl" | "peerUrls" | "clientUrls"> & {
     /** Where clients find a server whose listed address is for members only. */
@@ -47,7 +47,8 @@ export function ownServer({ servers, me, etcd, tls, membership = {} }: ServerCon
     urls[0];
   if (etcd === undefined || url === undefined)
     return { ...server, ...(etcd?.advertise && { etcdUrl: etcd.advertise }) };
-  // No two members may have one address, and advertised URLs can be those of a balancer.
+  // Whether the listen URL identifies this server alone. No two members may share an address, so the advertised URLs, which
+  // may be a load balancer's, are not used here.
   const isOwn = !isAnyHost(url.host) && (!isLoopbackAddress(url) || isLoopbackAddress(server));
   const address = formatAddress(etcd.nativeClients && isOwn ? url : { host: server.host, port: url.port });
   const etcdUrl = etcd.advertise ?? `${(url.isTls ?? tls !== undefined) ? "https" : "http"}://${address}`;
@@ -114,15 +115,19 @@ export function profileIn({
   };
 }
 
-/** Whether the record `listed` needs no change for a server that tells the profile `told`. */
+/** Whether a member's record (`listed`) already matches the profile that its server reports (`told`). */
 export function isSameProfile(listed: Profile, told: Profile): boolean {
   return JSON.stringify(profileIn(listed)) === JSON.stringify(profileIn(updatedProfile(listed, told)));
 }
 
-/** The listed peer URLs are the operator's word. Only a server that has none of its own loses them, by moving. */
+/**
+ * Merges the profile that a server reports (`told`) into its member's record (`listed`). The listed peer URLs stay, because
+ * the operator set them, unless a server without peer URLs moves to another address.
+ */
 export function updatedProfile(listed: Profile, told: Profile): Profile {
   const { peerUrls } = listed;
-  // etcd reads the flag with these URLs only at the first start, so operators let it go stale.
+  // Keep the listed addresses if the server reports different peer URLs. etcd reads that flag only at the first start, so
+  // operators leave it outdated.
   if (peerUrls !== undefined && told.peerUrls !== undefined && !sharesPeerUrl(listed, told)) {
     const { peerAddress: _, ...rest } = told;
     return {

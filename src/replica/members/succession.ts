@@ -13,8 +13,8 @@ export function predecessorOf({ list }: Members, member: Member | undefined): Me
 }
 
 /**
- * Returns the members whose place a server may claim: the one with its old id, else those with its name, else those at its
- * address. A learner that is about to replace somebody stands for that member.
+ * Returns the members that a rejoining server may replace: the one with its old id, else those with its name, else those at
+ * its address. A learner that is about to replace a member stands for that member.
  */
 export function placesOf(members: Members, oldId: string, { name, address }: Profile): Member[] {
   const own = members.list.find(({ nodeId }) => nodeId === oldId);
@@ -82,7 +82,7 @@ export function withSuccession(members: Members, place: Member, learner: Member)
   );
 }
 
-/** Gives approval to set its folder aside to `holder`, or to nobody. */
+/** Returns the members with `holder`, or nobody, approved to set its corrupt data directory aside and rejoin. */
 export function withApproval({ list, removed, reserved }: Members, holder: Member | undefined): Members {
   const changed = list.map(
     ({ mayLeave, ...member }): Member =>

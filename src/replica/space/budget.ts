@@ -5,13 +5,18 @@ const kibibyte = 1024;
 const mebibyte = 1024 * kibibyte;
 /** A row takes this many times its size in a table file, because pages are not full. */
 const flushFactor = 1.25;
-/** Without a tail, the log still has its newest segment, the one before it, and the zeros ahead. */
+/**
+ * The number of segments that a fully compacted log still occupies: the newest, the one before it, and preallocated zeros.
+ */
 const lastingSegments = 3;
 
 /** What a member holds, and what it has promised to write. */
 export interface SpaceUsage {
   readonly logBytes: number;
-  /** The files that MANIFEST names, those that views pin, and those that it will name. */
+  /**
+   * The sizes of the store's live files (`storeBytes`), of merged files that readers still pin (`pinnedBytes`), and of new
+   * files that are not in MANIFEST yet (`preparedBytes`).
+   */
   readonly storeBytes: number;
   readonly pinnedBytes: number;
   readonly preparedBytes: number;
@@ -19,11 +24,11 @@ export interface SpaceUsage {
   readonly unloggedBytes: number;
   /** Commands and rows that are in the log, and not in the store's files yet. */
   readonly unflushedBytes: number;
-  /** See leveldb/space-needs.ts. */
+  /** The free space that the store needs for merges and deletions; see leveldb/space-needs.ts. */
   readonly mergeBytes: number;
   readonly unbegunMergeBytes: number;
   readonly deletionBytes: number;
-  /** What the deletion of all keys with a lease or a TTL would add. Nobody can refuse that, or divide it. */
+  /** The bytes that the expiry of all keys with a lease or a TTL would write. Expiry can be neither refused nor split up. */
   readonly expiryBytes: number;
 }
 
@@ -39,11 +44,14 @@ export interface Budget {
   readonly costPerByte: number;
   /** The space for new data now. It is negative while the reserve is in use. */
   readonly headroomBytes: number;
-  /** The headroom once the log is cut and the views have given way. */
+  /** What `headroomBytes` will be once the log is compacted and readers have released the files that they pin. */
   readonly settledBytes: number;
-  /** The space for deletions: all but what the merge that follows them needs. */
+  /** The space that deletions may use: the free space, less what the merge that follows them needs. */
   readonly deletableBytes: number;
-  /** The space for any entry: all but what the flush needs, without which no segment could ever be dropped. */
+  /**
+   * The space that any log entry may use: the free space, less what a flush needs. Without a flush, the log could never
+   * shrink.
+   */
   readonly appendableBytes: number;
 }
 
@@ -81,7 +89,10 @@ export function isTightBudget({ headroomBytes, offeredBytes }: Budget): boolean 
   return headroomBytes < Math.min(offeredBytes / 8, 1024 * mebibyte);
 }
 
-/** The following sizes replace those of the settings where they are smaller. So the reserve shrinks with the disk. */
+/**
+ * Returns the largest log segment for a disk that offers this much space. This size and the next two cap the settings, so
+ * that the reserve shrinks with the disk.
+ */
 export function segmentBytesOn(offeredBytes: number): number {
   return within(offeredBytes / 128, 64 * kibibyte, 1024 * mebibyte);
 }
@@ -90,7 +101,7 @@ export function memtableBytesOn(offeredBytes: number): number {
   return Math.max(offeredBytes / 32, 128 * kibibyte);
 }
 
-/** A power of two, so that it seldom changes. */
+/** Returns the largest table file for a disk that offers this much space: a power of two, so that it seldom changes. */
 export function fileBytesOn(offeredBytes: number): number {
   return 2 ** Math.floor(Math.log2(within(offeredBytes / 384, 32 * kibibyte, 8 * mebibyte)));
 }

@@ -19,21 +19,23 @@ export interface ClusterSpaceOptions {
   readonly log: (level: "warn" | "info", line: string) => void;
 }
 
-/** A full member is left behind if its disk offers it less than this part of what those of a quorum offer. */
+/**
+ * The cluster keeps writing without a full member if that member's disk offers less than this fraction of a quorum's disks.
+ */
 const equalPart = 0.9;
 const tellEveryMs = 100;
-/** A leader repeats the offer of a snapshot far more often than this. */
+/** A leader's offer of a snapshot counts for this many ms. The leader repeats the offer far more often. */
 const offerValidMs = 2_000;
 
 /**
- * Decides what one member's lack of space means for the cluster. A follower that is left behind may never return, because
- * the deletions lie behind the writes that it cannot take. So a full voter makes all members refuse new data, unless its
- * disk is worse than those of a quorum.
+ * Decides what one member's full disk means for the cluster. A follower that is left behind may never catch up, because the
+ * deletions that would free its space come after writes that it cannot store. So a full voter makes all members refuse new
+ * data, unless its disk is smaller than those of a quorum.
  */
 export class ClusterSpace {
   /** Why new data is refused, with advice. Empty if it is not. */
   refusal = "";
-  /** The same, if the cause is a retired member. It applies nothing, so it can drop no entry. */
+  /** Why new data is refused, if the cause is a retired member (one with a corrupt store), which cannot compact its log. */
   retiredRefusal = "";
   /** Whether the cluster goes on without this member, which is full. */
   isLeftBehind = false;
@@ -98,14 +100,15 @@ export class ClusterSpace {
       const offer = own?.holds === "log" ? report.disk?.fileSystems.at(-1) : report.disk?.fileSystems[0];
       // On a shared disk, a member that lags has a smaller part only because the others have written first.
       if (own !== undefined && offer?.id === own.id) return false;
-      // A member that does not tell is taken to have a disk of the same size to itself.
+      // Assume that a member that reports no disk has one of the same size as ours, all to itself.
       return ownBytes < equalPart * (offer?.offeredBytes ?? own?.totalBytes ?? Number.POSITIVE_INFINITY);
     });
   }
 
   /**
-   * A retired member cannot refuse entries either: the repair of another member may need its acknowledgements. So it stops
-   * new data when the entries that it cannot drop have taken half of its free space, or when it is over its quota.
+   * Whether this retired member (its store is corrupt) must stop the cluster's writes: the log that it cannot compact has
+   * taken half of its free space, or it is over its quota. It cannot just refuse entries, because the repair of another
+   * member may need its acknowledgements.
    */
   get #isRetiredLogFull(): boolean {
     const { log, store, space, quota } = this.#options.replica;
@@ -157,7 +160,7 @@ export class ClusterSpace {
   }
 }
 
-/** Whether a disk takes no writes, whatever it offers. A quota of the user, for example, does not show in the free space. */
+/** Whether a disk refuses writes although it may report free space, as it does when a per-user disk quota is reached. */
 function isStuck(disk: DiskStatus | undefined): boolean {
   if (disk?.waits !== "store") return disk?.waits === "log";
   return disk.isFull === true && disk.fileSystems.every((each) => each.writableBytes > each.offeredBytes / 8);

@@ -27,11 +27,11 @@ export interface DiskSpaceOptions {
   readonly env: Env;
   readonly config: ServerConfig;
   readonly replica: MemberParts & { readonly clusterSpace: { othersOn(id: string): number } };
-  /** Called when the member has become full. Deletes files that only a rejoin has kept. */
+  /** Called when the member's disk has become full. Deletes the old files that a rejoin has set aside. */
   readonly becameFull: () => void;
 }
 
-/** "soon" means that the write fits once the log is cut, so its client should try again. */
+/** When a write fits on the disk. "soon" means after the log is compacted, so the client should retry. */
 export type SpaceVerdict = "now" | "soon" | "never";
 
 interface FileSystem {
@@ -55,7 +55,7 @@ const shortMsMax = 5_000;
 const waitMsMax = 1_000;
 /** What the log and the store add to each command. */
 const commandOverheadBytes = 64;
-/** The end of a key with a lease or a TTL writes its name this often: a tombstone, an event, and one in the index. */
+/** The expiry of a key writes the key's name this many times: in a tombstone, in an event, and in the expiry index. */
 const namesPerExpiry = 3;
 const expiryIndex = { start: Uint8Array.of(expiryPrefix), limit: Uint8Array.of(expiryPrefix + 1) };
 
@@ -75,10 +75,10 @@ export class DiskSpace {
   cannotAppend = false;
   /** The memtable is flushed after this many bytes of entries at the latest. */
   memtableBytesMax = Number.POSITIVE_INFINITY;
-  /** The last snapshot, if it has found no space: its size, and the free space when it began. */
+  /** Set if the last snapshot download ran out of space: the snapshot's size, and the free space when the download began. */
   lackedSnapshot: { readonly bytes: number; readonly freeBytes: number } | undefined;
   readonly #options: DiskSpaceOptions;
-  /** That of the store first. Empty if the system does not tell its free space. */
+  /** The file systems of the store and the log, the store's first. Empty if the OS does not report free space. */
   readonly #fileSystems: readonly FileSystem[];
   readonly #reserves: Record<keyof typeof reserveNames, ReserveFile> | undefined;
   #budgets: readonly Budget[] = [];
@@ -98,12 +98,17 @@ export class DiskSpace {
   #appendable = Number.POSITIVE_INFINITY;
   /** The size of the last write that did not fit. The member frees space until such a write does. */
   #wanted = 0;
-  /** What deletions and the log may still take beyond their budgets, so that a lock is released and a leader elected. */
+  /**
+   * The bytes that deletions and the log may still use beyond their budgets, so that locks can be released and leaders
+   * elected.
+   */
   #deletionGrace = 0;
   #appendGrace = 0;
   /** What a follower may still take beyond its budget in this second. */
   #ration = { bytes: 0, sinceMs: Number.NEGATIVE_INFINITY };
-  /** What a follower has taken since the last save of its log began, and what it had taken for that save. */
+  /**
+   * The bytes of entries that a follower has accepted since its last log write began (`#receivedBytes`), and for that write.
+   */
   #receivedBytes = 0;
   #savingBytes = 0;
   #compactRevision = 0;
@@ -188,7 +193,8 @@ export class DiskSpace {
     if (this.take(bytes)) return "now";
     if (this.isFull) return "never";
     const cost = bytes + commandOverheadBytes;
-    // One huge write must not make the member refuse all others.
+    // Remember how much space to free, but cap it for a write that can never fit, or the member would refuse all other
+    // writes.
     this.#wanted = Math.max(this.#wanted, cost <= this.#settled ? cost : Math.min(cost, this.#wantedMax));
     if (cost > this.#settled) return "never";
     // A smaller write must not overtake this one.
@@ -217,7 +223,8 @@ export class DiskSpace {
   countAcceptable(entries: readonly Entry[]): number {
     for (const [at, { data }] of entries.entries()) {
       const cost = data.length + commandOverheadBytes;
-      // A save cannot be taken back, so it must still fit if others have taken much of the space meanwhile.
+      // Accept at most half of the space per log write. The write cannot be undone, and other programs may take space
+      // meanwhile.
       if (this.#receivedBytes > Math.max(this.#deletable / 2, this.#reserveFileBytes)) return at;
       if (cost > this.#deletable && !this.#takeRation(cost)) return at;
       this.#deletable -= cost;
@@ -256,7 +263,9 @@ export class DiskSpace {
       this.#measure();
   }
 
-  /** A full follower must still get the deletions, and whatever lies before them. */
+  /**
+   * Takes `cost` from a small periodic allowance, by which a full follower still gets deletions and the entries before them.
+   */
   #takeRation(cost: number): boolean {
     const { env, replica } = this.#options;
     const nowMs = env.clock.monotonicMs();
@@ -384,7 +393,7 @@ export class DiskSpace {
     this.#segmentBytes = Math.min(config.limits.segmentBytes, segmentBytesOn(offers.at(-1)!));
     replica.log.resize({
       segmentBytesMax: this.#segmentBytes,
-      // A start writes the last batch again, so the reserve must hold one.
+      // A restart rewrites the log's last batch, so a batch must fit into the reserved space.
       batchBytesMax: Math.min(defaultLogOptions.batchBytesMax, segmentBytesOn(offers.at(-1)!)),
       aheadBytes: this.isFull ? 0 : defaultLogOptions.aheadBytes,
     });
@@ -395,7 +404,7 @@ export class DiskSpace {
     const [budget] = this.#budgets;
     const hasPlenty = budget === undefined || budget.headroomBytes > plentyBytes;
     const allowed = {
-      // The rest is for MANIFEST and the log.
+      // The store may use the free space except for a part that is kept for MANIFEST and the log.
       bytes: hasPlenty
         ? Infinity
         : budget.freeBytes - Math.min(budget.workingBytes / 2, budget.freeBytes / 4),
@@ -404,7 +413,7 @@ export class DiskSpace {
     };
     const { bytes, fileBytes, isTight } = this.#allowed;
     const isSame = allowed.bytes === bytes && allowed.fileBytes === fileBytes && allowed.isTight === isTight;
-    // The worker counts what it has written since the last allowance, so a finite one is repeated.
+    // Resend a finite allowance even if it is unchanged: the store's worker subtracts all that it wrote since the last one.
     if (!isSame || !hasPlenty || store.waitsForSpace.size > 0) store.allowSpace(allowed);
     this.#allowed = allowed;
   }
@@ -471,7 +480,7 @@ function fileSystemsOf({ fileSystems }: Env, dataDir: string, logBytes: number):
   return store.id === log.id ? [{ ...store, holds: "data" }] : [store, log];
 }
 
-/** A command that reads the damaged file reports it. */
+/** Returns the estimate, or 0 if a file is corrupt. The next command that reads that file reports the corruption. */
 function orZeroIfDamaged(estimate: () => number): number {
   try {
     return estimate();

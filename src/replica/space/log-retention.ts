@@ -14,12 +14,15 @@ interface VoterProgress {
   readonly index: Index;
   /** Since when the voter lacks flushed entries, without having advanced. */
   readonly sinceMs: number;
-  /** Set when the log for this voter has given way to writes. */
+  /** Set when the log is no longer kept for this voter, because writes needed the space. */
   isAbandoned: boolean;
 }
 
 const refreshEveryMs = 1_000;
-/** While writes wait for the log to be cut, an old report of a voter's progress delays them. */
+/**
+ * How often to ask for a lagging voter's progress while disk space is short. A stale report delays log compaction and
+ * writes.
+ */
 const shortRefreshEveryMs = 100;
 /** When writes need the space, the log is given up for a voter that has not advanced for longer than a restart takes. */
 const stuckMs = 15_000;
@@ -36,7 +39,10 @@ export class LogRetention {
   readonly #peers: PeerDisks;
   readonly #voters = new Map<NodeId, VoterProgress>();
   #heldIndex = Number.POSITIVE_INFINITY;
-  /** The same for a tight disk. The disk may become tight between two ticks, and the log is cut at once then. */
+  /**
+   * The index after which entries stay in the log when disk space is tight. It is computed in advance, because the log is
+   * compacted at once if space becomes tight between two ticks.
+   */
   #heldIndexIfTight = Number.POSITIVE_INFINITY;
 
   constructor(replica: LogRetentionParts, peers: PeerDisks) {

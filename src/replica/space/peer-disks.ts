@@ -6,9 +6,12 @@ import type { MemberParts } from "./member-parts.ts";
 
 /** From this feature level on, members know the message LogFull, which has no body. */
 export const logFullLevel = 6;
-/** A LogFull counts for this long, so a member that has left takes nothing back. */
+/** A peer's LogFull message expires after this many ms, so a member that has left need not withdraw it. */
 const validMs = 2_000;
-/** A full member repeats LogFull more often than this. After a longer pause, its status is asked whether it has space. */
+/**
+ * A full member repeats LogFull within this many ms. After a longer pause, this node asks whether that member has space
+ * again.
+ */
 const pauseMsMax = 300;
 const statusMsMax = 1_000;
 
@@ -38,7 +41,7 @@ export class PeerDisks {
     this.#replica = replica;
   }
 
-  /** The peers that were asked or have complained. */
+  /** The peers that were asked for their disk status, or have sent LogFull. */
   get all(): ReadonlyMap<NodeId, Readonly<PeerDisk>> {
     return this.#peers;
   }

@@ -5,8 +5,8 @@ import { KvraftError } from "../../lib/error.ts";
 import { createScratchFile, keptScratchPaths } from "../folder/scratch.ts";
 
 /**
- * A running server may release `running`. Only a start releases `start`, because a program that keeps filling the disk takes
- * whatever is released.
+ * The two files that reserve disk space. A running server may delete `running`. Only a start deletes `start`, because a
+ * program that keeps filling the disk takes whatever is freed.
  */
 export const reserveNames = {
   start: keptScratchPaths.startReserve,

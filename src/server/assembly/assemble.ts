@@ -16,7 +16,10 @@ import { checkDirectory, prepareDirectory } from "../start/data-directory.ts";
 import { checkSecurity } from "../start/rehearsal.ts";
 import { portHostOf } from "./port-host-of.ts";
 
-/** The errors themselves advise replacing the node, which needs a cluster that works. */
+/**
+ * Logged when a start finds corruption. The error itself advises replacing the member, which needs a working cluster, so
+ * this text says what to do if the data directory is the last copy.
+ */
 const lastCopyAdvice =
   "The data directory is damaged, or it was copied while its server ran, so that its files are of different moments. Keep " +
   "it if no cluster has its data: --force-new-cluster takes a copy whose log only ends too early. Otherwise " +
@@ -110,7 +113,8 @@ export async function checkServer(
   try {
     await checkDirectory(env.disk, config);
   } catch (error) {
-    // Whoever checks a configuration need not have the rights of the server.
+    // Report only errors about the directory's content: the user who checks a configuration may lack the server's file
+    // permissions.
     if (!(error instanceof KvraftError) || error.code === "FORMAT" || error.code === "IDENTITY") throw error;
   }
   await checkBackups(config);
@@ -126,7 +130,7 @@ async function signOwnCertificates(
   );
   for (const files of [tls, peerTls]) {
     if (files?.selfSignedMs === undefined) continue;
-    // The files may be in the data folder.
+    // Create the data directory first, because the self-signed certificate may be stored in it.
     disk.createFolder(dataDir, "private");
     const { keepSelfSigned } = await import("../../env/crypto/self-signed.ts");
     await keepSelfSigned(files, [...new Set([...hosts, "localhost", "127.0.0.1"])], files.selfSignedMs);

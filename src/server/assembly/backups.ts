@@ -38,7 +38,7 @@ export interface BackupOptions {
   readonly isForced?: boolean;
   readonly log: (level: LogLevel, line: string) => void;
   readonly env: Pick<Env, "clock" | "random32">;
-  /** Where the work on the storage is done. Only tests give other ones than processes. */
+  /** Runs the jobs that access the backup storage. The default is helper processes; only tests replace them. */
   readonly helpers?: Pick<JobProcesses, keyof JobProcesses> &
     Pick<BackupMemberParts, "incrementBytes"> &
     Pick<ScheduleOptions, "checkMsMax">;
@@ -47,7 +47,9 @@ export interface BackupOptions {
 /** The time limit for a flush of the store. */
 const snapshotMsMax = 60_000;
 const catchUpMsMax = 5_000;
-/** A server that stops gives its last increment this much time, and of that this much to the wait for a quorum. */
+/**
+ * A stopping server gives its last incremental backup this many ms, of which `lastCatchUpMsMax` go to waiting for a quorum.
+ */
 const lastRoundMsMax = 2_000;
 const lastCatchUpMsMax = 200;
 const caller = {
@@ -57,7 +59,10 @@ const caller = {
   isGone: false,
 };
 
-/** Returns the keys of the setting `backup`. Rejects with CONFIG if that would lose the backups, or give them away. */
+/**
+ * Checks the setting `backup`, and returns its encryption keys. Rejects with CONFIG if the backups would lie in the data
+ * directory, or the key file among the backups.
+ */
 export async function checkBackupSettings(
   { to, keyFile, ca }: BackupSettings,
   dataDir: string,
@@ -97,7 +102,8 @@ export function startBackups(server: KVServer, options: BackupOptions): void {
         const { nodeId, role, backup } = statusOfReply(member.address, result);
         return {
           isVoter: member.role !== "learner",
-          // A server whose member does not run says nothing about its settings, and may be the one that has a key.
+          // A server whose member is not running counts as silent: it reports no backup settings, but may have an encryption
+          // key.
           status: nodeId !== undefined && role !== "waiting" ? backup : "silent",
         };
       });
@@ -125,7 +131,9 @@ export function startBackups(server: KVServer, options: BackupOptions): void {
   log("info", `backs up to ${to} every ${formatDuration(everyMs)}, and keeps ${keep}${changes}`);
 }
 
-/** Does what the schedule leaves to this server, with the member that the server has at that time. */
+/**
+ * Does this server's share of the automatic backups. It always uses the server's current member, which a rejoin replaces.
+ */
 class BackupWork {
   readonly record: SharedRecord;
   readonly #server: KVServer;

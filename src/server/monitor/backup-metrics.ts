@@ -1,7 +1,7 @@
 import type { BackupStatus } from "../../api/status.ts";
 import type { Exposition } from "./exposition.ts";
 
-/** `status` is undefined on a server without the setting `backup`. */
+/** Writes the metrics of automatic backups. `status` is undefined on a server without the setting `backup`. */
 export function writeBackupMetrics(out: Exposition, status: BackupStatus | undefined): void {
   const seconds = (name: string, help: string, ms: number | undefined) =>
     out.gauge(name, help, ms && ms / 1000);

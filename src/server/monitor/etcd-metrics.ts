@@ -116,7 +116,7 @@ function writeCalls(out: Exposition, calls: readonly CallCounts[]): void {
     "Calls that have begun.",
     all.map(({ labels, started }) => [labels, started]),
   );
-  // A method in use shows all codes, because `rate` misses the failures with which a series first appears.
+  // For a method in use, export all status codes, even at 0: Prometheus' `rate` misses the failures that create a series.
   out.counter(
     "grpc_server_handled_total",
     "Calls that have ended.",
@@ -175,7 +175,7 @@ function writeDisk(out: Exposition, { driver, quota }: Replica): void {
     "The same size: the store frees space by itself.",
     quota.usedBytes,
   );
-  // With 0, the alert on space would divide by zero.
+  // Omit the metric if there is no quota. With a value of 0, etcd's alert on disk space would divide by zero.
   out.gauge("etcd_server_quota_backend_bytes", "The quota, if there is one.", quota.bytesMax || undefined);
 }
 

@@ -92,7 +92,10 @@ export class Monitor {
     return this.health.checks(probe);
   }
 
-  /** Whether the server has started and caught up. A fenced or halted one has, although it is not ready. */
+  /**
+   * Whether the server has started and caught up. Unlike readiness, this is also true in a fenced cluster or a halted
+   * standby.
+   */
   get isWorking(): boolean {
     return this.checks("ready").every(({ name, isOk }) => isOk || name === "role");
   }

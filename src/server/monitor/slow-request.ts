@@ -36,7 +36,7 @@ export function noteSlowRequests(
   });
   const request = group.largest!;
   const [sender, bytes] = [activity.describe(request), request.movedBytes];
-  // Only a slash counts for the log: the middle of `session:TOKEN:user` is secret, too.
+  // For the log, cut the key only at a slash. With other separators, `session:TOKEN:user` would reveal its secret middle.
   const prefix = folderOfRequest(request, Uint8Array.of(slashByte));
   const otherPrefix = folderOfRequest(request, activity.separators);
   activity.wasSlow({

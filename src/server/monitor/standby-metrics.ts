@@ -5,7 +5,7 @@ import type { Exposition } from "./exposition.ts";
 const roles: readonly ClusterRole[] = ["primary", "following", "fenced"];
 const troubles: readonly TroubleKind[] = ["unreachable", "halted", "diverged", "two primaries"];
 
-/** `status` is undefined in a cluster that has never had to do with a standby. */
+/** Writes the standby metrics. `status` is undefined in a cluster that has never been or had a standby. */
 export function writeStandbyMetrics(out: Exposition, status: StandbyStatus | undefined): void {
   const { role, trouble, lagMs, bridgeMs, standbys = [] } = status ?? {};
   out.gauge(

@@ -17,7 +17,10 @@ export function certificateWarnings(expiries: readonly CertificateExpiry[], wall
     );
 }
 
-/** Many CAs issue a list each week. So a list is due in the last third of its time, or in its last day. */
+/**
+ * Returns warnings for certificate revocation lists that expire soon. Many CAs issue one each week, so a warning comes only
+ * in the last third of a list's validity, or on its last day.
+ */
 export function revocationListWarnings(
   use: string,
   { revocationLists, rules }: TlsContext,

@@ -34,7 +34,10 @@ export function problemAsPeer(
   return `${lacks(host)}${own.name === host ? ", which is only its common name" : ""}; ${advice}`;
 }
 
-/** Returns the hosts at which clients will refuse the certificate of `tls`. They may dial others, so these are warnings. */
+/**
+ * Returns a warning for each host name that the server's certificate does not cover. These are no errors, because clients
+ * may dial other names.
+ */
 export function warningsOfHosts(own: Certificate, host: string): string[] {
   const { name = "" } = own;
   const refused = `The certificate of tls is not for ${host}: clients that dial this address refuse it`;

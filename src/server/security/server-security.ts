@@ -285,7 +285,7 @@ export class ServerSecurity {
 }
 
 function dialSourcesOf(peerTls: TlsConfig | undefined): TlsSources | undefined {
-  // No CA knows the certificates that the other members have made for themselves.
+  // Without a CA, skip the verification of self-signed peer certificates: nothing can vouch for those of the other members.
   const insecureSkipVerify = peerTls?.selfSignedMs !== undefined && peerTls.ca === undefined;
   return insecureSkipVerify || peerTls?.dialling
     ? { ...peerTls, ...peerTls.dialling, insecureSkipVerify }

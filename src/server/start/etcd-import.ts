@@ -95,7 +95,7 @@ async function importDatabase(
   if (snapshot.appliedIndex !== wal.members.length)
     throw refusal(config, "its database and its WAL are not those of one finished restore", restoreAgain);
   snapshot.checkSizes(config.limits.keyBytes);
-  // The files differ on each machine, so the servers compare their content. The cluster id follows from the members.
+  // Checksum the content, because the restored files differ on each machine. The cluster id stands for the list of members.
   const { revision, keys, level } = checked;
   const hash = new ContentChecksum();
   const lateChecksum = () => hash.finish(new Map(Object.entries({ clusterId: wal.clusterId, revision })));

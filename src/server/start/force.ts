@@ -36,8 +36,9 @@ const afterwards =
   "go on serving the old cluster";
 
 /**
- * Call it before `KVServer.start`, which spends the setting. After a KvraftError, the old node is as it was.
- * Resolves with whether the node was the only member already, so that its cluster has kept its id.
+ * Performs a quorum recovery: turns the data directory into a new cluster of one. Call it before `KVServer.start`, which
+ * marks the setting as used. After a KvraftError, the old node is unchanged. Resolves with whether the node was already the
+ * only member, so that its cluster has kept its id.
  */
 export async function forceNewCluster(
   config: ServerConfig,
@@ -98,7 +99,7 @@ async function forceMember(forcing: Forcing, identity: FolderIdentity): Promise<
   );
 }
 
-/** Returns undefined if the node can serve alone as it is. */
+/** Builds the node of the new cluster from the old node. Returns undefined if the old node can already serve alone. */
 async function buildSuccessor(
   forcing: Forcing,
   { nodeId, clusterId }: FolderIdentity,
@@ -127,7 +128,8 @@ async function buildSuccessor(
       `"${part}" is a mount or a link, so its files cannot be set aside`,
       'Copy the folder to one disk with "cp -aL", and force the copy',
     );
-  // A copy at another address takes no clients from the cluster. People start one to read a backup.
+  // Check that the old cluster has no leader, unless this is a copy at another address. Such a copy takes no clients from
+  // the cluster, and people start one to read a backup.
   if (own === undefined || sharesPeerUrl(own, ownProfile(config, level)))
     await checkNoLeader(
       forcing,
@@ -138,7 +140,10 @@ async function buildSuccessor(
   return await buildForcedNode(forcing, node);
 }
 
-/** A restored folder that waits for its other founders has the right state already. */
+/**
+ * Forces a new cluster of one from a restored data directory that waits for its other founding members. Its store stays as
+ * it is.
+ */
 async function forceRestored(forcing: Forcing, origin: Origin): Promise<string> {
   const { env, config } = forcing;
   const { founders } = origin;

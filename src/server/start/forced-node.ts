@@ -47,7 +47,7 @@ export interface ForcedNode {
 export interface Forcing {
   readonly env: Env;
   readonly config: ServerConfig;
-  /** The highest that the build supports. */
+  /** The highest feature level that this build supports. */
   readonly level: FeatureLevel;
   readonly log: (level: LogLevel, line: string) => void;
   readonly progress: StartProgress;
@@ -88,7 +88,7 @@ async function linkState(forcing: Forcing, node: StoppedNode, folder: string): P
   if (!storeExists(env.disk, oldStore)) return undefined;
   try {
     const liveBytes = await runInTurns(checkTables(env, oldStore), progress("checking"), env.clock);
-    // Merges soon write the state anew, and the old files keep their space.
+    // Require space for a second copy of the state: merges will soon rewrite it, while the old node keeps its files.
     checkSpace(env, config.dataDir, liveBytes + node.unappliedBytes * pageOverhead);
   } catch (error) {
     if (!isDamage(error)) throw error;
@@ -102,7 +102,7 @@ async function linkState(forcing: Forcing, node: StoppedNode, folder: string): P
     return undefined;
   }
   const { level, ...state } = await updateCopy(forcing, node, `${folder}/${names.store}`);
-  // Only founders compare checksums, and there is one.
+  // A dummy checksum is enough: only founding members compare checksums, and this cluster has just one.
   const origin = soleOrigin(env, config, { level, checksum: "0".repeat(64) });
   writeIdentity(env.disk, folder, unstartedIdentity("prepared", 0, origin));
   return { ...state, origin };
@@ -147,7 +147,10 @@ function* countKeys(store: Store): Generator<ExaminationProgress, number> {
   return done;
 }
 
-/** A save and a restore, without a file between them. It reads no old version of a key, so damage there does no harm. */
+/**
+ * Rebuilds the store as a backup and a restore would, but without a file. Old versions of keys are not read, so corruption
+ * in them does no harm.
+ */
 async function rewriteState(
   { env, config, progress }: Forcing,
   node: StoppedNode,
@@ -168,14 +171,20 @@ async function rewriteState(
   return { keys: state.keys, revision, origin };
 }
 
-/** Only a primary makes revisions. */
+/**
+ * Returns the revision at which the forced cluster starts. Only a primary's jumps ahead; a standby must keep its source's
+ * revisions.
+ */
 function revisionAfter({ etcd }: ServerConfig, state: Pick<CheckedBackup, "revision" | "standby">): number {
   return etcd?.keepRevision || (state.standby?.role.role ?? "primary") !== "primary"
     ? state.revision
     : restoredRevision(state);
 }
 
-/** The ids are new, so that no old member accepts this node or is accepted by it. */
+/**
+ * Returns the origin of a new cluster with only this server. The ids are new, so that old members and this node refuse each
+ * other.
+ */
 export function soleOrigin(
   env: Env,
   { servers, me }: ServerConfig,
@@ -206,7 +215,7 @@ function* describe(node: StoppedNode): Generator<ExaminationProgress, CheckedBac
     hash.add(row);
     content.bytes += stored.key.length + stored.value.length + rowOverheadBytes;
     if ("key" in row) content.keys++;
-    // As in a backup, the count is present if there are other rows than keys.
+    // As in a backup file, `expiringKeys` is present, if only as 0, whenever the state has rows other than keys.
     else content.expiringKeys ??= 0;
     if (stored.expires !== undefined) content.expiringKeys = (content.expiringKeys ?? 0) + 1;
   }
@@ -234,7 +243,10 @@ function checkSpace(env: Env, dataDir: string, bytes: number): void {
   );
 }
 
-/** The cluster is formed before the swap, so that a `--join` left in a unit finds a member. */
+/**
+ * Forms the new cluster of one. This happens before its files replace the old ones, so that a `--join` left in a service's
+ * command line finds a member, and is ignored.
+ */
 async function found(env: Env, config: ServerConfig, level: FeatureLevel, clusterId: string): Promise<void> {
   const folder = openDataFolder(env, config, false, () => {}, level);
   try {

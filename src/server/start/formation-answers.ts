@@ -38,14 +38,19 @@ export function answerFormed(
   return { place, nodeId, backup, state, clusterId, accepted: text === "", text, level };
 }
 
-/** Returns the field `reserved` of a reply. A claim whose answer was lost may be repeated. */
+/**
+ * Returns the peer addresses of the reserved members that `asker` may claim, for `FormReply.reserved`. They include a member
+ * that it has already claimed, in case that reply was lost.
+ */
 export function reservedFor(asker: NodeId, members: Members | undefined): string | undefined {
   if (members === undefined || members.list.length === 0) return unknownAddresses;
   const claimed = members.list.filter(({ claimant }) => claimant === asker);
   return [...members.reserved, ...claimed].flatMap(peerPlacesOf).join(" ") || undefined;
 }
 
-/** Whether the cluster of the answering server may have reserved a member for `own`. Its leader has the last word. */
+/**
+ * Whether the answering server's cluster may have reserved a member for the server `own`. Only its leader knows for sure.
+ */
 export function mayAwait({ reserved = "" }: FormReply, own: Profile): boolean {
   return (
     reserved === unknownAddresses || peerPlacesOf(own).some((place) => reserved.split(" ").includes(place))
@@ -63,9 +68,10 @@ export function whyForeign(
   replies: FormReplies,
 ): string | undefined {
   const isAlone = reply.state === "alone";
-  // Restored folders compare their checksums instead.
+  // Skip the comparison of tokens within the same cluster, and for restored data directories, which compare checksums
+  // instead.
   if (isAlone ? origin !== undefined || reply.backup !== "" : reply.clusterId === clusterId) return undefined;
-  // Members that were added later often have no token.
+  // Collect `membership.token` from all servers of that cluster, because members that were added later often have none.
   const fellows = isAlone
     ? [reply]
     : [...replies.values()].filter((other) => other.clusterId === reply.clusterId);
@@ -157,7 +163,10 @@ export function isSeeded({ origin }: Identity): boolean {
   return origin?.checksum === seedChecksum;
 }
 
-/** The other servers of a standby wait for its first one with empty folders. */
+/**
+ * Returns the checksum of the backup from which the data directory was restored, or "". A standby's seed also gives "", to
+ * match the empty directories of its other servers.
+ */
 export function originChecksum(identity: Identity): string {
   return isSeeded(identity) ? "" : (identity.origin?.checksum ?? "");
 }

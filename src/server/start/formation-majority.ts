@@ -2,17 +2,25 @@ import type { Clock } from "../../env/clock.ts";
 import type { NodeId } from "../../raft/types.ts";
 import type { FormReplies, FormReply, FormRequest } from "./formation-messages.ts";
 
-/** A majority waits this many ms for the other servers: they may be starting, or be slow to tell of their data. */
+/**
+ * Before a majority forms a cluster, it waits this many ms for the other servers, which may be starting or may have data.
+ */
 const waitForAllMs = 5000;
-/** Each later place waits this many ms longer, so that two proposers do not collide again and again. */
+/** Each later server in the list waits this many ms longer before it proposes, so that proposals do not keep colliding. */
 const staggerMs = 250;
 
 /** Decides when an empty folder proposes a cluster of fewer than all listed servers. */
 export class Majority {
-  /** The places whose last answer told of data. Silence does not clear them: such a server may only be restarting. */
+  /**
+   * The list positions of the servers whose last answer reported data. One that falls silent stays here: it may be
+   * restarting.
+   */
   readonly placesWithData = new Set<number>();
   readonly #clock: Clock;
-  /** The node at each place that has reached this server. One that only answers could never learn the outcome. */
+  /**
+   * The node id of each server that has reached this one, by list position. A server that can only answer, and not ask,
+   * could never learn that the cluster was formed.
+   */
   readonly #askers = new Map<number, NodeId>();
   #presentSinceMs: number | undefined;
 
@@ -30,7 +38,10 @@ export class Majority {
       else this.placesWithData.delete(place);
   }
 
-  /** Returns the places of the servers because of which no majority may form a cluster. */
+  /**
+   * Returns the list positions of the servers that keep a majority from forming a cluster, for example because they have
+   * data.
+   */
   objectors(replies: FormReplies): number[] {
     const unwilling = [...replies].flatMap(([place, { stance }]) => (stance === "majority" ? [] : place));
     return [...new Set([...this.placesWithData, ...unwilling])];
@@ -49,7 +60,7 @@ export class Majority {
     );
     const isMajority = 2 * (present.length + 1) > count;
     const isLowest = present.every(({ place }) => place > own.place);
-    // A server that meets itself at another address has taken the place of another server.
+    // If this server's own id answers at another server's address, it is using the wrong entry of the list of servers.
     const isMisplaced = all.some(({ nodeId }) => nodeId === own.nodeId);
     const mayPropose = isMajority && isLowest && !isMisplaced && this.objectors(replies).length === 0;
     const nowMs = this.#clock.monotonicMs();

@@ -53,16 +53,19 @@ export interface FormReply {
   readonly level: FeatureLevel;
   /** Present if a person has just run `kvraft form` against the answering server. */
   readonly isAsked?: true;
-  /** `majority`: the server would form a cluster without some of the list. `importing`: it will have a restored folder.
-   * `standby`: it agrees, but only to a standby, so `accepted` is false for the others. */
+  /**
+   * The server's stance on forming a cluster. `majority`: it would form one without some of the listed servers. `importing`:
+   * it is importing a restored data directory. `standby`: it forms only a standby cluster, so `accepted` is false for other
+   * requests.
+   */
   readonly stance?: "majority" | "importing" | "standby" | undefined;
   /** The setting `membership.token`. */
   readonly token?: string | undefined;
-  /** The peer addresses, with spaces between them, under which the asker may claim a member; or `unknownAddresses`. */
+  /** The peer addresses of the reserved members that the asker may claim, separated by spaces; or `unknownAddresses`. */
   readonly reserved?: string | undefined;
 }
 
-/** The replies of one round, by the place that was asked. */
+/** The replies of one round of formation requests, by the position of the asked server in the list of servers. */
 export type FormReplies = ReadonlyMap<number, FormReply>;
 
 /** Stands in `reserved` while the answering member has no list of members. */

@@ -50,7 +50,7 @@ export interface FormationOptions {
   readonly majority: Majority | undefined;
   /** With the setting `rejoin`, an empty folder forms a cluster only when a person asks. */
   readonly rejoins: boolean;
-  /** Whether an earlier process has called `bootstrap`. Its proposal is decided then. */
+  /** Whether an earlier process has written the first log entries (`bootstrap`). Its proposed cluster is then final. */
   readonly hasLog: boolean;
   /** Present if the servers are to become a standby. It fills the store, or resolves with undefined if it was stopped. */
   readonly seed?: (() => Promise<Origin | undefined>) | undefined;
@@ -65,7 +65,7 @@ export interface FormationOptions {
    * that does the server mark its data folder as "formed". So a formed folder has these entries, even after a crash.
    */
   readonly bootstrap: (identity: Identity, done: (error?: Error) => void) => void;
-  /** Called instead of an outcome if the other servers have a cluster that this one may join. */
+  /** Called if the other servers already have a cluster that this server may join. `run` then never settles. */
   readonly found: (clusterId: string) => void;
 }
 
@@ -81,7 +81,7 @@ const explainAfterMs = 5000;
 const explainEveryMs = 60_000;
 /** A proposal that some voter has not stored after this many ms is withdrawn. */
 const withdrawAfterMs = 3000;
-/** A server that tells at least this level lets go of a proposal that was withdrawn. */
+/** From this feature level on, a server drops a proposed cluster that its proposer has withdrawn. */
 const withdrawalLevel = 7;
 const sameSetting = "give all servers the setting standby.of, or none";
 
@@ -113,7 +113,10 @@ export class Formation {
   #waitingFor = "";
   /** When this process has first seen its present state, in monotonic ms. */
   #sinceMs: number;
-  /** Until when a person's request to form the cluster counts: one to this server, and one to any server. */
+  /**
+   * Until when `kvraft form` counts: if run against this server (`#askedUntilMs`), and against any server
+   * (`#allowedUntilMs`).
+   */
   #askedUntilMs = 0;
   #allowedUntilMs = 0;
   /** The error text of each server that refused the last connection attempt, by its index in the list of servers. */
@@ -201,7 +204,8 @@ export class Formation {
     const disagreement = disagreementWith(servers, this.#identity, request, dialect);
     if (disagreement !== undefined) return disagreement;
     this.#options.majority?.asked(request);
-    // A proposal names this node only if the node has accepted before.
+    // Check `#mayForm` only for a request without a proposal: a proposal includes this node only if the node has accepted
+    // before.
     if (request.prepare === undefined)
       return this.#mayForm ? undefined : 'With rejoin, a new cluster needs "kvraft form"';
     if (this.#options.seed !== undefined) return `This server is to become a standby; ${sameSetting}`;
@@ -284,7 +288,10 @@ export class Formation {
     }
   }
 
-  /** Without `areFresh`, this server has accepted a proposal during the round, and the replies may be older than that. */
+  /**
+   * Acts on one round of replies. `areFresh` is false if this server accepted a proposal during the round, so that the
+   * replies may be outdated.
+   */
   #conclude(given: FormReplies, areFresh: boolean): void {
     const { servers, majority } = this.#options;
     const replies = this.#withForeignRefused(given);
@@ -310,7 +317,10 @@ export class Formation {
     if (voters !== undefined) this.#propose(voters);
   }
 
-  /** No other server can form a cluster meanwhile, because each one needs this server. */
+  /**
+   * Copies the primary's data into this first server of a standby, and then proposes the cluster. The other servers cannot
+   * form one meanwhile, because they need this server.
+   */
   async #seed(seed: () => Promise<Origin | undefined>): Promise<void> {
     this.stop();
     try {
@@ -365,7 +375,10 @@ export class Formation {
       this.#letGo();
   }
 
-  /** Only the node that has proposed can tell. A new folder at its place does not know whether the cluster was formed. */
+  /**
+   * Whether the proposed cluster that this node has stored was withdrawn. Only the proposer's own reply counts: a new data
+   * directory at the proposer's address does not know whether the cluster was formed.
+   */
   #isWithdrawn(replies: readonly FormReply[]): boolean {
     const { members, clusterId, origin } = this.#identity;
     const proposer = replies.find(({ nodeId }) => nodeId === members.list[0]?.nodeId);
@@ -382,7 +395,7 @@ export class Formation {
     this.#options.log(`the proposal of cluster ${clusterId} is withdrawn`);
   }
 
-  /** Ends the formation if the others have formed one cluster without this server, and may await it. */
+  /** Ends the formation if the others have formed one cluster without this server, and may have reserved a member for it. */
   #findsReservation(replies: readonly FormReply[]): boolean {
     const { profile, found, rejoins } = this.#options;
     const [clusterId, ...more] = formedClusters(replies);
@@ -394,7 +407,7 @@ export class Formation {
     return true;
   }
 
-  /** Whether this is an empty folder that may have lost its member. */
+  /** Whether this server looks for its former cluster: it has the setting `rejoin`, and an empty data directory. */
   get #searches(): boolean {
     const { state, origin } = this.#identity;
     return this.#options.rejoins && state === "alone" && origin === undefined;
@@ -404,7 +417,10 @@ export class Formation {
     return !this.#searches || this.#options.env.clock.monotonicMs() < this.#allowedUntilMs;
   }
 
-  /** Looks for a cluster among the replies. Returns false if there is none, and a person wants a new one. */
+  /**
+   * Looks for an existing cluster among the replies. Returns false if there is none, and `kvraft form` has asked for a new
+   * one.
+   */
   #endsSearch(replies: readonly FormReply[]): boolean {
     const { env, found } = this.#options;
     const clusters = formedClusters(replies);
@@ -579,7 +595,10 @@ export class Formation {
   }
 }
 
-/** Returns the servers that form the cluster of a folder. Nobody dials a single one, so its own settings describe it. */
+/**
+ * Returns the founding servers of the data directory's cluster. A sole founder is taken from the current settings, since
+ * nobody dials it.
+ */
 export function foundingServers(
   { servers, me }: ServerConfig,
   { origin }: Identity,

@@ -3,13 +3,13 @@ export class JoinErrors {
   /** By address, the newest last. */
   readonly #all = new Map<string, { readonly line: string; readonly isAnswer: boolean }>();
 
-  /** An answer says more than a server that is out of reach. Empty if there is no error. */
+  /** The error to show, or "": the newest refusal by a server, or else the newest connection failure, which says less. */
   get main(): string {
     const all = [...this.#all.values()];
     return (all.findLast(({ isAnswer }) => isAnswer) ?? all.at(-1))?.line ?? "";
   }
 
-  /** Returns whether this is news. */
+  /** Records the error of a request to `address`. Returns whether it differs from the last error for that address. */
   note(address: string, line: string, isAnswer: boolean): boolean {
     const isKnown = this.#all.get(address)?.line === line;
     this.#all.delete(address);

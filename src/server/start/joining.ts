@@ -34,7 +34,7 @@ export interface JoiningOptions {
   readonly rejoin?: Rejoin | undefined;
   /** If true, the server joins only if a member is reserved for it. */
   readonly needsReservation?: boolean;
-  /** What an earlier attempt has met, and logged. */
+  /** The errors of earlier attempts to join, so that they are not logged again. */
   readonly errors?: JoinErrors;
 }
 

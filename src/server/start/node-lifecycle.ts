@@ -63,7 +63,10 @@ export interface NodeLifecycleOptions {
 
 /** A data folder that was removed is opened again after this many ms. Its removal may still be under way. */
 const reopenAfterMs = 1_000;
-/** An empty folder that cannot join the cluster that it has found searches anew after this many ms. That one may be gone. */
+/**
+ * A server with an empty data directory that cannot join the cluster that it found searches again after this many ms,
+ * because that cluster may be gone.
+ */
 const searchAgainMs = 10_000;
 
 /** A Formation or a Joining. */
@@ -91,15 +94,15 @@ export class NodeLifecycle {
   readonly #options: NodeLifecycleOptions;
   #lock: DiskLock;
   #state: State = { kind: "closed" };
-  /** What the server asks of the others. It may do so in any state. */
+  /** The running `Formation` or `Joining`, which sends requests to the other servers. One may run in any state. */
   #asking: Asking<unknown> | undefined;
-  /** What the server says of itself while it has no folder. */
+  /** The placeholder identity that the server reports while it has no open data directory. */
   readonly #standIn: Identity;
-  /** Outlives each `Formation`, because it remembers who has data. */
+  /** Decides whether a majority may form a cluster. It outlives each `Formation`, to remember which servers have data. */
   readonly #majority: Majority;
-  /** Outlives each `Joining`, because a server that cannot join searches for its cluster again and again. */
+  /** The errors of attempts to join. They outlive each `Joining`, because a server that cannot join keeps starting over. */
   #joinErrors = new JoinErrors();
-  /** From the start of a standby's seed until its node runs. */
+  /** A standby's first copy of its primary. Set from the start of the copy until the node runs. */
   #seed: Seed | undefined;
   #timer: Timer | undefined;
   #isStopped = false;
@@ -228,7 +231,7 @@ export class NodeLifecycle {
       this.#leave();
       return this.#orFail(() => this.#reopen());
     }
-    // The leader may drop a successor that has not yet heard that it was let in.
+    // The leader may have removed this rejoining learner before the server heard that it was admitted. If so, rejoin again.
     const wasDropped = error instanceof LostFolder && this.#state.kind === "open";
     if (!wasDropped && (!isLoss(error) || this.node === undefined)) return failed(error);
     if (isDamage(error)) this.#note("unusable", error);
@@ -374,7 +377,7 @@ export class NodeLifecycle {
   #startNode(identity: Identity): void {
     const { env, config, makeNode, changed } = this.#options;
     const { folder, mark } = this.#opened;
-    // An earlier node may still report something.
+    // Ignore errors that an earlier node reports after its data directory was closed.
     const whileOwn = (run: (error: KvraftError) => void) => (error: KvraftError) => {
       if (this.#folder === folder) run(error);
     };
@@ -664,7 +667,7 @@ function stageOfLearner(members: Members, nodeId: NodeId): string | undefined {
   const predecessor = predecessorOf(members, own);
   if (predecessor !== undefined)
     return `This server has rejoined, and replaces ${nameOf(predecessor)} when it has caught up and that member is silent`;
-  // A leader of 0.5.0 takes the server as an ordinary learner.
+  // Find the voter that this learner should replace. A leader of 0.5.0 adds a rejoining server as an ordinary learner.
   const earlier = placesOf(members, noId, own).find(({ role }) => role === "voter");
   if (earlier === undefined) return undefined;
   const command = `kvraft member replace ${earlier.nodeId}=${nodeId}`;

@@ -22,8 +22,8 @@ interface Preparing {
 }
 
 /**
- * Runs `work`, which prepares the data folder and may take minutes. Meanwhile it answers probes, and servers that want to
- * form a cluster: a majority of empty ones would take silence for a server without data.
+ * Runs `work`, which prepares the data directory and may take minutes. Meanwhile, answers health probes and formation
+ * requests. Otherwise a majority of empty servers would assume that this one has no data, and form a cluster without it.
  */
 export async function whileAnswering<Result>(
   preparing: Preparing,

@@ -26,13 +26,13 @@ export function checkSecurity(
 }
 
 /**
- * Throws the KvraftError with which a start would fail for a cause outside of the data directory. A move or an import shuts
- * the earlier program out, so it must not happen in a start that then fails.
+ * Throws the KvraftError with which a start would fail for a cause outside of the data directory. Call it before a change of
+ * the layout or an import, after which etcd or an older kvraft can no longer use the directory.
  */
 export function rehearseStart(env: Env, config: ServerConfig): void {
   checkDescriptors(descriptorsOf(env.descriptorsMax, config));
   checkSecurity(env, config, {});
-  // The folders in `member` may not exist yet.
+  // Skip paths below the directory `member`, which may not exist yet.
   const comesLater = (path: string): boolean => isWithinFolder(path, memberLayoutOf(config.dataDir).member);
   if (config.auditLog !== undefined && !comesLater(config.auditLog)) appendTo(config.auditLog, "auditLog");
   const accept = (): never => assert(false, "a port that closes in the same turn accepts nobody") as never;

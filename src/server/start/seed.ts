@@ -30,7 +30,7 @@ import { seedChecksum } from "./formation-answers.ts";
 import { startProgress } from "./start-progress.ts";
 
 const [pauseMsMin, pauseMsMax] = [250, 2_000];
-/** A failure after so many bytes has cost the source much, and may come again. */
+/** If a seed fails after this many bytes, the retry waits longer: the copy has loaded the source, and may fail again. */
 const [costlyBytes, costlyPauseMs] = [64 * 1024 * 1024, 30_000];
 const collectEveryBytes = 16 * 1024 * 1024;
 
@@ -92,7 +92,7 @@ export class Seed {
     return undefined;
   }
 
-  /** Gives the node what this seed has opened. */
+  /** Passes the connection to the source, and the changes spooled during the seed, on to the node. */
   handOver(): { readonly source: StandbySource; readonly spooled: SpooledFeed | undefined } {
     return { source: this.#source, spooled: this.#spooled };
   }
@@ -170,7 +170,10 @@ export class Seed {
     };
   }
 
-  /** Leaves out what belongs to the source alone, and gives the state its role. */
+  /**
+   * Yields the rows of the source's snapshot, without those that belong to the source's cluster alone, and with the
+   * standby's role.
+   */
   async *#chunks(snapshot: SourceSnapshot, wallMs: number): AsyncGenerator<Bytes> {
     let [hasMeta, usersAreOn] = [false, false];
     for await (const chunk of snapshot.chunks) {

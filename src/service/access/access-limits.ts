@@ -12,7 +12,7 @@ export const addressFailuresMax = 8;
 export const addressHashesMax = 16;
 /**
  * While the server checks the password of a login, further logins with the same user name and IP address wait for that
- * check. While this many wait for all checks together, each check takes only `addressHashesMax`.
+ * check. Once this many logins wait in total, at most `addressHashesMax` may wait for each check.
  */
 export const followingLoginsMax = 16_384;
 /**

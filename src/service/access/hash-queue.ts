@@ -35,7 +35,9 @@ export class HashQueue {
     this.#clock = clock;
   }
 
-  /** Counts a wrong password. An address that guesses keeps only a few places. */
+  /**
+   * Counts a wrong password. After too many, the address may queue only `addressHashesMax` jobs, and the rest are dropped.
+   */
   failed(host: string): void {
     const count = this.#failuresOf(host) + 1;
     this.#failures.delete(host);

@@ -46,9 +46,12 @@ export class ActivityCounter {
   readonly #keys = new HeavyHitters();
   readonly #clients = new HeavyHitters();
   readonly #names = new WeakMap<object, ClientName>();
-  /** What is being added. */
+  /** A reused buffer for the counts that are being added to the tables. */
   readonly #counts = new Tally();
-  /** Watchers share pages. So the keys of a page are counted once in a turn, for all its receivers. */
+  /**
+   * The pages of watch events sent in this event loop iteration. Watchers share pages, so each page's keys are counted once,
+   * for all its receivers.
+   */
   readonly #pages = new Map<readonly SentEvent[], { receivers: number; readonly bytes: number }>();
   readonly #history = new LoadHistory();
   readonly #slow: MemberLoad["slow"] = [];
@@ -91,7 +94,10 @@ export class ActivityCounter {
     this.#add(request, request.key, request.rangeEnd);
   }
 
-  /** The first keys become those of the request, and get its duration and its answer. Further ones are counted at once. */
+  /**
+   * Records that a request accesses `keys`. The first keys of a request are charged with its duration and the size of its
+   * reply. Further keys are counted at once.
+   */
   touch(request: MeteredRequest, keys: Bytes | KeyRange, isWrite: boolean, valueBytes = 0): void {
     const key = keys instanceof Uint8Array ? keys : keys.start;
     const rangeEnd = keys instanceof Uint8Array ? emptyBytes : rangeEndOf(keys);
@@ -211,7 +217,10 @@ export class ActivityCounter {
     if (key !== undefined) this.#addKey(key, sharedLengthOf(key, rangeEnd));
   }
 
-  /** A client is named without its port, or one that connects for each request would never stand out. */
+  /**
+   * Builds the name under which a client is counted. It omits the port, or a client that reconnects for each request would
+   * never stand out.
+   */
   #name(sender: MeteredSender): ClientName {
     const described = this.describe(sender);
     const name = toUtf8(JSON.stringify({ ...described, address: described.address.replace(/:\d+$/, "") }));

@@ -63,7 +63,7 @@ export class ClusterActivity {
     const reply = await peers.ask(nodeId, adminCalls.status, true, answerMsMax);
     if (reply.kind === "failure") return reply.lost ? `it does not answer: ${reply.text}` : reply.text;
     const { load, role } = JSON.parse(reply.payload) as { load?: MemberLoad; role?: string };
-    // The sum throws at a wrong form, here and not among the sound answers.
+    // `sumOf` throws at a malformed report. Call it here, so that such a report cannot fail the sum of the valid ones.
     if (load !== undefined) return sumOf([withOtherPrefixes(load)]);
     return role === "waiting" ? "it waits to join the cluster" : "it is older than version 0.7.0; upgrade it";
   }

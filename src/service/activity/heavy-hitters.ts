@@ -49,7 +49,7 @@ class Row {
   length = 0;
   high = 0;
   low = 0;
-  /** How much the name may have had in rows that were dropped. */
+  /** Upper bounds for the operations and bytes that this name had in rows that were evicted earlier. */
   lostOperations = 0;
   lostBytes = 0;
   next: Row | undefined = undefined;
@@ -63,7 +63,7 @@ class Row {
  * drop, a name needs 1/256 of the traffic in the cell of its hash to get a row, so rare names cost no copy and no drop.
  */
 export class HeavyHitters {
-  /** Those from `#count` on are free. */
+  /** The table's rows. Those from index `#count` on are unused, and are kept for reuse. */
   readonly #rows: Row[] = [];
   #count = 0;
   readonly #chains = new Array<Row | undefined>(cells).fill(undefined);

@@ -13,7 +13,7 @@ export interface LoadStep extends LoadTables<Map<string, LoadCounts>> {
   readonly ms: number;
 }
 
-/** The present load is that of so many steps, with the unfinished one. */
+/** The current load is the average over this many of the newest time steps, including the unfinished one. */
 const presentSteps = 3;
 const notableShare = 1 / 200;
 const notableRowsMin = 20;
@@ -77,7 +77,7 @@ export class LoadHistory {
     if (steps.push(step) === loadSteps) steps.shift();
     const past = steps.at(-presentSteps);
     if (past === undefined) return;
-    // A name that is still busy stays, or its chart would have a gap.
+    // Trim the older step to its busiest names. Also keep the names that are still busy, or their charts would have gaps.
     for (const table of loadTables)
       if (past[table].size > notableRowsMin)
         past[table] = new Map(

@@ -1,6 +1,8 @@
 import type { Member } from "../../replica/members/members.ts";
 
-/** For etcd's tools, a member that was added as a voter is one from the start. */
+/**
+ * Whether etcd's tools see the member as a learner. A member that was added as a voter is shown as one while it catches up.
+ */
 export function isListedAsLearner(member: Member | undefined): boolean {
   return member?.role === "learner" && !member.wantsVote;
 }

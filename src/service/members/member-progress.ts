@@ -24,7 +24,8 @@ export function progressOfMembers(context: MemberContext): MemberProgress[] {
     const active = member.nodeId === nodeId || progress?.isHeard === true;
     const [lag, lagBytes] = [last.index - match, context.replica.log.bytesAfter(match)];
     const known = { ...member, match, lag, lagBytes, active };
-    // A new leader begins with a match of 0 for each member. That fits a new learner, but a voter has had a log before.
+    // Report no lag for a voter whose `match` is 0: a new leader starts with 0 for every member, which is true only of a new
+    // learner.
     if (member.role !== "learner") return match > 0 ? known : { ...member, active };
     const behind = whyNotCaughtUp({ progress, lag, lagBytes, sent: stateSentTo(member.nodeId) });
     return behind === undefined ? known : { ...known, behind };

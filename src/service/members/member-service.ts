@@ -84,7 +84,7 @@ export class MemberService {
     const leader = members.inForce.list.find(({ nodeId }) => nodeId === raft.leader);
     const problem = lateVoterProblemOf(this.#context.replica);
     if (problem !== "") return caller.refused("ErrWrongLeader", problem, { leader: "" });
-    // A server with peer URLs dials no client address.
+    // Redirect a server with peer URLs to the leader's peer address, because it never dials client addresses.
     if (request.peerUrls !== undefined && !raft.isLeader)
       return caller.refused("ErrWrongLeader", "This node does not lead", {
         leader: leader === undefined ? "" : addresses.addressOf(leader),

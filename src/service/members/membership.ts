@@ -53,7 +53,9 @@ export class Membership {
     return this.#changePeer(caller, { kind: "update", nodeId, peerUrls });
   }
 
-  /** An older leader could not read the request. */
+  /**
+   * Reserves a member or changes its peer URLs. Needs `reservationLevel`, because an older leader cannot decode the request.
+   */
   async #changePeer(caller: AsyncCaller, peer: PeerUrlChange): Promise<void> {
     const { machine, levelRaiser } = this.#context.replica;
     const problem =

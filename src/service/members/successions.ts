@@ -22,19 +22,23 @@ import { type MemberContext, silenceMsOf } from "./member-context.ts";
 import { progressOfMembers } from "./member-progress.ts";
 import type { PendingRequests } from "./pending-requests.ts";
 
-/** A member that goes on running loses its approval after this many ms, so that another one can have it. */
+/**
+ * A member that is approved to rejoin, but keeps running, loses the approval after this many ms, so that another can have
+ * it.
+ */
 const unusedApprovalMs = 5_000;
 
 /**
- * The leader's part of a rejoin: it gives approvals, takes successors as learners, and lets them replace their predecessors.
+ * The leader's part of a rejoin, in which a server that has lost its data replaces its former member. The leader approves
+ * the rejoin, adds the server as a learner, and lets that learner take over the former member's role.
  */
 export class Successions {
   readonly #context: MemberContext;
   readonly #configurations: ConfigurationChanges;
   readonly #pending: PendingRequests;
-  /** For each successor: since when its predecessor is silent, and how long the log was then. */
+  /** For each learner that will replace a member: since when that member has been silent, and the log index at that time. */
   readonly #silences = new Map<NodeId, { readonly sinceMs: number; readonly index: number }>();
-  /** Since when the holder of the approval answers. */
+  /** Since when the member that is approved to rejoin has kept answering the leader. */
   #holderHeardMs: number | undefined;
 
   constructor(context: MemberContext, configurations: ConfigurationChanges, pending: PendingRequests) {
@@ -54,8 +58,8 @@ export class Successions {
   }
 
   /**
-   * Answers when the other voters alone hold all that the asker can have acknowledged, and know of its approval. A member
-   * that still votes asks with its own id as `nodeId`.
+   * Approves that a server sets its corrupt data directory aside. Answers once the other voters hold every entry that the
+   * server may have acknowledged, and know of the approval. A member that still votes asks with its own id as `nodeId`.
    */
   approve(
     caller: MemberCaller<ApprovalAnswer>,
@@ -70,7 +74,7 @@ export class Successions {
     const { clusterId } = this.#context.replica.identity;
     const grant = (wasVoter: boolean, allHold: boolean): void =>
       caller.answered({ clusterId, wasVoter, allHold });
-    // A learner has promised nothing.
+    // Approve a learner at once: no commit depends on its votes or acknowledgements.
     if (place.role === "learner" || members.inForce.learners.includes(rejoin.oldId as NodeId))
       return grant(false, true);
     const text = this.#whyNoApproval(place);
@@ -107,7 +111,8 @@ export class Successions {
       const place = predecessorOf(members.inForce, learner);
       if (place === undefined || this.#isHeard(place.nodeId)) this.#silences.delete(learner.nodeId);
       else if (this.#mayReplace(place, learner)) this.#replace(place, learner);
-      // The volume of the predecessor has come back, in the place of the learner's.
+      // Remove the learner if its server runs on the former member's data directory again, as when the old volume is mounted
+      // again.
       if (place !== undefined && this.#isAbandoned(place, learner))
         this.#propose(withoutSuccessors(members.inForce, place));
     }
@@ -154,7 +159,7 @@ export class Successions {
     );
   }
 
-  /** Returns the member whose place the server claims, or why it cannot have one now. */
+  /** Returns the member that the rejoining server wants to replace, or why it cannot replace one now. */
   #placeOf(nodeId: NodeId, profile: Profile, { oldId, perDay }: Rejoin): Member | MemberRefusal {
     const [{ clock }, { dialect }] = [this.#context, this.#context.config];
     const { members } = this.#context.replica;

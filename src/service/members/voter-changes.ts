@@ -138,7 +138,7 @@ export class VoterChanges {
   #mustWait(caller: MemberCaller, { promote, remove }: VoterChange): boolean {
     const { reserved, incoming } = this.#context.replica.members.inForce;
     const unclaimed = reserved.find(({ nodeId }) => promote.includes(nodeId));
-    // The operator counts such a member as a voter already.
+    // Find a learner that was added as a voter and is still catching up. The operator already counts it as a voter.
     const coming = this.#reservations
       .comingVoters()
       .find(({ nodeId }) => ![...promote, ...remove].includes(nodeId));

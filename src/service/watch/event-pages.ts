@@ -16,7 +16,7 @@ import type { KeptEvent, Watcher } from "./watcher.ts";
 
 /** While a page of events is built, the time budget is checked once per this many events. */
 const eventsPerLook = 32;
-/** A watcher that has to wait for the disk asks for the values of so many events at once. */
+/** A watcher that has to wait for the disk prefetches the values of up to this many events at once. */
 const aheadEventsMax = 64;
 const aheadBytesMax = 512 * 1024;
 /**
@@ -154,7 +154,7 @@ export class EventPages {
         (event.origin?.user?.length ?? 0) +
         (event.record?.value.length ?? 0) +
         (event.previous?.value.length ?? 0);
-      // A large event that fits a frame by itself must not overflow it.
+      // End the page before a large event: the event may fit into a frame only when it is sent alone.
       if (bytes >= eventPageBytes && bytes + eventBytes > 2 * pageBytes) break;
       chosen.push(event);
       bytes += eventBytes;
@@ -171,7 +171,10 @@ export class EventPages {
     };
   }
 
-  /** With one wait for the disk for each event, a watcher would never catch up. Returns the last fetch. */
+  /**
+   * Prefetches the values of `events` from disk, and returns the last fetch. With one wait for the disk per event, a watcher
+   * would never catch up.
+   */
   #fetchAhead(
     events: readonly KeptEvent[],
     selection: Selection,
@@ -189,7 +192,7 @@ export class EventPages {
           const found = this.#read(event, field, isRecent);
           if (typeof found === "object") bytes += found.value.length;
         } catch (error) {
-          // The watcher meets any other error when it gets there.
+          // Stop prefetching at any other error. The watcher gets that error when it reaches this event.
           if (!(error instanceof ColdRead)) return last;
           last = error;
           bytes += error.bytes;

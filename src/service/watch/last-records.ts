@@ -4,7 +4,7 @@ import type { Bytes } from "../../lib/bytes.ts";
 import { objectBytes } from "./watch-limits.ts";
 
 const bytesMax = 4 * 1024 * 1024;
-/** A larger value may be a view of a whole block, and costs more to send than to find. */
+/** Larger values are not cached: they may keep a whole block in memory, and finding them costs less than sending them. */
 const valueBytesMax = 4096;
 
 /**
@@ -20,7 +20,7 @@ export class LastRecords {
     const name = keyAsMapKey(key);
     const last = this.#records.get(name);
     const bytes = this.#bytes + sizeOf(key, record) - (last === undefined ? 0 : sizeOf(key, last));
-    // A key that has only just been created may never change.
+    // Do not cache a key's first version, because many keys never change again.
     if (record.count > 1 && bytes <= bytesMax && record.value.length <= valueBytesMax) {
       this.#records.set(name, record);
       this.#bytes = bytes;

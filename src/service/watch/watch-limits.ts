@@ -6,10 +6,12 @@ export const watchesMax = 100_000;
 export const watcherBytes = 800;
 /** The usual size of one page of events. */
 export const eventPageBytes = 64 * 1024;
-/** The pages of a watcher that falls behind grow up to this factor, and all such watchers share the next. */
+/**
+ * A lagging watcher's pages grow up to `scaleMax` times the usual size. All such watchers together share `totalScaleMax`.
+ */
 export const scaleMax = 128;
 export const totalScaleMax = 256;
-/** The time for a page, and the size of a window, grow only up to this factor. */
+/** For a lagging watcher, the time budget of a page and the amount of history loaded at once grow only up to this factor. */
 export const timeScaleMax = 16;
 /** About how many bytes an event takes in a page besides its key and its values. */
 export const pageEventBytes = 24;
@@ -28,7 +30,7 @@ export const windowBytes = 256 * 1024;
  */
 export const nearRevisionsMax = 256;
 export const gatherMs = 100;
-/** That time doubles, up to this, while a pass over the history takes longer. */
+/** `gatherMs` doubles, up to this limit, while one pass over the history takes longer than it. */
 export const gatherMsMax = 400;
 /**
  * The interval between cleanups (`Watches.tick`), in ms. A cleanup drops the events that were cached before the previous

@@ -95,11 +95,11 @@ export class Watcher implements Linked<Watcher>, Position {
   hasBegun = false;
   /** True if the last page of events sent to this watcher brought it up to date, as of the time when the page was built. */
   isCaughtUp = false;
-  /** Its pages have this many times the usual bytes and time. See `adapt`. */
+  /** The factor by which this watcher's pages exceed the usual size and time budget. See `adapt`. */
   scale = 1;
-  /** By how many revisions it was behind after its last page. */
+  /** By how many revisions this watcher was behind after its last page. */
   #lag = Number.POSITIVE_INFINITY;
-  /** How often its next page has had to wait for the disk. */
+  /** How often this watcher's next page has had to wait for the disk. */
   coldReads = 0;
   previous: Watcher | undefined = undefined;
   next: Watcher | undefined = undefined;
@@ -118,7 +118,10 @@ export class Watcher implements Linked<Watcher>, Position {
     return this.#queue === this.bucket.idle;
   }
 
-  /** A watcher gets one page for each round trip, while any number of clients write. So its pages grow until it gains. */
+  /**
+   * Adjusts `scale`. A watcher gets only one page per round trip, however fast clients write, so its pages double in size
+   * until its lag shrinks.
+   */
   adapt(newestRevision: number, pageBytes: number, grownCount: number): void {
     const lag = newestRevision + 1 - this.revision;
     const most = Math.min(scaleMax, totalScaleMax / Math.max(grownCount, this.bucket.watcherCount));

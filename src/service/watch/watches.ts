@@ -84,7 +84,7 @@ export class Watches implements HistoryListener {
   readonly #time: TimeShare;
   readonly #pages: EventPages;
   readonly #ready = new LinkedList<Watcher>();
-  /** The connections that have blocked watchers, and room again. */
+  /** The connections that have blocked watchers, and whose send buffers have drained since. */
   readonly #drained = new Set<Source>();
   readonly #gathering = new LinkedList<Watcher>();
   readonly #behind = new LinkedList<Watcher>();
@@ -95,7 +95,7 @@ export class Watches implements HistoryListener {
   #rest: Timer | undefined;
   #nextGroup: Timer | undefined;
   #gatherMs = gatherMs;
-  /** See `#nextBehind`. */
+  /** Whether the next part of the history is loaded for the watcher that is furthest behind; see `#nextBehind`. */
   #isTurnOfFurthest = false;
   #window: HistoryWindow | undefined;
   #wasWindowUsed = false;
@@ -278,7 +278,7 @@ export class Watches implements HistoryListener {
   turnEnds(): void {
     // If permissions have changed, recheck all watches before sending, so that no user gets events after losing access.
     if (this.#checkedRevision !== this.#options.authorizer.revision) this.#checkPermissions();
-    // No event will come here any more, and silence would look like a quiet key.
+    // End all watches of a fenced cluster: it gets no more events, and clients would mistake the silence for unchanged keys.
     if (this.#count > 0 && this.#options.machine.role.role === "fenced")
       this.#each((watcher) => this.#end(watcher, roleRefusalOf(this.#options.machine.role)));
     if (!this.#hasWork) return;
@@ -297,7 +297,10 @@ export class Watches implements HistoryListener {
     if (this.#hasWork) driver.schedule();
   }
 
-  /** Room for a few pages must not move thousands of watchers to the queue and back, so they are served where they wait. */
+  /**
+   * Serves the blocked watchers of connections whose send buffers have drained. They stay in their list meanwhile, because
+   * moving thousands of them to the ready queue and back for a few pages would be wasteful.
+   */
   #serveDrained(): void {
     this.#time.restart();
     for (const source of this.#drained) {
@@ -488,8 +491,8 @@ export class Watches implements HistoryListener {
   }
 
   /**
-   * Every second window is for the watcher that is furthest behind. It overtakes no other watcher, but takes each along, so
-   * any number of them cost about two passes. The other windows go by the time of waiting, so that no watcher starves.
+   * Chooses the lagging watcher for which history is loaded next. Every second time, that is the one furthest behind: others
+   * join it as it advances, so all of them cost about two passes. Otherwise it is the one that has waited longest.
    */
   #nextBehind(first: Watcher): Watcher {
     if (!this.#isTurnOfFurthest || this.#window?.serves(first)) return first;
@@ -563,7 +566,10 @@ export class Watches implements HistoryListener {
     };
   }
 
-  /** The events of the oldest revision that can be read are kept, but not the records that they have replaced. */
+  /**
+   * Whether the history still has what a watch from `from` needs. At the compaction revision, the events are kept, but not
+   * the keys' previous values.
+   */
   #canServe({ withPrevious, mayLackPrevious }: Selection, from: number): boolean {
     const { machine } = this.#options;
     return withPrevious && mayLackPrevious !== true
