@@ -108,7 +108,7 @@ export function isDenial({ code }: Failure): boolean {
   return code === "ErrUnauthenticated" || code === "ErrPermission";
 }
 
-/** Releases up to 0.6.0 send no reason with a refusal. Their texts can no longer change, so these stand for the reasons. */
+/** Derives the reason for a refusal from its text, for leaders up to 0.6.0, which send no reason. Their texts are fixed. */
 function reasonOfOlderLeader(text: string): RefusalReason | undefined {
   if (text.endsWith("was removed from the cluster; start with an empty folder")) return "removed";
   if (text.startsWith("Cannot remove all voters")) return "no-voter-left";

@@ -1,10 +1,10 @@
-/** Combines the conditions of the members with what only an observer of all can see. */
+/** Judges a cluster's health from the conditions of its members, and from comparing their reports. */
 import { conditionsOf, ruleFor, withoutInhibited } from "./conditions.ts";
 import type { HealthCondition, NodeStatus } from "./status.ts";
 
 export interface MemberHealth {
   readonly node: NodeStatus;
-  /** Without those that another condition explains. */
+  /** The member's conditions, except those that another of its conditions explains. */
   readonly conditions: readonly HealthCondition[];
   /** The conditions that `ClusterHealth.shared` does not cover. */
   readonly own: readonly HealthCondition[];
@@ -55,7 +55,8 @@ export function judgeCluster(nodes: readonly NodeStatus[]): ClusterHealth {
     return judgeMember(node ?? { address, reachable: false }, { leader, shared });
   });
   const voters = members.filter((_, at) => listed[at]!.role !== "learner");
-  // A client belongs to the cluster that answers first, and that may be an emptied member which has formed one of its own.
+  // Also list servers of another cluster. A client stays with the cluster that answers first, and that may be a wiped member
+  // which has formed its own.
   for (const node of nodes)
     if (node.isForeign && !members.some((member) => member.node === node))
       members.push(judgeMember(node, { leader, shared }));
@@ -69,7 +70,7 @@ export function judgeCluster(nodes: readonly NodeStatus[]): ClusterHealth {
   };
 }
 
-/** Also judges a server that the leader does not list. */
+/** Judges the health of one server. It need not be in the leader's list of members. */
 export function judgeMember(
   node: NodeStatus,
   { leader, shared }: Pick<ClusterHealth, "leader" | "shared">,

@@ -7,8 +7,8 @@ interface Reporter {
 }
 
 /**
- * Merges what the members report into the status of the cluster. The leader's report counts, because the leader talks to the
- * other cluster. A standby may have asked several members, and the least lag is that of its last request.
+ * Merges the members' standby reports into one for the cluster. The leader's report wins, because the leader talks to the
+ * other cluster. If several members report the same standby, the least lag wins: it is from the latest request.
  */
 export function clusterRoleOf(nodes: readonly Reporter[]): StandbyStatus | undefined {
   const termOf = ({ role, term = 0 }: Reporter) => (role === "leader" ? term : -1);
@@ -20,7 +20,7 @@ export function clusterRoleOf(nodes: readonly Reporter[]): StandbyStatus | undef
   const standbys = new Map<string, SeenStandby>();
   for (const seen of reports.flatMap((each) => each.standbys ?? []).sort((a, b) => a.lagMs - b.lagMs))
     if (!standbys.has(seen.clusterId)) standbys.set(seen.clusterId, seen);
-  // At a source, only the members that a standby has asked estimate it.
+  // In a primary, only the members that a standby has asked report `bridgeMs`, so take it from any of them.
   const bridgeMs = reports.find((each) => each.epoch === reports[0]!.epoch && each.bridgeMs)?.bridgeMs;
   return { ...reports[0]!, ...(bridgeMs && { bridgeMs }), standbys: [...standbys.values()] };
 }

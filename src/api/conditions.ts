@@ -1,5 +1,5 @@
 /**
- * The one judgement of a member's health. It holds every threshold, and decides which conditions fail which probe.
+ * The single place that judges a member's health. It holds every threshold, and decides which conditions fail which probe.
  * `health`, `status`, the probes, the metrics and the console only render its result.
  */
 import type { TroubleKind } from "../lib/standby-status.ts";
@@ -22,17 +22,22 @@ export const thresholds = {
   hangMs: 60_000,
   /** A member is behind if its data may be older than this, and older than two election timeouts. */
   ageMs: 5_000,
-  /** Elections at both sites take less, and a promotion waits as long for the source's last changes. */
+  /**
+   * A standby counts as lagging above this many ms. Elections at both sites take less, and a promotion waits equally long.
+   */
   standbyLagMs: 10_000,
   /** A backup is overdue after this many times `backup.every`, so that one may be missed. */
   backupIntervals: 2,
-  /** The same for `backup.continuous`. */
+  /** The continuous backup is overdue after this many times `backup.continuous`. */
   continuousIntervals: 3,
   /** A gap in the backups is reported for this long. */
   backupGapMs: 24 * 3_600_000,
   /** A disk is low if less than this part of the member's space is left for new data. */
   lowDiskPart: 0.1,
-  /** Other programs may have taken the space. So it is also low below this size, if that is no larger part of the disk. */
+  /**
+   * A disk is also low if less than this is left for new data, as when other programs have filled it. On a small disk,
+   * this limit shrinks to `lowDiskPart` of the disk's size.
+   */
   lowDiskBytes: 256 * 1024 * 1024,
 } as const;
 
@@ -48,7 +53,7 @@ interface Rule {
   readonly remedy: string;
   /** The check of /readyz that the condition fails. */
   readonly ready?: (typeof readyChecks)[number];
-  /** The check of /livez that it fails. Only what a restart may cure has one. */
+  /** The check of /livez that the condition fails. Set only for conditions that a restart may cure. */
   readonly live?: (typeof liveChecks)[number];
   /** What a probe says in place of the message. Probes need no login, so they name no key and no file. */
   readonly reason?: string;
@@ -216,7 +221,8 @@ export function conditionsOf(node: NodeStatus): readonly HealthCondition[] {
   if (node.conditions !== undefined) return node.conditions;
   const { standby, reserved, backup } = node;
   const isWaiting = node.role === "waiting";
-  // Such a server lists stalls first, and then the quota, the files and the role. A rarer cause may swap two messages.
+  // A server before 0.10.0 reports only texts, in the order: stalls, quota, corrupt files, role. So match them to its flags
+  // from the end. A rarer problem in the list may swap two messages.
   const problems = (node.problems ?? []).filter((text) => text !== standby?.trouble?.text);
   const isFenced = standby?.role === "fenced";
   const found: Messages = {
@@ -361,7 +367,7 @@ function judgeStandby({ standby, reserved = [] }: Observations): Messages {
     ...(trouble && { [troubleCodes[trouble.kind] ?? "StandbyHalted"]: trouble.text }),
     StandbyLagging:
       isFollowing && isStandbyLagging(lagMs) && `The standby is ${lagText(lagMs)} behind its source`,
-    // A standby begins with one voter, and its seed is complete when the others have the data.
+    // A standby starts with one voter, and is incomplete until its other servers have joined.
     StandbyIncomplete:
       isFollowing && reserved.map(({ address }) => `${address}: has not joined the standby yet`),
     Promoting: isPromoting && "A promotion is under way, so the source may be fenced",

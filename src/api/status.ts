@@ -54,7 +54,7 @@ const reservedFields = {
   nodeId: withDefault(textField, ""),
   /** The peer address at which its server is expected. */
   address: withDefault(textField, ""),
-  /** What it was added as. */
+  /** Whether the member was added as a voter or as a learner. */
   role: withDefault(word<"voter" | "learner">(), "learner"),
 };
 /** A member that was added through etcd's API, and whose server has not started. It counts for no quorum. */
@@ -81,8 +81,8 @@ const backupFields = {
   /** The last revision that is known to be saved, by whichever member. */
   savedRevision: numberField,
   /**
-   * Present while this server is the member that saves. It is `starting` until it has saved something, `failing` while the
-   * store does not work for it, and `relieved` while it only keeps what a successor may still lack.
+   * Present while this server is the backup member. The state is `starting` until it has saved something, `failing` while it
+   * cannot use the backup storage, and `relieved` while it only keeps changes that the next backup member may lack.
    */
   saver: textField,
   /** The public key of the first key in this server's `backup.keyFile`. */
@@ -98,7 +98,10 @@ const backupFields = {
   /** The cause of the last gap, and its age. */
   gap: textField,
   gapAgeMs: numberField,
-  /** How a copy of the cluster has shown in the store, and how long ago. Absent once only our own files are there. */
+  /**
+   * The evidence that a copy of this cluster writes to the same backup storage, and its age. Absent once only this cluster's
+   * files remain.
+   */
   fork: textField,
   forkAgeMs: numberField,
   /** The setting `backup.testEvery`. Absent if there is no restore test. */
@@ -117,9 +120,9 @@ export interface BackupStatus extends Shape<typeof backupFields> {}
 const seenStandbyFields = {
   clusterId: withDefault(textField, ""),
   address: withDefault(textField, ""),
-  /** What it last reported, plus the time since then. */
+  /** The lag that the standby last reported, plus the time since that report. */
   lagMs: withDefault(numberField, 0),
-  /** The time since its last request. */
+  /** The time since the standby's last request. */
   silentMs: withDefault(numberField, 0),
 };
 /** A standby, as the member of the source that it last asked knows it. */
@@ -143,12 +146,12 @@ const standbyFields = {
   other: otherCluster,
   /** A standby has every write that its source acknowledged longer ago than this. */
   lagMs: numberField,
-  /** About how long the link may be cut before the source has compacted what a standby needs. Absent if unknown. */
+  /** About how long an outage may last before the source has compacted what a standby needs. Absent if unknown. */
   bridgeMs: numberField,
   /** Present while a planned promotion is under way. */
   isPromoting: flagField,
   trouble: trouble,
-  /** Those that follow this cluster through this member. */
+  /** The standbys that follow this cluster through this member. */
   standbys: list(record<SeenStandby>(seenStandbyFields)),
 };
 /** What a member reports of its cluster's role. A cluster that has never had to do with a standby reports none. */
@@ -161,7 +164,7 @@ const fileSystemFields = {
   id: withDefault(textField, ""),
   totalBytes: withDefault(numberField, 0),
   freeBytes: withDefault(numberField, 0),
-  /** What the member holds there, plus its share of the free space. */
+  /** The size of the member's files on this file system, plus its share of the free space. */
   offeredBytes: withDefault(numberField, 0),
   /** The free space that is kept for deletions, compaction and merges. */
   reservedBytes: withDefault(numberField, 0),
@@ -173,7 +176,7 @@ const fileSystemFields = {
 export interface FileSystemStatus extends Shape<typeof fileSystemFields> {}
 
 const diskFields = {
-  /** That of the store first. Empty if the system does not tell its free space. */
+  /** The member's file systems, the store's first. Empty if the OS does not report free space. */
   fileSystems: withDefault(list(record<FileSystemStatus>(fileSystemFields)), []),
   logBytes: withDefault(numberField, 0),
   storeBytes: withDefault(numberField, 0),
@@ -200,13 +203,15 @@ const upgradeFields = {
   oldestVersion: textField,
   /** What each level adds that the member supports and the cluster has not reached. */
   pending: withDefault(list(textField), []),
-  /** How long the member has run its release since all members support the next level. Time without one does not count. */
+  /**
+   * How long the member has waited to finalize the upgrade. Only time in which all members supported the next level counts.
+   */
   waitedMs: withDefault(numberField, 0),
   /** The setting `upgrade.finalizeAfter`. Absent for `never`. */
   finalizeAfterMs: numberField,
   /** The setting `levelMax`, if it is given. */
   levelMax: numberField,
-  /** The member's settings that `oldestVersion` refuses, as far as that is 0.9.0 or later. */
+  /** The member's settings that `oldestVersion` would refuse after a rollback. Only settings newer than 0.9.0 are listed. */
   newSettings: withDefault(list(textField), []),
 };
 /** What a member reports about upgrades and rollbacks. */
@@ -230,7 +235,7 @@ const statusFields = {
   name: textField,
   /** The address (`host:port`) at which this node's peers connect to it. Undefined if they use the same one as clients. */
   peerAddress: textField,
-  /** The version of kvraft that the server runs. Servers before 0.10.0 do not tell it. */
+  /** The version of kvraft that the server runs. Servers before 0.10.0 do not report it. */
   version: textField,
   nodeId: textField,
   clusterId: textField,
@@ -260,7 +265,7 @@ const statusFields = {
    */
   level: numberField,
   supportedLevel: numberField,
-  /** Servers before 0.10.0 do not tell it. */
+  /** The member's state concerning upgrades and rollbacks. Servers before 0.10.0 do not report it. */
   upgrade: record<MemberUpgradeStatus>(upgradeFields),
   /**
    * The readings of the cluster's lease clock (ms) and wall clock (ms since 1970). Absent when the node does not know
@@ -278,7 +283,7 @@ const statusFields = {
   reserved: list(record<ReservedMember>(reservedFields)),
   /** The size of the Raft log on the node's disk, in bytes. */
   logBytes: numberField,
-  /** Servers before 0.10.0 do not tell it. */
+  /** The member's disk space. Servers before 0.10.0 do not report it. */
   disk: record<DiskStatus>(diskFields),
   /** The number of open watches on this node. */
   watches: numberField,
@@ -312,7 +317,7 @@ const statusFields = {
   behind: textField,
   /** Absent if the server does not have the setting `backup`. */
   backup: record<BackupStatus>(backupFields),
-  /** Absent if the cluster has never had to do with a standby. */
+  /** The cluster's role as primary or standby. Absent if the cluster has never been or had a standby. */
   standby: record<StandbyStatus>(standbyFields),
   /** The address of the leader (`host:port`), or empty when the node does not know a leader. */
   leader: textField,

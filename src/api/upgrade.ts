@@ -1,4 +1,4 @@
-/** The one judgement of an upgrade. The leader finalizes by it, and `kvraft upgrade status` shows it. */
+/** The single place that judges an upgrade's progress. The leader finalizes by it, and `kvraft upgrade status` shows it. */
 import { firstReleaseOf, lastImmediateLevel } from "../kv/feature-level.ts";
 import { leaderOf } from "./cluster-health.ts";
 import type { MemberUpgradeStatus, NodeStatus } from "./status.ts";
@@ -94,7 +94,7 @@ function stateOf(level: number, supported: readonly number[]): UpgradeStatus["st
   return Math.max(...supported) > level ? "mixed" : "current";
 }
 
-/** The leader's list decides, because the given addresses may lack a member, or have a server that is none. */
+/** Returns the status of each member in the leader's list. The given `nodes` may lack a member, or include a non-member. */
 function membersOf(leader: NodeStatus, nodes: readonly NodeStatus[]): NodeStatus[] {
   const followers = (leader.followers ?? []).map(
     ({ nodeId, address = "", name }): NodeStatus =>
@@ -104,7 +104,7 @@ function membersOf(leader: NodeStatus, nodes: readonly NodeStatus[]): NodeStatus
 }
 
 function upgradeMemberOf({ address, name, version, supportedLevel, upgrade }: NodeStatus): UpgradeMember {
-  // Each release that does not tell its version has a level of its own.
+  // If a server reports no version, derive it from its feature level: each such release has a level of its own.
   const known = version ?? firstReleaseOf(supportedLevel ?? 0);
   return { address, name, version: known, supportedLevel, newSettings: upgrade?.newSettings ?? [] };
 }

@@ -115,7 +115,7 @@ export class SpooledState implements Disposable {
   }
 }
 
-/** The key lacks its first `skipped` bytes. */
+/** Decodes the chunk's current row, and drops the first `skipped` bytes of its key. */
 function currentRow({ bytes, keyStart, keyEnd, recordEnd, sequence }: RowChunk, skipped = 0): StateRow {
   return stateRowOf({
     key: bytes.subarray(keyStart + skipped, keyEnd),

@@ -3,11 +3,11 @@ import { crc32 } from "../lib/checksum.ts";
 import { DecodeError } from "../lib/codec.ts";
 
 /**
- * Who has written an automatic backup or an increment, from feature level 8 on. A copy of a cluster's disks has the same
- * ids and makes the same names, so only this tells their files apart.
+ * Identifies who wrote an automatic backup, full or incremental, from feature level 8 on. A cluster on a copy of another's
+ * disks has the same ids and makes the same file names, so only the writer tells their files apart.
  */
 export interface Writer {
-  /** Random. The cluster has committed it before the file was written. */
+  /** A random id, which the cluster committed to its log before the file was written. */
   readonly id: string;
   /** The place of `id` among all ids that the cluster has committed, from 1. */
   readonly number: number;
@@ -17,13 +17,13 @@ export interface Writer {
   readonly earlier?: readonly string[];
   /** Only in a full backup: the `clusterKeyOf` of each incarnation from which this one has forked, the oldest first. */
   readonly parents?: readonly string[];
-  /** Only in a full backup: the writers that the cluster had committed when it left its last parent. */
+  /** Only in a full backup: the writer ids that the cluster had committed when it last forked into a new incarnation. */
   readonly atFork?: WriterList | undefined;
-  /** Only in a full backup, whose name may change. */
+  /** Only in a full backup: the cluster's incarnation. The file's name has it too, but the file may be renamed. */
   readonly incarnation?: string | undefined;
 }
 
-/** The last of the ids that a cluster has committed. */
+/** The most recent writer ids that a cluster has committed. */
 export type WriterList = Pick<Writer, "id" | "number" | "earlier">;
 
 /** Returns JSON behind its CRC-32. The checksum of a backup covers only its state. */
@@ -32,7 +32,7 @@ export function encodeWriter(writer: Writer): string {
   return `${crc32(toUtf8(json))} ${json}`;
 }
 
-/** Throws DecodeError. */
+/** The reverse of `encodeWriter`. Throws DecodeError. */
 export function decodeWriter(text: string): Writer {
   const [, checksum, json = ""] = /^(\d+) (\{.*)$/s.exec(text) ?? [];
   const writer = Number(checksum) === crc32(toUtf8(json)) ? parsed(json) : {};

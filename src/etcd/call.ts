@@ -60,13 +60,16 @@ interface Described<Input, Output> {
   readonly output: Output;
   /** The row of the metrics in which its calls are timed. */
   readonly kind?: RequestKind;
-  /** Whether a member also answers it below feature level 5, and ignores the caller's token. */
+  /** Whether the method ignores the caller's token, and is also answered below feature level 5. */
   readonly isPublic?: boolean;
-  /** Whether it is public only for a caller without a token. */
+  /** Whether a public method still checks a token, if the caller sends one. */
   readonly checksToken?: boolean;
   /** Whether its single answer may take any time, as that of a lock does. */
   readonly mayWait?: boolean;
-  /** How a full port treats its calls. By default, a long-lived one is a "stream", and any other a "call". */
+  /**
+   * How the method's calls count when the port is at its connection limit. Default: "stream" if long-lived, otherwise
+   * "call".
+   */
   readonly use?: ConnectionUse;
 }
 

@@ -32,7 +32,7 @@ export class Calls implements CallOwner {
   readonly turns: TurnBudget;
   ids = { clusterId: 0n, memberId: 0n };
   traffic = new Traffic();
-  /** The node of `ids` and `traffic`. A rejoin gives the server another one. */
+  /** The id of the node to which `ids` and `traffic` belong. It changes when the server rejoins. */
   #nodeId = "";
   readonly #logins: CallLogins;
   readonly #bugs: RateLimitedLog;
@@ -121,7 +121,10 @@ export class Calls implements CallOwner {
     for (const call of this.#open) if (isLongLived(call.method)) call.fail(errors.stopped);
   }
 
-  /** A member that has just started has not applied the cluster's feature level yet. */
+  /**
+   * Catches up, since a member that has just started may not know the cluster's feature level. Throws if that is too low for
+   * etcd's API.
+   */
   async #awaitLevel(db: KeyValues): Promise<void> {
     await db.catchUp({ source: ownSource, login: clusterLogin, timeoutMs: levelMsMax, isGone: false });
     if (db.featureLevel >= wideLevel) return;
@@ -133,7 +136,7 @@ export class Calls implements CallOwner {
     this.host.monitor.portAnswered("etcd", status);
     const { handled, durations } = this.#counts.get(method)!;
     handled[status]!++;
-    // The wait for a lock would fire etcd's alert on slow calls.
+    // Do not time calls that may wait, such as for a lock: they would fire etcd's alert on slow calls.
     if (method.mayWait !== true) durations.add(ms);
   }
 
@@ -143,8 +146,8 @@ export class Calls implements CallOwner {
   }
 
   /**
-   * A member forgets a crashed leader at once, where etcd believes in it for an election timeout. So the time counts from
-   * the last contact, and a watch that is resumed during the election is not refused.
+   * Whether this member has had no contact with a leader for `timeouts` election timeouts. kvraft forgets a crashed leader
+   * at once, but etcd only after a timeout. Counting from the last contact lets a watch resume during an election.
    */
   isLeaderless(timeouts: number): boolean {
     const { services, timings } = this.host;

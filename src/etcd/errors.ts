@@ -104,7 +104,7 @@ const byStatus: Partial<Record<string, EtcdError>> = {
   ErrNoKey: errors.keyNotFound,
   ErrWrongLeader: errors.timedOut,
   CommitTimeout: errors.timedOut,
-  // The service repeats a call until its time is over, also during a transfer of the leadership.
+  // ErrBusy gets here only after the service has retried until the deadline, so it counts as a timeout.
   ErrBusy: errors.timedOut,
   ErrCompacted: errors.compacted,
   ErrFutureRevision: errors.futureRevision,

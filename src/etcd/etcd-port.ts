@@ -24,7 +24,7 @@ export class EtcdPort {
 
   constructor(host: EtcdHost) {
     const { env, settings, tls, limits, services, monitor, log } = host;
-    // GOAWAY must precede the errors of the calls, so that no client repeats one here.
+    // When the node is replaced, send GOAWAY before the calls fail, so that no client retries on the same connection.
     services.atChange(() => this.#goAway());
     const calls = new Calls(host);
     this.#calls = calls;
@@ -47,7 +47,8 @@ export class EtcdPort {
       serveHttp2: (stream, refusal) =>
         refusal === undefined ? this.#serve(stream) : refused.tell(stream, refusal),
       acceptNative: settings.nativeClients && ((socket, problem) => services.acceptRemote(socket, problem)),
-      // Probes offer both protocols, and must get an answer while HTTP/2 waits.
+      // Prefer HTTP/1.1 until the member is ready: health probes offer both protocols, and HTTP/2 connections wait until
+      // then.
       protocols: () => (calls.readiness.isReady ? ["h2", "http/1.1"] : ["http/1.1", "h2"]),
       log,
     });
@@ -105,7 +106,7 @@ function plainRequestOf({ method, path, query, headers }: HttpRequestHead, excha
     readBody: (bytesMax) => exchange.readBody(bytesMax),
     use: (use) => exchange.use(use),
     reserveForCall: () => {
-      // The call counts the decoded request in place of the body.
+      // Release the body's memory reservation: from now on, the call accounts for the decoded request.
       exchange.memory.resize(0);
       return exchange.memory.reserve();
     },

@@ -6,8 +6,8 @@ const [serving, notServing, unknownService] = [1, 2, 3];
 const checkEveryMs = 500;
 
 /**
- * The probe of each service. A client that watches the empty name avoids a member that fails it, and older deployments
- * restart one. So an election, which calls wait for, does not count there.
+ * Maps the service names of gRPC health checks to probes. The empty name maps to liveness, which an election does not fail:
+ * clients avoid a member that fails this check, and older deployments restart it.
  */
 const probes: ReadonlyMap<string, Probe> = new Map([
   ["", "live"],

@@ -8,7 +8,7 @@ import { TurnBudget } from "../port/turn-budget.ts";
 const heldBytesMax = 1024 * 1024;
 
 /**
- * Stands in for the listener for probes during an import, which would begin again after each failed liveness probe. The
+ * Answers health probes during an import of etcd's data, which a failed liveness probe would restart from the beginning. The
  * certificates are not loaded yet, so URLs with TLS stay closed.
  */
 export function openImportProbes(

@@ -3,11 +3,14 @@ import { defaultWindowBytes } from "../http2/frames.ts";
 import { streamWindowBytes } from "../http2/stream.ts";
 
 /**
- * The memory of the port's large requests, from their first bytes to their answer. A client sends all its requests side by
- * side, so their beginnings alone could exceed `limits.clientBytes`, which costs the connection.
+ * Limits the memory of large requests on the etcd port, from their first bytes to their answer. A client sends its requests
+ * interleaved, so their beginnings alone could exceed `limits.clientBytes`, which would close the connection.
  */
 export class InputBudget {
-  /** What a client may send of a request without a reservation. With little memory, more requests pay a round trip. */
+  /**
+   * How many bytes of a request a client may send before memory is reserved for it. Less if memory is scarce, at the cost of
+   * round trips.
+   */
   readonly windowBytes: number;
   freeBytes: number;
 
@@ -24,7 +27,7 @@ interface Upload {
 /** The large requests of one connection. One of them always runs, so that no client can stop another. */
 export class Uploads {
   readonly #budget: InputBudget;
-  /** Each with its bytes, in the order of arrival. */
+  /** The large requests that wait for memory, each with its size, in the order of arrival. */
   readonly #waiting = new Map<Upload, number>();
   readonly #running = new Map<Upload, number>();
 

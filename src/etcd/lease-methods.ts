@@ -58,7 +58,8 @@ export const leaseMethods: readonly GrpcMethod[] = [
       call.host.services.counter?.called(call, false);
       const forwarded = forwards(call) && (await forwardQuestion(call, "LeaseTimeToLive", { ID, keys }));
       if (forwarded) return forwarded;
-      // Both reads share one round to the leader. A failure of the second counts only if the lease exists.
+      // Start both reads now, so that they share one round trip to the leader. An error in reading the keys counts only if
+      // the lease exists.
       const found = call.db.leases(asServer(call), leaseOf(ID));
       const firstKeys = keys ? call.db.range(call, leaseKeysRead(leaseOf(ID))) : undefined;
       firstKeys?.catch(() => {});
@@ -93,7 +94,7 @@ export const leaseMethods: readonly GrpcMethod[] = [
       const parts: Bytes[] = [];
       for (let at = 0, keyCount = 0; at < leases.length; keyCount = 0) {
         const some: Draft<"LeaseStatus">[] = [];
-        // In etcd, a user may list the leases who may read all their keys.
+        // As in etcd, listing the leases needs permission to read all their keys.
         for (; at < leases.length && keyCount < listedPerTurn; keyCount += 1 + leases[at++]!.keyCount) {
           await permit(call, { type: "page", range: leaseKeysRead(leases[at]!.id) });
           some.push({ ID: idOf(leases[at]!.id) });
@@ -133,13 +134,13 @@ function secondsOf(ms: number): bigint {
 }
 
 /**
- * Renews at once, and answers in the order of the requests. Only a lease whose fate a long command delays falls behind, so
- * that the others of the stream do not expire.
+ * Serves a LeaseKeepAlive stream. Each renewal starts at once, and the answers keep the order of the requests. Only a
+ * renewal whose outcome waits for a long command is answered later, so that the stream's other leases do not expire.
  */
 function keepAlive(call: GrpcCall<"LeaseKeepAliveResponse">): StreamReceiver<"LeaseKeepAliveRequest"> {
   type Renewed = { readonly revision: number; readonly ttlMs: number };
   let inOrder = Promise.resolve();
-  /** For each lease that has fallen behind, its last answer. */
+  /** For each lease whose answer is delayed by a long command, the promise of its last answer. */
   const behind = new Map<bigint, Promise<void>>();
   let count = 0;
   const fail = (error: unknown): void => call.fail(error);
@@ -147,7 +148,10 @@ function keepAlive(call: GrpcCall<"LeaseKeepAliveResponse">): StreamReceiver<"Le
     count--;
     call.send({ header: call.header(revision), ID, TTL: secondsOf(ttlMs) });
   };
-  /** The long command may outlast the timeout of a request, and a failure would end the stream for all its leases. */
+  /**
+   * Renews the lease, and retries after timeouts: a long command may outlast one, and a failure would end the stream for all
+   * leases.
+   */
   const decide = (ID: bigint): Promise<Renewed> =>
     call.db.renew(call, leaseOf(ID)).catch((error: unknown) => {
       if (error instanceof ServiceError && error.status === "CommitTimeout" && !call.isGone)

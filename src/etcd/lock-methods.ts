@@ -178,9 +178,10 @@ async function acquire(call: GrpcCall, name: Bytes, wanted: bigint, value: Bytes
   const join = { ...ifCreated(key, 0, always(put, get)), ifFalse: value === undefined ? [get] : [put, get] };
   const joined = write(call, join).then(({ created }) => created!);
   const stay = call.atEnd(async () => {
-    // The caller may have lost its login or its time. If this fails too, the key ends with its lease.
+    // Delete the queue's key as the server, because the caller's login or deadline may have expired. If that fails, the key
+    // expires with its lease.
     const server = { source: ownSource, login: clusterLogin, timeoutMs: timeoutMsMax, isGone: false };
-    // A join whose outcome is unknown has not proved the caller's right to the key.
+    // If the put's outcome is unknown, delete the key as the caller, whose permission for it is not proven.
     const undoUnknown = (error: unknown): unknown =>
       error instanceof ServiceError &&
       error.status === "CommitTimeout" &&
@@ -202,7 +203,7 @@ async function acquire(call: GrpcCall, name: Bytes, wanted: bigint, value: Bytes
   }
 }
 
-/** A waiter keeps its place through an outage of any length. */
+/** Retries `read` after transient errors, so that a client that waits for a lock keeps its position through any outage. */
 async function untilAnswered<Answer>(call: GrpcCall, read: () => Promise<Answer>): Promise<Answer> {
   for (; ; await call.pause(retryMs))
     try {

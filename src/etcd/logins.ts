@@ -14,7 +14,7 @@ const tokensMax = 32_768;
 export type ClientIdentity = Pick<Socket, "remote" | "certificate" | "isEncrypted">;
 
 interface SeenToken {
-  /** Without an expiry, so that a call outlives the token with which it began. */
+  /** The token's login, with its expiry removed, so that a call can outlive the token with which it began. */
   readonly login: Login;
   /** Until when the token is valid, even if it is not used again. */
   untilMs: number;
@@ -32,7 +32,10 @@ export class CallLogins {
     this.#host = host;
   }
 
-  /** Returns a promise only if it must ask. That rejects with an EtcdError or a ServiceError. */
+  /**
+   * Returns a call's login: at once if it is cached, and otherwise as a promise, which rejects with an EtcdError or a
+   * ServiceError.
+   */
   loginOf(token: string | undefined, client: ClientIdentity): Login | undefined | Promise<Login | undefined> {
     const { services } = this.#host;
     if (token === undefined && (client.certificate?.loginName === undefined || !services.usersAreOn))

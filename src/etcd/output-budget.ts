@@ -3,7 +3,7 @@ import { type Scope, Task } from "../env/tasks/scope.ts";
 
 /** A connection, or a request to the gateway. */
 export interface Consumer {
-  /** Its calls may have room again. */
+  /** Called when memory has been freed, so that the consumer's calls may be able to send again. */
   resume(): void;
   /** Called every few seconds. Ends the calls for which `Backlog.isStalled` holds. */
   cutOffStalled(): void;
@@ -60,7 +60,7 @@ export class OutputBudget {
       }
   }
 
-  /** If so, the consumer is resumed later. */
+  /** Whether the consumer must wait for memory before it sends more. If so, its `resume` is called later. */
   mustWait(consumer: Consumer, unsentBytes: number): boolean {
     const mustWait = unsentBytes > tightConsumerBytes ? this.isTight : this.isFull;
     if (mustWait) this.#waiting.add(consumer);
@@ -81,13 +81,16 @@ export class Backlog {
   #sentAtCheck = 0;
   #idleChecks = 0;
 
-  /** `mayIdle` says that the call costs nothing but these bytes, as a watch does. */
+  /**
+   * Whether the client reads so slowly that its call should be ended. `mayIdle` is true if the call holds nothing but these
+   * bytes, as a watch does.
+   */
   isStalled(budget: OutputBudget, mayIdle: boolean): boolean {
     const [due, sent] = [this.#bytesAtCheck, this.sentBytes - this.#sentAtCheck];
     this.#bytesAtCheck = this.bytes;
     this.#sentAtCheck = this.sentBytes;
     this.#idleChecks = due > 0 && sent === 0 ? this.#idleChecks + 1 : 0;
-    // Everybody waits while the budget is full, so a trickle is not enough then.
+    // While the budget is full, all calls wait, so a client that reads only a trickle also counts as stalled.
     if (budget.isFull) return sent < due / 8;
     return budget.isTight ? this.#idleChecks > 0 : !mayIdle && this.#idleChecks >= idleChecksMax;
   }

@@ -15,9 +15,9 @@ const publishMsMax = 3_000;
 const startMsMax = 3_000;
 
 /**
- * Whether the present node has been ready once. etcd's clients send calls to every member that completes a handshake, so
- * the port completes none before, and none while it has a `refusal`. A member that loses its quorum later keeps
- * serving what needs none.
+ * Tracks whether the etcd port may accept calls. etcd's clients use every member that completes a handshake, so the port
+ * completes none until the node has been ready once, or while it has a `refusal`. A member that loses its quorum later keeps
+ * serving the calls that need none.
  */
 export class Readiness {
   readonly #host: EtcdHost;
@@ -96,7 +96,10 @@ export class Readiness {
     return own?.etcdUrl === address.etcdUrl || nowMs - this.#healthyAtMs >= publishMsMax;
   }
 
-  /** A change of the role counts at once. All else that ends forwarding is found by the timer. */
+  /**
+   * Updates the readiness, and returns the ms until the next check. A role change runs it at once; other forwarding failures
+   * wait for the timer.
+   */
   #check(): number | undefined {
     this.#forwarding.tick();
     const { refusal } = this;

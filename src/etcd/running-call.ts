@@ -24,12 +24,14 @@ export interface Transport {
   readonly client: ClientIdentity;
   /** The connection. Single answers wait while it is backlogged. */
   readonly source: Source;
-  /** The call makes its reservation from this one. */
+  /** The parent reservation from which the call reserves its memory. */
   readonly memory: Reservation;
   readonly metadata: Metadata;
   /** Whether this call should send nothing more. `RunningCall.drained` follows when that may have changed. */
   isBacklogged(): boolean;
-  /** Keeps the connection from giving way to new ones. Returns the problem if the port has no room for that. */
+  /**
+   * Marks the connection as in use, so that it is not closed to admit new ones. Returns an error text if the port is full.
+   */
   use(use: ConnectionUse): string | undefined;
   /** Begins a response of this size. */
   begin(bytes: number): void;
@@ -261,7 +263,7 @@ export class RunningCall implements GrpcCall {
         if (!this.#requests?.length) break;
         const { message, memory } = this.#requests.shift();
         memory.release();
-        // Without a needless wait, no later call of the connection overtakes this request.
+        // Await only a real promise. A needless wait would let a later call on the connection overtake this request.
         const received = this.#receiver.receive(message);
         if (received !== undefined) await received;
       }
@@ -288,7 +290,7 @@ export class RunningCall implements GrpcCall {
     else this.#countLoad();
   }
 
-  /** For a call that is not timed in the metrics. A list that its client gives up is load, too. */
+  /** Counts the load of a call that the latency metrics omit, such as a list that its client has cancelled. */
   #countLoad(): void {
     if (this.key !== undefined) this.host.services.counter?.ended(this, this.clock.monotonicMs());
   }

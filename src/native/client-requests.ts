@@ -129,7 +129,7 @@ export class ClientRequests {
     const { activity } = this.#replies.meter;
     if (reads === "leases" || reads === "lease-keys") return;
     if (!isList(keys)) return activity.touch(request, keys, false);
-    // A later page has a revision, and repeats the rest of the list.
+    // Count the listed keys only for the first page. A later page has a revision, and repeats the remaining keys.
     if (revision === 0 && this.#countsHere(request))
       for (const key of keys) activity.touch(request, key, false);
     else request.key = keys[0];
@@ -312,7 +312,10 @@ class PageRequest extends ReadRequest implements PageRead {
     this.waitingBytes = requestBytes + bytes.length + (isList(keys) ? keys.length * viewBytes : 0);
   }
 
-  /** A forwarded read may come from the etcd port of another member. */
+  /**
+   * Whether keys beyond the limit can be ignored. Not for a forwarded read, which may come from an etcd port that counts
+   * them.
+   */
   get endsAtLimit(): boolean {
     return (this.options & isForwarded) === 0;
   }

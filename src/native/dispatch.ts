@@ -87,7 +87,7 @@ export function dispatchCall(
   }
 }
 
-/** The sender of one administrative call, as every service wants to know it. */
+/** The sender of one administrative call. It implements the caller interfaces of all services. */
 class AdminCaller<Response> {
   readonly source: Connection<ConnectionInfo>;
   readonly login: Login | undefined;

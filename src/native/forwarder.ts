@@ -163,7 +163,7 @@ abstract class ForwardedCall implements PendingCall {
 
 type RelayedCaller = Pick<Caller, "remainingMs" | "login">;
 
-/** Leaves the payload of an answer to its receiver. */
+/** A decoder that returns an answer's payload undecoded, for the receiver to read. */
 const unread = { read: (payload: ByteReader): ByteReader => payload };
 
 function textOf({ code, text }: Failure): string {

@@ -17,7 +17,7 @@ import { WatchRequests } from "./watch-requests.ts";
 
 export interface NativeRequestsOptions {
   readonly clock: Clock;
-  /** Asks for a turn, at whose end the replies leave. */
+  /** Makes the Raft driver run in this event loop iteration. The replies are sent at the end of that run. */
   readonly scheduleTurn: () => void;
   readonly service: RequestProcessor;
   readonly forwarder: Forwarder;

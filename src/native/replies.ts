@@ -21,7 +21,9 @@ export interface ReplyTo {
   readonly metered?: MeteredRequest;
 }
 
-/** For a newer status: the level from which clients and members know it, and what others get. None is retryable. */
+/**
+ * For each newer status: the feature level from which receivers know it, and the non-retryable status that older ones get.
+ */
 const olderStatuses: Partial<Record<Status, readonly [number, Status]>> = {
   ErrQuota: [usersLevel, "ErrTooLarge"],
   ErrUnauthenticated: [usersLevel, "NoKeyValue"],
@@ -30,7 +32,9 @@ const olderStatuses: Partial<Record<Status, readonly [number, Status]>> = {
   ErrFenced: [standbyLevel, "NoKeyValue"],
 };
 
-/** A client would take a status that it does not know for a corrupt reply. */
+/**
+ * Returns the status to send to a receiver of this feature level. An unknown status would look like a corrupt reply to it.
+ */
 export function statusAtLevel(status: Status, level = 1): Status {
   const older = olderStatuses[status];
   return older !== undefined && level < older[0] ? older[1] : status;

@@ -206,7 +206,7 @@ class KvraftFeed implements SourceFeed {
   readonly #reader: FeedReader;
   readonly #token: number;
   #number = 0;
-  /** The time at which the source began its current reading. Undefined unless more batches of that reading follow. */
+  /** When the source began its current pass over its history. Undefined unless more batches of that pass follow. */
   #readAtMs: number | undefined;
 
   constructor(env: Env, link: Link, address: string, from: FeedStart | undefined, reader: FeedReader) {

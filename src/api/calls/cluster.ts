@@ -14,7 +14,10 @@ import { type Codec, codec } from "../codec.ts";
 
 const { struct, checked, trailing, list, varint, bytes, text } = codec;
 
-/** A member asks for the load with a further byte, because a release before 0.7.0 disconnects at a new call. */
+/**
+ * An extra byte in the status request, by which a member asks for load statistics. A separate call would make a release
+ * before 0.7.0 disconnect.
+ */
 const wantsLoad: Codec<boolean> = {
   write: (writer, wants) => wants && writer.u8(1),
   read: (reader) => reader.rest().length > 0,
@@ -29,7 +32,7 @@ const answeredWithStatus = {
 
 const sizeFields = { name: bytes, keys: varint, liveBytes: varint, historyBytes: varint };
 const sizes = list(struct<NamedSize>(sizeFields));
-// The sums that begin with these numbers must still fit a varint.
+// The cursor at which a page of `usage` resumes. Its counts are bounded, so that the sums which continue them fit a varint.
 const place = trailing(
   checked(
     struct<UsagePlace>({ ...sizeFields, below: varint }),
@@ -68,7 +71,9 @@ export const clusterCalls = {
     route: "local",
     since: "0.6.0",
   }),
-  /** The answer is a `ClusterLoad` as JSON. */
+  /**
+   * Asks for the cluster's load by prefix, key and client, as `kvraft top` shows it. The answer is a `ClusterLoad` as JSON.
+   */
   activity: declareCall({
     id: method.activity,
     request: codec.nothing,
@@ -88,7 +93,10 @@ export const clusterCalls = {
     route: "local",
     since: "0.7.0",
   }),
-  /** Raises the cluster to this feature level without the wait. It can be repeated. */
+  /**
+   * Finalizes an upgrade: raises the cluster to this feature level without waiting for `upgrade.finalizeAfter`. Safe to
+   * repeat.
+   */
   finalizeUpgrade: declareCall({
     id: method.finalizeUpgrade,
     request: varint,

@@ -41,7 +41,7 @@ export interface FeedRequest {
 export interface SentMoment {
   readonly record: RoleRecord;
   readonly compactRevision: number;
-  /** 0 if unknown. */
+  /** About how long a standby may be disconnected before the source compacts changes that it needs, in ms. 0 if unknown. */
   readonly bridgeMs: number;
 }
 
@@ -56,7 +56,7 @@ export interface SentBatch {
 export interface FeedAnswer {
   readonly clusterId: string;
   readonly level: FeatureLevel;
-  /** A text says why the feed cannot go on. */
+  /** The next batch of changes, or a text that says why the feed cannot continue. */
   readonly batch: (SentBatch & { readonly wallMs: number }) | string;
 }
 
@@ -96,7 +96,10 @@ function writeAnswer(writer: ByteWriter, { clusterId, level, batch }: FeedAnswer
   writer.varint(batch.wallMs);
 }
 
-/** What follows a level that this build does not support may have any form, and is not read. */
+/**
+ * Decodes an answer to Feed. If this build does not support the source's feature level, the rest may have any form and is
+ * not read.
+ */
 function readAnswer(reader: ByteReader): FeedAnswer {
   const [clusterId, level] = [reader.id(), reader.varint()];
   if (level > supportedLevel) return { clusterId, level, batch: "" };

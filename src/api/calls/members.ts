@@ -93,7 +93,7 @@ export interface Join {
 }
 
 export interface Rejoin {
-  /** The node id of the lost folder; zeros if it is unknown. */
+  /** The node id that the server had before it lost its data directory; zeros if unknown. */
   readonly oldId: string;
   readonly perDay: number;
   /** Whether the server becomes an ordinary learner if it has no predecessor. */
@@ -102,7 +102,10 @@ export interface Rejoin {
 
 export interface JoinAnswer {
   readonly clusterId: string;
-  /** Absent unless the server has asked to rejoin, or has claimed a member. A leader before 0.6.0 never tells. */
+  /**
+   * Whether the joining server will replace an earlier member. Absent unless it has asked to rejoin or has claimed a
+   * reserved member, and from a leader before 0.6.0.
+   */
   readonly hasPredecessor: boolean | undefined;
   /** The id of the reserved member that the server has claimed. */
   readonly claimedId: string | undefined;

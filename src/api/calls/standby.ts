@@ -27,9 +27,12 @@ export type StandbyRequest =
   | { readonly type: "summary" }
   | { readonly type: "probe" }
   | { readonly type: "start" }
-  /** It can be repeated. `epoch` is that of the plan. */
+  /** Promotes the standby. `epoch` comes from the answer to `plan`. Safe to repeat. */
   | { readonly type: "promote"; readonly epoch: number; readonly isForced: boolean }
-  /** The first `compare` has revision 0, and the later ones that of its answer. */
+  /**
+   * Compares one page of keys with the source. The first request has revision 0, and later ones the revision of the first
+   * answer.
+   */
   | { readonly type: "compare"; readonly revision: number; readonly start: Bytes }
   | { readonly type: "page"; readonly revision: number; readonly start: Bytes }
   | {
@@ -50,7 +53,7 @@ export interface DescribedCluster {
 /** The last write of a cluster. */
 export interface SideSummary {
   readonly revision: number;
-  /** Absent if the history no longer has it. */
+  /** The wall time of the last write. Absent if the history no longer has that revision. */
   readonly wallMs?: number | undefined;
 }
 
@@ -73,7 +76,7 @@ export interface StandbyAnswers {
   readonly promote: PromotionPlan;
   /** `liftProblem` says why the source may still be fenced. */
   readonly abort: { readonly wasPromoting: boolean; readonly liftProblem?: string };
-  /** `leases` counts the inherited ones that have begun to run out. Version 0.9.0 does not tell `detached`. */
+  /** `leases` counts the leases inherited from etcd whose TTL has now started. Version 0.9.0 does not send `detached`. */
   readonly detach: { readonly leases: number; readonly detached?: boolean };
   readonly compare: ComparedRange;
   readonly describe: DescribedCluster;

@@ -29,7 +29,7 @@ export type IncrementEnd = Omit<
   "chain" | "previous" | "number" | "after" | "writer" | "bytesBefore"
 >;
 
-/** The writer that a new file names, and the public key that encrypts the file. */
+/** The writer id to record in a new backup file, and the public key that encrypts the file. */
 export interface Seal {
   readonly writer: Writer | undefined;
   readonly publicKey: string | undefined;

@@ -48,8 +48,8 @@ async function evidenceIn(listedFile: ListedFile, own: OwnState): Promise<string
   if (head.errorKind !== undefined)
     return isNew && head.errorKind === "no key" ? "is encrypted with another key" : undefined;
   if (!isOwnWriter(head, record)) return "was not written by this cluster";
-  // A copy of the disks knows the writer id of the original's backup member. But the copy has since elected another leader,
-  // or its revisions have other timestamps.
+  // A known writer id is not enough: a cluster that runs on a copy of our disks knows it too. But such a cluster has since
+  // elected another leader, or its revisions have other timestamps.
   if (head.index > source.mark.index || (source.termAt(head.index) ?? head.term) !== head.term)
     return unknownChanges;
   const stamp = head.stamp === undefined ? undefined : await source.stampOf(head.revision);

@@ -14,7 +14,7 @@ export async function permit(call: GrpcCall, request: Request): Promise<void> {
   if (problem !== undefined) throw new ServiceError(problem.status, problem.text);
 }
 
-/** The call with all rights, for what the method has permitted by a rule of its own. */
+/** Returns a caller with the server's own permissions, for work that the method has already authorized by its own rule. */
 export function asServer(call: GrpcCall): AsyncCaller {
   return {
     source: call.source,

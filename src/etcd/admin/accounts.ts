@@ -32,8 +32,8 @@ export function done(call: GrpcCall): Draft<"Done"> {
 }
 
 /**
- * Returns kvraft's name for a role. `root` means the built-in role, unless a stored role has that name. Both names are
- * refused where a client of etcd would mean another role than the one that it gets.
+ * Returns kvraft's name for an etcd role: `root` is the built-in role `admin`. Throws if the name would give the client
+ * another role than it means: for `root` if an ordinary role has that name, and otherwise for `admin`.
  */
 export function storedRole({ roles }: ReadonlyUserTable, name: string): string {
   if (name === root && roles.has(root))
@@ -77,7 +77,7 @@ export async function change(call: GrpcCall, wanted: UserChange): Promise<Draft<
     if (!(error instanceof ServiceError) || error.status !== "ErrUsers") throw error;
     const refusal = userRefusalOf(wanted, error.message);
     if (refusal === "badName") {
-      // Nothing can exist under such a name.
+      // No user or role can have an invalid name, so report "not found", as etcd would.
       if ("user" in wanted && wanted.type !== "add-user" && !usersOf(call).byName.has(wanted.user))
         throw errors.userNotFound;
       if (wanted.type === "revoke-role") throw errors.roleNotGranted;

@@ -9,7 +9,10 @@ import type { Draft, Message } from "../wire/messages.ts";
 import { asServer } from "./access.ts";
 import { change, done, newestUsers, root, usersOf } from "./accounts.ts";
 
-/** The leader makes the key for tokens a moment after the first user. A login waits this often for it. */
+/**
+ * The leader creates the token signing key just after the first user. A login waits for it up to this many times
+ * `keyWaitMs`.
+ */
 const keyWaitsMax = 40;
 const keyWaitMs = 50;
 
@@ -20,7 +23,8 @@ export const authMethods: readonly GrpcMethod[] = [
     input: "AuthenticateRequest",
     output: "AuthenticateResponse",
     isPublic: true,
-    // etcd's Go client logs in before it resumes a watch. It gives up after any error with a text of etcd.
+    // Give transient errors a text that etcd does not use. etcd's Go client logs in before it resumes a watch, and gives up
+    // after any of etcd's own errors.
     answer: (call, request) =>
       authenticate(call, request).catch((error: unknown) => {
         throw isTransient(error)

@@ -30,7 +30,7 @@ export const clusterMethods: readonly GrpcMethod[] = [
       const { nodeId } = await memberToChange(call, ID);
       if (!membershipOf(call).isSteady(nodeId)) throw errors.unhealthy;
       const removal = membershipOf(call).change(call, { remove: [{ nodeId, address: "" }] });
-      // A member that removes itself gets nothing more to apply.
+      // Do not wait to apply the change if this member removes itself, because it may get no more log entries.
       await (nodeId === call.host.services.member!.nodeId ? removal.catch(asEtcd) : changed(call, removal));
       return listOf(
         call,
@@ -148,9 +148,9 @@ function listOf(call: GrpcCall, list: readonly Member[]): Draft<"MemberListRespo
 
 function etcdMemberOf({ host }: GrpcCall, member: Member): Draft<"Member"> {
   const { nodeId, address, peerAddress = address, name = member.isUnclaimed ? "" : address } = member;
-  // The URLs of a founder reach the list a moment after its start.
+  // For this member, take the URLs from its settings: a founding member's URLs reach the list only a moment after its start.
   const { etcdUrl, clientUrls, peerUrls } = nodeId === host.services.member!.nodeId ? host.address : member;
-  // A founder that is still absent has told no URL, and all founders have one scheme.
+  // A founding member that has not started has reported no URL. Use this member's scheme, which all founding members share.
   const scheme = (member.isUnclaimed && host.address.peerUrls?.[0]?.split(":")[0]) || "kvraft";
   return {
     ID: memberIdOf(nodeId),

@@ -20,9 +20,12 @@ import { findMember, memberIdOf } from "./cluster-methods.ts";
 
 const [anyAlarm, noSpace] = [0, 1];
 const [getAlarms, deactivate] = [0, 2];
-/** etcd's hash of an empty store. An answer would leave out a 0. */
+/** etcd's hash of an empty store. It is sent in place of 0, which an answer would omit. */
 const emptyHash = 1_084_519_789;
-/** A call of the checksum costs as much as several rows. */
+/**
+ * Rows are collected up to this size before they are hashed, because each call of the checksum costs as much as several
+ * rows.
+ */
 const hashedBytesMin = 16 * 1024;
 
 export const maintenanceMethods: readonly GrpcMethod[] = [
@@ -48,7 +51,7 @@ export const maintenanceMethods: readonly GrpcMethod[] = [
     mayWait: true,
     async answer(call) {
       await permit(call, { type: "compact" });
-      // Each member of etcd must be defragmented by itself, and stops serving meanwhile.
+      // Do not forward this call: each member of etcd must be defragmented separately, and stops serving meanwhile.
       if (forwards(call)) throw onlyAtEtcd(call, "defragment etcd", "defrag --cluster");
       if (call.db.knowsLeader) await awaitApplied(call);
       const problem = await new Promise<string | undefined>((done) =>

@@ -87,7 +87,10 @@ export const userMethods: readonly GrpcMethod[] = [
   }),
 ];
 
-/** `hashed` is a bcrypt hash in base64. It counts if both are given. Without either, no password logs in. */
+/**
+ * Returns the password hash to store. `hashed`, a bcrypt hash in base64, wins over `password`. With neither, the user cannot
+ * log in by password.
+ */
 async function hashOf(call: GrpcCall, password: string, hashed: string): Promise<string> {
   if (hashed !== "") {
     const hash = Buffer.from(hashed, "base64").toString();

@@ -21,7 +21,7 @@ import { foreignAlarmsOf } from "./alarms.ts";
 import { followsEtcd, hasHalted, isTooOld, tooOldText, usersAreOnText } from "./preconditions.ts";
 
 const retryMs = 50;
-/** Nobody frees space in etcd and disarms its alarm NOSPACE sooner after the write that has raised it. */
+/** The shortest time in which an operator could free space in etcd and disarm the alarm NOSPACE that a write has raised. */
 const disarmMsMin = 1_000;
 /** etcd's own gateway marks its calls like this. etcd then takes no user from the certificate, and logs a warning. */
 const withoutCertificateUser = { "grpcgateway-accept": "application/grpc" };
@@ -48,7 +48,7 @@ export class ForwardedCall {
   /** What the caller is told if the time ends before the request has left. */
   #lastError: Error = errors.timedOut;
 
-  /** Only if `forwards(call)`. */
+  /** Create this object only if `forwards(call)` is true. */
   constructor(call: GrpcCall, caller: AsyncCaller = call) {
     this.#call = call;
     this.#caller = caller;
@@ -57,7 +57,7 @@ export class ForwardedCall {
     this.#deadlineMs = call.clock.monotonicMs() + caller.timeoutMs;
   }
 
-  /** Resolves when this member has the revision of the answer. The request reaches etcd's state at most once. */
+  /** Sends a write to etcd, which applies it at most once. Resolves when this member has applied the write's revision. */
   async write<Method extends RemoteMethod>(
     method: Method,
     request: RemoteRequest<Method>,
@@ -80,25 +80,27 @@ export class ForwardedCall {
     return undefined;
   }
 
-  /** For a request that is harmless twice, and that a fenced etcd still answers. */
+  /** Sends etcd a request that is safe to repeat and that a fenced etcd still answers, such as a lease renewal. */
   async ask<Method extends RemoteMethod>(
     method: Method,
     request: RemoteRequest<Method>,
   ): Promise<RemoteResponse<Method> | undefined> {
     for (let link = await this.#link(); link !== undefined; link = await this.#link()) {
       try {
-        // A fenced etcd never answers for a lease whose time has run out.
+        // Stop waiting when this cluster's role changes, because a fenced etcd never answers for an expired lease.
         const response = await this.#untilChange(
           link.send(method, request, this.#metadataFor(link), Math.min(this.#leftMs, answerMsMax)),
         );
         if (response === undefined) continue;
-        // After a promotion that this member has missed, etcd would renew a lease that ends here.
+        // Check for a promotion that this member has missed. After one, etcd's renewal is void: the lease would still expire
+        // here.
         await this.#catchUp();
         return this.#isFollowing ? response : undefined;
       } catch (error) {
         if (!(error instanceof RemoteError)) throw error;
         if (!error.isAway) throw refusalOf(error);
-        // A caller with little time says nothing about the member.
+        // Switch to another member of etcd only if the caller had time left. A caller's short timeout does not show that it
+        // is down.
         if (this.#leftMs > 0) this.#leave(link, error);
         else this.#checkMember();
       }
@@ -130,7 +132,7 @@ export class ForwardedCall {
         return link;
       }
       if (tries > 0) await this.#untilChange(undefined, retryMs);
-      // Without a leader here, etcd would do a write whose answer cannot be given.
+      // Forward nothing while this cluster has no leader: etcd would apply the write, but this member could not confirm it.
       if (!db.knowsLeader)
         this.#lastError = new ServiceError("ErrWrongLeader", "This member knows no leader");
       else
@@ -149,7 +151,10 @@ export class ForwardedCall {
     this.#lastError = ownError(code.unavailable, error.message);
   }
 
-  /** If etcd turns users on, it must not take a caller for the standby's user, not even until the standby knows of it. */
+  /**
+   * Returns the gRPC metadata for a forwarded call. It stops etcd from running the call as the user in the standby's
+   * certificate, should authentication be enabled there before the standby knows.
+   */
   #metadataFor({ certificateName: name }: MemberLink): Record<string, string> {
     const mayBeUser = name === "root" || this.#member.users.byName.has(name ?? "");
     return mayBeUser ? withoutCertificateUser : {};
@@ -170,11 +175,15 @@ export class ForwardedCall {
     this.#source.present().catch(() => {});
   }
 
-  /** `had` is this member's revision before the request left. */
+  /**
+   * Waits until this member has applied `revision`, or throws CommitTimeout. `had` is its revision before the request was
+   * sent.
+   */
   async #reach(revision: number, had: number): Promise<void> {
     const { db, standby } = this.#member;
     const isReached = revision >= had && (await standby.revisions.wait(revision, this.#leftMs));
-    // A forced promotion jumps over the revisions that it has lost, and a restored etcd gives old numbers again.
+    // The number alone proves nothing: a forced promotion skips the revisions that it has lost, and a restored etcd reuses
+    // old ones.
     if (isReached && (this.#isFollowing || db.compactRevision <= revision)) return;
     throw new ServiceError(
       "CommitTimeout",
@@ -183,8 +192,8 @@ export class ForwardedCall {
   }
 
   /**
-   * Below 3.6, a fence begins with the alarm NOSPACE. etcd gives the same error for the write that exceeds its quota,
-   * although it has applied that write. But it then raises an alarm of its own before it answers.
+   * Whether etcd's "no space" error comes from this standby's fence, which begins with the alarm NOSPACE before etcd 3.6. A
+   * write that exceeds etcd's quota gets the same error although it was applied, but etcd then raises its own alarm first.
    */
   async #isSpaceAlarmOfFence({ message }: RemoteError, sentMs: number): Promise<boolean> {
     if (message !== errors.noSpace.message) return false;
@@ -196,7 +205,10 @@ export class ForwardedCall {
     return foreignAlarmsOf(state, standby.record).every(({ name }) => name !== "NOSPACE");
   }
 
-  /** Returns when the write should be tried again, here or there. Throws if the alarm is not a fence of this standby. */
+  /**
+   * Waits after etcd has refused a write because of a fence. Returns when the write should be retried: at etcd if the
+   * promotion was aborted, or in this cluster if it succeeded. Throws if the fence is not this standby's.
+   */
   async #outlastFence(refusal: RemoteError): Promise<void> {
     const { standby } = this.#member;
     await this.#catchUp();
@@ -218,7 +230,7 @@ export class ForwardedCall {
     await this.#untilChange(undefined, retryMs);
   }
 
-  /** Afterwards this member knows the present role. */
+  /** Catches up with this cluster's leader, so that this member knows whether the cluster is still a standby. */
   async #catchUp(): Promise<void> {
     const timeoutMs = Math.max(1, this.#leftMs);
     await this.#member.db.catchUp({ source: ownSource, login: clusterLogin, timeoutMs, isGone: false });

@@ -10,7 +10,7 @@ import { forwards } from "./forwarded-call.ts";
 import { followsEtcd, hasHalted, isTooOld, tooOldText, usersAreOnText } from "./preconditions.ts";
 
 const probeEveryMs = 1_000;
-/** An election of etcd is over sooner. */
+/** etcd counts as unreachable after this many ms without an answer. An election in etcd takes less. */
 const silenceMsMax = 5_000;
 const seeStatus = '"kvraft status" has the cause and the remedy';
 
@@ -33,7 +33,7 @@ export class ForwardingHealth implements ForwardingReport {
     const { member } = services;
     if (member?.standby.settings?.forward !== true) return undefined;
     const { standby, users } = member;
-    // A member that is still joining has the record of a new primary.
+    // Report no misconfiguration until this member has caught up: while it is joining, its state looks like a new primary's.
     if (!followsEtcd(standby.record))
       return services.ageMs === undefined ? undefined : standby.misconfiguration;
     if (hasHalted(standby.record)) return `The standby has halted, and forwards nothing; ${seeStatus}`;
@@ -58,7 +58,8 @@ export class ForwardingHealth implements ForwardingReport {
   tick(): void {
     if (!forwards({ host: this.#host }) || this.#host.env.clock.monotonicMs() < this.#probeDueMs) return;
     const member = this.#host.services.parts;
-    // The answer would change nothing, and a refused login costs etcd a hash of the password.
+    // Do not probe while halted or with authentication enabled: nothing is forwarded anyway, and a refused login costs etcd
+    // a hash.
     if (!hasHalted(member.standby.record) && !member.users.meta.isEnabled) void this.#probe(member);
   }
 
@@ -79,7 +80,8 @@ export class ForwardingHealth implements ForwardingReport {
     const { services, env } = this.#host;
     const { members } = standby.source as EtcdSource;
     const answer = await members.askCluster(standby.record.other!.clusterId, async (link) => {
-      // The cluster's version rises after its last member has restarted, and so while this link stays open.
+      // Ask for etcd's cluster version again: it rises when the last member is upgraded, which need not close this
+      // connection.
       if (isTooOld(link)) await clusterMinorOf(link);
       return { state: await stateOf(link), isTooOld: isTooOld(link) };
     });

@@ -22,7 +22,10 @@ import { ForwardedCall } from "./forwarded-call.ts";
 
 type Forwarded<Method extends RemoteMethod> = Omit<RemoteResponse<Method>, "header"> & Draft<"Done">;
 
-/** `transaction` is the request in kvraft's form. A key or value beyond the limits would halt the standby. */
+/**
+ * Forwards a write to etcd. First checks `transaction`, the request in kvraft's form, against this cluster's size limits,
+ * because an oversized key or value in etcd would halt the standby.
+ */
 export async function forwardWrite<Method extends RemoteMethod>(
   call: GrpcCall,
   method: Method,
@@ -33,7 +36,7 @@ export async function forwardWrite<Method extends RemoteMethod>(
   return withOwnHeader(call, await new ForwardedCall(call).write(method, request));
 }
 
-/** For renewals and for questions about leases. */
+/** Forwards a request that is safe to repeat to etcd: a lease renewal, or a query about leases. */
 export async function forwardQuestion<Method extends RemoteMethod>(
   call: GrpcCall,
   method: Method,
@@ -130,7 +133,10 @@ function checkLimits({ host }: GrpcCall, transaction: Transaction): void {
   if (problem !== undefined) throw new ServiceError(problem.status, problem.text);
 }
 
-/** A client sees one cluster before and after the promotion. */
+/**
+ * Replaces the header of etcd's response with this cluster's, so that clients see the same ids before and after the
+ * promotion.
+ */
 function withOwnHeader<Response extends Message<"Done">>(
   call: GrpcCall,
   response: Response | undefined,

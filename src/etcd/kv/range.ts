@@ -14,9 +14,14 @@ import { keyValueOf, showsLease } from "./translation.ts";
 
 type Sizes = readonly { readonly length: number }[];
 
-/** A list up to this size is read once. */
+/**
+ * A Range response up to this size is collected in memory in one pass. A larger one is measured first, and then read again.
+ */
 const collectedBytesMax = 4 * 1024 * 1024;
-/** Without values, measuring a list costs as much as reading it, so more is worth holding. */
+/**
+ * The limit of `collectedBytesMax` for a keys-only response. It is higher, because measuring one costs as much as reading
+ * it.
+ */
 const collectedHeadsBytesMax = 16 * 1024 * 1024;
 /** A larger list leaves in steps of this size. */
 const stepBytes = 512 * 1024;
@@ -48,7 +53,7 @@ async function ofOneKey(
   const { revision, record } = await call.db.get(call, key, isStale);
   const header = call.header(revision);
   if (record === undefined) return { header };
-  // The service answers many gets in one turn, before any of them counts as memory.
+  // When memory is tight, stream a large value like a list. Many gets are answered at once, before their memory is counted.
   if (record.value.length > tightConsumerBytes && call.budget.isTight) return sendList(call, query, isStale);
   const selector = new Selector(query);
   if (selector.wantsRecord) selector.add(key, record);

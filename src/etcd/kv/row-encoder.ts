@@ -17,7 +17,7 @@ export class RowEncoder implements RowSink {
   totalBytes = 0;
   /** Without values, the rows are only measured. */
   needsValues = true;
-  /** How much it collects before its parts must be taken. */
+  /** How many bytes the encoder collects before the caller must `take` them. */
   bytesMax: number;
   readonly #budget: OutputBudget;
   readonly #showsValue: boolean;
@@ -34,7 +34,10 @@ export class RowEncoder implements RowSink {
     this.bytesMax = bytesMax;
   }
 
-  /** Held rows must not use up the budget for which their own call would then wait. */
+  /**
+   * Whether the caller must `take` the rows now. That is earlier when the output budget is tight, or the held rows could use
+   * up the budget for which their own call then waits.
+   */
   get isFull(): boolean {
     if (this.#budget.isFull) return this.#heldBytes > 0;
     return this.#heldBytes >= (this.#budget.isTight ? chunkBytes / 8 : this.bytesMax);
@@ -66,7 +69,10 @@ export class RowEncoder implements RowSink {
     if (leaseField.length > 0) output.set(leaseField, at + shownBytes);
   }
 
-  /** Many keys in a row may have the same lease, as the events of Kubernetes do. */
+  /**
+   * Encodes the lease field of a row. Caches the last one, because consecutive keys often share a lease, as Kubernetes
+   * events do.
+   */
   #fieldOf(lease: string): Bytes {
     if (this.#lastLease?.id !== lease)
       this.#lastLease = { id: lease, field: encode("KeyValue", { lease: idOf(lease) }) };

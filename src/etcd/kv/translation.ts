@@ -17,7 +17,7 @@ export function numberOf(value: bigint): number {
   return Math.max(0, Math.min(Number(value), 2 ** 52));
 }
 
-/** Both have the same 64 bits. etcd reads them as a signed number. */
+/** Converts an etcd lease id, a signed 64-bit number, to kvraft's form: the same bits in hexadecimal. */
 export function leaseOf(id: bigint): string {
   return BigInt.asUintN(64, id).toString(16).padStart(16, "0");
 }
@@ -52,7 +52,7 @@ export function queryOfRange(request: Message<"RangeRequest">): Query {
   if (sortBy === undefined || sortOrder < unsorted || sortOrder > descending) throw errors.invalidSort;
   const limit = numberOf(request.limit);
   const hasBounds = (minCreateRevision | maxCreateRevision | minModRevision | maxModRevision) !== 0n;
-  // No key has revision 1, so this bound admits none, as a negative one does.
+  // A negative upper bound must match no key. Use 1 for it, because no key has revision 1.
   const maxOf = (bound: bigint) => (bound < 0n ? 1 : numberOf(bound));
   return queryOf(keyRangeOf(request), {
     reads: request.countOnly ? "count" : request.keysOnly ? "heads" : "records",

@@ -15,7 +15,9 @@ export function always(...ifTrue: TxnOperation[]): Transaction {
   return { continuesAfterFailure: false, comparisons: [], ifTrue, ifFalse: [] };
 }
 
-/** The first of the operations returns the previous record. */
+/**
+ * Translates etcd's Put into one or two put operations. The first one returns the previous record, if that was requested.
+ */
 export function operationsOfPut({
   key,
   value,
@@ -39,7 +41,8 @@ export function operationsOfPut({
       },
     ];
   }
-  // A put that keeps the value fails for a missing key, as `ignore_lease` must. Both puts together count as one.
+  // For `ignore_lease`, first put the key without changing its value: that fails for a missing key, as etcd requires. Both
+  // puts together count as one change.
   const touch = {
     type: "put",
     key,
@@ -69,7 +72,10 @@ export function translateTxn(
   return transaction;
 }
 
-/** One that only compares has not asked for an old state, so it stays linearizable. */
+/**
+ * Whether a Txn has only serializable ranges. One with no operations has not asked for a stale read, so it stays
+ * linearizable.
+ */
 export function isSerializable({ success, failure }: Message<"TxnRequest">): boolean {
   return (
     success.length + failure.length > 0 &&

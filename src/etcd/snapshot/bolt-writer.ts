@@ -30,7 +30,7 @@ export class BoltWriter {
   readonly #file: Pick<DiskFile, "write">;
   readonly #buckets: Element[] = [];
   #pages = freeListPage + 1;
-  /** The last of these pages. */
+  /** The newest pages, which are buffered here until they are written to the file. */
   readonly #unwritten = new ByteWriter();
   #leaf: Element[] = [];
   #leafBytes = headBytes;
@@ -92,7 +92,7 @@ export class BoltWriter {
   #adopt(height: number, child: Element): void {
     this.#orphans[height] ??= [];
     const orphans = this.#orphans[height];
-    // Two stay for the last branch: bbolt panics when it deletes below a branch that has a single child.
+    // Keep two children back for the last branch page: bbolt panics when it deletes below a branch page with a single child.
     if (orphans.push(child) === childrenMax + 2)
       this.#adopt(height + 1, this.#writeNode(pageFlags.branch, orphans.splice(0, childrenMax)));
   }

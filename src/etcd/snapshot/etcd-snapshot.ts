@@ -46,9 +46,9 @@ export class EtcdSnapshot {
   /** The users and roles, and how often etcd has changed them. Only after `check` or `checkUsers`. */
   users: readonly UserRow[] = [];
   authRevision = 0;
-  /** Their names as etcd has them, also if kvraft cannot hold them. */
+  /** The names of etcd's users and roles, including those that kvraft cannot import. */
   names: { readonly users: readonly string[]; readonly roles: readonly string[] } = { users: [], roles: [] };
-  /** Why `users` has none, if `isLenient`. */
+  /** Why the users could not be imported, so that `users` is empty. Set only with `isLenient`. */
   usersProblem: string | undefined;
   readonly #path: string;
   readonly #file: ReadableFile;

@@ -82,7 +82,9 @@ class Export {
   readonly #overdueLeases = new Set<string>();
   /** The keys that the backup's revision has deleted, and has not put again. */
   readonly #deleted: ScratchMap<0>;
-  /** The upper half of the ids of the leases that stand for times to live. No lease of the backup has it. */
+  /**
+   * The upper 32 bits of the ids of the leases that the export creates for keys with a TTL. No lease of the backup has them.
+   */
   #ttlPrefix = 0x7474_6c00;
   /** The revision of the last row of keys, and how many rows have it. */
   #last = { revision: 1, rows: 0 };
@@ -106,7 +108,8 @@ class Export {
         'run "kvraft auth disable" first, and set the passwords in etcd',
       );
     const counts = yield* this.#writeKeys();
-    // A lease starts anew. With a remaining time, etcd would renew it by only that much for ever.
+    // Store no remaining TTL, so that each lease restarts in full. etcd would otherwise renew it by only that remainder for
+    // ever.
     for (const [id, TTL] of this.#leases) bolt.add(id, encode("StoredLease", { ID: idOf(toHex(id)), TTL }));
     bolt.endBucket("lease");
     // Without a storage version, each etcd from 3.5 on takes the file.
@@ -132,7 +135,7 @@ class Export {
       const [id, { ttlMs, deadlineMs }] = [leaseIdIn(storeKey), decodeLeaseTimes(value)];
       if (deadlineMs <= this.#source.backup.clockMs) this.#overdueLeases.add(id);
       else this.#leases.set(fromHex(id)!, Math.ceil(ttlMs / 1000));
-      // The ids ascend, so the next prefix is still free.
+      // If a lease has the prefix, take the next one. The ids come in ascending order, so no earlier lease has that.
       if (id.startsWith(this.#ttlPrefix.toString(16))) this.#ttlPrefix++;
     }
     return users;
@@ -143,7 +146,7 @@ class Export {
     let [keys, bytes, withBoth, overdue] = [0, 0, 0, 0];
     for (const { kind, key } of this.#request.lastEvents) if (kind !== "put") this.#deleted.set(key, 0);
     for (const row of this.#source.keysByRevision(this.#request.folder)) {
-      // The last tenth is for the hash.
+      // Report at most 90% progress here. The rest is for hashing the file.
       yield { done: 0.9 * bytes, total: backup.bytes };
       if (this.#isOverdue(row)) {
         overdue++;

@@ -87,7 +87,7 @@ function memberOf({ nodeId, context }: Message<"WalConfChange">): RestoredMember
     if (typeof name === "string" && typeof peerUrl === "string")
       return { nodeId: hexOf(nodeId), name, peerUrl };
   } catch {
-    // It is no JSON of that form.
+    // The member's context is not JSON of the expected form. The error below reports that.
   }
   throw new DecodeError("a member has no name, or no peer URL");
 }

@@ -78,7 +78,7 @@ export class EtcdFence implements OldEtcd {
         "then renews the fence, and reports any write. Stop etcd right after the promotion";
       const [, minor, patch] = link.version.split(".").map((part) => Number.parseInt(part, 10));
       const isSafe = minor! > 5 || (minor === 5 && patch! >= safePatchOf35);
-      // The other members may run other releases.
+      // Warn even if this member's release is safe, because the other members may run older ones.
       const who = isSafe ? `any member that is older than 3.5.${safePatchOf35}` : `etcd ${link.version}`;
       const opens =
         `under the fence, ${who} checks no permission for changes of users and roles, so each of its users can become ` +

@@ -45,7 +45,8 @@ export async function isCompacted(link: MemberLink, revision: number): Promise<b
 
 /** Returns the oldest revision that can be read. `known` is the result of the previous call. */
 export async function compactRevisionOf(link: MemberLink, known: number): Promise<number> {
-  // Only a watch reports the number. A watch from a revision that is not compacted would make etcd load its whole history.
+  // Only a watch reports the compaction revision. Open one only if `known` is compacted, or etcd would load its whole
+  // history.
   if (!(await isCompacted(link, known))) return known;
   const request = { createRequest: { key: firstKey, startRevision: known } };
   const revision = await link.probeWatch(request, answerMsMax, (bytes) => {

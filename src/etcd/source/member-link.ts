@@ -43,7 +43,7 @@ export class RemoteError extends Error {
 
   /** Whether the member is unavailable, so that the call may succeed at another member. */
   get isAway(): boolean {
-    // A member that stops cancels its calls, and Raft's own errors have no code.
+    // Also count "canceled" and "unknown": a member that stops cancels its calls, and Raft's own errors have no gRPC code.
     const codes: unknown[] = [
       undefined,
       code.unavailable,

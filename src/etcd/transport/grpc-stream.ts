@@ -28,7 +28,7 @@ export interface GrpcConnection extends Source {
   readonly client: ClientIdentity;
   use(use: ConnectionUse): string | undefined;
   readonly uploads: Uploads;
-  /** Each stream makes its reservation from this one, and releases it when it is closed, at the latest. */
+  /** The parent of the streams' memory reservations. Each stream releases its own when it closes, at the latest. */
   readonly streamMemory: Reservation;
   lacksMemory(): boolean;
   queue(bytes: number, isAnswer: boolean): void;
@@ -51,7 +51,7 @@ export class GrpcStream implements StreamHandler, Transport {
   readonly #backlog = new Backlog();
   /** The unsent parts from the pool, each with the value of `Backlog.sentBytes` at which it is free. */
   #pooled: { readonly part: Bytes; readonly end: number }[] | undefined;
-  /** Only a request that arrives in pieces needs it. */
+  /** The memory reservation for a partly received request. Only a request that arrives in pieces needs one. */
   #inputMemory: Reservation | undefined;
   /** How much of the present response is not written yet. */
   #missingBytes = 0;
@@ -155,7 +155,8 @@ export class GrpcStream implements StreamHandler, Transport {
     this.#state = "ended";
     if (state === "ended") return;
     if (error === undefined) return this.#stream.end(successBlock);
-    // Only a read fails inside its response. A client takes this code for Unavailable, and reads again.
+    // A partly sent response cannot take an error, so reset the stream. Only reads fail this way, and clients retry this
+    // code.
     if (this.#missingBytes > 0) return this.#stream.reset(errorCode.refusedStream);
     this.#stream.end(errorBlockOf(error, state === "new"));
   }
@@ -197,7 +198,7 @@ export class GrpcStream implements StreamHandler, Transport {
   #askForMore(): void {
     if (this.#isUpload) return;
     const bytes = this.#input.awaitedBytes;
-    // A call with many responses could keep its reservation for ever.
+    // Only single-response calls reserve memory for a large request. A streaming call could keep its reservation for ever.
     this.#isUpload = this.isAnswer && bytes > this.source.calls.inputBudget.windowBytes;
     if (!this.#isUpload) return this.#stream.resume();
     this.#stream.pause();

@@ -38,7 +38,10 @@ export class Http2Connection implements SessionHandler, GrpcConnection, Consumer
   readonly #socket: SocketStream;
   #uploads: Uploads | undefined;
   #unsentBytes = 0;
-  /** The unsent bytes of single answers. Those of a stream that nobody reads must not hold them up. */
+  /**
+   * The unsent bytes of single-response calls. They are counted apart, so that an unread streaming call cannot block those
+   * calls.
+   */
   #answerBytes = 0;
   #isWaiting = false;
   #isFlushDue = false;
@@ -87,7 +90,7 @@ export class Http2Connection implements SessionHandler, GrpcConnection, Consumer
     }
   }
 
-  /** Whatever happens here ends `run`, as if it had happened there. */
+  /** Feeds received bytes to the HTTP/2 session directly, outside of the loop in `run`. An error still ends `run`. */
   #receiveNow(bytes: Bytes, nowMs: number): number {
     try {
       const taken = this.session.receive(bytes, nowMs);
@@ -118,7 +121,8 @@ export class Http2Connection implements SessionHandler, GrpcConnection, Consumer
     if (!headers.get("content-type")?.startsWith("application/grpc"))
       return new PlainStream(this, stream, headers);
     if (this.calls.readiness.isReady) return new GrpcStream(this, stream, headers);
-    // The member has begun a repair, or has a refusal. gRPC repeats a refused call elsewhere, also a write.
+    // Refuse the stream while the member is not ready, as during a repair. gRPC retries a refused call elsewhere, even a
+    // write.
     return void stream.reset(errorCode.refusedStream);
   }
 
@@ -167,7 +171,8 @@ export class Http2Connection implements SessionHandler, GrpcConnection, Consumer
     for (const stream of this.session.streams) {
       const { handler } = stream;
       if (!(handler instanceof GrpcStream) || !handler.isStalled()) continue;
-      // Its next answers would take the memory again. A watch, however, is resumed without a loss.
+      // Close the whole connection, or its next answers would fill the memory again. A stalled watch is only reset: it
+      // resumes without loss.
       if (handler.isAnswer && budget.isTight) return this.#socket.terminate({ text: budget.problem });
       stream.reset(errorCode.internal);
     }

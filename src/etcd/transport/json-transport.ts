@@ -105,7 +105,10 @@ export class JsonTransport implements Transport, Source, Consumer {
     if (this.#backlog.isStalled(this.#calls.budget, "open" in this.#method)) this.close();
   }
 
-  /** Renewals end with their requests, and the gateway has all of those already. */
+  /**
+   * Marks the connection as in use. A keep-alive counts as a short call here, because the gateway already has all its
+   * requests.
+   */
   use(use: ConnectionUse): string | undefined {
     return this.#request.use(this.#method.input === "LeaseKeepAliveRequest" ? "call" : use);
   }

@@ -35,7 +35,10 @@ export class MessageReader {
     return queue === undefined || queue.length < prefixBytes ? 0 : prefixBytes + readBigEndian(queue.view, 1);
   }
 
-  /** A message may have to wait after its first `windowBytes`, so it gets no memory ahead for more. */
+  /**
+   * Adds received bytes. Allocates ahead for at most `windowBytes` of a message, because the rest may have to wait for
+   * memory.
+   */
   push(bytes: Bytes, windowBytes = 0): void {
     if (
       this.heldBytes === 0 &&

@@ -16,7 +16,9 @@ export interface PlainRequest {
   header(name: string): string | undefined;
   /** Rejects with an HttpError or with ClientGone. */
   readBody(bytesMax: number): Promise<Bytes>;
-  /** Keeps the connection from giving way to new ones. Returns the problem if the port has no room for that. */
+  /**
+   * Marks the connection as in use, so that it is not closed to admit new ones. Returns an error text if the port is full.
+   */
   use(use: ConnectionUse): string | undefined;
   /** Returns an empty reservation for the call that the body has asked for. It ends with the request at the latest. */
   reserveForCall(): Reservation;

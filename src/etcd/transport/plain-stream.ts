@@ -130,5 +130,8 @@ export class PlainStream implements StreamHandler, PlainRequest {
 /** About how many bytes of memory a stream takes besides its body. */
 const streamBytes = 4096;
 
-/** An early answer resets the stream, and leaves the rest of the request unchecked. So it waits this many ms for that. */
+/**
+ * How long an early answer waits for the rest of the request, in ms. Answering resets the stream, and leaves that rest
+ * unchecked.
+ */
 const restMsMax = 1_000;

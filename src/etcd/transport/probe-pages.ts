@@ -51,7 +51,7 @@ async function metrics(
 async function health({ host, readiness }: Probed, query: URLSearchParams): Promise<HttpResponse> {
   const kind = query.get("serializable") === "true" ? "live" : "ready";
   const failed = readiness.checks(kind).find(({ isOk }) => !isOk);
-  // A restart of this member cures no alarm of its source.
+  // Liveness ignores the alarms of the etcd that this standby forwards to, because restarting this member cannot cure them.
   const alarms = kind === "live" ? [] : (host.monitor.forwarding?.alarms ?? []).map(({ name }) => name);
   const excluded = query.getAll("exclude");
   if (!excluded.includes("NOSPACE") && (await isFull(host))) alarms.push("NOSPACE");
@@ -61,7 +61,7 @@ async function health({ host, readiness }: Probed, query: URLSearchParams): Prom
   return jsonResponse({ health: `${reason === ""}`, reason }, reason === "" ? 200 : 503);
 }
 
-/** As in etcd, the alarm of one member shows on all. */
+/** Whether any member is over its quota. As in etcd, one member's alarm NOSPACE shows on all members. */
 async function isFull(host: Probed["host"]): Promise<boolean> {
   if (host.services.member === undefined) return false;
   const { quota } = host.services.parts;
@@ -87,7 +87,10 @@ function primary(probed: Probed, query: URLSearchParams): HttpResponse {
   return checksPage([...allChecks(probed, "ready", query.getAll("exclude")), ...own], query);
 }
 
-/** One of kvraft's checks is also excluded with all of etcd's that it is a part of. */
+/**
+ * Returns the checks of a probe, without the `excluded` ones. A kvraft check is also dropped if all etcd checks that include
+ * it are excluded.
+ */
 function allChecks({ host, readiness }: Probed, kind: Kind, excluded: readonly string[]): HealthCheck[] {
   const names = etcdChecks[kind].filter((name) => !excluded.includes(name));
   const own = readiness
@@ -97,7 +100,10 @@ function allChecks({ host, readiness }: Probed, kind: Kind, excluded: readonly s
   return [...own, ...names.map((name) => etcdCheck(host, kind, name, own))];
 }
 
-/** `data_corruption` has no part: it stands for a state that differs from the others', with which a member stops. */
+/**
+ * Whether a kvraft check counts towards etcd's check `etcdName`. None counts for `data_corruption`: a member whose state
+ * diverges stops.
+ */
 function isPartOf(check: HealthCheck, kind: Kind, etcdName: string): boolean {
   if (etcdName === "serializable_read") return kind === "live" || localChecks.includes(check.name);
   return etcdName === "linearizable_read";

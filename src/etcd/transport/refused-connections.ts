@@ -11,7 +11,7 @@ import { code, ownError } from "../errors.ts";
 import { errorBlockOf } from "./grpc-stream.ts";
 
 const toldMax = 20;
-/** Longer than gRPC's longest pause between two dials. */
+/** A host's count of refusals is reset after this many ms without a dial. That is longer than gRPC's longest backoff. */
 const quietMs = 180_000;
 /** gRPC dials again at once after a call, so further answers to a host come this many ms late. */
 const pauseMs = 1_000;

@@ -37,7 +37,7 @@ export class EtcdWatch implements WatchSink {
   readonly request: Message<"WatchCreateRequest">;
   readonly source: Source;
   readonly login: Login | undefined;
-  /** Flow control is that of the stream. */
+  /** The watch never waits for `Watches.resume`, because the gRPC stream has its own flow control. */
   readonly neverPauses = true;
   watcher: Watcher | undefined;
   hasBegun = false;
@@ -64,8 +64,8 @@ export class EtcdWatch implements WatchSink {
   }
 
   /**
-   * Whether the client stands at the revision that this member has applied. It resumes after the last progress that it
-   * was told, so progress from before the watch's start would repeat events.
+   * Whether the client has all events up to this member's applied revision, so that progress may be reported. False before
+   * the watch's start revision: a client resumes from the reported revision, and would get unwanted events.
    */
   get isSynced(): boolean {
     const applied = this.#owner.call.db.appliedRevision;

@@ -49,7 +49,8 @@ class WatchStream implements StreamReceiver<"WatchRequest">, WatchResponder {
 
   async receive({ createRequest, cancelRequest, progressRequest }: Message<"WatchRequest">): Promise<void> {
     if (createRequest !== undefined) {
-      // With users on, a new watch needs a leader. Failing instead would end the open watches of the stream.
+      // Retry the creation until there is a leader, which a new watch needs with authentication enabled. Failing would end
+      // the stream's other watches.
       const revision = this.call.db.knownRevision;
       while ((await this.#create(createRequest, revision)) === false) await this.call.pause(createAgainMs);
     } else if (cancelRequest !== undefined) this.#cancel(cancelRequest.watchId);
@@ -152,7 +153,8 @@ class WatchStream implements StreamReceiver<"WatchRequest">, WatchResponder {
   }
 
   /**
-   * A client takes the answer as the position of all its watches. So it comes when all of them have the same, newest one.
+   * Handles a progress request. A client takes the answer as the position of all its watches, so it is sent only when all of
+   * them have reached the newest revision.
    */
   #askProgress(): void {
     const { db } = this.call;

@@ -5,7 +5,7 @@ import { ByteWriter } from "../../lib/codec.ts";
 export const chunkBytes = 128 * 1024;
 const freeBytesMax = 16 * 1024 * 1024;
 
-/** By their capacity, which is a power of two. */
+/** The unused buffers, by their capacity, which is a power of two. */
 const free = new Map<number, ByteWriter[]>();
 let freeBytes = 0;
 const lent = new WeakMap<Bytes, ByteWriter>();

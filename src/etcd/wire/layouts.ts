@@ -19,7 +19,7 @@ const zeroValues = [false, 0, 0, 0n, 0n, emptyBytes, "", undefined];
 
 export interface Field {
   readonly name: string;
-  /** Its number and the wire type of one value. */
+  /** The field's protobuf tag: its number, and the wire type of one value. */
   readonly tag: number;
   readonly kind: number;
   readonly isList: boolean;
@@ -29,7 +29,7 @@ export interface Field {
 export interface Layout {
   readonly fields: Field[];
   readonly byNumber: (Field | undefined)[];
-  /** The message without any bytes. */
+  /** The decoded form of an empty message: every field has its zero value. */
   readonly empty: Record<string, unknown>;
 }
 

@@ -18,7 +18,10 @@ export interface StreamStart {
   /** etcd's state just before the stream was opened. */
   readonly state: EtcdState;
   readonly from: number;
-  /** The revision after `from`, if etcd has compacted exactly there. Only a snapshot then has the remains of `from`. */
+  /**
+   * The revision after `from`, if etcd has compacted exactly there. What is left of `from` can then be read only from a
+   * snapshot.
+   */
   readonly compactedAt: number | undefined;
   /** No expensive work begins before this promise resolves, because the feed may still find a reason to halt. */
   readonly mayFetch: Promise<void>;
@@ -155,7 +158,7 @@ class CatchUp implements RevisionStream {
       const { compactRevision } = this.#history;
       if (compactRevision > (compactedAt ?? from)) throw compactedBeyond(compactRevision);
     }
-    // The first repetition needs no pause, because a change of the leader also causes a repetition.
+    // Pause only after a backlog was fetched twice, because a change of the leader also causes one repetition.
     const nowMs = clock.monotonicMs();
     streams.fetched = { from, untilMs: isRepeated ? nowMs + pauseFactor * (nowMs - beganMs) : nowMs };
   }
