@@ -93,7 +93,7 @@ export class Probing extends LeaderTask {
       throw new SourceError(
         "halted",
         `This cluster is fenced, and cannot follow ${this.#address}, which is not the cluster whose promotion fenced it. ` +
-          `If that promotion was aborted, the standby ${other?.address} lifts the fence as soon as it reaches this cluster. ` +
+          `If that promotion was aborted, the standby ${other?.address} lifts the fence when it reaches this cluster. ` +
           "If another cluster is the primary, seed this one again from it. " +
           'If none is, run "kvraft standby promote --force" here',
       );
