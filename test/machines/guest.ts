@@ -43,7 +43,7 @@ export class Guest {
     const [{ root, environment }, image] = [await installQemu(), await installImage()];
     const disks = [`${image}/root,snapshot=on`, "programs,readonly=on", "data"];
     const command = [
-      ..."setpriv --pdeathsig KILL nice -n 5 qemu-system-x86_64 -nodefaults -nic none -display none".split(
+      ..."setpriv --pdeathsig KILL qemu-system-x86_64 -nodefaults -nic none -display none".split(
         " ",
       ),
       // QEMU takes the first accelerator that works.
