@@ -1,6 +1,7 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { X509Certificate } from "node:crypto";
 import { cpSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { resolve } from "node:path";
 import { $ } from "bun";
 import { version } from "../../../package.json";
 import { binary, kvraft } from "../binary.ts";
@@ -107,6 +108,17 @@ test("the image has no shell and no other program, runs as a user, and trusts on
   const subjects = trusted.split(/(?=-----BEGIN)/).map((pem) => new X509Certificate(pem).subject);
   expect(subjects.length).toBeGreaterThan(100);
   expect(subjects.join()).toContain("ISRG Root X1");
+});
+
+test("the Containerfile builds an image with a shell", async () => {
+  // The base is made of this machine's Debian, because no registry can be reached.
+  const output = await machines[0].shell(`mkdir context; cp ${binary} context/kvraft
+    files="/bin/sh /usr/bin/ln /usr/bin/install /usr/bin/id"
+    tar -ch $files $(ldd $files ${binary} | grep -o '/lib[^ ]*' | sort -u) | podman import - localhost/base > /dev/null
+    podman build --quiet --network host --pull-never --build-arg BASE=localhost/base -t localhost/with-shell \\
+      -f ${resolve("ops/container/Containerfile")} context > /dev/null
+    podman run --rm --network none --entrypoint sh localhost/with-shell -c 'id -u; etcd --version; : > file'`);
+  expect(output).toStartWith("10001\netcd Version: 3.");
 });
 
 /** Starts the chart's pod on each machine, with an empty volume, as a kubelet would. Returns the server's container. */
