@@ -2,7 +2,7 @@
  * An emulated machine without a network device. Tests change kernel settings and cgroups only there. QEMU is unpacked and
  * not installed, because its packages can register themselves with the kernel.
  */
-import { existsSync, readFileSync } from "node:fs";
+import { closeSync, openSync, readFileSync } from "node:fs";
 import { createInterface } from "node:readline";
 import { Readable } from "node:stream";
 import { $ } from "bun";
@@ -13,6 +13,15 @@ import { temporaryFolder, track } from "../e2e/processes.ts";
 import { installImage } from "./debian.ts";
 
 export const installQemu = () => installDebianPackages("qemu-system-x86", "qemu-user", "libc6-arm64-cross");
+
+function hasKvm(): boolean {
+  try {
+    closeSync(openSync("/dev/kvm", "r+"));
+    return true;
+  } catch {
+    return false;
+  }
+}
 
 /** `/usr/bin/etcd` is kvraft. Only the disk `/dev/vdc` keeps its content from one boot to the next. */
 export class Guest {
@@ -39,16 +48,19 @@ export class Guest {
   }
 
   /** Nehalem is the oldest processor with SSE4.2. Under KVM, the instructions of newer processors would not fail. */
-  async boot({ processor = "Nehalem", kernelFlags = "", memory = "3G", mayUseKvm = true } = {}) {
+  async boot({
+    processor = "Nehalem",
+    kernelFlags = "",
+    memory = "3G",
+    mayUseKvm = true,
+    emulatorFlags = [],
+  } = {}) {
     const [{ root, environment }, image] = [await installQemu(), await installImage()];
     const disks = [`${image}/root,snapshot=on`, "programs,readonly=on", "data"];
     const command = [
-      ..."setpriv --pdeathsig KILL qemu-system-x86_64 -nodefaults -nic none -display none".split(
-        " ",
-      ),
-      // QEMU takes the first accelerator that works.
-      ...(mayUseKvm && existsSync("/dev/kvm") ? ["-accel", "kvm"] : []),
-      ...["-accel", "tcg", "-m", memory, "-cpu", processor, "-device", "virtio-rng-pci"],
+      ..."setpriv --pdeathsig KILL qemu-system-x86_64 -nodefaults -nic none -display none".split(" "),
+      ...(mayUseKvm && hasKvm() ? ["-accel", "kvm"] : ["-accel", "tcg", ...emulatorFlags]),
+      ...["-m", memory, "-cpu", processor, "-device", "virtio-rng-pci"],
       ...["-L", `${root}/usr/share/qemu`, "-L", `${root}/usr/share/seabios`],
       ...["-kernel", `${image}/kernel`, "-initrd", `${image}/initrd`, "-no-reboot", "-append"],
       `root=/dev/vda rw console=ttyS0 quiet fsck.mode=skip panic=-1 mitigations=off no_timer_check tsc=reliable ${kernelFlags}`,
@@ -100,3 +112,12 @@ export const startServer = (dataDir: string, options = "") =>
 
 /** Such a guest boots in less than half the time. */
 export const withoutSystemd = { kernelFlags: "init=/usr/local/sbin/agent" };
+
+/**
+ * The clock of such a guest counts a nanosecond for each emulated instruction. By the real clock, the timers of Kubernetes alone
+ * would take more time than an emulated processor has.
+ */
+export const withOwnClock = {
+  emulatorFlags: ["-icount", "shift=0"],
+  kernelFlags: "init_on_alloc=0 preempt=none",
+};

@@ -29,7 +29,7 @@ export async function packImages(commands: Record<string, string[]>): Promise<st
     );
     const layers = ["base.layer", `${program}.layer`];
     const rootfs = { type: "layers", diff_ids: await Promise.all(layers.map(digestOf)) };
-    const config = { Entrypoint: [program, ...args], Env: ["PATH=/usr/local/bin:/bin"] };
+    const config = { Entrypoint: [program, ...args], Env: ["PATH=/usr/local/bin:/bin", "GOGC=400"] };
     await Bun.write(
       `${folder}/${program}.json`,
       JSON.stringify({ architecture: "amd64", os: "linux", config, rootfs }),

@@ -5,7 +5,7 @@ import { buildArtifacts, installHelm, manualBlocks, packChart } from "../e2e/out
 import { condaPrograms } from "../e2e/outside/programs.ts";
 import { cleanUp } from "../e2e/processes.ts";
 import { installDebian } from "./debian.ts";
-import { Guest } from "./guest.ts";
+import { Guest, withOwnClock } from "./guest.ts";
 import { binaryOf, imageStore, packImages } from "./images.ts";
 
 // Goal: the release's images and chart work in a real Kubernetes. Method: kubeadm makes a cluster of one node, with a kubelet,
@@ -19,7 +19,7 @@ const chart = `kvraft-${version}-chart.tgz`;
 let guest: Guest;
 
 const run = (script: string) =>
-  guest.run(`cd; KUBECONFIG=/etc/kubernetes/admin.conf; export KUBECONFIG\n${script}`);
+  guest.run(`cd; export KUBECONFIG=/etc/kubernetes/admin.conf GOGC=off\n${script}`);
 const kubectl = "kubectl -n kvraft";
 /** Runs on the node, and reaches the pods by their names in DNS. */
 const client = `KVRAFT_PASSWORD_FILE=password kvraft --user root --cacert certs/ca.crt --timeout 5m \\
@@ -28,7 +28,7 @@ const upgrade = (values: string) => `helm -n kvraft upgrade kvraft ${chart} --re
 
 /** Waits in several scripts, because the guest limits the time of each. */
 async function eventually(condition: string): Promise<void> {
-  const attempt = `for second in {1..10}; do if { ${condition}; } > /dev/null 2>&1; then echo so; exit; fi; sleep 10; done`;
+  const attempt = `for attempt in {1..10}; do if { ${condition}; } > /dev/null 2>&1; then echo so; exit; fi; sleep 2; done`;
   while ((await run(attempt)) !== "so");
 }
 
@@ -65,7 +65,7 @@ beforeAll(async () => {
     ...["kubeadm", "kubelet", "kubectl"].map((name) => `${kube}/${name}`),
     `${network}/../lib/cni`,
   ];
-  guest = await Guest.start({ files, data, memory: "6G" });
+  guest = await Guest.start({ files, data, memory: "6G", ...withOwnClock });
 }, 1_800_000);
 
 test("kubeadm init makes a cluster on the image, which keeps its objects through a crash of kvraft", async () => {
