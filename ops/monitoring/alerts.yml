@@ -368,7 +368,7 @@ groups:
         annotations:
           summary: "{{ $labels.job }} takes no writes, and does not follow its successor."
           description: "Finish or abort the promotion, or give this cluster the setting standby.of."
-          runbook: "docs/standby.md#switch-back"
+          runbook: "docs/standby.md#a-fenced-cluster"
 
       - alert: KvraftRevocationListExpires
         expr: kvraft_crl_expiry_timestamp_seconds - time() < 2 * 86400

@@ -23,8 +23,11 @@ export interface ClusterHealth {
 const unreachable = {
   code: "Unreachable",
   severity: "error",
-  remedy: "Start the server, or check the network",
+  remedy: 'Start the server, or check the network. If its data is lost, see "kvraft help member replace"',
 } as const;
+/** Starting a former member, as after a quorum recovery, could bring the old cluster back. */
+const formerMemberRemedy =
+  "The cluster has no other member. Remove this address from the endpoints, or wipe that server and add it";
 const otherTerm: HealthCondition = {
   code: "OtherTerm",
   severity: "error",
@@ -76,7 +79,14 @@ export function judgeMember(
   { leader, shared }: Pick<ClusterHealth, "leader" | "shared">,
 ): MemberHealth {
   const isOfOtherTerm = leader !== undefined && Boolean(node.leader) && node.term !== leader.term;
-  const conditions = [...shownConditions(node), ...(isOfOtherTerm ? [otherTerm] : [])];
+  // The endpoints may name a member by another address than the leader does, so only a cluster of one can tell.
+  const isFormer = !node.reachable && leader?.followers?.length === 0;
+  const conditions = [
+    ...shownConditions(node).map((condition) =>
+      isFormer ? { ...condition, remedy: formerMemberRemedy } : condition,
+    ),
+    ...(isOfOtherTerm ? [otherTerm] : []),
+  ];
   return {
     node,
     conditions,

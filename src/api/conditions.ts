@@ -94,12 +94,15 @@ const rules = {
   Rejoining: error("Keep a majority of the voters running; see docs/members.md#self-repair", {
     ready: "member",
   }),
-  NoQuorum: error("Start the missing servers, and check the network between the members", {
-    ready: "leader",
-    reason: "This node knows no leader",
-    inhibitedBy: [...starts, "MembersRefused", "VotersMissing"],
-    isImplied: true,
-  }),
+  NoQuorum: error(
+    "Start the missing servers, and check the network. If they are lost for good, see docs/backup.md#disaster-recovery",
+    {
+      ready: "leader",
+      reason: "This node knows no leader",
+      inhibitedBy: [...starts, "MembersRefused", "VotersMissing"],
+      isImplied: true,
+    },
+  ),
   TakingOver: error("Wait for the log to be applied", { ready: "leader", isImplied: true }),
   Behind: error("If this lasts, check the member's disk and network", {
     ready: "caught-up",
@@ -124,11 +127,14 @@ const rules = {
   MembersRefused: error("See docs/backup.md#disaster-recovery"),
   VotersMissing: error("See docs/backup.md#disaster-recovery"),
   Corrupt: error("See docs/monitoring.md#detect-corruption"),
-  Fenced: error("See docs/standby.md#switch-back", {
-    ...ofStandby,
-    ready: "role",
-    reason: "This cluster is fenced",
-  }),
+  Fenced: error(
+    "Send clients to the new primary, and make this cluster its standby; see docs/standby.md#a-fenced-cluster",
+    {
+      ...ofStandby,
+      ready: "role",
+      reason: "This cluster is fenced",
+    },
+  ),
   CannotForward: error("See docs/etcd.md#2-forward", {
     ready: "role",
     inhibitedBy: [

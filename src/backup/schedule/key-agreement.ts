@@ -36,7 +36,7 @@ export function keyErrorOf(
   if (lacksKey(own, voters, record)) return `${lacked}, so this server does not save`;
   if (publicKey !== undefined || own.publicKey === undefined) return undefined;
   return record.isReplicated
-    ? "the cluster has not adopted the key of any voter's backup.keyFile yet, so this server does not save"
+    ? "this server waits until the cluster has adopted the key of backup.keyFile, which takes seconds after a start"
     : `backup.keyFile needs level ${backupRecordLevel}; upgrade all members, and check levelMax`;
 }
 

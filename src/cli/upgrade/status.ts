@@ -81,7 +81,7 @@ function rollbackOf(
   nowMs: number,
 ): string {
   if (rollbackTo === undefined)
-    return `only through a backup, because no older release supports level ${level}; see docs/upgrades.md`;
+    return `only through a backup, if it is to a release that lacks level ${level}; see docs/upgrades.md`;
   const possible = `possible to ${rollbackTo}`;
   if (finalizesInMs !== undefined) {
     const time = `${new Date(nowMs + finalizesInMs).toISOString().slice(0, 16)}Z`;

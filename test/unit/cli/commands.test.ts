@@ -190,7 +190,7 @@ describe("status", () => {
       { ...follower, nodeId: "b" },
       gone,
     ];
-    expect((await world.run("status")).out).toEndWith("or check the network\n");
+    expect((await world.run("status")).out).toEndWith('member replace"\n');
     world.stdout.isTerminal = true;
     const { status, out } = await world.run("status");
     expect(status).toBe(0);
@@ -202,7 +202,8 @@ describe("status", () => {
         "127.0.0.1:5003  unreachable  -     -       -        -    -       -",
         "",
         "127.0.0.1:5003: connection refused",
-        "Unreachable: Start the server, or check the network",
+        "Unreachable: Start the server, or check the network. If its data is lost, see",
+        '  "kvraft help member replace"',
         "",
         "TERM: the number of the last election. COMMIT: the last log entry that a",
         "majority has. APPLIED: the last entry that the server has carried out. LAG: how",

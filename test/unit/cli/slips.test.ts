@@ -110,3 +110,11 @@ test("endpoints may be URLs, and https is never dialled without TLS", async () =
   });
   expect(refused.opened).toBeUndefined();
 });
+
+test("after a quorum recovery, status does not advise starting the former members", async () => {
+  const world = new World();
+  const leader = { address: "a:1", reachable: true, role: "leader", term: 2, leader: "a:1", followers: [] };
+  world.client.nodes = [leader, { address: "b:1", reachable: false }];
+  const { out } = await world.run("status");
+  expect([out.includes("Start the server"), out.includes("Remove this address")]).toEqual([false, true]);
+});
