@@ -63,7 +63,7 @@ export function parseCommandLine<Command extends Syntax>(
       "There is no flag --password, because other programs can see it; set KVRAFT_PASSWORD",
       undefined,
     );
-  // The value of an unknown flag looks like a positional, so it may stand in the place of the command.
+  // Without a known command, report a flag of another tool first: its value may have been mistaken for the command.
   const stray = given.find(({ name }) => foreignFlags.has(name));
   if (stray !== undefined && !commands.some((command) => wordsOf(command, positionals) > 0))
     checkFlag(stray, general, undefined, []);
@@ -266,8 +266,8 @@ function tokenize(
 }
 
 /**
- * Returns what `parseArgs` sees of an argument. It takes each character after a single dash for a flag: it would mistake -12
- * for -1 and -2, and make millions of flags of a long word.
+ * Returns the placeholder that `parseArgs` gets instead of `argument`. `parseArgs` takes each character after a single dash
+ * for a flag: it would mistake -12 for -1 and -2, and make millions of flags of a long word.
  */
 function standInFor(argument: string): string {
   if (/^-\.?\d/.test(argument)) return "0";
@@ -316,7 +316,7 @@ function checkFlag(
   const flag = known.find(({ name }) => name === given.name);
   if (flag === undefined)
     throw usageError(`Unknown flag ${given.raw}${hintForFlag(given, known, command)}`, command);
-  // After an unset variable, a flag would take the next flag for its value.
+  // Detect a missing value: with an unset variable in `--a $X --b`, --a would take --b as its value.
   const next = given.isInline || flag.takesProgram ? undefined : given.value;
   const isFlagNext = next !== undefined && isFlagOf(next, known);
   const lacksValue = flag.value !== undefined && (given.value === undefined || isFlagNext);

@@ -44,7 +44,7 @@ export function exactArguments(args: readonly string[], line: Bytes | undefined)
 export function escapeBytes(bytes: Bytes): string {
   const whole = fromUtf8Strict(bytes);
   if (whole !== undefined) return whole;
-  // A word of the prompt may have megabytes, so nothing is allocated for each byte.
+  // An argument in the REPL may have megabytes, so fill one buffer instead of allocating for each byte.
   const units = new Uint16Array(bytes.length);
   let length = 0;
   for (let at = 0; at < bytes.length; ) {

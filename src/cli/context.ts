@@ -57,7 +57,7 @@ export interface Context {
    * (130 or 143). Returns a function that removes the handler.
    */
   onInterrupt(stop: (status: InterruptStatus) => void): () => void;
-  /** Makes the process end by the signal of this status. After a mere status, a shell would go on with its script. */
+  /** Kills this process with the signal that `status` stands for. After a normal exit, a shell would continue its script. */
   endBySignal?(status: InterruptStatus): void;
   /** Set only when the command runs at the prompt of `repl` or `dev`. */
   readonly prompt?: PromptContext;
@@ -143,7 +143,7 @@ export interface Environment {
   /** The password of the user who logs in. Alternatively, KVRAFT_PASSWORD_FILE names a file that contains it. */
   readonly KVRAFT_PASSWORD?: string | undefined;
   readonly KVRAFT_PASSWORD_FILE?: string | undefined;
-  /** The editor of `edit`, as a line of the shell. VISUAL comes first. */
+  /** The editor that `kvraft edit` runs, as a shell command. VISUAL overrides EDITOR. */
   readonly VISUAL?: string | undefined;
   readonly EDITOR?: string | undefined;
   readonly XDG_CONFIG_HOME?: string | undefined;

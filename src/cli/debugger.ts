@@ -1,4 +1,7 @@
-/** The runtime obeys BUN_INSPECT and its kin before any code of kvraft runs. A debugger can run any code in the process. */
+/**
+ * Keeps debuggers out, because they can run any code in the process. Bun obeys variables such as BUN_INSPECT before any code
+ * of kvraft runs.
+ */
 import { runtimeArguments } from "../env/own-program.ts";
 import { KvraftError } from "../lib/error.ts";
 
@@ -13,7 +16,7 @@ export function leaveDebugger(isServer: boolean): void {
   if (names.length === 0) return;
   const args = [process.argv0, ...runtimeArguments(), ...process.argv.slice(2)];
   const rest = Object.entries(process.env).filter(([name]) => !names.includes(name));
-  // The runtime has replaced bytes that are not UTF-8, so it could not pass them on.
+  // Restart only if no argument or variable had invalid UTF-8: the runtime has replaced those bytes, so they are lost.
   const isExact = ![...args, ...rest.flat()].some((text) => text?.includes("\ufffd"));
   if (!isServer && isExact) process.execve?.(process.execPath, args, Object.fromEntries(rest));
   const problem = "the runtime lets a debugger run any code in this process";

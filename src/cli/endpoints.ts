@@ -115,7 +115,7 @@ export function parseEndpointList(text: string, source: string): Address[] {
   return [...byText.values()];
 }
 
-/** No variable overrides the file of a client. */
+/** Returns the object that records a client's settings. It has no variables, because none overrides a client's file. */
 export function recordFor({ homeDir }: Context): GivenSettings {
   return new GivenSettings({}, new Map(), "", homeDir);
 }

@@ -1,4 +1,4 @@
-/** Starts a program of the user with what the caller has given to kvraft, and not with what the runtime has made of that. */
+/** Starts a user's program with the environment and the file limit that kvraft was started with, before Bun changed them. */
 import { readFileSync } from "node:fs";
 import { fromUtf8Strict } from "../lib/bytes.ts";
 import { smallReservation } from "./overcommit.ts";
@@ -14,17 +14,17 @@ export function withCallersEnvironment(
   added: Variables,
 ): { cmd: string[]; env?: Record<string, string | undefined> } {
   const given = environment();
-  // For a program that cannot start, `spawn` must throw.
+  // Pass the environment directly if it is valid UTF-8. Do the same for a missing program, so that `spawn` throws.
   if (given !== undefined || Bun.which(command[0]!) === null)
     return { cmd: [...command], env: { ...(given ?? process.env), ...added } };
-  // Only without the option `env` does Bun pass on bytes that are not UTF-8. Then env(1) must add the variables. It would
-  // take a program with = in its path for one more, which nice(1) does not.
+  // Bun passes on variables with invalid UTF-8 only if the option `env` is absent, so let env(1) add the new variables.
+  // env(1) would mistake a program path with "=" for an assignment, so such a program is started through nice(1).
   const assignments = Object.entries(added).map((pair) => pair.join("="));
   const through = command[0]!.includes("=") ? ["nice", "-n", "0", "--"] : [];
   return { cmd: ["/usr/bin/env", ...assignments, ...through, ...command] };
 }
 
-/** Returns undefined if it is not UTF-8. `process.env` leaves out some variables, such as an empty TZ. */
+/** Returns this process's environment, or undefined if it is not UTF-8. `process.env` omits some, such as an empty TZ. */
 function environment(): Record<string, string | undefined> | undefined {
   try {
     const text = fromUtf8Strict(readFileSync("/proc/self/environ"))?.replace(smallReservation, "");

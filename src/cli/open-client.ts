@@ -20,7 +20,7 @@ export function openClient(
   return makeKVClient(clientEndsOf(servers, { ...env, net: { connect } }), {
     ...options,
     timeoutMs,
-    // A script may have started its servers a moment ago.
+    // A command typed by hand fails at once if no server listens. A script waits, as its servers may still be starting.
     failFast: isTypedByHand() || "tls",
     ...(clusterId && { clusterId }),
   });

@@ -5,7 +5,7 @@
 import { readdirSync, readFileSync, readlinkSync, realpathSync } from "node:fs";
 import { shapesVariable } from "../env/shapes.ts";
 
-/** The entry that the environment gets. It holds the shapes of the largest JSON body that a port takes. */
+/** The environment entry that limits the runtime's memory for object shapes to 64 MiB, enough for the largest JSON body. */
 export const smallReservation = `${shapesVariable}=65536\0`;
 /** F_SETFD of fcntl(2). */
 const setDescriptorFlags = 2;
@@ -27,7 +27,9 @@ function executeAgain(): void {
     execve: { args: ["ptr", "ptr", "ptr"], returns: "i32" },
     fcntl: { args: ["i32", "i32", "i32"], returns: "i32" },
   }).symbols;
-  /** The strings lie behind their pointers in one buffer, so that the collector cannot free them before the call. */
+  /**
+   * Builds an argv or envp array for execve(2). Pointers and strings share one buffer, so the GC cannot free the strings.
+   */
   const vectorOf = (strings: string): Buffer => {
     const starts = Array.from(strings.matchAll(/[^\0]*\0/g), ({ index }) => index);
     const tableBytes = 8 * (starts.length + 1);
@@ -39,7 +41,7 @@ function executeAgain(): void {
   };
   const args = vectorOf(readFileSync("/proc/self/cmdline", "latin1"));
   const variables = vectorOf(smallReservation + readFileSync("/proc/self/environ", "latin1"));
-  // The runtime has marked them all as close-on-exec. One may be the configuration, or the lock of flock(1).
+  // Clear the close-on-exec flag that Bun sets. An inherited descriptor may be the configuration, or a lock of flock(1).
   for (const name of readdirSync("/proc/self/fd").filter(mayBeInherited))
     fcntl(Number(name), setDescriptorFlags, 0);
   execve(Buffer.from(`${calledPath()}\0`), args, variables);
@@ -49,7 +51,7 @@ function mayBeInherited(descriptor: string): boolean {
   try {
     return !readlinkSync(`/proc/self/fd/${descriptor}`).startsWith("anon_inode:");
   } catch {
-    // It was that of the listing.
+    // The descriptor is closed already: it was the one used to list /proc/self/fd.
     return false;
   }
 }

@@ -10,7 +10,10 @@ import { keepTerminalModesAtExit } from "./terminal-modes.ts";
 
 /** After Ctrl-C or SIGTERM, a finished command has this many ms to flush its output. Then the process exits. */
 const lastOutputMs = 1_000;
-/** The other commands give their memory back soon, and `import` may need the whole reservation for its JSON. */
+/**
+ * The long-running commands, which shrink the runtime's memory reservation under strict overcommit (overcommit.ts). The
+ * others exit soon, and `import` may need the whole reservation for its JSON.
+ */
 const lastingCommands = ["server", "etcd", "dev", "watch", "lock", "elect", "top"];
 
 /** Runs the command line, and ends the process with its exit status. */
@@ -62,7 +65,7 @@ async function run(command: (context: Context) => Promise<number>, isShort: bool
       if (isShort) endWhenWritten();
       // After a signal, exit explicitly: an interrupted `kvraft import` may still read stdin, which keeps the process alive.
       if (status === exitStatus.interrupted || status === exitStatus.terminated) endWhenWritten();
-      // So may an import that has met a damaged line.
+      // An import that has failed at a malformed line may still read stdin, too.
       if (status === exitStatus.usage) endWhenWritten();
       if (wasInterrupted) setTimeout(() => process.exit(), lastOutputMs).unref();
     },

@@ -5,8 +5,8 @@ import { runCall } from "./run-call.ts";
 const loadDelete = async () => (await import("./kv/delete.ts")).deleteCommand;
 
 /**
- * The commands that scripts call in loops, so their start counts. Each is loaded without the other commands. It must end
- * by itself, use the process only through its `Context`, and not need the list of commands.
+ * The commands that scripts call in loops, so their startup time matters. Each is loaded without the other commands. It must
+ * end by itself, use the process only through its `Context`, and not need the list of commands.
  */
 export const shortCommands: ReadonlyMap<string, () => Promise<Command>> = new Map([
   ["get", async () => (await import("./kv/get.ts")).getCommand],

@@ -472,8 +472,8 @@ export class KVClient extends KeyClient {
   }
 
   /**
-   * Lets empty servers with the setting `rejoin` form a new cluster during the next two seconds, if all of their list are
-   * empty. A server that has a cluster does nothing. Repeat the call until `status` shows a leader.
+   * Lets empty servers with the setting `rejoin` form a new cluster during the next two seconds, if all servers in their
+   * configuration are empty. A server that has a cluster does nothing. Repeat the call until `status` shows a leader.
    */
   async allowFormation(): Promise<void> {
     await statusOfAll(this.#core, adminCalls.formCluster, undefined);
@@ -595,7 +595,7 @@ export class KVClient extends KeyClient {
         read: (payload) => payload.varint(),
         attemptMs: attemptTimeoutMs,
       });
-    // A standby is saved also when its source is gone. Servers before 0.9.0 do not understand that request.
+    // Ask a standby not to contact its source, which may be down. Servers before 0.9.0 refuse that, so retry without it.
     const { end } = await ask(true).catch((error: unknown) => {
       if (!hasCode(error, "NoKeyValue")) throw error;
       return ask(false);

@@ -156,7 +156,7 @@ export class Namespace implements Omit<KeyClient, "compact" | "revisionBefore"> 
     keys: Iterable<GivenBytes>,
     options: ReadOptions = {},
   ): Promise<(ScannedRecord | undefined)[]> {
-    // The client refuses a single key.
+    // If the caller has passed one key instead of a list, pass it on unchanged, so that the client throws its TypeError.
     const isOne = typeof keys === "string" || ArrayBuffer.isView(keys);
     const records = await this.#client.getMany(
       isOne ? keys : Array.from(keys, (key) => this.#key(key)),
@@ -200,7 +200,7 @@ export class Namespace implements Omit<KeyClient, "compact" | "revisionBefore"> 
   }
 
   async deleteRange(range: GivenRange, options: DeleteRangeOptions = {}): Promise<number> {
-    // `{}` must not become the whole namespace.
+    // Validate the range before adding the prefix, so that `{}` throws instead of deleting the whole namespace.
     rangeToDelete(range);
     return this.#client.deleteRange(this.#range(range), options);
   }
@@ -251,7 +251,7 @@ export class Namespace implements Omit<KeyClient, "compact" | "revisionBefore"> 
   }
 
   #watched<Options extends FollowOptions>(options: Options): Options {
-    // Refuses what the prefix would hide, such as `{key: undefined}`.
+    // Validate the options before adding the prefix, which would hide mistakes such as `{key: undefined}`.
     selectionOf(options);
     return options.key === undefined ? this.#range(options) : { ...options, key: this.#key(options.key) };
   }

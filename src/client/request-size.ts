@@ -11,7 +11,9 @@ const digitsPerByte: Readonly<Record<Encoding, number>> = { bytes: 1, base64: 4 
 /** No request has more characters in its words, even if they are hexadecimal digits. */
 const requestDigitsMax = requestBytesMax * digitsPerByte.hex;
 
-/** A parsed value takes far more memory than its text. The largest transaction has about 200,000. */
+/**
+ * The most values in a JSON input, as each takes far more memory than its text. The largest transaction has about 200,000.
+ */
 export const jsonValuesMax = 400_000;
 
 /** Returns the same kind of error as a server would. `what` is the subject of the message, such as "The value". */

@@ -129,7 +129,9 @@ export interface ServerConfig extends SecurityConfig {
   readonly upgrade?: { readonly finalizeAfterMs: number | "never" };
   /** Present if the server replaces its own member when its data folder is lost or damaged, at most `perDay` times. */
   readonly rejoin?: { readonly perDay: number };
-  /** Makes this server the only member of a new cluster with its data. It counts once, until a start without it. */
+  /**
+   * Makes this server the only member of a new cluster with its data. It acts once, and again only after a start without it.
+   */
   readonly forceNewCluster?: true;
   /** The time between two checks of all files. 0 means never. */
   readonly scrubEveryMs?: number;
@@ -255,8 +257,8 @@ export const defaultTimings: Timings = {
 };
 
 /**
- * The defaults of a configuration that gives the heartbeat or an election timeout. Releases up to 0.6.0 have only these,
- * and what was chosen to fit them may contradict `defaultTimings`.
+ * The default timings if the configuration sets the heartbeat or an election timeout. Releases up to 0.6.0 had these
+ * defaults, and settings that were chosen for them may conflict with `defaultTimings`.
  */
 export const shortTimings: Timings = {
   ...defaultTimings,

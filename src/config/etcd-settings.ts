@@ -19,19 +19,19 @@ export interface EtcdSettings {
   readonly advertise?: string;
   /** A quiet watch that asks for notices of progress gets one at this interval. */
   readonly progressIntervalMs: number;
-  /** The size of the largest request that writes. */
   /** Further URLs, which serve only the gateway, the probes and the metrics. */
   readonly httpListen?: readonly ListenUrl[];
   /** If present, an HTTP request without TLS must name one of these hosts. They are in lower case. */
   readonly hosts?: readonly string[];
+  /** The size of the largest request that writes. */
   readonly requestBytes: number;
   readonly transactionOperations: number;
   readonly connections: number;
-  /** A token of this port ends so long after its last use. */
+  /** A login token of the etcd port expires this many ms after its last use. */
   readonly tokenTtlMs?: number;
   /** What the Snapshot call sends. By default, a backup of kvraft. */
   readonly snapshotFormat?: "kvraft" | "etcd";
-  /** Whether `dataDir` has etcd's layout, and what `etcdutl snapshot restore` has made there is imported. */
+  /** Whether `dataDir` has etcd's layout. If so, the server imports the output of `etcdutl snapshot restore` there. */
   readonly importDataDir?: boolean;
   /** Where that import finds etcd's WAL. By default, in `member/wal`. */
   readonly walDir?: string;

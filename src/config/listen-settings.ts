@@ -31,7 +31,7 @@ export function readListenUrls(
     from.problems.add(from.lineOf(key), from.pathOf(key), formatListenUrl(url), instead);
   for (const url of urls ?? []) if (url.isTls && !hasTls) refuse(url, "the setting tls beside it");
   for (const [at, url] of tcpUrlsOf(urls).entries()) {
-    // One address may have both schemes.
+    // Check for overlaps with earlier URLs. The same address may appear twice, once with http and once with https.
     const earlier = tcpUrlsOf(urls)
       .slice(0, at)
       .filter((other) => placeOf(other) !== placeOf(url));

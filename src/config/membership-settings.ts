@@ -4,7 +4,9 @@ import type { Mapping } from "./yaml-mapping.ts";
 
 /** How a server takes part in changes of the members that etcd's tools make. */
 export interface MembershipSettings {
-  /** What the list of members shows for this server. With them, it dials only the peer addresses of other servers. */
+  /**
+   * The peer URLs that the member list shows for this server. If set, it dials other servers only at their peer addresses.
+   */
   readonly peerUrls?: readonly string[] | undefined;
   /** What the list of members shows instead of `etcd.advertise`. */
   readonly clientUrls?: readonly string[] | undefined;
@@ -56,7 +58,7 @@ export function readMembership(file: Mapping): { membership?: MembershipSettings
   return Object.keys(membership).length === 0 ? {} : { membership };
 }
 
-/** More than a cluster can have. */
+/** The value of `learnersMax` that means no limit: more learners than a cluster can have. */
 const anyLearners = 1000;
 
 const tokenLengthMax = 4096;

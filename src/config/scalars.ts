@@ -109,7 +109,7 @@ export function readPath(from: Mapping, key: string, otherwise: string): string 
 /** Returns the path that a value names, with the home folder for a leading `~/`. Undefined if it is no path. */
 export function pathIn(from: Mapping, { scalar, shown, line, key }: Located): string | undefined {
   if (typeof scalar !== "string" || scalar.trim() === "" || scalar.includes("\0")) return undefined;
-  // This is no error, because the data of a server may lie in a folder of that name.
+  // Warn about an unexpanded variable. It is no error, because an existing data directory may really have this name.
   const [variable] = /\$\{[^}]*\}|\$\(\w+\)|\$[A-Za-z_]\w*|%[A-Za-z_]\w+%/.exec(scalar) ?? [];
   if (variable !== undefined)
     from.problems.warn(

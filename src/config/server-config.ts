@@ -414,7 +414,7 @@ function readLimits(from: Mapping, requestBytes: number, memoryBytes: number): L
   // even an empty database could refuse all writes.
   const quotaBytesMin = 2 * limits.segmentBytes;
   if (limits.quotaBytes > 0 && limits.quotaBytes < quotaBytesMin) {
-    // A put that is larger than such a segment gets a file of its own.
+    // Shrink the default segment size to fit a small quota. A put that exceeds this size gets a file of its own.
     const segmentBytes = Math.max(sizeRanges["segmentBytes"]!.min, Math.floor(limits.quotaBytes / 4));
     if (!from.has("segmentBytes")) return { ...limits, valueBytes, segmentBytes };
     const wanted = `at least ${formatSize(quotaBytesMin)} (twice segmentBytes), or 0 for no quota`;
@@ -430,7 +430,7 @@ function readLimits(from: Mapping, requestBytes: number, memoryBytes: number): L
 
 function warningsOf(config: ServerConfig, file: Mapping): string[] {
   const count = config.servers.length;
-  // With the state `existing`, the list only says whom to ask.
+  // Warn about an even number of servers, except for a joining server: its list only says which members to contact.
   if (count % 2 === 1 || file.mapping("membership").get("state")?.scalar === "existing") return [];
   const survived = (count - 1) >> 1;
   return [

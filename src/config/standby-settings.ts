@@ -32,7 +32,7 @@ interface SourceTls {
   readonly key?: string | undefined;
 }
 
-/** What the other settings of the server say. Those that are wrong are left out. */
+/** The server's other settings, against which the section `standby` is checked. Invalid ones are left out. */
 interface Beside {
   /** The addresses of all servers, for clients and for members. */
   readonly addresses: readonly Address[];
@@ -171,7 +171,7 @@ function requireBoth(from: Mapping, one: string, other: string): void {
   refuse(from, missing, "nothing", `it, because of standby.${given}`);
 }
 
-/** Only what the text shows. Other names for this cluster are found when it connects. */
+/** Whether `address` belongs to this cluster, judged without DNS. Other aliases are detected when the standby connects. */
 function isOwn(address: Address, { addresses, ownHost = "localhost", listens }: Beside): boolean {
   const isAt = (other: Address) => placeOf(other) === placeOf(address);
   const isThisHost = isLoopbackAddress(address) || isAt({ host: ownHost, port: address.port });

@@ -2,7 +2,7 @@ import { defaultFinalizeAfterMs, type ServerConfig } from "./config.ts";
 import { readDuration } from "./scalars.ts";
 import type { Mapping } from "./yaml-mapping.ts";
 
-/** Reads the section `upgrade`. The result keeps a given default, because 0.9.0 refuses the section whatever it says. */
+/** Reads the section `upgrade`. The result has it even if it only repeats the default, because 0.9.0 refuses the section. */
 export function readUpgrade(file: Mapping): Pick<ServerConfig, "upgrade"> {
   const from = file.mapping("upgrade");
   from.allowOnly(["finalizeAfter"]);

@@ -6,7 +6,7 @@ const timerMsMax = 2 ** 31 - 1;
 /** The real clock. A pending timer keeps the process alive, so cancel timers that are no longer needed. */
 export class BunClock implements Clock {
   monotonicMs(): number {
-    // The conversion tells the compiler the type.
+    // `Number` changes no value. It only tells the JIT compiler the type.
     return Number(performance.now());
   }
 

@@ -178,7 +178,7 @@ function startWorker(program: string, start: WorkerStart): Worker {
 /** The entry point of a thread that `BunWorkers` has started: creates the service with `make` and runs it. */
 export function serveWorker(make: MakeWorkerService): void {
   const { port, counters } = workerStart();
-  // Elsewhere it would affect the whole process.
+  // Only Linux has a priority for each thread. Other systems would lower that of the whole process.
   if (process.platform === "linux") lowerPriority(workerNice);
   new Server(port, new Int32Array(counters), make);
 }

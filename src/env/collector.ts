@@ -50,7 +50,7 @@ function residentBytes(): number {
   try {
     return process.memoryUsage.rss();
   } catch {
-    // Reading it needs a descriptor, and the process may have none left.
+    // Reading the RSS needs a file descriptor, and the process may have none left.
     return 0;
   }
 }

@@ -116,7 +116,7 @@ class Calls {
     return answer.promise;
   }
 
-  /** The number 0 says that the helper listens. */
+  /** Settles the call that the helper has answered. An answer to call 0 only says that the helper is ready for calls. */
   answered({ call, value, failure }: CallAnswer): void {
     this.#served.resolve();
     const answer = this.#waiting.get(call);

@@ -1,7 +1,7 @@
 import { BunClock } from "./bun-clock.ts";
 import type { Clock } from "./clock.ts";
 
-/** Signals, probes and the messages to systemd need turns of the event loop. */
+/** Yield to the event loop this often, in ms, so that signals, probes and the messages to systemd are handled. */
 const turnMs = 50;
 
 /** Runs a generator to its end. Between its turns, `show` gets the progress, and may throw to end the work. */

@@ -11,6 +11,6 @@ export function lowerPriority(nice: number): void {
       return;
     setPriority(Math.max(getPriority(), nice));
   } catch {
-    // The work is only less polite then.
+    // Ignore the error: the work then runs at normal priority.
   }
 }

@@ -20,7 +20,7 @@ export const shareMs = {
   readSlice: 1,
   /** A page of a read with a limit. Its client waits for the whole list, which should need one round trip. */
   listPage: 4,
-  /** Sending events, once each for watchers that were blocked, that are up to date, and that are behind. */
+  /** Sending watch events. Blocked, up-to-date and lagging watchers each get this much time. */
   watchers: 1,
   /** One page of events. A watcher that falls behind gets a multiple. */
   eventPage: 1,

@@ -21,7 +21,10 @@ interface SpoolPlace {
 
 type SpoolUse = "download" | "upload" | "changes" | "test";
 
-/** A snapshot for etcd takes two files with half-empty pages at worst, and only half of the free space may be used. */
+/**
+ * A backup needs free space of this many times the state's size. At worst, a snapshot for etcd takes two files with
+ * half-empty pages, and only half of the free space may be used.
+ */
 const roomFactor = 8;
 
 /** Chooses the data folder, unless that is short of room and the temporary folder of the system has more. */
@@ -38,7 +41,7 @@ export function clearSpool(dataDir: string, use?: SpoolUse): void {
       for (const name of readdirSync(parent))
         if (name.startsWith(prefix)) rmSync(`${parent}/${name}`, { recursive: true, force: true });
     } catch {
-      // A place that cannot be used must not stop a start. A backup that needs it tells the cause.
+      // Ignore an unusable directory, so that the server still starts. A backup that needs it reports the error.
     }
 }
 
@@ -46,7 +49,7 @@ function placesOf(dataDir: string, use: SpoolUse | undefined): readonly [SpoolPl
   const ending = use === undefined ? "" : `${use}-`;
   return [
     { parent: dataDir, prefix: `kvraft-spool-${ending}` },
-    // Other servers share this one.
+    // Other servers share the system's temporary directory, so the prefix includes a hash of the data directory.
     { parent: tmpdir(), prefix: `kvraft-spool-${crc32(toUtf8(resolve(dataDir)))}-${ending}` },
   ];
 }

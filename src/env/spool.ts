@@ -99,7 +99,7 @@ export function roomCheckOf(folder: string): (moreBytes: number) => void {
   const bytesAtStart = freeBytes();
   let takenBytes = 0;
   return (moreBytes) => {
-    // The disk does not show the bytes that are still in SQLite's cache, and the sum does not show other writers.
+    // Check both our own count and the free space: the disk misses SQLite's cached bytes, and the count other writers.
     takenBytes += moreBytes;
     if (Math.min(bytesAtStart - takenBytes, freeBytes() - moreBytes) >= bytesAtStart / 2) return;
     throw new Error(

@@ -25,7 +25,7 @@ export function passwordOf(user: string, password: string): Credential {
   return { type: "password", user, password };
 }
 
-/** The error for credentials that this member has not checked, because it did not know that users are on. */
+/** The error for credentials that this member has not checked, because it did not know that authentication is enabled. */
 export function usersUnknown(): HttpError {
   const text = "This member has not applied the newest users yet; try again, or use another member";
   return new HttpError(503, "ErrWrongLeader", text, "not-done");

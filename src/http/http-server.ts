@@ -119,7 +119,7 @@ export class HttpServer {
       // That a key is missing may be out of date, too.
       if (error instanceof HttpError) Object.assign(error.headers, age);
       refusal = refusedStatusOf(error);
-      // The credentials were not checked, because users were off on this member. The leader knows better.
+      // This member skipped the credentials because it lags: the leader already has authentication enabled.
       if (refusal === "ErrUnauthenticated" && login === undefined && hasCredentials(head, exchange))
         throw usersUnknown();
       throw error;

@@ -41,7 +41,7 @@ export class LocalClients {
     const { remote } = exchange.socket;
     // Include the remote host in the pool key, so that the audit log attributes each request to the right machine.
     let name = login === undefined ? `${readsStale}` : JSON.stringify([access, remote.replace(/:\d+$/, "")]);
-    // Each request may be a watch, so a full client gets a sibling.
+    // Each request may be a watch, so open another client if this one has reached the limit of watches.
     while (this.#kept.get(name)?.requests === clientWatchesMax) name += "+";
     const kept = this.#kept.get(name) ?? this.#open(name, access, remote);
     kept.requests++;

@@ -44,7 +44,7 @@ export class RequestGuard {
     const { services, settings, address, tls } = this.#host;
     const isApi = head.path.startsWith("/v1/");
     if (isApi) checkOrigin(head, settings.hosts);
-    // Without a member, no credentials can be checked. The metrics then tell nothing about the data, and alerts need them.
+    // Serve metrics without a login while the server has no replica to check it. They reveal no data, and alerts need them.
     if (head.path === "/metrics" && services.member === undefined) return undefined;
     const visitor = isPublic ? undefined : await this.identify(head.headers, exchange);
     const login = visitor?.login;

@@ -15,7 +15,7 @@ import {
 import { emptyTableUpdate } from "./hpack.ts";
 import type { Http2Stream } from "./stream.ts";
 
-/** Frames that were under way are ignored on so many of the streams that the server has reset last. */
+/** The server remembers this many of the streams that it has reset, in order to ignore their frames still in flight. */
 const resetStreamsMax = 256;
 
 /** The sending side of a connection: its open streams take turns, one frame each, as far as flow control allows. */
@@ -23,7 +23,7 @@ export class Multiplexer {
   readonly streams = new Map<number, Http2Stream>();
   sendWindow = defaultWindowBytes;
   initialWindow = defaultWindowBytes;
-  /** A client that has set the size of its header table waits for the server to confirm one. */
+  /** Whether the next header block must begin with an HPACK table size update, because the client has set that size. */
   owesTableSize = false;
   readonly #hasOutput: () => void;
   #control = new ByteWriter();
@@ -36,7 +36,7 @@ export class Multiplexer {
     this.#hasOutput = hasOutput;
   }
 
-  /** Takes frames that leave before those of any stream. */
+  /** Returns the buffer for control frames, which are sent before the frames of any stream. */
   control(): ByteWriter {
     this.#hasOutput();
     return this.#control;

@@ -33,7 +33,7 @@ export interface SessionHandler {
   hasOutput(): void;
 }
 
-/** Kubernetes has one stream for each watch, and thousands of them on one connection. */
+/** The most streams of one connection. Kubernetes has one for each watch, and thousands of them on one connection. */
 export const streamsMax = 16_384;
 const connectionWindowBytes = 4 * streamWindowBytes;
 /** One call of `receive` reads so many frames, so that a flood of tiny ones cannot block the event loop. */
@@ -62,7 +62,7 @@ export class Http2Session {
   readonly #multiplexer: Multiplexer;
   readonly #frame = new FrameReader();
   readonly #hpack = new HpackDecoder();
-  // A client may cancel all its streams at once.
+  // Limits the rate of stream resets. It is generous, because a client may cancel all its streams at once.
   readonly #resets = new FloodBudget("resets and malformed requests", 2 * streamsMax, 5000);
   readonly #pings = new FloodBudget("pings", 1000, 100);
   readonly #settings = new FloodBudget("settings", 100, 10);
@@ -272,7 +272,7 @@ export class Http2Session {
     else if (isLast) this.#refuse(id, stream.receive(emptyBytes, 0, true));
   }
 
-  /** A reset that the client provokes counts like one that it sends. */
+  /** Resets the stream with `code`, if there is one. That counts against the same flood limit as the client's own resets. */
   #refuse(id: number, code: number | undefined): void {
     if (code === undefined) return;
     this.#resets.spend(this.#nowMs);

@@ -30,7 +30,7 @@ interface Sender {
 export class Http2Stream implements Linked<Http2Stream> {
   readonly id: number;
   handler: StreamHandler | undefined = undefined;
-  /** It is negative after the client has lowered its setting. */
+  /** The stream's flow control window, in bytes. It can be negative after the client has lowered its initial window size. */
   sendWindow: number;
   unsentBytes = 0;
   hasWholeRequest = false;
@@ -115,7 +115,7 @@ export class Http2Stream implements Linked<Http2Stream> {
     return undefined;
   }
 
-  /** Whether it has a frame that needs no credit. */
+  /** Whether the stream has a frame to send that flow control does not limit: its headers, or its end. */
   get hasFreeFrame(): boolean {
     return this.#headers !== undefined || (this.#isEnded && this.unsentBytes === 0);
   }

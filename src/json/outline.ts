@@ -34,7 +34,7 @@ export function outlineOf(content: Bytes): Outline {
     else {
       const text = decodeString(content.subarray(at, end));
       if (text === undefined) {
-        // The text ends with the start of this string, which the parser refuses.
+        // The string is invalid. End the outline with its first bytes, so that the parser reports the error.
         const start = content.subarray(at, Math.min(end, at + shortStringBytesMax));
         bytes.set(start, length);
         return { bytes: bytes.subarray(0, length + start.length), longStrings };

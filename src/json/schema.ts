@@ -86,7 +86,7 @@ export function check<Schema extends TObject>(
     return new FieldError(name, `"${name}" must be ${description ?? wantedByType[type]}`);
   };
   const names = Object.keys(fields);
-  // A mistyped name also makes a field missing, and says more.
+  // Report an unknown field first: a typo also makes a field missing, but this error is the more helpful one.
   const unknown = names.find((name) => !Object.hasOwn(schema.properties, name));
   if (unknown !== undefined) throw unknownField(unknown, Object.keys(schema.properties));
   const error = Check(schema, fields) ? undefined : Errors(schema, fields).First();

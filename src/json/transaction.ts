@@ -43,7 +43,7 @@ const forms = new Map(
 class TransactionReader {
   readonly #document: JsonDocument;
   readonly #source: TransactionSource;
-  /** The place of the object that is being read. An error leaves it as it is. */
+  /** The JSON path of the object that is being read. It stays set after a throw, so that the error can name the line. */
   readonly #path: (string | number)[] = [];
 
   constructor(document: JsonDocument, source: TransactionSource) {
@@ -113,7 +113,9 @@ class TransactionReader {
   }
 }
 
-/** A number may be written as a string, for languages that round, and an id as a number. The schemas have one form. */
+/**
+ * Converts a value to the type in its schema. Users may write a number as a string to avoid rounding, or an id as a number.
+ */
 function usualForm(value: unknown, schema: TSchema | undefined): unknown {
   const text = textOf(value);
   if (text === undefined || schema === undefined) return value;

@@ -8,7 +8,7 @@ export class DiskWaits {
   isWaiting = false;
   /** How many waits have ended. */
   count = 0;
-  /** Without this, every read blocks. */
+  /** The callback that continues a paused command when its read is done. If it is undefined, every read blocks. */
   resume: (() => void) | undefined;
   readonly #store: StateStore;
   readonly #isUrgent: boolean;

@@ -51,7 +51,7 @@ export const reservationLevel = 6;
 /** A client of this level or a later one gets the events of the last revision with a snapshot. */
 export const lastEventsLevel = 7;
 
-/** From this feature level on, turning users off ends all tokens. */
+/** From this feature level on, disabling authentication invalidates all tokens. */
 export const tokensEndLevel = 7;
 
 /** From this feature level on, a restored cluster has an incarnation, and every member knows continuous backups. */

@@ -20,7 +20,7 @@ export type QueryRow = Omit<StoredRow, "isDeleted" | "compareKey">;
 export interface RowSink {
   /** Whether the next row must wait. */
   readonly isFull: boolean;
-  /** If not, a row may have only the length of its value. */
+  /** Whether the sink uses the rows' values. If false, a row may have only the length of its value. */
   readonly needsValues: boolean;
   /** The row is valid only during the call. Its key has the store's prefix of one byte. */
   add(row: QueryRow): void;
@@ -69,7 +69,7 @@ export class QuerySink implements ScanSink {
     return sortBy === "key" ? reads === "records" && this.#output.needsValues : sortBy === "value";
   }
 
-  /** The rest is counted without a look at its rows. */
+  /** Whether the scan can stop passing rows, because the remaining keys are only counted and the store can count them. */
   get hasEnough(): boolean {
     return this.#isCounting && this.#pin.canCount(this.#at.sequence);
   }
@@ -80,7 +80,7 @@ export class QuerySink implements ScanSink {
     this.#shownCount = 0;
     if (this.#sorted !== undefined) return;
     this.#scan = this.#beginScan();
-    // In the first pass, the need for values may change between two slices.
+    // Only the second pass may keep its iterator between slices: in the first, `needsValues` can change.
     this.#scan.mayKeepIterator = true;
   }
 

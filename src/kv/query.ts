@@ -135,7 +135,7 @@ export class Selector {
   rejects(numbers: Pick<KeyRecord, "created" | "modified" | "count">): boolean {
     const { sortBy, isDescending, limit } = this.#query;
     if (isWithinBounds(this.#query, numbers)) {
-      // A lock asks for one row, among all its contenders.
+      // With a limit of 1, as in the query of a lock, reject each key that does not beat the best one so far.
       const best = limit === 1 ? this.#rows[0]?.record : undefined;
       if (best === undefined || sortBy === "key" || sortBy === "value") return false;
       if (isDescending ? numbers[sortBy] > best[sortBy] : numbers[sortBy] < best[sortBy]) return false;
@@ -171,7 +171,7 @@ export class Selector {
     if (this.#isPlain) return;
     const sign = isDescending ? -1 : 1;
     const rows = this.#rows;
-    // A query for one row may get here for each key.
+    // Avoid `sort` for two rows, because a query with a limit of 1 may get here for each key.
     if (rows.length !== 2) rows.sort((one, other) => sign * orderOf(sortBy, one, other));
     else if (sign * orderOf(sortBy, rows[0]!, rows[1]!) > 0) rows.reverse();
     while (limit > 0 && rows.length > limit) this.bytes -= bytesOf(rows.pop()!);

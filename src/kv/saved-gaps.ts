@@ -18,7 +18,7 @@ export function saveGaps(store: StateStore, revision: number): void {
   writer.varint(revision);
   const [headBytes, first] = [writer.length, userKey(emptyBytes)];
   for (const gap of store.gaps) {
-    // Other rows change without a revision.
+    // Save only the part of a gap among the clients' keys, because the store's other rows change without a new revision.
     const start = compareBytes(gap.start, first) < 0 ? first : gap.start;
     const end = compareBytes(gap.end, userKeysEnd) > 0 ? userKeysEnd : gap.end;
     if (gap.tombstones < tombstonesMin || compareBytes(start, end) >= 0 || writer.length > rowBytesMax)

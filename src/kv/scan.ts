@@ -18,7 +18,7 @@ export type ScanProgress = "done" | "full" | "paused";
 
 /** Takes the live rows of a scan in their order. */
 export interface ScanSink {
-  /** If not, a row may have only the length of its value. */
+  /** Whether the sink uses the rows' values. If false, a row may have only the length of its value. */
   readonly needsValues: boolean;
   /** The bytes that it has handled so far. Their growth counts towards `SliceLimits.bytesMax`. */
   readonly bytes: number;
@@ -52,7 +52,9 @@ export class RangeScan {
   readonly #store: ScannedStore;
   readonly #at: AtSequence;
   readonly #isReverse: boolean;
-  /** Then the step to the next key is spared, which may read a block in each run. */
+  /**
+   * Whether the range is a single key. If so, the scan skips the step to the next key, which may read a block in each run.
+   */
   readonly #isOneKey: boolean;
   /** The part of the range that is left, in keys of the store. */
   #start: Bytes;

@@ -253,7 +253,7 @@ export class StateMachine {
    */
   revisionAtWallTime(wallMs: number): number | undefined {
     const { compactRevision, revision } = this;
-    // Revision 1 is the empty database, which no event has made.
+    // If no event is that old and nothing is compacted, return revision 1, the empty database.
     return (
       this.#state.events.lastBegunBy(compactRevision, revision, wallMs) ??
       (compactRevision === 1 ? 1 : undefined)
@@ -597,7 +597,7 @@ export class StateMachine {
       return events.next().done !== true;
     } catch (error) {
       if (!(error instanceof KvraftError)) throw error;
-      // A damaged file is no compaction. The read of the events will report it.
+      // Do not mistake a corrupt file for a compaction. The later read of the events reports the corruption.
       return !(error instanceof MissingEvents);
     } finally {
       events.return();
@@ -807,7 +807,7 @@ function execute(state: State, command: Exclude<LogCommand, LongCommand>, sessio
     case "clock":
       return executeClock(state, command);
     case "boots":
-      // Only a restored state refuses old sessions before it has had any.
+      // The last argument detects a restored cluster: only it refuses old sessions before it has had any.
       return executeBoots(state, command, sessions.bornFloorMs > 0);
     case "level":
       return executeFeatureLevel(state, command);

@@ -29,7 +29,7 @@ export interface UsersListener {
 /** The part of the replicated state that commands read and change: all of it except the sessions. */
 export interface State {
   readonly store: StateStore;
-  /** Not replicated. */
+  /** Lets a command pause while it waits for the disk. Not replicated. */
   readonly waits: DiskWaits;
   /** The highest feature level that this server supports. A level defines which commands and formats may be used. */
   readonly supportedLevel: FeatureLevel;
@@ -63,7 +63,7 @@ export interface State {
    */
   incarnation: string | undefined;
   backups: StoredBackupRecord;
-  /** Unless it is a primary, the cluster takes no writes, and nothing in it ends by its own clocks. */
+  /** The cluster's role. Unless it is a primary, the cluster takes no writes, and expires no keys or leases by itself. */
   role: RoleRecord;
   progress: FollowProgress;
   /** Each is called just before the history older than `revision` is discarded. Not replicated. */

@@ -14,7 +14,7 @@ const filteredMax = 8;
  * A step may have to wait for the disk. Reads of ranges use `RangeScan`.
  */
 export class StoreWalk {
-  /** It may be read after `arrive` has returned true. */
+  /** The store iterator. Read it only after `arrive` has returned true. */
   readonly iterator: StoreIterator;
   readonly #waits: ReadState["waits"];
   /** What `arrive` has to do: nothing, step beyond `#key`, seek it, or seek beyond it because the step was cut short. */

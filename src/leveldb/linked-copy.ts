@@ -49,7 +49,7 @@ export function linkStore(disk: Disk, from: string, to: string, applied: Applied
   disk.createFolder(to);
   for (const { number } of filesOf(manifest)) {
     if (disk.link?.(runPath(from, number), runPath(to, number)) !== true) return false;
-    // The folder may be a copy that a person has made a moment ago.
+    // Sync the file, because `from` may be a fresh copy that is not durable yet.
     const file = disk.open(runPath(to, number), "read");
     try {
       file.sync();

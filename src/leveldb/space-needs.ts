@@ -8,8 +8,8 @@ import type { Table } from "./run/table.ts";
 const deletionOverheadBytes = 24;
 
 /**
- * A merge writes a file before it frees any, and a partly read file of each run stays. Without `countsBegun`, runs that a
- * merge is reading are left out, because it has taken their part of the space already.
+ * Returns the free space that a merge needs: it writes a file before it frees any, and keeps a partly read file of each run.
+ * Without `countsBegun`, runs that a merge is already reading are left out, because their space is taken already.
  */
 export function mergeBytesOf(runs: readonly Run[], countsBegun = true): number {
   let [totalBytes, partlyReadBytes, largestBytes] = [0, 0, 0];

@@ -722,7 +722,8 @@ export class Store {
     };
     const iterator = new MergingIterator(view, what, (closed) => {
       this.#readers.delete(closed);
-      // No merge spares a survey or a read of the past its tombstones.
+      // Count tombstones towards a merge, except for a search for gaps or a read of the past, which a merge would not speed
+      // up.
       this.#afterScan(view, gaps === undefined || sequence < view.sequence ? 0 : closed.tombstones);
     });
     this.#readers.add(iterator);

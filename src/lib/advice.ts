@@ -29,7 +29,7 @@ export const etcdLines = {
 export const addAgain =
   'run "etcdctl member remove" and "etcdctl member add", and start it with --initial-cluster-state=existing';
 
-/** For another server, whose layout this one does not know. */
+/** The advice to wipe another server's data directory, whose layout this server does not know. */
 const wipeOther = "empty its --data-dir";
 const wipe = { ...joined(wipeOther), etcd: 'remove the folder "member" from its --data-dir' };
 const compact = 'delete keys and run "etcdctl compact" and "etcdctl defrag", or raise --quota-backend-bytes';
@@ -45,7 +45,7 @@ export const advice = {
   ),
   joinAgain: (folder: string): Advice =>
     either(`empty "${folder}" and start it with --join`, wipe, `, ${addAgain}`),
-  /** Without `folder`, it is that of another server. */
+  /** The advice for a member whose data directory was reverted. `folder` is undefined if that member is another server. */
   replaceSetBack: (nodeId: string, folder: string | undefined): Advice =>
     either(
       `empty ${folder === undefined ? "the folder that was refused, on its own machine" : `"${folder}"`}, start the ` +

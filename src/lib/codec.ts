@@ -138,7 +138,7 @@ export class ByteWriter {
     let at = this.#length;
     let rest = value;
     for (; rest > 0x7fff_ffff; rest = Math.floor(rest / 128)) bytes[at++] = rest | 0x80;
-    // The last 31 bits need no floating point.
+    // The rest of the number fits into 31 bits, so continue with the faster integer operations.
     let low = rest | 0;
     for (; low > 0x7f; low >>= 7) bytes[at++] = low | 0x80;
     bytes[at] = low;

@@ -8,7 +8,7 @@ export class UnreadableFile extends KvraftError {
   }
 }
 
-/** Whether only a sound copy can mend the cause. A failed write, a full disk or a missing permission is no damage. */
+/** Whether the error is corruption, which only an intact copy can repair. A full disk or a failed write is not. */
 export function isDamage(error: unknown): error is KvraftError {
   return error instanceof UnreadableFile || (error instanceof KvraftError && error.code === "CORRUPTION");
 }

@@ -59,7 +59,7 @@ function textOf(
   return advice === undefined ? text : `${text}${/^[A-Z]/.test(advice) ? "." : ";"} ${advice}`;
 }
 
-/** Beside the errors, so that their public type and their printed form have no further field. */
+/** The parts of each error's message. Kept outside the errors, so that their public type and printed form gain no field. */
 const explanations = new WeakMap<Error, Explanation>();
 
 /**
@@ -91,20 +91,20 @@ export function inDialect(error: KvraftError, dialect: Dialect | undefined): Kvr
   return message === error.message ? error : new KvraftError(error.code, message, { cause: error });
 }
 
-/** For a report that prints the file and the advice separately. */
+/** Returns only the cause of an error, for a report that prints the file and the advice separately. */
 export function problemOf(error: KvraftError): string {
   const { damage, problem } = explanationOf(error);
   return damage ?? problem;
 }
 
-/** For a server that mends the cause by itself. */
+/** Returns the error's message without its advice, for a server that repairs the cause by itself. */
 export function withoutAdvice(error: KvraftError): string {
   return textOf({ ...explanationOf(error), advice: undefined });
 }
 
 /**
- * A data folder whose files are sound, but which cannot be its member any more: it is set back or incomplete, or its node
- * was removed.
+ * A data directory whose files are intact, but which its member can no longer use: it was reverted or is incomplete, or its
+ * node was removed.
  */
 export class LostFolder extends KvraftError {
   constructor(message: string | Explanation) {

@@ -8,7 +8,7 @@ export type Delays = { readonly [Name in DelayName]?: number };
 const slowMsMin = 100;
 /** A slow part stands out if it needs this many times as long as that of the others. */
 const outlierFactor = 5;
-/** From here on a part is named even if all members are alike. A long round trip between all may just be their distance. */
+/** A delay of this many ms is reported even if all members have it. Long round trips may just be the members' distance. */
 const alwaysNamedMs = { syncMs: 250, roundTripMs: Number.POSITIVE_INFINITY, loopDelayMs: 250 };
 
 /** Returns the delays of one member that are long in themselves. */

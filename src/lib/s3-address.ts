@@ -25,7 +25,7 @@ export function hasScheme(text: string): boolean {
 
 export function parseS3Address(text: string): S3Address | undefined {
   const [, bucket, key = ""] = /^s3:\/\/([a-z0-9][\w.-]{1,254})(?:\/([^\p{Cc}\\]*))?$/iu.exec(text) ?? [];
-  // Clients and servers disagree about the meaning of such parts.
+  // Refuse a key with an empty, `.` or `..` segment, because S3 clients and servers disagree about their meaning.
   return bucket === undefined || /(^|\/)(\/|\.\.?(\/|$))/.test(key) ? undefined : { bucket, key };
 }
 

@@ -22,7 +22,7 @@ export type TroubleKind = "unreachable" | "halted" | "diverged" | "two primaries
 
 export interface Trouble {
   readonly kind: TroubleKind;
-  /** The cause and the way out. */
+  /** The cause and the remedy. */
   readonly text: string;
 }
 
@@ -45,7 +45,7 @@ export interface PromotionPlan {
 /** A key that the two clusters do not have alike. */
 export interface DifferingKey {
   readonly key: Uint8Array;
-  /** `missing` and `extra` are meant for the standby. */
+  /** How the key differs. `missing` means that the standby lacks it, and `extra` that only the standby has it. */
   readonly difference: "missing" | "extra" | "value" | "revisions" | "lease" | "expiry";
 }
 

@@ -32,7 +32,7 @@ export class ConnectionTable<Connection> {
     return this.#uses.size;
   }
 
-  /** The lowest limit under which all present calls would have been admitted. */
+  /** The lowest connection limit under which the port would have admitted all its current calls and streams. */
   get neededCount(): number {
     const withReserves = (count: number, reserves: number): number =>
       count + reserves * reserveOf((count * reserveEvery) / (reserveEvery - reserves));
@@ -63,7 +63,7 @@ export class ConnectionTable<Connection> {
     this.#uses.delete(connection);
   }
 
-  /** Raises the use of a connection until `rest`. Returns the problem if there is no room for that. */
+  /** Raises a connection to `use` until `rest` is called. Returns an error text if the port has no capacity for that. */
   use(connection: Connection, use: ConnectionUse): string | undefined {
     const before = this.#uses.get(connection);
     if (before === undefined || ranks[use] <= ranks[before]) return undefined;

@@ -49,7 +49,7 @@ export class Exchange {
     return !this.#isRead || this.#head!.isLast;
   }
 
-  /** Keeps the connection from giving way to new ones. Returns the problem if the port has no room for that. */
+  /** Protects the connection from being closed in favour of a new one. Returns an error text if the port has no capacity. */
   use(use: ConnectionUse): string | undefined {
     return this.#stream.use(use);
   }

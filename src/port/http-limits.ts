@@ -44,7 +44,7 @@ export const sweepEveryMs = 1_000;
  */
 export const shortStepBytesMax = 2048;
 
-/** Calls leave one in so many of a port's connections to probes, and streams as many again to short calls. */
+/** One in this many of a port's connections is reserved for health probes. Streams leave as many again to short calls. */
 export const reserveEvery = 16;
 /** Neither reserve is larger than this. */
 export const reservedConnectionsMax = 64;

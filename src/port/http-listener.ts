@@ -36,8 +36,8 @@ export interface HttpListenerOptions {
   /** Called with the HTTP status of every response, including responses to malformed requests. */
   readonly answered: (status: number) => void;
   /**
-   * Serves a connection that chooses HTTP/2, by ALPN or by its preface. Without it, the port speaks only HTTP/1.1.
-   * With `refusal`, it must only tell that.
+   * Serves a connection that chooses HTTP/2, by ALPN or by its preface. If this is absent, the port speaks only HTTP/1.1. If
+   * `refusal` is given, the function must only send that error.
    */
   readonly serveHttp2?: (stream: SocketStream, refusal: HttpError | undefined) => Promise<void>;
   /** Takes a connection of kvraft's own protocol. With `problem`, it must refuse it. */

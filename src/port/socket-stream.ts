@@ -7,7 +7,7 @@ import { ByteQueue } from "./byte-queue.ts";
 import type { ConnectionUse } from "./connection-table.ts";
 import { bufferedBytesMax, lingerMsMax, progressBytesMin, sendMsMax } from "./http-limits.ts";
 
-/** So much output leaves before the end of the turn. Collecting more would cost fresh memory, and copies as it grows. */
+/** Once this many bytes are buffered, they are sent before the event loop iteration ends, to avoid growing the buffer. */
 const earlyBytes = 64 * 1024;
 
 /** Thrown when the client's connection has ended. The current request then needs no response. */
@@ -33,7 +33,7 @@ export class SocketStream implements SocketHandler, Holder {
    * enforces this deadline.
    */
   deadlineMs = Number.POSITIVE_INFINITY;
-  /** What the client has done wrong, if the connection is closed in order because of that. */
+  /** The client's error, if the server is closing the connection gracefully because of it. */
   problem: string | undefined;
   /** Called when the socket has taken bytes. */
   onSent: (() => void) | undefined;
@@ -64,7 +64,7 @@ export class SocketStream implements SocketHandler, Holder {
     return this.#inputEnd.signal;
   }
 
-  /** Tells what the connection is used for, until `rest`. Returns the problem if the port has no room for that. */
+  /** Declares what the connection is used for, until `rest`. Returns an error text if the port has no capacity for that. */
   use(use: ConnectionUse): string | undefined {
     return this.#owner.use(this, use);
   }
@@ -96,7 +96,7 @@ export class SocketStream implements SocketHandler, Holder {
     if (this.#isClosed) throw new ClientGone();
     const hadRoom = this.#output.length < earlyBytes;
     this.#output.push(bytes);
-    // `drain` follows in any case. It handles a failure, and calls back.
+    // Send a large buffer now. A failure is left to `drain`, which runs in any case.
     if (hadRoom && this.#output.length >= earlyBytes)
       this.#output.take(Math.max(0, this.socket.write(this.#output.view)));
     if (!this.#isDrainDue) this.#owner.clock.soon(() => this.drain());

@@ -25,7 +25,7 @@ export class ElectionTimer {
   readonly #max: number;
   readonly #writeTicks: () => number;
   #timeout = 0;
-  /** What this node has to do with an election since the last reset. */
+  /** This node's part in an election since the last reset: it has voted, or only expects another node to campaign. */
   #part: "none" | "witness" | "voter" = "none";
 
   /** `writeTicks` returns the time of one durable write. */

@@ -555,7 +555,7 @@ export class Raft {
     // If this node is itself a pre-candidate, and has refused only because the sender's log is behind its own, start a new
     // pre-vote now instead of after the election timeout. The sender has no leader either, so it would vote for this node.
     if (mayVote && !granted && this.#role === "pre-candidate") this.#preCampaign();
-    // Ask again, because the sender ignored this node's request if it had not yet noticed the leader's exit.
+    // Repeat this node's pre-vote request: the sender ignored it if it had not yet noticed the leader's exit.
     else if (
       this.#goneLeader !== undefined &&
       message.term > this.#term &&

@@ -68,7 +68,7 @@ export class Stalls {
 
   /** How many ticks a durable write usually takes: on this node, or on the quorum of `leadership` if that is slower. */
   writeTicks(leadership: Leader | undefined): number {
-    // A commit waits for up to two writes.
+    // Halve the commit time to estimate one write, because a commit waits for up to two writes.
     const quorumTicks = Math.floor((leadership?.commitTimer.usual.ticks ?? 0) / 2);
     return Math.min(Math.max(this.#write.usualTicks, quorumTicks), this.#options.diskStallTicks);
   }

@@ -41,10 +41,10 @@ export interface BatchPlace {
 
 export type BatchDone = (error: Error | undefined, place: BatchPlace | undefined) => void;
 
-/** The buffer of a larger batch is soon dropped, so that one large value does not pin memory. */
+/** The writer's buffer is soon freed if it has grown beyond this size, so that one large value does not pin memory. */
 const usualBatchBytes = 1024 * 1024;
 const writerBytes = 64 * 1024;
-/** A new file takes whole blocks, and may need one for its name. */
+/** The disk space of a new file beyond its content: it takes whole blocks, and may need one for its name. */
 const fileOverheadBytes = 8192;
 
 /**
@@ -226,7 +226,7 @@ export class LogWriter {
     appender.append(bytes, (error) => {
       if (this.#isClosed) return;
       segment.fileBytes = appender.fileBytes;
-      // After a failed write of zeros, the content of the file is unknown.
+      // Fail the batch also if a preallocation (a write of zeros) has failed, because the file's content is then unknown.
       const failure = error ?? this.#lack;
       if (failure === undefined)
         return done(undefined, { segment, begins: false, offset, limit: offset + bytes.length });

@@ -40,7 +40,9 @@ function zerosOf(length: number): Bytes {
  */
 export class SegmentAppender {
   readonly #file: DiskFile;
-  /** Linux reports a failed sync once to each open file. With a shared one, the zeros could get the error of a batch. */
+  /**
+   * A second descriptor, for preallocation. Linux reports a failed sync once per descriptor, and a batch must not miss it.
+   */
   readonly #zerosFile: DiskFile;
   readonly #options: LogOptions;
   readonly #written: LogWritten;

@@ -109,7 +109,7 @@ export class ClientEnd {
   readonly #silence: SilenceDetector;
   /** The timer for the next check whether the peer still responds. */
   #check: Timer | undefined = undefined;
-  /** "resting": nothing was sent between two checks, and `#check` is a long timer. */
+  /** Whether the connection is in use. "resting": nothing was sent between two checks, so `#check` is a long timer. */
   #use: "used" | "unused" | "resting" = "unused";
   readonly #backoff = new Backoff(backOffMinMs, backOffMaxMs);
   #connectedAt = 0;
@@ -155,7 +155,7 @@ export class ClientEnd {
     return this.#cluster !== undefined || this.#closed !== undefined;
   }
 
-  /** Returns a new `ClientEnd` that is as this one was when it was made. */
+  /** Returns a new, unconnected `ClientEnd` with the same address and options. */
   twin(): ClientEnd {
     return new ClientEnd(this.#givenEnv, this.address, this.#hello, this.#options);
   }
@@ -177,7 +177,7 @@ export class ClientEnd {
     );
   }
 
-  /** The second case of `isPortClosed`, which does not pass when a server has finished its start. */
+  /** Whether this `ClientEnd` has never connected, and TLS or the cluster key was refused. Waiting does not fix that. */
   get hasWrongCredentials(): boolean {
     return this.credentialsProblem !== undefined && this.#reply === undefined;
   }

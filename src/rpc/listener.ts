@@ -98,7 +98,9 @@ export interface ListenerOptions {
   readonly peerTurn?: ReadTurnOptions;
   /** The maximum number of bytes of memory for all clients of this port. */
   readonly clientBytesMax?: number;
-  /** Counts the clients with those of the other ports. Members stay outside: no client may cost them a connection. */
+  /**
+   * The memory budget that the clients of all ports share. Members are exempt, so that no client can get them disconnected.
+   */
   readonly ledger?: Ledger;
   /** Runs the garbage collector. */
   readonly collect?: () => void;

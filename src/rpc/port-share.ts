@@ -1,7 +1,7 @@
 /** A port, as the budget of all connections sees it. */
 export interface BudgetedPort {
   readonly connectionCount: number;
-  /** The connections that never give way to a new one, and the room that must stay beside them. */
+  /** How many connections the port needs: those that must not be closed for a new one, plus its reserve. */
   readonly neededCount: number;
   /** How many connections and calls it has closed or refused for lack of room. */
   readonly limitHits: number;

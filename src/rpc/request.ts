@@ -63,7 +63,7 @@ export function decodeRequestHead(reader: ByteReader): RequestHead {
   const remainingMs = Math.min(reader.varint(), remainingMsMax);
   const options = reader.u8();
   if ((options & ~knownOptions) !== 0) throw new DecodeError(`a request has the unknown options ${options}`);
-  // Version 0.1 has the same hello as 0.2.0. Only its head, which ends here, tells them apart.
+  // Recognize a client of kvraft 0.1 by its shorter request header. Its handshake is the same as that of 0.2.0.
   if (reader.offset === end && options === 1)
     throw new DecodeError("it comes from a client of kvraft 0.1; upgrade the client");
   const principal = reader.varint();

@@ -28,7 +28,7 @@ async function passwordOf(context: Context, user: string): Promise<Secret> {
         throw fail(`the file ${JSON.stringify(path)} of KVRAFT_PASSWORD_FILE does not exist`);
       return passwordIn(content, `in ${JSON.stringify(path)}`);
     };
-    // Read the file now, so that a fault ends the command at once. The client asks again after a refusal.
+    // Read the password file now, so that an error ends the command at once. After a refused login, it is read again.
     const unused = [await read()];
     return () => unused.pop() ?? read();
   }

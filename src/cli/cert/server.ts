@@ -41,7 +41,7 @@ export const certServerCommand: Command = {
   },
 };
 
-/** Whether others can dial this host. A wildcard stands only for a part of a name, never of an IP address. */
+/** Whether clients can connect to this host. A leading `*.` is valid before a name, but not before an IP address. */
 function isDialled(host: string): boolean {
   const rest = host.replace(/^\*\./, "");
   return isHost(rest) && !isAnyHost(rest) && (rest === host || isIP(rest) === 0);

@@ -73,12 +73,12 @@ export async function stopCluster(dataDir: string): Promise<boolean> {
   const untilMs = performance.now() + stopMsMax;
   for (let wasRunning = false; ; wasRunning = true) {
     if (!isLocked(dataDir)) return wasRunning;
-    // A server locks its folder, too.
+    // The lock may be that of a single server, and not of `kvraft dev`. Only a server's data directory has `identity`.
     if (existsSync(`${dataDir}/identity`))
       throw cannotStop(dataDir, "this is the folder of one server; give the --data-dir of kvraft dev");
     if (performance.now() > untilMs)
       throw cannotStop(dataDir, `it still runs after ${stopMsMax / 1000}s; end its kvraft dev with kill`);
-    // Remove the file each time, because a cluster that is just starting writes it later.
+    // Removing this file tells `kvraft dev` to stop. Repeat that, because a cluster that is starting writes the file later.
     changeFile(dataDir, () => rmSync(stopPath(dataDir), { force: true }));
     await Bun.sleep(pollMs);
   }

@@ -144,7 +144,7 @@ export function withEtcdPorts(plan: DevPlan, isFree: DevWorld["isFree"]): DevPla
   const taken = new Set([...plan.servers.map(({ port }) => port), ...plan.httpPorts]);
   const notes = [...plan.notes];
   const etcdPorts = plan.servers.map((_, me) => {
-    // The ports end at 65535, so the servers after the sixth follow that one.
+    // Port numbers end at 65535, so the seventh and later servers get 62380, 62381 and so on.
     const wanted =
       me === 0 ? firstEtcdPort : firstEtcdPort + 10_000 * Math.min(me + 1, 6) + Math.max(me - 5, 0);
     const port = nextFree(wanted, taken, isFree);

@@ -14,7 +14,7 @@ const portZero = /(?<=(?:^|=)https?:.*):0\/?$/i;
 
 /** Replaces port 0 by free ports before the server starts, because a member must know the addresses that it advertises. */
 export class ChosenPorts {
-  /** By flag and URL. A reload must find the same ports. */
+  /** The chosen ports, by flag name and URL. They are kept so that a configuration reload gets the same ports. */
   readonly #ports = new Map<string, number>();
 
   fillIn(flags: GivenFlags): GivenFlags {
@@ -40,7 +40,7 @@ export class ChosenPorts {
   }
 }
 
-/** Returns 0 for a wrong URL, which its flag then refuses. */
+/** Returns a free port on the URL's host, and keeps it bound until `held` is disposed. Returns 0 for an invalid URL. */
 function choose(text: string, held: DisposableStack): number {
   const url = parseListenUrl(text.replace(portZero, ":1"));
   if (url === undefined || !("host" in url)) return 0;

@@ -119,7 +119,7 @@ function peersOf(flags: GivenFlags, listeners: EtcdListeners, hasData: boolean):
   const others = [...Map.groupBy(listed ?? [], (peer) => peer.name).values()]
     .map((urls) => urls[0]!)
     .filter((peer) => peer.name !== name && (!hasMoved || placeOf(peer) !== placeOf(own)));
-  // The servers must agree on the order, and etcd's members need not.
+  // Sort the servers: kvraft needs the same order on all members, while etcd allows any order in --initial-cluster.
   const servers = [own, ...others].sort((a, b) => (formatAddress(a) < formatAddress(b) ? -1 : 1));
   const state = flags.word("initial-cluster-state", states) ?? "new";
   if (state === "existing" && others.length === 0 && !hasData)
@@ -127,7 +127,7 @@ function peersOf(flags: GivenFlags, listeners: EtcdListeners, hasData: boolean):
       "initial-cluster",
       'the list that "etcdctl member add" has printed, because the state is existing',
     );
-  // Only a founder's flags say which token its cluster has.
+  // Assume etcd's default cluster token only for a new cluster. A joining member's flags do not tell the token.
   const token =
     flags.text("initial-cluster-token") ?? (listed && state === "new" ? "etcd-cluster" : undefined);
   return {
@@ -149,7 +149,10 @@ function mayBeSame(a: Address, b: Address): boolean {
   return a.port === b.port && (isIp(a.host) !== isIp(b.host) || long!.startsWith(short!));
 }
 
-/** Who dials 0.0.0.0 reaches the own machine. Containers with a single member often advertise it. */
+/**
+ * Replaces 0.0.0.0 in an advertised URL by localhost, which is where a connection to it goes. Containers with a single
+ * member often advertise 0.0.0.0.
+ */
 function findable<Url extends ListenUrl>(url: Url): Url {
   return "host" in url && isAnyHost(url.host) ? { ...url, host: "localhost" } : url;
 }

@@ -19,7 +19,9 @@ function prefixed(prefix: string, keys: readonly string[]): [string, string][] {
   return keys.map((key) => [key, prefix + key]);
 }
 
-/** For each section, the flag of each key. Only the file can give `client-cert-allowed-cn`. */
+/**
+ * For each section of etcd's configuration file, maps its keys to flag names. `client-cert-allowed-cn` exists only there.
+ */
 const sections: ReadonlyMap<string, ReadonlyMap<string, string>> = new Map([
   [
     "client-transport-security",
@@ -67,7 +69,7 @@ export function flagsOfFile(
       }
     }
   };
-  // Packages bring a file that has only comments.
+  // Skip parsing if the file has only comments, as the default files of OS packages do.
   if (/^(?!---)[ \t]*[^\s#]/m.test(text))
     read(parseMapping(text, problems, "YAML with etcd's flags as keys, such as name: db1"), topKeys);
   if (values.size === 0)

@@ -1,10 +1,10 @@
-/** Every flag of etcd 3.5 to 3.7, and what becomes of it. docs/reference/etcd-flags.md is generated from this table. */
+/** Every flag of etcd 3.5 to 3.7, and how kvraft treats it. docs/reference/etcd-flags.md is generated from this table. */
 
 export interface EtcdFlag {
   readonly name: string;
   readonly isBoolean: boolean;
   readonly fate: "translated" | "without effect" | "refused";
-  /** The settings that it becomes, why it has no effect, or the way out. */
+  /** Depending on `fate`: the settings that the flag maps to, why it has no effect, or what to use instead. */
   readonly note: string;
 }
 

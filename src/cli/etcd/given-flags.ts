@@ -12,7 +12,7 @@ export interface FlagValue {
   readonly isOfFile?: true;
 }
 
-/** These say what the command does, and configure nothing. */
+/** The flags that select an action, such as printing the version, instead of configuring the server. */
 const actions = ["version", "help", "h", "print-config"];
 const msOfUnit: Readonly<Record<string, number>> = {
   ns: 1e-6,

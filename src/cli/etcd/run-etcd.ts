@@ -40,7 +40,7 @@ export async function runAsEtcd(
   };
   if (!asked.boolean("print-config"))
     return runWithLog(context, source, { join: undefined, endsWithStdin: false });
-  // A problem of the settings names its line, so they are printed in any case.
+  // Print the generated YAML even if it is invalid, because the error message refers to its line numbers.
   await readServerConfig(context, source).finally(() => context.stdout.write(yaml));
   return exitStatus.done;
 }

@@ -90,7 +90,7 @@ function peerRules(flags: GivenFlags, ca: string | undefined): object {
 }
 
 function ciphersOf(flags: GivenFlags, warn: Warn): string[] | undefined {
-  // Go has a second, shorter name for two suites. Those of TLS 1.3 cannot be chosen, there or here.
+  // Expand Go's short names of the two ChaCha20 suites. As in etcd, the suites of TLS 1.3 are not configurable.
   const given = flags.list("cipher-suites")?.map((name) => name.replace(/POLY1305$/, "$&_SHA256"));
   if (given === undefined) return undefined;
   const kept = [...new Set(given.filter((name) => cipherSuites.has(name)))];

@@ -76,7 +76,7 @@ function checkFates(flags: GivenFlags, hasData: boolean, warn: Warn): void {
 }
 
 function portSettings(flags: GivenFlags, warn: Warn): object {
-  /** 0 stands for the default. Playbooks give generous limits, which must not keep the server from starting. */
+  /** Clamps a flag's value to kvraft's range, so that a generous limit does not stop the server. 0 selects the default. */
   const within = (
     name: string,
     value: number | undefined,
@@ -149,7 +149,7 @@ function historyOf(flags: GivenFlags): object {
   const name = "auto-compaction-retention";
   const isByRevision = flags.word("auto-compaction-mode", { periodic: false, revision: true }) === true;
   const text = flags.text(name) ?? "0";
-  // A number counts hours or revisions. Where etcd wants revisions, it takes a duration for its nanoseconds.
+  // A bare number means hours, or revisions in that mode. In revision mode, etcd reads a duration as its nanoseconds.
   const kept = /^\d+$/.test(text)
     ? Number(text) * (isByRevision ? 1 : 3_600_000)
     : flags.durationMs(name)! * (isByRevision ? 1e6 : 1);

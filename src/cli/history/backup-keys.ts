@@ -21,7 +21,7 @@ export const backupFlags: readonly Flag[] = [
   ...storageFlags,
 ];
 
-/** The file is read synchronously, and signals and answers need turns of the event loop. */
+/** Yield to the event loop this often, in ms. The backup is read synchronously, which would block signals and replies. */
 const turnMs = 20;
 
 /** Returns undefined without --backup. Throws a UsageError. */
@@ -53,7 +53,7 @@ export async function withBackupKeys(
       return using;
     });
   } finally {
-    // After Ctrl-C, `use` may still be running, and wait for the answer to a write.
+    // After Ctrl-C, the callback `use` may still be running. Stop it, and give its last write time to finish.
     ended.abort();
     await endOf(using);
   }

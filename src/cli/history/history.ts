@@ -93,7 +93,7 @@ async function revisionOf(
 ): Promise<number> {
   const target = await targetAt(client, moment);
   try {
-    // Without a revision, this brings the server up to date, which `revisionBefore` needs.
+    // Read first, even for a time: a linearizable read makes the server catch up, which `revisionBefore` needs.
     const read = await presentRevisionOf(client, { ...range, ...("revision" in target && target) });
     return "revision" in target ? read : await client.revisionBefore(target.ageMs);
   } catch (error) {

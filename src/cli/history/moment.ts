@@ -10,11 +10,11 @@ export type GivenMoment =
   | { readonly ageMs: number }
   | { readonly timeMs: number };
 
-/** The clock of this machine may be behind that of the cluster. */
+/** A time may lie this many ms in the future, because the clock of this machine may be behind that of the cluster. */
 const aheadMsMax = 60_000;
 const example = "2026-11-25T08:00:00Z or 2026-11-25T09:00:00+01:00";
 
-/** The names that `date` prints for only one offset. BST, CDT, CST, IST and PST have several. */
+/** Maps time zone abbreviations to UTC offsets. BST, CDT, CST, IST and PST are left out, because they are ambiguous. */
 const offsets: ReadonlyMap<string, string> = new Map(
   Object.entries({
     "-10:00": "HST",

@@ -23,14 +23,14 @@ export const confirmationFlags: readonly Flag[] = [
 
 export interface TakeBack {
   readonly verbs: { readonly question: string; readonly would: string; readonly did: string };
-  /** Follows the number of keys, as in "from revision 9 to 7". */
+  /** The text after the number of keys in the question and in the report, such as "from revision 9 to 7". */
   readonly way: string;
-  /** Since when a key that is left alone has changed, as in "after the preview". */
+  /** Ends the message "left 2 keys that changed ...". Example: "after the preview". */
   readonly since: string;
-  /** What completes the work after a failure. */
+  /** The advice in an error message on how to finish the work after a partial failure. */
   readonly again: string;
   readonly prefix: Bytes | undefined;
-  /** Gives the same steps each time. */
+  /** Yields the change for each key. Every call yields the same steps. */
   steps(nowMs: number): AsyncIterable<RollbackStep>;
   json(summary: RollbackSummary, isDryRun: boolean): object;
 }

@@ -41,7 +41,7 @@ export async function withUndoHint(
   }
 }
 
-/** The command names the same servers, so it can be pasted. */
+/** Prints the `undo` command that reverts `revisions`. The command names the same servers, so it can be pasted. */
 function tellUndo(
   context: Context,
   settings: Settings,

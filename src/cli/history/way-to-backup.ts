@@ -1,6 +1,6 @@
 import { hasCode } from "../../client/kv-error.ts";
 
-/** Adds the way out to the error for a moment that the history has lost. */
+/** If `work` fails with `ErrCompacted`, adds to the error that a backup may still have the older keys. */
 export function namingBackups<Result>(work: Promise<Result>): Promise<Result> {
   return work.catch((error: unknown) => {
     if (hasCode(error, "ErrCompacted"))

@@ -3,7 +3,7 @@ import { concatBytes, fromUtf8, fromUtf8Strict, toUtf8 } from "../../lib/bytes.t
 import { KvraftError, messageOf } from "../../lib/error.ts";
 import { DamagedLine, type ImportEntry, type ImportedPut, type Reading } from "./reading.ts";
 
-/** Yields the entries that --from and --exclude leave. They have the prefix, and their errors name the line. */
+/** Yields the entries that --from and --exclude do not skip. Adds the prefix to their keys, and the line to their errors. */
 export async function* chosen(
   entries: AsyncIterable<ImportEntry>,
   reading: Reading,

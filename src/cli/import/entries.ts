@@ -21,7 +21,7 @@ const headBytes = 64 * 1024;
 /** The first carriage return lies in the quoted value of a variable, so it may be data. */
 const returnInQuotes = /^\w+='([^'\r]|'\\'')*\r/;
 
-/** The first bytes of files that people mistake for an export, and the way out. */
+/** The magic numbers of files that people mistake for an export, each with the advice for the error message. */
 const otherFiles: readonly [RegExp, string][] = [
   [/^(504b0304|d0cf11e0)/, "it is a spreadsheet or a ZIP archive; save it as CSV, or unpack it"],
   [/^(28b52ffd|fd377a58|425a683.314159)/, "only gzip is unpacked; unpack it into a pipe to kvraft import -"],
@@ -66,7 +66,7 @@ export async function entriesOf(
 /** Reads the head of the file. A code fence is removed, and lone carriage returns as line ends become line feeds. */
 async function plainInput(chunks: AsyncIterable<Bytes>, { from }: ReadingOptions): Promise<Peeked> {
   const input = new Peeked(chunks);
-  // Records from a slow pipe are stored as they come.
+  // Stop reading ahead at the first complete record, so that records from a slow pipe are stored as they arrive.
   const hasRecord = (head: Bytes) =>
     from === 1 && isRecord(fromUtf8(head.subarray(0, head.indexOf(0x0a) + 1)));
   await input.until((head) => head.length >= headBytes || hasRecord(head));
@@ -127,7 +127,7 @@ function isRecord(line: string): boolean {
   }
 }
 
-/** Whether the import begins in lines of records. What --from passes over may be damaged, and tells nothing. */
+/** Whether the input has one JSON record per line. Ignores the lines that --from skips, because they may be malformed. */
 function continuesInRecords(lines: readonly string[], { from, format = "kvraft" }: ReadingOptions): boolean {
   if (!["kvraft", "etcd", "consul"].includes(format)) return false;
   if (from === 1) return isRecord(lines[0]!);
@@ -148,7 +148,7 @@ function recognised(head: string, lines: readonly string[], name: string, option
   )
     return "json";
   if (options.hasHeader !== undefined || options.delimiter !== undefined) return "csv";
-  // Every text is a valid file of this format.
+  // Any text is a valid .properties file, so only the file name can select this format.
   if (named === "properties") return named;
   if (filled.length === 0) return "yaml";
   const fitting: Format[] = [];

@@ -3,7 +3,7 @@
 /** Takes a name without the prefix. A folder's name ends with a slash. */
 export type Exclusion = (name: string) => boolean;
 
-/** Version control, and the versions of a mounted ConfigMap or Secret, such as `..data`. No note names these. */
+/** Files that are skipped without a note: version control, and the internals of a mounted ConfigMap, such as `..data`. */
 const expected = /^(\.(git|hg|svn)$|\.\.)/;
 const litter = [
   /^\.(git(keep|ignore|attributes|modules)|keep|hgignore|editorconfig)$/,
@@ -35,7 +35,7 @@ export function exclusionOf(globs: readonly string[], prefix: string): Exclusion
     })
     .map((path) => new Bun.Glob(path));
   const matches = (name: string): boolean => patterns.some((pattern) => pattern.match(name));
-  // A folder that is left out is not read, so each key below it must count as excluded, too.
+  // An excluded directory is not read, so each key below it must count as excluded, too.
   return (name) =>
     matches(name) || name.matchAll(/\//g).some(({ index }) => matches(name.slice(0, index + 1)));
 }

@@ -22,7 +22,7 @@ export function namesFolder(path: string): boolean {
 /** What `folderPuts` has seen, as paths below the folder. */
 export interface FolderNotes {
   readonly litter: string[];
-  /** The files that were read, with links resolved. */
+  /** The paths of the files that were read, with symbolic links resolved. */
   readonly read: Set<string>;
 }
 
@@ -62,7 +62,7 @@ export function* folderPuts(
     throw unreadable(folder, "Kubernetes has updated it meanwhile; try again");
 }
 
-/** The kubelet changes all files of a mount at once, by turning this link. */
+/** Returns the version of a mounted ConfigMap or Secret: the target of `..data`, which the kubelet swaps on an update. */
 function mountedVersionOf(root: string): string | undefined {
   try {
     return readlinkSync(join(root, "..data"));

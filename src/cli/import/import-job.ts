@@ -91,7 +91,7 @@ export class ImportJob {
     try {
       yield* entries;
     } catch (error) {
-      // A reader may have held back entries between the last one and the damage.
+      // Store the entries before the malformed line. Resume right after the last entry: the reader may have buffered more.
       if (error instanceof DamagedLine) await this.#finish(Math.min(error.line, lastLine() + 1));
       throw error;
     }

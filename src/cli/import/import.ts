@@ -294,7 +294,7 @@ async function tellFailure(context: Context, job: ImportJob, from: number, error
   const isTold = error instanceof DamagedLine || error instanceof Interruption;
   if (!hasStored && !isTold) throw error;
   const stored = job.nextLine === from ? "" : `the lines before line ${job.nextLine} are stored; `;
-  // A whole JSON document may be one line.
+  // The note for a failure within the first line. Keys may be stored even then, as a whole JSON document can be one line.
   const atStart = hasStored ? "\nkvraft: some keys are stored; the import can be repeated" : "";
   tellError(
     context,

@@ -21,7 +21,7 @@ import {
 
 /** Up to this length, a value cannot take much memory, and is parsed at once. */
 const shortBytesMax = 256 * 1024;
-/** An object that shows no sign of a record within these limits has a member for each key. */
+/** How far the reader looks into a JSON object to see if it is a record. If not, each of its members becomes a key. */
 const [aheadMembersMax, aheadBytesMax] = [2_000, 32 * 1024 * 1024];
 const etcdMembers = ["header", "kvs", "more", "count"];
 
@@ -112,7 +112,7 @@ async function shapeOf(window: JsonWindow, { options: { format, isNested } }: Re
   throw new DamagedLine(window.line, `${problem}; ${ways} to store each member as a key`);
 }
 
-/** Whether this member is the header or the records of etcd. Only the first record is read. */
+/** Whether this JSON member is the `header` or the `kvs` of etcdctl's output. Only the first item of `kvs` is read. */
 async function isOfEtcd(window: JsonWindow, name: string, offset: number): Promise<boolean> {
   if (name !== "header" && (name !== "kvs" || window.at(offset) !== "[")) return false;
   const start = name === "kvs" ? await window.afterBlanks(offset + 1) : offset;
@@ -156,7 +156,7 @@ async function* keys(window: JsonWindow, reading: Reading): AsyncGenerator<Impor
   reading.format ??= "json";
   for await (const { name, line } of members(window)) {
     const text = window.take(await window.afterValue(0));
-    // Only the comma shows that the value is whole.
+    // Require the comma or the closing brace before using the value, which may otherwise be truncated.
     await takeComma(window, "}");
     if (reading.options.isNested) {
       if (line >= reading.options.from)

@@ -12,7 +12,7 @@ const lineFeed = 0x0a;
  */
 export class JsonWindow {
   readonly #source: AsyncIterator<Bytes>;
-  /** Has `bytes` at its end. Undefined once something was taken, so that taken bytes are not kept. */
+  /** The buffer that ends with `bytes`. It is dropped when input is consumed, so that consumed bytes are not kept. */
   #buffer: GrowingBytes | undefined;
   bytes: Bytes = emptyBytes;
   /** The line of the first byte. */
@@ -64,7 +64,9 @@ export class JsonWindow {
     yield* { [Symbol.asyncIterator]: () => this.#source };
   }
 
-  /** Reads much at once for a long value, because each call is followed by a new search from its start. */
+  /**
+   * Reads more input. The amount grows with the buffer, because each call makes the caller scan the value from its start.
+   */
   async #readMore(): Promise<boolean> {
     const before = this.bytes.length;
     if (this.#buffer === undefined) {

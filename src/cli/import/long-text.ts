@@ -1,10 +1,12 @@
 import { tooLarge } from "../../client/request-size.ts";
 
-/** This leaves room for the escapes and the indentation of the largest value. */
+/** The maximum length of a collected text. It fits the largest value together with its escapes and indentation. */
 export const textLengthMax = 64 * 1024 * 1024;
 const loosePiecesMax = 4096;
 
-/** Collects a text from millions of pieces, of which `+=` would keep each as an object. Too much is only counted. */
+/**
+ * Joins a text from millions of pieces, of which `+=` would keep each as an object. Above `textLengthMax`, it only counts.
+ */
 export class LongText {
   readonly #blocks: string[] = [];
   #pieces: string[] = [];
@@ -17,7 +19,7 @@ export class LongText {
     this.#pieces = [];
   }
 
-  /** Throws ErrTooLarge if it has not been kept. */
+  /** Returns the whole text. Throws ErrTooLarge if it is longer than `textLengthMax`. */
   text(): string {
     if (this.length > textLengthMax) throw tooLarge("The value");
     return this.#blocks.concat(this.#pieces).join("");

@@ -11,7 +11,7 @@ interface Leaf {
   readonly stored: string | Bytes;
   /** False for a number, a boolean, null, a list and an empty mapping. */
   readonly isText: boolean;
-  /** What an export will change, if only the reader of the format can know it. */
+  /** A warning that an export will write this value differently. Set if only the format's reader can detect that. */
   readonly change?: string | undefined;
 }
 
@@ -57,7 +57,7 @@ export const openJson: Opener<Bytes> = (json) => {
   return members;
 };
 
-/** Values have no types, so `export --nested` goes by their text. */
+/** Returns a warning if `export --nested` will write this leaf differently. Stored values have no types, so it guesses. */
 function changeOf(names: readonly string[], { stored, isText }: Leaf): string | undefined {
   if (names.some((name) => name.includes("/")))
     return "has a / in a name, and will be exported one level deeper";

@@ -15,7 +15,7 @@ export const formats = [
 ] as const;
 export type Format = (typeof formats)[number];
 
-/** What the flags say about a file. Whatever is missing must follow from the content. */
+/** What the flags say about the input file. Options that are not given are detected from its content. */
 export interface ReadingOptions {
   readonly format?: Format | undefined;
   readonly hasHeader?: boolean | undefined;
@@ -43,9 +43,9 @@ export interface ImportedPut {
 
 /** One key of a file. It is decoded on demand, so that --from passes over a damaged one. */
 export interface ImportEntry {
-  /** The line on which it begins. */
+  /** The number of the input line on which the entry begins. */
   readonly line: number;
-  /** About how long its text is. */
+  /** The approximate size of the entry's text, in bytes. */
   readonly bytes: number;
   read(): ImportedPut;
 }
@@ -71,14 +71,14 @@ export class Reading {
     this.format = options.format;
   }
 
-  /** Each text is told once, so it must not quote the file. */
+  /** Records a warning. Equal texts are counted and printed once, so `text` must not quote the file. */
   warn(line: number, text: string): void {
     const warning = this.#warnings.get(text) ?? { line, count: 0 };
     warning.count++;
     this.#warnings.set(text, warning);
   }
 
-  /** For a text that names a key. Beyond a limit, such warnings are only counted. */
+  /** Records a warning that names a key. Above `leafWarningsMax`, such warnings are only counted. */
   warnOfLeaf(line: number, text: string): void {
     const isTold = this.#warnings.size < leafWarningsMax;
     this.warn(line, isTold ? text : "further leaves will be exported with another type or shape");

@@ -58,8 +58,8 @@ export function originOf(fields: Fields): { format: "etcd" | "consul"; isExact: 
 }
 
 /**
- * Reads a record of kvraft, etcd or Consul. Where its fields leave doubt, only `isLine` reads it as kvraft's, because
- * kvraft's lines may have any other fields. `textOf` gives the JSON text of a field that is no string.
+ * Converts a JSON record of kvraft, etcd or Consul into a put. An ambiguous record counts as kvraft's only with `isLine`
+ * (one record per line), where any extra fields are allowed. `textOf` gives the JSON text of a field that is no string.
  */
 export function putOfAny(
   fields: Fields,

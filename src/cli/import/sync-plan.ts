@@ -100,7 +100,7 @@ export async function applySync(client: Client, plan: SyncPlan): Promise<number 
     return isTrue ? revision : undefined;
   } catch (error) {
     if (!(error instanceof KVError)) throw error;
-    // The answer was lost, and the servers have kept only the branch.
+    // The reply was lost, and the retry got `ErrResultGone`. That error still says whether the conditions were true.
     if (error.isTrue !== undefined) return error.isTrue ? error.revision : undefined;
     throw hasCode(error, "ErrTooMuch") || hasCode(error, "ErrTooLarge") ? tooLarge(error.message) : error;
   }

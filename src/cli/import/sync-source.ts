@@ -17,7 +17,7 @@ import { wantedKeys } from "./sync-plan.ts";
 export interface SyncSource {
   /** The keys have the prefix. */
   readonly wanted: readonly ImportedPut[];
-  /** Present keys that it matches stay as they are. */
+  /** Matches the keys in the cluster that the sync must neither change nor delete. */
   readonly isExcluded: Exclusion;
   /** The format of a file, unless --format has named it. */
   readonly guessedFormat?: Format | undefined;
@@ -93,7 +93,7 @@ export async function fileSource(
   return { wanted, isExcluded: forPresentKeys(isLeftOut, options), guessedFormat };
 }
 
-/** With --strip-prefix, a key of the source is also left out by its whole name. */
+/** Returns the exclusion for the keys in the cluster. With --strip-prefix, it also tests a key's name with the prefix. */
 function forPresentKeys(isLeftOut: Exclusion, { prefix, hasPrefix }: SyncOptions): Exclusion {
   return hasPrefix ? (name) => isLeftOut(name) || isLeftOut(fromUtf8(prefix) + name) : isLeftOut;
 }
@@ -106,7 +106,7 @@ export function cannotSync(problem: string): KvraftError {
   return new KvraftError("INVALID_ARGUMENT", `Cannot sync: ${problem}`);
 }
 
-/** What a file may hold besides the format of its ending. */
+/** For the format that a file's extension suggests, the other formats that such a file may contain. */
 const relatedFormats: Partial<Record<Format, readonly Format[]>> = {
   json: ["kvraft", "etcd", "consul"],
   yaml: ["json", "etcd", "consul"],

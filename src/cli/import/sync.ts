@@ -55,7 +55,7 @@ async function checkPrefix(client: Client, prefix: Bytes): Promise<void> {
   );
 }
 
-/** An export has whole keys. A sync would move each of them one folder down. */
+/** Throws if the source's keys already include the prefix, as those of an export do. The sync would add it a second time. */
 function checkPrefixIsNotDoubled(prefix: Bytes, { wanted }: SyncSource, plan: SyncPlan): void {
   const names = wanted.map(({ key }) => key.subarray(prefix.length));
   const deleted = new Set(

@@ -13,7 +13,7 @@ import { textLines } from "./text-lines.ts";
 
 /** The parser needs about a kilobyte for each word. So it gets the file in pieces of whole top-level members. */
 const pieceLengthMin = 64 * 1024;
-/** The most words and marks of a piece that cannot be cut. */
+/** The maximum number of YAML tokens in a piece of the file that cannot be split further. It bounds the parser's memory. */
 const piecePartsMax = 1_000_000;
 
 export async function* yamlEntries(
@@ -67,13 +67,15 @@ class PieceParser {
   readonly #reading: Reading;
   /** The values with an anchor, by its name. An alias may lie in a later piece. */
   readonly #anchored = new Map<string, { value: unknown; size: number }>();
-  /** Hashes of this document's top-level keys, which `<<` must not overwrite. A name would keep its piece in memory. */
+  /**
+   * The top-level keys of this document, which `<<` must not overwrite. Hashed, as a substring would keep its source alive.
+   */
   readonly #taken = new Set<number>();
   /** About how many bytes the values have, with each alias counted in full. */
   #size = 0;
   /** The line of the top-level member that is being converted. */
   #line = 0;
-  /** A document in brackets needs no indentation, so its lines tell nothing. */
+  /** Whether the file may be split at unindented lines. False for flow style (brackets), where indentation means nothing. */
   canCut = true;
 
   constructor(yaml: typeof Yaml, reading: Reading) {

@@ -13,9 +13,9 @@ import { withClient } from "../with-client.ts";
 import { isYes } from "./delete.ts";
 import { EditedFile } from "./editor.ts";
 
-/** Somebody may write the same value again and again, to renew its time to live. */
+/** How often `edit` tries to store the value. Another client may keep rewriting the old value, to renew its TTL. */
 const storeAttemptsMax = 5;
-/** No person is done with an editor in less time. */
+/** An editor that exits within this many ms has probably not waited for the user. */
 const editMsMin = 500;
 
 export const editCommand: Command = {
@@ -155,7 +155,7 @@ function contentOf(value: Bytes, encoding: Encoding): Bytes {
   );
 }
 
-/** Editors choose their colours by the ending. No other part of the key may reach the path. */
+/** Returns the name of the temporary file. Only the key's extension is used, which selects the editor's highlighting. */
 function fileNameOf(key: Bytes, value: Bytes): string {
   const ending = /\.[a-z]{1,10}$/i.exec(fromUtf8(key))?.[0];
   return `value${isDocument(value) ? ".json" : (ending ?? ".txt")}`;
@@ -169,7 +169,7 @@ function withoutAdditions(saved: Bytes, old: Bytes): Bytes {
   return value.subarray(0, value.at(-2) === 0x0d && old.at(-1) !== 0x0d ? -2 : -1);
 }
 
-/** Also true if the file is gone, because nothing can be lost then. */
+/** Whether the edited file holds exactly `content`. Also true if the file is gone, because no edit can be lost then. */
 function hasContent(file: EditedFile, content: Bytes): boolean {
   try {
     return equalBytes(file.read() ?? content, content);
@@ -184,7 +184,7 @@ function warningOf(old: Bytes, value: Bytes): string | undefined {
   return isDocument(old) && !isJson(value) ? "the JSON is not valid any more" : undefined;
 }
 
-/** A number is JSON, too, but may well become a word. */
+/** Whether the value is a JSON object or array. A bare number is JSON too, but the user may well replace it with text. */
 function isDocument(value: Bytes): boolean {
   return /^\s*[[{]/.test(fromUtf8(value.subarray(0, 1024))) && isJson(value);
 }

@@ -48,7 +48,7 @@ export class EditedFile {
   }
 }
 
-/** The prompt must not read the editor's keys, and Ctrl-C is the editor's. Returns the function that ends this. */
+/** Gives the terminal to the editor: pauses the REPL's input, and ignores Ctrl-C. Returns a function that undoes this. */
 function lendTerminal(): () => void {
   const { stdin } = process;
   const isPrompt = stdin.isRaw;

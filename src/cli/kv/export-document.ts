@@ -10,7 +10,7 @@ import type { ExportFormat } from "./export-formats.ts";
 
 export interface DocumentLayout {
   readonly format: ExportFormat;
-  /** So many bytes are left out at the start of each key. */
+  /** The number of bytes that are removed from the start of each key. */
   readonly strippedBytes: number;
   readonly names: "keys" | "variables" | "nested";
 }
@@ -110,7 +110,7 @@ function sameNames(): ClashFinder {
   };
 }
 
-/** Other keys may lie between `a` and `a/b`, but all of them begin with `a`. */
+/** Returns a check for a key that is also the prefix of others, as `a` is of `a/b`. Keys between the two begin with `a`. */
 function keysAsFolders(): ClashFinder {
   let starts: { name: string; key: string }[] = [];
   return (name, key) => {

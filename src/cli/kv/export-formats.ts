@@ -3,7 +3,7 @@ import { type Bytes, fromUtf8Strict } from "../../lib/bytes.ts";
 import { jsonText } from "../output/output.ts";
 
 export interface ExportFormat {
-  /** Says why the format cannot hold a key with its value. It quotes no value, which may be secret. */
+  /** Returns why the format cannot hold this key or value, if so. The text never quotes the value, which may be secret. */
   problemOf(key: string, value: Bytes): string | undefined;
   /** Says why a reader may get something else from a value than its user expects. */
   warningsOf?(value: Bytes): readonly string[];

@@ -122,7 +122,7 @@ export const exportCommand: Command = {
   },
 };
 
-/** Each loop gives the same records. */
+/** The records to export. They can be iterated several times, with the same result. */
 type Records = AsyncIterable<KeyRecord & { readonly key: Bytes }>;
 
 /** The format is undefined for kvraft's own lines. */

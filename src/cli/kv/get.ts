@@ -138,7 +138,7 @@ function fieldsOf(call: Call, key: Bytes, record: PrintedRecord): object {
   const fields = recordFields(key, record, call.settings);
   const decoded = decodedTreeOf(call, record.value);
   if (decoded === undefined) return fields;
-  // The bytes would give a Secret away.
+  // Omit the raw value beside the decoded one, because it would reveal the content of a Kubernetes Secret.
   return {
     ...Object.fromEntries(Object.entries(fields).filter(([name]) => !name.startsWith("value"))),
     decoded,

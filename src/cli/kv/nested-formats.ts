@@ -59,7 +59,7 @@ function pathOf(key: string, previous = ""): { names: string[]; shared: number }
   return { names, shared: names.findIndex((name, at) => at === names.length - 1 || name !== folders[at]) };
 }
 
-/** Closes the objects around a key, except for the outer `kept`. */
+/** Returns the closing braces of the JSON objects around `key`, except for the outermost `kept` ones. */
 function closing(key: string, kept: number): string {
   const braces = key.split("/").map((_, at) => `\n${indent(at)}}`);
   return braces.slice(kept).reverse().join("");

@@ -8,7 +8,7 @@ import { encodeText, jsonField, jsonText } from "../output/output.ts";
 
 export const longFlag: Flag = { name: "long", summary: "also print the time and the user of each change" };
 
-/** Adds the two fields of --long. The time is one that --to and --since take. */
+/** Adds the time and the user of a change, for --long. The time is in a form that --to and --since accept. */
 export function writeOrigin(lines: LineWriter, { timeMs, user = "-" }: ChangeOrigin): void {
   lines.text(timeMs === undefined ? "-" : new Date(timeMs).toISOString());
   lines.field(toUtf8(user));

@@ -48,8 +48,8 @@ export function statusIfTooOld(context: Context, error: unknown): number {
 type Wanted = GivenRange & { readonly revision?: number };
 
 /**
- * Runs a command that reads a range. With --stale, it first chooses the revision and tells its age, so that the age comes
- * before the output and holds for all of it.
+ * Runs a command that reads a range. With --stale, it first fixes the revision and prints how old that may be, so that this
+ * note comes before the output and applies to all of it.
  */
 export function withRange<Options extends Wanted>(
   context: Context,

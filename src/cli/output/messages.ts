@@ -30,7 +30,7 @@ export function stderrFor(format: Settings["format"], stderr: Output): Output {
 export function tellError(context: WithStderr, error: unknown, more = ""): void {
   const isBrief = error instanceof UsageError && context.stderr.plain !== undefined;
   const given = reportedCodeOf(error) ?? (error instanceof Interruption ? "Interrupted" : "Bug");
-  // A script waits for its servers, where a person is told at once. Both get the same code.
+  // A timeout without any connection gets the code `Unreachable`, so a script that waited gets the same code as a person.
   const code = given === "Deadline" && context.hasReachedServer?.() === false ? "Unreachable" : given;
   tellProblem(context, code, (isBrief ? error.problem : describeError(error)) + more, failedOutcomeOf(error));
 }

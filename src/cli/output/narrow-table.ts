@@ -12,7 +12,7 @@ export interface Column<Row> {
    * separate line.
    */
   readonly isLong?: true;
-  /** Whether the column may reach beyond the width. It comes and goes with its values, which must not move the others. */
+  /** Whether the column is ignored when the table's width is measured. So its presence does not change the layout. */
   readonly mayOverhang?: true;
   cell(row: Row): string | number | undefined;
 }

@@ -98,8 +98,8 @@ async function keysFrom(
   if (first.word === last.word) return [first.isFolder ? first.word : `${first.word} `];
   const common = commonStart(first.name, last.name);
   if (common.length > typed.length) return [openWord(common)];
-  // readline inserts what all candidates share. So the last match is among them, and so is the typed word if they share half
-  // an escape or half a character.
+  // readline inserts the common prefix of all candidates. To keep that prefix right, include the last match, and also the
+  // typed word if the candidates share half an escape or half a character.
   const words = [...(await read(choicesMax - 1, false)), last].map(({ word }) => word);
   const sharesMore = last.word.startsWith(first.word.slice(0, typedWord.length + 1));
   return [...new Set(sharesMore ? [typedWord, ...words] : words)];

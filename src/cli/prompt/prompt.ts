@@ -41,7 +41,7 @@ class Prompt {
    * The prompt's text before `>>`. It names a reachable server and the leader. Empty until the first status request ends.
    */
   #label = "";
-  /** The servers' setting, for Tab. Undefined until one has told it. */
+  /** The servers' setting `keySeparators`, for Tab completion. Undefined until a server has reported it. */
   #keySeparators: string | undefined;
   #isLooking = false;
   /**

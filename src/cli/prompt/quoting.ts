@@ -33,7 +33,7 @@ const byteByEscape = new Map([
   [0x61, 0x07], // a
 ]);
 
-/** Each word takes far more memory than its bytes. */
+/** The maximum number of words in a line. Each word takes far more memory than its bytes. */
 const wordsMax = 100_000;
 
 /** A word without quotes is a view of `line`. Without `hasComments`, a # is an ordinary byte. */
@@ -41,7 +41,7 @@ export function splitWords(line: Bytes, hasComments = true): Split {
   const words: Bytes[] = [];
   let unquoted: Unquoted | undefined;
   let at = 0;
-  // Looking again inside what was no JSON would take quadratic time.
+  // Words before this offset are not tested for JSON again after a failed test, which would take quadratic time.
   let noJsonBefore = 0;
   for (;;) {
     while (at < line.length && isBlank(line[at]!)) at++;
@@ -90,7 +90,7 @@ const brokenJson = "found no valid JSON that ends on this line; write single quo
 const parsedBytesMax = 1024 * 1024;
 
 function isJsonWord(text: Bytes, wordsBefore: number): boolean {
-  // `put [ ]` has a key and a value.
+  // In `put [ ]`, the brackets are a key and a value, and not one JSON array.
   if (wordsBefore < 2 && !text.includes(doubleQuote)) return false;
   try {
     return text.length > parsedBytesMax || JSON.parse(fromUtf8(text)) !== undefined;

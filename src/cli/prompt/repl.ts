@@ -54,7 +54,7 @@ export const replCommand: Command = {
   },
 };
 
-/** Whether a line near the start of a file begins with a command, and none with the setting `servers`. */
+/** Whether the file looks like a REPL script: a line near its start begins with a command, and none with `servers:`. */
 async function isScript(context: Context, path: string, groups: readonly CommandGroup[]): Promise<boolean> {
   const [head = emptyBytes] = context.openFile(path)?.chunks ?? [];
   const text = fromUtf8(await plainContent(head).catch(() => emptyBytes));

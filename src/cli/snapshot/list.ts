@@ -87,7 +87,7 @@ function forkOf({ timeMs, ...rest }: ForkSide) {
   return { ...rest, time: new Date(timeMs).toISOString() };
 }
 
-/** Spans get no lines of their own, because scripts take each line for a backup. */
+/** Attaches the spans and forks of continuous backups to the rows of `files`. Scripts expect one line for each backup. */
 function withChanges(
   files: readonly ReturnType<typeof fileOf>[],
   spans: readonly ReturnType<typeof spanOf>[],

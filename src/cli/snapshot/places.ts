@@ -33,7 +33,7 @@ export const storageFlags: readonly Flag[] = [backupKeyFlag, ...s3Flags];
 export interface StorageAccess extends S3Service {
   readonly keyFile?: string | undefined;
   readonly kmsKey?: string | undefined;
-  /** Returns the user's whole command with another file in the place's stead. */
+  /** Returns the user's command line with `address` as the backup, to suggest it in a message. */
   readonly commandFor?: (address: string) => string;
 }
 
@@ -96,7 +96,7 @@ export async function withStorage<T>(
     else line.show(() => `copying: ${percentOf(progress)}`);
   });
   try {
-    // Only an orderly exit removes the temporary copies.
+    // S3 and encrypted storage use temporary copies. Catch Ctrl-C for them, so that the copies are removed.
     return await (storage.folder === undefined || keys !== undefined
       ? untilInterrupted(context, () => use(storage))
       : use(storage));
@@ -150,7 +150,7 @@ export async function withBackupFile<T>(
   return withStorage(context, place, access, async (storage) => {
     if (name !== undefined) {
       const full = parseBackupName(name);
-      // A file can be used where its folder cannot be listed.
+      // Mention later incremental backups. Ignore a failed listing: the file itself may still be readable.
       if (full)
         tellLaterChanges(context, chainsOf(await storage.list(chainPrefix(full)).catch(() => [])), name);
       return storage.withFile(name, (path) => use(path === storage.addressOf(name) ? given : path, given));
@@ -168,7 +168,7 @@ export async function withBackupFile<T>(
   });
 }
 
-/** Names the backups that take no part in a choice. */
+/** Prints a note for each backup that cannot be chosen, because it is in cold storage or its key is missing. */
 export function tellUnread(context: Context, storage: BackupStorage, backups: readonly ListedBackup[]): void {
   for (const { name, isArchived } of backups.filter((each) => each.isArchived || each.keyMissing))
     context.stderr.write(
@@ -181,7 +181,7 @@ function tellLaterChanges(context: Context, chains: readonly Chain[], name: stri
   const own = chains.find((chain) => chain.name === name);
   if (own === undefined) return;
   const end = furthestOf(chains.map(endOfChain))!;
-  // Every chain has a first increment. Changes of users and leases make further ones, but no revision.
+  // Look for a later revision, or for a second incremental backup: changes of users and leases make no revision.
   if (end.revision > own.full.revision || own.path.length > 1)
     context.stderr.write(`later changes exist, up to ${describeMoment(end)}; --to latest includes them\n`);
 }

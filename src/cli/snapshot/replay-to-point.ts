@@ -18,20 +18,20 @@ interface ReplayRequest {
   readonly place: string;
   readonly access: StorageAccess;
   readonly point: RestorePoint;
-  /** It takes the new backup, and temporary files. */
+  /** The directory for the new backup and for temporary files. */
   readonly folder: string;
   readonly signal: AbortSignal;
 }
 
 type Choose = (point: RestorePoint) => Promise<Chosen>;
 
-/** The field `point` in JSON. */
+/** The result of a point-in-time recovery. JSON output has it as the field `point`. */
 export interface ReplayReport {
   readonly revision: number;
   readonly time: string;
   readonly increments: number;
   readonly expiredKeys: number;
-  /** The `--to` that gives the same backup on another machine. */
+  /** The value of `--to` that reproduces this backup on another machine. */
   readonly to: string;
 }
 
@@ -96,7 +96,10 @@ async function readIncrements(
   }
 }
 
-/** Returns the revision of a replay, or its point where the revision would mean other users or another chain. */
+/**
+ * Returns a `--to` value that repeats this replay: its revision, or its time if the revision would select other users or
+ * another backup chain.
+ */
 async function repeatablePoint(
   replay: ChainReplay,
   { timeMs }: RestorePoint,

@@ -119,7 +119,7 @@ async function readConfig(
   path: string | undefined,
   dataDir: string | undefined,
 ): Promise<ServerConfig> {
-  // These variables also serve the commands themselves, and then the server need not have the setting `backup`.
+  // Ignore these variables as server settings: the command reads them too, and the server may have no section `backup`.
   const {
     KVRAFT_BACKUP_KEYFILE: _keyFile,
     KVRAFT_BACKUP_KMSKEY: _kmsKey,

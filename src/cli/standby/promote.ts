@@ -101,7 +101,7 @@ async function promote(context: Context, call: Call, client: Client): Promise<nu
   return exitStatus.done;
 }
 
-/** The servers check the same. This spares the operator a question whose answer changes nothing. */
+/** Throws if the promotion would be refused. The servers check this too, but only after the operator has confirmed it. */
 function checkPossible(
   { role, obstacle, isPromoting, isOtherRunning }: PromotionPlan,
   isForced: boolean,

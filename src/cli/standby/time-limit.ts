@@ -1,7 +1,7 @@
 import type { CallOptions } from "../../client/kv-client.ts";
 import type { Settings } from "../context.ts";
 
-/** The calls of a standby have longer limits than their client, unless --timeout is given. */
+/** Returns the options for a standby call: --timeout if it is given. Otherwise the call keeps its own, longer default. */
 export function limitOf({ timeoutMs }: Settings): CallOptions {
   return timeoutMs === undefined ? {} : { timeoutMs };
 }

@@ -12,7 +12,7 @@ export function backupLines(nodes: readonly NodeStatus[]): string[] {
   const { to, everyMs } = known ?? all[0]!;
   const age =
     known === undefined ? "none yet" : `${roundedAge(known.ageMs)} ago${isOverdue(known) ? ", overdue" : ""}`;
-  // The backup member's copy of what all members know is the most recent.
+  // Prefer the backup member's report of the cluster-wide backup state, because it is the most recent.
   const shared = all.find(({ saver }) => saver !== undefined) ?? all.find(({ gaps }) => gaps !== undefined);
   return [
     `last backup: ${age} (every ${formatDuration(everyMs)} to ${to}${shared?.encryptedWith ? ", encrypted" : ""})`,

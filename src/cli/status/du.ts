@@ -82,7 +82,7 @@ function textOf(usage: Usage, prefixBytes: number, encoding: Encoding, rowsMax: 
   ].join("\n");
 }
 
-/** Returns the space that is in none of the rows. Those of the first level include the deeper ones. */
+/** Returns the space that none of the prefixes in `rows` covers. First-level prefixes already include the deeper ones. */
 function restOf(total: Space, rows: Usage["prefixes"], prefixBytes: number): Space {
   const firstLevel = rows.filter(
     ({ prefix }) => prefix.indexOf(prefix.at(-1)!, Math.max(1, prefixBytes)) === prefix.length - 1,

@@ -143,7 +143,7 @@ export function statusTable(nodes: readonly NodeStatus[], hasLegend: boolean): s
   ];
   const cluster = judgeCluster(nodes);
   const members = nodes.map((node) => judgeMember(node, cluster));
-  // `backupLines` has the conditions of the backups.
+  // Leave out the conditions about backups, because `backupLines` prints them.
   const isListed = ({ code }: HealthCondition): boolean => ruleFor(code).topic !== "backup";
   const shared = cluster.shared.filter(isListed);
   const remedies = [...members.flatMap(({ own }) => own.filter(isListed)), ...shared].map(

@@ -31,8 +31,8 @@ export function topLines({ activity, nodes, by, encoding }: TopView, rowsMax: nu
     client: clients.map((row) => ({ ...row, name: senderText(row) })),
   };
   const tables = (by === undefined ? topTables : [by]).flatMap((table) => {
-    // A few huge lists can be the cause as well as many small requests. Time counts double, so that the client that takes
-    // most of it stands above one that has nearly all operations.
+    // A row's share of the operations or of the bytes, whichever is larger. For a client, twice its share of the server time
+    // counts too, so that one with a few huge lists ranks above one that has nearly all operations.
     const shareOf = (row: LoadRates): number =>
       Math.max(
         operationsOf(row) / (operationsOf(total) || 1),

@@ -54,7 +54,7 @@ export const topCommand: Command = {
   },
 };
 
-/** At most 20 keys can have a twentieth of the operations, and 20 more a twentieth of the bytes. */
+/** The maximum number of rows in each table of `kvraft top`. With --by, there is only one table, so it gets more. */
 const rowsMaxOf = ({ by }: TopView): number => (by === undefined ? 10 : 100);
 
 function jsonOf({ activity, by, encoding }: TopView): object {

@@ -103,7 +103,7 @@ class TextReader {
       if (parsed.kind !== "call") throw this.#source.error(line, "found no statement");
       const call = { ...parsed.call, settings: { ...this.#settings } };
       this.#add(parsed.command, call, line);
-      // In a shell, `kvraft put KEY @FILE` reads the file.
+      // Detect `put KEY @FILE`: as a shell command it reads the file, but a transaction does not.
       if (
         parsed.command.name === "put" &&
         call.positionals[1]!.startsWith("@") &&

@@ -1,7 +1,7 @@
 import type { Clock, Timer } from "../../env/clock.ts";
 import { Backoff } from "../../env/tasks/backoff.ts";
 
-/** Under steady writes, a run waits at most this many times as long as for a burst to settle. */
+/** The command normally runs once changes pause for --settle. If they never pause, it runs after this many such periods. */
 const settlesMax = 10;
 const [retryMsMin, retryMsMax] = [1_000, 60_000];
 
@@ -13,7 +13,7 @@ export class ChangeRuns {
   readonly #clock: Clock;
   readonly #settleMs: number;
   readonly #run: () => Promise<boolean>;
-  /** When the first and the last of the changes came that no run has seen. */
+  /** The times of the first and the last change since the command was last started. Undefined if there is none. */
   #burst: { readonly firstMs: number; readonly lastMs: number } | undefined;
   #state: "new" | "idle" | "running" | "stopped" = "new";
   readonly #backoff = new Backoff(retryMsMin, retryMsMax);

@@ -16,7 +16,7 @@ export async function runOnChange(
   const clock = new BunClock();
   const ended = Promise.withResolvers<number>();
   let revision = 0;
-  /** The sum of the hashes of all records in the range. It tells whether the cluster was set back in an outage. */
+  /** The sum of the hashes of all records in the range. It detects that the cluster was reverted during an outage. */
   let digest = 0n;
   let wasCutOff = false;
   const runs = new ChangeRuns(clock, settleMs, async () => {
@@ -25,7 +25,7 @@ export async function runOnChange(
     return result === "succeeded";
   });
   const follower: RangeFollower = {
-    // The command reads the keys itself. After a gap nobody knows whether they have changed, so it runs.
+    // Runs the command at the start, and after the watch has missed events, because the keys may have changed then.
     async load(range) {
       const scan = client.scan(range);
       digest = await digestOf(scan);

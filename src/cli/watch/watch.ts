@@ -126,7 +126,7 @@ export const watchCommand: Command = {
   },
 };
 
-/** Returns undefined without --on-change. */
+/** Returns the value of --settle in ms, or undefined without --on-change. Throws a UsageError for conflicting flags. */
 function settleMsOf({ flags }: Call): number | undefined {
   if (!flags.has("on-change")) {
     if (flags.has("settle"))

@@ -9,7 +9,7 @@ import { shown } from "./given-options.ts";
 interface Trap {
   /** Names that other clients use, in lower case and without `_` and `-`. */
   readonly foreign: RegExp;
-  /** Options whose misspellings are traps, too. */
+  /** kvraft's own option names for this purpose. A misspelling of one of them also throws. */
   readonly own: readonly string[];
   readonly advice: string;
   /** If true, the name is a trap only with the value `true`. */
@@ -46,7 +46,7 @@ const conditions = [
   trap(/^(nx|xx|gt|lt|cas|condition|versionstamp|modrevision|prev(exist|value|index))$/, [], conditionAdvice),
   trap(/^(if|onlyif|unless|expected)/, [], conditionAdvice),
 ];
-/** No trap in a change of a batch, which a program may have made from a watch event. */
+/** Refuses the option `revision` on a write. A batch's changes may have it, because they can come from watch events. */
 const ifRevision = trap(/^revision$/, [], conditionAdvice);
 const rangeNames = new RegExp(
   "^(gte?|lte?|from|to|min|max|begin|stop|after|before|match|pattern|glob|range|cursor|offset|skip|keys?|startswith" +

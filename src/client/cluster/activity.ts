@@ -26,9 +26,9 @@ export interface Activity {
   readonly leases: number | undefined;
   /** A prefix ends with `/`, and includes the longer ones. The empty one stands for keys and ranges without a prefix. */
   readonly prefixes: readonly (LoadRates & { readonly prefix: Uint8Array; readonly prefixText: string })[];
-  /** Divides the empty item of `prefixes` by the servers' other `keySeparators`, as in `session:`. */
+  /** The load of keys without a `/`, by prefixes that end with another of the servers' `keySeparators`, as in `session:`. */
   readonly otherPrefixes: Activity["prefixes"];
-  /** With `isCut`, the item stands for all keys that begin with these 256 bytes. */
+  /** The busiest keys. With `isCut`, `key` is truncated to 256 bytes, and stands for all keys that begin with them. */
   readonly keys: readonly (LoadRates & {
     readonly key: Uint8Array;
     readonly keyText: string;
@@ -44,7 +44,7 @@ export interface Activity {
   })[];
 }
 
-/** The server itself waits a second for the other members. */
+/** The timeout of one attempt, in ms. It allows for the second that the server itself waits for the other members. */
 const attemptMs = 3_000;
 const action = "ask for the activity";
 

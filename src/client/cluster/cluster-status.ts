@@ -13,7 +13,7 @@ import { KVError } from "../kv-error.ts";
 
 const action = "ask for the status";
 
-/** Asks every known server for its status. Other calls than `status` do something first, and then give the same answer. */
+/** Sends `call` to every known server, and returns their status. Calls such as `scrub` also reply with a status. */
 export async function statusOfAll<Request>(
   core: ClientCore,
   call: AdminCall<Request, string>,

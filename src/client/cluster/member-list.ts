@@ -11,7 +11,7 @@ export interface MemberList {
   readonly members: readonly MemberStatus[];
   /** The nodes that were most recently removed from the cluster, with their last addresses. */
   readonly removed: readonly RemovedNode[];
-  /** Absent if there are none. */
+  /** The members that were added, but whose servers have not joined yet. Absent if there are none. */
   readonly reserved?: readonly ReservedMember[];
 }
 

@@ -17,7 +17,7 @@ const names: Record<StandbyRequest["type"], string> = {
   probe: "ask a member about the source",
   start: "ask a member about its start",
 };
-/** The leader may have to ask the other cluster several times. */
+/** The timeout of one attempt, in ms. It is long, because the leader may have to ask the other cluster several times. */
 const attemptMs = 20_000;
 /** A leader that answers no ping for this long has probably been replaced. */
 const silentMs = 1_000;

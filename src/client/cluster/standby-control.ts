@@ -9,7 +9,7 @@ import { askStandby } from "./standby-calls.ts";
 export interface PromoteOptions extends CallOptions {
   /** Promotes without the source, which loses the writes that have not arrived. Default: false. */
   readonly force?: boolean | undefined;
-  /** That of a plan. If the role has changed since, the call is refused. Default: the present one. */
+  /** The epoch from `plan`. If the cluster's role has changed since, the call is refused. Default: the current epoch. */
   readonly epoch?: number | undefined;
 }
 
@@ -35,7 +35,9 @@ export interface Verification {
 }
 
 const differingMax = 1_000;
-/** The leader waits some seconds for a source that is silent, and a promotion may have to catch up first. */
+/**
+ * The default time limits, in ms. The leader waits some seconds for a silent source, and a promotion may have to catch up.
+ */
 const [requestMs, promotionMs] = [20_000, 60_000];
 const verifyAttemptsMax = 3;
 
@@ -85,8 +87,8 @@ export class StandbyControl {
   }
 
   /**
-   * Says that the old primary is stopped for good. `detached` is false if there was none. `leases` counts those of etcd
-   * whose time to live begins now. Rejects with `ErrStandby` if etcd still answers, and has leases of this cluster.
+   * Declares that the old primary is stopped for good. `detached` is false if there was none. `leases` counts the leases
+   * from etcd whose TTL starts now. Rejects with `ErrStandby` if etcd still answers, and has leases of this cluster.
    */
   async detach(
     options: DetachOptions = {},

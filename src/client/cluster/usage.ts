@@ -89,7 +89,9 @@ function largestOf(sizes: NamedSize[], count: number): NamedSize[] {
   return sizes.sort((a, b) => spaceOf(b) - spaceOf(a) || compareBytes(a.name, b.name)).slice(0, count);
 }
 
-/** Adds each folder to those above it. Folders come in the order of their keys, so each separator has one open path. */
+/**
+ * Adds the size of each prefix to its parent prefixes. Prefixes arrive in key order, so one stack per separator is enough.
+ */
 class FolderSums {
   count = 0;
   readonly #prefixBytes: number;

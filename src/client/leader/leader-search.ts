@@ -216,7 +216,7 @@ export class LeaderSearch {
         this.#at = this.#ends.indexOf(namedBy);
       } else {
         this.#at = this.#next();
-        // One after the other, each dead address would cost a round trip, and a member that is back would wait for all.
+        // After a pass over the members, dial all servers in parallel. Otherwise each dead address would cost a round trip.
         if (this.#at === this.#memberCount) for (const each of this.#ends) connect(each);
         if (isDialling) this.#passUnconnected();
         else if (this.#at > this.#memberCount) this.#preferConnected();
@@ -393,7 +393,7 @@ export class LeaderSearch {
   }
 }
 
-/** A program may have closed an end that it gave to the client. */
+/** Starts to connect, unless the application has closed this connection after passing it to the client. */
 function connect(end: ClientEnd): void {
   if (!end.isClosed) end.connect();
 }

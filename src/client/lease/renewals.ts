@@ -89,8 +89,8 @@ export class Renewals {
         else lease.end("LeaseLost", "it was revoked or has expired");
       }
     } catch (error) {
-      // The timer retries a failed renewal. If none succeeds within the time to live, `LeaseState` marks the lease as lost.
-      // That holds for a fence, too: it may be lifted, and the successor counts the time to live anew.
+      // The timer retries a failed renewal. If none succeeds within the TTL, `LeaseState` marks the lease as lost. A fenced
+      // cluster is retried too: the fence may be lifted, and the new primary restarts the TTL.
       if (!(error instanceof KVError)) throw error;
       if (error.outcome === "refused") for (const lease of leases) lease.refusal = error.message;
     } finally {

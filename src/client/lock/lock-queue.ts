@@ -31,7 +31,7 @@ export type QueueClient = Pick<KeyClient, "scan"> & { watch(options: WatchOption
 export interface QueuePlace {
   readonly revision: number;
   readonly isQueued: boolean;
-  /** Undefined for the holder of the lock. */
+  /** The key directly ahead in the lock's queue. Undefined for the holder of the lock. */
   readonly ahead: Bytes | undefined;
 }
 
@@ -64,7 +64,7 @@ export class LockQueue {
    * "a/b" also begin with it.
    */
   has(key: Bytes, { lease, count }: Pick<KeyRecord, "lease" | "count">): boolean {
-    // Every client joins with a lease. This key comes from a put after the end of its lock, and nothing would delete it.
+    // Ignore a key that was created without a lease, as by a late put. It would never expire, and would block the lock.
     if (lease === undefined && count === 1) return false;
     return isQueueName(fromUtf8(key.subarray(this.prefix.length)), lease);
   }

@@ -91,7 +91,7 @@ export class RangeReads {
         .catch((error: unknown) => {
           throw isFromOldServer(error) ? tooOld(read.name) : error;
         });
-      // The first page has fixed the revision, and with it the age of all.
+      // Only the first page needs `maxAgeMs`: it fixes the revision, and so the age, of all later pages.
       limit = {};
       return { ...value!, ageMs };
     };

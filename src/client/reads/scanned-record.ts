@@ -30,7 +30,7 @@ export interface FoundRecord extends KeyRecord {
   readonly valueText: string;
 }
 
-/** Its own fields are exactly those of a KeyRecord, because programs compare, copy and serialize them. */
+/** A record that also knows its key. Its own fields are those of a KeyRecord, as applications compare and serialize them. */
 export class RecordOfKey implements FoundRecord {
   /** Text is encoded only if the program asks for the bytes. */
   #key: KeptBytes;
@@ -148,7 +148,7 @@ export class KeyVersion {
   declare readonly expires?: number;
   /** With the option `authors`: when the change was made, in ms since 1970. Up to a second early. */
   declare readonly timeMs?: number;
-  /** With the option `authors`: who made the change. Absent for an expiry, and while users are off. */
+  /** With the option `authors`: who made the change. Absent for an expiry, and while authentication is disabled. */
   declare readonly user?: string;
 
   constructor(

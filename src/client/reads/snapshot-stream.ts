@@ -13,7 +13,7 @@ import { KVError } from "../kv-error.ts";
 
 /** The pause before a failed snapshot request is retried on the same server, in ms. */
 const pauseMs = 100;
-/** Pieces grow only while they come within this time, so that none times out on a slow link. */
+/** The stream asks for larger chunks only while they arrive within this many ms, so that none times out on a slow link. */
 const quickPieceMs = 500;
 
 export interface SnapshotStreamOptions {

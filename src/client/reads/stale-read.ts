@@ -50,7 +50,7 @@ const roundPauseMs = 100;
 /** Reads from the state of one server, which needs no leader and no majority. */
 export class StaleReads {
   readonly #core: StaleReadsHost;
-  /** The server that has sent the last page. It has the revision of the next one, which the others may still lack. */
+  /** The server that sent the last page of a scan. It is asked first for the next page: others may lack that revision. */
   #pager: ClientEnd | undefined;
 
   constructor(core: StaleReadsHost) {

@@ -15,7 +15,7 @@ import { passwordAttemptMs } from "../client-limits.ts";
 import type { Credentials } from "./credentials.ts";
 
 const unauthenticated = statusNumber("ErrUnauthenticated");
-/** A login tries its token, its secret, and a new secret. A function may give another wrong one each time. */
+/** A login makes at most three attempts: with the cached token, the known secret, and a new secret from the application. */
 const attemptsMax = 3;
 
 /**

@@ -12,7 +12,9 @@ import { selectionOf, type WatchOptions } from "./watch-options.ts";
 export interface RangeFollower {
   /** Takes the range as it is now, and returns that revision. Called at the start, and after each gap. */
   load(range: ScanOptions): Promise<number>;
-  /** Whether these are exactly the records that the load and the updates have told. Called after each outage. */
+  /**
+   * Whether `records` equal the state built from `load` and `update`. Called after an outage, to detect a reverted cluster.
+   */
   has(records: AsyncIterable<ScannedRecord>): Promise<boolean>;
   /** Gets each later revision that changes the range, and progress reports. */
   update(update: WatchUpdate): void;
@@ -51,8 +53,8 @@ export async function keepFollowing(
       if (revision !== undefined && !(await stillHolds(client.scan({ ...range, revision }), follower)))
         revision = undefined;
       revision ??= await follower.load(range);
-      // In an outage the cluster may be set back, and reach the same revisions by other changes. So nothing that the watch
-      // delivers afterwards counts, and its first sign of life ends it.
+      // During an outage the cluster may be reverted, and reuse revisions for other changes. So after an outage, ignore the
+      // watch's updates, close it when it reconnects, and compare the keys again.
       let wasDelayed = false;
       const onDelay = (reason: string | undefined): void => {
         wasDelayed = true;
@@ -71,7 +73,7 @@ export async function keepFollowing(
         follower.update(update);
       }
     } catch (error) {
-      // A running watch bridges outages by itself, so its other errors are final. But a standby's halt can be cured.
+      // Retry for a halted standby, or for an outage before the watch runs. A running watch survives outages by itself.
       const mayPass = hasCode(error, "ErrStandby") || (!isWatching && isOutage(error));
       if (hasCode(error, "ErrCompacted")) revision = undefined;
       else if (!hasStarted || !mayPass) throw error;
@@ -81,7 +83,7 @@ export async function keepFollowing(
   }
 }
 
-/** A cluster that was set back may not have reached the revision of `records` again. */
+/** Whether the follower's state still equals `records`. A reverted cluster may not have reached their revision again. */
 function stillHolds(records: AsyncIterable<ScannedRecord>, follower: RangeFollower): Promise<boolean> {
   return follower.has(records).catch((error: unknown) => {
     if (hasCode(error, "ErrFutureRevision")) return false;

@@ -20,7 +20,7 @@ export class WatchEvent {
   readonly previous: ScannedRecord | undefined;
   /** With the option `authors`: when the change was made, in ms since 1970. Up to a second early. */
   declare readonly timeMs?: number;
-  /** With the option `authors`: who made the change. Absent for an expiry, and while users are off. */
+  /** With the option `authors`: who made the change. Absent for an expiry, and while authentication is disabled. */
   declare readonly user?: string;
 
   constructor(

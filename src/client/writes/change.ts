@@ -19,7 +19,7 @@ export type Change =
       readonly bytes: number;
       /** True when the caller needs only the revision, and not the results of the operations. */
       readonly ignoresResults?: boolean;
-      /** True when the caller's transaction is the first operation of this one, which checks a lock. */
+      /** True if this transaction checks a lock (`whileHeld`), and has the caller's transaction as its first operation. */
       readonly isGuard?: boolean;
     }
   | { readonly type: "users"; readonly change: UserChange }

@@ -61,7 +61,7 @@ function withLifetime(transaction: Transaction, lifetime: PutLifetime): Transact
         return { ...operation, transaction: withLifetime(operation.transaction, lifetime) };
       if (operation.type === "put" && operation.lease === undefined && operation.expiry === undefined)
         return { ...operation, ...lifetime };
-      // A put of the same key decides its lifetime.
+      // Only an `add` needs wrapping, unless the transaction also puts its key: that put sets the TTL and the lease.
       if (operation.type !== "add" || putKeys.has(nameOfKey(operation.key))) return operation;
       const { key } = operation;
       const ifNew = ifCreated(key, 0, [operation, putOf(key, undefined, lifetime)]);

@@ -138,7 +138,7 @@ function actionOf(
     return undefined;
   if ((old?.lease ?? present?.lease) !== undefined) return "skip";
   if (old === undefined) return "delete";
-  // The servers tell the remaining time only while some key has a time to live.
+  // Skip a key whose old TTL has run out. Without `remainingMs` from the servers, use the local clock.
   if (old.expires !== undefined && (old.remainingMs ?? old.expires - nowMs) <= 0) return "skip";
   return present === undefined ? "restore" : "revert";
 }
@@ -226,7 +226,7 @@ async function tryToWrite(
       .then(...writes);
     return isTrue ? revision : undefined;
   } catch (error) {
-    // The answer was lost, and the servers have kept only the branch.
+    // The reply was lost, and the retry got `ErrResultGone`. That error still says whether the conditions were true.
     if (error instanceof KVError && error.code === "ErrResultGone" && error.isTrue !== undefined)
       return error.isTrue ? error.revision : undefined;
     throw error;

@@ -18,9 +18,9 @@ export interface UndoRequest extends Pick<RollbackPlan, "range" | "signal"> {
 
 interface UndoneKey {
   readonly key: Bytes;
-  /** The revision before the first one that is undone for this key. */
+  /** The revision to which the key is reverted: the one before its first undone change. */
   to: number;
-  /** Whether a revision that is not undone has changed it after `to`. */
+  /** Whether the key was also changed after `to` by a revision that is not being undone. */
   isChanged: boolean;
 }
 
@@ -57,7 +57,7 @@ export async function planUndo(client: UndoClient, request: UndoRequest): Promis
   const keys = [...byName.values()].sort((a, b) => compareBytes(a.key, b.key));
   const since = Math.max(1, revisions[0]! - 1);
   if (keys.length > 0) {
-    // The records cannot tell of a key that was put and deleted again.
+    // Find later changes in the history. Comparing records would miss a key that was put and then deleted again.
     const [start, end, own] = [keys[0]!.key, successorOf(keys.at(-1)!.key), new Set(revisions)];
     for await (const later of client.changes({ ...call, start, end, revision, since }))
       for (const { key } of own.has(later.revision) ? [] : later.keys) {
@@ -65,7 +65,7 @@ export async function planUndo(client: UndoClient, request: UndoRequest): Promis
         if (found !== undefined && later.revision > found.to) found.isChanged = true;
       }
   }
-  // `changes` leaves out what a compaction has taken. This read fails then.
+  // Fail if `since` is compacted, because `changes` silently omits compacted revisions.
   await presentRevisionOf(client, { ...range, revision: since });
   return { revisions, revision, keys: keys.sort((a, b) => a.to - b.to), ...call };
 }

@@ -42,8 +42,8 @@ export interface WriteQueueOptions {
 }
 
 /**
- * Stands for the session of transactions that only read, which the servers answer without their log. Like any other session,
- * it waits for the one before it, and the next one waits for it. So these transactions keep their place among the writes.
+ * The pseudo-session of read-only transactions, which the servers answer without the Raft log. Like a real session, it waits
+ * for the previous session and blocks the next, so these transactions stay in order with the writes.
  */
 const unnumbered: Session = { name: "", bornMs: 0, nextSequence: 0, usedAtMs: 0 };
 
@@ -74,7 +74,7 @@ export class WriteQueue {
   #unsent: QueuedWrite | undefined;
   /** The session that new writes join. Undefined if the next write must open a new one. */
   #session: Session | undefined;
-  /** The newest write that does not only read, until it is sent. */
+  /** The newest queued write that is not a read-only transaction. Undefined once it has been sent. */
   #lastChange: QueuedWrite | undefined;
   #round = 1;
   /**
@@ -168,7 +168,8 @@ export class WriteQueue {
       if (this.#inFlight > 0 && this.#inFlightBytes + sizeOf(write.change) > inFlightBytesMax) return;
       if (write.isRead && write.session === undefined) {
         if (write.previous === undefined || write.previous.session === unnumbered) write.session = unnumbered;
-        // Between two writes, a read takes a number. Otherwise a client with many callers would send one call at a time.
+        // A read-only transaction waits for earlier writes, unless another write is queued behind it. Then it joins the
+        // session, because otherwise a client with many callers would send one call at a time.
         else if (this.#lastChange?.isListed !== true) return;
       }
       const { first } = this.#queue;

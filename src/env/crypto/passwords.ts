@@ -38,7 +38,7 @@ export function bcrypt(cost: number): Passwords {
   };
 }
 
-/** etcd reads only 72 bytes of a password. Bun would hash a longer one first. */
+/** Truncates a password to 72 bytes, as etcd does. Bun would hash a longer one first. */
 function bcryptInput(password: string): Uint8Array {
   return Buffer.from(password).subarray(0, 72);
 }

@@ -5,7 +5,7 @@ import { isRevoked, type RevocationList } from "./revocation-list.ts";
 import type { TlsContext } from "./tls.ts";
 import { certificateProblemOf } from "./tls-problems.ts";
 
-/** Finding the issuers checks signatures, and the other side chooses how many certificates it sends. */
+/** The most certificates of a peer that are examined. Finding the issuers checks signatures, so it must be bounded. */
 const presentedMax = 10;
 
 /**
@@ -26,7 +26,7 @@ export function revocationProblemOf(
   const chain = presented
     .slice(0, 1)
     .flatMap((leaf) => [leaf, ...leaf.issuersAmong([...authorities, ...presented])]);
-  // Otherwise further certificates could hide a revoked CA.
+  // Require a chain to a trusted CA. Otherwise the peer could hide a revoked CA by sending additional certificates.
   if (
     !chain.some((link) => authorities.some((ca) => link.isIssuedBy(ca) || link.x509.raw.equals(ca.x509.raw)))
   )

@@ -21,7 +21,7 @@ export class RevocationList {
   readonly #issuer: Buffer;
   readonly #serials: ReadonlySet<string>;
 
-  /** The runtime must have accepted the block. */
+  /** Parses a PEM revocation list without validating it, so the runtime must have accepted `pem` already. */
   constructor(pem: string) {
     this.pem = pem;
     const [, issuer, thisUpdate, ...rest] = signedFieldsOf(

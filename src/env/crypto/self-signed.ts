@@ -4,7 +4,7 @@ import { dirname } from "node:path";
 import { KvraftError, messageOf } from "../../lib/error.ts";
 import { ParsedCertificate } from "./parsed-certificate.ts";
 
-/** The clock of another machine may be behind. */
+/** A self-signed certificate starts this many ms in the past, because the clock of another machine may be behind. */
 const backdatedMs = 3_600_000;
 
 /** Makes a certificate and its key, if the file `cert` is missing, or is self-signed and has expired. */

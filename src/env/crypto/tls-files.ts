@@ -102,7 +102,7 @@ export class TlsFiles implements ReloadableTls {
     const { clientAuth = "none", insecureSkipVerify = false, rules = {} } = this.sources;
     const [own, ...presented] = this.#ownOf(cert, key);
     const authorities = ca === undefined ? [] : this.#certificatesOf("ca", ca);
-    // A trusted CA that lasts longer takes the place of its presented copy.
+    // The intermediate CAs to send with our certificate. One is omitted if the trusted CAs have a copy that expires later.
     const ownIssuers =
       own?.issuersAmong([...presented, ...authorities]).filter((each) => presented.includes(each)) ?? [];
     const problem = own && this.#problemOf(own, ownIssuers);

@@ -99,7 +99,7 @@ export class BunDisk implements Disk {
       return new BunFile(path, descriptor, durable);
     } catch (error) {
       fs.closeSync(descriptor);
-      // The caller may try again.
+      // Remove the file that was just created, so that the caller can try to create it again.
       if (mode === "create") this.remove(path);
       throw error;
     }
@@ -144,7 +144,7 @@ export class BunDisk implements Disk {
     if (found === undefined) return false;
     if (found.isSymbolicLink() || found.dev !== fs.statSync(parent).dev) return true;
     try {
-      // A bind mount has the same device. Linux compares the mounts before it refuses to rename ".".
+      // Detect a bind mount, which has the same device. Renaming "." always fails, but across mounts Linux reports EXDEV.
       fs.renameSync(`${path}/.`, `${parent}/.`);
     } catch (error) {
       return codeOf(error) === "EXDEV";

@@ -29,7 +29,7 @@ const uncountedTypes = [0x00c36400, 0x65735546];
 export const realFileSystems: FileSystems = {
   idOf(path) {
     const device = orUndefined(() => statSync(path).dev);
-    // Containers have names of their own, but share the kernel of their host.
+    // Identify the machine by its kernel's boot id, because containers on one host have different host names.
     const machine = orUndefined(() => readFileSync("/proc/sys/kernel/random/boot_id", "utf8")) ?? hostname();
     return device === undefined ? undefined : `${crc32(toUtf8(machine)).toString(16)}-${device}`;
   },

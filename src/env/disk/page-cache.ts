@@ -22,7 +22,7 @@ function loadAdvise(): (descriptor: number) => void {
     });
     return (descriptor) => void symbols.posix_fadvise(descriptor, 0, 0, notNeeded);
   } catch {
-    // The C library is not glibc.
+    // Without glibc, posix_fadvise(2) cannot be loaded, so the page cache is left as it is.
     return () => {};
   }
 }

@@ -12,11 +12,11 @@ import { HostNames } from "./host-names.ts";
 import { keepAliveMs } from "./net.ts";
 import { nodeAttempts, TcpDial } from "./tcp-dial.ts";
 
-/** Enough for 100 MB a second between sites that are 40 ms apart. */
+/** The HTTP/2 flow control window: enough for 100 MB a second between sites that are 40 ms apart. */
 const windowBytes = 4 * 1024 * 1024;
 /** Each message has a flag for compression and a length before it. */
 const prefixBytes = 5;
-/** Go's server sends no larger one. A greater length is not gRPC. */
+/** The largest message that Go's gRPC server sends. A greater length means that the peer does not speak gRPC. */
 const messageBytesMax = 2 ** 31;
 const refusedStream = 7;
 

@@ -31,7 +31,7 @@ export class AwsFailure extends Error {
 }
 
 const passingStatuses = [408, 429, 500, 502, 503, 504];
-/** These also come with other statuses. */
+/** The AWS error codes that are worth a retry, whatever the HTTP status. */
 const passingCodes = [
   ...[
     "InternalError",
@@ -92,8 +92,8 @@ export class AwsHttp {
   }
 
   /**
-   * Rejects with an AwsFailure, unless the status is 2xx. A redirect is one, because it would carry tokens elsewhere. The
-   * time limit is `answerMs`, and the time that the bytes of both directions take on a slow line.
+   * Sends a request. Rejects with an AwsFailure unless the status is 2xx: following a redirect would leak tokens. The time
+   * limit is `answerMs` plus the time that request and response take on a slow link.
    */
   async send(url: string, request: BunFetchRequestInit, answerMs: number): Promise<AwsResponse> {
     if (new URL(url).protocol === "https:")

@@ -10,7 +10,7 @@ type Section = ReadonlyMap<string, string>;
 export interface AwsProfile {
   readonly name: string;
   readonly credentialsPath: string;
-  /** Its sections in both files, the one that counts first. */
+  /** The profile's sections in the files `config` and `credentials`, in order of precedence. */
   readonly sections: readonly Section[];
   get(key: string): string | undefined;
 }

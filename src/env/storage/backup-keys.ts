@@ -12,7 +12,7 @@ export interface BackupKeys {
 
 /** The content of a key file. The first key encrypts. */
 export interface KeyFile extends BackupKeys {
-  /** Those of all `secretKeys`. */
+  /** The public key of each of `secretKeys`. */
   readonly publicKeys: readonly string[];
 }
 

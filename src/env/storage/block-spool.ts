@@ -66,7 +66,7 @@ export class BlockSpool implements Disposable {
       this.#isFull = false;
     }
     this.#lists.delete(list);
-    // The next outage measures the free space anew.
+    // Clean up when the spool is empty, so that the free space is measured again when it is next needed.
     if (this.#lists.size === 0) this[Symbol.dispose]();
   }
 

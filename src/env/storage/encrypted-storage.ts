@@ -22,7 +22,7 @@ const magic = toUtf8("age-encryption.org/");
 /** age encrypts in chunks of this size. A reader knows that a chunk is not the last one only from the byte behind it. */
 const chunkBytes = 64 * 1024;
 const headerBytesMax = 16 * 1024;
-/** One huge sync could stall a server on the same disk. */
+/** The file is synced each time it grows by this many bytes. One huge sync could stall a server on the same disk. */
 const syncEveryBytes = 4 * 1024 * 1024;
 
 type Stream = ReadableStream<Uint8Array>;
@@ -204,7 +204,7 @@ function isEncryptedFile(path: string): boolean {
   try {
     return statSync(path).isFile() && isEncrypted(readAt(path, 0, magic.length));
   } catch {
-    // Its reader says why the file cannot be read.
+    // Treat an unreadable file as plain. The code that opens it reports the error.
     return false;
   }
 }

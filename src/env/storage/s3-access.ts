@@ -104,7 +104,7 @@ function sourceOf(variables: Variables, profile: AwsProfile, region: string): Aw
     ...profile.sections.map((section) => keysOf((key) => section.get(`aws_${key.toLowerCase()}`))),
   ].find(Boolean);
   if (keys !== undefined) return { kind: "keys", ...keys };
-  // The role of the pod must not stand in for the one that a profile asks for.
+  // If the AWS profile asks for an unsupported source, fail instead of falling back to the role of the pod or container.
   const other = ["role_arn", "credential_process", "sso_session", "sso_start_url"].find(profile.get);
   const source = other ? undefined : (webIdentityOf(variables, profile, region) ?? containerOf(variables));
   if (source !== undefined) return source;

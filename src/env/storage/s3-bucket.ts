@@ -54,7 +54,9 @@ export class S3Bucket {
     this.#attempting = attempting;
   }
 
-  /** `read` is a part of each attempt, so it can ask for another one by an AwsFailure. */
+  /**
+   * Sends a request with retries, and returns what `read` makes of the response. `read` may throw an AwsFailure to retry.
+   */
   async ask<T>(request: S3Request, read: (answer: AwsResponse) => T): Promise<T> {
     const deadlineMs = performance.now() + retryMsMax;
     for (let attempt = 1; ; attempt++) {
@@ -72,7 +74,7 @@ export class S3Bucket {
     }
   }
 
-  /** Returns the server, the cause and the way out, for a message. */
+  /** Returns the server, the cause and the remedy, for an error message. */
   explain(error: unknown): string {
     const { code, message, isPassing, wayOut, region } =
       error instanceof AwsFailure ? error : new AwsFailure("", messageOf(error));
@@ -87,7 +89,7 @@ export class S3Bucket {
     return `at ${this.#access.endpoint ?? "AWS"}: ${parts.filter(Boolean).join("; ")}`;
   }
 
-  /** Returns whether the next attempt differs. */
+  /** Reacts to expired credentials or a wrong region. Returns whether that changes the next attempt. */
   #learnFrom({ code, region }: AwsFailure): boolean {
     if (code === "ExpiredToken") return this.#credentials.forget();
     if (region === undefined || region === this.#access.region || !isRegion(region)) return false;

@@ -6,7 +6,7 @@ import type { S3Bucket } from "./s3-bucket.ts";
 
 /** A file travels in parts of this size, so that memory is bounded, and a failure costs only one part. */
 const partBytesMin = 8 * 1024 * 1024;
-/** S3 allows 10,000 parts. */
+/** The most parts of one multipart upload. S3 allows 10,000. */
 const partsMax = 9_000;
 
 const ignore = (): void => {};
@@ -54,7 +54,7 @@ export async function hasObject(bucket: S3Bucket, key: string): Promise<boolean>
 export interface Upload {
   readonly key: string;
   readonly file: Blob;
-  /** Those that describe the object. */
+  /** The HTTP headers that are stored with the object. */
   readonly headers: Readonly<Record<string, string>>;
   readonly sent: (bytes: number) => void;
 }
@@ -114,7 +114,7 @@ export async function putObject(
   } catch (error) {
     // An attempt whose answer was lost has completed the upload.
     if (codeOf(error) === "NoSuchUpload" && (await hasObject(bucket, key))) return;
-    // Parts that stay are paid for.
+    // Abort the multipart upload, because S3 charges for its parts until then.
     await bucket.ask({ method: "DELETE", key, query: { uploadId } }, ignore).catch(ignore);
     throw error;
   }
@@ -159,7 +159,7 @@ export async function removeObject(bucket: S3Bucket, key: string): Promise<void>
   try {
     await bucket.ask({ method: "DELETE", key }, ignore);
   } catch (error) {
-    // Some stores answer a repeated request so.
+    // Some S3 servers answer a repeated DELETE with NoSuchKey.
     if (codeOf(error) !== "NoSuchKey") throw error;
   }
 }

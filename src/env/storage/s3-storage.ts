@@ -34,7 +34,7 @@ const pageFiles = 1000;
 export class S3Storage implements BackupStorage {
   readonly folder = undefined;
   readonly #bucket: S3Bucket;
-  /** Empty, or it ends with a slash. */
+  /** The prefix of all object keys. It is empty, or ends with a slash. */
   readonly #prefix: string;
   readonly #moved: Moved;
   readonly #room: string | undefined;

@@ -36,7 +36,7 @@ export interface StoredFile {
 
 export interface FilePage {
   readonly files: StoredFile[];
-  /** The `after` of the next page. Undefined on the last one. */
+  /** The argument `after` of `listPage` for the next page. Undefined on the last page. */
   readonly next: string | undefined;
 }
 

@@ -2,7 +2,7 @@
 import { Database, SQLiteError } from "bun:sqlite";
 import type { Bytes } from "../../lib/bytes.ts";
 
-/** The schema, the root of the table `kv`, and the table `backup`. */
+/** The number of SQLite pages that are needed: the schema, the root of the table `kv`, and the table `backup`. */
 const pages = 3;
 export const backupStartBytes = pages * 16_384;
 
@@ -22,7 +22,7 @@ export function readBackupStart(start: Bytes): BackupStart | undefined {
   const pageBytes = copy.readUInt16BE(pageBytesAt);
   const bytes = pageBytes * copy.readUInt32BE(pageCountAt);
   if (pageBytes === 0 || copy.length < pages * pageBytes) return undefined;
-  // SQLite refuses a file that lacks pages, so the copy says that it has only these, and only the first two tables.
+  // SQLite refuses a truncated file, so patch the copy's header to list only these pages and the first two tables.
   copy.writeUInt32BE(pages, pageCountAt);
   copy.writeUInt16BE(2, schemaRowsAt);
   try {

@@ -30,7 +30,7 @@ function loadRead(): Read {
       return preadv2(descriptor, vector, 1, position, noWait);
     };
   } catch {
-    // The C library is not glibc.
+    // Without glibc, preadv2(2) cannot be loaded, so report that nothing is cached.
     return () => -1;
   }
 }

@@ -53,7 +53,7 @@ interface Fetch {
 /** The fetched pages are kept until this many newer ones have come, or none for `keptMs`. */
 const keptPagesMax = (32 * 1024 * 1024) / sqlitePageBytes;
 const keptMs = 2000;
-/** Copying so many pages from memory takes about half a ms. */
+/** `#takeArrived` copies at most this many pages from the page cache at once, which takes about half a ms. */
 const arrivedPagesMax = 128;
 /** A read from memory takes microseconds. One that takes longer than this has waited for a disk, or was preempted. */
 const slowMs = 1;

@@ -3,7 +3,10 @@ import { rmSync } from "node:fs";
 import type { Bytes } from "../../lib/bytes.ts";
 import { KvraftError } from "../../lib/error.ts";
 
-/** A million small rows fit. Once they do not, each one that comes out of order reads and writes a page. */
+/**
+ * SQLite's cache size in KiB, for small and for large values. A million small rows fit. Beyond that, each row that arrives
+ * out of order reads and writes a page.
+ */
 const cacheKib = { small: 64 * 1024, large: 16 * 1024 };
 
 /** A sorted map of JSON values or bytes that spills into a file without a name. Its methods throw IO_ERROR. */

@@ -36,7 +36,7 @@ const levelsMax = 5;
 const overflowPagesMax = 32;
 /** A scan that must wait for the disk fetches this many pages. */
 const scanPages = 128;
-/** SQLite puts the overflow pages of a leaf's first block before the leaf. A scan reads so many of them with it. */
+/** A scan also reads this many pages before a leaf, because SQLite puts the overflow pages of its first block there. */
 const leadingPages = 2;
 
 /** Adjacent pages that were read together, and memory for the blocks in them. */
@@ -301,7 +301,7 @@ export class SqliteBlocks {
     below.lastBlocks.push(last);
   }
 
-  /** If the pages must be fetched from the disk, `wanted` pages are. */
+  /** Reads `count` pages from `page` on. If they are not in the page cache, `wanted` pages are fetched, as read-ahead. */
   #read(page: number, count = 1, memoryFor: MemoryFor = newMemory, wanted = count): Bytes {
     if (page < rootPage || page + count - 1 > this.#pages) throw new DecodeError(`it has no page ${page}`);
     const bytes = memoryFor(count * sqlitePageBytes);

@@ -236,7 +236,7 @@ class SqliteTable implements TableReader, Closable {
     this.#open.used(this);
     try {
       const blocks = file.blocks(number, most, memoryFor);
-      // A long block may have got a new buffer, which it then begins.
+      // Count newly allocated buffers towards the next garbage collection. A long block at offset 0 has such a buffer.
       for (const { length, byteOffset } of blocks)
         if (memoryFor === undefined || (byteOffset === 0 && length > sqlitePageBytes)) countGarbage(length);
       return blocks;

@@ -68,7 +68,7 @@ export const keyRoutes: readonly Route[] = [
   },
 ];
 
-/** Returns the smallest key that sorts after `key`, which is `key` followed by a zero byte. */
+/** Returns the read option for a revision, or no option if `revision` is undefined. */
 export function atRevision(revision: number | undefined): { readonly revision?: number } {
   return revision === undefined ? {} : { revision };
 }
@@ -141,7 +141,7 @@ function written(revision: number, status: number): HttpResponse {
 }
 
 async function deleteKey(call: ApiCall): Promise<HttpResponse> {
-  // A missing key gets 404 whatever the conditions say (RFC 9110, section 13.2.1). Only they need the right to read.
+  // A missing key gets 404 whatever the conditions say (RFC 9110, 13.2.1). Only a conditional delete needs this read.
   const otherwise = isConditional(call) ? [isMissing(call)] : [];
   const done = await tryConditions(call, (conditions) =>
     call.client
@@ -189,7 +189,7 @@ async function tryConditions<Done extends { readonly isTrue: boolean }>(
   const others = noneMatch === "*" ? [modified.is(0)] : noneMatch.map(modified.isNot);
   if (match === undefined) return run(others);
   if (match === "*") return run([modified.isNot(0), ...others]);
-  // No ETag can match. The cluster is asked nevertheless, for the permission and the revision.
+  // No ETag can match. Still run a transaction that is always false, to check the permission and get the revision.
   if (match.length === 0) return run([modified.is(0), modified.isNot(0)]);
   for (const revision of match.slice(0, -1)) {
     const done = await run([modified.is(revision), ...others]);

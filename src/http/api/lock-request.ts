@@ -28,7 +28,7 @@ export class LockRequest {
   readonly #key: Bytes;
   /** The revision at which this request has written the key. */
   #modified = 0;
-  /** False as long as an earlier request may have got the lock with this key. */
+  /** Whether this request may delete its key when it gives up. False while an earlier request may hold the lock with it. */
   #mayLeave = false;
 
   constructor(call: ApiCall, queue: LockQueue, lease: string) {
@@ -47,7 +47,7 @@ export class LockRequest {
     exchange.defer(() => timer.cancel());
     if (waitMs === 0) late.abort();
     await this.#join(true).catch((error: unknown) => {
-      // Pins came with feature level 5.
+      // Pinning the key to its lease needs feature level 5. In an older cluster, join the queue without it.
       if (!hasCode(error, "ErrLevel")) throw error;
       return this.#join(false);
     });

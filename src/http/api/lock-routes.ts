@@ -61,7 +61,7 @@ async function lock(call: ApiCall): Promise<HttpResponse> {
 async function unlock(call: ApiCall): Promise<HttpResponse> {
   const { queue, lease } = contenderOf(call);
   const key = queue.keyOf(lease);
-  // The library uses the key of an ended lease again, with another lease.
+  // Check the key's lease, because the client library reuses the key of an ended lease with a new lease.
   const isOwn = compare.leaseOf(key).is(lease);
   const { isTrue, revision } = await call.client.transaction().if(isOwn).then(operations.delete(key)).run();
   if (isTrue) return jsonResponse({ revision });

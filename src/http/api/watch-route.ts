@@ -85,7 +85,7 @@ class EventStream {
   async #checkPosition(before: number): Promise<void> {
     const { client, given, headers, exchange, host } = this.#call;
     const seen = this.#received === 0 ? before : before + 1;
-    // A stream with a `from` in the future begins with the id before `from`.
+    // Accept the id just before `from`: a stream with a future `from` sends that id itself.
     const isOwnStart = this.#received === 0 && before + 1 === given.from;
     if (!headers.get("last-event-id") || isOwnStart || seen <= host.services.revision) return;
     // This member may lag. A watch without `from` starts at the leader's revision, and needs no further permission.

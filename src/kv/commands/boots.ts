@@ -39,7 +39,7 @@ export function checkBoots(reader: ByteReader): void {
 export function executeBoots(state: State, command: BootsCommand, isRestored: boolean): Result {
   const beginsIncarnation = isRestored && state.boots.size === 0 && state.featureLevel >= incarnationLevel;
   noteBoots(state.boots, bootsOrStop(command.boots));
-  // The id of a boot is random, so the incarnation needs no command of its own.
+  // A restored cluster takes the random id of its first boot as its incarnation, which saves a separate command.
   if (beginsIncarnation) state.incarnation = [...state.boots.values()][0]?.id;
   state.bootsChanges++;
   state.store.put(bootsKey, encodeBoots(state.boots), state.revision);

@@ -17,18 +17,20 @@ export const followOutcome = { late: 0, applied: 1, differs: 2 } as const;
 
 export interface FollowFields {
   readonly epoch: number;
-  /** It applies only right after the command with this `number`. So commands of two leaders never mix. */
+  /**
+   * The `number` of the previous `follow` command. This one applies only right after it, so two leaders' commands never mix.
+   */
   readonly after: number;
   readonly number: number;
-  /** Whether it begins at a whole revision again, so that stored parts are dropped. */
+  /** Whether the command starts at a revision boundary. The stored parts of an unfinished revision are then dropped. */
   readonly isFirst: boolean;
-  /** Without it, the changes are only stored, and are applied with the next command that has one. */
+  /** The source's position after these changes. If it is undefined, they are only stored until a command has a position. */
   readonly position: SourcePosition | undefined;
-  /** With these changes, the standby has all that the source had so long before the command's time. */
+  /** The standby's lag in ms at the command's time, once these changes are applied. */
   readonly ageMs: number | undefined;
   readonly bridgeMs: number;
   readonly bytes: Bytes;
-  /** The same, decoded. Only `bytes` is encoded. */
+  /** The changes in `bytes`, decoded. Only `bytes` is written to the log. */
   readonly changes: readonly StateChange[];
 }
 

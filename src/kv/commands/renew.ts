@@ -103,7 +103,7 @@ export class RenewExecution implements Execution {
     const { leases, users, usersListener, clockMs, revision } = this.#state;
     const payload = new ByteWriter();
     const overdue = Overdue.at(this.#state, clockMs);
-    // A check may pass all keys of the lease, and the lease remembers the checks of only a few users.
+    // Cache the permission checks. Each may scan all keys of a lease, and the lease itself caches only a few users.
     const verdicts = new Map<string, boolean>();
     const isAllowed = (principal: number, lease: string, rights: Rights): boolean => {
       const name = `${principal} ${lease}`;

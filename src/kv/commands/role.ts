@@ -22,7 +22,9 @@ import { raiseCompactRevision } from "./compact.ts";
 export class RoleCommand extends CommandHead {
   readonly type = "role";
   readonly record: RoleRecord;
-  /** The old primary may have made revisions that this cluster lacks, so it goes on as a restored one does. */
+  /**
+   * Set for a forced promotion. The revision then jumps ahead as after a restore, as the old primary may have later ones.
+   */
   readonly isForced: boolean;
 
   constructor(reader: ByteReader) {
@@ -52,7 +54,7 @@ export class RoleExecution implements Execution {
     this.#command = command;
     this.#isNext = command.record.version === state.role.version + 1;
     this.#restarted = this.#isNext ? restartedLeases(state.role, command.record) : "none";
-    // After a large command, watchers read the store, and so learn of the jump.
+    // Treat a forced promotion as a large command, so that watchers read the store and notice the jump of the revision.
     this.isLarge = command.isForced || (this.#restarted !== "none" && state.leases.size > writtenAtOnceMax);
   }
 
@@ -71,7 +73,7 @@ export class RoleExecution implements Execution {
         yield;
       }
     if (record.epoch !== state.role.epoch) dropParts(state);
-    // A fenced cluster has all that its successor began with.
+    // When a primary is fenced, record that its data is up to date as of now.
     if (record.role === "fenced" && state.role.role === "primary")
       state.progress = {
         ...noProgress,
@@ -80,7 +82,7 @@ export class RoleExecution implements Execution {
       };
     if (isForced) {
       state.revision += revisionsAhead;
-      // The store learns of a revision only by a write.
+      // A dummy delete, because the store adopts the new revision only with a write.
       state.store.delete(partKey(0), state.revision);
       raiseCompactRevision(state, state.revision);
     }
@@ -91,7 +93,10 @@ export class RoleExecution implements Execution {
   abandon(): void {}
 }
 
-/** Nobody could renew a lease at a cluster that was no primary. But a fenced etcd still renews those of its clients. */
+/**
+ * Returns which leases get their full TTL again at a change of role. Nobody could renew them while the cluster was not the
+ * primary. But a fenced etcd still renews its clients' leases, so these restart only when etcd is detached.
+ */
 function restartedLeases(before: RoleRecord, after: RoleRecord): "all" | "inherited" | "none" {
   if (after.role !== "primary" || after.other?.kind === "etcd") return "none";
   if (before.role !== "primary") return "all";

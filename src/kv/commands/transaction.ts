@@ -150,7 +150,7 @@ function* writeWithClearances(
   changes: readonly BufferedChange[],
   changed: OnChange,
 ): Steps<void> {
-  // An event is appended when the next one is known, because the last one is marked.
+  // Hold each event back until the next one is known, because the last event of a revision gets a flag.
   let last: Pick<BufferedChange, "userKey" | "value"> | undefined;
   const append = (next: typeof last): void => {
     if (last !== undefined)

@@ -70,7 +70,9 @@ export class ExpireExecution implements Execution {
     return false;
   }
 
-  /** The last lease may exceed the count by all its keys. */
+  /**
+   * Whether a lease with very many keys is due. A lease is deleted with all its keys, even beyond the command's work limit.
+   */
   get isLarge(): boolean {
     const { leases, clockMs } = this.#state;
     return leases.hasLargeDue(Math.max(clockMs, this.#timeMs));

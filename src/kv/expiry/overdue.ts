@@ -19,7 +19,7 @@ export class Overdue {
   readonly #leases = new Set<string>();
   #count = 0;
   #bytes = 0;
-  /** Whether it has met more than one command may end. The surplus is reported as overdue, but not remembered. */
+  /** Whether more keys and leases are overdue than one command may delete. The surplus is reported, but not remembered. */
   isOverBudget = false;
 
   /** Returns undefined if nothing can be overdue at the lease time `timeMs`. That is the usual case, and costs no read. */
@@ -63,7 +63,7 @@ export class Overdue {
     return this.#keys.size > 0 || [...this.#leases].some((id) => this.#state.leases.get(id)!.keyCount > 0);
   }
 
-  /** How many keys and leases it has met, with the keys of these leases. */
+  /** The number of overdue keys and leases found so far, including the keys of these leases. */
   get count(): number {
     return this.#count;
   }

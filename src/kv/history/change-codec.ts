@@ -8,7 +8,7 @@ import { ttlMsMax, ttlMsMin } from "../state-limits.ts";
 import { decodeUserRow } from "../users/user-rows.ts";
 import type { KeyPut, PlainRow, StateChange } from "./state-change.ts";
 
-/** Files contain the places in this list. */
+/** The kinds of changes. Backup files store the index into this list, so never reorder it. */
 const kinds: readonly StateChange["kind"][] = [
   "revision",
   "put",

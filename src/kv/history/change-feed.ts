@@ -7,15 +7,15 @@ import { type ChangeSteps, HistoryView } from "./history-view.ts";
 export interface FeedPosition {
   readonly revision: number;
   /**
-   * The wall time of the row of events in which the revision begins, which all members know alike. A cluster that was set
-   * back to copies of its folders makes the same revision again, but with another stamp. Absent if it need not be compared.
+   * The wall time of the row of events in which the revision begins, which is the same on all members. A cluster that was
+   * reverted to copies of its data directories repeats the revision with another stamp. Absent if it need not be compared.
    */
   readonly stamp?: number;
 }
 
 /**
- * Each view keeps memtables and files. So beyond `viewsMin`, a feed holds more only while they share most of these: while
- * less than `heldBytesMax` was written since the first one.
+ * Limits on the history views of one feed, each of which pins memtables and files. Beyond `viewsMin`, a feed takes more only
+ * while less than `heldBytesMax` was written since its first view, so that they share most of their data.
  */
 const [viewsMin, viewsMax] = [3, 256];
 const heldBytesMax = 64 * 1024 * 1024;

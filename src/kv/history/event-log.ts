@@ -316,7 +316,7 @@ export class EventLog {
     const { bytesBefore, timeMs, wallMs } = this.#head;
     const { clockMs, wallOffsetMs, featureLevel } = this.#clocks;
     if (featureLevel >= wallRowsLevel && Math.abs(this.#wallMs - wallMs) >= shortRowMsMax) return true;
-    // A copy of the disks must not continue the original's row, or their revisions would have the same stamp.
+    // Start a new row after a clock correction, so that a cluster on copied disks gets other stamps than the original.
     const isCorrected = this.sourceWallMs === undefined && wallMs - timeMs !== wallOffsetMs;
     if (featureLevel >= correctedRowsLevel && isCorrected) return true;
     const msMax = featureLevel >= shortRowsLevel ? shortRowMsMax : rowMsMax;

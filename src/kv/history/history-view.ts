@@ -16,7 +16,7 @@ export type ChangeSteps = Generator<StateChange | undefined, void, undefined>;
 
 /** One step of a scan visits this many rows and tombstones. */
 const stepRows = 1024;
-/** So many values of a row of events are asked for at once. */
+/** Limits on the number and the total size of the values that `#readAhead` fetches at once. */
 const [aheadEventsMax, aheadBytesMax] = [64, 512 * 1024];
 
 /** The state of one moment with its history, read as changes. Until `release`, no compaction takes anything from it. */
@@ -96,7 +96,9 @@ export class HistoryView {
     yield { kind: "users", rows };
   }
 
-  /** Returns the puts of the first events. Those on the disk are fetched together: one wait for each would be too slow. */
+  /**
+   * Reads the records that the first `events` have put. Disk reads are issued together, as one at a time would be too slow.
+   */
   *#readAhead(events: readonly Event[]): Steps<(KeyPut | undefined)[]> {
     const puts: (KeyPut | undefined)[] = [];
     for (let round = 0; round < coldReadsMax; round++) {

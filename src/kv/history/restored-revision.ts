@@ -17,7 +17,7 @@ export function beginsWithJump(machine: {
   readonly compactRevision: number;
   hasEventsOf(revision: number): boolean;
 }): boolean {
-  // The incarnation is recorded with the first boots.
+  // A restored cluster has an incarnation, but only once a boot is recorded. Until then, go by the feature level.
   const isRestored =
     machine.boots.size === 0 ? machine.featureLevel >= incarnationLevel : machine.incarnation !== undefined;
   return isRestored && !machine.hasEventsOf(machine.compactRevision);

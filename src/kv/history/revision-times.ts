@@ -1,4 +1,4 @@
-/** Where more revisions than this are made between two reads of a feed, a row of events lasts only a few ms anyway. */
+/** How many recent revisions keep their exact time. At a write rate that exceeds this, the history is exact to a few ms. */
 const revisionsMax = 32_768;
 
 /** The wall times of the last revisions. The history knows them only to a second. */

@@ -14,7 +14,7 @@ export type StateChange =
     }
   | KeyPut
   | { readonly kind: "delete"; readonly key: Bytes }
-  /** All leases that exist follow. */
+  /** Drops the known leases. The changes that follow list all leases that exist. */
   | { readonly kind: "forget leases" }
   /** With a `ttlMs` of 0, the lease has ended. */
   | { readonly kind: "lease"; readonly id: string; readonly ttlMs: number }

@@ -65,7 +65,7 @@ export class LeaseTable {
   /** Metrics counters since this process started; not replicated. Each `grant` counts as both `granted` and `extended`. */
   readonly counts = { granted: 0, extended: 0, ended: 0 };
   lastSerial = 0;
-  /** Each hears the id of a lease that is granted or ends, and undefined when all are replaced. Renewals do not count. */
+  /** Callbacks that get the id of a lease that is granted or ends, or undefined when all are replaced. Not for renewals. */
   readonly listeners = new Set<(id: string | undefined) => void>();
   readonly #store: StateStore;
   readonly #byId = new Map<string, HeldLease>();
@@ -105,7 +105,7 @@ export class LeaseTable {
     return this.#byId.get(id);
   }
 
-  /** The table may change meanwhile. */
+  /** Iterates over all leases. The table may change during the iteration. */
   all(): Iterable<StoredLease> {
     return this.#byId.values();
   }

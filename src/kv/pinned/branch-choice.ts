@@ -19,8 +19,8 @@ export interface ChosenBranch {
 const noKeys = { start: emptyBytes, end: emptyBytes };
 
 /**
- * Does all of a transaction of gets and queries but collect its rows: it compares, checks the revisions, and looks for
- * overdue keys. The rows can then be read from the pin, in any number.
+ * Prepares a read-only transaction without collecting its rows: evaluates its comparisons, checks its revisions, and looks
+ * for overdue keys. The caller can then read any number of rows from the pin.
  */
 export class BranchChoice extends PinnedTransaction {
   /** Set if the result is OK. */

@@ -15,7 +15,7 @@ import type { AtSequence, ReadStore, StoreIterator, StoreIteratorOptions } from 
 interface Shown {
   /** `LeaseTable.lastSerial` of that state. */
   readonly lastSerial: number;
-  /** Whether the tables of leases and expiry times are those of that state. */
+  /** Whether the lease table and the expiry index match that state. False while a large command changes them. */
   readonly isWhole: boolean;
 }
 
@@ -44,7 +44,7 @@ export class Deadline {
   hasPassed({ lease, expires = Number.POSITIVE_INFINITY }: Lifetime = {}): boolean {
     if (expires <= this.#wallMs) return true;
     if (lease === undefined || !this.areLeasesDue) return false;
-    // Leases have no history. One that has ended meanwhile may have been overdue, also if its id is in use again.
+    // Leases have no history. So a lease that has ended since the pin was made counts as overdue, even if its id is reused.
     const held = this.#leases.get(lease);
     return held === undefined || held.serial > this.#lastSerial || held.deadlineMs <= this.#leaseMs;
   }
@@ -81,7 +81,9 @@ export class Pin implements ReadState, ReadStore {
     this.waits = new DiskWaits(state.store, false);
   }
 
-  /** Call this first in the turn in which the pin was made. It keeps memory and files of the store. */
+  /**
+   * Takes a store snapshot, so that the pin outlasts this event loop iteration. Call it in the iteration that made the pin.
+   */
   keep(): void {
     assert(this.#holders > 0, "a released pin is not kept");
     this.#snapshot ??= this.#state.store.getSnapshot();
@@ -131,7 +133,7 @@ export class Pin implements ReadState, ReadStore {
     return this.#state.store.countSome(span, at);
   }
 
-  /** The store reads its newest state faster without a sequence number. */
+  /** Returns the store's options for a read at `sequence`. The newest state is read without a number, which is faster. */
   #at(sequence = this.revision): AtSequence {
     assert(this.#holders > 0, "a released pin is not read");
     assert(sequence <= this.revision, "a pin shows no later revision");

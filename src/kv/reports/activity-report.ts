@@ -77,7 +77,7 @@ export interface MemberLoad extends LoadTables<LoadRow[]> {
 export interface CountedMember {
   readonly name?: string | undefined;
   readonly address: string;
-  /** Why its load is missing. */
+  /** Why this member's load is missing from the report. */
   readonly error?: string;
 }
 

@@ -13,7 +13,9 @@ export interface NamedSize {
   historyBytes: number;
 }
 
-/** A key whose versions from the revision `below` on are measured, and are in no page yet. */
+/**
+ * Where the next page of a usage report resumes: a key, and the size so far of its versions from the revision `below` on.
+ */
 export interface UsagePlace extends NamedSize {
   readonly below: number;
 }

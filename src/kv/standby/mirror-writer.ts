@@ -67,7 +67,7 @@ export class MirrorWriter {
     const { store, leases, expiries, revision, clockMs, wallOffsetMs } = this.#state;
     const { value, lease, expires } = record;
     const [stored, lifetime] = [userKey(key), { lease, expires }];
-    // The same revision may have deleted the key first.
+    // For a new key, write a tombstone first: the source may have deleted the key earlier in the same revision.
     if (record.count === 1) store.delete(stored, revision);
     store.put(stored, value, revision, lifetime);
     if (lease === undefined) leases.detach(key, revision);
@@ -91,7 +91,7 @@ export class MirrorWriter {
     this.#event = { kind: this.#deletion, key, valueBytes: 0 };
   }
 
-  /** etcd's list of leases may be newer than its events, which will delete the keys. */
+  /** Removes a lease unless it still has keys. etcd's list of leases may be newer than the events that delete these keys. */
   #removeLease(id: string): void {
     const { leases, revision } = this.#state;
     if (leases.get(id)?.keyCount === 0) leases.remove(id, revision);

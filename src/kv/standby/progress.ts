@@ -8,10 +8,10 @@ import type { ByteReader, ByteWriter } from "../../lib/codec.ts";
 
 /** What the source was like at the standby's last revision. Each number is 0 while it is unknown. */
 export interface SourcePosition {
-  /** Of the source's Raft log. Its leader never has lower ones, unless it was restored. */
+  /** The source's Raft index and term. Its leader never reports lower ones, unless the source was restored. */
   readonly index: number;
   readonly term: number;
-  /** Tells that revision from one with the same number in another history. */
+  /** A hash of the standby's last revision. It detects a diverged history that has the same revision number. */
   readonly digest: number;
   /** Only etcd: which state of its users the standby has. Reading them anew would take a whole snapshot. */
   readonly usersStamp?: number | undefined;

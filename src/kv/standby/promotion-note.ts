@@ -39,7 +39,7 @@ export function decodeNote(ids: readonly string[], epoch: number): PromotionNote
   return { isForced, predecessor: fields[0]!, revision, wallMs };
 }
 
-/** The id of the fence with which an old primary yields to the cluster `clusterId`, which was forced in its `epoch`. */
+/** The id of the fence that an old primary sets on itself after the forced promotion of `clusterId` in `epoch`. */
 export function selfFenceId(clusterId: string, epoch: number): string {
   const half = digest(`${clusterId} ${epoch}`);
   return half + digest(`${half} ${clusterId}`);

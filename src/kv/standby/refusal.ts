@@ -13,7 +13,7 @@ export function needsPrimary({ type }: LogCommand, principal: number | undefined
     case "expire":
     case "test":
       return true;
-    // A standby compacts, draws signing keys, and can be opened by a reset.
+    // A standby applies these only if its own servers send them: for compaction, token signing keys and `auth reset`.
     case "compact":
     case "users":
       return principal !== clusterLogin.principal;

@@ -48,7 +48,7 @@ export interface BulkDeletion {
 
 /** What a `ChangeBuffer` needs from its transaction. */
 export interface BufferOwner {
-  /** All buffers of one transaction share it. */
+  /** The transaction's reader of the store, which all its buffers share. */
   readonly stored: StoredKeys;
   /** Called when a scan passes a key that a change, a clearance or its time has ended, to count that work. */
   passed(by: "change" | "clearance" | "time"): void;
@@ -302,7 +302,7 @@ export class ChangeBuffer {
   #placeOf(key: Bytes): number {
     const changes = this.#changes;
     let [from, to] = [0, changes.length];
-    // Each key is asked for several times, and the keys of a range in order. So the search begins around the last place.
+    // Start the binary search near the last result: keys are looked up repeatedly, and those of a range in order.
     for (let guess = this.#lastPlace - 1; from < to; guess++) {
       const middle = guess <= this.#lastPlace && guess >= from && guess < to ? guess : (from + to) >>> 1;
       if (compareBytes(changes[middle]!.userKey, key) < 0) from = middle + 1;

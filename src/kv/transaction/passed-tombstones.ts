@@ -7,9 +7,9 @@ interface DeletedSpan extends Span {
   lastUse: number;
 }
 
-/** Fewer tombstones are passed faster than they are jumped over. */
+/** The fewest tombstones worth remembering as a span. Fewer are passed faster than they are jumped over. */
 const tombstonesMin = 4;
-/** One late deletion makes its whole stretch useless for older revisions, so stretches are short. */
+/** The most tombstones in one remembered span. One late deletion makes a whole span useless for older revisions. */
 const tombstonesMax = 256;
 const bytesMax = 64 * 1024 * 1024;
 

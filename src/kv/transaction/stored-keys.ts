@@ -25,7 +25,7 @@ export class StoredKeys {
   readonly #state: ReadState;
   #tombstones: PassedTombstones | undefined;
   #key: Bytes | undefined;
-  /** The iterator of a walk, while it stands on `#key`. Its row spares a search. */
+  /** The iterator of a range scan, while it is on `#key`. Reading its row saves a lookup. */
   #iterator: StoreIterator | undefined;
   #parts: { -readonly [Part in keyof Parts]?: Parts[Part] | null } = {};
 

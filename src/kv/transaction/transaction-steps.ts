@@ -304,7 +304,7 @@ export class TransactionSteps {
   #leaseOf(key: Bytes): string | undefined {
     const changed = this.buffer.changedLifetime(key);
     if (changed !== undefined) return changed.lease;
-    // Every write of a key asks for its lease. So an overdue key ends also before a put that reads nothing.
+    // Every write looks up its key's lease here. So an overdue key is also found before a put that reads nothing.
     return this.#isOverdue(key) || this.buffer.isCleared(key) ? undefined : this.#state.leases.leaseOf(key);
   }
 
@@ -450,7 +450,7 @@ export class TransactionSteps {
   #load(key: Bytes, part: keyof Parts | undefined, through = this.buffer): boolean {
     if (this.#isOverdue !== never && !this.#stored.load(key, "head")) return false;
     if (part === undefined) return true;
-    // No limit would count a stored value that the transaction does not see.
+    // If the transaction has replaced the key, do not load the stored value: no limit would count that read.
     return this.#stored.load(key, part === "record" && through.hidesStored(key) ? "wholeHead" : part);
   }
 

@@ -42,7 +42,7 @@ interface SectionState {
   readonly index: BlockIndex | undefined;
   /** The number of its blocks that were passed. */
   blocks: number;
-  /** Whether the block before could not be read. Its last key may go on in this one. */
+  /** Whether the section's previous block was unreadable. Versions of its last key may continue in the current block. */
   followsDamage?: boolean;
   last: Bytes | undefined;
   lastSequence: number;
@@ -228,7 +228,10 @@ class TableCheck {
 
   // ---- Checking the rows in the data blocks ----
 
-  /** `names` has the section of each block. Without it, the checksums tell the sections, and no index is checked. */
+  /**
+   * Checks the data blocks. `names` has the section of each. Without it, checksums tell the sections, and no index is
+   * checked.
+   */
   *#blocksOfRows(
     names: readonly SectionName[] | undefined,
     indexes: readonly (Bytes | undefined)[],

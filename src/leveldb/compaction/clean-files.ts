@@ -38,11 +38,11 @@ export function* findCleanFiles(
 }
 
 function mayHaveGarbage({ file, footer }: Table, historyFloor: number): boolean {
-  // `aging` tells only roughly at which floor its rows become garbage. A sampled tombstone has the size 0.
+  // `aging` is only an estimate, so any such rows count once the floor reaches the file. A sampled tombstone has the size 0.
   return (file.aging.length > 0 && footer.sequenceMin <= historyFloor) || footer.sample.bytes.includes(0);
 }
 
-/** Removes from `clean` those of the ascending `tables` that have a key of `source`, and closes that. */
+/** Removes from `clean` each of the sorted `tables` that shares a key with `source`. Then closes `source`. */
 function* dropShared(
   source: RunSource,
   tables: readonly Table[],

@@ -100,12 +100,12 @@ export class Compactor implements WorkerService {
   readonly #spentMs: Record<RationedWork, number> = { flush: 0, merge: 0 };
   #flush: { readonly flush: Flush; readonly build: RunBuild } | undefined;
   #step: MergeStep | undefined;
-  /** The readers of a merge stay open for its next step, because each may stand on a large value. */
+  /** The current merge and its readers. They stay open between steps, to avoid reading a large value again. */
   #reading: { readonly merge: MergeState; readonly sources: readonly RunSource[] } | undefined;
   /** The install in progress, if any. An install replaces this store's whole content with a copy of another store. */
   #incoming: InstallBuild | undefined;
   #tolerance: GarbageTolerance = "usual";
-  /** The run of the last order to merge. Any merge of that run settles the order, because its id is gone then. */
+  /** The id of the oldest run that the store has asked to merge. The request lapses when any merge removes that run. */
   #oldestWanted: number | undefined;
   /**
    * Backpressure: the next flush may begin only after merges have processed this many more bytes. Delaying flushes slows

@@ -2,12 +2,12 @@ import type { Run } from "../run/run.ts";
 
 /** Handling a row costs about as much as reading this many more bytes. */
 export const rowCostBytes = 256;
-/** Merging a byte costs as much as passing this many. */
+/** Merging one byte costs as much as scanning past this many bytes of overwritten or deleted rows. */
 const hiddenPerMergedByte = 8;
-/** Up to this size, a merge is risked long before scans have paid for it, because little is lost if they end. */
+/** A merge of up to this many bytes starts after few scans, because little work is wasted if the scans stop. */
 const riskedBytesMax = 64 * 1024 * 1024;
 const hiddenPerRiskedByte = 1 / 2;
-/** Writes soon outdate a merge. So each byte that was written meanwhile takes back this many. */
+/** Writes soon undo the gain of a merge. So each byte written since the first scan adds this many bytes to its cost. */
 const mergedPerWrittenByte = 32;
 
 /**
@@ -37,7 +37,7 @@ export class HiddenRows {
     const writtenBytes = mergedPerWrittenByte * (memoryBytes - this.#firstMemoryBytes);
     let [mergedBytes, passedBytes] = [this.#costBytesMin, 0];
     for (const run of this.runs) {
-      // Only a merge with the oldest run puts tombstones out of the way.
+      // Count tombstones only for the oldest run, because only a merge that includes it can drop them.
       const hiddenBytes = run.hiddenBytes + (run === this.runs.at(-1) ? this.#tombstones * rowCostBytes : 0);
       passedBytes += hiddenBytes;
       mergedBytes += run.bytes + run.rows * rowCostBytes;

@@ -29,7 +29,7 @@ export function patientEnv(env: WorkerEnv, report: (line: string) => void): Work
       }
     };
   const open = patient((path: string) => {
-    // A read opens the file again if it was closed to make room.
+    // Reads must wait for a descriptor too, because they reopen a file that the table cache has closed.
     const table = tables.open(path);
     const [block, blocks] = [patient(table.block.bind(table)), patient(table.blocks.bind(table))];
     return { block, blocks, close: () => table.close() };

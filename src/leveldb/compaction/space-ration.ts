@@ -19,7 +19,7 @@ const pauseMsMin = 200;
 
 /** Keeps the worker within its allowance, and decides when work that has run out of space is tried again. */
 export class SpaceRation {
-  /** Without an allowance, nobody would wake the worker, so a full disk is a failure. */
+  /** How much the worker may write. If it is undefined, a full disk is a failure, because nothing would trigger a retry. */
   allowance: SpaceAllowance | undefined;
   readonly env: WorkerEnv;
   #writtenBytes = 0;

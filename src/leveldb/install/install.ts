@@ -43,7 +43,7 @@ export class Install {
   readonly #store: InstallStore;
   /** Numbers of the files that the worker has completed for this install. */
   readonly #files = new Set<number>();
-  /** The memory of the chunks that the worker has, in order, and of those that it has written. */
+  /** The buffers of the chunks that the worker has yet to write, in order. `#free` has those that can be reused. */
   readonly #lent: SharedArrayBuffer[] = [];
   readonly #free: SharedArrayBuffer[] = [];
   #phase: "taking" | "finishing" | "over" | "closed" = "taking";

@@ -78,7 +78,7 @@ export class Arena {
     this.#bytes += rounded;
     if (rounded > this.#limit - this.#used) {
       if (rounded > chunkBytes) return this.#add(new SharedArrayBuffer(rounded)) * chunkBytes;
-      // Of the current chunk and the new one, that with more room goes on. The rest of the other is lost.
+      // Keep filling whichever chunk has more free space, the current or the new one. The rest of the other is wasted.
       const [room, newRoom] = [this.#limit - this.#used, chunkBytes - rounded];
       this.#bytes += Math.min(room, newRoom);
       if (room > newRoom) return this.#add(this.#pool.take()) * chunkBytes;

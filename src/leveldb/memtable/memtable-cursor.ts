@@ -6,7 +6,7 @@ import type { MutableLife } from "../record.ts";
 import type { Memtable } from "./memtable.ts";
 import type { LeafPosition } from "./memtable-index.ts";
 
-/** Beyond these, a search is faster: single steps over the versions of a key, and a jump from leaf to leaf. */
+/** How far the cursor moves past a key's versions by single steps, or by a jump. Beyond these limits, a search is faster. */
 const stepsMax = 4;
 const jumpMax = 4096;
 const life: MutableLife = { created: 0, count: 0, isComplete: false };

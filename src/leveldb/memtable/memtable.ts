@@ -71,7 +71,7 @@ const firstLife = { created: 0, count: 0, isComplete: false };
 export class Memtable {
   readonly memory: EntryMemory;
   readonly index: MemtableIndex;
-  /** A read below this sequence number finds nothing here. */
+  /** The lowest sequence number in this memtable. A read below it can skip the memtable. */
   sequenceMin = Infinity;
   readonly #arena: Arena;
   /** The key range whose overwritten versions are kept for historical reads. */

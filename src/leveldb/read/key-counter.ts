@@ -15,7 +15,7 @@ interface CountedSpan extends Span {
   since: number;
   /** Counts at earlier sequence numbers. Each page of a long list asks for the same one. */
   past: Map<number, number> | undefined;
-  /** The writes since it was last asked. */
+  /** The number of writes into the span since its count was last used. */
   writes: number;
   lastUse: number;
 }

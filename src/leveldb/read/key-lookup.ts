@@ -114,7 +114,7 @@ function show(section: Section, key: Bytes, sequence: number, fillCache: boolean
   return pointer !== undefined;
 }
 
-/** Memtables and single pages are used again, so their bytes are copied. A larger block belongs to its reader. */
+/** Returns the found value. It is copied from a memtable or a single page, as these are reused. A larger block is not. */
 function keptValue(isInMemtable: boolean): Bytes {
   const { bytes, valueStart, valueEnd, valueBytes } = row;
   if (isInMemtable || valueBytes <= sqlitePageBytes) return copyBetween(bytes, valueStart, valueEnd);

@@ -52,7 +52,10 @@ export class MergingIterator {
   /** The first `#holderCount` of these are on the current key, newest first. `#current` is one of them. */
   readonly #holders: Cursor[] = [];
   #holderCount = 0;
-  /** The cursor whose key comes next. A lone holder moves on alone until it reaches that key. */
+  /**
+   * The cursor with the next key after the current one. A cursor that is alone on its key advances until it reaches that
+   * key.
+   */
   #runnerUp: Cursor | undefined;
   #direction: 1 | -1 = 1;
   /** Scratch objects, reused for every key to avoid allocations during a scan. */
@@ -326,7 +329,7 @@ export class MergingIterator {
   }
 
   #gapAround(tombstone: Cursor): Gap | undefined {
-    // A key that was written later lies in no gap that this iterator may use.
+    // Do not look for a gap at a key that was written after this iterator's snapshot: no usable gap contains it.
     if (this.#gaps === undefined || tombstone.isBlind) {
       this.#firstTombstone = undefined;
       return undefined;
@@ -340,7 +343,7 @@ export class MergingIterator {
     const gap = this.#gaps.around(this.#firstTombstone, tombstone.key, this.#moment);
     this.#vainLooks = gap === undefined ? this.#vainLooks + 1 : 0;
     this.#untilJump = tombstonesBeforeJump * 2 ** this.#vainLooks;
-    // The key may be alive by now, and then no survey from it can succeed.
+    // No gap was found, perhaps because the first deleted key was put again. Start the next search from this tombstone.
     if (gap === undefined) this.#firstTombstone = tombstone.key;
     return gap;
   }
@@ -399,7 +402,7 @@ export class MergingIterator {
   /** Moves every cursor that is on the current key one key further in `direction`. */
   #leave(direction: 1 | -1): void {
     const holders = this.#holders;
-    // A merge would move the wanted version of a key that has changed since among the older ones, where it costs more.
+    // Count hidden rows towards a merge, unless the key has changed since the snapshot: a merge would slow down that read.
     const mayGain = this.#holderCount > 1 && !(direction === 1 && holders[0]!.hasNewer);
     for (let at = 0; at < this.#holderCount; at++) {
       const isBelowRun = mayGain && at > 0 && holders[at - 1]!.noteHidden !== undefined;

@@ -20,8 +20,8 @@ const packedBlocksMax = 8;
  */
 const aimedFill = 0.97;
 /**
- * A block below the first size would leave a quarter of its page empty. It takes one more row if it then stays below the
- * second: SQLite fills an overflow page, and keeps the small rest in a page that other blocks share.
+ * A block below `sparseBytes` would leave a quarter of its page empty. It takes one more row if it then stays below
+ * `overflowingBytesMax`: SQLite fills an overflow page, and keeps the small rest in a page that other blocks share.
  */
 const sparseBytes = 3072;
 const overflowingBytesMax = 6100;

@@ -48,9 +48,7 @@ export function hasRightChecksum(bytes: Bytes, file: number, block: number): boo
   return bytes.length >= checksumBytes && crc32(bytes, seedOf(file, block)) === residue;
 }
 
-/**
- * Stands for the file's number in the blocks between the first index and the footer, so that a repair takes none for rows.
- */
+/** Returns the checksum seed for the blocks between the first index and the footer, so that a repair takes none for rows. */
 export function seedOfAppendix(file: number): number {
   return ~file;
 }

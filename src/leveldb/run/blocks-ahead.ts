@@ -9,7 +9,7 @@ export class BlocksAhead {
   #table: Pick<TableReader, "blocks"> | undefined;
   #first = 0;
   #inARow = 0;
-  /** False once a read has ended before the block that it was for, as it does among large values. */
+  /** Whether to read ahead backward. False once such a read has missed the wanted block, as happens among large values. */
   #readsBackward = true;
   #blocks: readonly Bytes[] = [];
   readonly #memoryFor: MemoryFor | undefined;

@@ -19,8 +19,8 @@ const headsPerLargeByteMax = 4;
 /** Collects the heads of a file while its rows are written. */
 export class HeadsBuilder {
   /**
-   * Each head as `sequence keyLength length key header [valueLength]`. Most files need none, so blocks are made only at the
-   * end.
+   * The heads so far, each as `sequence keyLength length key header [valueLength]`. Most files need none, so blocks are made
+   * only at the end.
    */
   readonly #heads = new ByteWriter(4096);
   #largeBytes = 0;

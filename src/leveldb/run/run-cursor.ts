@@ -170,7 +170,7 @@ export class RunCursor implements RowCursor {
     return this.#isOnKey(key, 0, key.length);
   }
 
-  /** In a run with split files, `older` is the cursor that has just tried to `find` a key that this one cannot see. */
+  /** Moves to the next key. In a run with split files, `older` is the cursor that has just searched the older versions. */
   next(older?: RunCursor): void {
     this.#checkValid();
     const part = this.#part;
@@ -180,7 +180,7 @@ export class RunCursor implements RowCursor {
     this.#settleForward();
   }
 
-  /** `limit` is the next key with older versions. It stays within the block, so that no step takes long. */
+  /** Skips the keys that are newer than the snapshot, up to `limit`. Stays within the block, so that no step takes long. */
   #passLaterKeys(limit: RowPointer | undefined): void {
     const pointer = this.#pointer;
     const last = this.#block!.count - 1;

@@ -18,10 +18,12 @@ export class Run {
   readonly bytes: number = 0;
   readonly rows: number = 0;
   readonly sequenceMin: number = Infinity;
-  /** Only a read below these sequence numbers needs the section `older` of a file, or the section `deleted`. */
+  /**
+   * Only a read below `splitMax` needs the files' section `older`, and only one below `deletedMax` their section `deleted`.
+   */
   readonly splitMax: number = 0;
   readonly deletedMax: number = 0;
-  /** What scans have read of it in vain (compaction/hidden-rows.ts). */
+  /** The bytes of this run's rows that scans have skipped because newer runs hide them (compaction/hidden-rows.ts). */
   hiddenBytes = 0;
 
   constructor(state: RunState, tableOf: (number: number) => Table) {

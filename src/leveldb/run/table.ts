@@ -31,7 +31,7 @@ export class Table {
   readonly path: string;
   readonly footer: TableFooter;
   readonly rows: Sections;
-  /** For reads that need no values. A section without heads is that of `rows`. */
+  /** The sections for reads that need no values. A section without heads (heads.ts) is the same object as in `rows`. */
   readonly heads: Sections;
   /** Whether a block is mostly one value that is too large to be read just for its key. */
   readonly hasHugeValues: boolean;

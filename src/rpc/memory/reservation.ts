@@ -36,7 +36,7 @@ export class Reservation {
   /** Sets the bytes that the owner itself holds. Does nothing after `release`. */
   resize(bytes: number): void {
     assert(bytes >= 0, "a reservation has no negative size");
-    // Sums of fractions would not return to zero.
+    // Round up to whole bytes, because sums of fractions would not return to exactly zero.
     const change = Math.ceil(bytes) - this.#ownBytes;
     this.#ownBytes += change;
     if (change !== 0) this.#add(change);
