@@ -225,7 +225,7 @@ format: $(STAMP) ## Rewrite the sources in the house format
 # `make bench NAME=x` runs test/bench/x.ts. The lines below are the list that it prints.
 #bench peers: kvraft in turns with dragonboat, etcd, NATS, Redis: ONLY=kvraft,etcd, ROUNDS=5, SECONDS=3, CLIENTS=64,1
 #bench etcd: Real workloads in turns with etcd, by both clients (needs Go): ONLY=page,queue,lock,compare,paced,overwrite,mixed,put,get,shapes, AGED=1, SIZE=10, BUSY=1, THROUGH=port,library, OTHERS=binary, ROUNDS=5, SECONDS=3, WARM_UP=3, CLIENTS=64
-#bench steady: Bytes written, CPU time and p99 under steady overwrites, interleaved with etcd (needs Go and root): ONLY=steady-2k,hot, OTHERS=binary, STORES=etcd,kvraft, ROUNDS=3, NODES=3
+#bench steady: Bytes written, CPU time and p99 under steady overwrites, interleaved with etcd (needs Go and root): ONLY=steady-2k,hot, OTHERS=binary, STORES=etcd,kvraft, SIZE=1, ROUNDS=3, NODES=3
 #bench etcd-standby: The lag of a standby of etcd, forwarded beside direct writes, and its promotion (needs Go): ROUNDS=5, SECONDS=3
 #bench recovery: A force, the import from etcd, and the save and the restore of a snapshot, in turns with etcd (needs Go): GB=0.2,2, ONLY=save,force,import,restore, ROUNDS=3, OTHERS=binary
 #bench bad-input: Whether bad input on the etcd port holds up the leader for 1.5 s

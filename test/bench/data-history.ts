@@ -10,7 +10,7 @@ const noHistory = { revisions: 0, age: 0, bytes: 0 };
 const historyBytes = 256 * 1024 * 1024;
 const rowBytes = keyBytes + valueBytes;
 /** The last minute is always kept. After it, the store needs some time for its merges. */
-const restMsMax = 150_000;
+const restMsMax = 240_000;
 const spaceMax = 1.3;
 
 /** Compares a cluster with the default history and one without: the cost of a put, and the space at rest. */

@@ -25,30 +25,30 @@ function steady(keys, bytes, writes, pauseMs = 0) {
   };
 }
 
-const updates = step("update", {
-  callers: 32,
-  count: 10_000,
-  keys: 10_000,
-  bytes: 4000,
-  largeEvery: 200,
-  largeBytes: 200_000,
-  listEvery: 2000,
-  limit: 500,
-});
+/** Each round overwrites as many random keys as there are. */
+const uniform = (callers, keys, bytes, pauseMs) => steady(keys, bytes, puts(callers, keys, keys, bytes), pauseMs);
+
+function updates(keys) {
+  const mix = { bytes: 4000, largeEvery: 200, largeBytes: 200_000, listEvery: 2000, limit: 500 };
+  return steady(keys, 4000, step("update", { callers: 32, count: keys, keys, ...mix }));
+}
 
 export const steadyWorkloads = {
-  "steady-2k": steady(30_000, 2000, puts(32, 30_000, 30_000, 2000)),
-  "steady-20k": steady(10_000, 20_000, puts(16, 10_000, 10_000, 20_000)),
-  "steady-200k": steady(1000, 200_000, puts(4, 1000, 1000, 200_000)),
-  paused: steady(10_000, 20_000, puts(16, 5000, 10_000, 20_000), 4500),
-  hot: steady(100_000, 4000, puts(32, 15_000, 1000, 4000)),
-  updates: steady(10_000, 4000, updates),
-  "put-small": { once: [puts(64, 5000, 10_000, 256)], run: [step("probe"), puts(64, 15_000, 10_000, 256)] },
-  "put-1m": shapes["put-1m"](1),
-  "delete-prefix": shapes["delete-prefix"](1),
-  nightly: {
-    once: [fill(100_000, 1000)],
-    before: [fill(5000, 500, 4)],
+  "steady-2k": (size) => uniform(32, 30_000 * size, 2000),
+  "steady-20k": (size) => uniform(16, 10_000 * size, 20_000),
+  "steady-200k": (size) => uniform(4, 1000 * size, 200_000),
+  paused: (size) => uniform(16, 5000 * size, 20_000, 4500),
+  hot: (size) => steady(100_000 * size, 4000, puts(32, 15_000 * size, 1000 * size, 4000)),
+  updates: (size) => updates(10_000 * size),
+  "put-small": (size) => ({
+    once: [puts(64, 5000 * size, 10_000, 256)],
+    run: [step("probe"), puts(64, 15_000 * size, 10_000, 256)],
+  }),
+  "put-1m": shapes["put-1m"],
+  "delete-prefix": shapes["delete-prefix"],
+  nightly: (size) => ({
+    once: [fill(100_000 * size, 1000)],
+    before: [fill(5000 * size, 500, 4)],
     run: [step("compact", { back: 0 }), step("defragment")],
-  },
+  }),
 };

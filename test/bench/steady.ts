@@ -12,6 +12,8 @@ import { steadyWorkloads } from "./steady-workloads.ts";
 import { median } from "./store-report.ts";
 
 const [rounds, nodes] = [numberOption("ROUNDS", 3), numberOption("NODES", 3)];
+// A timeout is a result, and must not end the run.
+process.env.PATIENT = "1";
 const commands = { etcd: undefined, kvraft: [binary, "etcd"] };
 const others = process.env.OTHERS?.split(",") ?? [];
 for (const other of others) commands[other] = [other, "etcd"];
@@ -56,7 +58,8 @@ async function measure(side, { before, run }) {
     written: last.written - first.written,
     dirtied: last.dirtied - first.dirtied,
     account: Object.entries(last.account).map(([work, size]) => [work, size - first.account[work]]),
-    latencies: output.split("\n").filter(Boolean).map(Number),
+    latencies: output.match(/^\d.*/gm)?.map(Number) ?? [],
+    timeouts: output.match(/^repeated/gm)?.length ?? 0,
     space: Number.parseInt(await $`du -sm ${side.disk.path}`.nothrow().text(), 10),
   };
 }
@@ -76,6 +79,7 @@ function rowOf(title, results, peer, writes) {
     title,
     writes / median(results.map(({ wall }) => wall)),
     latencies[Math.floor(0.99 * latencies.length)] ?? Number.NaN,
+    rounds * mean(results, "timeouts"),
     ...["wall", "cpu", "written", "dirtied"].map((figure) => mean(results, figure)),
     Math.max(...results.map(({ space }) => space)),
     ...["cpu", "written", "dirtied"].map(ratio),
@@ -86,7 +90,7 @@ function rowOf(title, results, peer, writes) {
 }
 
 async function compare(name) {
-  const workload = steadyWorkloads[name];
+  const workload = steadyWorkloads[name](numberOption("SIZE", 1));
   const sides = [];
   for (const title of namesOption("STORES", Object.keys(commands))) {
     const disk = await mountOwnDisk();
@@ -107,7 +111,7 @@ async function compare(name) {
   return sides.map(({ title, results }) => rowOf(`${name}: ${title}`, results, peer, writes || Number.NaN));
 }
 
-const figures = ["writes/s", "p99 ms", "wall s", "CPU s", "written MB", "dirtied MB", "space MiB"];
+const figures = ["writes/s", "p99 ms", "timeouts", "wall s", "CPU s", "written MB", "dirtied MB", "space MiB"];
 const ratios = ["etcd's CPU / this (median; all rounds)", "written", "dirtied"];
 for (const name of namesOption("ONLY", Object.keys(steadyWorkloads)))
   try {

@@ -24,7 +24,7 @@ export const shapeColumns = [
 /** Returns what the steps have printed. */
 export async function runByGo(urls, steps) {
   const command = [await goProgram("steps"), urls.join(), JSON.stringify(steps)];
-  const child = track(Bun.spawn(command, { stderr: "pipe", timeout: 900_000 }));
+  const child = track(Bun.spawn(command, { env: process.env, stderr: "pipe", timeout: 900_000 }));
   const [output, errors] = await Promise.all([child.stdout.text(), child.stderr.text()]);
   if ((await child.exited) !== 0) throw new Error(errors.trim().split("\n").at(-1));
   return output;

@@ -18,6 +18,9 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/client/v3/concurrency"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 )
 
 type step struct {
@@ -37,6 +40,7 @@ var (
 	noise     = make([]byte, 1<<21)
 	all       = clientv3.WithPrefix()
 	echoes    []clientv3.WatchChan
+	isPatient = os.Getenv("PATIENT") == "1"
 )
 
 func (s step) key(at int) string {
@@ -184,7 +188,21 @@ func main() {
 }
 
 func connect(urls ...string) *clientv3.Client {
-	return must(clientv3.New(clientv3.Config{Endpoints: urls}))
+	options := []grpc.DialOption{grpc.WithChainUnaryInterceptor(repeatTimeouts)}
+	return must(clientv3.New(clientv3.Config{Endpoints: urls, DialOptions: options}))
+}
+
+// repeatTimeouts lets the steps with PATIENT=1 survive an overloaded machine. It prints a line for each repetition.
+func repeatTimeouts(
+	ctx context.Context, method string, request, reply any, on *grpc.ClientConn, call grpc.UnaryInvoker, options ...grpc.CallOption,
+) error {
+	for attempt := 1; ; attempt++ {
+		err := call(ctx, method, request, reply, on, options...)
+		if status.Code(err) != codes.Unavailable || !isPatient || attempt == 10 {
+			return err
+		}
+		fmt.Println("repeated")
+	}
 }
 
 func receive(watch clientv3.WatchChan, events int) {
