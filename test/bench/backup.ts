@@ -1,4 +1,7 @@
-/** `make bench NAME=backup` measures what an encrypted continuous backup costs, and how fast it is restored. See docs/benchmarks.md. */
+/**
+ * `make bench NAME=backup` measures what an encrypted continuous backup costs, and how fast it is restored.
+ * See docs/reference/benchmarks.md.
+ */
 import { randomBytes } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { awaitSaved } from "../e2e/backups/saved.ts";

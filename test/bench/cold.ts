@@ -1,4 +1,7 @@
-/** `make bench NAME=cold` measures requests to keys in memory while other clients read from a slow disk. See docs/benchmarks.md. */
+/**
+ * `make bench NAME=cold` measures requests to keys in memory while other clients read from a slow disk.
+ * See docs/reference/benchmarks.md.
+ */
 import { join } from "node:path";
 import { Cluster } from "../e2e/cluster.ts";
 import { checked, runBenchmark } from "./benchmark.ts";

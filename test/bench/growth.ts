@@ -1,4 +1,7 @@
-/** `make bench NAME=growth` measures puts while the keys, the clients and the nodes become more. See docs/benchmarks.md. */
+/**
+ * `make bench NAME=growth` measures puts while the keys, the clients and the nodes become more.
+ * See docs/reference/benchmarks.md.
+ */
 import type { Cluster } from "../e2e/cluster.ts";
 import { checked, runBenchmark } from "./benchmark.ts";
 import { fillKeys, loadClients, loadLeader, type Measured, pidsOf } from "./cluster-load.ts";

@@ -1,4 +1,4 @@
-/** `make bench NAME=idle` measures idle servers and whole short commands beside etcd. See docs/benchmarks.md. */
+/** `make bench NAME=idle` measures idle servers and whole short commands beside etcd. See docs/reference/benchmarks.md. */
 import { readdirSync, readFileSync } from "node:fs";
 import { binary, cleanEnvironment } from "../e2e/binary.ts";
 import { Cluster } from "../e2e/cluster.ts";

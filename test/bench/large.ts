@@ -1,4 +1,7 @@
-/** `make bench NAME=large` measures large values beside the disk and the loopback network. See docs/benchmarks.md. */
+/**
+ * `make bench NAME=large` measures large values beside the disk and the loopback network.
+ * See docs/reference/benchmarks.md.
+ */
 import { Cluster } from "../e2e/cluster.ts";
 import { checked, runBenchmark } from "./benchmark.ts";
 import { type ClusterLoad, fillKeys, loadLeader, pidsOf } from "./cluster-load.ts";

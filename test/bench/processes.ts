@@ -35,7 +35,7 @@ function totalIo(pids: readonly number[], field: RegExp): number {
   return pids.reduce((sum, pid) => sum + Number(field.exec(readFileSync(`/proc/${pid}/io`, "utf8"))![1]), 0);
 }
 
-/** Of the whole machine. A process's own count has a whole folio of the page cache, such as 256 KiB, for each small write. */
+/** Of the whole machine. A process's own count has a whole folio of the page cache for each small write. */
 export function diskWrittenBytes(): number {
   return 1024 * Number(/^pgpgout (\d+)/m.exec(readFileSync("/proc/vmstat", "utf8"))![1]);
 }

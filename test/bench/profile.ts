@@ -1,4 +1,7 @@
-/** `make bench NAME=profile` shows where the leader and a follower spend their time. docs/benchmarks.md describes the options. */
+/**
+ * `make bench NAME=profile` shows where the leader and a follower spend their time.
+ * docs/reference/benchmarks.md describes the options.
+ */
 import { counterTable } from "../../src/cli/status/counter-table.ts";
 import type { NodeStatus } from "../../src/client/kv-client.ts";
 import { Cluster } from "../e2e/cluster.ts";

@@ -1,4 +1,7 @@
-/** `make bench NAME=standby` measures the lag, what a standby costs its source, a promotion and a seed. See docs/benchmarks.md. */
+/**
+ * `make bench NAME=standby` measures the lag, what a standby costs its source, a promotion and a seed.
+ * See docs/reference/benchmarks.md.
+ */
 import { randomBytes } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { Cluster } from "../e2e/cluster.ts";

@@ -1,4 +1,7 @@
-/** `make bench NAME=state` takes a large state through its life: load, join, restart, puts and deletion. See docs/benchmarks.md. */
+/**
+ * `make bench NAME=state` takes a large state through its life: load, join, restart, puts and deletion.
+ * See docs/reference/benchmarks.md.
+ */
 import { readdirSync, readFileSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
 import type { Cluster } from "../e2e/cluster.ts";

@@ -26,7 +26,8 @@ function steady(keys, bytes, writes, pauseMs = 0) {
 }
 
 /** Each round overwrites as many random keys as there are. */
-const uniform = (callers, keys, bytes, pauseMs) => steady(keys, bytes, puts(callers, keys, keys, bytes), pauseMs);
+const uniform = (callers, keys, bytes, pauseMs) =>
+  steady(keys, bytes, puts(callers, keys, keys, bytes), pauseMs);
 
 function updates(keys) {
   const mix = { bytes: 4000, largeEvery: 200, largeBytes: 200_000, listEvery: 2000, limit: 500 };

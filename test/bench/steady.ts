@@ -111,7 +111,16 @@ async function compare(name) {
   return sides.map(({ title, results }) => rowOf(`${name}: ${title}`, results, peer, writes || Number.NaN));
 }
 
-const figures = ["writes/s", "p99 ms", "timeouts", "wall s", "CPU s", "written MB", "dirtied MB", "space MiB"];
+const figures = [
+  "writes/s",
+  "p99 ms",
+  "timeouts",
+  "wall s",
+  "CPU s",
+  "written MB",
+  "dirtied MB",
+  "space MiB",
+];
 const ratios = ["etcd's CPU / this (median; all rounds)", "written", "dirtied"];
 for (const name of namesOption("ONLY", Object.keys(steadyWorkloads)))
   try {

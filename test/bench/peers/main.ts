@@ -1,5 +1,6 @@
 /**
- * `make bench NAME=peers` measures kvraft and other stores in turns. docs/benchmarks.md describes the method and the options.
+ * `make bench NAME=peers` measures kvraft and other stores in turns.
+ * docs/reference/benchmarks.md describes the method and the options.
  * The tables go to stdout, and each single measurement goes to stderr.
  */
 import { temporaryFolder } from "../../e2e/processes.ts";

@@ -194,7 +194,8 @@ func connect(urls ...string) *clientv3.Client {
 
 // repeatTimeouts lets the steps with PATIENT=1 survive an overloaded machine. It prints a line for each repetition.
 func repeatTimeouts(
-	ctx context.Context, method string, request, reply any, on *grpc.ClientConn, call grpc.UnaryInvoker, options ...grpc.CallOption,
+	ctx context.Context, method string, request, reply any,
+	on *grpc.ClientConn, call grpc.UnaryInvoker, options ...grpc.CallOption,
 ) error {
 	for attempt := 1; ; attempt++ {
 		err := call(ctx, method, request, reply, on, options...)
