@@ -18,8 +18,9 @@ export interface IncrementName {
   /** The chain has the changes up to this time, in ms since 1970, and up to this revision. */
   readonly timeMs: number;
   readonly revision: number;
-  /** The `shortChecksum` of the file before this one, and of this one. */
+  /** The `shortChecksum` of the previous file of the chain. */
   readonly previous: string;
+  /** The `shortChecksum` of this file. */
   readonly checksum: string;
 }
 

@@ -31,7 +31,7 @@ export interface UndoPlan extends Pick<RollbackPlan, "revision" | "signal"> {
   readonly keys: readonly UndoneKey[];
 }
 
-/** The values of this many keys are in memory at a time, twice. */
+/** An undo reads this many keys at a time, and holds two values of each in memory. */
 const readKeysMax = 64;
 const keyOverheadBytes = 200;
 

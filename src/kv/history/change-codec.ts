@@ -79,7 +79,7 @@ function readPut(reader: ByteReader): KeyPut {
 function readTtl(reader: ByteReader): number {
   const ttlMs = reader.varint();
   if (ttlMs === 0 || (ttlMs >= ttlMsMin && ttlMs <= ttlMsMax)) return ttlMs;
-  throw new DecodeError(`a lease has a time to live of ${ttlMs} ms`);
+  throw new DecodeError(`a lease has the invalid TTL of ${ttlMs} ms`);
 }
 
 function readUsers(reader: ByteReader): PlainRow[] {

@@ -416,8 +416,8 @@ function checkPrepared(disk: Disk, { dataDir, servers }: ServerConfig, { origin 
   if (isRestored(manifest?.applied) && isRestored(manifest?.logStart)) return;
   throw new KvraftError(
     "CORRUPTION",
-    `Cannot use "${dataDir}/store": it does not hold what the folder was prepared with; empty the folder and run "kvraft ` +
-      'snapshot restore" again',
+    `Cannot use "${dataDir}/store": it does not hold the data that the restore wrote; empty the directory and run ` +
+      '"kvraft snapshot restore" again',
   );
 }
 

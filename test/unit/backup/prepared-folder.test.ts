@@ -168,7 +168,7 @@ test("a prepared folder whose store was exchanged or emptied is refused before a
   const machine = world.machines[0]!;
   await prepare(machine.disk, machine.config);
   const refuses = () => {
-    expect(() => machine.start()).toThrow("it does not hold what the folder was prepared with");
+    expect(() => machine.start()).toThrow("it does not hold the data that the restore wrote");
     expect(stateOf(machine)).toBe("prepared");
   };
   writeManifest(machine.disk, "data/store", emptyManifest);
