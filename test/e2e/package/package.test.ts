@@ -142,7 +142,7 @@ test("the short samples of the documentation are JavaScript for Node.js 20, and 
   const start = `import * as kvraft from "kvraft";
     Object.assign(globalThis, kvraft, { client: kvraft.makeKVClient("${url}", { timeoutMs: 60_000 }) });
     process.on("warning", (warning) => { throw warning; });`;
-  for (const { page, source } of samples) {
+  for (const { source } of samples) {
     const runs = !source.includes("client.watch(");
     await project.run(
       node,

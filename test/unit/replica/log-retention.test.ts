@@ -21,8 +21,10 @@ function memberAs(role: "leader" | "follower") {
     retention.tick(nowMs);
     return retention.heldIndex;
   };
-  const advance = (index: number) =>
-    role === "leader" ? (progress.match = index) : (report.applied = index);
+  const advance = (index: number) => {
+    if (role === "leader") progress.match = index;
+    else report.applied = index;
+  };
   return { applied, report, heldAt, advance };
 }
 
