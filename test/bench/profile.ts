@@ -44,7 +44,7 @@ async function profile(cluster: Cluster, what: string, load: ClusterLoad): Promi
   console.log(
     `## ${operations} ${what} of ${load.clients} clients: ${rounded(perSecond)}/s, p99 ${rounded(p99Ms)} ms\n`,
   );
-  console.log(`${counterTable(nodes).split("\n\n")[0]}\n`);
+  console.log(`${counterTable(nodes, false).split("\n\n")[0]}\n`);
   // The leader may ask only one follower to confirm its reads, so show the busier one.
   const [follower] = [...pids.keys()].filter((at) => at !== leader).sort((a, b) => cpuUs[b]! - cpuUs[a]!);
   for (const at of [leader, follower!]) {

@@ -144,7 +144,7 @@ async function compare(site, model, revision, isSettled) {
     const leased = keys.filter(([, record]) => record.lease === id).map(([key]) => key);
     deepStrictEqual(machine.leases.keysOf(id).map(fromUtf8), leased);
     const allowed = isSettled ? [wanted.leases.get(id)] : [undefined, ttlMs, 60_000];
-    ok(allowed.includes(lease?.ttlMs), `the leases of revision ${revision} differ`);
+    ok(allowed.includes(lease?.ttlMs), `the leases of revision ${revision} differ: ${id} has ${lease?.ttlMs}, wanted ${allowed}`);
     if (lease) deepStrictEqual(lease.deadlineMs - machine.clockMs, lease.ttlMs);
   }
   const indexed = rows.filter(

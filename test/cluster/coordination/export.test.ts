@@ -57,7 +57,7 @@ test(
     const [run, { client }] = [shellOf(stage), stage];
     const sync = "import - --prefix app/ --sync --nested";
     const document =
-      "key: k\nvalue: True\ndb: &db\n  port: 5432\n  tags: [a, 1]\n  none:\ncopy:\n  <<: *db\n  none: {}\n";
+      "key: k\nvalue: True\ndb: &db\n  port: 5432\n  tags: [a, 1]\n  none: null\ncopy:\n  <<: *db\n  none: {}\n";
     expect(await run(sync, document)).toMatchObject({ status: 0, err: "" });
     expect((await run("list app/db/")).out).toBe(
       'app/db/none\tnull\napp/db/port\t5432\napp/db/tags\t["a",1]\n',

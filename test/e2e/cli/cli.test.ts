@@ -75,7 +75,7 @@ describe("on pipes", () => {
   test("status shows each server", async () => {
     const plain = await cluster.cli(["status"]);
     expect(plain).toMatchObject({ stderr: "", code: 0 });
-    const [header, ...rows] = plain.stdout.split("\n\n")[0]!.split("\n");
+    const [header, ...rows] = plain.stdout.trimEnd().split("\n\n")[0]!.split("\n");
     expect(header).toMatch(/^ADDRESS +ROLE +TERM +COMMIT +APPLIED +LAG +LOG( +SYNC +RTT +LOOP)? +VERSION$/);
     expect(rows.map((row) => row.split(/ +/)[0])).toEqual(cluster.ports.map((port) => `127.0.0.1:${port}`));
     const { leader, nodes } = JSON.parse((await cluster.cli(["status", "-o", "json"])).stdout);

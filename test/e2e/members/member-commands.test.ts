@@ -52,7 +52,7 @@ function startJoining(via = 0): { address: string; server: ServerProcess } {
 test("member list shows three voters", async () => {
   const { stdout, stderr, code } = await cluster.cli(["member", "list"]);
   expect({ stderr, code }).toEqual({ stderr: "", code: 0 });
-  const [header, ...rows] = stdout.split("\n\n")[0]!.split("\n");
+  const [header, ...rows] = stdout.trimEnd().split("\n");
   expect(header).toMatch(/^ID +ADDRESS +ROLE +MATCH +LAG +VERSION$/);
   expect(rows.map((row) => row.split(/ +/).slice(1, 3).join(" "))).toEqual(
     [0, 1, 2].map((index) => `${cluster.address(index)} voter`),

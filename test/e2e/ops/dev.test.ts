@@ -40,7 +40,7 @@ describe("dev", () => {
       timeoutMs: 40_000,
     });
     expect(first.code).toBe(0);
-    const [a, b, header, ...nodes] = first.stdout.split("\n\n")[0]!.split("\n");
+    const [a, b, header, ...nodes] = first.stdout.trimEnd().split("\n\n")[0]!.split("\n");
     expect([a, b]).toEqual(["1", "2"]);
     expect(header).toStartWith("ADDRESS");
     expect(nodes).toHaveLength(3);
