@@ -144,7 +144,10 @@ async function compare(site, model, revision, isSettled) {
     const leased = keys.filter(([, record]) => record.lease === id).map(([key]) => key);
     deepStrictEqual(machine.leases.keysOf(id).map(fromUtf8), leased);
     const allowed = isSettled ? [wanted.leases.get(id)] : [undefined, ttlMs, 60_000];
-    ok(allowed.includes(lease?.ttlMs), `the leases of revision ${revision} differ: ${id} has ${lease?.ttlMs}, wanted ${allowed}`);
+    ok(
+      allowed.includes(lease?.ttlMs),
+      `the leases of revision ${revision} differ: ${id} has ${lease?.ttlMs}, wanted ${allowed}`,
+    );
     if (lease) deepStrictEqual(lease.deadlineMs - machine.clockMs, lease.ttlMs);
   }
   const indexed = rows.filter(
@@ -180,11 +183,13 @@ export async function runModel(seed) {
     await world.wait(put());
     await world.wait(client.compact());
   }
-  const settled = [];
+  const [settled, branched] = [[], new Set()];
   const faults = faultsOf(site);
   while (faults.length > 0) {
     await site.settle();
     settled.push(model.revision);
+    // During a takeover, two members write branches of one chain, and a restore may take the one that ends elsewhere.
+    if (site.statuses.filter(({ saver }) => saver === "saving").length > 1) branched.add(model.revision);
     await write(8);
     const end = faults.splice(prng.int(0, faults.length - 1), 1)[0]();
     await write(12);
@@ -210,7 +215,9 @@ export async function runModel(seed) {
   await write(8);
   await site.settle();
 
-  for (const revision of [...settled, model.revision]) await compare(site, model, revision, true);
+  ok(branched.size < settled.length / 2, "most settled revisions are compared exactly");
+  for (const revision of [...settled, model.revision])
+    await compare(site, model, revision, !branched.has(revision));
   const drawn = Array.from({ length: 50 }, () => prng.int(2, lastWhole));
   for (const revision of [largeRevision - 1, largeRevision, ...drawn])
     await compare(site, model, revision, false);
