@@ -89,8 +89,8 @@ export interface StoreOptions {
    * Damage that the worker meets goes to `failed`.
    */
   readonly damaged?: (error: KvraftError) => KvraftError;
-  /** Called with each message for the operator. A message is one line. */
-  readonly report?: (line: string) => void;
+  /** Called with each message for the operator, which is one line. `isRoutine` marks the report of a merge. */
+  readonly report?: (line: string, isRoutine?: boolean) => void;
   /**
    * Called once with the error when the worker thread fails. After that no write becomes durable, and `seal` and `flush`
    * throw the same error.

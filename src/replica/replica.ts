@@ -202,7 +202,7 @@ export class Replica {
       createIfMissing: true,
       memtableBytesMax: config.limits.memtableBytes,
       memtableBytesMin: firstMemtableBytes(config.limits.memtableBytes),
-      report: (line) => options.log("debug", line),
+      report: (line, isRoutine) => options.log(isRoutine ? "debug" : "info", line),
       damaged: (error) => this.#readMetDamage(error),
       failed: (error) => {
         if (!isDamage(error) || !this.metDamage(error)) options.failed(error);

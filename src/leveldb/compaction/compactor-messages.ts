@@ -114,7 +114,7 @@ export type CompactorReport =
     }
   | ({ readonly kind: "install" } & InstallReport)
   /** A line for the log of the server. */
-  | { readonly kind: "line"; readonly text: string }
+  | { readonly kind: "line"; readonly text: string; readonly isRoutine?: boolean }
   /** The worker has failed. It does no further work, because it no longer knows what is on the disk. */
   | {
       readonly kind: "failed";

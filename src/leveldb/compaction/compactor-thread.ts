@@ -39,7 +39,7 @@ export interface Sealed {
 
 export interface CompactorThreadOptions extends CompactorOptions {
   readonly folder: string;
-  readonly report: (line: string) => void;
+  readonly report: (line: string, isRoutine?: boolean) => void;
   /**
    * Called once, when the worker has failed or a new file cannot be opened. After that, the store can flush no more
    * writes.
@@ -321,7 +321,7 @@ export class CompactorThread {
       case "install":
         return this.#receiveInstall(report);
       case "line":
-        return this.#options.report(report.text);
+        return this.#options.report(report.text, report.isRoutine);
       case "failed":
         return this.#fail(
           report.isUnreadable

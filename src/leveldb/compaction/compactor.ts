@@ -494,7 +494,7 @@ export class Compactor implements WorkerService {
       count === 1
         ? `Removed old versions from a run, which has ${rows} rows now`
         : `Merged ${count} runs into one of ${rows} rows`;
-    this.#send({ kind: "line", text });
+    this.#send({ kind: "line", text, isRoutine: true });
   }
 
   /** Whether a new merge may start. Several can be under way, so that a small merge need not wait for a large one. */
