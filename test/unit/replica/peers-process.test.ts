@@ -27,17 +27,20 @@ async function start(port: number, bootId: string): Promise<{ child: Bun.Subproc
   return { child, port: Number(new TextDecoder().decode(value)) };
 }
 
-/** Its timers of 300 ms and more never fire. */
+/** Its timers of 300 ms and more fire only while `isPatient`. */
 class ShortClock extends BunClock {
+  isPatient = false;
+
   override after(ms: number, run: () => void) {
-    return super.after(ms, ms < 300 ? run : () => {});
+    return super.after(ms, () => (ms < 300 || this.isPatient) && run());
   }
 }
 
 function peersOf(port: number) {
   const told: { text: string }[] = [];
+  const clock = new ShortClock();
   const peers = new Peers({
-    env: { net: new BunNet(), clock: new ShortClock() },
+    env: { net: new BunNet(), clock },
     clusterId,
     nodeId: own,
     chance: new Prng(3),
@@ -46,17 +49,20 @@ function peersOf(port: number) {
     gone: (nodeId) => told.push({ text: `gone ${nodeId}` }),
   });
   allPeers.push(peers);
-  return { told, isConnected: () => peers.send(heartbeatTo(peer)) };
+  return { told, clock, isConnected: () => peers.send(heartbeatTo(peer)) };
 }
 
 test("a killed process is reported without a long timeout, and so is the next one", async () => {
   const first = await start(0, "0000000000000001");
-  const { told, isConnected } = peersOf(first.port);
+  const { told, clock, isConnected } = peersOf(first.port);
   await until(isConnected, "the peer is connected");
   first.child.kill("SIGKILL");
   await until(() => told.length > 0, "the death is told");
+  // The backoff grows for as long as the next process needs to start.
+  clock.isPatient = true;
   const second = await start(first.port, "0000000000000002");
   await until(isConnected, "the peer is connected again");
+  clock.isPatient = false;
   expect(told).toHaveLength(1);
   // A connection that ends at once keeps the backoff that has grown while the process was starting.
   await Bun.sleep(2 * stableMs);
