@@ -35,11 +35,14 @@ export class Problems {
   readonly fileName: string;
   /** Whether a repeated key only causes a warning. */
   readonly lastKeyCounts: boolean;
+  /** Whether a key without a value is the usual way to ask for the default, as in etcd's sample file. */
+  readonly allowsEmpty: boolean;
   /** What is valid, but probably a mistake. */
   readonly warnings = new Set<string>();
   readonly #found = new Map<string, { line: SettingSource; text: string }>();
 
-  constructor(fileName: string, { lastKeyCounts = false } = {}) {
+  constructor(fileName: string, { lastKeyCounts = false, allowsEmpty = false } = {}) {
+    this.allowsEmpty = allowsEmpty;
     this.lastKeyCounts = lastKeyCounts;
     this.fileName = fileName;
   }
@@ -191,7 +194,7 @@ export class Mapping {
     const located = this.#find(key);
     if (located !== undefined) return this.#recorded(located);
     const empty = this.#values.get(key);
-    if (empty !== undefined && isScalar(empty.node) && empty.node.source === "")
+    if (empty !== undefined && !this.problems.allowsEmpty && isScalar(empty.node) && empty.node.source === "")
       this.problems.warn(
         empty.line,
         `${empty.key} has no value, so the default is used; give one, or remove the line`,

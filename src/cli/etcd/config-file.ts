@@ -48,7 +48,7 @@ export function flagsOfFile(
   path: string,
   warn: (line: string) => void,
 ): Map<string, FlagValue> {
-  const problems = new Problems(path, { lastKeyCounts: true });
+  const problems = new Problems(path, { lastKeyCounts: true, allowsEmpty: true });
   const values = new Map<string, FlagValue>();
   const read = (from: Mapping, flagOfKey: ReadonlyMap<string, string>): void => {
     for (const key of from.keys) {
