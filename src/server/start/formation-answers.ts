@@ -88,7 +88,7 @@ export function whyForeign(
   }
   return (
     `still belongs to cluster ${reply.clusterId}: a restore makes a new cluster, so restore that server too ` +
-    "into an empty directory (a single lost member needs no restore: it is removed and added again)"
+    "after moving its data aside (a single lost member needs no restore: it is removed and added again)"
   );
 }
 

@@ -219,19 +219,25 @@ test("a restored folder that waits for its other founders can be forced", async 
 
 test("when all members were set back, the log, status and doctor name the furthest one and the way out", async () => {
   const [members, copies] = [planMembers(["a", "b", "c"]), temporaryFolder()];
-  await whileServing(members, async (client, servers) => {
-    for (const [at, member] of members.entries()) {
-      await client.put("copy", member.name);
-      for (const each of members) await readAll(each);
-      await servers[at].kill("SIGTERM");
-      cpSync(directoryOf(member), `${copies}/${at}`, { recursive: true });
-      [servers[at]] = await serve([member]);
-      for (const other of servers.toSpliced(at, 1))
-        await until("it is admitted", () =>
-          other.log().includes(`of node ${/: node (\w+)/.exec(servers[at].log())[1]}`),
-        );
-    }
-  });
+  // The admission of a start is logged only at this level.
+  const verbose = { "log-level": "debug" };
+  await whileServing(
+    members,
+    async (client, servers) => {
+      for (const [at, member] of members.entries()) {
+        await client.put("copy", member.name);
+        for (const each of members) await readAll(each);
+        await servers[at].kill("SIGTERM");
+        cpSync(directoryOf(member), `${copies}/${at}`, { recursive: true });
+        [servers[at]] = await serve([member], verbose);
+        for (const other of servers.toSpliced(at, 1))
+          await until("it is admitted", () =>
+            other.log().includes(`of node ${/: node (\w+)/.exec(servers[at].log())[1]}`),
+          );
+      }
+    },
+    verbose,
+  );
   const startCopy = (at, flags) => members[at].start({ "data-dir": `${copies}/${at}`, ...flags });
   const wayOut = `--force-new-cluster. Of those that this server has heard of, that is ${members[2].address}`;
   {
