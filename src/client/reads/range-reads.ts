@@ -213,7 +213,7 @@ function staleOptionsIn({ stale = false, maxAgeMs, revision }: CountOptions): St
  */
 const oldRefusals = [
   `method ${method.range} is no request`,
-  "a read of a range has an unknown mode",
+  "a range is read in an unknown way",
   "a read of a range has the unknown flags",
 ];
 
