@@ -31,8 +31,11 @@ test("a leader that alone lacks the setting hands over, and the standby never ha
     lacking.crash();
     lacking.start();
     await world.sleep(2000);
-    const { version } = b.record;
-    await b.client().transferLeadership(lacking.member.nodeId);
+    const [{ version }, { term }] = [b.record, lacking.member.status];
+    // A client would repeat the transfer if it missed the short leadership, and a member does not hand over twice at once.
+    const caller = { source: {}, remainingMs: 5000, answered() {}, refused() {}, unknown() {} };
+    b.leader.member.members.transferLeadership(caller, lacking.member.nodeId);
+    await world.until("it leads", () => lacking.member.status.term > term);
     await client.put("k", "v");
     await caughtUp();
     expect([b.leader === lacking, b.record.version]).toEqual([false, version]);
