@@ -33,7 +33,7 @@ function newMember() {
   const configuration = { incoming: [n1, n2, n3], outgoing: [], learners: [n4] };
   const options = {
     ...{ clock, scope: new Scope(clock), nodeId: n1, dataDir: "data", silenceMs: 1000 },
-    folder: { boots: { boot: boot(1, "a"), holds: () => true }, memory, condemn: () => {} },
+    folder: { boots: { boot: boot(1, "a"), holds: () => true }, memory, quarantine: () => {} },
     raft: {
       ...{ configuration, progress: new Map(), isLeader: false, term: 5, forget: () => {} },
       getState: () => ({ term: 5, last: { index: 50, term: 5 }, commit: 50 }),

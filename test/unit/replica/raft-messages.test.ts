@@ -132,7 +132,7 @@ test("entries with falling terms, or with higher terms than the sender's, are re
     entries: terms.map(entry),
   });
   for (const message of [append(2, 1), append(1, 3, 2), append(1, 4)])
-    expect(() => decode(method.appendEntries, encode(message))).toThrow("does not fit");
+    expect(() => decode(method.appendEntries, encode(message))).toThrow("out of order");
   expect(decode(method.appendEntries, encode(append(1, 2, 2, 3)))).toMatchObject({
     entries: [{ index: 1 }, { index: 2 }, { index: 3 }],
   });
