@@ -51,7 +51,7 @@ describe("dev", () => {
     second.stdin.write("get a\nget\nget a\n");
     second.stdin.end();
     expect([await second.exited, await second.stdout.text()]).toEqual([2, "1\n"]);
-  }, 20_000);
+  });
 
   test("a full disk or a crash leaves the configurations whole, and the cluster starts again", async () => {
     const dataDir = join(folder, "full");
@@ -67,7 +67,7 @@ describe("dev", () => {
     expect(await run("unlimited", "put a 1\n")).toEqual([0, ""]);
     expect(await run("0", "get a\n")).toEqual([2, ""]);
     expect(await run("unlimited", "get a\n")).toEqual([0, "1\n"]);
-  }, 20_000);
+  });
 
   for (const [signal, status] of [
     ["SIGKILL", 137],
@@ -83,5 +83,5 @@ describe("dev", () => {
       dev.kill(signal);
       expect(await dev.exited).toBe(status);
       expect(await hasEnded(dataDir)).toBe(true);
-    }, 20_000);
+    });
 });
