@@ -88,7 +88,7 @@ test("a fence that arrives after its abort is lifted", () =>
     const promoted = world.promote(b);
     await world.until("an attempt", () => b.record.attempt);
     const { attempt } = b.record;
-    expect((await world.ask(b, { type: "abort" })).liftProblem).toContain("does not answer");
+    expect((await world.ask(b, { type: "abort" })).liftProblem).toContain("is unreachable");
     await promoted;
     const successor = { kind: "kvraft", clusterId: attempt, address: "b1:5001" };
     const fence = { type: "fence", attempt, clusterId: client.clusterId, successor };
