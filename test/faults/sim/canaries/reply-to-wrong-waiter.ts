@@ -14,5 +14,6 @@ export const canary: Canary = {
       to: "    for (const chain of [] as Waiter<Caller>[])",
     },
   ],
+  kinds: ["isolate", "partition"],
   runsMax: 300,
 };
