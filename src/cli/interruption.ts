@@ -1,3 +1,5 @@
+import { BunClock } from "../env/bun-clock.ts";
+import { withTimeout } from "../env/tasks/waits.ts";
 import type { Context } from "./context.ts";
 import { Interruption } from "./exit-status.ts";
 
@@ -25,15 +27,9 @@ const lastWriteMs = 3_000;
 
 /** Waits a short time for work that was told to stop. Returns its error, or "running" if it has not ended. */
 export async function endOf(work: Promise<unknown> | undefined): Promise<unknown> {
-  const late = Promise.withResolvers<"running">();
-  const timer = setTimeout(late.resolve, lastWriteMs, "running");
-  try {
-    return await Promise.race([work?.then(() => undefined), late.promise]);
-  } catch (error) {
-    return error;
-  } finally {
-    clearTimeout(timer);
-  }
+  const ended = await withTimeout(new BunClock(), lastWriteMs, Promise.allSettled([work]));
+  if (ended === undefined) return "running";
+  return ended[0].status === "rejected" ? ended[0].reason : undefined;
 }
 
 /**

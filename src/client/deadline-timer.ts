@@ -1,4 +1,5 @@
-import type { Clock, Timer } from "../env/clock.ts";
+import type { Clock } from "../env/clock.ts";
+import { Task } from "../env/tasks/scope.ts";
 import { deadlineGraceMs } from "./client-limits.ts";
 
 /**
@@ -7,8 +8,7 @@ import { deadlineGraceMs } from "./client-limits.ts";
  */
 export class DeadlineTimer {
   readonly #clock: Clock;
-  readonly #expired: () => void;
-  #timer: Timer | undefined;
+  readonly #timer: Task;
   #atMs = Number.POSITIVE_INFINITY;
 
   /**
@@ -17,26 +17,23 @@ export class DeadlineTimer {
    */
   constructor(clock: Clock, expired: () => void) {
     this.#clock = clock;
-    this.#expired = expired;
+    this.#timer = new Task(clock, () => {
+      this.stop();
+      expired();
+    });
   }
 
   /** Registers a deadline on the monotonic clock. Reschedules the timer if this deadline is the earliest one. */
   watch(deadlineMs: number): void {
     if (deadlineMs >= this.#atMs || deadlineMs === Number.POSITIVE_INFINITY) return;
-    this.#timer?.cancel();
     this.#atMs = deadlineMs;
     // A request in flight has a second timer, in its connection. That timer gives a better error, which says whether the
     // request was sent. Add `deadlineGraceMs`, so that the connection's timer fires first.
-    const waitMs = Math.max(0, deadlineMs - this.#clock.monotonicMs()) + deadlineGraceMs;
-    this.#timer = this.#clock.after(waitMs, () => {
-      this.stop();
-      this.#expired();
-    });
+    this.#timer.restart(Math.max(0, deadlineMs - this.#clock.monotonicMs()) + deadlineGraceMs);
   }
 
   stop(): void {
-    this.#timer?.cancel();
-    this.#timer = undefined;
+    this.#timer.cancel();
     this.#atMs = Number.POSITIVE_INFINITY;
   }
 }

@@ -1,5 +1,6 @@
 import type { Clock, Timer } from "../env/clock.ts";
 import type { ConnectFailure, Socket, SocketHandler } from "../env/net/net.ts";
+import { Scope } from "../env/tasks/scope.ts";
 import { type Address, formatAddress } from "../lib/address.ts";
 import { assert } from "../lib/assert.ts";
 import { type Bytes, emptyBytes, fromUtf8 } from "../lib/bytes.ts";
@@ -59,14 +60,13 @@ const kindOf: Record<ConnectFailure, DialFailureKind> = {
 
 class Dial<Context> implements ConnectionOwner<Context> {
   readonly #name: string;
-  readonly #clock: Clock;
+  readonly #scope: Scope;
   readonly #hello: Hello;
   readonly #owner: ConnectionOwner<Context>;
   readonly #options: LinkOptions;
   readonly #done: (outcome: DialOutcome<Context>) => void;
   readonly #net: SecuredDialer;
   readonly #address: Address;
-  readonly #timer: Timer;
   /**
    * The TCP connection attempts in progress. A new attempt is started even while earlier ones are still pending. Relying on
    * the first attempt would be slow: the kernel resends a lost SYN only after 1, 3 and 7 s, and the network may recover much
@@ -75,7 +75,6 @@ class Dial<Context> implements ConnectionOwner<Context> {
   readonly #attempts: { cancel(): void }[] = [];
   #nextAttempt: Timer | undefined;
   #connection: Connection<Context> | undefined = undefined;
-  #isDone = false;
   #helloBytes = emptyBytes;
   /**
    * The handshake messages that both sides sign to prove that they know the cluster key (key-proof.ts). Undefined until the
@@ -93,25 +92,28 @@ class Dial<Context> implements ConnectionOwner<Context> {
     done: (outcome: DialOutcome<Context>) => void,
   ) {
     this.#name = formatAddress(address);
-    this.#clock = env.clock;
+    this.#scope = new Scope(env.clock);
     this.#hello = hello;
     this.#owner = owner;
     this.#options = options;
     this.#done = done;
-    this.#timer = env.clock.after(timeoutMs, () => this.#timedOut(timeoutMs));
+    this.#scope.after(timeoutMs, () => this.#timedOut(timeoutMs));
+    this.#scope.onClose(() => {
+      for (const attempt of this.#attempts.splice(0)) attempt.cancel();
+    });
     this.#net = env.net;
     this.#address = address;
     this.#attempt();
   }
 
   cancel(): void {
-    if (this.#isDone) return;
-    this.#stop();
+    if (this.#scope.isClosed) return;
+    this.#scope.close();
     this.#drop("the dial was given up");
   }
 
   frame(connection: Connection<Context>, frame: Frame): void {
-    if (this.#isDone || this.#takeKeyMessage(connection, frame)) return;
+    if (this.#scope.isClosed || this.#takeKeyMessage(connection, frame)) return;
     if (frame.kind !== frameKind.helloReply) throw new DecodeError("the first frame is no answer to a hello");
     const reply = decodeHelloReply(frame.reader());
     const refusal = refusalOf(this.#hello, reply);
@@ -146,7 +148,7 @@ class Dial<Context> implements ConnectionOwner<Context> {
     // If too many connection attempts are pending, cancel the second-oldest. Keep the oldest, because on a slow network it
     // may still succeed.
     if (this.#attempts.length >= attemptsMax) this.#attempts.splice(1, 1)[0]!.cancel();
-    this.#nextAttempt = this.#clock.after(attemptEveryMs, () => this.#attempt());
+    this.#nextAttempt = this.#scope.after(attemptEveryMs, () => this.#attempt());
     const attempt: { cancel(): void } = this.#net.connect(
       host,
       port,
@@ -160,7 +162,7 @@ class Dial<Context> implements ConnectionOwner<Context> {
     this.#nextAttempt?.cancel();
     for (const other of this.#attempts.splice(0)) if (other !== attempt) other.cancel();
     this.#attempts.push(attempt);
-    const connection = new Connection<Context>(this.#clock, socket, this, this.#options);
+    const connection = new Connection<Context>(this.#scope.clock, socket, this, this.#options);
     this.#connection = connection;
     const context = this.#net.credentials?.tls?.();
     if (context === undefined) this.#sayHello(connection);
@@ -250,16 +252,9 @@ class Dial<Context> implements ConnectionOwner<Context> {
   }
 
   #finish(outcome: DialOutcome<Context>): void {
-    if (this.#isDone) return;
-    this.#stop();
+    if (this.#scope.isClosed) return;
+    this.#scope.close();
     this.#done(outcome);
-  }
-
-  #stop(): void {
-    this.#isDone = true;
-    this.#timer.cancel();
-    this.#nextAttempt?.cancel();
-    for (const attempt of this.#attempts.splice(0)) attempt.cancel();
   }
 
   #drop(text: string): void {

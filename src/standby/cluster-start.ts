@@ -1,3 +1,4 @@
+import { singleFlight } from "../env/tasks/single-flight.ts";
 import { standbyLevel } from "../kv/feature-level.ts";
 import { isVoter, voters } from "../raft/quorum.ts";
 import type { StandbyHost } from "./host.ts";
@@ -21,7 +22,6 @@ export class ClusterStart {
   #leaderSinceMs: number | undefined;
   #holdsUntilMs: number | undefined;
   #askedAtMs = Number.NEGATIVE_INFINITY;
-  #asking: Promise<boolean> | undefined;
 
   constructor(host: StandbyHost) {
     this.#host = host;
@@ -38,12 +38,7 @@ export class ClusterStart {
   }
 
   /** Resolves with true if a majority of the voters is starting, and no member has kept running. */
-  isWholeCluster(): Promise<boolean> {
-    this.#asking ??= this.#askMembers().finally(() => {
-      this.#asking = undefined;
-    });
-    return this.#asking;
-  }
+  readonly isWholeCluster = singleFlight(() => this.#askMembers());
 
   tick(): void {
     const { env, replica } = this.#host;

@@ -1,6 +1,7 @@
 import type { SourceProbe } from "../api/calls/standby.ts";
 import { Backoff } from "../env/tasks/backoff.ts";
 import type { Scope } from "../env/tasks/scope.ts";
+import { singleFlight } from "../env/tasks/single-flight.ts";
 import { pollUntil } from "../env/tasks/waits.ts";
 import type { StandbyHost } from "./host.ts";
 import { askMembers, type MemberAnswer } from "./members.ts";
@@ -24,7 +25,6 @@ export type MemberProbe = MemberAnswer<"probe">;
 export class Reachability {
   readonly #host: StandbyHost;
   readonly #source: StandbySource | undefined;
-  #transfer: Promise<boolean> | undefined;
   readonly #backoff = new Backoff(pauseMsMin, pauseMsMax);
 
   constructor(host: StandbyHost, source: StandbySource | undefined) {
@@ -71,14 +71,7 @@ export class Reachability {
    * Transfers the leadership if this member does not reach `clusterId` and another voter does, and resolves with true if so.
    * All members use the same probe, so the leadership does not circle when all of them fail alike.
    */
-  transferIfCutOff(clusterId: string, leadership: Scope): Promise<boolean> {
-    this.#transfer ??= this.#findAndTransfer(clusterId, leadership).finally(() => {
-      this.#transfer = undefined;
-    });
-    return this.#transfer;
-  }
-
-  async #findAndTransfer(clusterId: string, leadership: Scope): Promise<boolean> {
+  readonly transferIfCutOff = singleFlight(async (clusterId: string, leadership: Scope) => {
     const { replica, env } = this.#host;
     if (replica.members.others.length === 0 || env.clock.monotonicMs() < this.#backoff.untilMs) return false;
     if ((await this.probe()).clusterId === clusterId || leadership.isClosed) return false;
@@ -86,7 +79,7 @@ export class Reachability {
     if (voter === undefined || leadership.isClosed) return false;
     this.#backoff.pause(env.clock.monotonicMs());
     return this.transferTo(voter);
-  }
+  });
 }
 
 /** Turns the source's state or error into a probe. `found` is undefined without the setting `standby.of`. */

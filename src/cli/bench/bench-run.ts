@@ -89,11 +89,10 @@ export class BenchRun {
       const p99 = formatMs(load.latencies.summary().p99Ms);
       return `${what}, ${time}: ${perSecond} requests/s, p99 ${p99}, ${load.failures} failed`;
     };
-    const timer = setInterval(() => this.#line.show(liveText), liveLineMs);
+    using _ = setInterval(() => this.#line.show(liveText), liveLineMs);
     try {
       return { load, result: await load.run(seconds) };
     } finally {
-      clearInterval(timer);
       this.#line.clear();
     }
   }

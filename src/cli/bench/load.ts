@@ -1,4 +1,5 @@
-import type { Clock, Timer } from "../../env/clock.ts";
+import type { Clock } from "../../env/clock.ts";
+import { Task } from "../../env/tasks/scope.ts";
 import { failedOutcomeOf } from "../exit-status.ts";
 import { Latencies, type LatencySummary } from "./latencies.ts";
 import type { BenchRequestKind } from "./workload.ts";
@@ -58,11 +59,12 @@ export class Load<Connection> {
   #startMs = 0;
   #stopMs: number | undefined;
   #sent = 0;
-  #timer: Timer | undefined;
+  readonly #sending: Task;
   #refusal: unknown;
 
   constructor(options: LoadOptions<Connection>) {
     this.#options = options;
+    this.#sending = new Task(options.clock, () => void this.#sendDue(options.clock.monotonicMs()));
   }
 
   /**
@@ -97,7 +99,7 @@ export class Load<Connection> {
     const nowMs = this.#options.clock.monotonicMs();
     this.#sendDue(nowMs);
     this.#stopMs ??= nowMs;
-    this.#timer?.cancel();
+    this.#sending.cancel();
     this.#endIfIdle();
   }
 
@@ -141,22 +143,14 @@ export class Load<Connection> {
   }
 
   #sendDue(nowMs: number): void {
-    const { clock, rate } = this.#options;
+    const { rate } = this.#options;
     while (this.#stopMs === undefined && this.#idle.length > 0) {
       const dueMs = rate === undefined ? nowMs : this.#dueMs(this.#sent, rate);
-      if (dueMs > nowMs) {
-        this.#timer ??= clock.after(dueMs - nowMs, this.#wake);
-        return;
-      }
+      if (dueMs > nowMs) return this.#sending.restart(dueMs - nowMs);
       this.#sent++;
       this.#idle.shift()!(dueMs);
     }
   }
-
-  readonly #wake = (): void => {
-    this.#timer = undefined;
-    this.#sendDue(this.#options.clock.monotonicMs());
-  };
 
   #dueMs(request: number, rate: number): number {
     return this.#startMs + (request * 1000) / rate;

@@ -89,11 +89,10 @@ export class DevCluster {
   async stop(): Promise<void> {
     this.#isStopping = true;
     for (const child of this.#children) child.kill("SIGTERM");
-    const timer = setTimeout(() => {
+    using _ = setTimeout(() => {
       for (const child of this.#children) child.kill("SIGKILL");
     }, stopMsMax);
     await this.ended();
-    clearTimeout(timer);
     this.#lock.release();
   }
 

@@ -126,7 +126,7 @@ async function carryOut(
 ): Promise<PromotionPlan> {
   const [line, beganMs] = [new ProgressLine(context.stderr), performance.now()];
   const show = () => line.show(() => `promoting for ${roundedAge(performance.now() - beganMs)}`);
-  const timer = setInterval(show, progressEveryMs);
+  using _ = setInterval(show, progressEveryMs);
   const options = { epoch, force: flags.has("force"), ...limitOf(settings) };
   try {
     return await untilInterrupted(context, (signal) => client.standby.promote({ ...options, signal }));
@@ -142,7 +142,6 @@ async function carryOut(
       error.message.includes("--abort") ? error.message : `${error.message}. ${wayOn}`,
     );
   } finally {
-    clearInterval(timer);
     line.clear();
   }
 }

@@ -1,5 +1,6 @@
-import type { Clock, Timer } from "../../env/clock.ts";
+import type { Clock } from "../../env/clock.ts";
 import { Backoff } from "../../env/tasks/backoff.ts";
+import { Scope, Task } from "../../env/tasks/scope.ts";
 
 /** The command normally runs once changes pause for --settle. If they never pause, it runs after this many such periods. */
 const settlesMax = 10;
@@ -10,55 +11,41 @@ const [retryMsMin, retryMsMax] = [1_000, 60_000];
  * twice at once. A run that fails is repeated, because otherwise an outage during the run would lose the last change.
  */
 export class ChangeRuns {
-  readonly #clock: Clock;
+  readonly #scope: Scope;
   readonly #settleMs: number;
-  readonly #run: () => Promise<boolean>;
+  readonly #runs: Task;
   /** The times of the first and the last change since the command was last started. Undefined if there is none. */
   #burst: { readonly firstMs: number; readonly lastMs: number } | undefined;
-  #state: "new" | "idle" | "running" | "stopped" = "new";
-  readonly #backoff = new Backoff(retryMsMin, retryMsMax);
-  /** 0 unless the last run has failed. */
-  #retryMs = 0;
-  #timer: Timer | undefined;
+  #state: "new" | "idle" | "running" = "new";
 
   /** `run` resolves with whether it has succeeded. */
   constructor(clock: Clock, settleMs: number, run: () => Promise<boolean>) {
-    this.#clock = clock;
+    this.#scope = new Scope(clock);
     this.#settleMs = settleMs;
-    this.#run = run;
+    const backoff = new Backoff(retryMsMin, retryMsMax);
+    this.#runs = new Task(this.#scope, async () => {
+      [this.#state, this.#burst] = ["running", undefined];
+      const retryMs = (await run()) ? void backoff.reset() : backoff.next();
+      this.#state = "idle";
+      return this.#untilSettledMs() ?? retryMs;
+    });
   }
 
   changed(): void {
-    const nowMs = this.#clock.monotonicMs();
+    const nowMs = this.#scope.clock.monotonicMs();
     this.#burst = { firstMs: this.#burst?.firstMs ?? nowMs, lastMs: nowMs };
-    if (this.#state === "new") void this.#start();
-    else if (this.#state === "idle") this.#schedule();
+    if (this.#state === "new") this.#runs.run();
+    else if (this.#state === "idle") this.#runs.restart(this.#untilSettledMs()!);
   }
 
   stop(): void {
-    this.#state = "stopped";
-    this.#timer?.cancel();
+    this.#scope.close();
   }
 
-  #schedule(): void {
-    this.#timer?.cancel();
-    const burst = this.#burst;
-    if (burst === undefined && this.#retryMs === 0) return;
-    const dueMs =
-      burst && Math.min(burst.lastMs + this.#settleMs, burst.firstMs + settlesMax * this.#settleMs);
-    const waitMs = dueMs === undefined ? this.#retryMs : dueMs - this.#clock.monotonicMs();
-    if (waitMs <= 0) void this.#start();
-    else this.#timer = this.#clock.after(waitMs, () => void this.#start());
-  }
-
-  async #start(): Promise<void> {
-    this.#state = "running";
-    this.#burst = undefined;
-    const hasSucceeded = await this.#run();
-    if (this.#state !== "running") return;
-    this.#state = "idle";
-    if (hasSucceeded) this.#backoff.reset();
-    this.#retryMs = hasSucceeded ? 0 : this.#backoff.next();
-    this.#schedule();
+  #untilSettledMs(): number | undefined {
+    if (this.#burst === undefined) return undefined;
+    const { firstMs, lastMs } = this.#burst;
+    const dueMs = Math.min(lastMs + this.#settleMs, firstMs + settlesMax * this.#settleMs);
+    return Math.max(0, dueMs - this.#scope.clock.monotonicMs());
   }
 }

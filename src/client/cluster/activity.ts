@@ -51,11 +51,9 @@ const action = "ask for the activity";
 /** Asks the first server that can tell. The leader comes first, because it reaches a majority. */
 export async function askActivity(core: ClientCore, nodes: readonly NodeStatus[]): Promise<Activity> {
   const timeoutMs = Math.min(attemptMs, core.timeoutMs);
-  let error = new KVError(
-    "not-done",
-    "Unreachable",
-    `Cannot ${action}: no server answers (${nodes[0]?.error})`,
-  );
+  const fail = (outcome: "not-done" | "refused", code: string, text: string): KVError =>
+    new KVError(outcome, code, `Cannot ${action}: ${text}`);
+  let error = fail("not-done", "Unreachable", `no server answers (${nodes[0]?.error})`);
   for (const node of nodes.toSorted((a, b) => Number(b.role === "leader") - Number(a.role === "leader"))) {
     const end = core.search.ends.find(({ address }) => formatAddress(address) === node.address);
     if (end === undefined || !node.reachable) continue;
@@ -63,23 +61,12 @@ export async function askActivity(core: ClientCore, nodes: readonly NodeStatus[]
     core.checkOpen(action);
     const activity = reply.kind === "answer" ? parse(reply.payload) : undefined;
     if (activity !== undefined) return activity;
-    if (reply.kind === "answer") {
-      error = new KVError(
-        "not-done",
-        "Unreachable",
-        `Cannot ${action}: the answer of ${node.address} has a wrong form`,
-      );
-      continue;
-    }
-    if (isDenial(reply)) throw new KVError("refused", reply.code, `Cannot ${action}: ${reply.text}`);
-    error =
-      reply.code === "NoKeyValue"
-        ? new KVError(
-            "refused",
-            "ErrLevel",
-            `Cannot ${action}: ${node.address} is older than version ${adminCalls.activity.since}; upgrade it`,
-          )
-        : new KVError("not-done", reply.code, `Cannot ${action}: ${reply.text}`);
+    const tooOld = `${node.address} is older than version ${adminCalls.activity.since}; upgrade it`;
+    if (reply.kind === "answer")
+      error = fail("not-done", "Unreachable", `the answer of ${node.address} has a wrong form`);
+    else if (isDenial(reply)) throw fail("refused", reply.code, reply.text);
+    else if (reply.code === "NoKeyValue") error = fail("refused", "ErrLevel", tooOld);
+    else error = fail("not-done", reply.code, reply.text);
   }
   throw error;
 }

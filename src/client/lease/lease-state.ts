@@ -1,4 +1,5 @@
-import type { Clock, Timer } from "../../env/clock.ts";
+import type { Clock } from "../../env/clock.ts";
+import { Scope, Task } from "../../env/tasks/scope.ts";
 import type { CallOptions } from "../call-options.ts";
 import { KVError } from "../kv-error.ts";
 
@@ -27,16 +28,17 @@ export class LeaseState {
    * if the lease does not belong to a lock.
    */
   release: ((options: CallOptions) => Promise<void>) | undefined;
-  readonly #clock: Clock;
+  readonly #scope: Scope;
   readonly #lost = new AbortController();
-  #timer: Timer | undefined;
 
   constructor(clock: Clock, id: string, ttlMs: number, sentMs: number) {
-    this.#clock = clock;
+    this.#scope = new Scope(clock);
     this.id = id;
     this.ttlMs = ttlMs;
     this.sentMs = sentMs;
-    this.#awaitEnd();
+    // A renewal moves the end of the lease, so each step plans the next one.
+    const untilEndMs = (): number => Math.max(1, this.#leftMs());
+    new Task(this.#scope, () => (this.lost.aborted ? undefined : untilEndMs())).start(untilEndMs());
   }
 
   /**
@@ -56,18 +58,11 @@ export class LeaseState {
 
   /** Marks the lease as no longer held, by aborting the signal `lost`. Only the first call has an effect. */
   end(code: "LeaseLost" | "Released" | "Closed", why: string): void {
-    this.#timer?.cancel();
+    this.#scope.close();
     this.#lost.abort(new KVError("refused", code, `The lease ${this.id} is not held any more: ${why}`));
   }
 
   #leftMs(): number {
-    return this.sentMs + this.ttlMs * trustedShare - this.#clock.monotonicMs();
-  }
-
-  /** Sets a timer for the end of the lease. If a renewal has moved the end in the meantime, the timer starts again. */
-  #awaitEnd(): void {
-    this.#timer = this.#clock.after(Math.max(1, this.#leftMs()), () => {
-      if (!this.lost.aborted) this.#awaitEnd();
-    });
+    return this.sentMs + this.ttlMs * trustedShare - this.#scope.clock.monotonicMs();
   }
 }

@@ -1,5 +1,7 @@
 import { canonicalHost, isIp } from "../../lib/address.ts";
+import { BunClock } from "../bun-clock.ts";
 import type { Certificate } from "../crypto/tls.ts";
+import { withTimeout } from "../tasks/waits.ts";
 import { lookUpAddresses } from "./resolver.ts";
 
 const lookupMsMax = 3_000;
@@ -26,14 +28,8 @@ async function isInDns(names: readonly string[], ip: string): Promise<boolean> {
     ...lookups.map(async ({ addresses }) => (await addresses).map(canonicalHost).includes(ip)),
     (async () => (await reverse.reverse(ip)).some(isListed))(),
   ];
-  let timer: ReturnType<typeof setTimeout> | undefined;
-  const isFound = await new Promise<boolean>((resolve) => {
-    timer = setTimeout(resolve, lookupMsMax, false);
-    void Promise.allSettled(answers.map(async (answer) => (await answer) && resolve(true))).then(() =>
-      resolve(false),
-    );
-  });
-  clearTimeout(timer);
+  const found = Promise.any(answers.map(async (answer) => (await answer) || Promise.reject()));
+  const isFound = await withTimeout(new BunClock(), lookupMsMax, found).catch(() => false);
   for (const lookup of [...lookups, reverse]) lookup.cancel();
-  return isFound;
+  return isFound === true;
 }

@@ -1,6 +1,8 @@
 import { withoutFinalDot } from "../../lib/address.ts";
+import { BunClock } from "../bun-clock.ts";
 import { newPromise } from "../new-promise.ts";
 import { nodeFs, nodeOs } from "../node-modules.ts";
+import { Scope, Task } from "../tasks/scope.ts";
 import { askServer, type DnsAnswer, isNoSuchHost } from "./dns-question.ts";
 import { namesToAsk, parseResolverConfig, type ResolverConfig } from "./resolver-config.ts";
 
@@ -56,7 +58,7 @@ export class DnsLookup implements Lookup {
   #servers: readonly string[] = [];
   /** Whether an answer was taken while an earlier server still had time for its own. */
   #hasOvertaken = false;
-  readonly #cancels: (() => void)[] = [];
+  readonly #scope = new Scope(new BunClock());
 
   constructor(host: string, config: ResolverConfig) {
     this.#host = host;
@@ -65,7 +67,7 @@ export class DnsLookup implements Lookup {
   }
 
   cancel(): void {
-    for (const cancel of this.#cancels.splice(0)) cancel();
+    this.#scope.close();
   }
 
   async #run(): Promise<readonly string[]> {
@@ -107,34 +109,28 @@ export class DnsLookup implements Lookup {
     const open = new Set<number>();
     let askedCount = 0;
     let failure = "ETIMEOUT";
-    let timer: ReturnType<typeof setTimeout> | undefined;
-    const end = (answer: DnsAnswer) => {
-      this.cancel();
-      resolve(answer);
-    };
-    const askNext = () => {
-      clearTimeout(timer);
+    const scope = new Scope(this.#scope);
+    const askNext = new Task(scope, () => {
       const at = askedCount++;
       const server = servers[at]!;
-      if (askedCount < servers.length) timer = setTimeout(askNext, patienceMs);
       open.add(at);
       const answered = (answer: DnsAnswer) => {
         open.delete(at);
         if (typeof answer !== "string" || isNoSuchHost(answer)) {
           this.#hasOvertaken ||= [...open].some((other) => other < at);
           if (at > 0) this.#servers = [server, ...servers.filter((other) => other !== server)];
-          return end(answer);
+          return resolve(answer);
         }
         // A server that has failed for this name may still answer for the next one. Keep its code, so the search goes on.
         if (answer !== "ETIMEOUT" && (answer !== "ECONNREFUSED" || failure === "ETIMEOUT")) failure = answer;
-        if (askedCount < servers.length) askNext();
-        else if (open.size === 0) end(failure);
+        if (askedCount < servers.length) askNext.run();
+        else if (open.size === 0) resolve(failure);
       };
-      this.#cancels.push(askServer(server, name, this.#config, answered));
-    };
-    this.#cancels.push(() => clearTimeout(timer));
-    askNext();
-    return promise;
+      askServer(scope, server, name, this.#config, answered);
+      return askedCount < servers.length ? patienceMs : undefined;
+    });
+    askNext.run();
+    return promise.finally(() => scope.close());
   }
 }
 

@@ -1,9 +1,10 @@
 import type { Socket as NodeSocket } from "node:net";
 import { isIp } from "../../lib/address.ts";
-import type { Clock, Timer } from "../clock.ts";
+import type { Clock } from "../clock.ts";
 import { codeOf } from "../error-code.ts";
 import { nodeNet } from "../node-modules.ts";
-import type { HostNames } from "./host-names.ts";
+import { Scope, Task } from "../tasks/scope.ts";
+import type { HostNames, LookupOutcome } from "./host-names.ts";
 import type { ConnectFailure, Socket, SocketHandler } from "./net.ts";
 
 /** If an address does not answer within this time (ms), the next address of the host is tried, too. */
@@ -73,12 +74,11 @@ export class TcpDial {
   readonly #port: number;
   readonly #opened: (socket: Socket) => SocketHandler;
   readonly #failed: (reason: string, kind: ConnectFailure) => void;
+  readonly #scope: Scope;
+  readonly #nextAttempt: Task;
   readonly #attempts = new Set<DialAttempt>();
-  #left: readonly string[] = [];
-  #lookup: { cancel(): void } | undefined;
-  #timer: Timer | undefined;
+  #left: string[] = [];
   #failure: Failed | undefined;
-  #isOver = false;
 
   constructor(
     runtime: DialRuntime,
@@ -92,38 +92,30 @@ export class TcpDial {
     this.#port = port;
     this.#opened = opened;
     this.#failed = failed;
+    this.#scope = new Scope(runtime.clock);
+    this.#nextAttempt = new Task(this.#scope, () => this.#tryNext());
   }
 
   start(): this {
-    if (isIp(this.#host)) this.#tryAll([this.#host]);
-    else
-      this.#lookup = this.#runtime.names.lookUp(this.#host, (outcome) => {
-        if (outcome.ok) this.#tryAll(outcome.addresses.slice(0, addressesMax));
-        else this.#reportFailure({ reason: whyUnknown(outcome.code), kind: "unreachable" });
-      });
+    const found = (outcome: LookupOutcome): void => {
+      if (!outcome.ok) return this.#reportFailure({ reason: whyUnknown(outcome.code), kind: "unreachable" });
+      this.#left = outcome.addresses.slice(0, addressesMax);
+      this.#nextAttempt.run();
+    };
+    if (isIp(this.#host)) found({ ok: true, addresses: [this.#host] });
+    else this.#scope.onClose(this.#runtime.names.lookUp(this.#host, found).cancel);
     return this;
   }
 
   /** Cancels the attempt and closes its descriptors. Neither `opened` nor `failed` is called afterwards. */
   cancel(): void {
-    this.#isOver = true;
-    this.#lookup?.cancel();
-    this.#timer?.cancel();
+    this.#scope.close();
     for (const attempt of this.#attempts) attempt.destroy();
     this.#attempts.clear();
   }
 
-  #tryAll(addresses: readonly string[]): void {
-    this.#left = addresses;
-    this.#tryNext();
-  }
-
-  #tryNext(): void {
-    this.#timer?.cancel();
-    const [address, ...left] = this.#left;
-    if (this.#isOver || address === undefined) return;
-    this.#left = left;
-    if (left.length > 0) this.#timer = this.#runtime.clock.after(nextAddressMs, () => this.#tryNext());
+  #tryNext(): number | undefined {
+    const address = this.#left.shift()!;
     const attempt: DialAttempt = this.#runtime.attempt(
       address,
       this.#port,
@@ -131,24 +123,25 @@ export class TcpDial {
       (error) => void this.#attemptFailed(attempt, address, error),
     );
     this.#attempts.add(attempt);
+    return this.#left.length > 0 ? nextAddressMs : undefined;
   }
 
   #connected(attempt: DialAttempt): void {
-    if (this.#isOver) return void attempt.destroy();
+    if (this.#scope.isClosed) return void attempt.destroy();
     this.#attempts.delete(attempt);
     this.cancel();
     attempt.adopt(this.#opened);
   }
 
   async #attemptFailed(attempt: DialAttempt, address: string, error: unknown): Promise<void> {
-    if (this.#isOver) return;
+    if (this.#scope.isClosed) return;
     const code = String(codeOf(error) ?? error);
     const failed = await failureOf(this.#runtime, code, address, this.#port);
-    if (this.#isOver) return;
+    if (this.#scope.isClosed) return;
     this.#attempts.delete(attempt);
     if (this.#failure === undefined || certainty[failed.kind] >= certainty[this.#failure.kind])
       this.#failure = failed;
-    if (this.#left.length > 0) this.#tryNext();
+    if (this.#left.length > 0) this.#nextAttempt.run();
     else if (this.#attempts.size === 0) this.#reportFailure(this.#failure);
   }
 
@@ -158,8 +151,8 @@ export class TcpDial {
    */
   #reportFailure({ reason, kind }: Failed): void {
     this.#runtime.clock.soon(() => {
-      if (this.#isOver) return;
-      this.#isOver = true;
+      if (this.#scope.isClosed) return;
+      this.#scope.close();
       this.#failed(reason, kind);
     });
   }

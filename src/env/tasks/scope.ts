@@ -73,15 +73,15 @@ export class Scope {
 /** Returns the pause before the next step in ms, or undefined if the task rests until it is started again. */
 type Step = () => number | undefined | Promise<number | undefined>;
 
-/** Work that repeats in steps until its scope closes. */
+/** Work that repeats in steps until its scope closes. A task that gets only a clock ends when its owner cancels it. */
 export class Task {
   readonly #scope: Scope;
   readonly #step: Step;
   /** Stands for the step that is planned or under way. */
   #current: Timer | undefined;
 
-  constructor(scope: Scope, step: Step) {
-    this.#scope = scope;
+  constructor(scope: Scope | Clock, step: Step) {
+    this.#scope = scope instanceof Scope ? scope : new Scope(scope);
     this.#step = step;
   }
 
@@ -89,6 +89,12 @@ export class Task {
   start(ms: number): this {
     this.#current ??= this.#scope.after(ms, () => this.run());
     return this;
+  }
+
+  /** Plans a step in `ms`, in place of the planned one. */
+  restart(ms: number): void {
+    this.cancel();
+    this.start(ms);
   }
 
   /** Takes a step now, in place of the planned one. */

@@ -1,6 +1,7 @@
 import type { Clock } from "../../env/clock.ts";
 import type { TlsContext } from "../../env/crypto/tls.ts";
 import type { GrpcChannel, GrpcDialer, GrpcEnd, GrpcExchange, GrpcMetadata } from "../../env/net/grpc.ts";
+import { singleFlight } from "../../env/tasks/single-flight.ts";
 import { withTimeout } from "../../env/tasks/waits.ts";
 import { type Address, formatAddress } from "../../lib/address.ts";
 import { type Bytes, emptyBytes } from "../../lib/bytes.ts";
@@ -94,7 +95,6 @@ export class MemberLink {
   readonly #options: MemberOptions;
   readonly #channel: GrpcChannel;
   #metadata: GrpcMetadata = needsLeader;
-  #login: Promise<void> | undefined;
   #openCalls = 0;
 
   constructor(address: Address, options: MemberOptions) {
@@ -213,12 +213,7 @@ export class MemberLink {
     return withTimeout(this.#options.clock, timeoutMs, promise).finally(stream.close);
   }
 
-  logIn(): Promise<void> {
-    this.#login ??= this.#authenticate().finally(() => {
-      this.#login = undefined;
-    });
-    return this.#login;
-  }
+  readonly logIn = singleFlight(() => this.#authenticate());
 
   /** Takes the link out of use. Calls in flight still get their answers. */
   retire(): void {

@@ -6,44 +6,44 @@ import { isList, type RangeRead } from "../range-read.ts";
 import type { Transaction, TxnOperation } from "../transaction/transaction.ts";
 import type { UserChange } from "./user-change.ts";
 
-/** For these requests, the permission check needs only the type and the sender. It does not look at the arguments. */
-export type PlainRequestType =
-  | "login"
-  | "is-leader"
-  | "users-status"
-  | "join"
-  | "index"
-  | "large-request"
-  | "status"
-  | "revision-before"
-  | "members"
-  | "list-users"
-  | "hash-password"
-  | "change-members"
-  | "transfer-leader"
-  | "scrub"
-  | "finalize-upgrade"
-  | "activity"
-  | "usage"
-  | "standby"
-  | "snapshot";
+/** The rank that each of these requests needs, whatever its arguments are. */
+const plainRanks = {
+  login: "anybody",
+  "is-leader": "anybody",
+  "users-status": "anybody",
+  // A joining server needs no login. It authenticates with the cluster key or with its certificate instead.
+  join: "anybody",
+  renew: "user",
+  index: "user",
+  "large-request": "user",
+  status: "user",
+  "revision-before": "user",
+  usage: "user",
+  members: "user",
+  compact: "admin",
+  test: "admin",
+  "list-users": "admin",
+  "hash-password": "admin",
+  "change-members": "admin",
+  "transfer-leader": "admin",
+  scrub: "admin",
+  "finalize-upgrade": "admin",
+  activity: "admin",
+  snapshot: "admin",
+  standby: "admin",
+  clock: "server",
+  boots: "server",
+  level: "server",
+  expire: "server",
+  sweep: "server",
+  backups: "server",
+  role: "server",
+  follow: "server",
+} as const;
+export type PlainRequestType = keyof typeof plainRanks;
 
 /** A decoded request, as input to `isPermitted`. Every `Command` and every `Read` is assignable to this type. */
 export type Request =
-  | {
-      readonly type:
-        | "renew"
-        | "compact"
-        | "test"
-        | "clock"
-        | "boots"
-        | "level"
-        | "expire"
-        | "sweep"
-        | "backups"
-        | "role"
-        | "follow";
-    }
   | { readonly type: "transaction"; readonly transaction: Transaction }
   | { readonly type: "users"; readonly change: UserChange }
   | { readonly type: "put" | "delete" | "key"; readonly key: Bytes }
@@ -89,45 +89,12 @@ export function isPermitted(request: Request, rights: Rights): boolean {
       return rights.mayUse("read", request.range);
     case "renew-lease":
       return rights.mayUseLease("write", request.lease);
-    case "renew":
-    case "index":
-    case "large-request":
-    case "status":
-    case "revision-before":
-    case "usage":
-    case "members":
-      return rights.is("user");
-    // A joining server needs no login. It authenticates with the cluster key or with its certificate instead.
-    case "join":
-    case "login":
-    case "is-leader":
-    case "users-status":
-      return true;
     case "users":
       return rights.is(["reset", "add-signing-key"].includes(request.change.type) ? "server" : "admin");
-    case "compact":
-    case "test":
-    case "list-users":
-    case "hash-password":
-    case "change-members":
-    case "transfer-leader":
-    case "scrub":
-    case "finalize-upgrade":
-    case "activity":
-    case "snapshot":
-    case "standby":
-      return rights.is("admin");
-    case "clock":
-    case "boots":
-    case "level":
-    case "expire":
-    case "sweep":
-    case "backups":
-    case "role":
-    case "follow":
-      return rights.is("server");
-    default:
-      return unreachable(request);
+    default: {
+      const rank = plainRanks[request.type];
+      return rank === "anybody" || rights.is(rank);
+    }
   }
 }
 

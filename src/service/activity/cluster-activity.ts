@@ -1,4 +1,5 @@
 import { adminCalls } from "../../api/admin-calls.ts";
+import { singleFlight } from "../../env/tasks/single-flight.ts";
 import {
   type ClusterLoad,
   type CountedMember,
@@ -22,7 +23,6 @@ const explainedShare = 0.95;
 export class ClusterActivity {
   readonly #replica: Replica;
   readonly #own: ActivityCounter;
-  #round: Promise<string> | undefined;
 
   constructor(replica: Replica, own: ActivityCounter) {
     this.#replica = replica;
@@ -30,13 +30,7 @@ export class ClusterActivity {
   }
 
   /** Resolves with a `ClusterLoad` as JSON. Concurrent calls share one round of requests. */
-  json(): Promise<string> {
-    this.#round ??= this.#gather().then((load) => {
-      this.#round = undefined;
-      return JSON.stringify(load);
-    });
-    return this.#round;
-  }
+  readonly json = singleFlight(async () => JSON.stringify(await this.#gather()));
 
   async #gather(): Promise<ClusterLoad> {
     const loads: MemberLoad[] = [];

@@ -1,6 +1,7 @@
 import { expect, test } from "bun:test";
 import { Backoff, backoffMs } from "../../../src/env/tasks/backoff.ts";
 import { Scope, Task } from "../../../src/env/tasks/scope.ts";
+import { singleFlight } from "../../../src/env/tasks/single-flight.ts";
 import { pollUntil, withTimeout } from "../../../src/env/tasks/waits.ts";
 import { Wakeup } from "../../../src/env/tasks/wakeup.ts";
 import { BackgroundJobs } from "../../../src/replica/background-jobs.ts";
@@ -67,6 +68,23 @@ test("a task takes one step at a time, rests when told to, and plans no step aft
   task.run();
   await pass(clock, 100);
   expect(began).toEqual([1, 16, 100, 200]);
+});
+
+test("a restart replaces the planned step, also from within a step", async () => {
+  const [clock, began] = [new ManualClock(), []];
+  const task = new Task(clock, () => {
+    if (began.push(clock.monotonicMs()) === 1) task.restart(7);
+  }).start(5);
+  task.restart(20);
+  await pass(clock, 100);
+  expect(began).toEqual([20, 27]);
+});
+
+test("calls during a run share its result, and a call after a failure starts a new run", async () => {
+  let runs = 0;
+  const ask = singleFlight(async () => (++runs === 1 ? Promise.reject("failed") : runs));
+  expect(await Promise.all([ask().catch(String), ask().catch(String)])).toEqual(["failed", "failed"]);
+  expect(await Promise.all([ask(), ask()])).toEqual([2, 2]);
 });
 
 test("no job ticks after another one has stopped the node, and a later tick is a bug", () => {
