@@ -7,9 +7,9 @@ export const pauseEveryBytes = 256 * 1024;
 export const pauseMsMax = 4;
 /**
  * A memtable's target size is the total size of the table files divided by this number. So a larger store uses larger
- * memtables.
+ * memtables, whose runs need fewer merges.
  */
-export const filesPerMemtable = 64;
+export const filesPerMemtable = 16;
 /** Writes above this average size cost little but their flushes and merges, so they get larger memtables. */
 export const hugeWriteBytes = 16 * 1024;
 

@@ -193,5 +193,5 @@ test("a memtable is full early while the store is small and the worker keeps up"
   expect(putsUntilFull()).toBe(2);
   expect(putsUntilFull()).toBeWithin(350, 400);
   db.workers.settle();
-  expect(putsUntilFull()).toBeWithin(5, 12);
+  expect(putsUntilFull()).toBeWithin(20, 36);
 });
