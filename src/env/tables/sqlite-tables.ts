@@ -10,7 +10,16 @@
  */
 
 import { Database, SQLiteError, type Statement } from "bun:sqlite";
-import { closeSync, fdatasyncSync, fstatSync, fsyncSync, openSync, rmSync, statSync } from "node:fs";
+import {
+  closeSync,
+  fdatasyncSync,
+  fstatSync,
+  fsyncSync,
+  openSync,
+  rmSync,
+  statSync,
+  writeSync,
+} from "node:fs";
 import { assert } from "../../lib/assert.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import { DecodeError } from "../../lib/codec.ts";
@@ -18,7 +27,7 @@ import { ColdRead } from "../../lib/cold-read.ts";
 import { damagedFile, UnreadableFile } from "../../lib/damage.ts";
 import { type ErrorCode, KvraftError, messageOf } from "../../lib/error.ts";
 import { descriptorLimit } from "../descriptor-limit.ts";
-import { lacksDescriptor } from "../error-code.ts";
+import { codeOf, lacksDescriptor } from "../error-code.ts";
 import { type Closable, OpenTables, openTablesMaxOf } from "./open-tables.ts";
 import { type FileCalls, PageReads } from "./page-reads.ts";
 import { SqliteBlocks, schema } from "./sqlite-blocks.ts";
@@ -113,6 +122,7 @@ class SqliteTableBuilder implements TableBuilder {
    */
   #descriptor: number | undefined;
   #blocks = 0;
+  #bytes = 0;
   #unsyncedBytes = 0;
 
   constructor(path: string, syncs: TableSyncs) {
@@ -131,6 +141,7 @@ class SqliteTableBuilder implements TableBuilder {
 
   add(block: Bytes): void {
     assert(this.#insert !== undefined, "blocks come before the end");
+    this.#bytes += block.length;
     try {
       this.#insert.run(this.#blocks++, block);
       this.#unsyncedBytes += block.length;
@@ -138,7 +149,7 @@ class SqliteTableBuilder implements TableBuilder {
       this.#unsyncedBytes = 0;
       fdatasyncSync(this.#descriptor!);
     } catch (error) {
-      throw failure("build", this.#path, error);
+      throw failure("build", this.#path, this.#causeOf(error));
     }
   }
 
@@ -206,7 +217,23 @@ class SqliteTableBuilder implements TableBuilder {
     try {
       run();
     } catch (error) {
-      throw failure("build", this.#path, error);
+      throw failure("build", this.#path, this.#causeOf(error));
+    }
+  }
+
+  /**
+   * SQLite reports a disk quota as a plain I/O error, and truncates the unfinished file. So this method writes as many bytes
+   * again, and returns the error of the system if that fails, too.
+   */
+  #causeOf(error: unknown): unknown {
+    if (this.#descriptor === undefined || codeOf(error) !== "SQLITE_IOERR_WRITE") return error;
+    const zeros = new Uint8Array(syncEveryBytes);
+    const end = this.#bytes + this.#blocks * sqlitePageBytes + zeros.length;
+    try {
+      for (let at = 0; at < end; ) at += writeSync(this.#descriptor, zeros, 0, zeros.length, at);
+      return error;
+    } catch (reason) {
+      return reason;
     }
   }
 }

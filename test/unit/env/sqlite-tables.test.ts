@@ -211,7 +211,7 @@ describe("SqliteTables on real files", () => {
     rmSync(filler);
   });
 
-  test("a build beyond the file size limit fails with an error that names the file, and no file is left", () => {
+  test("a build beyond the file size limit names the file and the system's error, and leaves no file", () => {
     const path = newPath();
     const told = runLimited(
       200,
@@ -224,7 +224,7 @@ try {
   builder.abandon();
 }`,
     );
-    expect(told.trim()).toBe(`IO_ERROR Cannot build run "${path}": disk I/O error (SQLITE_IOERR_WRITE)`);
+    expect(told.trim()).toStartWith(`IO_ERROR Cannot build run "${path}": EFBIG`);
     expect([...new Bun.Glob(`${path.split("/").at(-1)}*`).scanSync(folder)]).toEqual([]);
   });
 
