@@ -1,7 +1,7 @@
 // Goal: the rollbacks that rollback-chaos.test.ts does not make: by kubeadm, after a migration from etcd, and with a change
 // of the members.
 import { afterAll, expect, test } from "bun:test";
-import { rmSync } from "node:fs";
+import { existsSync, readdirSync, rmSync } from "node:fs";
 import { $ } from "bun";
 import { version } from "../../../../package.json";
 import { binary, kvraft } from "../../binary.ts";
@@ -53,13 +53,13 @@ const ways = {
   "in place of": (backup, data) => $`rm -r ${data}/member && cp -r ${backup}/a.etcd/member ${data}`,
 };
 
-// After 200 writes, the new release has removed files that the copy has. A copy over the rest mixes two moments.
-for (const [way, count] of [
-  ["into", 200],
-  ["over", 1],
-  ["over", 200],
+// Once the log is compacted, a copy over the remaining files leaves a gap between its segments and the later ones.
+for (const [way, isCompacted] of [
+  ["into", true],
+  ["over", false],
+  ["over", true],
 ] as const)
-  test(`kubeadm's backup is copied ${way} the directory after ${count} writes, and nothing of it is lost`, async () => {
+  test(`kubeadm's backup is copied ${way} the directory ${isCompacted ? "after" : "before"} a compaction of the log, and nothing of it is lost`, async () => {
     const [member] = planMembers(["a"]);
     const [data, backup] = [directoryOf(member), temporaryFolder()];
     const prepare = async (client) => {
@@ -74,11 +74,17 @@ for (const [way, count] of [
     const before = await whileServing([underOld(member)], prepare, {}, small);
     const upgraded = await serve([member], {}, small);
     await using client = clientOf([member]);
-    await fill(client, "during", count);
+    const log = `${data}/member/snap/db/log`;
+    const firstSegments = readdirSync(log).filter((name) => name.endsWith(".log"));
+    const count = isCompacted ? 200 : 1;
+    await until("the log is compacted", async () => {
+      await fill(client, "during", count);
+      return !isCompacted || !firstSegments.some((name) => existsSync(`${log}/${name}`));
+    });
     await upgraded[0].kill("SIGTERM");
 
     await ways[way](backup, data);
-    if (way === "over" && count > 1) {
+    if (way === "over" && isCompacted) {
       expect(await refusalOf(underOld(member))).toContain("its files are of different moments");
       await ways["in place of"](backup, data);
     }
