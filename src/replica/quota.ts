@@ -21,7 +21,7 @@ export interface QuotaOptions {
   readonly machine: Pick<StateMachine, "freedCount">;
   readonly persister: Pick<Persister, "bytes" | "written">;
   readonly driver: Pick<Driver, "applied" | "sealUpTo" | "isInstalling">;
-  readonly space: Pick<DiskSpace, "isFull" | "freeBytes">;
+  readonly space: Pick<DiskSpace, "isFull" | "isTight" | "freeBytes">;
   readonly clusterSpace: Pick<ClusterSpace, "refusal" | "retiredRefusal">;
   readonly defragmentation: Defragmentation;
   readonly log: (level: "warn" | "info", line: string) => void;
@@ -65,6 +65,8 @@ export class Quota {
    * files. A merge frees the versions below that floor, so another one is useful only after the floor has risen.
    */
   #mergedFloor = 0;
+  /** The value of `store.historyFloor` when this class last flushed an idle store. */
+  #flushedFloor = 0;
   /**
    * `machine.freedCount` at the last full merge. Expired leases and removed index rows leave garbage even if `historyFloor`
    * stays.
@@ -150,13 +152,18 @@ export class Quota {
   }
 
   #limitGarbage(): void {
-    const { clock, store, persister, space } = this.#options;
+    const { clock, store, persister, space, driver } = this.#options;
     const tolerance = this.#garbageLimit.toleranceAt(clock.monotonicMs(), {
       loggedBytes: persister.written.entries,
       storeBytes: fileBytesOf(store.state),
       spareBytes: Math.min(space.freeBytes, this.bytesMax > 0 ? this.bytesMax - this.usedBytes : Infinity),
     });
     store.tolerateGarbage(tolerance);
+    // Merges free the space of a compaction only after a flush has saved it, and an idle member never fills its memtable.
+    const needsFlush = tolerance === "low" && space.isTight && store.historyFloor > this.#flushedFloor;
+    if (!needsFlush || driver.isInstalling || store.failure !== undefined) return;
+    this.#flushedFloor = store.historyFloor;
+    driver.sealUpTo(driver.applied.index);
   }
 
   #freeSpace(): void {
