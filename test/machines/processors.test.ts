@@ -47,7 +47,9 @@ test("the files of the image for arm64 pass the smoke test", async () => {
   const unpack = `tar -xf kvraft-${version}-image.tar; mkdir root
     for blob in blobs/sha256/*; do if gzip -t $blob 2> /dev/null; then tar -C root -xzf $blob; fi; done`;
   await outputOf(["sh", "-ec", unpack], { cwd });
-  const program = ["qemu-aarch64", "-L", `${cwd}/root`, `${cwd}/root/usr/local/bin/kvraft`];
+  // QEMU's library path has another glibc for arm64, with which the image's loader loops for ever.
+  const qemu = ["qemu-aarch64", "-U", "LD_LIBRARY_PATH", "-L", `${cwd}/root`];
+  const program = [...qemu, `${cwd}/root/usr/local/bin/kvraft`];
   const env = { ...environment, PORT: `${freePorts(1)[0]}` };
   expect(await outputOf(["ops/release/smoke.sh", ...program], { env })).toContain("has passed");
 });
