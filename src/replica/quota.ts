@@ -65,8 +65,8 @@ export class Quota {
    * files. A merge frees the versions below that floor, so another one is useful only after the floor has risen.
    */
   #mergedFloor = 0;
-  /** The value of `store.historyFloor` when this class last flushed an idle store. */
-  #flushedFloor = 0;
+  /** Whether the store is idle on a nearly full disk. Then no further write would flush a deletion, or start a merge. */
+  #isIdleAndTight = false;
   /**
    * `machine.freedCount` at the last full merge. Expired leases and removed index rows leave garbage even if `historyFloor`
    * stays.
@@ -115,7 +115,7 @@ export class Quota {
       log("warn", `${this.problem}. As the leader, this node refuses writes that need space`);
     if (wasExceeded && this.ownProblem === "") log("info", "The data directory is within its quota again");
     this.#checkDisks();
-    if (this.isTight || this.staysFull) this.#freeSpace();
+    if (this.isTight || this.staysFull || this.#isIdleAndTight) this.#freeSpace();
     this.#limitGarbage();
     this.defragmentation.check();
   }
@@ -152,18 +152,14 @@ export class Quota {
   }
 
   #limitGarbage(): void {
-    const { clock, store, persister, space, driver } = this.#options;
+    const { clock, store, persister, space } = this.#options;
     const tolerance = this.#garbageLimit.toleranceAt(clock.monotonicMs(), {
       loggedBytes: persister.written.entries,
       storeBytes: fileBytesOf(store.state),
       spareBytes: Math.min(space.freeBytes, this.bytesMax > 0 ? this.bytesMax - this.usedBytes : Infinity),
     });
     store.tolerateGarbage(tolerance);
-    // Merges free the space of a compaction only after a flush has saved it, and an idle member never fills its memtable.
-    const needsFlush = tolerance === "low" && space.isTight && store.historyFloor > this.#flushedFloor;
-    if (!needsFlush || driver.isInstalling || store.failure !== undefined) return;
-    this.#flushedFloor = store.historyFloor;
-    driver.sealUpTo(driver.applied.index);
+    this.#isIdleAndTight = tolerance === "low" && space.isTight;
   }
 
   #freeSpace(): void {
@@ -176,7 +172,8 @@ export class Quota {
     if (this.isTight && persister.bytes > limits.segmentBytes) driver.sealUpTo(driver.applied.index);
     if (store.isCompacting && store.waitsForSpace.size === 0)
       this.#restsUntilMs = Math.max(this.#restsUntilMs, nowMs) + freeEveryMs / mergeShare;
-    if (!(this.staysExceeded || this.staysFull) || store.isCompacting || nowMs < this.#restsUntilMs) return;
+    const refusesWrites = this.staysExceeded || this.staysFull;
+    if (!(refusesWrites || this.#isIdleAndTight) || store.isCompacting || nowMs < this.#restsUntilMs) return;
     // Run a full compaction of the store if revisions were discarded since the last one. They use disk space until their
     // files are compacted, and automatic compaction can miss a few large old values, because it only samples the keys.
     // The work takes two calls of this method: the first flushes the memtable, and a later one starts the compaction.
@@ -188,7 +185,8 @@ export class Quota {
       driver.sealUpTo(this.#mergeIndex);
     } else if (this.#mergeIndex !== undefined && store.applied.index >= this.#mergeIndex) {
       this.#mergeIndex = undefined;
-      store.beginCompactRange();
+      if (refusesWrites) store.beginCompactRange();
+      else store.beginDefragment();
     }
   }
 }
