@@ -148,8 +148,11 @@ describe.if(canMount)("on small disks", () => {
     const client = cluster.client({ timeoutMs: hangMs });
     for (let number = 0; number < 30; number++) await client.put(`k/${number}`, value);
     await cluster.awaitEqual();
-    takeAllBlocks(disks[2]!);
-    await until("member 2 is left behind", async () => (await cluster.status())[2]!.disk?.isLeftBehind);
+    // The member frees space by compacting its log, so one fill may leave it full for only a moment.
+    await until("member 2 is left behind", async () => {
+      takeAllBlocks(disks[2]!);
+      return (await cluster.status())[2]!.disk?.isLeftBehind;
+    });
     await until("the others have dropped the entries that member 2 lacks", async () => {
       for (let number = 0; number < 10; number++) await untilItWrites(client);
       await client.compact().catch(() => {});
