@@ -17,6 +17,7 @@ export class VoterClocks {
   readonly term: Term;
   /** When heartbeat rounds began, on the monotonic clock. The request for votes counts as round 0. */
   readonly #rounds: { readonly round: number; readonly atMs: number }[] = [];
+  #lastRound = -1;
   /** Each voter's wall clock minus this node's monotonic clock, in ms. */
   readonly #aheadMs = new Map<NodeId, number>();
 
@@ -25,8 +26,11 @@ export class VoterClocks {
   }
 
   asked(round: number, nowMs: number): void {
+    // A heartbeat may repeat a round, but a reply may be to its first heartbeat.
+    if (round <= this.#lastRound) return;
+    this.#lastRound = round;
     const last = this.#rounds.at(-1);
-    if (last !== undefined && (round <= last.round || nowMs - last.atMs < roundGapMsMin)) return;
+    if (last !== undefined && nowMs - last.atMs < roundGapMsMin) return;
     // Drop old rounds, but keep the first: its time is the lower bound for replies to the dropped rounds.
     if (this.#rounds.push({ round, atMs: nowMs }) > roundsMax) this.#rounds.splice(1, roundsMax / 2);
   }
