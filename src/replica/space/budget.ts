@@ -55,6 +55,32 @@ export interface Budget {
   readonly appendableBytes: number;
 }
 
+/** Another member that writes to the same file system. */
+export interface Sharer {
+  readonly heldBytes: number;
+  /** Whether it has applied entries that this member has not. */
+  readonly isAhead: boolean;
+}
+
+/** Returns what a member's log and live table files take on one of its file systems. */
+export function heldBytesOn(
+  holds: Budget["holds"],
+  usage: Pick<SpaceUsage, "logBytes" | "storeBytes">,
+): number {
+  return (holds === "store" ? 0 : usage.logBytes) + (holds === "log" ? 0 : usage.storeBytes);
+}
+
+/**
+ * Returns a member's share of the free space. Members on one file system write the same bytes, so they get equal shares.
+ * What a member that is ahead holds beyond this one counts as drawn in advance. Otherwise a lagging member could lack the
+ * space to catch up, while the others keep their logs until it has.
+ */
+export function shareOf(freeBytes: number, heldBytes: number, sharers: readonly Sharer[]): number {
+  let drawnBytes = 0;
+  for (const sharer of sharers) if (sharer.isAhead) drawnBytes += Math.max(0, sharer.heldBytes - heldBytes);
+  return Math.min(freeBytes, Math.floor((freeBytes + drawnBytes) / (1 + sharers.length)));
+}
+
 export function budgetOf(holds: Budget["holds"], freeBytes: number, usage: SpaceUsage): Budget {
   const [log, store] = [Number(holds !== "store"), Number(holds !== "log")];
   const { logBytes, storeBytes, pinnedBytes, preparedBytes, unloggedBytes, unflushedBytes } = usage;

@@ -5,6 +5,7 @@ import { advice, worded } from "../../lib/advice.ts";
 import { roundedSize } from "../../lib/text.ts";
 import { isQuorum, isVoter } from "../../raft/quorum.ts";
 import type { NodeId } from "../../raft/types.ts";
+import { heldBytesOn, type Sharer } from "./budget.ts";
 import { LogRetention, type LogRetentionParts } from "./log-retention.ts";
 import { logFullLevel, PeerDisks } from "./peer-disks.ts";
 
@@ -63,11 +64,14 @@ export class ClusterSpace {
     };
   }
 
-  /** Returns how many other members write to the file system with this id. */
-  othersOn(id: string): number {
-    const shares = (disk: DiskStatus | undefined): boolean =>
-      disk?.fileSystems.some((each) => each.id === id) === true;
-    return [...this.peers.all.values()].filter(({ report }) => shares(report?.disk)).length;
+  /** Returns the other members that write to the file system with this id, as of their last reports. */
+  sharersOf(id: string): Sharer[] {
+    const { index } = this.#options.replica.driver.applied;
+    return [...this.peers.all.values()].flatMap(({ report }) => {
+      const system = report?.disk?.fileSystems.find((each) => each.id === id);
+      if (report?.disk === undefined || system === undefined) return [];
+      return [{ heldBytes: heldBytesOn(system.holds, report.disk), isAhead: (report.applied ?? 0) > index }];
+    });
   }
 
   snapshotOffered(): void {

@@ -14,11 +14,14 @@ import {
   type Budget,
   budgetOf,
   fileBytesOn,
+  heldBytesOn,
   isTightBudget,
   memtableBytesOn,
   reserveFileBytesOn,
+  type Sharer,
   type SpaceUsage,
   segmentBytesOn,
+  shareOf,
 } from "./budget.ts";
 import type { MemberParts } from "./member-parts.ts";
 import { ReserveFile, reserveNames } from "./reserve-file.ts";
@@ -26,7 +29,7 @@ import { ReserveFile, reserveNames } from "./reserve-file.ts";
 export interface DiskSpaceOptions {
   readonly env: Env;
   readonly config: ServerConfig;
-  readonly replica: MemberParts & { readonly clusterSpace: { othersOn(id: string): number } };
+  readonly replica: MemberParts & { readonly clusterSpace: { sharersOf(id: string): Sharer[] } };
   /** Called when the member's disk has become full. Deletes the old files that a rejoin has set aside. */
   readonly becameFull: () => void;
 }
@@ -379,11 +382,11 @@ export class DiskSpace {
     return namesPerExpiry * (this.#expiryIndex.bytes + machine.leases.attachedBytes);
   }
 
-  /** Members that share a file system write the same bytes, so each counts on an equal part of its free space. */
   #shareOf({ holds, id, space, logBytes }: FileSystem, usage: SpaceUsage): number {
+    if (space.lacksInodes) return 0;
     const grownBytes = holds === "store" ? 0 : Math.max(0, usage.logBytes - logBytes);
-    const sharers = 1 + this.#options.replica.clusterSpace.othersOn(id);
-    return space.lacksInodes ? 0 : Math.max(0, Math.floor(space.freeBytes / sharers) - grownBytes);
+    const sharers = this.#options.replica.clusterSpace.sharersOf(id);
+    return Math.max(0, shareOf(space.freeBytes, heldBytesOn(holds, usage), sharers) - grownBytes);
   }
 
   #resize(): void {
