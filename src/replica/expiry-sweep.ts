@@ -15,7 +15,7 @@ export interface ExpirySweepOptions {
   readonly machine: StateMachine;
   readonly driver: Pick<Driver, "propose" | "applied">;
   readonly time: Pick<ClusterTime, "isRunning" | "prepare" | "nextStampMs">;
-  readonly quota: Pick<Quota, "isTight">;
+  readonly quota: Pick<Quota, "isNear">;
 }
 
 /** One check searches at most this many rows. */
@@ -48,7 +48,7 @@ export class ExpirySweep {
     if (machine.firstExpiryMs === Number.POSITIVE_INFINITY || machine.featureLevel < overdueLevel) return;
     if (!time.isRunning || machine.isWriting || driver.applied.index < this.#proposedIndex) return;
     if (this.#next === undefined) {
-      const pauseMs = restMs + (quota.isTight ? 0 : this.#keptCount * restMsPerRow);
+      const pauseMs = restMs + (quota.isNear ? 0 : this.#keptCount * restMsPerRow);
       if (machine.revision === this.#revision || clock.monotonicMs() - this.#endedAtMs < pauseMs) return;
       this.#revision = machine.revision;
       this.#keptCount = 0;

@@ -623,7 +623,7 @@ export class Replica {
       persister: this.log,
       store: this.store,
       limits: this.#options.config.limits,
-      isShortOfSpace: () => this.quota.isTight || this.space.wantsShortLog,
+      isShortOfSpace: () => this.quota.isNear || this.space.wantsShortLog,
       unwantedIndex: () =>
         Math.min(
           this.quota.defragmentation.index,

@@ -6,7 +6,7 @@ import type { PeerDisks } from "./peer-disks.ts";
 
 export interface LogRetentionParts extends MemberParts {
   readonly space: DiskSpace;
-  readonly quota: { readonly isTight: boolean };
+  readonly quota: { readonly isNear: boolean };
 }
 
 interface VoterProgress {
@@ -70,7 +70,7 @@ export class LogRetention {
       const isStuck = nowMs - voter.sinceMs >= (disk?.isLeftBehind === true ? leftBehindStuckMs : stuckMs);
       if (space.isShort && isLagging && isStuck) voter.isAbandoned = true;
       // The log counts against the quota, so keeping it would slow all writes down to the pace of this voter.
-      if (voter.isAbandoned || quota.isTight || log.bytesAfter(voter.index) >= keptBytesMax) continue;
+      if (voter.isAbandoned || quota.isNear || log.bytesAfter(voter.index) >= keptBytesMax) continue;
       this.#heldIndexIfTight = Math.min(this.#heldIndexIfTight, voter.index);
       // A voter that has not answered probably has as much space as this member.
       const freeBytes = Math.min(

@@ -6,7 +6,7 @@ function memberAs(role: "leader" | "follower") {
   const [applied, progress, report] = [{ index: 10 }, { match: 10 }, { applied: 10, disk: undefined }];
   const replica = {
     space: { isTight: true, isShort: true, freeBytes: 0 },
-    quota: { isTight: false },
+    quota: { isNear: false },
     raft: {
       configuration: { incoming: ["a", "b"], outgoing: [] },
       progress: new Map(role === "leader" ? [["b", progress]] : []),

@@ -1,0 +1,117 @@
+import type { Limits } from "../config/config.ts";
+import type { Clock } from "../env/clock.ts";
+import type { StateMachine } from "../kv/state-machine.ts";
+import { fileBytesOf } from "../leveldb/properties.ts";
+import type { Store } from "../leveldb/store.ts";
+import type { Persister } from "../raftlog/persister.ts";
+import type { Driver } from "./driver.ts";
+import { GarbageLimit } from "./garbage-limit.ts";
+import type { DiskSpace } from "./space/disk-space.ts";
+
+export interface SpaceReclaimerOptions {
+  readonly clock: Clock;
+  readonly limits: Pick<Limits, "segmentBytes">;
+  readonly store: Store;
+  readonly machine: Pick<StateMachine, "freedCount">;
+  readonly persister: Pick<Persister, "bytes" | "written">;
+  readonly driver: Pick<Driver, "applied" | "sealUpTo" | "isInstalling">;
+  readonly space: Pick<DiskSpace, "isTight" | "freeBytes">;
+}
+
+/** The fields of `Quota` that say how urgently space is needed. */
+interface QuotaState {
+  readonly bytesMax: number;
+  readonly usedBytes: number;
+  readonly isNear: boolean;
+  readonly staysExceeded: boolean;
+  readonly staysFull: boolean;
+}
+
+/** The minimum time between two attempts to free disk space, in ms. Each attempt may flush the memtable to a small file. */
+const freeEveryMs = 1_000;
+/** A node spends at most this fraction of its time on full compactions of its store. */
+const mergeShare = 1 / 4;
+
+/**
+ * Decides how much garbage the store keeps. Near the quota and on a nearly full disk, it also starts the flushes and full
+ * compactions that free the space of old log entries and discarded revisions.
+ */
+export class SpaceReclaimer {
+  readonly #options: SpaceReclaimerOptions;
+  readonly #quota: QuotaState;
+  readonly #garbageLimit = new GarbageLimit();
+  #freedAtMs = Number.NEGATIVE_INFINITY;
+  /**
+   * The value of `store.historyFloor` (the oldest readable revision) when this class last asked the store to merge all its
+   * files. A merge frees the versions below that floor, so another one is useful only after the floor has risen.
+   */
+  #mergedFloor = 0;
+  /** Whether the store is idle on a nearly full disk. Then no further write would flush a deletion, or start a merge. */
+  #isIdleAndTight = false;
+  /**
+   * `machine.freedCount` at the last full merge. Expired leases and removed index rows leave garbage even if `historyFloor`
+   * stays.
+   */
+  #mergedFreedCount = 0;
+  /**
+   * Set while a full compaction is planned: the log index up to which the store must flush before the compaction starts. The
+   * flush comes first because it saves `historyFloor`. The compaction needs that value to know which old revisions it may
+   * drop.
+   */
+  #mergeIndex: number | undefined;
+  /**
+   * The earliest time for the next full compaction (monotonic ms). Each compaction moves this time forward, so that the disk
+   * gets a pause between compactions.
+   */
+  #restsUntilMs = 0;
+
+  constructor(options: SpaceReclaimerOptions, quota: QuotaState) {
+    this.#options = options;
+    this.#quota = quota;
+  }
+
+  tick(): void {
+    if (this.#quota.isNear || this.#quota.staysFull || this.#isIdleAndTight) this.#freeSpace();
+    this.#limitGarbage();
+  }
+
+  #limitGarbage(): void {
+    const { clock, store, persister, space } = this.#options;
+    const { bytesMax, usedBytes } = this.#quota;
+    const tolerance = this.#garbageLimit.toleranceAt(clock.monotonicMs(), {
+      loggedBytes: persister.written.entries,
+      storeBytes: fileBytesOf(store.state),
+      spareBytes: Math.min(space.freeBytes, bytesMax > 0 ? bytesMax - usedBytes : Infinity),
+    });
+    store.tolerateGarbage(tolerance);
+    this.#isIdleAndTight = tolerance === "low" && space.isTight;
+  }
+
+  #freeSpace(): void {
+    const { clock, store, persister, driver, limits, machine } = this.#options;
+    const nowMs = clock.monotonicMs();
+    if (nowMs - this.#freedAtMs < freeEveryMs || driver.isInstalling || store.failure !== undefined) return;
+    this.#freedAtMs = nowMs;
+    // Flush the memtable, so that old Raft log segments can be deleted. A segment is needed until the store has written the
+    // changes from all its entries to disk.
+    if (this.#quota.isNear && persister.bytes > limits.segmentBytes) driver.sealUpTo(driver.applied.index);
+    if (store.isCompacting && store.waitsForSpace.size === 0)
+      this.#restsUntilMs = Math.max(this.#restsUntilMs, nowMs) + freeEveryMs / mergeShare;
+    const refusesWrites = this.#quota.staysExceeded || this.#quota.staysFull;
+    if (!(refusesWrites || this.#isIdleAndTight) || store.isCompacting || nowMs < this.#restsUntilMs) return;
+    // Run a full compaction of the store if revisions were discarded since the last one. They use disk space until their
+    // files are compacted, and automatic compaction can miss a few large old values, because it only samples the keys.
+    // The work takes two calls of this method: the first flushes the memtable, and a later one starts the compaction.
+    const hasGarbage = store.historyFloor > this.#mergedFloor || machine.freedCount > this.#mergedFreedCount;
+    if (this.#mergeIndex === undefined && hasGarbage) {
+      this.#mergedFreedCount = machine.freedCount;
+      this.#mergedFloor = store.historyFloor;
+      this.#mergeIndex = driver.applied.index;
+      driver.sealUpTo(this.#mergeIndex);
+    } else if (this.#mergeIndex !== undefined && store.applied.index >= this.#mergeIndex) {
+      this.#mergeIndex = undefined;
+      if (refusesWrites) store.beginCompactRange();
+      else store.beginDefragment();
+    }
+  }
+}
