@@ -28,6 +28,14 @@ const mebibyte = 1024 * 1024;
 /** For each kind of disk operation, after how many of them at most something happens. */
 const operations = { "": 400, "write data/log": 60, ".log.tmp": 12, ".run": 200, MANIFEST: 12 };
 
+type Layout = "own disks" | "log apart" | "one disk";
+
+interface Shape {
+  readonly layout?: Layout;
+  readonly members?: number;
+  readonly diskBytes?: number;
+}
+
 class Machine {
   readonly world: SpaceWorld;
   readonly address;
@@ -138,7 +146,7 @@ export class SpaceWorld {
   readonly history;
   readonly tell: (line: string) => void;
   readonly #operator = new SimProcess(this.timeline, { name: "operator" });
-  readonly #layout: "own disks" | "log apart" | "one disk";
+  readonly #layout: Layout;
   readonly #diskBytes: number;
   readonly #valueBytes: number;
   /** For each key, the values that it may have. A value is named by its number, and 0 is no value. */
@@ -150,16 +158,17 @@ export class SpaceWorld {
   #step = "";
   #stepBeganMs = 0;
 
-  constructor(seed: number, tell: (line: string) => void) {
+  /** What `shape` leaves out is random. */
+  constructor(seed: number, tell: (line: string) => void, shape: Shape = {}) {
     const prng = new Prng(seed ^ 0x5_9ace);
     this.prng = prng;
     this.tell = tell;
     this.net = new SimNet(this.timeline, prng.fork(), calmWorld(seed, []).weather);
-    this.#layout = prng.pick(["own disks", "own disks", "log apart", "one disk"]);
-    this.#diskBytes = prng.pick([3, 3, 4]) * mebibyte;
+    this.#layout = shape.layout ?? prng.pick(["own disks", "own disks", "log apart", "one disk"]);
+    this.#diskBytes = shape.diskBytes ?? prng.pick([3, 3, 4]) * mebibyte;
     this.#valueBytes = prng.pick([15_000, 30_000, 60_000]);
     this.history = { ...defaultHistory, leastMs: 1200, automatic: prng.chance(1, 3) };
-    const count = prng.pick([1, 3, 3, 3]);
+    const count = shape.members ?? prng.pick([1, 3, 3, 3]);
     const shared = new SimVolume("shared", count * this.#diskBytes);
     this.machines = Array.from({ length: count }, (_, at) => {
       // Equal disks differ a little.
@@ -176,10 +185,12 @@ export class SpaceWorld {
     );
   }
 
-  run(): void {
+  /** Forms the cluster and runs `story` on it. By default, the story is random. */
+  run(story: (client: KVClient) => Promise<void> = () => this.#randomStory()): void {
     let isDone = false;
     const told = async () => {
-      await this.#story();
+      await this.#form();
+      await story(this.#client);
       isDone = true;
     };
     this.#operator.soon(
@@ -193,16 +204,20 @@ export class SpaceWorld {
     assert(isDone, `${this.#step}, within ${stepMsMax} ms of virtual time; ${this.#describe()}`);
   }
 
-  async #story() {
-    const { machines, prng } = this;
+  async #form() {
+    const { machines } = this;
     const env = { clock: this.#operator, net: this.net.of(this.#operator, "operator") };
     const addresses = machines.map(({ address }) => address);
     this.#client = new KVClient(clientEndsOf(addresses, env), { env, timeoutMs: 3000 });
     this.#begin("the cluster forms");
     for (const machine of machines) machine.start();
-    await this.#insist(() => this.#put("first"));
-    await this.#awaitInStep();
-    await this.#sleep(300);
+    await this.insist(() => this.#put("first"));
+    await this.awaitInStep();
+    await this.sleep(300);
+  }
+
+  async #randomStory() {
+    const { machines, prng } = this;
     for (let round = 0; round < 2; round++)
       await (prng.chance(1, 2) ? this.#fillByClients() : this.#fillByOthers());
     this.#begin("after a power cut everywhere, all that was acknowledged is there");
@@ -214,7 +229,7 @@ export class SpaceWorld {
     const { machines, prng } = this;
     const client = this.#client;
     this.#begin("clients fill the disks");
-    const lease = await this.#insist(() => client.leases.grant({ ttlMs: 3_600_000 }));
+    const lease = await this.insist(() => client.leases.grant({ ttlMs: 3_600_000 }));
     const [hasCrash, keys] = [prng.chance(1, 3), prng.pick([Infinity, Infinity, 30])];
     const victim = prng.pick(machines);
     if (hasCrash) victim.atOperation(() => victim.restart());
@@ -222,7 +237,7 @@ export class SpaceWorld {
     const lag = mayLag && prng.chance(2, 3) ? await this.#makeVoterLag() : undefined;
     const bytesMax = 3 * this.#diskBytes;
     const paused = prng.chance(1, 2)
-      ? this.#sleep(prng.int(0, 300)).then(() => this.#pauseSnapshot())
+      ? this.sleep(prng.int(0, 300)).then(() => this.#pauseSnapshot())
       : undefined;
     let [bytes, number] = [0, 0];
     const write = async () => {
@@ -237,20 +252,20 @@ export class SpaceWorld {
     const writers = prng.pick([2, 8, 40]);
     await Promise.all(Array.from({ length: writers }, write));
     // A burst, or garbage that is not merged yet, may make a member refuse writes for a while.
-    while (bytes < this.#diskBytes / 3) await this.#sleep(300).then(write);
+    while (bytes < this.#diskBytes / 3) await this.sleep(300).then(write);
     victim.disk.stopAt("", 0, () => {});
     await lag?.ended;
     if (bytes < bytesMax) this.counts.ownFills++;
 
     this.#begin("a full cluster keeps all its members");
-    await this.#awaitInStep();
+    await this.awaitInStep();
     if (prng.chance(1, 3)) {
       this.counts.fullStarts++;
       for (const machine of machines) machine.restart();
     }
     this.#begin("a full cluster serves reads, renewals, deletions and compaction");
     await this.#verify();
-    await this.#insist(() => client.leases.renew(lease));
+    await this.insist(() => client.leases.renew(lease));
     await (await paused)?.();
     await this.#clear();
   }
@@ -258,10 +273,10 @@ export class SpaceWorld {
   /** After an idle time, a follower is down while the disks fill. Another member may lead when it returns. */
   async #makeVoterLag() {
     const { machines, prng } = this;
-    await this.#sleep(prng.pick([0, 16_000]));
+    await this.sleep(prng.pick([0, 16_000]));
     const downMs = prng.int(1000, 4000);
     prng.pick(machines.filter(({ server }) => !server?.isLeader)).restart("kill", downMs);
-    const ended = this.#sleep(downMs).then(() => {
+    const ended = this.sleep(downMs).then(() => {
       if (prng.chance(1, 2)) machines.find(({ server }) => server?.isLeader)?.restart("kill", 3000);
     });
     return { ended };
@@ -292,7 +307,7 @@ export class SpaceWorld {
       for (let left = 12, at = 0; left > 0; left--) {
         const put = () => this.#put(`k/${writer}/${at++ % 4}`);
         // The others are not held up.
-        if (isMinority) await this.#insist(put, 8000);
+        if (isMinority) await this.insist(put, 8000);
         else if ((await put().catch(codeOf)) !== undefined) return;
       }
     };
@@ -303,13 +318,13 @@ export class SpaceWorld {
     if (prng.chance(1, 2)) {
       this.counts.fullStarts++;
       victims[0].restart();
-      await this.#sleep(1000);
+      await this.sleep(1000);
     }
     this.tell("the other program frees the space");
     for (const volume of volumes) volume.taken = undefined;
     this.#begin("writes resume once the other program has freed the space");
-    await this.#insist(() => this.#put("resumed"));
-    await this.#awaitInStep();
+    await this.insist(() => this.#put("resumed"));
+    await this.awaitInStep();
     if (prng.chance(1, 2)) prng.pick(machines).restart();
     await this.#verify();
     await this.#clear();
@@ -318,17 +333,17 @@ export class SpaceWorld {
 
   async #clear() {
     const client = this.#client;
-    await this.#insist(() => client.deleteRange({ prefix: "k/" }));
+    await this.insist(() => client.deleteRange({ prefix: "k/" }));
     for (const key of this.#model.keys()) if (key.startsWith("k/")) this.#model.set(key, new Set([0]));
-    await this.#insist(() => client.compact());
+    await this.insist(() => client.compact());
     this.#begin("writes resume after a deletion and a compaction");
-    await this.#insist(() => this.#put("resumed"));
-    await this.#awaitInStep();
+    await this.insist(() => this.#put("resumed"));
+    await this.awaitInStep();
     this.#begin("the space comes back");
     const hasSpace = (machine: Machine) =>
       machine.volumes[0].space.freeBytes > machine.volumes[0].totalBytes / 8;
-    while (!this.machines.every(hasSpace)) await this.#sleep(50);
-    await this.#sleep(1500);
+    while (!this.machines.every(hasSpace)) await this.sleep(50);
+    await this.sleep(1500);
   }
 
   /** Opens a snapshot that nobody reads. Returns a function that closes it. */
@@ -364,7 +379,7 @@ export class SpaceWorld {
   }
 
   async #verify() {
-    const records = await this.#insist(() => Array.fromAsync(this.#client.scan()));
+    const records = await this.insist(() => Array.fromAsync(this.#client.scan()));
     const numbers = new Map(
       records.map(({ keyText, valueText }) => [keyText, Number.parseInt(valueText, 10)]),
     );
@@ -377,16 +392,16 @@ export class SpaceWorld {
     }
   }
 
-  async #awaitInStep() {
-    const { indexes } = await this.#insist(
+  async awaitInStep() {
+    const { indexes } = await this.insist(
       async () => this.machines.find(({ server }) => server?.isLeader).member.status,
     );
     for (const machine of this.machines)
-      while (!(machine.member?.status.indexes.applied >= indexes.commit)) await this.#sleep(50);
+      while (!(machine.member?.status.indexes.applied >= indexes.commit)) await this.sleep(50);
   }
 
-  async #insist<T>(call: () => Promise<T>, msMax = stepMsMax / 2): Promise<T> {
-    for (const untilMs = this.timeline.nowMs + msMax; ; await this.#sleep(100))
+  async insist<T>(call: () => Promise<T>, msMax = stepMsMax / 2): Promise<T> {
+    for (const untilMs = this.timeline.nowMs + msMax; ; await this.sleep(100))
       try {
         return await call();
       } catch (error) {
@@ -405,7 +420,7 @@ export class SpaceWorld {
     return this.machines.map(describe).join("; ");
   }
 
-  #sleep(ms: number) {
+  sleep(ms: number) {
     return new Promise((resume) => this.#operator.after(ms, resume));
   }
 }
