@@ -1,8 +1,8 @@
 import { afterAll, expect, test } from "bun:test";
 import { readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { formatBackupName } from "../../../src/backup/backup-name.ts";
-import { decodeIncrement } from "../../../src/backup/chain/increment.ts";
-import { chainPrefix, formatIncrementName } from "../../../src/backup/chain/increment-name.ts";
+import { decodeIncrement, encodeIncrement } from "../../../src/backup/chain/increment.ts";
+import { chainPrefix, formatIncrementName, shortChecksum } from "../../../src/backup/chain/increment-name.ts";
 import { backupMemberSideOf } from "../../../src/backup/schedule/backup-member-calls.ts";
 import { attachedPrefix } from "../../../src/kv/keys.ts";
 import { cleanUp } from "../../unit/backup/folders.ts";
@@ -46,6 +46,18 @@ test("a cluster that only renews leases writes nothing, and a lock stays pinned"
   await world.run(3_000);
   expect(readdirSync(site.settings.to)).toEqual(names);
   const attached = (await site.restore()).rows.filter(({ storeKey }) => storeKey?.[0] === attachedPrefix);
+  expect(attached.map(({ value }) => [...value])).toEqual([[1]]);
+});
+
+test("a lock that the full backup holds stays pinned under later increments", async () => {
+  const { site, world, client } = await withChain(1, { everyMs: 3_000 });
+  await world.wait(client.lock("door", { ttlMs: 60_000 }));
+  await world.until(() => site.saver.server.monitor.backups.status.last.includes("-r5."), "a full backup");
+  const revision = await site.put("later");
+  await site.settle();
+  const attached = (await site.restore({ revision })).rows.filter(
+    ({ storeKey }) => storeKey?.[0] === attachedPrefix,
+  );
   expect(attached.map(({ value }) => [...value])).toEqual([[1]]);
 });
 
@@ -110,6 +122,18 @@ test("where two members have saved the same revisions, a restore takes the branc
   expect([await revisionAt(site), await site.stretches()]).toEqual([4, [["span", 1, 4]]]);
   for (const path of paths.slice(2)) rmSync(path);
   expect(await revisionAt(site)).toBe(3);
+});
+
+test("an increment that continues another branch is refused, although its name fits the chain", async () => {
+  const { site, chain, paths } = await withChain();
+  const last = decodeIncrement(readFileSync(paths[3]));
+  const { bytes, checksum } = encodeIncrement({ ...last, previous: "ab".repeat(32) }, last.blocks);
+  rmSync(paths[3]);
+  writeFileSync(
+    site.store.pathOf(formatIncrementName({ ...chain.path[3], checksum: shortChecksum(checksum) })),
+    bytes,
+  );
+  expect(await refusalOf(site)).toMatch(/another chain.*use --to 3$/);
 });
 
 test("a lease of the full backup that has long run out takes no change from a restore", async () => {

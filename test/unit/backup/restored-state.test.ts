@@ -1,12 +1,15 @@
 /** A state machine can open a restored state, and no session of the old cluster can open again. */
 import { expect, test } from "bun:test";
-import { restoredRevision, restoredState } from "../../../src/backup/restored-state.ts";
+import { restoredMeta, restoredRevision, restoredState } from "../../../src/backup/restored-state.ts";
 import { stateRowOf } from "../../../src/backup/state-row.ts";
 import type { BackupRow } from "../../../src/env/tables/sqlite-backup.ts";
 import { encodeBoots } from "../../../src/kv/admitted-boots.ts";
 import { bytesOfCommand, featureLevelCommand } from "../../../src/kv/command.ts";
 import { nobody } from "../../../src/kv/command-head.ts";
+import { standbyLevel } from "../../../src/kv/feature-level.ts";
 import type { KeyRecord } from "../../../src/kv/key-record.ts";
+import { readMeta } from "../../../src/kv/meta.ts";
+import { noProgress } from "../../../src/kv/standby/progress.ts";
 import { StateMachine } from "../../../src/kv/state-machine.ts";
 import { decodeRows } from "../../../src/leveldb/install/row-chunk.ts";
 import { concatBytes, toHex, toUtf8 } from "../../../src/lib/bytes.ts";
@@ -76,4 +79,15 @@ test("from level 7 on, the first boot of a restored cluster gives its incarnatio
   expect(incarnationOf(machineOf(), 7)).toBe("00000000000000b1");
   expect(incarnationOf(machineOf(), 6)).toBeUndefined();
   expect(incarnationOf(new StateMachine(new MapStore(), 1), 7)).toBeUndefined();
+});
+
+test("a restored standby keeps its position, and forgets the parts of an unfinished revision, whose rows are left out", () => {
+  const other = { kind: "kvraft", clusterId: "00000000000000c2", address: "kvraft://b:1" };
+  const role = { version: 4, role: "following", epoch: 3, other, withdrawn: [] };
+  const progress = { ...noProgress, position: { index: 70, term: 2, digest: 9 }, parts: 2 };
+  const value = restoredMeta(
+    { ...backup, level: standbyLevel, standby: { role, progress } },
+    backup.revision,
+  );
+  expect(readMeta({ get: () => value }).standby).toMatchObject({ role, progress: { ...progress, parts: 0 } });
 });

@@ -2,6 +2,8 @@
 import { expect, test } from "bun:test";
 import { ServiceError } from "../../../src/api/service-error.ts";
 import { Scope } from "../../../src/env/tasks/scope.ts";
+import { decodeCommand } from "../../../src/kv/command.ts";
+import { EtcdGuard } from "../../../src/standby/etcd-guard.ts";
 import { LeaderTask } from "../../../src/standby/leader-task.ts";
 import { SourceBarrier } from "../../../src/standby/source-barrier.ts";
 import { SourceSide } from "../../../src/standby/source-side.ts";
@@ -91,4 +93,27 @@ test("a member that has stopped serves no feed", async () => {
   const request = { token: 1, number: 0, standby: { clusterId: "d", address: "b:1" }, lagMs: 0 };
   await expect(side.feed(request)).rejects.toMatchObject({ status: "ErrSnapshot" });
   expect(side.standbys).toEqual([]);
+});
+
+test.each([
+  ["reports an etcd without a fence", false, ["two primaries"]],
+  ["reports nothing if a detach has overtaken it", true, []],
+])("a probe %s", async (_, isDetached, wanted) => {
+  const { host, proposed } = newHost();
+  const { machine } = host.replica;
+  const other = { kind: "etcd", clusterId: "00000000000000e1", address: "etcd:2379" };
+  machine.role = { version: 1, role: "primary", epoch: 1, other, withdrawn: [] };
+  host.config = { standby: { of: other.address } };
+  host.catchUp = async () => {};
+  host.propose = async (command) => {
+    machine.role = decodeCommand(command).record;
+    proposed.push(machine.role.trouble?.kind);
+    return { payload: Uint8Array.of(1) };
+  };
+  const probe = Promise.withResolvers();
+  const step = new EtcdGuard(host, { reached() {} }, { oldEtcd: {}, describe: () => probe.promise }).step();
+  if (isDetached) machine.role = { ...machine.role, version: 2, other: undefined };
+  probe.resolve({ clusterId: other.clusterId, fences: [], mark: 1 });
+  await step;
+  expect(proposed).toEqual(wanted);
 });

@@ -1,0 +1,165 @@
+// Goal: each rule of a full disk holds in a story of its own, because random stories seldom depend on it.
+import { afterAll, expect, spyOn, test } from "bun:test";
+import { EvictedRead } from "../../../src/kv/history/change-feed.ts";
+import { ReserveFile } from "../../../src/replica/space/reserve-file.ts";
+import { Node } from "../../../src/server/node.ts";
+import { checkRoom } from "../../../src/standby/admission.ts";
+import { SpaceWorld } from "./space-world.ts";
+
+const diskBytes = 8 * 1024 * 1024;
+
+/** The replicas by their members' services. A server does not show its replica. */
+const replicas = new WeakMap();
+const { turnBegins } = Node.prototype;
+const turns = spyOn(Node.prototype, "turnBegins").mockImplementation(function (this: Node) {
+  replicas.set(this.services, this.replica);
+  turnBegins.call(this);
+});
+afterAll(() => turns.mockRestore());
+
+const newWorld = (members: number, layout = "own disks") =>
+  new SpaceWorld(1, () => {}, { layout, members, diskBytes });
+const replicaOf = (machine) => replicas.get(machine.member);
+const failureOf = (call) =>
+  call.then(
+    () => undefined,
+    (error) => error,
+  );
+
+/** Another program takes all of the machine's disk but `leftBytes`. */
+function fill({ volumes: [volume] }, leftBytes: number) {
+  volume.taken = { bytes: volume.space.freeBytes - leftBytes };
+}
+
+async function until(world: SpaceWorld, isMet: () => boolean) {
+  while (!isMet()) await world.sleep(50);
+}
+
+test.each([
+  ["own disks", 1],
+  ["one disk", 3],
+])("members divide free space only if they share it: %s", (layout, sharers) => {
+  const world = newWorld(3, layout);
+  world.run(async () => {
+    await world.sleep(3000);
+    for (const machine of world.machines)
+      expect(machine.volumes[0].space.freeBytes / replicaOf(machine).space.freeBytes).toBeCloseTo(sharers, 1);
+  });
+});
+
+/** Runs `story` once a follower is full. The quorum needs that follower, because the other one is `down`. */
+function withNeededFollowerFull(story) {
+  const world = newWorld(3);
+  world.run(async (client) => {
+    await world.sleep(2000);
+    const leader = world.machines.find(({ server }) => server.isLeader);
+    const [full, down] = world.machines.filter((machine) => machine !== leader);
+    down.restart("kill", 3_600_000);
+    await world.sleep(2000);
+    fill(full, 60_000);
+    await until(world, () => replicaOf(full).space.isFull);
+    await world.sleep(500);
+    await story({ world, client, leader, full, down });
+  });
+}
+
+test("a full follower is not left behind while the member that could replace it in the quorum is down", () =>
+  withNeededFollowerFull(async ({ client, full }) => {
+    expect(await failureOf(client.put("new", "value"))).toMatchObject({
+      code: "ErrQuota",
+      message: expect.stringContaining(`The disk of the member ${full.address.host}:5001 is full`),
+    });
+    expect(await client.delete("first")).toBeTruthy();
+  }));
+
+test("a follower's full disk makes the leader free space too", () =>
+  withNeededFollowerFull(async ({ world, leader }) => {
+    const { quota, space } = replicaOf(leader);
+    expect(quota.staysFull).toBe(false);
+    await world.sleep(2500);
+    expect([space.isFull, quota.staysFull]).toEqual([false, true]);
+  }));
+
+test("a full member that stops for good holds up writes no longer", () =>
+  withNeededFollowerFull(async ({ world, client, leader, full, down }) => {
+    expect(replicaOf(leader).quota.isExceeded).toBe(true);
+    full.restart("kill", 3_600_000);
+    down.start();
+    await world.sleep(3000);
+    expect(replicaOf(leader).quota.problem).toBe("");
+    await world.insist(() => client.put("new", "value"));
+  }));
+
+test("a deletion whose tombstones do not fit is refused, and a smaller one passes", () => {
+  const world = newWorld(1);
+  const [machine] = world.machines;
+  world.run(async (client) => {
+    const name = () => Array.from({ length: 60 }, () => world.prng.u32().toString(36)).join("");
+    for (let group = 10; group < 30; group++)
+      await Promise.all(Array.from({ length: 30 }, () => client.put(`k/${group}/${name()}`, "")));
+    await new Promise((done) => replicaOf(machine).quota.reclaim(done));
+    await world.sleep(2000);
+    fill(machine, 200_000);
+    await until(world, () => replicaOf(machine).space.isFull);
+    expect(await failureOf(client.deleteRange({ prefix: "k/" }))).toMatchObject({
+      code: "ErrQuota",
+      message: expect.stringContaining("delete fewer keys at a time"),
+    });
+    await client.deleteRange({ prefix: "k/10/" });
+    expect(await Array.fromAsync(client.scan({ prefix: "k/" }))).toHaveLength(19 * 30);
+  });
+});
+
+test("a stalled reader of the history gives up its merged files when writes need the space", () => {
+  const world = newWorld(1);
+  const [machine] = world.machines;
+  world.run(async (client) => {
+    const { quota, machine: state } = replicaOf(machine);
+    const reclaim = () => new Promise((done) => quota.reclaim(done));
+    for (let at = 0; at < 15; at++) await client.put(`k/${at}`, "v".repeat(100_000));
+    await reclaim();
+    const feed = state.openFeed(() => {});
+    feed.position = { revision: state.revision };
+    const stalled = feed.read();
+    await client.deleteRange({ prefix: "k/" });
+    await client.compact();
+    await reclaim();
+    await world.sleep(2000);
+    expect(replicaOf(machine).space.status.pinnedBytes).toBeGreaterThan(1_000_000);
+    fill(machine, 60_000);
+    await world.sleep(3000);
+    expect(() => stalled.next()).toThrow(EvictedRead);
+    await client.put("new", "v".repeat(100_000));
+    feed.close();
+  });
+});
+
+test("a standby on a full disk takes changes from its reserve, or the source's deletions could never reach it", () => {
+  const world = newWorld(1);
+  const [machine] = world.machines;
+  world.run(async () => {
+    const replica = replicaOf(machine);
+    fill(machine, 60_000);
+    await until(world, () => replica.space.isFull);
+    expect(() => checkRoom(replica, 1_000)).not.toThrow();
+    expect(() => checkRoom(replica, 1_000_000)).toThrow("its disk is full");
+  });
+});
+
+test("a reserve file that has found no space is written again", () => {
+  const world = newWorld(1);
+  const [machine] = world.machines;
+  world.run(async () => {
+    const [disk, path, bytes] = [machine.disk.of(machine.process), "other/reserve", 2_000_000];
+    const reserve = new ReserveFile(disk, path);
+    const sizeAfterEnsure = async () => {
+      machine.process.soon(() => reserve.ensure(bytes));
+      await world.sleep(500);
+      return disk.read(path)?.length;
+    };
+    fill(machine, bytes / 2);
+    expect(await sizeAfterEnsure()).toBeUndefined();
+    machine.volumes[0].taken = undefined;
+    expect(await sizeAfterEnsure()).toBe(bytes);
+  });
+});
