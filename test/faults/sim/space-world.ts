@@ -190,6 +190,7 @@ export class SpaceWorld {
     let isDone = false;
     const told = async () => {
       await this.#form();
+      this.#begin("the story runs");
       await story(this.#client);
       isDone = true;
     };
