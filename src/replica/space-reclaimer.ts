@@ -29,12 +29,12 @@ interface QuotaState {
 
 /** The minimum time between two attempts to free disk space, in ms. Each attempt may flush the memtable to a small file. */
 const freeEveryMs = 1_000;
-/** A node spends at most this fraction of its time on full compactions of its store. */
+/** Unless a disk is full, a node spends at most this fraction of its time on defragmentations. */
 const mergeShare = 1 / 4;
 
 /**
- * Decides how much garbage the store keeps. Near the quota and on a nearly full disk, it also starts the flushes and full
- * compactions that free the space of old log entries and discarded revisions.
+ * Decides how much garbage the store keeps. Near the quota and on a nearly full disk, it also starts the flushes and
+ * defragmentations that free the space of old log entries and discarded revisions.
  */
 export class SpaceReclaimer {
   readonly #options: SpaceReclaimerOptions;
@@ -54,15 +54,11 @@ export class SpaceReclaimer {
    */
   #mergedFreedCount = 0;
   /**
-   * Set while a full compaction is planned: the log index up to which the store must flush before the compaction starts. The
-   * flush comes first because it saves `historyFloor`. The compaction needs that value to know which old revisions it may
-   * drop.
+   * Set while a defragmentation is planned: the log index up to which the store must flush first. The flush saves
+   * `historyFloor`, which tells the defragmentation which old revisions it may drop.
    */
   #mergeIndex: number | undefined;
-  /**
-   * The earliest time for the next full compaction (monotonic ms). Each compaction moves this time forward, so that the disk
-   * gets a pause between compactions.
-   */
+  /** The earliest time for the next defragmentation (monotonic ms). Each one moves it forward, to give the disk a pause. */
   #restsUntilMs = 0;
 
   constructor(options: SpaceReclaimerOptions, quota: QuotaState) {
@@ -95,23 +91,26 @@ export class SpaceReclaimer {
     // Flush the memtable, so that old Raft log segments can be deleted. A segment is needed until the store has written the
     // changes from all its entries to disk.
     if (this.#quota.isNear && persister.bytes > limits.segmentBytes) driver.sealUpTo(driver.applied.index);
-    if (store.isCompacting && store.waitsForSpace.size === 0)
+    const { staysExceeded, staysFull } = this.#quota;
+    // A full disk gets no pause. It takes no new data, so its garbage comes to an end, and clients wait for the space.
+    if (staysFull) this.#restsUntilMs = 0;
+    else if (store.isCompacting && store.waitsForSpace.size === 0)
       this.#restsUntilMs = Math.max(this.#restsUntilMs, nowMs) + freeEveryMs / mergeShare;
-    const refusesWrites = this.#quota.staysExceeded || this.#quota.staysFull;
-    if (!(refusesWrites || this.#isIdleAndTight) || store.isCompacting || nowMs < this.#restsUntilMs) return;
-    // Run a full compaction of the store if revisions were discarded since the last one. They use disk space until their
-    // files are compacted, and automatic compaction can miss a few large old values, because it only samples the keys.
-    // The work takes two calls of this method: the first flushes the memtable, and a later one starts the compaction.
+    if (!(staysExceeded || staysFull || this.#isIdleAndTight) || store.isCompacting) return;
+    // Defragment the store if revisions were discarded since the last time. They use disk space until their files are
+    // merged, and automatic merges can miss a few large old values, because they only sample the keys. The work takes two
+    // calls of this method: the first flushes the memtable, and a later one starts the defragmentation. Flushes go on
+    // during a pause, because they show a large deletion to the automatic merges.
+    const isResting = nowMs < this.#restsUntilMs;
     const hasGarbage = store.historyFloor > this.#mergedFloor || machine.freedCount > this.#mergedFreedCount;
-    if (this.#mergeIndex === undefined && hasGarbage) {
+    if (hasGarbage && (this.#mergeIndex === undefined || isResting)) {
       this.#mergedFreedCount = machine.freedCount;
       this.#mergedFloor = store.historyFloor;
       this.#mergeIndex = driver.applied.index;
       driver.sealUpTo(this.#mergeIndex);
-    } else if (this.#mergeIndex !== undefined && store.applied.index >= this.#mergeIndex) {
+    } else if (this.#mergeIndex !== undefined && store.applied.index >= this.#mergeIndex && !isResting) {
       this.#mergeIndex = undefined;
-      if (refusesWrites) store.beginCompactRange();
-      else store.beginDefragment();
+      store.beginDefragment();
     }
   }
 }

@@ -2,14 +2,17 @@ import { expect, test } from "bun:test";
 import { SpaceReclaimer } from "../../../src/replica/space-reclaimer.ts";
 import { ManualClock } from "../rpc/memory-net.ts";
 
-test("a full compaction waits for a slow flush, without which it would free nothing, and runs once", () => {
+/** Returns a reclaimer's parts: a store with discarded revisions on a tight disk, which has flushed up to entry 5 of 9. */
+function reclaiming(staysFull: boolean) {
   const [clock, calls] = [new ManualClock(), []];
   const store = {
     applied: { index: 5 },
     historyFloor: 7,
+    isCompacting: false,
+    waitsForSpace: new Set(),
     state: { runs: { runs: [], fileBytes: 0 } },
     tolerateGarbage() {},
-    beginCompactRange: () => calls.push("compact"),
+    beginDefragment: () => calls.push("defragment"),
   };
   const options = {
     clock,
@@ -19,15 +22,44 @@ test("a full compaction waits for a slow flush, without which it would free noth
     driver: { applied: { index: 9 }, sealUpTo: (index) => calls.push(`flush ${index}`) },
     space: { isTight: true, freeBytes: 0 },
   };
-  const reclaimer = new SpaceReclaimer(options, { bytesMax: 0, usedBytes: 0, staysFull: true });
-  const callsOfTenSeconds = () => {
-    for (let second = 0; second < 10; second++) {
+  const reclaimer = new SpaceReclaimer(options, { bytesMax: 0, usedBytes: 0, staysFull });
+  const callsOf = (seconds: number) => {
+    for (let second = 0; second < seconds; second++) {
       reclaimer.tick();
       clock.run(1_000);
     }
     return calls.splice(0);
   };
-  expect(callsOfTenSeconds()).toEqual(["flush 9"]);
+  return { store, callsOf };
+}
+
+/** Like `reclaiming`, but a defragmentation of 20 s has just ended, and more revisions were discarded. */
+function afterLongDefragmentation(staysFull: boolean) {
+  const { store, callsOf } = reclaiming(staysFull);
   store.applied.index = 9;
-  expect(callsOfTenSeconds()).toEqual(["compact"]);
+  expect(callsOf(10)).toEqual(["flush 9", "defragment"]);
+  store.isCompacting = true;
+  expect(callsOf(20)).toEqual([]);
+  store.isCompacting = false;
+  store.historyFloor++;
+  return { store, callsOf };
+}
+
+test("a defragmentation waits for a slow flush, without which it would free nothing, and runs once", () => {
+  const { store, callsOf } = reclaiming(true);
+  expect(callsOf(10)).toEqual(["flush 9"]);
+  store.applied.index = 9;
+  expect(callsOf(10)).toEqual(["defragment"]);
+});
+
+test("on a full disk, the next defragmentation begins without a pause", () => {
+  expect(afterLongDefragmentation(true).callsOf(2)).toEqual(["flush 9", "defragment"]);
+});
+
+test("on a tight disk, a pause delays the next defragmentation, but not the flush of a deletion", () => {
+  const { store, callsOf } = afterLongDefragmentation(false);
+  expect(callsOf(25)).toEqual(["flush 9"]);
+  store.historyFloor++;
+  expect(callsOf(25)).toEqual(["flush 9"]);
+  expect(callsOf(25)).toEqual(["defragment"]);
 });
