@@ -45,6 +45,8 @@ import {
 const builderCacheKib = 64;
 /** A table file that is synced in steps grows by this many bytes in each. */
 const syncEveryBytes = 1024 * 1024;
+/** So many builds in a row may fail for a cause that has passed by the time it is probed. The next one is an I/O error. */
+const passingFailuresMax = 8;
 /**
  * Each time a thread has read this many bytes from table files, it requests a garbage collection. The read buffers are
  * outside the JavaScript heap, so the collector would otherwise run too late.
@@ -60,6 +62,7 @@ let uncollectedBytes = 0;
 export class SqliteTables implements Tables {
   readonly cold: PageReads;
   readonly #open: OpenTables;
+  readonly #builds: BuildRecord = { passingFailures: 0 };
 
   /** `openMax` is the largest number of files that are open at the same time. */
   constructor(openMax = openTablesMaxOf(descriptorLimit()), calls?: FileCalls) {
@@ -68,7 +71,7 @@ export class SqliteTables implements Tables {
   }
 
   begin(path: string, syncs: TableSyncs = "in steps"): TableBuilder {
-    return withRoom(this.#open, () => new SqliteTableBuilder(path, syncs));
+    return withRoom(this.#open, () => new SqliteTableBuilder(path, syncs, this.#builds));
   }
 
   open(path: string): TableReader {
@@ -106,6 +109,11 @@ function createDatabase(path: string): Database {
   }
 }
 
+interface BuildRecord {
+  /** How many builds have failed since the last complete one, although their file could be written right afterwards. */
+  passingFailures: number;
+}
+
 /**
  * Builds a table file in one SQLite transaction. Even a large file needs little memory, because SQLite spills pages to disk
  * whenever its cache is full.
@@ -113,6 +121,7 @@ function createDatabase(path: string): Database {
 class SqliteTableBuilder implements TableBuilder {
   readonly #path: string;
   readonly #syncs: TableSyncs;
+  readonly #builds: BuildRecord;
   /** Undefined after `finish` or `abandon`. */
   #database: Database | undefined;
   #insert: Statement | undefined;
@@ -125,8 +134,9 @@ class SqliteTableBuilder implements TableBuilder {
   #bytes = 0;
   #unsyncedBytes = 0;
 
-  constructor(path: string, syncs: TableSyncs) {
+  constructor(path: string, syncs: TableSyncs, builds: BuildRecord) {
     this.#path = path;
+    this.#builds = builds;
     this.#syncs = syncs;
     this.#attempt(() => {
       rmSync(path, { force: true });
@@ -161,6 +171,7 @@ class SqliteTableBuilder implements TableBuilder {
       fsyncSync(this.#descriptor!);
       this.#closeDescriptor();
     });
+    this.#builds.passingFailures = 0;
   }
 
   abandon(): void {
@@ -223,7 +234,7 @@ class SqliteTableBuilder implements TableBuilder {
 
   /**
    * SQLite reports a disk quota as a plain I/O error, and truncates the unfinished file. So this method writes as many bytes
-   * again, and returns the error of the system if that fails, too.
+   * again, and returns the error of the system if that fails, too. If it succeeds, space has probably come free meanwhile.
    */
   #causeOf(error: unknown): unknown {
     if (this.#descriptor === undefined || codeOf(error) !== "SQLITE_IOERR_WRITE") return error;
@@ -231,10 +242,13 @@ class SqliteTableBuilder implements TableBuilder {
     const end = this.#bytes + this.#blocks * sqlitePageBytes + zeros.length;
     try {
       for (let at = 0; at < end; ) at += writeSync(this.#descriptor, zeros, 0, zeros.length, at);
-      return error;
     } catch (reason) {
       return reason;
     }
+    if (++this.#builds.passingFailures > passingFailuresMax) return error;
+    const problem = "a write failed and a later one succeeded, as happens near a disk quota";
+    const parts = { action: `build run "${this.#path}"`, problem, advice: "free some space and start again" };
+    return new KvraftError("NO_SPACE", parts, { cause: error });
   }
 }
 

@@ -77,7 +77,7 @@ export class BootMemory {
    */
   #noted = 0;
   #durable = 0;
-  #isIndexNew = false;
+  #needsWrite = false;
   #isWriting = false;
   #write: number;
   #logBatch: number;
@@ -211,7 +211,7 @@ export class BootMemory {
     const known = this.#nodes.get(nodeId);
     if (known === undefined || known.index >= index) return;
     known.index = index;
-    this.#isIndexNew = true;
+    this.#needsWrite = true;
   }
 
   /**
@@ -225,10 +225,10 @@ export class BootMemory {
 
   /** Starts a background write of the unsaved changes. Does nothing if there are none, or while a write is in progress. */
   flush(): void {
-    const isNew = this.#durable !== this.#noted || this.#isIndexNew || this.#lastBatch() > this.#logBatch;
+    const isNew = this.#durable !== this.#noted || this.#needsWrite || this.#lastBatch() > this.#logBatch;
     if (this.#isWriting || !isNew || this.#isClosed) return;
     this.#isWriting = true;
-    this.#isIndexNew = false;
+    this.#needsWrite = false;
     const noted = this.#noted;
     for (const known of this.#nodes.values()) {
       assert(known.term >= known.durableTerm, "a remembered term never falls");
@@ -238,6 +238,7 @@ export class BootMemory {
     this.#file.writeDurably(offset, bytes, (error) => {
       this.#isWriting = false;
       if (this.#isClosed) return;
+      if (error instanceof KvraftError && error.code === "NO_SPACE") return this.#writeAgainLater();
       if (error !== undefined) return this.#failed(error);
       this.#durable = noted;
       for (const known of this.#nodes.values()) known.durableTerm = known.writtenTerm;
@@ -260,6 +261,15 @@ export class BootMemory {
     const { bytes, offset } = this.#nextSlot();
     this.#file.write(offset, bytes);
     this.#file.sync();
+  }
+
+  /**
+   * A file system that copies on write needs space even to overwrite. The slot may be torn now, so the next `flush` must
+   * write the same slot, and leave the intact one alone.
+   */
+  #writeAgainLater(): void {
+    this.#write--;
+    this.#needsWrite = true;
   }
 
   #nextSlot(): { readonly bytes: Bytes; readonly offset: number } {

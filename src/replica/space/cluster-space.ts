@@ -160,7 +160,10 @@ export class ClusterSpace {
     const own = this.#options.replica.space.scarcest;
     if (own === undefined) return "a write has found no space";
     if (own.lacksInodes) return "it has no free inodes";
-    return `${roundedSize(own.freeBytes)} free, ${roundedSize(own.reservedBytes)} reserved for deletions and compaction`;
+    const free = roundedSize(own.freeBytes);
+    if (own.writableBytes > own.offeredBytes / 8)
+      return `writes find no space although ${free} are free; check the disk quota of the server's user`;
+    return `${free} free, ${roundedSize(own.reservedBytes)} reserved for deletions and compaction`;
   }
 }
 

@@ -228,6 +228,26 @@ try {
     expect([...new Bun.Glob(`${path.split("/").at(-1)}*`).scanSync(folder)]).toEqual([]);
   });
 
+  test("a write error that has passed counts as a lack of space, unless it keeps coming", () => {
+    const own = new SqliteTables();
+    const codeOfFailingBuild = () => {
+      const builder = own.begin(newPath());
+      builder.add(new Uint8Array(4000));
+      const commit = spyOn(Database.prototype, "run").mockImplementation(() => {
+        throw Object.assign(new Error("disk I/O error"), { code: "SQLITE_IOERR_WRITE" });
+      });
+      try {
+        return failureOf(() => builder.finish()).code;
+      } finally {
+        commit.mockRestore();
+        builder.abandon();
+      }
+    };
+    expect(Array.from({ length: 9 }, codeOfFailingBuild)).toEqual([...Array(8).fill("NO_SPACE"), "IO_ERROR"]);
+    buildRun(own, newPath(), someBlocks(3));
+    expect(codeOfFailingBuild()).toBe("NO_SPACE");
+  });
+
   test("a table with other columns is CORRUPTION", () => {
     const shapes = [
       "CREATE TABLE other (number INTEGER PRIMARY KEY, bytes BLOB)",

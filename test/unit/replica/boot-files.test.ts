@@ -4,6 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { BunDisk } from "../../../src/env/disk/bun-disk.ts";
 import type { Disk } from "../../../src/env/disk/disk.ts";
+import { KvraftError } from "../../../src/lib/error.ts";
 import type { NodeId } from "../../../src/raft/types.ts";
 import { BootList } from "../../../src/replica/boots/boot-list.ts";
 import { BootMemory } from "../../../src/replica/boots/boot-memory.ts";
@@ -153,6 +154,32 @@ test("an admission and a term take effect only when they are durable, also if no
   memory.noteIndex(nodeId, 40);
   memory.whenDurable(() => ran.push("nothing waits for an index"));
   expect(ran.at(-1)).toBe("nothing waits for an index");
+  memory.close();
+});
+
+test("a write that finds no space is repeated in the same slot, and its admission waits for that", () => {
+  const folder = newFolder();
+  BootMemory.create(disk, folder);
+  const writes = [];
+  const open = (path, mode) =>
+    Object.assign(disk.open(path, mode), {
+      writeDurably: (offset, _, done) => writes.push({ offset, done }),
+    });
+  const held = Object.assign(Object.create(disk), { open, read: (path) => disk.read(path) });
+  const events = [];
+  const memory = BootMemory.open(held, folder, () => events.push("failed"));
+  memory.admit(
+    nodeId,
+    boot,
+    () => true,
+    () => events.push("admitted"),
+  );
+  writes[0].done(new KvraftError("NO_SPACE", "the disk is full"));
+  expect(events).toEqual([]);
+  memory.flush();
+  expect(writes[1].offset).toBe(writes[0].offset);
+  writes[1].done();
+  expect(events).toEqual(["admitted"]);
   memory.close();
 });
 
