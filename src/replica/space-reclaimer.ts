@@ -42,10 +42,14 @@ export class SpaceReclaimer {
   readonly #garbageLimit = new GarbageLimit();
   #freedAtMs = Number.NEGATIVE_INFINITY;
   /**
-   * The value of `store.historyFloor` (the oldest readable revision) when this class last asked the store to merge all its
-   * files. A merge frees the versions below that floor, so another one is useful only after the floor has risen.
+   * The value of `store.historyFloor` (the oldest readable revision) when this class last planned a defragmentation. That
+   * frees the versions below that floor, so another one is useful only after the floor has risen.
    */
   #mergedFloor = 0;
+  /** `#mergedFloor` when the last defragmentation began. */
+  #defragmentedFloor = 0;
+  /** `store.historyFloor` when a disk was last full. */
+  #fullFloor = 0;
   /** Whether the store is idle on a nearly full disk. Then no further write would flush a deletion, or start a merge. */
   #isIdleAndTight = false;
   /**
@@ -67,8 +71,17 @@ export class SpaceReclaimer {
   }
 
   tick(): void {
-    if (this.#quota.isNear || this.#quota.staysFull || this.#isIdleAndTight) this.#freeSpace();
+    if (this.#quota.staysFull) this.#fullFloor = this.#options.store.historyFloor;
+    if (this.#quota.isNear || this.#isUrgent || this.#isIdleAndTight) this.#freeSpace();
     this.#limitGarbage();
+  }
+
+  /**
+   * Whether a disk is full, or revisions that were discarded while one was full are still in the store. Writes may resume
+   * as soon as one member has freed its space, and the others must not stop there.
+   */
+  get #isUrgent(): boolean {
+    return this.#quota.staysFull || this.#defragmentedFloor < this.#fullFloor;
   }
 
   #limitGarbage(): void {
@@ -91,12 +104,11 @@ export class SpaceReclaimer {
     // Flush the memtable, so that old Raft log segments can be deleted. A segment is needed until the store has written the
     // changes from all its entries to disk.
     if (this.#quota.isNear && persister.bytes > limits.segmentBytes) driver.sealUpTo(driver.applied.index);
-    const { staysExceeded, staysFull } = this.#quota;
     // A full disk gets no pause. It takes no new data, so its garbage comes to an end, and clients wait for the space.
-    if (staysFull) this.#restsUntilMs = 0;
+    if (this.#isUrgent) this.#restsUntilMs = 0;
     else if (store.isCompacting && store.waitsForSpace.size === 0)
       this.#restsUntilMs = Math.max(this.#restsUntilMs, nowMs) + freeEveryMs / mergeShare;
-    if (!(staysExceeded || staysFull || this.#isIdleAndTight) || store.isCompacting) return;
+    if (!(this.#quota.staysExceeded || this.#isUrgent || this.#isIdleAndTight) || store.isCompacting) return;
     // Defragment the store if revisions were discarded since the last time. They use disk space until their files are
     // merged, and automatic merges can miss a few large old values, because they only sample the keys. The work takes two
     // calls of this method: the first flushes the memtable, and a later one starts the defragmentation. Flushes go on
@@ -110,6 +122,7 @@ export class SpaceReclaimer {
       driver.sealUpTo(this.#mergeIndex);
     } else if (this.#mergeIndex !== undefined && store.applied.index >= this.#mergeIndex && !isResting) {
       this.#mergeIndex = undefined;
+      this.#defragmentedFloor = this.#mergedFloor;
       store.beginDefragment();
     }
   }

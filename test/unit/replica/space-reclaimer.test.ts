@@ -22,7 +22,8 @@ function reclaiming(staysFull: boolean) {
     driver: { applied: { index: 9 }, sealUpTo: (index) => calls.push(`flush ${index}`) },
     space: { isTight: true, freeBytes: 0 },
   };
-  const reclaimer = new SpaceReclaimer(options, { bytesMax: 0, usedBytes: 0, staysFull });
+  const quota = { bytesMax: 0, usedBytes: 0, staysFull };
+  const reclaimer = new SpaceReclaimer(options, quota);
   const callsOf = (seconds: number) => {
     for (let second = 0; second < seconds; second++) {
       reclaimer.tick();
@@ -30,7 +31,7 @@ function reclaiming(staysFull: boolean) {
     }
     return calls.splice(0);
   };
-  return { store, callsOf };
+  return { store, quota, space: options.space, callsOf };
 }
 
 /** Like `reclaiming`, but a defragmentation of 20 s has just ended, and more revisions were discarded. */
@@ -62,4 +63,14 @@ test("on a tight disk, a pause delays the next defragmentation, but not the flus
   store.historyFloor++;
   expect(callsOf(25)).toEqual(["flush 9"]);
   expect(callsOf(25)).toEqual(["defragment"]);
+});
+
+test("what was discarded while a disk was full is freed, even if another member has ended the shortage", () => {
+  const { store, quota, space, callsOf } = reclaiming(true);
+  Object.assign(store, { applied: { index: 9 }, isCompacting: true });
+  expect(callsOf(5)).toEqual([]);
+  [store.isCompacting, quota.staysFull, space.isTight] = [false, false, false];
+  expect(callsOf(5)).toEqual(["flush 9", "defragment"]);
+  store.historyFloor++;
+  expect(callsOf(100)).toEqual([]);
 });
