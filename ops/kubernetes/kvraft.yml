@@ -120,7 +120,7 @@ spec:
       containers:
         - name: kvraft
           args: [server, /etc/kvraft/kvraft.yml]
-          image: registry.example.org/kvraft:0.10.0
+          image: registry.example.org/kvraft:0.11.0
           imagePullPolicy: IfNotPresent
           resources:
             limits:
