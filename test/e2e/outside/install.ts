@@ -2,21 +2,47 @@
  * Installs the programs of others that a test file needs. They go below node_modules, so that the machine stays as it is
  * and nobody needs to be root. A program that cannot be installed fails its tests: they are never skipped.
  */
-import { existsSync, mkdirSync, readdirSync, readlinkSync, rmSync, symlinkSync } from "node:fs";
+import {
+  closeSync,
+  existsSync,
+  mkdirSync,
+  openSync,
+  readdirSync,
+  readlinkSync,
+  rmSync,
+  symlinkSync,
+} from "node:fs";
 import { dirname, join } from "node:path";
 
 const installations = join(import.meta.dir, "../../../node_modules/.outside");
 
-/** Returns the folder `name`, which `fill` fills once. A name must change when its content shall change. */
-export async function installOnce(name: string, fill: (folder: string) => Promise<void>): Promise<string> {
-  const folder = join(installations, name);
+/**
+ * Returns the directory `name`, which `fill` fills once, however many processes ask for it at the same time. A name must
+ * change when its content shall change.
+ */
+export async function installOnce(
+  name: string,
+  fill: (folder: string) => Promise<void>,
+  parent = installations,
+): Promise<string> {
+  const folder = join(parent, name);
   const mark = `${folder}.installed`;
   if (existsSync(mark)) return folder;
-  rmSync(folder, { recursive: true, force: true });
-  mkdirSync(folder, { recursive: true });
-  await fill(folder);
-  await Bun.write(mark, "");
-  return folder;
+  mkdirSync(parent, { recursive: true });
+  const lock = openSync(`${folder}.lock`, "a");
+  try {
+    // The lock belongs to the open file, which flock(1) inherits. So the kernel releases it when this process is killed.
+    if ((await Bun.spawn(["flock", "0"], { stdin: lock }).exited) !== 0)
+      throw new Error(`Cannot install ${name}: flock has failed on ${folder}.lock`);
+    if (existsSync(mark)) return folder;
+    rmSync(folder, { recursive: true, force: true });
+    mkdirSync(folder);
+    await fill(folder);
+    await Bun.write(mark, "");
+    return folder;
+  } finally {
+    closeSync(lock);
+  }
 }
 
 /** Runs one step of an installation. Throws with its output if it fails. */
