@@ -17,6 +17,7 @@ export const released: Readonly<Record<string, { commit: string; level: number }
   "0.7.0": { commit: "6cd3750394fde9b04beddde40546b7da2946e966", level: 6 },
   "0.8.0": { commit: "be45a33442ef1d8375d580e4c1de83b4bf01fad3", level: 7 },
   "0.9.0": { commit: "c0b360e62d7bf216629f3ff18dbcb6bfcdcf8d5d", level: 8 },
+  "0.10.0": { commit: "ffa5a30981e4fae911ead89f6693cfa0b15992e4", level: 8 },
 };
 
 /** The releases whose servers work together with today's. */
@@ -65,5 +66,9 @@ export async function underRelease(version: string) {
   return (member) => ({ ...member, start: (flags, env) => member.start(flags, env, program) });
 }
 
-/** The release to which today's can be rolled back. */
 export const previousRelease = compatibleReleases.at(-1)!;
+
+/** The releases to which today's can be rolled back, oldest first: those with the feature level of the previous one. */
+export const rollbackReleases = compatibleReleases.filter(
+  (version) => released[version]!.level === released[previousRelease]!.level,
+);

@@ -9,7 +9,7 @@ import { cleanUp, temporaryFolder } from "../../processes.ts";
 import { patient, recordsOf } from "../../standby/sites.ts";
 import { buildNextRelease, keyOfNewKind } from "../../upgrades/next-release.ts";
 import { until } from "../../wait.ts";
-import { compatibleReleases, previousRelease, programOf, released } from "../release-programs.ts";
+import { compatibleReleases, programOf, released, rollbackReleases } from "../release-programs.ts";
 
 afterAll(cleanUp);
 
@@ -82,10 +82,10 @@ async function expectRestored(program, cluster): Promise<void> {
   expect(await contentOf(restored)).toEqual(await contentOf(cluster));
 }
 
-test("two earlier releases take over the data of the next one, until that has data which they do not know", async () => {
+test("the earlier releases take over the data of the next one, until that has data which they do not know", async () => {
   const next = await buildNextRelease();
   await using cluster = await startFilled(next);
-  const programs = [binary, await programOf(previousRelease)];
+  const programs = [binary, ...(await Promise.all(rollbackReleases.map(programOf)))];
   for (const program of programs) await expectRestored(program, cluster);
 
   const own = await saveWith(next, cluster);
@@ -106,7 +106,7 @@ test("two earlier releases take over the data of the next one, until that has da
 }, 600_000);
 
 test.each(
-  compatibleReleases.filter((version) => released[version].level >= 5 && version !== previousRelease),
+  compatibleReleases.filter((version) => released[version].level >= 5 && !rollbackReleases.includes(version)),
 )(
   "version %s takes over today's data",
   async (version) => {

@@ -5,7 +5,7 @@ import { kvraft } from "../../binary.ts";
 import { Cluster } from "../../cluster.ts";
 import { GrpcClient } from "../../etcd/clients.ts";
 import { cleanUp, temporaryFolder } from "../../processes.ts";
-import { compatibleReleases, programOf } from "../release-programs.ts";
+import { compatibleReleases, programOf, rollbackReleases } from "../release-programs.ts";
 
 // Goal: the command of an earlier release keeps working after the servers were upgraded. Method: the program of each
 // release runs all commands that its own help lists against today's server.
@@ -83,7 +83,9 @@ const steps = [
   ["user delete root", "OK"],
 ];
 
-for (const version of process.env.SLOW === "1" ? compatibleReleases : ["0.2.0", "0.6.0", "0.8.0", "0.9.0"])
+for (const version of process.env.SLOW === "1"
+  ? compatibleReleases
+  : ["0.2.0", "0.6.0", "0.8.0", ...rollbackReleases])
   test(`all commands of version ${version} work with today's servers`, async () => {
     await using cluster = await Cluster.start({ nodes: 1, timings: {} });
     for (const index of [cluster.add(), cluster.add()]) cluster.join(index, 0);

@@ -1,7 +1,8 @@
-// Goal: any member can be given the previous release at any time, and nothing is lost. SLOW=1 runs ten rounds.
+// Goal: any member can be given an earlier release of its feature level at any time, and nothing is lost. SLOW=1 runs ten rounds.
 import { afterAll, expect, test } from "bun:test";
 import { repetitions } from "../../../faults/repetitions.ts";
 import { cleanUp } from "../../processes.ts";
+import { rollbackReleases } from "../release-programs.ts";
 import { RollbackRun } from "./rollback-run.ts";
 
 afterAll(cleanUp);
@@ -9,16 +10,17 @@ afterAll(cleanUp);
 const seed = Number(process.env["SEED"] ?? 20_261_230);
 const rounds = Number(process.env["ROUNDS"] ?? repetitions(1, 10));
 
-for (const [at, mode] of (["server", "etcd"] as const).entries())
-  test(
-    `kvraft ${mode} is upgraded and rolled back under load and kills, with a standby and encrypted backups`,
-    async () => {
-      await using run = new RollbackRun(mode, seed + at, (line) =>
-        console.log(`SEED=${seed}, ${mode}: ${line}`),
-      );
-      await run.run(rounds);
-      expect(run.counts).toMatchObject({ upgrades: rounds, rollbacks: rounds });
-      expect(run.counts.kills).toBeGreaterThan(0);
-    },
-    600_000 * rounds,
-  );
+for (const version of rollbackReleases)
+  for (const [at, mode] of (["server", "etcd"] as const).entries())
+    test(
+      `kvraft ${mode} is upgraded from ${version} and rolled back under load and kills, with a standby and encrypted backups`,
+      async () => {
+        await using run = new RollbackRun(version, mode, seed + at, (line) =>
+          console.log(`SEED=${seed}, ${version}, ${mode}: ${line}`),
+        );
+        await run.run(rounds);
+        expect(run.counts).toMatchObject({ upgrades: rounds, rollbacks: rounds });
+        expect(run.counts.kills).toBeGreaterThan(0);
+      },
+      600_000 * rounds,
+    );

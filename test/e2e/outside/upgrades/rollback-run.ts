@@ -1,7 +1,8 @@
-/** Upgrades two sites from the previous release and rolls them back, member by member, under load and with kills. */
+/** Upgrades two sites from an earlier release and rolls them back, member by member, under load and with kills. */
 import { expect } from "bun:test";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { version as currentVersion } from "../../../../package.json";
 import { clientEndsOf, makeKVClient } from "../../../../src/client/kv-client.ts";
 import { Prng } from "../../../../src/env/prng.ts";
 import { parseAddress } from "../../../../src/lib/address.ts";
@@ -18,11 +19,10 @@ import { linkAsEtcd, planMembers, startLogged } from "../../etcd/as-etcd.ts";
 import { temporaryFolder } from "../../processes.ts";
 import { recordsOf } from "../../standby/sites.ts";
 import { hangMs, until } from "../../wait.ts";
-import { previousRelease, programOf } from "../release-programs.ts";
+import { previousRelease, programOf, rollbackReleases } from "../release-programs.ts";
 
 /** KVRAFT_PREVIOUS names a compiled binary of the previous release, which starts faster than its script. */
 const compiled = process.env["KVRAFT_PREVIOUS"];
-const programs = { old: compiled ?? (await programOf(previousRelease)), new: binary };
 const clientCount = 4;
 /** More frequent questions would cost more CPU time than the load. */
 const pollMs = 250;
@@ -41,6 +41,16 @@ const smallLimits = {
 
 type Release = "old" | "new";
 export type Mode = "server" | "etcd";
+type Programs = Record<Mode, Record<Release, string>>;
+
+async function programsOf(version: string): Promise<Programs> {
+  const isCompiled = compiled !== undefined && version === previousRelease;
+  const old = isCompiled ? compiled : await programOf(version);
+  return {
+    server: { old, new: binary },
+    etcd: { old: isCompiled ? linkAsEtcd(old) : join(old, "../etcd"), new: linkAsEtcd() },
+  };
+}
 
 class Member {
   release: Release = "old";
@@ -77,17 +87,13 @@ class Site {
   variables = { ...smallLimits };
   client;
 
-  static plan(mode: Mode, size: number): Site {
+  static plan(mode: Mode, size: number, programs: Programs): Site {
     const site = new Site();
     if (mode === "etcd") {
-      const links = {
-        old: compiled ? linkAsEtcd(compiled) : join(programs.old, "../etcd"),
-        new: linkAsEtcd(),
-      };
       site.members = planMembers(["a", "b", "c"].slice(0, size)).map(
         ({ address, start }) =>
           new Member(site, address, (release, env) =>
-            start({ "max-request-bytes": 16_384 }, env, links[release]),
+            start({ "max-request-bytes": 16_384 }, env, programs.etcd[release]),
           ),
       );
     } else {
@@ -95,7 +101,7 @@ class Site {
       site.members = cluster.servers.map(
         ({ configPath }, at) =>
           new Member(site, cluster.address(at), (release, env) =>
-            startLogged([programs[release], "server", configPath], { env: cleanEnvironment(env) }),
+            startLogged([programs.server[release], "server", configPath], { env: cleanEnvironment(env) }),
           ),
       );
     }
@@ -139,6 +145,7 @@ export class RollbackRun {
   readonly counts = { upgrades: 0, rollbacks: 0, kills: 0, watched: 0 };
   readonly #prng: Prng;
   readonly #mode: Mode;
+  readonly #oldVersion: string;
   readonly #print: (line: string) => void;
   readonly #folder = temporaryFolder();
   readonly #backups = temporaryFolder();
@@ -148,10 +155,12 @@ export class RollbackRun {
   readonly #marks = [];
   #watchedRevision = 1;
   #failure;
+  #programs: Programs;
   #primary: Site;
   #standby: Site;
 
-  constructor(mode: Mode, seed: number, print: (line: string) => void) {
+  constructor(oldVersion: string, mode: Mode, seed: number, print: (line: string) => void) {
+    this.#oldVersion = oldVersion;
     this.#print = print;
     this.#mode = mode;
     this.#prng = new Prng(seed);
@@ -207,16 +216,17 @@ export class RollbackRun {
 
   async #old(...args: string[]): Promise<string> {
     const env = { KVRAFT_USER: root.user, KVRAFT_PASSWORD: root.password };
-    const options = { binary: programs.old, cwd: this.#folder, env };
+    const options = { binary: this.#programs.server.old, cwd: this.#folder, env };
     const { code, stdout, stderr } = await kvraft(args, options);
     expect(code, `${args.join(" ")}: ${stdout}${stderr}`).toBe(0);
     return stdout;
   }
 
   async #start(): Promise<void> {
+    this.#programs = await programsOf(this.#oldVersion);
     await this.#old("snapshot", "keygen", "backup.key");
     writeFileSync(`${this.#folder}/password`, root.password, { mode: 0o600 });
-    const [primary, standby] = [Site.plan(this.#mode, 3), Site.plan(this.#mode, 1)];
+    const [primary, standby] = [3, 1].map((size) => Site.plan(this.#mode, size, this.#programs));
     [this.#primary, this.#standby] = [primary, standby];
     Object.assign(primary.variables, {
       KVRAFT_BACKUP_TO: this.#backups,
@@ -262,8 +272,9 @@ export class RollbackRun {
     for (const { client } of [this.#primary, this.#standby]) {
       const isChanged = async () => {
         const { state, members, rollbackTo } = await client.upgradeStatus();
-        const areOld = members.every(({ version }) => version === previousRelease);
-        return state !== "unknown" && (release === "old" ? areOld : rollbackTo === previousRelease);
+        const wanted = release === "old" ? this.#oldVersion : currentVersion;
+        const areChanged = members.every(({ version }) => version === wanted);
+        return state !== "unknown" && areChanged && (release === "old" || rollbackTo === rollbackReleases[0]);
       };
       await this.#until(`the status shows the ${release} release`, isChanged);
     }
@@ -368,7 +379,7 @@ export class RollbackRun {
     await using restored = new Cluster({ nodes: 1 });
     const [server] = restored.servers;
     await this.#old("snapshot", "restore", this.#backups, server.configPath, ...key, "--to", "latest");
-    Object.assign(server, { binary: programs.old }).start();
+    Object.assign(server, { binary: this.#programs.server.old }).start();
     const other = restored.client({ timeoutMs: hangMs, ...root });
     await this.#checkMarks(other, false);
     expect(await recordsOf(other, { prefix: "g" })).toEqual(await recordsOf(client, { prefix: "g" }));
