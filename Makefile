@@ -191,8 +191,8 @@ sim: $(STAMP) ## Random worlds in virtual time: RUNS=100, or SEED=n with TRACE=1
 canaries: $(STAMP) ## How many seeds the simulator needs to find each deliberate fault; rewrites its table
 	@$(BUN) test/faults/sim/canary-table.ts
 
-mutations: $(STAMP) ## Whether the tests of the Raft core notice each broken rule: ONLY=pre-vote
-	@$(BUN) test/unit/raft/mutations.ts '$(ONLY)'
+mutations: dist/notices ## Whether the tests notice each broken rule of the Raft core: ONLY=pre-vote. Or Stryker's mutants of a file: ONLY=src/api/conditions.ts, TESTS=files
+	@$(BUN) $(if $(filter src/%,$(ONLY)),test/mutations/main.ts,test/unit/raft/mutations.ts) '$(ONLY)'
 
 fuzz: dist/console ## Random bytes into everything that reads bytes: SECONDS=60 for each target, TARGET=name for one
 	@$(BUN) test/faults/fuzz/main.ts $(TARGET) --seconds $(or $(SECONDS),60)

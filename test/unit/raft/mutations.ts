@@ -724,6 +724,9 @@ export const mutations: readonly (readonly [name: string, file: string, from: st
 ];
 
 if (import.meta.main) {
+  const chosen = mutations.filter(([name]) => name.includes(process.argv[2] ?? ""));
+  if (chosen.length === 0)
+    throw new Error(`No mutation has "${process.argv[2]}" in its name; to mutate a file, begin with src/`);
   const folder = mkdtempSync(join(tmpdir(), "kvraft-mutations-"));
   const parts = ["src/lib", "src/env", "src/raft", "test/unit/raft", "test/faults/repetitions.ts"];
   for (const part of [...parts, "package.json", "tsconfig.json"])
@@ -731,7 +734,7 @@ if (import.meta.main) {
   symlinkSync(resolve("node_modules"), join(folder, "node_modules"));
   try {
     if (failing(folder).length > 0) throw new Error("Cannot judge the mutations: the tests fail without any");
-    for (const [name, file, from, to] of mutations.filter(([name]) => name.includes(process.argv[2] ?? ""))) {
+    for (const [name, file, from, to] of chosen) {
       const path = join(folder, "src/raft", file);
       writeFileSync(path, editedTexts({ edits: [{ file: path, from, to }] }).get(path));
       const red = failing(folder);
