@@ -1,15 +1,11 @@
-import type { LoginOptions } from "../../../src/client/client-options.ts";
 import type { Prng } from "../../../src/env/prng.ts";
 import { encodeCommand } from "../../../src/kv/command.ts";
 import { nobody } from "../../../src/kv/command-head.ts";
 import { type Status, statusOf } from "../../../src/kv/result-status.ts";
-import type { Address } from "../../../src/lib/address.ts";
 import { ByteReader } from "../../../src/lib/codec.ts";
 import type { ClientEnd } from "../../../src/rpc/client-end.ts";
 import { method } from "../../../src/rpc/method.ts";
 import { encodeRequestHead } from "../../../src/rpc/request.ts";
-import { endsWithLogin } from "./sim-logins.ts";
-import type { SimNet } from "./sim-net.ts";
 import { SimProcess } from "./sim-process.ts";
 import type { Timeline } from "./timeline.ts";
 
@@ -30,23 +26,20 @@ export class LevelProber {
   /** The place in `#ends` of the next try. */
   #next: number;
   readonly #tryMs: number;
-  /** The pause after a command that was carried out. Slow disks need a longer one, or the nodes are never equal. */
+  /** The pause after a command that may be in the log. Slow disks need a longer one, or the nodes are never equal. */
   readonly #restMs: number;
 
   constructor(
     timeline: Timeline,
-    net: SimNet,
-    addresses: readonly Address[],
-    login: LoginOptions,
+    connect: (process: SimProcess) => readonly ClientEnd[],
     prng: Prng,
     slownessMs: number,
   ) {
     this.#tryMs = tryMsMax + slownessMs;
     this.#restMs = tryEveryMs + 3 * slownessMs;
     this.#process = new SimProcess(timeline, { name: "prober" });
-    const env = { clock: this.#process, net: net.of(this.#process, "prober") };
-    this.#ends = endsWithLogin(env, addresses, login);
-    this.#next = prng.int(0, addresses.length - 1);
+    this.#ends = connect(this.#process);
+    this.#next = prng.int(0, this.#ends.length - 1);
     timeline.after(0, this.#process, () => void this.#run());
   }
 
@@ -56,7 +49,7 @@ export class LevelProber {
       this.#next = (this.#next + 1) % this.#ends.length;
       if (status === "ErrLevel") this.refused++;
       else if (status === "OK") this.done++;
-      const pauseMs = status === "OK" ? this.#restMs : tryEveryMs;
+      const pauseMs = status === "OK" || status === "CommitTimeout" ? this.#restMs : tryEveryMs;
       await new Promise<void>((resolve) => this.#process.after(pauseMs, resolve));
     }
   }
@@ -70,6 +63,7 @@ export class LevelProber {
       },
       this.#tryMs,
     );
-    return result.ok ? statusOf(new ByteReader(result.body).u8()) : undefined;
+    if (result.ok) return statusOf(new ByteReader(result.body).u8());
+    return result.reason === "deadline" && result.wasSent ? "CommitTimeout" : undefined;
   }
 }

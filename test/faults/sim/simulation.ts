@@ -1,6 +1,12 @@
 import type { MemberChange } from "../../../src/client/kv-client.ts";
 import { Prng } from "../../../src/env/prng.ts";
-import { historyLevel, leaseLevel, supportedLevel, testLevel } from "../../../src/kv/feature-level.ts";
+import {
+  historyLevel,
+  leaseLevel,
+  supportedLevel,
+  testLevel,
+  wideLevel,
+} from "../../../src/kv/feature-level.ts";
 import type { Result } from "../../../src/kv/result.ts";
 import type { StateMachine } from "../../../src/kv/state-machine.ts";
 import { formatAddress } from "../../../src/lib/address.ts";
@@ -52,7 +58,7 @@ import { restoredBase } from "./restored-founders.ts";
 import { SimClient } from "./sim-client.ts";
 import { countsOf, SimEtcdClient } from "./sim-etcd-client.ts";
 import { SimLockHolder } from "./sim-lock-holder.ts";
-import { root, worker } from "./sim-logins.ts";
+import { endsWithLogin, root, worker } from "./sim-logins.ts";
 import { type Ended, SimMachine } from "./sim-machine.ts";
 import { type NetWeather, SimNet } from "./sim-net.ts";
 import type { SimProcess } from "./sim-process.ts";
@@ -196,7 +202,12 @@ export class Simulation implements Observer {
     this.#prng = prng;
     const slownessMs = 3 * (plan.slowWriteMs ?? 0);
     if (hasUpgrades(plan))
-      this.#prober = new LevelProber(timeline, net, addresses, admin, prng.fork(), slownessMs);
+      this.#prober = new LevelProber(
+        timeline,
+        (clock) => endsWithLogin({ clock, net: net.of(clock, "prober") }, addresses, admin),
+        prng.fork(),
+        slownessMs,
+      );
     this.#programs = (plan.programs ?? []).map(
       (program, place) =>
         new SimProgram({ ...world, login: admin }, this.databaseHistory, place, program, prng.fork()),
@@ -647,10 +658,20 @@ export class Simulation implements Observer {
     this.#checkLastSilence(core);
     if (this.#levels.level < historyLevel) return;
     this.#watchers.catchUp(calmMsMax);
+    if (this.#etcdClients.length > 0) this.#awaitLevelOfEtcd();
     const { revision } = this.#state.versions;
     this.#loop.until(`every watch of etcd's clients reaches revision ${revision}`, calmMsMax, () =>
       this.#etcdClients.every(({ watcher }) => watcher.hasReached(revision)),
     );
+  }
+
+  /** Below this level the members refuse etcd's clients, and a lost member holds the level back until it is removed. */
+  #awaitLevelOfEtcd(): void {
+    this.#loop.until("the cluster has the feature level of etcd's API", this.#calmMsMax, () => {
+      if (this.#levels.level >= wideLevel) return true;
+      this.#removeDead();
+      return false;
+    });
   }
 
   /** In a sound and idle cluster, a lease and a key are gone within a second after their time. */
