@@ -1,9 +1,20 @@
+import { readFileSync } from "node:fs";
 import { availableParallelism } from "node:os";
 import { drawPlan } from "./draw-plan.ts";
 import { type Report, runPlan } from "./run-plan.ts";
 
 /** A world takes about a second. A world that takes this long is in an endless loop. */
 const worldMsMax = 300_000;
+
+/** A clock that stands still while the process waits for a processor, as it does for minutes at the lowest priority. */
+function unstarvedMs(pid: number): number {
+  try {
+    const waitedNs = Number(readFileSync(`/proc/${pid}/schedstat`, "utf8").split(" ")[1]);
+    return performance.now() - waitedNs / 1e6;
+  } catch {
+    return performance.now();
+  }
+}
 
 /**
  * Runs the worlds of `count` seeds, in one child process for each processor, and passes each report to `onReport`. Throws
@@ -25,9 +36,10 @@ export async function runSeeds(
       const seed = next++;
       answer = Promise.withResolvers();
       child.send(seed);
-      const timer = setTimeout(() => child.kill("SIGKILL"), worldMsMax);
+      const limitMs = unstarvedMs(child.pid) + worldMsMax;
+      const timer = setInterval(() => unstarvedMs(child.pid) > limitMs && child.kill("SIGKILL"), 10_000);
       const report = await answer.promise;
-      clearTimeout(timer);
+      clearInterval(timer);
       if (report === undefined) throw new Error(`The world did not end; again: make sim SEED=${seed}`);
       onReport(report);
     }
