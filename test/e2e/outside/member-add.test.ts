@@ -102,7 +102,7 @@ describe.each(["kvraft", "etcd"])("%s", (kind) => {
     await using _c = c.start(a, b);
     for (const line of ["user add root:a-long-password", "user grant-role root root", "auth enable"])
       await a.ctl(line);
-    const root = "--user=root:a-long-password";
+    const root = "--user=root:a-long-password --dial-timeout=20s";
     await b.says(`member promote ${voter}`, "user name is empty");
     const follower = (await b.ctl(`endpoint status ${root}`)).includes("true, false") ? a : b;
     // A follower of etcd may report a timeout for a promotion that has happened. The next attempt then meets a voter.

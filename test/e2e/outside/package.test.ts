@@ -42,7 +42,7 @@ beforeAll(async () => {
   for (const words of ["init -q", "add -A", "commit -q -m all"])
     await run([...git, ...words.split(" ")], clone);
   sources.git = `git+file://${clone}`;
-}, 120_000);
+});
 
 function machineWith(manager: "npm" | "bun") {
   const [folder, prefix] = [join(temporaryFolder(), "my project"), temporaryFolder()];

@@ -39,8 +39,9 @@ test("a full store still checks permissions", async () => {
   await using cluster = await Cluster.start({ nodes: 1, etcd: {}, limits: { quotaBytes: 4 * 1024 * 1024 } });
   await etcd.client().call("Alarm", noSpace);
   const etcdctl = await goProgram("etcdctl");
+  // etcdctl logs in within its dial timeout.
   const at = (url, words) =>
-    run([etcdctl, `--endpoints=${url}`, "--command-timeout=60s", ...words.split(" ")]);
+    run([etcdctl, `--endpoints=${url}`, "--dial-timeout=60s", "--command-timeout=60s", ...words.split(" ")]);
   const client = cluster.client({ timeoutMs: 60_000, user: "root", password: "pw" });
   for (const url of [etcd.urls[0], cluster.etcdUrls[0]])
     for (const words of ["user add root:pw", "user grant-role root root", "user add app:pw", "auth enable"])
