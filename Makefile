@@ -18,6 +18,12 @@ SEARCHES := test/faults/sim/ \
 IN_TURN := $(patsubst %,test/e2e/%.test.ts,client/bursts network/client-memory ops/dev ops/laptops cli/large-inputs manual/readme)
 # These install and run programs of others and of earlier releases, so `make test-all` leaves them out.
 OUTSIDE := test/e2e/outside/
+# The longest ones begin first, so that none of them runs alone at the end.
+LONG_OUTSIDE := $(patsubst %,$(OUTSIDE)%.test.ts,upgrades/rollback-chaos statefulset deployments kubernetes-storage standby/control-plane package)
+CHOSEN_OUTSIDE = $(sort $(shell find $(OUTSIDE) -path '$(OUTSIDE)$(ONLY)*' -name '*.test.ts'))
+ORDERED_OUTSIDE = $(filter $(CHOSEN_OUTSIDE),$(LONG_OUTSIDE)) $(filter-out $(LONG_OUTSIDE),$(CHOSEN_OUTSIDE))
+# How many of them run at a time. test/e2e/ports.ts has ports for four.
+LANES ?= 2
 # These emulate whole machines, which takes too long for `make test-all` and for CI.
 MACHINES := test/machines/
 # These run in virtual time, but compute too long for `make test`: the random tests against a model, and the slowest other files.
@@ -159,8 +165,12 @@ references: build ## Write the pages of docs/reference from the code
 	UPDATE=1 $(TEST) --timeout 120000 test/e2e/manual/references.test.ts
 
 .PHONY: test-outside
-test-outside: build ## kvraft with Kubernetes, etcd, Patroni, nginx, S3 and its earlier releases, installed below node_modules (needs Debian, Go, Python, micromamba): ONLY=nginx
+test-outside: build ## kvraft with Kubernetes, etcd, Patroni, nginx, S3 and its earlier releases, installed below node_modules (needs Debian, Go, Python, micromamba): ONLY=nginx, LANES=2
+ifeq ($(word 2,$(CHOSEN_OUTSIDE)),)
 	$(TEST) --timeout 600000 $(OUTSIDE)$(ONLY)
+else
+	@printf './%s\n' $(ORDERED_OUTSIDE) | $(OUTSIDE)run-files $(LANES) env $(TEST) --timeout 600000
+endif
 
 .PHONY: test-machines
 test-machines: dist/kvraft dist/program/main.js dist/targets/linux-arm64/kvraft ## systemd, packages, power cuts, memory limits, kubeadm, Helm and arm64, under QEMU (needs root, Debian on x64, Go, micromamba): ONLY=units

@@ -44,7 +44,8 @@ export async function restoredEtcd(snapshot, flags = [], version = undefined) {
   return { ...(await startEtcd((await etcdRelease(version)).etcd, dataDir)), dataDir };
 }
 
-export const olderReleases = process.env.SLOW === "1" ? ["3.5.37", "3.6.18"] : [];
+export const release35 = "3.5.37";
+export const olderReleases = process.env.SLOW === "1" ? [release35, "3.6.18"] : [];
 
 /** All names below a folder, with the hashes of the files. */
 export function filesOf(folder) {

@@ -9,6 +9,7 @@ import {
   openSync,
   readdirSync,
   readlinkSync,
+  realpathSync,
   rmSync,
   symlinkSync,
 } from "node:fs";
@@ -25,10 +26,11 @@ export async function installOnce(
   fill: (folder: string) => Promise<void>,
   parent = installations,
 ): Promise<string> {
-  const folder = join(parent, name);
+  mkdirSync(parent, { recursive: true });
+  // Some programs remember their path, which must outlive a checkout that only links to this directory.
+  const folder = join(realpathSync(parent), name);
   const mark = `${folder}.installed`;
   if (existsSync(mark)) return folder;
-  mkdirSync(parent, { recursive: true });
   const lock = openSync(`${folder}.lock`, "a");
   try {
     // The lock belongs to the open file, which flock(1) inherits. So the kernel releases it when this process is killed.

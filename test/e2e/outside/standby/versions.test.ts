@@ -3,6 +3,7 @@ import { isThorough } from "../../../faults/repetitions.ts";
 import { failureOf } from "../../etcd/clients.ts";
 import { cleanUp } from "../../processes.ts";
 import { until } from "../../wait.ts";
+import { release35 } from "../etcd-snapshots.ts";
 import { RealEtcd } from "./real-etcd.ts";
 import { EtcdStandby, quick, recordAt } from "./standbys.ts";
 
@@ -11,7 +12,7 @@ import { EtcdStandby, quick, recordAt } from "./standbys.ts";
 afterAll(cleanUp);
 
 /** As `RealEtcd` names them. */
-const releases = { "3.4": "debian", "3.5.0": "3.5.0", "3.5": "3.5.37", "3.6": "3.6.18", "3.7": undefined };
+const releases = { "3.4": "debian", "3.5.0": "3.5.0", "3.5": release35, "3.6": "3.6.18", "3.7": undefined };
 const names = isThorough ? Object.keys(releases) : ["3.4", "3.5", "3.7"];
 const slowMoves = [
   ["3.4", "3.5.0"],
