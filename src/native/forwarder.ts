@@ -11,6 +11,7 @@ import type { NodeId } from "../raft/types.ts";
 import { method } from "../rpc/method.ts";
 import type { CallResult, PendingCall } from "../rpc/pending-calls.ts";
 import { encodeRequestHead, isForwarded, withLife } from "../rpc/request.ts";
+import { silentLeaderMs } from "../rpc/wire-limits.ts";
 import type { Caller, KeyRead, PageRead, Read, ReadHead } from "../service/caller.ts";
 import type { Forwarding, OnIndex } from "../service/forwarding.ts";
 import type { MemberCaller, MemberLeader } from "../service/members/member-caller.ts";
@@ -285,8 +286,10 @@ class IndexCall extends ForwardedCall {
   }
 }
 
+/** An administrative call. It may have many seconds, and must not spend them on a leader that has been replaced. */
 class RelayedCall extends ForwardedCall {
   readonly method: number;
+  readonly silentMs = silentLeaderMs;
   readonly #body: Bytes;
   readonly #onResult: (result: CallResult) => void;
 
@@ -301,6 +304,10 @@ class RelayedCall extends ForwardedCall {
     this.method = number;
     this.#body = body;
     this.#onResult = onResult;
+  }
+
+  override get connectMs(): number {
+    return Math.min(this.timeoutMs, silentLeaderMs);
   }
 
   protected writeArguments(body: ByteWriter): void {

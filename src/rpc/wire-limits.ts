@@ -177,6 +177,8 @@ export const deadlineGrainMs = 5;
  */
 export const checkEveryMs = 200;
 export const silentChecks = 3;
+/** A leader whose connection stays silent for this many more ms has probably been replaced, so a long call moves on. */
+export const silentLeaderMs = 1000;
 /** A connection that answers, and on which nothing is sent, is checked again after this many ms. */
 export const unusedCheckMs = 1000;
 

@@ -4,6 +4,7 @@ import type { ChangeMembers, NamedMember } from "../../api/calls/members.ts";
 import { type Address, formatAddress, parseAddress } from "../../lib/address.ts";
 import type { ClientEnd } from "../../rpc/client-end.ts";
 import { noId } from "../../rpc/hello.ts";
+import { silentLeaderMs } from "../../rpc/wire-limits.ts";
 import { checkOptions, optionsOf } from "../arguments/unknown-options.ts";
 import { type CallOptions, timeoutOf } from "../call-options.ts";
 import type { ClientCore } from "../client-core.ts";
@@ -87,7 +88,10 @@ function send<Request>(
   options: CallOptions,
 ): Promise<void> {
   checkOptions(name, options, optionsOf.call);
-  return core.calls.ask(name, call, request, options, { attemptMs: timeoutOf(options, core.timeoutMs) });
+  return core.calls.ask(name, call, request, options, {
+    attemptMs: timeoutOf(options, core.timeoutMs),
+    silentMs: silentLeaderMs,
+  });
 }
 
 function namedMember(reference: MemberReference): NamedMember {

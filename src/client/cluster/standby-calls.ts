@@ -1,5 +1,6 @@
 import { adminCalls } from "../../api/admin-calls.ts";
 import type { StandbyAnswers, StandbyRequest } from "../../api/calls/standby.ts";
+import { silentLeaderMs } from "../../rpc/wire-limits.ts";
 import type { CallOptions } from "../call-options.ts";
 import type { LeaderCalls } from "../leader/leader-calls.ts";
 
@@ -19,8 +20,6 @@ const names: Record<StandbyRequest["type"], string> = {
 };
 /** The timeout of one attempt, in ms. It is long, because the leader may have to ask the other cluster several times. */
 const attemptMs = 20_000;
-/** A leader that answers no ping for this long has probably been replaced. */
-const silentMs = 1_000;
 
 /** Sends a request about a standby or its source. Each one can be repeated. */
 export async function askStandby<Request extends StandbyRequest>(
@@ -30,7 +29,7 @@ export async function askStandby<Request extends StandbyRequest>(
 ): Promise<StandbyAnswers[Request["type"]]> {
   const answer = await calls.ask(names[request.type], adminCalls.standby, request, options, {
     attemptMs,
-    silentMs,
+    silentMs: silentLeaderMs,
   });
   return answer as StandbyAnswers[Request["type"]];
 }

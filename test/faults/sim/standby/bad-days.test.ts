@@ -1,9 +1,10 @@
 // Goal: a standby and its promotion go on, or tell the truth, when one member or one link fails.
 import { expect, spyOn, test } from "bun:test";
-import { defaultLimits } from "../../../../src/config/config.ts";
+import { defaultLimits, defaultTimings } from "../../../../src/config/config.ts";
 import { Reachability } from "../../../../src/standby/reachability.ts";
 import { withSites } from "./with-sites.ts";
 
+const patient = { timeoutMs: 20_000 };
 const termOf = (site) => site.leader.member.status.term;
 const cutOff = (world, machine, site, mode) =>
   world.between([machine], site.machines, (from, to) => world.net.cut(from, to, mode));
@@ -152,6 +153,51 @@ test.each(Object.keys(losses))("an abort lasts about as long as an election when
     expect(world.nowMs - beganMs).toBeLessThan(4000);
     expect(b.record.epoch).toBeGreaterThan(epoch);
   }),
+);
+
+const adminCalls = {
+  abort: (client) => client.standby.abort(),
+  plan: (client) => client.standby.plan(),
+  verify: (client) => client.standby.verify(),
+  "member list": (client) => client.members(),
+  "member change": (client, nodeId) => client.changeMembers({ promote: [nodeId] }),
+  "leader transfer": (client) => client.transferLeadership(),
+};
+const routes = {
+  "a new client": (b) => b.client(patient),
+  "a client of the leader": async (b) => {
+    const client = b.client(patient);
+    await client.standby.plan();
+    return client;
+  },
+  "a client of one follower": (b) => {
+    const machines = [b.machines.find((machine) => machine !== b.leader)];
+    return Object.assign(Object.create(b), { machines }).client({ ...patient, pinned: true });
+  },
+};
+
+test.each(Object.keys(routes))(
+  "an administrative call of %s moves on when the leader hangs just before",
+  (route) =>
+    withSites([1, 3], async ({ world, b, caughtUp }) => {
+      // With the default timings, the followers still name the leader that hangs when the call reaches them.
+      b.settings = { ...b.settings, timings: defaultTimings };
+      b.start();
+      await caughtUp();
+      const slow = [];
+      for (const [name, call] of Object.entries(adminCalls)) {
+        const client = await routes[route](b);
+        const { leader } = b;
+        leader.process.pause(30_000);
+        const beganMs = world.nowMs;
+        await call(client, leader.member.nodeId).catch(({ message }) => slow.push(`${name}: ${message}`));
+        if (world.nowMs - beganMs > 7000) slow.push(name);
+        leader.crash("kill");
+        leader.start();
+        await world.sleep(3000);
+      }
+      expect(slow).toEqual([]);
+    }),
 );
 
 test.each(Object.keys(losses))("a source whose leader %s is not taken for dead", (how) =>
