@@ -55,6 +55,8 @@ interface Rule {
   readonly ready?: (typeof readyChecks)[number];
   /** The check of /livez that the condition fails. Set only for conditions that a restart may cure. */
   readonly live?: (typeof liveChecks)[number];
+  /** The alarm of etcd for which the condition stands. It fails /health, and no other probe. */
+  readonly alarm?: "NOSPACE" | "CORRUPT";
   /** What a probe says in place of the message. Probes need no login, so they name no key and no file. */
   readonly reason?: string;
   /** Set if all members of a cluster report the condition alike, so that it is shown once. */
@@ -146,6 +148,15 @@ const rules = {
     ],
   }),
   StandbyMisconfigured: error("See docs/etcd.md#2-forward"),
+  SourceFull: error('Compact and defragment etcd, and then run "etcdctl alarm disarm"', {
+    ...ofStandby,
+    alarm: "NOSPACE",
+  }),
+  SourceCorrupt: error('Find the cause with "etcdctl alarm list"', {
+    ...ofStandby,
+    alarm: "CORRUPT",
+    inhibitedBy: ["StandbyHalted"],
+  }),
   SourceUnreachable: error("Check the other site, and the link to it", ofStandby),
   StandbyHalted: error("See docs/standby.md#after-a-halt", ofStandby),
   StandbyDiverged: error("See docs/standby.md#after-a-halt", ofStandby),
@@ -199,6 +210,8 @@ export interface Observations {
   readonly age?: { readonly ms: number | "unknown"; readonly electionMaxMs: number };
   readonly stalledMs?: Readonly<Record<StallPart, number>> | undefined;
   readonly standby?: Pick<StandbyStatus, "role" | "lagMs" | "trouble" | "isPromoting"> | undefined;
+  /** The alarms of the etcd to which this member forwards. */
+  readonly sourceAlarms?: readonly { readonly name: NonNullable<Rule["alarm"]> }[] | undefined;
   readonly reserved?: NodeStatus["reserved"];
   readonly backup?: BackupStatus | undefined;
   readonly disk?: DiskStatus | undefined;
@@ -287,6 +300,19 @@ export function checksOf(
   return [...checks, check("primary", takesWrites ? undefined : "This cluster takes no writes")];
 }
 
+/**
+ * Returns the alarms that fail /health. As in etcd, one member's lack of space shows on all members, so the caller asks the
+ * others for `isAnyMemberFull`. Liveness ignores the alarms of a source, because a restart of this member cannot cure them.
+ */
+export function alarmsOf(
+  probe: Probe,
+  conditions: readonly HealthCondition[],
+  isAnyMemberFull: boolean,
+): string[] {
+  const ofSource = probe === "live" ? [] : conditions.flatMap(({ code }) => ruleFor(code).alarm ?? []);
+  return isAnyMemberFull ? [...ofSource, "NOSPACE"] : ofSource;
+}
+
 function check(name: string, reason: string | undefined): HealthCheck {
   return { name, isOk: reason === undefined, reason: reason ?? "" };
 }
@@ -366,10 +392,14 @@ export function isStandbyLagging(lagMs: number): boolean {
   return lagMs > thresholds.standbyLagMs;
 }
 
-function judgeStandby({ standby, reserved = [] }: Observations): Messages {
+function judgeStandby({ standby, sourceAlarms = [], reserved = [] }: Observations): Messages {
   const { role, trouble, lagMs = 0, isPromoting } = standby ?? {};
   const isFollowing = role === "following";
+  const alarm = (wanted: Rule["alarm"], effect: string): string | false =>
+    sourceAlarms.some(({ name }) => name === wanted) && `etcd has the alarm ${wanted}, and refuses ${effect}`;
   return {
+    SourceFull: alarm("NOSPACE", "the forwarded writes that add data"),
+    SourceCorrupt: alarm("CORRUPT", "all forwarded writes"),
     ...(trouble && { [troubleCodes[trouble.kind] ?? "StandbyHalted"]: trouble.text }),
     StandbyLagging:
       isFollowing && isStandbyLagging(lagMs) && `The standby is ${lagText(lagMs)} behind its source`,

@@ -1,4 +1,5 @@
 import type { HealthCheck, Probe } from "../api/conditions.ts";
+import type { HealthCondition } from "../api/status.ts";
 import type { Limits, LogLevel, Timings } from "../config/config.ts";
 import type { EtcdSettings } from "../config/etcd-settings.ts";
 import type { HttpSettings } from "../config/http-settings.ts";
@@ -35,6 +36,7 @@ export type HttpHost = PortHost<HttpSettings>;
 /** The server's metrics and health checks. */
 export interface PortMonitor {
   scrape(accept?: string, withEtcdNames?: boolean): { readonly contentType: string; readonly body: string };
+  conditions(): readonly HealthCondition[];
   checks(probe: Probe): readonly HealthCheck[];
   readonly isWorking: boolean;
   etcdCalls: readonly CallCounts[];

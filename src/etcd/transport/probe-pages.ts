@@ -1,4 +1,4 @@
-import type { HealthCheck } from "../../api/conditions.ts";
+import { alarmsOf, type HealthCheck } from "../../api/conditions.ts";
 import { withTimeout } from "../../env/tasks/waits.ts";
 import { type HttpResponse, jsonResponse } from "../../port/response.ts";
 import type { TurnBudget } from "../../port/turn-budget.ts";
@@ -51,10 +51,12 @@ async function metrics(
 async function health({ host, readiness }: Probed, query: URLSearchParams): Promise<HttpResponse> {
   const kind = query.get("serializable") === "true" ? "live" : "ready";
   const failed = readiness.checks(kind).find(({ isOk }) => !isOk);
-  // Liveness ignores the alarms of the etcd that this standby forwards to, because restarting this member cannot cure them.
-  const alarms = kind === "live" ? [] : (host.monitor.forwarding?.alarms ?? []).map(({ name }) => name);
   const excluded = query.getAll("exclude");
-  if (!excluded.includes("NOSPACE") && (await isFull(host))) alarms.push("NOSPACE");
+  const alarms = alarmsOf(
+    kind,
+    host.monitor.conditions(),
+    !excluded.includes("NOSPACE") && (await isFull(host)),
+  );
   const alarm = alarms.find((name) => !excluded.includes(name));
   const lacksLeader = host.dialect !== undefined && failed?.name === "leader";
   const reason = alarm ? `ALARM ${alarm}` : lacksLeader ? "RAFT NO LEADER" : (failed?.reason ?? "");

@@ -85,6 +85,7 @@ export class HealthObserver {
         ...(trouble && { trouble }),
         ...(role === "following" && attempt !== undefined && { isPromoting: true }),
       },
+      sourceAlarms: this.#parts.forwarding?.alarms,
       reserved: servingNode?.services.members.reserved,
       disk: servingNode?.diskStatus,
       backup: this.#parts.backups?.status,

@@ -88,6 +88,10 @@ export class Monitor {
     return JSON.stringify(statusReportOf({ version, profile, identity, conditions, node, backup }));
   }
 
+  conditions(): readonly HealthCondition[] {
+    return this.health.conditions();
+  }
+
   checks(probe: Probe): readonly HealthCheck[] {
     return this.health.checks(probe);
   }

@@ -188,6 +188,10 @@ test("etcd's alarm NOSPACE shows, and the calls that cannot cure it name those t
     /^503.*ALARM NOSPACE/.test(await pageAt(healthOf(standby.url))),
   );
   expect(await ctl("endpoint status")).toContain("alarm:NOSPACE");
+  expect(await standby.cli(["health"])).toMatchObject({
+    code: 1,
+    stdout: expect.stringContaining("etcd has the alarm NOSPACE"),
+  });
   // Clients must be able to delete keys, and a restart cures nothing.
   for (const path of ["readyz", "health?exclude=NOSPACE", "health?serializable=true"])
     expect(await pageAt(`${standby.url}/${path}`)).toStartWith("200");
