@@ -27,7 +27,7 @@ export interface UpgradeStatus {
   readonly level: number;
   /** The level that all members which answer support, and to which a finalization raises the cluster. */
   readonly targetLevel: number;
-  /** The oldest release that members can be rolled back to. Absent if all members run that release. */
+  /** The oldest release that members can be rolled back to. Absent if all members answer, and run that release. */
   readonly rollbackTo?: string | undefined;
   /** While `waiting`, the time until the cluster finalizes by itself. Absent if it never does. */
   readonly finalizesInMs?: number | undefined;
@@ -66,12 +66,14 @@ export function judgeUpgrade(nodes: readonly NodeStatus[]): UpgradeStatus | unde
     .sort(compareVersions)
     .at(-1);
   const waitMs = level < lastImmediateLevel ? 0 : remainingWaitMs(answering.map(({ upgrade }) => upgrade));
-  const isNewer = ({ version }: UpgradeMember): boolean => compareVersions(version ?? "", oldest ?? "") > 0;
+  // The member that does not answer may be the only one that was upgraded.
+  const mayBeNewer = ({ version }: UpgradeMember): boolean =>
+    version === undefined || compareVersions(version, oldest ?? "") > 0;
   return {
     state,
     level,
     targetLevel,
-    rollbackTo: members.some(isNewer) ? oldest : undefined,
+    rollbackTo: members.some(mayBeNewer) ? oldest : undefined,
     finalizesInMs: state === "waiting" && targetLevel > level && waitMs < Infinity ? waitMs : undefined,
     levelMax: levelMax < Math.max(...supported) ? levelMax : undefined,
     pending: reports.map(({ pending }) => pending).sort((a, b) => b.length - a.length)[0] ?? [],

@@ -6,8 +6,12 @@ import { isFlat } from "../directory/layout.ts";
 import { featuresAbove, firstReleaseOf } from "../kv/feature-level.ts";
 import type { Replica, ReplicaOptions } from "../replica/replica.ts";
 
-/** The settings that came after 0.9.0. A release refuses a file with a setting that it does not know. */
+/** The settings that came after 0.8.0. A release refuses a file with a setting that it does not know. */
 const laterSettings: readonly { name: string; since: string; isGiven(config: ServerConfig): boolean }[] = [
+  { name: "backup.testEvery", since: "0.9.0", isGiven: ({ backup }) => backup?.testEveryMs !== undefined },
+  { name: "backup.keyFile", since: "0.9.0", isGiven: ({ backup }) => backup?.keyFile !== undefined },
+  { name: "backup.kmsKey", since: "0.9.0", isGiven: ({ backup }) => backup?.kmsKey !== undefined },
+  { name: "standby", since: "0.9.0", isGiven: ({ standby }) => standby !== undefined },
   { name: "upgrade", since: "0.10.0", isGiven: ({ upgrade }) => upgrade !== undefined },
 ];
 

@@ -1,4 +1,4 @@
-import type { UpgradeMember, UpgradeStatus } from "../../api/upgrade.ts";
+import { compareVersions, type UpgradeMember, type UpgradeStatus } from "../../api/upgrade.ts";
 import { lastImmediateLevel } from "../../kv/feature-level.ts";
 import { roundedAge } from "../../lib/text.ts";
 import type { Command } from "../context.ts";
@@ -47,6 +47,10 @@ function upgradeText(status: UpgradeStatus, nowMs: number): string {
   const settings = members.flatMap(({ address, newSettings }) =>
     newSettings.map((name) => `${address}: remove the setting ${name} before a rollback to ${rollbackTo}`),
   );
+  if (compareVersions(rollbackTo ?? "", "0.8.0") < 0)
+    settings.push(
+      `settings from before 0.9.0 are not listed: check each configuration file with ${rollbackTo}`,
+    );
   return narrowTable(
     columns,
     members,

@@ -63,6 +63,16 @@ test("upgrade status says until when a rollback is possible, and what waits", as
   });
 });
 
+test("upgrade status keeps the rollback while the only upgraded member is down", async () => {
+  expect(await notesOf(old, old, "away")).toContain("rollback: possible to 0.9.0");
+});
+
+test("upgrade status says that it does not know the settings of an old release", async () => {
+  const at = (level, oldestVersion) => ({ ...current, level, upgrade: { ...upgrade, oldestVersion } });
+  expect(await notesOf(at(6, "0.7.0"))).toContain("check each configuration file with 0.7.0");
+  expect(await notesOf(at(7, "0.8.0"))).not.toContain("check each");
+});
+
 test("upgrade finalize says what it ends, and changes nothing without a yes", async () => {
   const world = worldOf(next(), next());
   world.answers.push("n", "y");
