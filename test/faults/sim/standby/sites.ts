@@ -9,6 +9,7 @@ import { EventLoop } from "../event-loop.ts";
 import { PowerCut } from "../sim-disk.ts";
 import { SimNet } from "../sim-net.ts";
 import { SimProcess } from "../sim-process.ts";
+import type { NetWeather } from "../sky.ts";
 import { Timeline } from "../timeline.ts";
 import { Lineage } from "./lineage.ts";
 import { login, Site } from "./site.ts";
@@ -27,6 +28,7 @@ export class Sites {
   readonly counts: Record<string, number> = {};
   readonly prng: Prng;
   readonly net: SimNet;
+  readonly weather: NetWeather;
   readonly env;
   readonly #people = new SimProcess(this.timeline, { name: "people" });
   readonly #loop = new EventLoop(this.timeline, () => "the story goes on");
@@ -42,12 +44,8 @@ export class Sites {
       duplicatePerMille: 0,
       delayPerMille: 0,
     };
-    this.net = new SimNet(this.timeline, this.prng.fork(), {
-      ...calm,
-      delayMsMax: 300,
-      isChopped: false,
-      ...weather,
-    });
+    this.weather = { ...calm, delayMsMax: 300, isChopped: false, ...weather };
+    this.net = new SimNet(this.timeline, this.prng.fork(), this.weather);
     const newName = () => `${Bun.hash(`${seed} ${this.#names++}`).toString(36)}${this.#names}`;
     this.env = { clock: this.#people, net: this.net.of(this.#people, "people"), newName };
   }

@@ -162,6 +162,8 @@ async function failOver(world: Sites, primary: Site, standby: Site): Promise<voi
   await client.put("forced", "2");
   const changes = await Array.fromAsync(client.versions("forced"));
   assert(changes.length === 2, "the history goes on after the jump");
+  // An old primary holds its writes back for 2 s, and a lost frame can delay the other site's answer for longer.
+  world.weather.lossPerMille = 0;
   primary.start();
   await using old = primary.client({ timeoutMs: 20_000 });
   const refusal = await old.put("stale", "1").catch(expected);

@@ -7,7 +7,7 @@ import { canaries } from "./canaries.ts";
 import { worlds } from "./worlds.ts";
 
 /** Seeds that have found a fault. */
-const found = { kvraft: [6, 110, 168], etcd: [8640000106, 8640000129, 9200000002, 9200000026] };
+const found = { kvraft: [6, 110, 168, 3529694069], etcd: [8640000106, 8640000129, 9200000002, 9200000026] };
 
 test.each([...found.kvraft, ...seeds(repetitions(30, 500))])(
   "a standby is switched over and back, SEED=%d",
