@@ -10,10 +10,13 @@ import { decodeUserRow } from "../kv/users/user-rows.ts";
 import { type Bytes, fromUtf8 } from "../lib/bytes.ts";
 import { abridged } from "../lib/text.ts";
 import type { Replica } from "../replica/replica.ts";
-import { SourceError } from "./source.ts";
+import { LastingHalt, SourceError } from "./source.ts";
 
 export function checkChange(change: StateChange, config: ServerConfig): void {
-  if (change.kind === "put") checkSizes(change.key, change.record.value.length, config.limits);
+  const tooLarge =
+    change.kind === "put" && recordSizeProblemOf(change.key, change.record.value.length, config.limits);
+  // The change stays in the source's history, and these limits change only at a restart.
+  if (tooLarge) throw new LastingHalt(tooLarge);
   if (change.kind !== "users") return;
   const usersAreOn = change.rows.some(({ key, value }) => {
     const row = decodeUserRow(key, value);
@@ -23,16 +26,17 @@ export function checkChange(change: StateChange, config: ServerConfig): void {
   if (problem !== undefined) throw new SourceError("halted", problem);
 }
 
-export function checkSizes(key: Bytes, valueBytes: number, limits: Limits): void {
+/** Returns an error message if a record is beyond the limits of this server. */
+export function recordSizeProblemOf(key: Bytes, valueBytes: number, limits: Limits): string | undefined {
   const [part, bytes] =
     key.length > limits.keyBytes ? (["key", key.length] as const) : (["value", valueBytes] as const);
   const setting = `${part}Bytes` as const;
-  if (bytes <= limits[setting]) return;
+  if (bytes <= limits[setting]) return undefined;
   const shown = JSON.stringify(abridged(fromUtf8(key.subarray(0, 256))));
-  throw halt(
+  return haltText(
     `the source's key ${shown} has ${part === "key" ? "" : "a value of "}${bytes} bytes, ` +
       `and at most ${limits[setting]} are allowed here`,
-    `raise limits.${setting} on the standby's servers`,
+    `raise limits.${setting} on the standby's servers, and restart them`,
   );
 }
 
@@ -52,7 +56,7 @@ export function checkRoom({ clusterSpace, space, machine }: Replica, bytes: numb
     machine.areLeasesWhole &&
     (machine.leases.size > leasesMax || machine.leases.attachedBytes > attachedBytesMax)
   )
-    throw halt(
+    throw finalHalt(
       `it holds more than ${leasesMax} leases, or more than ${attachedBytesMax} bytes of keys with leases`,
       "revoke leases at the source, and seed the standby again",
     );
@@ -75,5 +79,14 @@ export function openPortProblemOf(
 }
 
 export function halt(cause: string, wayOut: string): SourceError {
-  return new SourceError("halted", `The standby cannot follow: ${cause}; ${wayOut}`);
+  return new SourceError("halted", haltText(cause, wayOut));
+}
+
+/** A halt that only a new seed ends. */
+export function finalHalt(cause: string, wayOut: string): SourceError {
+  return new LastingHalt(haltText(cause, wayOut));
+}
+
+function haltText(cause: string, wayOut: string): string {
+  return `The standby cannot follow: ${cause}; ${wayOut}`;
 }

@@ -8,24 +8,27 @@ import { askMembers } from "./members.ts";
 const askingMsMax = 60_000;
 /** A new leader holds back writes at most this long for the other site's answer, because that site may be down. */
 const holdMsMax = 2_000;
+/** A member that has known no leader for this long counts as starting, because a failover may have happened meanwhile. */
+const leaderlessMsMax = 10_000;
 const askMembersEveryMs = 250;
 const memberMsMax = 1_000;
 
 /**
- * Distinguishes a primary that has restarted as a whole from a primary that has kept running. Only a restarted primary may
- * fence itself, because a forced promotion next to a running primary may be a drill. Each process counts as starting until
- * another member says that it is past its own start. So a rolling restart is no start of the cluster.
+ * Distinguishes a primary that has restarted as a whole, or regained its quorum, from a primary that has kept serving. Only
+ * the former may fence itself, because a forced promotion next to a serving primary may be a drill. Each process counts as
+ * starting until another member says that it is past its own start. So a rolling restart is no start of the cluster.
  */
 export class ClusterStart {
-  isStarting: boolean;
+  isStarting = false;
   readonly #host: StandbyHost;
   #leaderSinceMs: number | undefined;
+  #leaderlessSinceMs: number | undefined;
   #holdsUntilMs: number | undefined;
   #askedAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(host: StandbyHost) {
     this.#host = host;
-    this.isStarting = host.config.standby?.kind === "kvraft";
+    this.#begin();
   }
 
   /** Whether the leader still holds back writes while it asks the other site. Only the leader may call this getter. */
@@ -42,9 +45,14 @@ export class ClusterStart {
 
   tick(): void {
     const { env, replica } = this.#host;
-    // Until it has caught up with a leader, this member may have an outdated role.
-    if (!this.isStarting || replica.freshness.ageMs === "unknown") return;
     const nowMs = env.clock.monotonicMs();
+    this.#leaderlessSinceMs =
+      replica.raft.leader === undefined ? (this.#leaderlessSinceMs ?? nowMs) : undefined;
+    if (nowMs - (this.#leaderlessSinceMs ?? nowMs) >= leaderlessMsMax) this.#begin();
+    if (!this.isStarting) return;
+    // Until it has caught up with a leader, this member may have an outdated role.
+    const { ageMs } = replica.freshness;
+    if (this.#leaderSinceMs === undefined && (ageMs === "unknown" || ageMs >= leaderlessMsMax)) return;
     this.#leaderSinceMs ??= nowMs;
     if (replica.driver.isReady) this.#holdsUntilMs ??= nowMs + holdMsMax;
     if (!this.#mayBeReplaced || nowMs - this.#leaderSinceMs >= askingMsMax) this.isStarting = false;
@@ -52,6 +60,11 @@ export class ClusterStart {
       this.#askedAtMs = nowMs;
       void this.isWholeCluster();
     }
+  }
+
+  #begin(): void {
+    this.isStarting = this.#host.config.standby?.kind === "kvraft";
+    this.#leaderSinceMs = this.#holdsUntilMs = undefined;
   }
 
   /** Whether a standby may have replaced this cluster. A cluster without any write is new, and has had no standby. */

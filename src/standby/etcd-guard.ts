@@ -4,7 +4,7 @@ import type { Trouble } from "../lib/standby-status.ts";
 import type { StandbyHost } from "./host.ts";
 import { InheritedLeases } from "./inherited-leases.ts";
 import { isSameTrouble, LeaderTask } from "./leader-task.ts";
-import { troubleWithoutAnswer } from "./probing.ts";
+import { troubleWithoutAnswer } from "./primary-verdict.ts";
 import type { Reachability } from "./reachability.ts";
 import {
   type OldEtcd,

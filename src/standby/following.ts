@@ -11,6 +11,7 @@ import type { Reachability } from "./reachability.ts";
 import {
   type FeedBatch,
   type FeedReader,
+  LastingHalt,
   OtherIdentity,
   otherIdentity,
   replacedSource,
@@ -49,6 +50,7 @@ export class Following extends LeaderTask {
   #wantedAtMs: number;
   /** The id of a successor of the source whose history does not continue the standby's. */
   #unfollowable: string | undefined;
+  #halt: LastingHalt | undefined;
 
   /** `spooled` holds the changes that arrived while the standby was being seeded. */
   constructor(
@@ -95,6 +97,8 @@ export class Following extends LeaderTask {
     if (this.record.withdrawn.length > 0 && this.#spooled === undefined && !this.scope.isClosed)
       await this.#liftWithdrawn(await this.#known.describe());
     if (this.scope.isClosed || this.record.trouble?.kind === "diverged") return divergedPauseMs;
+    if (await this.#halt?.persists()) throw this.#halt;
+    this.#halt = undefined;
     const { revision, progress } = this.host.replica.machine;
     const from = { clusterId: this.record.other!.clusterId, revision, position: progress.position };
     const feed = this.#spooled ?? this.#known.openFeed(from, this.#reader);
@@ -116,6 +120,7 @@ export class Following extends LeaderTask {
         await this.#add(mirror, batch);
       }
     } catch (error) {
+      if (error instanceof LastingHalt) this.#halt = error;
       if (!(error instanceof OtherIdentity)) throw error;
       await mirror.finish();
       await this.#followSuccessor(error);

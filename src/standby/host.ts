@@ -5,7 +5,8 @@ import type { Scope } from "../env/tasks/scope.ts";
 import { roleCommand } from "../kv/command.ts";
 import type { PageRow, RangeRead } from "../kv/range-read.ts";
 import type { Result } from "../kv/result.ts";
-import { type RoleRecord, withdrawnMax } from "../kv/standby/role-record.ts";
+import { detachmentId } from "../kv/standby/promotion-note.ts";
+import { isDetachedPrimary, type RoleRecord, withdrawnMax } from "../kv/standby/role-record.ts";
 import type { Bytes } from "../lib/bytes.ts";
 import { startOfText } from "../lib/text.ts";
 import type { Replica } from "../replica/replica.ts";
@@ -71,6 +72,18 @@ export function withoutAttempt({
     attempt: undefined,
     withdrawn: attempt === undefined ? withdrawn : [...withdrawn, attempt].slice(-withdrawnMax),
   };
+}
+
+/**
+ * Returns the fields that `standby detach` commits at a primary, or undefined if nothing changes. A primary that may fence
+ * itself notes the decision even if it knows of no other primary, as after a drill behind a cut link.
+ */
+export function asDetached(record: RoleRecord, mayFenceItself: boolean): Partial<RoleRecord> | undefined {
+  const { other, trouble, withdrawn, epoch } = record;
+  const fields = { other: undefined, trouble: undefined };
+  if (mayFenceItself && !isDetachedPrimary(record))
+    return { ...fields, withdrawn: [...withdrawn, detachmentId(epoch)].slice(-withdrawnMax) };
+  return (other ?? trouble) === undefined ? undefined : fields;
 }
 
 /** Returns the fields of the role record that make this cluster the primary instead of the other cluster. */

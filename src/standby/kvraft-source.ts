@@ -311,7 +311,7 @@ function asSourceError(error: unknown, { of }: StandbySettings): unknown {
   if (code === "ErrUnauthenticated" || code === "ErrPermission")
     return new SourceError(
       "halted",
-      `The source ${of} refuses the standby: ${withoutAction(message)}. Name a user with the role admin in ` +
+      `The cluster ${of} refuses the login: ${withoutAction(message)}. Name a user with the role admin in ` +
         "standby.user and standby.passwordFile, or in the certificate standby.cert",
     );
   if (code === "ErrLevel" || code === "NoKeyValue")

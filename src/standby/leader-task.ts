@@ -13,7 +13,7 @@ const [pauseMsMin, pauseMsMax] = [20, 2_000];
 /**
  * The longest pause between retries after a halt. A halt lasts until a person acts, and each retry costs the source work.
  */
-const haltedPauseMsMax = 5_000;
+export const haltedPauseMsMax = 5_000;
 
 /** The leader's work concerning the other cluster during one epoch. The task repeats `step` until its scope is closed. */
 export abstract class LeaderTask {

@@ -7,7 +7,7 @@ import { unknownPosition } from "../kv/standby/progress.ts";
 import { changedBytesMax, clearedBytesMax } from "../kv/state-limits.ts";
 import { type Bytes, emptyBytes, fromUtf8 } from "../lib/bytes.ts";
 import { ByteWriter } from "../lib/codec.ts";
-import { checkChange, checkRoom, halt } from "./admission.ts";
+import { checkChange, checkRoom, finalHalt } from "./admission.ts";
 import type { StandbyHost } from "./host.ts";
 import { divergence, type FeedBatch } from "./source.ts";
 
@@ -104,7 +104,7 @@ export class Mirror {
   #commit(bytes: Bytes, fields: Partial<FollowFields>): void {
     this.#storedBytes = fields.position === undefined ? this.#storedBytes + bytes.length : 0;
     if (this.#storedBytes > revisionBytesMax)
-      throw halt(`one revision of the source has more than ${revisionBytesMax} bytes`, "seed it again");
+      throw finalHalt(`one revision of the source has more than ${revisionBytesMax} bytes`, "seed it again");
     const number = ++this.#number;
     const turn = { epoch: this.#epoch, after: this.#after, number, isFirst: this.#isFirst };
     const nothing = { position: undefined, ageMs: undefined, bridgeMs: 0, changes: [] };

@@ -1,11 +1,14 @@
-import { isSelfFenced, type RoleRecord } from "../kv/standby/role-record.ts";
-import type { Trouble } from "../lib/standby-status.ts";
+import { thresholds } from "../api/conditions.ts";
+import { isSelfFenced } from "../kv/standby/role-record.ts";
 import type { ClusterStart } from "./cluster-start.ts";
 import { type StandbyHost, withoutAttempt } from "./host.ts";
 import { isSameTrouble, LeaderTask } from "./leader-task.ts";
+import { askMembers } from "./members.ts";
+import { judgePrimary, type PrimaryVerdict } from "./primary-verdict.ts";
 import type { Reachability } from "./reachability.ts";
 import { SourceError, type SourceState, type StandbySource, stateOrFailureOf } from "./source.ts";
-import { describeSide, fenceAfterReturn, summarize } from "./split-brain.ts";
+import type { SourceSide } from "./source-side.ts";
+import { describeSide, summarize } from "./split-brain.ts";
 
 const probeEveryMs = 2_000;
 /**
@@ -13,26 +16,37 @@ const probeEveryMs = 2_000;
  * soon know whether it was replaced.
  */
 const urgentProbeEveryMs = 250;
+const memberMsMax = 1_000;
 
 /** The leader task of a cluster that has `standby.of` but follows nobody. The task watches the other cluster's role. */
 export class Probing extends LeaderTask {
-  /** The warning for a primary on which `standby.of` has no effect. */
-  #idleWarning: string | undefined;
+  #warning: string | undefined;
   /** Lines that compare the two sides of a split brain. They change with each write, so they are not committed. */
   #sides: readonly string[] = [];
+  /** When a member last said that a standby follows. A new leader believes the role record until it has asked. */
+  #followedAtMs: number;
   readonly #source: StandbySource;
   readonly #address: string;
   readonly #start: ClusterStart;
+  readonly #sourceSide: SourceSide;
 
-  constructor(host: StandbyHost, reachability: Reachability, source: StandbySource, start: ClusterStart) {
+  constructor(
+    host: StandbyHost,
+    reachability: Reachability,
+    source: StandbySource,
+    start: ClusterStart,
+    sourceSide: SourceSide,
+  ) {
     super(host, reachability);
     this.#source = source;
     this.#address = host.config.standby!.of;
     this.#start = start;
+    this.#sourceSide = sourceSide;
+    this.#followedAtMs = this.record.trouble === undefined ? host.env.clock.monotonicMs() : -Infinity;
   }
 
   override get warnings(): readonly string[] {
-    if (this.#idleWarning !== undefined) return [this.#idleWarning];
+    if (this.#warning !== undefined) return [this.#warning];
     return this.record.trouble === undefined ? [] : this.#sides;
   }
 
@@ -46,27 +60,61 @@ export class Probing extends LeaderTask {
       this.succeeded();
       return urgentProbeEveryMs;
     }
-    const { version } = this.record;
-    const found = await stateOrFailureOf(this.#source);
-    if (this.#start.isStarting && !(found instanceof SourceError))
-      await this.#yieldIfReplaced(found, version);
-    // Report no split brain during the start: a cluster does not fence itself for a split brain that is already known.
-    if (found instanceof SourceError || !this.#start.isStarting) await this.#watchOther(found, version);
-    return this.#start.isStarting ? urgentProbeEveryMs : probeEveryMs;
+    return this.#probeAsPrimary();
   }
 
-  /**
-   * Fences this restarted cluster if `found` has replaced it, and otherwise ends the starting phase. Does neither if too few
-   * members have answered, or if the role record has changed.
-   */
-  async #yieldIfReplaced(found: SourceState, version: number): Promise<void> {
-    const attempt = fenceAfterReturn(this.host.replica.identity.clusterId, this.record, found);
-    if (attempt !== undefined && (await this.#start.isWholeCluster())) {
-      const other = { kind: "kvraft", clusterId: found.clusterId, address: this.#address } as const;
-      await this.change((record) =>
-        record.version === version ? { role: "fenced", other, attempt, trouble: undefined } : undefined,
-      );
-    } else if (attempt === undefined && !this.scope.isClosed) this.#start.isStarting = false;
+  /** Probes the other site, and carries out the verdict. Resolves with the pause before the next probe. */
+  async #probeAsPrimary(): Promise<number> {
+    const { config, replica } = this.host;
+    const { record } = this;
+    const found = await stateOrFailureOf(this.#source);
+    const isAnswered = !(found instanceof SourceError);
+    const isRefused = !isAnswered && found.trouble.kind !== "unreachable";
+    if (!isRefused) this.#followedAtMs = this.scope.clock.monotonicMs();
+    const isFollowed = isRefused && (await this.#isFollowed());
+    if (this.scope.isClosed) return probeEveryMs;
+    const { fields, warning } = judgePrimary({
+      ...{ record, found, isFollowed },
+      clusterId: replica.identity.clusterId,
+      settings: config.standby!,
+      isStarting: this.#start.isStarting,
+    });
+    if (fields.role === "fenced") {
+      if (await this.#start.isWholeCluster()) await this.#commit(fields, record.version);
+      return urgentProbeEveryMs;
+    }
+    if (warning !== undefined && warning !== this.#warning) this.host.log("warn", warning);
+    this.#warning = warning;
+    if (isAnswered) this.#start.isStarting = false;
+    if (isAnswered && fields.trouble !== undefined) await this.#compareSides(found);
+    await this.#commit(fields, record.version);
+    // A refused login may cost the other site a password hash, and lasts until a person acts.
+    return this.#start.isStarting && !isRefused ? urgentProbeEveryMs : probeEveryMs;
+  }
+
+  /** `version` is that of the role record before the probe, so that a probe cannot undo a later `standby detach`. */
+  #commit(fields: PrimaryVerdict["fields"], version: number): Promise<void> {
+    return this.change((now) => {
+      const { role, other, withdrawn, trouble } = { ...now, ...fields };
+      const isSame =
+        role === now.role &&
+        other === now.other &&
+        withdrawn.length === now.withdrawn.length &&
+        isSameTrouble(trouble, now.trouble);
+      return isSame || now.version !== version ? undefined : fields;
+    });
+  }
+
+  /** Any member may serve the feed, and the standby needs some seconds to move on when that member stops. */
+  async #isFollowed(): Promise<boolean> {
+    const answers = await Promise.all(askMembers(this.host.replica, "start", memberMsMax));
+    // A member of an older release does not tell, and may be the one that serves the feed.
+    const mayServe = answers.some(
+      ({ answer }) => answer === "too old" || (answer !== "silent" && answer.isFollowed !== false),
+    );
+    const nowMs = this.scope.clock.monotonicMs();
+    if (mayServe || this.#sourceSide.isFollowed) this.#followedAtMs = nowMs;
+    return nowMs - this.#followedAtMs < thresholds.standbyLagMs;
   }
 
   async #explainOwnFence(): Promise<void> {
@@ -108,54 +156,6 @@ export class Probing extends LeaderTask {
     }));
   }
 
-  /**
-   * Commits what a probe of the other cluster has found. `version` is the role record's version before the probe, so that a
-   * probe that was under way cannot undo a `standby detach`.
-   */
-  async #watchOther(found: SourceState | SourceError, version: number): Promise<void> {
-    const { clusterId } = this.host.replica.identity;
-    const { record } = this;
-    const state = found instanceof SourceError ? undefined : found;
-    const follows = state?.role === "following" && state.other?.clusterId === clusterId;
-    const trouble =
-      found instanceof SourceError ? troubleWithoutAnswer(record, found) : this.#troubleOf(found);
-    const isExplained = follows || record.other !== undefined || trouble !== undefined;
-    const warning = isExplained ? undefined : this.#idleSetting(state, record);
-    if (warning !== undefined && this.#idleWarning === undefined && !this.scope.isClosed)
-      this.host.log("warn", warning);
-    this.#idleWarning = warning;
-    if (state !== undefined && trouble !== undefined) await this.#compareSides(state);
-    await this.change((now) => {
-      if (now.version !== version) return undefined;
-      if (follows && now.other?.kind === "kvraft") return { other: undefined, trouble: undefined };
-      return isSameTrouble(now.trouble, trouble) ? undefined : { trouble };
-    });
-  }
-
-  #troubleOf(found: SourceState): Trouble | undefined {
-    const { clusterId } = this.host.replica.identity;
-    const { epoch, other } = this.record;
-    const namesThis = found.other?.clusterId === clusterId;
-    // Two primaries that were never a pair are no split brain, unless clients take this cluster for the other.
-    const werePair = epoch > 0 || namesThis || this.host.config.standby!.forward === true;
-    if (found.role !== "primary" || found.clusterId === clusterId || !werePair) return undefined;
-    // After several promotions, each cluster may take the other for the old primary. So only a person can choose.
-    const replacedIt = other?.clusterId === found.clusterId;
-    const which =
-      namesThis === replacedIt
-        ? ""
-        : namesThis
-          ? "was promoted in place of this one, and "
-          : "was replaced by this one, but ";
-    return {
-      kind: "two primaries",
-      text:
-        `Split brain: the cluster ${this.#address} ${which}takes writes too, and neither gets those of the other. ` +
-        '"kvraft status" compares the two. Stop the one that you give up. Then seed it from the other one, or run ' +
-        '"kvraft standby detach" there',
-    };
-  }
-
   async #compareSides({ record }: SourceState): Promise<void> {
     if (record === undefined) return;
     try {
@@ -168,39 +168,4 @@ export class Probing extends LeaderTask {
       if (!(error instanceof SourceError)) throw error;
     }
   }
-
-  /**
-   * Returns the warning that `standby.of` has no effect. The warning suggests a seed only if this cluster has never had
-   * another role and the setting names a primary, because only then may a new standby have been meant.
-   */
-  #idleSetting(state: SourceState | undefined, { epoch }: RoleRecord): string {
-    const isItself = state?.clusterId === this.host.replica.identity.clusterId;
-    const found =
-      state === undefined
-        ? "which does not answer"
-        : isItself
-          ? "which is this cluster itself"
-          : "which does not follow this cluster";
-    const wayOut =
-      epoch === 0 && state?.role === "primary" && !isItself
-        ? "Remove the setting, or empty the data directories of all servers to seed a standby"
-        : "Unless the setting names its standby, remove it";
-    return (
-      `standby.of names ${this.#address}, ${found}. This cluster is a primary with data of its own, and the setting ` +
-      `never replaces that. ${wayOut}`
-    );
-  }
-}
-
-/**
- * Returns the error that a primary reports after a failed probe. Silence proves nothing, so a split brain stays reported.
- */
-export function troubleWithoutAnswer(
-  { other, trouble }: RoleRecord,
-  failure: SourceError,
-): Trouble | undefined {
-  if (trouble?.kind === "two primaries") return trouble;
-  if (other === undefined || failure.trouble.kind === "unreachable") return undefined;
-  const text = `The old primary may take writes too, because this cluster cannot check it. ${failure.message}`;
-  return { kind: "halted", text };
 }

@@ -6,7 +6,7 @@ import { assert } from "../lib/assert.ts";
 import type { OtherCluster, PromotionPlan } from "../lib/standby-status.ts";
 import { newId } from "../replica/folder/ids.ts";
 import { problemOfClocks, problemOfSource, withdrawnAt } from "./following.ts";
-import { asPrimary, changeRole, type StandbyHost, withoutAttempt } from "./host.ts";
+import { asDetached, asPrimary, changeRole, type StandbyHost, withoutAttempt } from "./host.ts";
 import { hasNoDeadline } from "./inherited-leases.ts";
 import { type MemberProbe, type Reachability, reachingVoter, toProbe } from "./reachability.ts";
 import { SourceError, type SourceState, type StandbySource, stateOrFailureOf } from "./source.ts";
@@ -130,14 +130,15 @@ export class Promotion {
     if (isOfEtcd && !isForced) await this.#checkEtcdIsStopped(other);
     const leases = isOfEtcd ? [...this.#host.replica.machine.leases.all()].filter(hasNoDeadline).length : 0;
     let detached = false;
-    await changeRole(this.#host, ({ role, other, trouble }) => {
-      if (role !== "primary")
+    await changeRole(this.#host, (record) => {
+      if (record.role !== "primary")
         throw new ServiceError(
           "ErrStandby",
           "Cannot detach the old primary: this cluster is no primary; promote it first",
         );
-      detached = (other ?? trouble) !== undefined;
-      return detached ? { other: undefined, trouble: undefined } : undefined;
+      const fields = asDetached(record, this.#host.config.standby?.kind === "kvraft");
+      detached = fields !== undefined;
+      return fields;
     });
     return { leases, detached };
   }

@@ -97,6 +97,8 @@ export interface FeedReader {
   lagMs(): number;
   /** The standby's current users. Undefined while the standby is being seeded: a feed of etcd then sends no users. */
   users(): ReadonlyUserTable | undefined;
+  /** Whether the standby has halted, so that this feed is a retry which will probably fail again. */
+  isHalted?(): boolean;
   /** The version stamp of etcd's users in the position that the standby has applied. */
   usersStamp?(): number | undefined;
 }
@@ -169,6 +171,17 @@ export class SourceError extends Error {
   }
 }
 
+/** A halt that is expensive to meet again. It comes with a cheap check, and nothing is retried while that check holds. */
+export class LastingHalt extends SourceError {
+  /** Resolves with true if the cause is still there. By default it outlasts the process. Rejects with a SourceError. */
+  readonly persists: () => Promise<boolean>;
+
+  constructor(text: string, persists: () => Promise<boolean> = () => Promise.resolve(true)) {
+    super("halted", text);
+    this.persists = persists;
+  }
+}
+
 export function stateOrFailureOf(source: StandbySource): Promise<SourceState | SourceError> {
   return source.describe().catch((error: unknown) => {
     if (!(error instanceof SourceError)) throw error;
@@ -194,7 +207,7 @@ export function divergence(why: string): SourceError {
 export function tlsFailure(address: string, problems: readonly string[]): SourceError {
   return new SourceError(
     "halted",
-    `The source ${address} runs, but TLS fails: ${problems.toSorted()[0]}. Check its certificate, and standby.ca, ` +
+    `The cluster ${address} runs, but TLS fails: ${problems.toSorted()[0]}. Check its certificate, and standby.ca, ` +
       "standby.cert and standby.key",
   );
 }

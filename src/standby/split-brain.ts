@@ -1,28 +1,10 @@
-/** Recognizes and describes a split brain, from the role records of the two clusters after a forced promotion. */
+/** Describes a split brain, from the role records of the two clusters after a forced promotion. */
 
 import type { SideSummary } from "../api/calls/standby.ts";
 import { revisionsAhead } from "../kv/history/restored-revision.ts";
-import { selfFenceId } from "../kv/standby/promotion-note.ts";
 import type { RoleRecord } from "../kv/standby/role-record.ts";
 import type { StateMachine } from "../kv/state-machine.ts";
 import { KvraftError } from "../lib/error.ts";
-import type { SourceState } from "./source.ts";
-
-/**
- * Returns the id of the fence with which a restarted primary yields to the cluster `found`, or undefined if it stays the
- * primary. The two clusters never both fence themselves: only a cluster that was promoted by force wins. If both were, the
- * winner is the cluster that has overruled the other by withdrawing its own fence.
- */
-export function fenceAfterReturn(ownId: string, own: RoleRecord, found: SourceState): string | undefined {
-  const other = found.record;
-  if (other?.role !== "primary" || other.attempt !== undefined || other.other?.clusterId !== ownId)
-    return undefined;
-  const fence = selfFenceId(found.clusterId, other.epoch);
-  const isKnown = own.trouble?.kind === "two primaries" || own.withdrawn.includes(fence);
-  if (isKnown) return undefined;
-  const wasForcedToo = replacedClusterId(own) === found.clusterId && wasForced(own);
-  return !wasForcedToo || other.withdrawn.includes(selfFenceId(ownId, own.epoch)) ? fence : undefined;
-}
 
 /**
  * Returns the id of the cluster that a primary has replaced. Without a promotion note, the record keeps that id only until

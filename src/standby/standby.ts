@@ -180,7 +180,7 @@ export class Standby {
       case "probe":
         return this.#reachability.probe();
       case "start":
-        return { isStarting: this.#start.isStarting };
+        return { isStarting: this.#start.isStarting, isFollowed: this.#sourceSide.isFollowed };
     }
     if (!this.#host.replica.driver.isReady) throw notLeading();
     switch (request.type) {
@@ -287,11 +287,12 @@ export class Standby {
     if (record.role === "following") {
       const users = () => host.replica.machine.users;
       const usersStamp = () => host.replica.machine.progress.position.usersStamp;
+      const isHalted = () => this.record.trouble?.kind === "halted" && this.record.attempt === undefined;
       return new Following(
         host,
         reachability,
         source,
-        { own: this.#own, lagMs: () => this.lagMs ?? 0, users, usersStamp },
+        { own: this.#own, lagMs: () => this.lagMs ?? 0, users, usersStamp, isHalted },
         this.#spooled,
       );
     }
@@ -299,7 +300,7 @@ export class Standby {
     const hasReplacedEtcd =
       source === undefined ? record.other?.kind === "etcd" : source.oldEtcd !== undefined && record.epoch > 0;
     if (record.role === "primary" && hasReplacedEtcd) return new EtcdGuard(host, reachability, source);
-    if (source !== undefined) return new Probing(host, reachability, source, this.#start);
+    if (source !== undefined) return new Probing(host, reachability, source, this.#start, this.#sourceSide);
     return record.role === "fenced" ? new LeaderTransfer(host, reachability) : undefined;
   }
 

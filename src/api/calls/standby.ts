@@ -85,8 +85,8 @@ export interface StandbyAnswers {
   readonly page: RecordPage;
   readonly summary: SideSummary;
   readonly probe: SourceProbe;
-  /** See `ClusterStart`. */
-  readonly start: { readonly isStarting: boolean };
+  /** See `ClusterStart`, and `SourceSide.isFollowed`, which versions before 0.11.0 do not send. */
+  readonly start: { readonly isStarting: boolean; readonly isFollowed?: boolean };
 }
 
 export type StandbyAnswer = StandbyAnswers[StandbyRequest["type"]];

@@ -6,7 +6,7 @@ import { limitOf } from "./time-limit.ts";
 
 export const standbyDetachCommand: Command = {
   name: "standby detach",
-  summary: "Tell a promoted cluster that the old primary is stopped for good",
+  summary: "Tell a primary that the other primary is stopped for good",
   usage: "",
   argumentsMin: 0,
   argumentsMax: 0,
@@ -15,6 +15,9 @@ export const standbyDetachCommand: Command = {
     "It ends the warnings about the old primary, and a protection: after a failover, an old primary that comes back no",
     "longer fences itself. The check for a second primary goes on while standby.of is set, so that report comes back if",
     "the other cluster takes writes.",
+    "",
+    "After a drill, run it at the primary that you keep. That cluster then does not fence itself until the other site",
+    "follows it again.",
     "",
     "Leases of etcd that nobody renews here then expire after their time to live, so their locks go to others. While",
     "etcd answers at standby.of and has leases of this cluster, the command is refused. Stop etcd first.",
@@ -34,7 +37,7 @@ export const standbyDetachCommand: Command = {
       printDone(context, settings, text, { detached, leases });
       if (detached && settings.format !== "json")
         context.stderr.write(
-          "Keep the old primary stopped: from now on it does not fence itself, and its leases do not count here\n",
+          "Keep the other primary stopped: from now on it does not fence itself, and its leases do not count here\n",
         );
       return exitStatus.done;
     }),

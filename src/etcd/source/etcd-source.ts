@@ -44,9 +44,11 @@ export class EtcdSource implements StandbySource, FeedOwner {
   readonly oldEtcd: EtcdFence;
   readonly users: UsersReader;
   readonly streams: RevisionStreams;
+  readonly leaseTtls = new Map<string, number>();
   /** The timeout of a silent watch. The timeout doubles each time, because etcd answers slowly if a watch is far behind. */
   patienceMs = answerMsMax;
   readonly #env: Env;
+  readonly #forwards: boolean;
   readonly #feeds = new Set<EtcdFeed>();
   #described: { readonly atMs: number; readonly state: SourceState } | undefined;
   /** The reader of the feed that was opened last. */
@@ -64,6 +66,7 @@ export class EtcdSource implements StandbySource, FeedOwner {
       this.#surveySoon();
     });
     this.#env = env;
+    this.#forwards = settings.forward === true;
     this.users = new UsersReader(this.members, { env, folder });
     this.streams = new RevisionStreams(this.members, { env, folder });
   }
@@ -76,8 +79,10 @@ export class EtcdSource implements StandbySource, FeedOwner {
     const { fences = [], spaceAlarms = [] } = this.#surveyed ?? {};
     const { state } = this.users;
     const hasUsers = state?.isEnabled === true || this.#reader?.users()?.meta.isEnabled === true;
+    const isFull = fences.length === 0 && spaceAlarms.some((id) => !this.#attempts.has(id));
     return [
-      fences.length === 0 && spaceAlarms.some((id) => !this.#attempts.has(id)) ? fullWarning : [],
+      // A standby that forwards has the condition SourceFull instead.
+      isFull && !this.#forwards ? fullWarning : [],
       hasUsers && state !== undefined && state.stamp === undefined ? unstampedWarning : [],
     ].flat();
   }
@@ -128,8 +133,11 @@ export class EtcdSource implements StandbySource, FeedOwner {
     folder: string,
     progress: Parameters<StandbySource["snapshot"]>[1],
   ): Promise<SourceSnapshot> {
-    this.users.stateOfSeed ??= await this.users.current((await this.describe()).clusterId);
-    const snapshot = await seedFrom(this.members, { env: this.#env, folder }, progress);
+    const { clusterId } = await this.describe();
+    this.users.stateOfSeed ??= await this.users.current(clusterId);
+    const snapshot = await seedFrom(this.members, { env: this.#env, folder }, progress, (users) =>
+      this.users.checkForSeed(clusterId, users),
+    );
     this.users.seeded(snapshot.users);
     return snapshot;
   }

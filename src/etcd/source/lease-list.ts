@@ -14,6 +14,15 @@ export class LeaseList {
   /** The leases that keys have named since the last list. The standby has created these leases, perhaps as placeholders. */
   readonly #used = new Set<string>();
 
+  readonly #ttls: Map<string, number>;
+  readonly #isHalted: () => boolean;
+
+  /** `ttls` outlasts the feed. A halted standby opens a feed every few seconds, which must not ask for each TTL again. */
+  constructor(ttls: Map<string, number>, isHalted: () => boolean) {
+    this.#ttls = ttls;
+    this.#isHalted = isHalted;
+  }
+
   use(lease: string): void {
     this.#used.add(lease);
   }
@@ -27,11 +36,12 @@ export class LeaseList {
     const { leases } = await link.call("LeaseLeases", {});
     const listed = new Set(leases.map(({ ID }) => leaseOf(ID)));
     const changes: StateChange[] = before === undefined ? [{ kind: "forget leases" }] : [];
+    for (const id of this.#ttls.keys()) if (!listed.has(id)) this.#ttls.delete(id);
     const unknown = [...listed].filter((id) => !before?.has(id));
     for (let at = 0; at < unknown.length; at += askedAtOnce)
       await Promise.all(
         unknown.slice(at, at + askedAtOnce).map(async (id) => {
-          const ttlMs = await ttlOf(link, id);
+          const ttlMs = await this.#ttlOf(link, id);
           if (ttlMs === 0) listed.delete(id);
           else changes.push({ kind: "lease", id, ttlMs });
         }),
@@ -54,21 +64,25 @@ export class LeaseList {
     this.#used.clear();
     return used;
   }
+
+  /** Returns the granted TTL of a lease in ms, or 0 if the lease has expired or was revoked. */
+  async #ttlOf(link: MemberLink, id: string): Promise<number> {
+    const known = this.#isHalted() ? this.#ttls.get(id) : undefined;
+    const ttlMs = known ?? counted((await link.call("LeaseTimeToLive", { ID: idOf(id) })).grantedTTL) * 1000;
+    // A lease that halts the standby is asked about each time, because the remedy may grant its id again.
+    if (ttlMs > ttlMsMax)
+      throw new SourceError(
+        "halted",
+        `The standby has halted: the lease ${id} of etcd lives for over 10 years, which is more than kvraft allows. ` +
+          "Give its keys another lease or none, and revoke it",
+      );
+    if (ttlMs > 0) this.#ttls.set(id, ttlMs);
+    return ttlMs;
+  }
 }
 
 export interface ListedLeases {
   readonly changes: readonly StateChange[];
   /** Makes this list the base of the next comparison. Call this method when the standby will get the changes. */
   keep(): void;
-}
-
-/** Returns the granted TTL of a lease in ms, or 0 if the lease has expired or was revoked. */
-async function ttlOf(link: MemberLink, id: string): Promise<number> {
-  const ttlMs = counted((await link.call("LeaseTimeToLive", { ID: idOf(id) })).grantedTTL) * 1000;
-  if (ttlMs <= ttlMsMax) return ttlMs;
-  throw new SourceError(
-    "halted",
-    `The standby has halted: the lease ${id} of etcd lives for over 10 years, which is more than kvraft allows. Give its ` +
-      "keys another lease or none, and revoke it",
-  );
 }

@@ -35,10 +35,12 @@ const burstBytes = 1024 * 1024;
 /** A snapshot must leave as much space free as it takes, up to this limit, because the Raft log keeps growing meanwhile. */
 const spareBytesMax = 128 * 1024 * 1024;
 
+/** Fetches a snapshot for a seed. `checkUsers` throws if the seed cannot begin with the snapshot's users. */
 export async function seedFrom(
   members: EtcdMembers,
   place: ScratchPlace,
   progress: Progress,
+  checkUsers: (users: SnapshotUsers) => void,
 ): Promise<SourceSnapshot & { readonly users: SnapshotUsers }> {
   using opened = new DisposableStack();
   return await explained(async () => {
@@ -50,7 +52,7 @@ export async function seedFrom(
     const digest = digestOf(await runInTurns(lastOfEachKey(last), () => {}, clock));
     const { revision, bytes } = checked;
     const users = usersIn(snapshot);
-    if (users.problem !== undefined && users.isEnabled) throw new SourceError("halted", users.problem);
+    checkUsers(users);
     const usersStamp = users.problem === undefined ? users.stamp : undefined;
     const kept = opened.move();
     return {

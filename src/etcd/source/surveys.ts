@@ -19,12 +19,14 @@ export interface Survey extends EtcdState {
 export interface SurveyOwner {
   readonly members: EtcdMembers;
   readonly users: UsersReader;
+  /** The TTLs in ms of the leases that a feed of this process has last listed. */
+  readonly leaseTtls: Map<string, number>;
   surveyed(state: EtcdState): void;
 }
 
 /** Asks etcd for the state that a watch does not report. Each survey must reach the standby before the next is taken. */
 export class Surveys {
-  readonly leases = new LeaseList();
+  readonly leases: LeaseList;
   readonly #owner: SurveyOwner;
   readonly #reader: FeedReader;
   readonly #users: UsersCheck;
@@ -34,6 +36,7 @@ export class Surveys {
   #fences = "";
 
   constructor(owner: SurveyOwner, clusterId: string, reader: FeedReader, users: UsersCheck) {
+    this.leases = new LeaseList(owner.leaseTtls, () => reader.isHalted?.() === true);
     this.#owner = owner;
     this.#clusterId = clusterId;
     this.#reader = reader;

@@ -1,5 +1,5 @@
 import { pollUntil } from "../../env/tasks/waits.ts";
-import { SourceError } from "../../standby/source.ts";
+import { LastingHalt, SourceError } from "../../standby/source.ts";
 import type { EtcdMembers } from "./etcd-members.ts";
 import { type SnapshotUsers, stampedStateOf, type UsersState, usersStateOf } from "./etcd-users.ts";
 import { answerMsMax, type MemberLink } from "./member-link.ts";
@@ -52,6 +52,16 @@ export class UsersReader {
     return this.#next.answer;
   }
 
+  /** Throws if authentication is enabled, and a seed cannot copy the users. The halt lasts until etcd's users change. */
+  checkForSeed(clusterId: string, users: SnapshotUsers): void {
+    if (users.problem === undefined || !users.isEnabled) return;
+    this.#read = { users, atMs: this.#members.clock.monotonicMs() };
+    throw new LastingHalt(
+      users.problem,
+      async () => this.#knownAt(await this.current(clusterId), []) !== undefined,
+    );
+  }
+
   seeded(users: SnapshotUsers): void {
     this.#seeded = users;
     this.#read = { users, atMs: this.#members.clock.monotonicMs() };
@@ -68,13 +78,8 @@ export class UsersReader {
     progress: () => void,
   ): Promise<SnapshotUsers> {
     const { clock } = this.#members;
-    if (this.#read !== undefined) {
-      const { users, atMs, fence = "" } = this.#read;
-      const isAlike = users.names === state.names && (users.isEnabled || !state.isEnabled);
-      const isRecent =
-        fences.length > 0 ? fences.includes(fence) : clock.monotonicMs() - atMs < unstampedMsMax;
-      if (state.stamp === undefined ? isAlike && isRecent : users.stamp === state.stamp) return users;
-    }
+    const known = this.#knownAt(state, fences);
+    if (known !== undefined) return known;
     const users = await usersFrom(this.#members, this.#place, clusterId, progress);
     this.#read = { users, atMs: clock.monotonicMs(), ...(fences.length > 0 && { fence: fences[0]! }) };
     return users;
@@ -99,6 +104,18 @@ export class UsersReader {
         "unreachable",
         "etcd's users have changed, and the standby has not read them yet",
       );
+  }
+
+  /** Returns the users of the last snapshot, unless a new snapshot may have others. */
+  #knownAt(state: UsersState, fences: readonly string[]): SnapshotUsers | undefined {
+    if (this.#read === undefined) return undefined;
+    const { users, atMs, fence = "" } = this.#read;
+    const isAlike = users.names === state.names && (users.isEnabled || !state.isEnabled);
+    const ageMs = this.#members.clock.monotonicMs() - atMs;
+    const isRecent = fences.length > 0 ? fences.includes(fence) : ageMs < unstampedMsMax;
+    return (state.stamp === undefined ? isAlike && isRecent : users.stamp === state.stamp)
+      ? users
+      : undefined;
   }
 
   async #ask(clusterId: string): Promise<UsersState> {

@@ -50,6 +50,14 @@ export function isSelfFenceId(id: string, clusterId: string): boolean {
   return id.slice(8) === digest(`${id.slice(0, 8)} ${clusterId}`);
 }
 
+/**
+ * The id by which a primary's withdrawn ids record `standby detach`. It covers the epoch, so any change of the role ends the
+ * detachment, also under an older release.
+ */
+export function detachmentId(epoch: number): string {
+  return `de7ac4ed${digest(`${epoch}`)}`;
+}
+
 function checksumOf(fields: readonly string[], isForced: boolean, epoch: number): string {
   return digest(`${isForced} ${epoch} ${fields}`) + digest(`${fields} ${epoch} ${isForced}`);
 }

@@ -16,7 +16,14 @@ import type {
   Trouble,
   TroubleKind,
 } from "../../lib/standby-status.ts";
-import { decodeNote, encodeNote, isSelfFenceId, noteIds, type PromotionNote } from "./promotion-note.ts";
+import {
+  decodeNote,
+  detachmentId,
+  encodeNote,
+  isSelfFenceId,
+  noteIds,
+  type PromotionNote,
+} from "./promotion-note.ts";
 
 export interface RoleRecord {
   /** Rises with each change of this record. */
@@ -47,6 +54,11 @@ const troubleKinds: readonly TroubleKind[] = ["unreachable", "halted", "diverged
 /** Whether the cluster has fenced itself, because it came back after a forced promotion of the other one. */
 export function isSelfFenced({ role, attempt, other }: RoleRecord): boolean {
   return role === "fenced" && attempt !== undefined && isSelfFenceId(attempt, other!.clusterId);
+}
+
+/** Whether an operator has run `standby detach` at this primary since it has last seen the other site follow. */
+export function isDetachedPrimary({ withdrawn, epoch }: RoleRecord): boolean {
+  return withdrawn.includes(detachmentId(epoch));
 }
 
 export function encodeRoleRecord(writer: ByteWriter, record: RoleRecord): void {

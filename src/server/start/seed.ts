@@ -17,13 +17,15 @@ import { decodeUserRow } from "../../kv/users/user-rows.ts";
 import { decodeRows, writeRow } from "../../leveldb/install/row-chunk.ts";
 import { decodeRecord, encodeRecord } from "../../leveldb/record.ts";
 import { formatAddresses } from "../../lib/address.ts";
-import type { Bytes } from "../../lib/bytes.ts";
+import { type Bytes, copyBytes, equalBytes } from "../../lib/bytes.ts";
 import { ByteWriter, DecodeError } from "../../lib/codec.ts";
 import { KvraftError } from "../../lib/error.ts";
+import { roundedAge } from "../../lib/text.ts";
 import type { Origin } from "../../replica/folder/identity.ts";
 import { noId } from "../../rpc/hello.ts";
-import { checkSizes, openPortProblemOf } from "../../standby/admission.ts";
-import { SourceError, type SourceSnapshot, type StandbySource } from "../../standby/source.ts";
+import { openPortProblemOf, recordSizeProblemOf } from "../../standby/admission.ts";
+import { haltedPauseMsMax } from "../../standby/leader-task.ts";
+import { LastingHalt, SourceError, type SourceSnapshot, type StandbySource } from "../../standby/source.ts";
 import { SpooledFeed } from "../../standby/spooled-feed.ts";
 import { ownCluster } from "../../standby/standby.ts";
 import { seedChecksum } from "./formation-answers.ts";
@@ -32,6 +34,8 @@ import { startProgress } from "./start-progress.ts";
 const [pauseMsMin, pauseMsMax] = [250, 2_000];
 /** If a seed fails after this many bytes, the retry waits longer: the copy has loaded the source, and may fail again. */
 const [costlyBytes, costlyPauseMs] = [64 * 1024 * 1024, 30_000];
+/** If snapshots fail twice in a row with the same message, the pause doubles from `costlyPauseMs` up to this limit. */
+const repeatedPauseMsMax = 3_600_000;
 const collectEveryBytes = 16 * 1024 * 1024;
 
 /** Fills the store of a standby's first server from a snapshot of the source. It tries until that works. */
@@ -45,6 +49,8 @@ export class Seed {
   readonly #scope: Scope;
   #spooled: SpooledFeed | undefined;
   #copiedBytes = 0;
+  /** Whether the last attempt has received a part of a snapshot. */
+  #hasFetched = false;
 
   constructor(
     env: Env,
@@ -63,6 +69,8 @@ export class Seed {
   /** Resolves when the store is durable, or with undefined after `stop`. Rejects with a KvraftError. */
   async run(): Promise<Origin | undefined> {
     let told = "";
+    let snapshotFailure: string | undefined;
+    const repeated = new Backoff(costlyPauseMs, repeatedPauseMsMax);
     for (const backoff = new Backoff(pauseMsMin, pauseMsMax); !this.#scope.isClosed; )
       try {
         await this.#copy();
@@ -85,9 +93,14 @@ export class Seed {
         const kind = isUnreachable ? "unreachable" : why;
         if (kind !== told) this.#log("warn", this.stage);
         told = kind;
-        await this.#scope.sleep(
-          Math.max(backoff.next(), this.#copiedBytes > costlyBytes ? costlyPauseMs : 0),
-        );
+        const isRepeated = this.#hasFetched && why === snapshotFailure;
+        snapshotFailure = this.#hasFetched ? why : undefined;
+        if (error instanceof LastingHalt) await this.#waitWhile(error);
+        else if (isRepeated) await this.#waitFor(repeated.next());
+        else {
+          const pauseMs = backoff.next(isUnreachable ? pauseMsMax : haltedPauseMsMax);
+          await this.#scope.sleep(Math.max(pauseMs, this.#copiedBytes > costlyBytes ? costlyPauseMs : 0));
+        }
       }
     return undefined;
   }
@@ -103,10 +116,40 @@ export class Seed {
     this.#source.close();
   }
 
+  /** Waits until the cause has gone. A source that cannot be asked would give no snapshot either, so the wait goes on. */
+  async #waitWhile(halt: LastingHalt): Promise<void> {
+    const persists = (): Promise<boolean> =>
+      halt.persists().catch((error: unknown) => {
+        if (!(error instanceof SourceError)) throw error;
+        return error.trouble.kind === "unreachable";
+      });
+    do await this.#scope.sleep(haltedPauseMsMax);
+    while (!this.#scope.isClosed && (await persists()));
+  }
+
+  #waitFor(pauseMs: number): Promise<unknown> {
+    this.stage += `. The next attempt follows a pause of ${roundedAge(pauseMs)}, or a restart of this server`;
+    this.#log("warn", this.stage);
+    return this.#scope.sleep(pauseMs);
+  }
+
+  /** Throws if a record is beyond this server's limits. The halt lasts until the source has changed that record. */
+  #checkSizes(viewedKey: Bytes, valueBytes: number): void {
+    const { limits } = this.#config;
+    const problem = recordSizeProblemOf(viewedKey, valueBytes, limits);
+    if (problem === undefined) return;
+    const key = copyBytes(viewedKey);
+    throw new LastingHalt(problem, async () => {
+      const [row] = (await this.#source.page(0, key)).rows;
+      if (row === undefined || !equalBytes(row.key, key)) return false;
+      return recordSizeProblemOf(key, row.record.value.length, limits) !== undefined;
+    });
+  }
+
   async #copy(): Promise<void> {
     const [env, config] = [this.#env, this.#config];
     const { of } = config.standby!;
-    this.#copiedBytes = 0;
+    [this.#copiedBytes, this.#hasFetched] = [0, false];
     const state = await this.#source.describe();
     if (state.role !== "primary")
       throw new SourceError(
@@ -163,6 +206,7 @@ export class Seed {
       undefined,
     );
     return (stage, done, total) => {
+      this.#hasFetched = true;
       this.#checkOpen();
       if (spooled.failure !== undefined) throw spooled.failure;
       logged(stage)({ done, total });
@@ -183,7 +227,7 @@ export class Seed {
         const [kind, stored] = [kindOfRow(row), decodeRecord(row.record)];
         let { value } = stored;
         if (kind === "left out" && key[0] !== eventPrefix) continue;
-        if (kind === "user") checkSizes(key.subarray(1), value.length, this.#config.limits);
+        if (kind === "user") this.#checkSizes(key.subarray(1), value.length);
         else if (kind === "meta") [hasMeta, value] = [true, this.#metaOf(value, snapshot, wallMs)];
         else if (key[0] === leasePrefix)
           value = encodeLeaseTimes({ ...decodeLeaseTimes(value), deadlineMs: noDeadlineMs });

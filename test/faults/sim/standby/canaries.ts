@@ -73,7 +73,7 @@ export const canaries = {
     ...edit(
       "standby/mirror",
       "if (batch.changes.length > 0) checkRoom(replica, bytes);",
-      'if (replica.quota.isExceeded) throw halt("quota", "raise it");',
+      'if (replica.quota.isExceeded) throw finalHalt("quota", "raise it");',
     ),
     seed: 7,
     noticed: /^a standby applies what its source has committed/,
@@ -88,7 +88,7 @@ export const canaries = {
     noticed: /^no advice makes a second primary/,
   },
   "a primary that comes back does not ask": {
-    ...edit("standby/cluster-start", 'host.config.standby?.kind === "kvraft"', "false"),
+    ...edit("standby/cluster-start", 'this.#host.config.standby?.kind === "kvraft"', "false"),
     seed: 7,
     noticed: /^an old primary comes back fenced/,
   },

@@ -153,6 +153,80 @@ test("a detach ends the protection", () =>
     expect(await world.ask(b, { type: "detach", isForced: false })).toEqual({ leases: 0, detached: false });
     await restart(a);
     expect(roles()).toEqual(["primary", "primary"]);
+    expect(a.record.trouble.text).toContain("because of a detach there");
+  }));
+
+test("a primary that is kept by a detach stays, also if it has never seen the drill, until the other site follows again", () =>
+  withPair(1, async ({ world, a, b, cut, force, restart, roles }) => {
+    cut("drop");
+    await force(b);
+    b.crash();
+    expect(await world.ask(a, { type: "detach", isForced: false })).toEqual({ leases: 0, detached: true });
+    world.net.healAll();
+    await restart(a);
+    expect(warningsOf(a)).toEqual([expect.stringContaining('After "kvraft standby detach"')]);
+    await restart(a, b);
+    expect(roles()).toEqual(["primary", "primary"]);
+    expect(a.record.trouble.text).toContain("because of a detach here");
+    b.wipe();
+    world.sites.length = 1;
+    b.start();
+    await world.until("it is protected again", () => a.record.trouble === undefined);
+    expect([a.record.withdrawn, warningsOf(a)]).toEqual([[], []]);
+  }));
+
+test("a primary that regains its quorum after a failover fences itself, and has acknowledged no write", () =>
+  withPair(3, async ({ world, a, b, force }) => {
+    const lost = a.machines.filter((machine) => machine !== a.leader);
+    for (const machine of lost) machine.crash();
+    await world.sleep(3000);
+    await force(b);
+    await world.sleep(70_000);
+    const write = outcomeOf(a.client(patient).put("k", "v"));
+    lost[0].start();
+    expect(await write).toBe("ErrFenced");
+  }));
+
+test("neither a short loss of the quorum nor a member that was cut off for long ends a drill", () =>
+  withPair(3, async ({ world, a, b, cut, force }) => {
+    cut("drop");
+    await force(b);
+    const [first, second] = a.machines.filter((machine) => machine !== a.leader);
+    world.between([first], a.machines, (from, to) => world.net.cut(from, to, "drop"));
+    await world.sleep(15_000);
+    second.crash();
+    await world.sleep(5000);
+    second.start();
+    world.net.healAll();
+    await world.until("it knows", () => a.record.trouble?.kind === "two primaries");
+  }));
+
+test("a primary whose login is refused says so, and fails its health once no member has a standby", () =>
+  withPair(3, async ({ world, a, b, client, caughtUp, force, restart }) => {
+    await client.users.add(login.user, login.password);
+    await client.users.grant(login.user, "admin");
+    await client.auth.enable();
+    const { settings } = a;
+    a.settings = { ...settings, standby: { ...settings.standby, user: undefined } };
+    await restart(a);
+    await caughtUp();
+    const { version } = a.record;
+    for (const machine of a.machines) {
+      machine.crash();
+      machine.start();
+      await world.sleep(13_000);
+    }
+    expect(warningsOf(a)).toEqual([
+      expect.stringMatching(/cannot check .* refuses the login.*standby\.user/),
+    ]);
+    expect(a.record.version).toBe(version);
+    a.crash();
+    await force(b);
+    a.start();
+    await world.until("it reports an error", () => a.record.trouble?.text.includes("standby.user"), 20_000);
+    a.settings = settings;
+    await restart(a);
+    expect(a.record.role).toBe("fenced");
   }));
 
 test("a force at the fenced cluster overrules the other one, so that one yields at its next start", () =>
