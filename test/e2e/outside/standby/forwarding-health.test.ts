@@ -188,7 +188,7 @@ test("etcd's alarm NOSPACE shows, and the calls that cannot cure it name those t
     /^503.*ALARM NOSPACE/.test(await pageAt(healthOf(standby.url))),
   );
   expect(await ctl("endpoint status")).toContain("alarm:NOSPACE");
-  expect(await standby.cli(["health"])).toMatchObject({
+  expect(await standby.cli("health")).toMatchObject({
     code: 1,
     stdout: expect.stringContaining("etcd has the alarm NOSPACE"),
   });

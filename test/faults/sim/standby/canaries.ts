@@ -5,7 +5,7 @@ import { edit, searchCanaries } from "./canary-search.ts";
 export const canaries = {
   "apply takes a write that was proposed before the fence": {
     ...edit("kv/state-machine", 'state.role.role !== "primary" && needsPrimary(command, principal)', "false"),
-    seed: 13,
+    seed: 29,
     noticed: /^each state is one of the primary|^a promotion loses nothing/,
   },
   "a standby is promoted without its source's last changes": {
@@ -32,7 +32,7 @@ export const canaries = {
       // The assertion would notice it before the checkers do.
       edit("standby/host", "assertRoleChange(before, after, isForced);", ""),
     ].flatMap(({ edits }) => edits),
-    seed: 26,
+    seed: 29,
     noticed: /^only one cluster takes writes|^a promotion loses nothing/,
   },
   "a linearizable read does not ask the source": {
@@ -66,7 +66,7 @@ export const canaries = {
   },
   "the lag counts from the arrival of a batch": {
     ...edit("standby/kvraft-source", "this.#readAtMs ?? sentMs + heldMs", "this.#env.clock.monotonicMs()"),
-    seed: 66,
+    seed: 110,
     noticed: /^the lag is true/,
   },
   "a standby over its quota halts": {
