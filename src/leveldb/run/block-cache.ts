@@ -4,8 +4,6 @@ import type { RowBlock } from "./block.ts";
 
 /** Slots per set of the set-associative block cache. */
 const ways = 4;
-/** The largest number of blocks in one file. */
-const blocksPerFileMax = 2 ** 24;
 
 /**
  * When the cache has no free slot for a block, only every 31st cache miss evicts an old block and caches the new one. So a
@@ -22,7 +20,9 @@ const missesPerAdmission = 31;
  */
 export class BlockCache {
   readonly #sets: number;
-  readonly #keys: Float64Array;
+  /** For each slot, the numbers of its file and of its block. One number could not hold both exactly. */
+  readonly #files: Float64Array;
+  readonly #numbers: Uint32Array;
   readonly #blocks: (RowBlock | undefined)[];
   /**
    * For each slot, the buffer that holds the slot's block. When the block is evicted, the cache may reuse the buffer for a
@@ -40,7 +40,8 @@ export class BlockCache {
   constructor(bytesMax: number) {
     this.#bytesMax = bytesMax;
     this.#sets = Math.floor(bytesMax / pageBlockBytes / ways);
-    this.#keys = new Float64Array(this.#sets * ways);
+    this.#files = new Float64Array(this.#sets * ways);
+    this.#numbers = new Uint32Array(this.#sets * ways);
     this.#blocks = new Array(this.#sets * ways).fill(undefined);
     this.#pages = new Array(this.#sets * ways).fill(undefined);
     this.#next = new Uint8Array(this.#sets);
@@ -96,16 +97,17 @@ export class BlockCache {
       this.#empty(this.#hand);
       this.#hand = (this.#hand + 1) % this.#blocks.length;
     }
-    this.#keys[at] = file * blocksPerFileMax + block;
+    this.#files[at] = file;
+    this.#numbers[at] = block;
     this.#blocks[at] = rows;
     this.#pages[at] = page;
   }
 
   #slotOf(file: number, block: number): number {
     if (this.#sets === 0) return -1;
-    const key = file * blocksPerFileMax + block;
     const first = this.#setOf(file, block) * ways;
-    for (let at = first; at < first + ways; at++) if (this.#keys[at] === key) return at;
+    for (let at = first; at < first + ways; at++)
+      if (this.#files[at] === file && this.#numbers[at] === block) return at;
     return -1;
   }
 
@@ -115,7 +117,7 @@ export class BlockCache {
     this.#bytes -= memoryOf(rows);
     this.#blocks[at] = undefined;
     this.#pages[at] = undefined;
-    this.#keys[at] = -1;
+    this.#files[at] = -1;
   }
 
   #setOf(file: number, block: number): number {

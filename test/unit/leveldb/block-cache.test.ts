@@ -67,3 +67,9 @@ test("a full cache admits few blocks, into the pages of evicted blocks that no r
   }
   expect(pages.map((page) => pages.indexOf(page))).toEqual([0, 1, 2, 3, 0, 5, 2]);
 });
+
+test("the blocks of a file with a very high number are told apart", () => {
+  const [cache, file, block] = [new BlockCache(4 * pageBlockBytes), 2 ** 31, blockOf()];
+  cache.add(file, 0, block);
+  expect([cache.get(file, 0), cache.get(file, 1)]).toEqual([block, undefined]);
+});
