@@ -4,7 +4,7 @@ import type { TlsContext } from "../crypto/tls.ts";
 
 /** A client of gRPC, at the level of messages. It has no timeouts, and never calls back from inside of a method. */
 export interface GrpcDialer {
-  /** Calls may begin at once. `lost` runs when the connection takes no more of them, unless `close` came first. */
+  /** Calls may begin at once. `lost` runs when further ones need another connection, unless `close` came first. */
   connect(address: Address, tls: TlsContext | undefined, lost: () => void): GrpcChannel;
 }
 

@@ -19,19 +19,23 @@ const prefixBytes = 5;
 /** The largest message that Go's gRPC server sends. A greater length means that the peer does not speak gRPC. */
 const messageBytesMax = 2 ** 31;
 const refusedStream = 7;
+/** A client has 2^30 stream ids. The rest is for the calls that begin while their owner changes to a new connection. */
+const callsPerConnection = 2 ** 30 - 2 ** 20;
 
 /** gRPC through node:http2. */
 export class NodeGrpc implements GrpcDialer {
   readonly #clock: Clock;
   readonly #names: HostNames;
+  readonly #callsMax: number;
 
-  constructor(clock: Clock) {
+  constructor(clock: Clock, callsMax = callsPerConnection) {
+    this.#callsMax = callsMax;
     this.#clock = clock;
     this.#names = new HostNames(clock);
   }
 
   connect(address: Address, tls: TlsContext | undefined, lost: () => void): GrpcChannel {
-    const channel = new Channel(this.#clock, address, tls, lost);
+    const channel = new Channel(this.#clock, address, tls, lost, this.#callsMax);
     const attempt = nodeAttempts((socket) => channel.connected(socket));
     const runtime = { clock: this.#clock, names: this.#names, attempt };
     const unused = (): never => {
@@ -56,8 +60,16 @@ class Channel implements GrpcChannel {
   /** Why no more calls begin. */
   #problem: string | undefined;
   #hasSettings = false;
+  #callsLeft: number;
 
-  constructor(clock: Clock, address: Address, tls: TlsContext | undefined, lost: () => void) {
+  constructor(
+    clock: Clock,
+    address: Address,
+    tls: TlsContext | undefined,
+    lost: () => void,
+    callsMax: number,
+  ) {
+    this.#callsLeft = callsMax;
     this.#clock = clock;
     this.#address = address;
     this.#tls = tls;
@@ -70,6 +82,7 @@ class Channel implements GrpcChannel {
     const text = this.#problem;
     if (text !== undefined) this.#clock.soon(() => exchange.end({ kind: "unsent", text }));
     else if (this.#hasSettings) this.#send(exchange);
+    if (--this.#callsLeft === 0) this.#clock.soon(() => this.#tellLost());
     return exchange;
   }
 
@@ -153,8 +166,12 @@ class Channel implements GrpcChannel {
   }
 
   #retire(text: string): void {
-    const lost = this.#lost;
     this.#problem ??= text;
+    this.#tellLost();
+  }
+
+  #tellLost(): void {
+    const lost = this.#lost;
     this.#lost = undefined;
     lost?.();
   }

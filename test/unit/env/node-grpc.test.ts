@@ -53,3 +53,23 @@ test.each([
 ])("a call is known to be unsent only if it is: %s", async (_, answer, kind) => {
   expect((await callOf(answer)).kind).toBe(kind);
 });
+
+test("a connection is given up before its stream ids run out, and its calls still get their answers", async () => {
+  const server = createServer().on("stream", (stream) =>
+    stream.respond({ ...head, "grpc-status": 0 }, { endStream: true }),
+  );
+  await new Promise((listening) => server.listen(0, "127.0.0.1", listening));
+  let isLost = false;
+  const address = { host: "127.0.0.1", port: server.address().port };
+  const channel = new NodeGrpc(new BunClock(), 3).connect(address, undefined, () => (isLost = true));
+  const seen = [];
+  for (let count = 0; count < 4; count++) {
+    const end = await new Promise((ended) =>
+      channel.call("/a.B/C", {}, new Uint8Array(), { message() {}, ended }),
+    );
+    seen.push(`${end.kind} ${isLost}`);
+  }
+  channel.close();
+  server.close();
+  expect(seen).toEqual(["status false", "status false", "status true", "status true"]);
+});
