@@ -2,7 +2,7 @@ import type { TlsContext } from "../../env/crypto/tls.ts";
 import { formatValidityTime } from "./own-certificate.ts";
 
 export interface CertificateExpiry {
-  readonly use: "tls" | "peerTls" | "clientCa" | "peerCa";
+  readonly use: "tls" | "peerTls" | "clientCa" | "peerCa" | "standby.cert" | "standby.ca" | "backup.ca";
   readonly notAfterMs: number;
 }
 

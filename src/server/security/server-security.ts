@@ -20,6 +20,7 @@ import { type DialCredentials, withCredentials } from "../../rpc/dial-credential
 import type { Hello, HelloRole } from "../../rpc/hello.ts";
 import type { PortSecurity } from "../../rpc/port-guard.ts";
 import { ClusterKeyFiles, type ReadFile } from "./cluster-key-files.ts";
+import { DiallingCertificates } from "./dialling-certificates.ts";
 import { type CertificateExpiry, certificateWarnings, revocationListWarnings } from "./expiry-warnings.ts";
 import { problemOfName } from "./member-names.ts";
 import { problemAsPeer, problemOfOwn, warningsOfHosts } from "./own-certificate.ts";
@@ -57,6 +58,7 @@ export class ServerSecurity {
   readonly #peerTls: TlsFiles | undefined;
   /** Present if dialling needs other files or rules than listening. */
   readonly #dialTls: TlsFiles | undefined;
+  readonly #dialling: DiallingCertificates;
   readonly #keys: ClusterKeyFiles | undefined;
   readonly #log: (level: LogLevel, line: string) => void;
   /** The connections that this server has dialled, each with the id of the node that answered. */
@@ -91,6 +93,7 @@ export class ServerSecurity {
       );
     this.#peerTls = peerFiles(peerTls, problemOf);
     this.#dialTls = peerFiles(dialSourcesOf(peerTls), () => undefined);
+    this.#dialling = new DiallingCertificates(config);
     const files = this.#dialTls ?? this.#peerTls;
     this.#keys = clusterKey && new ClusterKeyFiles(clusterKey, readFile, () => env.random32());
     this.authenticatesPeers = authenticatesPeers(config);
@@ -113,7 +116,7 @@ export class ServerSecurity {
   /** Starts polling the certificate and key files for changes. */
   start(scope: Scope, server: Guarded): void {
     this.#server = server;
-    if (this.tls === undefined && !("credentials" in this.env.net)) return;
+    if (this.tls === undefined && !("credentials" in this.env.net) && this.#dialling.isEmpty) return;
     scope.every(reloadEveryMs, () => {
       for (const link of this.#dialled.keys()) if (!link.isOpen) this.#dialled.delete(link);
       this.#reload(false);
@@ -171,15 +174,20 @@ export class ServerSecurity {
   /** Returns the expiry times of the certificates in use. For a file with several, returns the earliest time. */
   expiries(): CertificateExpiry[] {
     const [clients, peers] = [this.tls?.context, this.#peerTls?.context];
+    const [dialled, standby] = [this.#dialTls?.context, this.#dialling.contextOf("standby")];
+    const chainOf = (context?: TlsFiles["context"]) => [context?.own, ...(context?.ownIssuers ?? [])];
     const of = (use: CertificateExpiry["use"], certificates: readonly (Certificate | undefined)[] = []) => {
       const times = certificates.flatMap((certificate) => certificate?.notAfterMs ?? []);
       return times.length === 0 ? [] : [{ use, notAfterMs: Math.min(...times) }];
     };
     return [
-      ...of("tls", [clients?.own, ...(clients?.ownIssuers ?? [])]),
+      ...of("tls", chainOf(clients)),
       ...of("clientCa", clients?.authorities),
-      ...of("peerTls", [peers?.own, this.#dialTls?.context.own, ...(peers?.ownIssuers ?? [])]),
+      ...of("peerTls", [...chainOf(peers), ...chainOf(dialled)]),
       ...of("peerCa", peers?.authorities),
+      ...of("standby.cert", chainOf(standby)),
+      ...of("standby.ca", standby?.authorities),
+      ...of("backup.ca", this.#dialling.contextOf("backup")?.authorities),
     ];
   }
 
@@ -226,6 +234,7 @@ export class ServerSecurity {
   }
 
   #reload(isAsked: boolean): void {
+    this.#dialling.reload();
     if (this.#hasChanged("tls", this.tls, isAsked)) {
       this.#warnOfOtherHost();
       this.#server?.each("client", (link) => this.#drop(link, this.#problemOfClient(link)));
