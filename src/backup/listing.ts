@@ -10,6 +10,7 @@ import {
   parseBackupName,
 } from "./backup-name.ts";
 import { BackupReader } from "./backup-reader.ts";
+import { listChains } from "./chain/chain-list.ts";
 import { type Chain, chainsOf } from "./chain/chains.ts";
 import { type ChainChoice, causeOf } from "./chain/choice.ts";
 import { parseIncrementName } from "./chain/increment-name.ts";
@@ -37,7 +38,7 @@ export interface BackupListing {
  * read, if it is local or `downloads` is true. No content is checked.
  */
 export async function listBackups(storage: BackupStorage, downloads: boolean): Promise<BackupListing> {
-  const files = await storage.list();
+  const { files, abridged } = await listChains(storage);
   const found: ListedBackup[] = [];
   const mayRead = downloads || storage.folder !== undefined;
   for (const { name, bytes } of files) {
@@ -64,7 +65,7 @@ export async function listBackups(storage: BackupStorage, downloads: boolean): P
       compareMoments(a, b) ||
       name.localeCompare(other),
   );
-  return { backups: found, chains: chainsOf([...files, ...found]) };
+  return { backups: found, chains: chainsOf([...files, ...found], abridged) };
 }
 
 /** Returns the name of the newest backup. Rejects with a KvraftError unless all are known to be of one history. */
@@ -108,12 +109,12 @@ export async function newestBackup(
 
 /** Returns the chains of the automatic backups and of the file `name`, if that is a backup. No other file is read. */
 export async function chainsBeside(storage: BackupStorage, name: string): Promise<readonly Chain[]> {
-  const files = await storage.list();
   if (parseIncrementName(name) !== undefined) return (await listBackups(storage, true)).chains;
+  const { files, abridged } = await listChains(storage);
   const origin = parseBackupName(name) ?? (await readOrigin(storage, name, files));
   // If the named file is a renamed copy of an automatic backup, it replaces that backup in the chain.
   const others = files.filter((file) => file.name !== (origin && formatBackupName(origin)));
-  return chainsOf([...others, { name, bytes: 0, origin }]);
+  return chainsOf([...others, { name, bytes: 0, origin }], abridged);
 }
 
 /**

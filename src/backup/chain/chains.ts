@@ -27,11 +27,17 @@ export interface Chain {
   readonly stranded: ListedIncrement | undefined;
   /** All its increments, of every branch, by revision. */
   readonly increments: readonly ListedIncrement[];
+  /**
+   * Set if the chain has neither a gap nor a branch, and `path` and `increments` have only the first and the last ones, and
+   * those with the lowest and the highest time. See chain-list.ts.
+   */
+  readonly isAbridged?: true;
 }
 
 /** Returns the chains by cluster, and the oldest first. `origin` describes a full backup that a person has named. */
 export function chainsOf(
   files: readonly (StoredFile & { readonly origin?: BackupName | undefined })[],
+  abridged?: ReadonlySet<string>,
 ): Chain[] {
   const groups = new Map<string, { full: BackupName; name?: string; increments: ListedIncrement[] }>();
   for (const { name, bytes, origin } of files) {
@@ -44,14 +50,24 @@ export function chainsOf(
     if (increment !== undefined) group.increments.push({ ...increment, name, bytes });
     else if (automatic !== undefined || group.name === undefined) group.name = name;
   }
-  return [...groups.values()]
-    .map(({ full, name, increments }) => {
+  return [...groups]
+    .map(([prefix, { full, name, increments }]): Chain => {
       increments.sort(
         (a, b) => a.revision - b.revision || a.number - b.number || a.name.localeCompare(b.name),
       );
-      const path = name === undefined ? [] : (pathsOf(increments).next().value ?? []);
+      const isAbridged = abridged?.has(prefix) === true;
+      const path =
+        name === undefined ? [] : isAbridged ? increments : (pathsOf(increments).next().value ?? []);
       const stranded = increments.at(-1) === path.at(-1) ? undefined : increments.at(-1);
-      return { full, name, path, reach: path.at(-1) ?? full, stranded, increments };
+      return {
+        full,
+        name,
+        path,
+        reach: path.at(-1) ?? full,
+        stranded,
+        increments,
+        ...(isAbridged && { isAbridged }),
+      };
     })
     .sort(
       (a, b) => clusterKeyOf(a.full).localeCompare(clusterKeyOf(b.full)) || compareMoments(a.full, b.full),

@@ -3,7 +3,9 @@ import type { BackupStorage } from "../../env/storage/storage.ts";
 import { KvraftError } from "../../lib/error.ts";
 import { withoutControls } from "../../lib/text.ts";
 import { clusterKeyOf, compareMoments } from "../backup-name.ts";
+import { chainPrefixIn, unabridged } from "./chain-list.ts";
 import { type Chain, describeMoment, endOfChain, furthestOf, lastNameOf, splitBranches } from "./chains.ts";
+import { chainPrefix } from "./increment-name.ts";
 import { Lineage, type Rival } from "./lineage.ts";
 import { actionOf, hasReached, isBeyond, outOfReach, type RestorePoint } from "./point.ts";
 import { despiteClock } from "./wrong-clock.ts";
@@ -41,6 +43,10 @@ export class ChainChoice {
     if (begun.length === 0) throw tooEarly(chains, point);
     const best = await this.#onlyCluster(begun, point);
     const own = chains.filter((chain) => isSameCluster(chain, best));
+    // Only the chosen chain, and those that have files before and after the time, are needed with all their increments.
+    const isNeeded = (chain: Chain): boolean => chain === best || passes(chain, point.timeMs);
+    const needed = own.filter((chain) => chain.isAbridged && isNeeded(chain));
+    if (needed.length > 0) return this.choose(await this.#withWhole(chains, needed), point);
     // A name has whole seconds, so the backup may have writes from just after the point.
     const head =
       point.timeMs - best.full.timeMs < 1_000 ? await this.lineage.heads.find(best.name) : undefined;
@@ -53,6 +59,7 @@ export class ChainChoice {
       if ((await this.#rivalsOf(best, own, point)).length === 0) throw error;
       return { chain: best, point };
     });
+    if (found.chain.isAbridged) return this.choose(await this.#withWhole(chains, [found.chain]), point);
     const rivals = await this.#rivalsOf(found.chain, own, point);
     for (const chain of await this.lineage.disowning(found.chain, chains, found.point))
       rivals.push({ chain, isProven: true });
@@ -67,7 +74,11 @@ export class ChainChoice {
    * Returns the chains that a named file stands for. An increment stands for the branches that have it. A full backup
    * stands for its own chain if that has the point, and otherwise also for the later ones of the same history.
    */
-  async chainsFrom(name: string, chains: readonly Chain[], point: RestorePoint): Promise<Chain[]> {
+  async chainsFrom(name: string, listed: readonly Chain[], point: RestorePoint): Promise<Chain[]> {
+    const chains = await this.#withWhole(
+      listed,
+      listed.filter(({ full }) => chainPrefix(full) === chainPrefixIn(name)),
+    );
     const isNamed = (file: { readonly name: string | undefined }) => file.name === name;
     const named = chains.find((chain) => isNamed(chain) || chain.increments.some(isNamed));
     if (named === undefined) return [];
@@ -101,6 +112,13 @@ export class ChainChoice {
       }),
     );
     return new KvraftError("INVALID_ARGUMENT", `Cannot ${action}: ${cause}; name a file:${lines.join("")}`);
+  }
+
+  async #withWhole(chains: readonly Chain[], wanted: readonly Chain[]): Promise<Chain[]> {
+    const result: Chain[] = [];
+    for (const chain of chains)
+      result.push(wanted.includes(chain) ? await unabridged(this.#storage, chain) : chain);
+    return result;
   }
 
   /** Returns the best chain for the point, if only one cluster can be meant. */
@@ -175,6 +193,11 @@ export function causeOf(rivals: readonly Rival[]): string {
 
 function sidesOf(chosen: Chain, rivals: readonly Rival[]): Side[] {
   return [chosen, ...rivals.map(({ chain }) => chain)].map((chain) => ({ chain, name: lastNameOf(chain) }));
+}
+
+function passes({ full, path }: Chain, timeMs: number): boolean {
+  const times = [full, ...path].map((file) => file.timeMs);
+  return times.some((each) => each <= timeMs) && times.some((each) => each > timeMs);
 }
 
 function isSameCluster(a: Chain, b: Chain): boolean {

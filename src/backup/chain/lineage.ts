@@ -6,7 +6,8 @@ import { ByteWriter } from "../../lib/codec.ts";
 import { clusterKeyOf, type Moment } from "../backup-name.ts";
 import { FileHeads, unreadHeadOf } from "../file-heads.ts";
 import { hasCommitted } from "../writer.ts";
-import { type Chain, endOfChain, lastNameOf, splitBranches } from "./chains.ts";
+import { unabridged } from "./chain-list.ts";
+import { type Chain, endOfChain, type ListedIncrement, lastNameOf, splitBranches } from "./chains.ts";
 import { changesOfIncrement } from "./increment.ts";
 import { hasReached, isBeyond, latestPoint, type RestorePoint } from "./point.ts";
 import { decodeListed } from "./read-chain.ts";
@@ -35,10 +36,10 @@ const lastRevisions = 64;
 
 export class Lineage {
   readonly heads: FileHeads;
-  readonly #storage: Pick<BackupStorage, "read">;
+  readonly #storage: Pick<BackupStorage, "read" | "list">;
 
   constructor(
-    storage: Pick<BackupStorage, "read" | "readStart">,
+    storage: Pick<BackupStorage, "read" | "readStart" | "list">,
     heads = new FileHeads(async () => storage),
   ) {
     this.#storage = storage;
@@ -145,7 +146,9 @@ export class Lineage {
     if (isBranch) return overlap === "unreadable" ? "doubtful" : "same history";
     const isKin = await this.#areKin(other, chosen);
     if (isKin === false) return "other history";
-    if (overlap === "equal" || !isInverted(other, chosen)) return "same history";
+    if (overlap === "equal") return "same history";
+    if (!isInverted(await unabridged(this.#storage, other), await unabridged(this.#storage, chosen)))
+      return "same history";
     if (isKin && (other.reach.revision === other.full.revision || (await this.#precedes(other, chosen))))
       return "same history";
     // The times are out of order. A wrong clock explains that if some chain continues the lower one from where it ends.
@@ -206,12 +209,13 @@ export class Lineage {
 
   /** Yields a chain's changes of keys for comparison, without the fields that two members may record differently. */
   async *#keyChanges(
-    { path }: Chain,
+    chain: Chain,
     after: number,
     last: number,
   ): AsyncGenerator<{ readonly moment: Moment; readonly bytes: Bytes }, undefined> {
     const writer = new ByteWriter();
     let moment: Moment = { revision: 0, timeMs: 0 };
+    const { path } = hasAllBetween(chain.path, after, last) ? chain : await unabridged(this.#storage, chain);
     for (const file of path.filter(({ revision }) => revision > after)) {
       for (const change of changesOfIncrement(decodeListed(file, await this.#storage.read(file.name)))) {
         if (change.kind === "revision") moment = { revision: change.revision, timeMs: change.wallMs };
@@ -225,6 +229,14 @@ export class Lineage {
       if (file.revision >= last) return;
     }
   }
+}
+
+/** Whether no increment that `path` leaves out can have a revision above `after`, and up to `last`. */
+function hasAllBetween(path: readonly ListedIncrement[], after: number, last: number): boolean {
+  return path.slice(1).every((file, at) => {
+    const before = path[at]!;
+    return file.number === before.number + 1 || file.revision <= after || before.revision >= last;
+  });
 }
 
 function earlierOf(a: Moment, b: Moment): Moment {

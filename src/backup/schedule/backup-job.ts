@@ -51,8 +51,10 @@ export async function runBackup(
   const { parent, prefix } = await chooseSpool(setup.spool, "upload");
   const storage = await host.openStorage({ publicKey: order.publicKey });
   if (storage.folder !== undefined)
-    for (const { name } of await storage.list(clusterPrefix(order.cluster)))
-      if (isLeftOver(name, order.cluster)) await storage.remove(name);
+    for (const { name } of await storage.list(clusterPrefix(order.cluster), (name) =>
+      isLeftOver(name, order.cluster),
+    ))
+      await storage.remove(name);
   const write = (folder: string) => writeBackup(setup, order, host, storage, folder);
   if (storage.folder !== undefined && order.publicKey === undefined) return write(storage.folder);
   return inTemporaryFolder(write, prefix, parent);

@@ -17,6 +17,7 @@ import {
   parseBackupName,
 } from "../backup-name.ts";
 import { BackupReader } from "../backup-reader.ts";
+import { chainPrefixIn, listChains, unabridged } from "../chain/chain-list.ts";
 import { ChainReplay } from "../chain/chain-replay.ts";
 import { type Chain, chainsOf } from "../chain/chains.ts";
 import { latestPoint } from "../chain/point.ts";
@@ -97,8 +98,12 @@ class RestoreTest {
   /** Runs the test. Rejects if the test cannot decide whether the backups are intact. */
   async run(): Promise<TestResult> {
     const { full, previous, keep, damaged } = this.#order;
-    const [name, files] = [formatBackupName(full), await this.#storage.list(clusterPrefix(full))];
-    const listed = chainsOf(files).filter(
+    const name = formatBackupName(full);
+    const unlisted = new Set([name, previous?.name, previous?.end]);
+    const { files, abridged } = await listChains(this.#storage, clusterPrefix(full), (each) =>
+      unlisted.delete(each),
+    );
+    const listed = chainsOf(files, abridged).filter(
       (chain) => clusterKeyOf(chain.full) === clusterKeyOf(full) && chain.name !== undefined,
     );
     const mayBeRemoved = (chain: BackupName): boolean =>
@@ -112,12 +117,21 @@ class RestoreTest {
       expected.push(previous);
     for (const chain of expected)
       for (const file of [chain.name, chain.end])
-        if (!files.some((each) => each.name === file)) return this.#unlisted(chain.name, file);
+        if (
+          file !== chain.name && abridged.has(chainPrefixIn(file))
+            ? unlisted.has(file)
+            : !files.some((each) => each.name === file)
+        )
+          return this.#unlisted(chain.name, file);
     const own = listed.filter((chain) => chain.name === name || !damaged.includes(chain.name!));
-    const present = own.find((chain) => chain.name === name)!;
-    const older = own.slice(0, own.indexOf(present));
+    const older = own.slice(
+      0,
+      own.findIndex((chain) => chain.name === name),
+    );
+    const present = await unabridged(this.#storage, own[older.length]!);
     const last = older.find((chain) => chain.name === previous?.name) ?? older.at(-1);
-    const other = last?.increments.length ? last : older[0];
+    const chosen = last?.increments.length ? last : older[0];
+    const other = chosen && (await unabridged(this.#storage, chosen));
     if (other !== undefined && mayBeRemoved(other.full) && (await isGone(this.#storage, other.name!)))
       return postponed;
     const overlaps =

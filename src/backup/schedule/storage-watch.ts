@@ -8,6 +8,7 @@ import {
   formatBackupName,
   parseBackupName,
 } from "../backup-name.ts";
+import { listChains, unabridged } from "../chain/chain-list.ts";
 import { type Chain, chainsOf, lastNameOf, lastOfBranches } from "../chain/chains.ts";
 import { chainPrefix, parseIncrementName } from "../chain/increment-name.ts";
 import { Lineage } from "../chain/lineage.ts";
@@ -15,6 +16,7 @@ import { FileHeads, isGone } from "../file-heads.ts";
 import type { ChainTip } from "./chain-writer.ts";
 import type { ListedFile } from "./ownership.ts";
 import { planRetention, type RetentionRule } from "./retention.ts";
+import { SeenNames } from "./seen-names.ts";
 
 /** A corrupt chain: one of its files is missing or incomplete. */
 export interface Damage {
@@ -49,7 +51,7 @@ export class StorageWatch {
   readonly #storage: () => Promise<BackupStorage>;
   readonly #heads: FileHeads;
   /** The names of the files that need no further check for a fork. */
-  #seen = new Set<string>();
+  #seen = new SeenNames();
   /** The files of the present chain with their sizes, in the order of the chain. */
   #followed: { readonly full: BackupName; readonly sizes: Map<string, number> } | undefined;
   /** Where the next check resumes its listings: among all names, within the current chain, and at that chain's end. */
@@ -80,8 +82,9 @@ export class StorageWatch {
     damaged: readonly string[],
   ): Promise<Findings & { readonly tip?: ChainTip | undefined }> {
     const storage = await this.#storage();
-    const files = await storage.list(clusterPrefix(cluster));
-    const chains = chainsOf(files);
+    const seen = new SeenNames();
+    const { files, abridged } = await listChains(storage, clusterPrefix(cluster), (name) => seen.add(name));
+    const chains = chainsOf(files, abridged);
     const own = chains.filter((chain) => isOf(cluster, chain.full));
     const byTime = own.toSorted((a, b) => a.full.timeMs - b.full.timeMs);
     const relatives = new Map(
@@ -89,16 +92,17 @@ export class StorageWatch {
     );
     const newest = new Set([...own.slice(-judgedChains), ...byTime.slice(-judgedChains)]);
     const listedFiles = await this.#sight([...[...newest].flatMap(endsOf), ...relatives.values()], false);
-    this.#seen = new Set(files.map(({ name }) => name));
+    for (const { name } of files) seen.add(name);
+    this.#seen = seen;
     const findings = { listedFiles, hasRelatives: own.length < chains.length };
-    if (last !== undefined && !this.#seen.has(last)) {
+    if (last !== undefined && !files.some(({ name }) => name === last)) {
       const address = storage.addressOf(last);
       if (!(await isGone(storage, last))) throw new Error(`the storage does not list ${address} yet`);
       return { ...findings, damage: { chain: last, problem: `${address} is gone` } };
     }
     const sound = own.filter(({ name }) => name !== undefined && !damaged.includes(name));
     if (sound.length === 0) return findings;
-    const chain = await new Lineage(storage, this.#heads).newestOf(sound);
+    const chain = await unabridged(storage, await new Lineage(storage, this.#heads).newestOf(sound));
     const found = await this.#tipOf(chain, files.find(({ name }) => name === chain.name)!, storage);
     return {
       ...findings,
@@ -159,17 +163,19 @@ export class StorageWatch {
 
   /** Returns the chains that retention may remove, provided that no listed file shows a fork. */
   async planRetention(cluster: ClusterName, rule: RetentionRule): Promise<RetentionPlan> {
-    const files = await (await this.#storage()).list(clusterPrefix(cluster));
-    const own = chainsOf(files).filter(({ full, name }) => name !== undefined && isOf(cluster, full));
+    const unseen: string[] = [];
+    const { files, abridged } = await listChains(await this.#storage(), clusterPrefix(cluster), (name) => {
+      if (!this.#seen.has(name)) unseen.push(name);
+    });
+    const own = chainsOf(files, abridged).filter(
+      ({ full, name }) => name !== undefined && isOf(cluster, full),
+    );
     const { chains, waitMs } = await planRetention(own, rule, this.#heads);
     const kept = own.filter((chain) => !chains.includes(chain) && !rule.damaged.includes(chain.name!));
     assert(chains.length === 0 || kept.length >= rule.keep, "retention leaves as many chains as backup.keep");
     const listedFiles = [
       ...(await this.#sight(chains.flatMap(endsOf), false)),
-      ...(await this.#sightNew(
-        files.map(({ name }) => name),
-        cluster,
-      )),
+      ...(await this.#sightNew(unseen, cluster)),
     ];
     const isBehind = rule.current !== undefined && !own.some(({ name }) => name === rule.current);
     const relistMs = Math.min(rule.everyMs / 4, relistMsMax, waitMs ?? Infinity);
@@ -184,9 +190,9 @@ export class StorageWatch {
       .filter((name) => parseIncrementName(name.replace(/\.part$/, "")) !== undefined);
     for (const name of [...increments.sort().reverse(), formatBackupName(full)]) {
       await storage.remove(name);
-      this.#seen.delete(name);
       this.#heads.forget(name);
     }
+    this.#seen.deleteChain(chainPrefix(full));
   }
 
   /** Returns the chain's last file, or an error text if the chain is corrupt, or undefined if it is otherwise unreadable. */
@@ -269,8 +275,8 @@ function isRelative(cluster: ClusterName, name: string): boolean {
   return full !== undefined && !isOf(cluster, full);
 }
 
-function endsOf({ name, increments }: Chain): string[] {
-  const ends = lastOfBranches(increments).slice(-judgedBranches);
+function endsOf({ name, increments, isAbridged }: Chain): string[] {
+  const ends = isAbridged ? increments.slice(-1) : lastOfBranches(increments).slice(-judgedBranches);
   return [...(name === undefined ? [] : [name]), ...ends.map((each) => each.name)];
 }
 

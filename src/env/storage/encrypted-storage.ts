@@ -52,8 +52,8 @@ export class EncryptedStorage implements BackupStorage {
     return this.#stored.addressOf(name);
   }
 
-  list(prefix?: string): Promise<StoredFile[]> {
-    return this.#stored.list(prefix);
+  list(prefix?: string, isWanted?: (name: string) => boolean): Promise<StoredFile[]> {
+    return this.#stored.list(prefix, isWanted);
   }
 
   listPage(prefix: string, after: string): Promise<FilePage> {

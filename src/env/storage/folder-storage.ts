@@ -1,10 +1,11 @@
 import { statSync } from "node:fs";
-import { open, readdir, readFile, rename, rm, stat, writeFile } from "node:fs/promises";
+import { open, readFile, rename, rm, stat, writeFile } from "node:fs/promises";
 import type { Bytes } from "../../lib/bytes.ts";
 import { KvraftError, messageOf } from "../../lib/error.ts";
 import { BunDisk } from "../disk/bun-disk.ts";
 import { codeOf } from "../error-code.ts";
 import { publishBackup } from "../tables/sqlite-backup.ts";
+import { namesOfFolder } from "./folder-names.ts";
 import { type BackupStorage, checkFree, type FilePage, type FileStart, type StoredFile } from "./storage.ts";
 
 const pageFiles = 1000;
@@ -23,8 +24,10 @@ export class FolderStorage implements BackupStorage {
     return `${this.folder.replace(/\/+$/, "")}/${name}`;
   }
 
-  async list(prefix = ""): Promise<StoredFile[]> {
-    const names = await this.#names(prefix);
+  async list(prefix = "", isWanted = (_name: string): boolean => true): Promise<StoredFile[]> {
+    const names: string[] = [];
+    for await (const some of this.#names(prefix))
+      for (const name of some) if (isWanted(name)) names.push(name);
     const files: StoredFile[] = [];
     for (let at = 0; at < names.length; at += pageFiles)
       files.push(...(await this.#filesOf(names.slice(at, at + pageFiles))));
@@ -32,7 +35,16 @@ export class FolderStorage implements BackupStorage {
   }
 
   async listPage(prefix: string, after: string): Promise<FilePage> {
-    const names = (await this.#names(prefix)).filter((name) => name > after).sort();
+    let names: string[] = [];
+    for await (const some of this.#names(prefix)) {
+      const end = names[pageFiles];
+      const nearer = some.filter((name) => name > after && (end === undefined || name < end));
+      if (nearer.length > 0)
+        names = names
+          .concat(nearer)
+          .sort()
+          .slice(0, pageFiles + 1);
+    }
     const next = names.length > pageFiles ? names[pageFiles - 1] : undefined;
     return { files: await this.#filesOf(names.slice(0, pageFiles)), next };
   }
@@ -91,12 +103,17 @@ export class FolderStorage implements BackupStorage {
     return attempt(`remove "${path}"`, rm(path, { force: true }));
   }
 
-  async #names(prefix: string): Promise<string[]> {
-    const names = await inTime(readdir(this.folder)).catch((cause: unknown) => {
+  async *#names(prefix: string): AsyncGenerator<string[], undefined> {
+    const batches = namesOfFolder(this.folder);
+    try {
+      for (let batch = await inTime(batches.next()); !batch.done; batch = await inTime(batches.next()))
+        yield batch.value.filter((name) => name.startsWith(prefix));
+    } catch (cause) {
       const code = codeOf(cause) === "ENOENT" ? "NOT_FOUND" : "IO_ERROR";
       throw new KvraftError(code, `Cannot list the folder "${this.folder}": ${messageOf(cause)}`, { cause });
-    });
-    return names.filter((name) => name.startsWith(prefix));
+    } finally {
+      batches.return(undefined).catch(() => {});
+    }
   }
 
   async #filesOf(names: readonly string[]): Promise<StoredFile[]> {

@@ -25,6 +25,7 @@ export async function listObjects(
   prefix: string,
   after = "",
   enough = Infinity,
+  isWanted = (_key: string): boolean => true,
 ): Promise<{ sizes: Map<string, number>; isWhole: boolean }> {
   const sizes = new Map<string, number>();
   for (let token: string | undefined; ; ) {
@@ -36,7 +37,7 @@ export async function listObjects(
     for (const item of [childOf(page, "Contents") ?? []].flat()) {
       const key = elementText(item, "Key") ?? "";
       // Some stores ignore `start-after`.
-      if (key > after) sizes.set(key, Number(elementText(item, "Size") ?? 0));
+      if (key > after && isWanted(key)) sizes.set(key, Number(elementText(item, "Size") ?? 0));
     }
     const isWhole = elementText(page, "IsTruncated") !== "true";
     if (isWhole || sizes.size >= enough) return { sizes, isWhole };

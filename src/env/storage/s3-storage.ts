@@ -60,8 +60,8 @@ export class S3Storage implements BackupStorage {
     return `s3://${this.#bucket.name}/${this.#prefix}${name}`;
   }
 
-  list(prefix = ""): Promise<StoredFile[]> {
-    return this.#list(prefix, "", Infinity).then(({ files }) => files);
+  list(prefix = "", isWanted?: (name: string) => boolean): Promise<StoredFile[]> {
+    return this.#list(prefix, "", Infinity, isWanted).then(({ files }) => files);
   }
 
   listPage(prefix: string, after: string): Promise<FilePage> {
@@ -134,11 +134,20 @@ export class S3Storage implements BackupStorage {
     return removeObject(this.#bucket, this.#prefix + name).catch(this.#fail("remove", name));
   }
 
-  async #list(prefix: string, after: string, enough: number): Promise<FilePage> {
-    const { sizes, isWhole } = await listObjects(this.#bucket, this.#prefix + prefix, after, enough).catch(
-      this.#fail("list", ""),
-    );
-    sizes.delete(this.#prefix);
+  async #list(
+    prefix: string,
+    after: string,
+    enough: number,
+    isWanted = (_name: string): boolean => true,
+  ): Promise<FilePage> {
+    const keeps = (key: string): boolean => key !== this.#prefix && isWanted(key.slice(this.#prefix.length));
+    const { sizes, isWhole } = await listObjects(
+      this.#bucket,
+      this.#prefix + prefix,
+      after,
+      enough,
+      keeps,
+    ).catch(this.#fail("list", ""));
     const files = [...sizes].map(([key, bytes]) => ({ name: key.slice(this.#prefix.length), bytes }));
     return { files, next: isWhole ? undefined : files.at(-1)?.name };
   }

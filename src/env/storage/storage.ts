@@ -7,8 +7,11 @@ export interface BackupStorage {
   readonly folder: string | undefined;
   /** Returns the path or the `s3://` address of a file. */
   addressOf(name: string): string;
-  /** Lists the files whose names begin with `prefix`. Those of subfolders are left out. */
-  list(prefix?: string): Promise<StoredFile[]>;
+  /**
+   * Lists the files whose names begin with `prefix`. Those of subfolders are left out. `isWanted` gets each name once, in no
+   * order, and the files that it refuses take no memory.
+   */
+  list(prefix?: string, isWanted?: (name: string) => boolean): Promise<StoredFile[]>;
   /** Lists about a thousand of those files, in the order of their names, from the first one behind the name `after`. */
   listPage(prefix: string, after: string): Promise<FilePage>;
   /** Like a listing, it may lag. Only a read shows that a file is gone. */

@@ -243,7 +243,8 @@ export class Site {
     return {
       folder: real.folder,
       addressOf: (name) => real.addressOf(name),
-      list: async (prefix) => store.lagging(await plain("list", true)(prefix), prefix),
+      list: async (prefix, isWanted = () => true) =>
+        store.lagging(await plain("list", true)(prefix), prefix).filter(({ name }) => isWanted(name)),
       async listPage(prefix, after) {
         const { files, next } = await plain("listPage", true)(prefix, after);
         return { files: store.lagging(files, prefix), next };

@@ -91,7 +91,7 @@ function testAfterRemoval(orderOf, isListed = false) {
   const [, { full }] = [2_000, 3_000].map((timeMs) => saveAfter(folder, [put("a")], timeMs));
   const name = formatBackupName({ ...full, timeMs: 1_000 });
   const list = storage.list.bind(storage);
-  if (isListed) storage.list = async (prefix) => [{ name, bytes: 1 }, ...(await list(prefix))];
+  if (isListed) storage.list = async (...given) => [{ name, bytes: 1 }, ...(await list(...given))];
   const order = { full, keep: 3, damaged: [], keyRevision: 0, ...orderOf({ name, end: name }) };
   const setup = { spool: { dataDir: temporaryFolder(), bytes: 0 } };
   return runRestoreTest(setup, order, { openStorage: async () => storage, moved() {} });
