@@ -155,6 +155,15 @@ groups:
           description: "Enlarge the disk, or delete keys. This member may have no space for a snapshot."
           runbook: "docs/monitoring.md#the-disk-is-full"
 
+      - alert: KvraftMemoryLow
+        expr: kvraft_condition{code="MemoryLow"} == 1
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} will soon have no memory left."
+          description: "Raise its memory limit, or revoke leases. kvraft_memory_bytes shows what holds the memory."
+          runbook: "docs/monitoring.md#memory-grows"
+
       - alert: KvraftDiskLow
         expr: kvraft_condition{code="DiskLow"} == 1
         for: 1m

@@ -39,6 +39,8 @@ export const thresholds = {
    * this limit shrinks to `lowDiskPart` of the disk's size.
    */
   lowDiskBytes: 256 * 1024 * 1024,
+  /** Memory is low above this part of the limit, or of what leases may take. */
+  usedMemoryPart: 0.8,
 } as const;
 
 export const stallParts = ["loop", "log", "store", "apply"] as const;
@@ -126,6 +128,7 @@ const rules = {
     "Enlarge the disk, or replace the member; see docs/monitoring.md#the-disk-is-full",
   ),
   DiskLow: warning(freeDisk, { inhibitedBy: ["DiskFull"] }),
+  MemoryLow: warning("Give the server more memory; see docs/reference/deployment.md#memory"),
   MembersRefused: error("See docs/backup.md#disaster-recovery"),
   VotersMissing: error("See docs/backup.md#disaster-recovery"),
   Corrupt: error("See docs/monitoring.md#detect-corruption"),
@@ -201,6 +204,12 @@ export function ruleFor(code: string): Partial<Rule> {
 /** The messages of conditions, by their codes. An empty or missing one means that the condition does not hold. */
 export type Messages = { readonly [Code in ConditionCode]?: string | readonly string[] | false | undefined };
 
+export interface MemoryObservation {
+  readonly limitBytes: number;
+  /** What the process has held all the time during the last seconds. */
+  readonly usedBytes: number;
+}
+
 /** What a member observes of itself. */
 export interface Observations {
   /** What parts of the server have found out themselves, and so needs no threshold. */
@@ -215,6 +224,9 @@ export interface Observations {
   readonly reserved?: NodeStatus["reserved"];
   readonly backup?: BackupStatus | undefined;
   readonly disk?: DiskStatus | undefined;
+  readonly memory?: MemoryObservation;
+  /** The memory that leases and their keys take, and may take at this member. */
+  readonly leases?: { readonly bytes: number; readonly bytesMax: number } | undefined;
 }
 
 /** Returns the conditions of a member, in the order of the rules. */
@@ -228,6 +240,7 @@ export function judge(observed: Observations): HealthCondition[] {
     ...judgeStandby(observed),
     ...(observed.backup && judgeBackups(observed.backup)),
     ...(observed.disk && judgeDisk(observed.disk)),
+    MemoryLow: describeMemory(observed),
     ...observed.found,
   };
   return Object.entries(rules).flatMap(([code, { severity, remedy }]) =>
@@ -341,6 +354,18 @@ function judgeStalls(stalledMs: Observations["stalledMs"]): Messages {
     LogHung: after("log", thresholds.hangMs),
     StoreHung: after("store", thresholds.hangMs),
   };
+}
+
+function describeMemory({ memory, leases }: Observations): string | false {
+  const { usedMemoryPart } = thresholds;
+  if (memory !== undefined && memory.usedBytes > usedMemoryPart * memory.limitBytes)
+    return `The server uses ${roundedSize(memory.usedBytes)} of its ${roundedSize(memory.limitBytes)} of memory`;
+  return (
+    leases !== undefined &&
+    leases.bytes > usedMemoryPart * leases.bytesMax &&
+    `Leases and their keys take ${roundedSize(leases.bytes)} of memory, and this server has ` +
+      `${roundedSize(leases.bytesMax)} for them`
+  );
 }
 
 function isLow({ writableBytes, offeredBytes, totalBytes }: FileSystemStatus): boolean {

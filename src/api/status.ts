@@ -285,6 +285,8 @@ const statusFields = {
   logBytes: numberField,
   /** The member's disk space. Servers before 0.10.0 do not report it. */
   disk: record<DiskStatus>(diskFields),
+  /** The memory of the machine or container, in bytes. Servers before 0.11.0 do not report it. */
+  memoryLimitBytes: numberField,
   /** The number of open watches on this node. */
   watches: numberField,
   /** The number of leases in the cluster. Servers before 0.8.0 tell neither this nor their setting `keySeparators`. */

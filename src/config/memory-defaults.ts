@@ -1,4 +1,5 @@
-import { defaultLimits, type Limits } from "./config.ts";
+import { defaultLimits, type Limits, type ServerConfig } from "./config.ts";
+import { putOverheadBytes } from "./reload.ts";
 
 const mebibyte = 1024 * 1024;
 
@@ -22,6 +23,20 @@ export function defaultLimitsFor(memoryBytes: number, putBytes: number): Limits 
     clientBytes: share("clientBytes", 4, 4 * putBytes),
     requestsInFlight: Math.min(defaultLimits.requestsInFlight, Math.ceil(memoryBytes / (16 * 1024))),
   };
+}
+
+/** Returns `limits` after the memory has changed. A limit follows if it equals its default for the earlier memory. */
+export function resizedLimits(
+  { limits, etcd }: Pick<ServerConfig, "limits" | "etcd">,
+  fromBytes: number,
+  toBytes: number,
+): Limits {
+  const putBytes = limits.keyBytes + Math.max(limits.valueBytes, etcd?.requestBytes ?? 0) + putOverheadBytes;
+  const [from, to] = [defaultLimitsFor(fromBytes, putBytes), defaultLimitsFor(toBytes, putBytes)];
+  const resized = { ...limits };
+  for (const key of Object.keys(from) as (keyof Limits)[])
+    if (limits[key] === from[key]) resized[key] = to[key];
+  return resized;
 }
 
 /** Returns how much memory the clients of all ports may hold together. One port alone can always use its whole limit. */

@@ -1,4 +1,4 @@
-import { memoryLimit } from "./memory-limit.ts";
+import { currentMemoryLimit } from "./memory-limit.ts";
 
 /** A smaller process leaves full collections to the runtime, unless it has used half of its memory. */
 const residentBytesMin = 512 * 1024 * 1024;
@@ -14,14 +14,13 @@ export class Collector {
   readonly #collectYoung: () => void;
   /** The smallest size of the process since the last full collection. Freed memory goes back to the system with a delay. */
   #leastBytes = 0;
-  readonly #limitBytes = memoryLimit();
 
   constructor(collectYoung: () => void) {
     this.#collectYoung = collectYoung;
   }
 
   get hasLittleMemory(): boolean {
-    return this.#limitBytes / 2 <= residentBytesMin;
+    return currentMemoryLimit() / 2 <= residentBytesMin;
   }
 
   collect(): void {
@@ -40,7 +39,7 @@ export class Collector {
 
   /** Near the limit, garbage may take half of the memory that is left. */
   #dueBytes(): number {
-    const [least, limit] = [this.#leastBytes, this.#limitBytes];
+    const [least, limit] = [this.#leastBytes, currentMemoryLimit()];
     const garbageBytes = Math.min(least * growth, Math.max((limit - least) / 2, limit / 64));
     return Math.max(Math.min(residentBytesMin, limit / 2), least + garbageBytes);
   }

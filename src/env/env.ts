@@ -28,11 +28,13 @@ export interface Env {
   readonly usage?: () => ProcessUsage;
   readonly freeDiskBytes?: (folder: string) => number | undefined;
   readonly fileSystems?: FileSystems;
+  /** The present memory limit of this process, and the memory of it that the kernel cannot reclaim. */
+  readonly memory?: { limitBytes(): number; usedBytes(): number };
   /** Requests a garbage collection. Left to itself, the runtime frees unused buffers too late. */
   readonly collect?: () => void;
   /** Also collects the garbage that has lived for a while, which `collect` leaves until the process is large. */
   readonly collectAll?: () => void;
-  /** Collects only if the process has grown towards its memory limit. Absent if that limit is high. */
+  /** Collects only if the process has grown towards its memory limit, and that limit is low. */
   readonly collectIfGrown?: () => void;
   /** A replacement for the real password hashing (argon2id), for tests and simulations that run in virtual time. */
   readonly passwords?: Passwords;

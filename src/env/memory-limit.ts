@@ -1,35 +1,62 @@
 import { readFileSync } from "node:fs";
 import { totalmem } from "node:os";
 import { join, relative } from "node:path";
+import { codeOf } from "./error-code.ts";
 
-let knownBytes: number | undefined;
+const readEveryMs = 1_000;
 
-/** Returns the bytes of memory that this process may use: those of the machine, or fewer in a cgroup. Reads them once. */
+let firstBytes: number | undefined;
+let known: { readonly read: () => number; bytes: number; atMs: number } | undefined;
+
+/** Returns `currentMemoryLimit` as it was at the first call. Settings take their defaults from it. */
 export function memoryLimit(): number {
-  knownBytes ??= Math.min(totalmem(), cgroupLimit("/proc/self"));
-  return knownBytes;
+  firstBytes ??= currentMemoryLimit();
+  return firstBytes;
+}
+
+/** Returns the bytes of memory that this process may use: those of the machine, or fewer in a cgroup. */
+export function currentMemoryLimit(): number {
+  const nowMs = performance.now();
+  known ??= { read: cgroupLimitReader("/proc/self"), bytes: totalmem(), atMs: -Infinity };
+  if (nowMs - known.atMs < readEveryMs) return known.bytes;
+  known.atMs = nowMs;
+  try {
+    known.bytes = Math.min(totalmem(), known.read());
+  } catch (error) {
+    // The process has no descriptor left, which must not look as if the limit were lifted.
+    if (!hasNoDescriptor(error)) throw error;
+  }
+  return known.bytes;
 }
 
 /**
- * Returns the lowest memory limit of a process's cgroup and of those above it, or Infinity. A slice of systemd or a pod
- * often has the limit, and the cgroup of the process has none. See cgroups(7).
+ * Returns a function that reads the lowest memory limit of a process's cgroup and of those above it, or Infinity. A slice of
+ * systemd or a pod often has the limit, and the cgroup of the process has none. See cgroups(7).
  */
-export function cgroupLimit(processFolder: string): number {
-  const groups = textOf(processFolder, "cgroup");
-  const pathInV1 = /^\d+:[^:]*\bmemory\b[^:]*:(.*)/m.exec(groups)?.[1];
-  const path = pathInV1 ?? /^0::(.*)/m.exec(groups)?.[1];
-  if (path === undefined) return Infinity;
-  const kind = pathInV1 === undefined ? / - cgroup2 / : / - cgroup .*\bmemory\b/;
-  const limits = textOf(processFolder, "mountinfo")
-    .split("\n")
-    .flatMap((mount) => (kind.test(mount) ? foldersDownTo(path, mount) : []))
-    .flatMap((folder) =>
-      pathInV1 === undefined
-        ? // Above memory.high, the kernel slows a process so much that it loses its elections.
-          [textOf(folder, "memory.max"), textOf(folder, "memory.high")]
-        : [/^hierarchical_memory_limit (\d+)/m.exec(textOf(folder, "memory.stat"))?.[1]],
+export function cgroupLimitReader(processFolder: string): () => number {
+  let folders: string[] | undefined;
+  let isV1 = false;
+  const find = (): string[] => {
+    const groups = textOf(processFolder, "cgroup");
+    const pathInV1 = /^\d+:[^:]*\bmemory\b[^:]*:(.*)/m.exec(groups)?.[1];
+    const path = pathInV1 ?? /^0::(.*)/m.exec(groups)?.[1];
+    if (path === undefined) return [];
+    isV1 = pathInV1 !== undefined;
+    const kind = isV1 ? / - cgroup .*\bmemory\b/ : / - cgroup2 /;
+    return textOf(processFolder, "mountinfo")
+      .split("\n")
+      .flatMap((mount) => (kind.test(mount) ? foldersDownTo(path, mount) : []));
+  };
+  return () => {
+    folders ??= find();
+    const limits = folders.flatMap((folder) =>
+      isV1
+        ? [/^hierarchical_memory_limit (\d+)/m.exec(textOf(folder, "memory.stat"))?.[1]]
+        : // Above memory.high, the kernel slows a process so much that it loses its elections.
+          [textOf(folder, "memory.max"), textOf(folder, "memory.high")],
     );
-  return Math.min(...limits.map((text) => Number(text) || Infinity));
+    return Math.min(...limits.map((text) => Number(text) || Infinity));
+  };
 }
 
 /** `mount` is a line of mountinfo. In a container, it shows only a part of the tree of cgroups. */
@@ -45,7 +72,12 @@ function foldersDownTo(path: string, mount: string): string[] {
 function textOf(folder: string, name: string): string {
   try {
     return readFileSync(join(folder, name), "utf8");
-  } catch {
+  } catch (error) {
+    if (hasNoDescriptor(error)) throw error;
     return "";
   }
+}
+
+function hasNoDescriptor(error: unknown): boolean {
+  return ["EMFILE", "ENFILE"].includes(codeOf(error) ?? "");
 }

@@ -2,7 +2,7 @@ import { readdirSync, readFileSync, statfsSync, statSync } from "node:fs";
 import { availableParallelism, constants } from "node:os";
 import { softLimit } from "./descriptor-limit.ts";
 import { codeOf } from "./error-code.ts";
-import { memoryLimit } from "./memory-limit.ts";
+import { currentMemoryLimit } from "./memory-limit.ts";
 
 /** The resource usage and limits of this process. A field is undefined if the operating system does not report it. */
 export interface ProcessUsage {
@@ -29,9 +29,15 @@ export function processUsage(): ProcessUsage {
     startedMs: Math.floor(performance.timeOrigin),
     residentBytes: memory?.rss,
     heapBytes: memory?.heapUsed,
-    memoryBytesMax: memoryLimit(),
+    memoryBytesMax: currentMemoryLimit(),
     descriptors: unlessItFails(openDescriptors),
   };
+}
+
+/** Returns the resident memory without the pages of files, which the kernel can reclaim. 0 if the system does not say. */
+export function anonymousBytes(): number {
+  const status = unlessItFails(() => readFileSync("/proc/self/status", "utf8")) ?? "";
+  return 1024 * Number(/^RssAnon:\s*(\d+)/m.exec(status)?.[1] ?? 0);
 }
 
 /** Returns how many more file descriptors this process may open now. Undefined if the system does not say. */

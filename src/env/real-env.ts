@@ -5,9 +5,10 @@ import { descriptorLimit } from "./descriptor-limit.ts";
 import { BunDisk } from "./disk/bun-disk.ts";
 import { realFileSystems } from "./disk/file-systems.ts";
 import type { Env } from "./env.ts";
+import { currentMemoryLimit } from "./memory-limit.ts";
 import { BunNet } from "./net/bun-net.ts";
 import { isBuilt } from "./own-program.ts";
-import { freeDescriptors, freeDiskBytes, processUsage } from "./process-usage.ts";
+import { anonymousBytes, freeDescriptors, freeDiskBytes, processUsage } from "./process-usage.ts";
 import { clearSpool } from "./spool-folder.ts";
 import { SqliteTables } from "./tables/sqlite-tables.ts";
 
@@ -31,9 +32,10 @@ export function realEnv(): Env {
     usage: processUsage,
     freeDiskBytes,
     fileSystems: realFileSystems,
+    memory: { limitBytes: currentMemoryLimit, usedBytes: anonymousBytes },
     collect: () => collector.collect(),
     collectAll: () => void Bun.gc(true),
-    ...(collector.hasLittleMemory && { collectIfGrown: () => void collector.collectIfGrown() }),
+    collectIfGrown: () => void (collector.hasLittleMemory && collector.collectIfGrown()),
     random32: () => crypto.getRandomValues(new Uint32Array(1))[0]!,
   };
 }

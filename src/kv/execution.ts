@@ -16,6 +16,12 @@ export type Steps<Outcome> = Generator<undefined, Outcome, undefined>;
 
 /** A command that writes more keys than this does so over several turns of the event loop. See `Execution.isLarge`. */
 export const writtenAtOnceMax = 8192;
+/** The same holds for this many bytes of deleted keys, which the memtable gets up to three times. */
+const deletedAtOnceBytesMax = 2 * 1024 * 1024;
+
+export function isLargeWrite(keys: number, deletedBytes: number): boolean {
+  return keys > writtenAtOnceMax || deletedBytes > deletedAtOnceBytesMax;
+}
 
 /**
  * Applies a long-running command in steps, over one or several turns of the event loop. Each step looks at one key of the

@@ -12,6 +12,9 @@
  * both are true:
  * - The session is at most `sessionLifeMs` old.
  * - The session was created later than every session that the table has evicted.
+ *
+ * All sessions together may keep gigabytes of results. So the results of the least recently used ones are only in the store:
+ * these sessions are "parked". That is not replicated, and changes no answer.
  */
 
 import { assert } from "../lib/assert.ts";
@@ -59,7 +62,10 @@ interface Session {
   last: number;
   /** The sequence number of `results[0]`. Earlier results were acknowledged by the client and dropped. */
   first: number;
-  results: KeptResult[];
+  /** Undefined while the session is parked. */
+  results: KeptResult[] | undefined;
+  /** The estimated memory of `results`. */
+  heldBytes: number;
   /**
    * The size and log index of each payload (a result's data) in `results`, oldest first. Used to enforce the memory limit
    * for payloads, which all sessions share. Undefined until first needed, because most sessions have no payloads.
@@ -84,6 +90,18 @@ export interface SessionChange {
   readonly record: Bytes | undefined;
 }
 
+/** The records of the sessions in the store. */
+export interface SessionRecords {
+  read(name: string): Bytes;
+  write(change: SessionChange): void;
+}
+
+/** Results take at most this much memory. That holds those of all requests that a server has in flight, several times. */
+const heldResultsBytesMax = 16 * 1024 * 1024;
+/** The estimated memory of a result, and what a payload adds to that besides its bytes. */
+const resultBytes = 64;
+const payloadBytes = 192;
+
 /** Each time a session opens, up to this many expired sessions are removed. The limit keeps that cleanup short. */
 const expiredPerOpening = 8;
 
@@ -104,7 +122,8 @@ const outOfOrder: SessionVerdict = { kind: "refuse", status: "ErrOutOfOrder" };
 
 export class SessionTable {
   readonly #sessions = new Map<string, Session>();
-  /** All sessions, the least recently used first. */
+  /** All sessions, the least recently used first: those of `#parked`, and then those of `#byActivity`. */
+  readonly #parked = new LinkedList<SessionLink>();
   readonly #byActivity = new LinkedList<SessionLink>();
   /**
    * The sessions that must still be saved to the store, or deleted from it. The order matters when a new session has the
@@ -121,8 +140,19 @@ export class SessionTable {
   readonly #payloads = new KeptPayloads<Session>();
   readonly #sessionsMax: number;
   readonly #payloadsBytesMax: number;
+  readonly #records: SessionRecords;
+  readonly #heldBytesMax: number;
+  #heldBytes = 0;
 
-  constructor(bornFloorMs = 0, most = sessionsMax, payloadsBytesMax = keptPayloadsBytesMax) {
+  constructor(
+    records: SessionRecords,
+    bornFloorMs = 0,
+    most = sessionsMax,
+    payloadsBytesMax = keptPayloadsBytesMax,
+    heldBytesMax = heldResultsBytesMax,
+  ) {
+    this.#records = records;
+    this.#heldBytesMax = heldBytesMax;
     this.#bornFloorMs = bornFloorMs;
     this.#sessionsMax = most;
     this.#payloadsBytesMax = payloadsBytesMax;
@@ -152,7 +182,7 @@ export class SessionTable {
       const kept = session.last - Math.max(stamp.acknowledged, session.first - 1);
       return kept >= sessionResultsMax ? outOfOrder : apply;
     }
-    const result = session.results[stamp.sequence - session.first];
+    const result = this.#resultsOf(session)[stamp.sequence - session.first];
     return result === undefined ? ended : { kind: "duplicate", result: resultOf(result) };
   }
 
@@ -172,24 +202,27 @@ export class SessionTable {
     }
     session ??= this.#open(stamp, principal, clockMs);
     assert(stamp.sequence === session.last + 1, "a session applies its commands in order");
+    this.#listOf(session).remove(session.byActivity);
+    const results = session.results ?? this.#hold(session, this.#resultsOf(session));
     session.last = stamp.sequence;
-    session.results.push(
-      result.payload.length === 0 ? result : this.#keepPayload(session, index, result, branches),
-    );
+    const kept = result.payload.length === 0 ? result : this.#keepPayload(session, index, result, branches);
+    results.push(kept);
+    this.#count(session, bytesOf(kept));
     const acknowledged = Math.min(stamp.acknowledged, session.last - 1) - session.first + 1;
     if (acknowledged > 0) {
+      for (let at = 0; at < acknowledged; at++) this.#count(session, -bytesOf(results[at]!));
       // Fast path for dropping a single acknowledged result: unlike `splice`, `shift` allocates no array.
-      if (acknowledged === 1) session.results.shift();
-      else session.results.splice(0, acknowledged);
+      if (acknowledged === 1) results.shift();
+      else results.splice(0, acknowledged);
       session.first += acknowledged;
       if (session.payloads !== undefined) this.#dropAcknowledged(session, session.payloads);
     }
     while (this.#payloads.bytes > this.#payloadsBytesMax) this.#dropOldestPayload();
     session.activeMs = Math.max(clockMs, session.bornMs);
     session.activeIndex = index;
-    this.#byActivity.remove(session.byActivity);
     this.#byActivity.add(session.byActivity);
     if (!session.byChange.isListed) this.#byChange.add(session.byChange);
+    while (this.#heldBytes > this.#heldBytesMax) this.#park(this.#byActivity.first!.session);
   }
 
   /**
@@ -200,14 +233,11 @@ export class SessionTable {
   dropPayloadsOf(principals: ReadonlySet<number>): void {
     if (principals.size === 0) return;
     for (const session of this.#sessions.values()) {
-      if (!principals.has(session.principal)) continue;
-      session.payloads = session.payloads?.filter((place) => {
-        const at = place.sequence - session.first;
-        const kept = session.results[at]!;
-        if (kept.status !== "OK") return true;
-        session.results[at] = { ...kept, payload: undefined };
-        this.#payloads.remove(place);
-        if (!session.byChange.isListed) this.#byChange.add(session.byChange);
+      if (!principals.has(session.principal) || session.payloads === undefined) continue;
+      const results = this.#resultsOf(session);
+      session.payloads = session.payloads.filter((place) => {
+        if (results[place.sequence - session.first]!.status !== "OK") return true;
+        this.#dropPayload(place);
         return false;
       });
     }
@@ -219,7 +249,8 @@ export class SessionTable {
     for (const place of this.#byChange) {
       if (changes.length >= countMax) break;
       const { session } = place;
-      changes.push({ name: session.name, record: session.hasEnded ? undefined : encodeSession(session) });
+      const record = session.hasEnded ? undefined : encodeSession(session, this.#resultsOf(session));
+      changes.push({ name: session.name, record });
       session.isStored = !session.hasEnded;
       this.#byChange.remove(place);
     }
@@ -233,15 +264,62 @@ export class SessionTable {
 
   /** Adds the sessions whose records were read from the store. The records may come in any order. */
   load(records: Iterable<{ name: string; record: Bytes }>): void {
-    const sessions = [...records].map(({ name, record }) => decodeSession(name, record));
+    const sessions: Session[] = [];
+    let bytes = 0;
+    for (const { name, record } of records) {
+      const session = decodeSession(name, record);
+      for (const result of session.results!) bytes += bytesOf(result);
+      if (bytes > this.#heldBytesMax) session.results = undefined;
+      sessions.push(session);
+    }
     sessions.sort((a, b) => a.activeIndex - b.activeIndex);
     for (const session of sessions) {
+      // The order of the records does not tell which are the least recently used, so all are parked or none.
+      if (bytes > this.#heldBytesMax) session.results = undefined;
+      else this.#hold(session, session.results!);
       this.#sessions.set(session.name, session);
-      this.#byActivity.add(session.byActivity);
+      this.#listOf(session).add(session.byActivity);
     }
     const payloads = sessions.flatMap((session) => session.payloads ?? []);
     payloads.sort((a, b) => a.index - b.index);
     for (const place of payloads) this.#payloads.add(place);
+  }
+
+  /** Reads the results of a parked session from its record, which may still have payloads that were dropped since. */
+  #resultsOf({ name, first, results, payloads = [] }: Session): KeptResult[] {
+    if (results !== undefined) return results;
+    const kept = new Set(payloads.map(({ sequence }) => sequence));
+    return decodeSession(name, this.#records.read(name)).results!.map((result, at) =>
+      result.payload?.length === 0 || kept.has(first + at) ? result : { ...result, payload: undefined },
+    );
+  }
+
+  #hold(session: Session, results: KeptResult[]): KeptResult[] {
+    session.results = results;
+    for (const result of results) this.#count(session, bytesOf(result));
+    return results;
+  }
+
+  #park(session: Session): void {
+    // Write the changes in their order, because an earlier one may delete a record of the same name.
+    while (session.byChange.isListed) this.#records.write(this.takeChanges(1)[0]!);
+    this.#byActivity.remove(session.byActivity);
+    this.#parked.add(session.byActivity);
+    this.#count(session, -session.heldBytes);
+    session.results = undefined;
+  }
+
+  #count(session: Session, bytes: number): void {
+    session.heldBytes += bytes;
+    this.#heldBytes += bytes;
+  }
+
+  #listOf({ results }: Session): LinkedList<SessionLink> {
+    return results === undefined ? this.#parked : this.#byActivity;
+  }
+
+  get #quietest(): Session | undefined {
+    return (this.#parked.first ?? this.#byActivity.first)?.session;
   }
 
   #dropAcknowledged({ first }: Session, payloads: KeptPayload<Session>[]): void {
@@ -268,12 +346,19 @@ export class SessionTable {
 
   #dropOldestPayload(): void {
     const place = this.#payloads.oldest!;
+    assert(place.owner.payloads!.shift() === place, "a session's payloads go in their order");
+    this.#dropPayload(place);
+  }
+
+  /** The caller removes `place` from its session's list. */
+  #dropPayload(place: KeptPayload<Session>): void {
     const { owner: session, sequence } = place;
     this.#payloads.remove(place);
-    assert(session.payloads!.shift() === place, "a session's payloads go in their order");
-    const at = sequence - session.first;
-    session.results[at] = { ...session.results[at]!, payload: undefined };
     if (!session.byChange.isListed) this.#byChange.add(session.byChange);
+    if (session.results === undefined) return;
+    const at = sequence - session.first;
+    this.#count(session, resultBytes - bytesOf(session.results[at]!));
+    session.results[at] = { ...session.results[at]!, payload: undefined };
   }
 
   #mayOpen(stamp: SessionStamp, clockMs: number): boolean {
@@ -283,11 +368,11 @@ export class SessionTable {
   #open(stamp: SessionStamp, principal: number, clockMs: number): Session {
     assert(stamp.sequence === 1, "a session opens with its first command");
     for (let removed = 0; removed < expiredPerOpening; removed++) {
-      const quietest = this.#byActivity.first?.session;
+      const quietest = this.#quietest;
       if (quietest === undefined || !isExpired(quietest, clockMs)) break;
       this.#end(quietest);
     }
-    if (this.#sessions.size >= this.#sessionsMax) this.#evict(this.#byActivity.first!.session);
+    if (this.#sessions.size >= this.#sessionsMax) this.#evict(this.#quietest!);
     const { name, bornMs } = stamp;
     const numbers = { principal, bornMs, activeMs: clockMs, activeIndex: 0, last: 0, first: 1 };
     const session = newSession({ name, ...numbers, results: [], payloads: undefined, isStored: false });
@@ -307,23 +392,31 @@ export class SessionTable {
   #end(session: Session): void {
     session.hasEnded = true;
     this.#sessions.delete(session.name);
-    this.#byActivity.remove(session.byActivity);
+    this.#listOf(session).remove(session.byActivity);
+    this.#count(session, -session.heldBytes);
+    session.results = undefined;
     if (session.payloads !== undefined) for (const place of session.payloads) this.#payloads.remove(place);
     if (!session.isStored) this.#byChange.remove(session.byChange);
     else if (!session.byChange.isListed) this.#byChange.add(session.byChange);
   }
 }
 
-type Stored = Omit<Session, "hasEnded" | "byActivity" | "byChange">;
+type Stored = Omit<Session, "hasEnded" | "heldBytes" | "byActivity" | "byChange">;
 
 function newSession(stored: Stored): Session {
-  const session = { ...stored, hasEnded: false } as Session;
+  const session = { ...stored, hasEnded: false, heldBytes: 0 } as Session;
   const places = { byActivity: newPlace(session), byChange: newPlace(session) };
   return Object.assign(session, places);
 }
 
 function newPlace(session: Session): SessionLink {
   return { session, previous: undefined, next: undefined, isListed: false };
+}
+
+function bytesOf({ payload }: KeptResult): number {
+  return payload === undefined || payload.length === 0
+    ? resultBytes
+    : resultBytes + payloadBytes + payload.length;
 }
 
 /** Whether the session has ended, because its last command is more than `sessionLifeMs` ago. */
@@ -355,8 +448,8 @@ const goneMark = 1;
  * `first` and `last` are the sequence numbers of the oldest and the newest kept result. The session's other fields are
  * explained at `Session`.
  */
-function encodeSession(session: Session): Bytes {
-  const writer = new ByteWriter(32 + 8 * session.results.length);
+function encodeSession(session: Session, results: readonly KeptResult[]): Bytes {
+  const writer = new ByteWriter(32 + 8 * results.length);
   writer.u8(sessionVersion);
   writer.varint(session.principal);
   writer.varint(session.bornMs);
@@ -365,7 +458,7 @@ function encodeSession(session: Session): Bytes {
   writer.varint(session.last);
   writer.varint(session.first);
   let payloadsBefore = 0;
-  for (const { status, revision, payload, branches = noBranches } of session.results) {
+  for (const { status, revision, payload, branches = noBranches } of results) {
     writer.u8(statusNumber(status) | (branches === noBranches ? 0 : branchesFlag));
     if (branches !== noBranches) writer.varint(branches);
     writer.varint(revision);
@@ -411,12 +504,17 @@ function decodeKeptResult(reader: ByteReader, session: Session, sequence: number
   const revision = reader.varint();
   const mark = reader.varint();
   if (mark <= goneMark) {
-    session.results.push({ status, revision, payload: mark === goneMark ? undefined : emptyBytes, branches });
+    session.results!.push({
+      status,
+      revision,
+      payload: mark === goneMark ? undefined : emptyBytes,
+      branches,
+    });
     return;
   }
   const index = reader.varint();
   const payload = copyBytes(reader.raw(mark - 1));
-  session.results.push({ status, revision, payload, branches });
+  session.results!.push({ status, revision, payload, branches });
   session.payloads ??= [];
   session.payloads.push(newPayload(session, sequence, index, payload.length));
 }

@@ -7,8 +7,7 @@
 export const sessionLifeMs = 600_000;
 /**
  * The maximum number of open sessions. When one more opens, the least recently used session ends.
- * A session takes about 200 bytes, plus about 50 bytes per unacknowledged result. It usually has one such result, and at
- * most `sessionResultsMax`.
+ * A session takes about 400 bytes of memory, besides its unacknowledged results (session-table.ts).
  */
 export const sessionsMax = 65_536;
 /**

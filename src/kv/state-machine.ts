@@ -57,7 +57,7 @@ import { plainResult, type Result } from "./result.ts";
 import { isDecided, statusNumber } from "./result-status.ts";
 import { loadGaps, saveGaps } from "./saved-gaps.ts";
 import type { SliceLimits } from "./scan.ts";
-import { SessionTable, type SessionVerdict } from "./session-table.ts";
+import { type SessionRecords, SessionTable, type SessionVerdict } from "./session-table.ts";
 import { FollowExecution } from "./standby/follow-execution.ts";
 import { type FollowProgress, noProgress } from "./standby/progress.ts";
 import { needsPrimary, roleRefusalOf } from "./standby/refusal.ts";
@@ -111,7 +111,7 @@ const loadedRowsMax = 2048;
  */
 export class StateMachine {
   readonly #state: State;
-  #sessions = new SessionTable();
+  #sessions!: SessionTable;
   #applied = 0;
   #hash = 0;
   /**
@@ -129,6 +129,14 @@ export class StateMachine {
   #rowsAhead = 0;
   #writing: Writing | undefined;
   #loading: Generator<undefined, void, undefined> | undefined;
+  readonly #sessionRecords: SessionRecords = {
+    read: (name) => this.#state.store.get(sessionKey(name))!,
+    write: ({ name, record }) => {
+      const { store, revision } = this.#state;
+      if (record === undefined) store.delete(sessionKey(name), revision);
+      else store.put(sessionKey(name), record, revision);
+    },
+  };
 
   /**
    * Reads the state from the store. `applied` is the index of the last log entry that was applied to this state. Throws a
@@ -176,7 +184,7 @@ export class StateMachine {
       if (meta.level >= usersLevel) state.users.load();
       store.raiseHistoryFloor(meta.compactRevision);
       this.#hash = meta.hash;
-      this.#sessions = new SessionTable(meta.bornFloorMs);
+      this.#sessions = new SessionTable(this.#sessionRecords, meta.bornFloorMs);
       this.#sessions.load(readSessions(store));
       const boots = store.get(bootsKey);
       state.boots = boots === undefined ? new Map() : decodeBoots(boots);
@@ -221,7 +229,8 @@ export class StateMachine {
 
   /**
    * Whether a large command has written a part of its changes. Keys are read as they were before it. Leases must not be
-   * read, and the state must not be saved, until `continueCommand` has returned the result.
+   * read, and the state must not be saved, until `continueCommand` has returned the result. The owner spills the store
+   * whenever its memtable is full meanwhile.
    */
   get isWriting(): boolean {
     return this.#writing !== undefined;
@@ -339,7 +348,10 @@ export class StateMachine {
     return this.#state.events.bytes;
   }
 
-  get leases(): Pick<LeaseTable, "size" | "all" | "first" | "get" | "keysOf" | "counts" | "attachedBytes"> {
+  get leases(): Pick<
+    LeaseTable,
+    "size" | "all" | "first" | "get" | "keysOf" | "leaseOf" | "counts" | "attachedBytes"
+  > {
     return this.#state.leases;
   }
 
@@ -619,10 +631,7 @@ export class StateMachine {
   save(sessionsMax = Number.POSITIVE_INFINITY): boolean {
     assert(this.#writing === undefined, "a state is saved only between two revisions");
     const { store, featureLevel, revision, clockMs, wallOffsetMs, events } = this.#state;
-    for (const { name, record } of this.#sessions.takeChanges(sessionsMax)) {
-      if (record === undefined) store.delete(sessionKey(name), revision);
-      else store.put(sessionKey(name), record, revision);
-    }
+    for (const change of this.#sessions.takeChanges(sessionsMax)) this.#sessionRecords.write(change);
     if (this.#sessions.hasChanges) return false;
     if (featureLevel < historyLevel) store.raiseHistoryFloor(revision);
     events.save(revision);
@@ -746,8 +755,12 @@ export class StateMachine {
   }
 
   #write(running: Running, { steps, revision, listener }: Writing): Result | undefined {
+    const { store } = this.#state;
+    // Pause as soon as the memtable gets full, because a whole slice of long keys would have 48 MiB.
+    const wasAtLimit = store.isAtLimit;
     for (; this.#stepsLeft > 0 && !this.#state.waits.isWaiting; this.#stepsLeft--) {
       const { done, value } = steps.next();
+      if (done !== true && store.isAtLimit !== wasAtLimit) break;
       if (done !== true) continue;
       this.#writing = undefined;
       this.#state.events.listener = listener;

@@ -18,6 +18,8 @@ export interface StateStore {
   getSnapshot(): StoreSnapshot;
   releaseSnapshot(snapshot: StoreSnapshot): void;
   readonly historyFloor: number;
+  /** Whether the memtable is full, so that a large command should pause for a spill. */
+  readonly isAtLimit?: boolean;
   keepHeads(): void;
   splitFiles(): void;
   readonly gaps: readonly Gap[];

@@ -70,7 +70,7 @@ export class Store {
   readonly #cache: BlockCache;
   readonly #pool: MemtablePool;
   readonly #lock: DiskLock;
-  readonly #memtableBytesMax: number;
+  #memtableBytesMax: number;
   readonly #memtableBytesMin: number;
   readonly #runsMax: number;
   readonly #retention: Retention;
@@ -95,6 +95,8 @@ export class Store {
    */
   #raisedFloor = 0;
   #hiddenRows: HiddenRows | undefined;
+  /** Whether there was a `spill` since the last `seal`. */
+  #hasSpilled = false;
   #stalls = 0;
   #pausedAtBytes = 0;
   #isClosed = false;
@@ -188,18 +190,23 @@ export class Store {
   }
 
   /**
-   * Whether the memtable is full, or scans want it merged: the owner should call `seal` or `flush`. The store still accepts
-   * writes.
+   * Whether the memtable is full, scans want it merged, or spills wait for MANIFEST: the owner should call `seal` or
+   * `flush`. The store still accepts writes.
    */
   get isFull(): boolean {
-    const { bytes, isNearLimit, writes } = this.#memtable;
+    const { bytes, writes } = this.#memtable;
     const usualBytes = Math.max(
       this.#memtableBytesMin,
       this.#compactor.runs.fileBytes / filesPerMemtable,
       bytes > writes * hugeWriteBytes ? this.#memtableBytesMax / 2 : 0,
     );
     const isDue = bytes >= usualBytes || this.#hiddenRows?.wanted !== undefined;
-    return isNearLimit || bytes >= this.#memtableBytesMax || (isDue && !this.isSealed);
+    return this.isAtLimit || this.#hasSpilled || (isDue && !this.isSealed);
+  }
+
+  /** Whether the memtable has reached its largest size. An owner that cannot `seal` now should `spill`, or wait. */
+  get isAtLimit(): boolean {
+    return this.#memtable.isNearLimit || this.#memtable.bytes >= this.#memtableBytesMax;
   }
 
   /** Whether `seal` may be called now: fewer than two sealed (immutable) memtables wait for the worker to flush them. */
@@ -461,16 +468,29 @@ export class Store {
    * If the background worker has failed, throws its error. Reads still work after such an error.
    */
   seal(applied: Applied): void {
-    this.#checkOpen();
-    this.#checkWritable();
-    assert(this.canSeal, "at most two sealed memtables wait for the worker");
     assert(applied.index >= this.applied.index, "the applied entry never goes back");
-    const [sequence, historyFloor] = [this.#sequence, this.historyFloor];
-    this.#compactor.seal({ memtable: this.#memtable, sequence, applied, historyFloor });
+    this.#seal(applied);
     if (this.#hiddenRows?.wanted !== undefined) {
       this.#compactor.mergeDownTo(this.#hiddenRows.wanted);
       this.#hiddenRows.wanted = undefined;
     }
+  }
+
+  /**
+   * Moves the memtable to files in the background, in the middle of a log entry. Reads see no difference. The writes
+   * become durable only with the next `seal`, and a crash before that loses them all. Requires what `seal` requires.
+   */
+  spill(): void {
+    this.#seal(undefined);
+  }
+
+  #seal(applied: Applied | undefined): void {
+    this.#checkOpen();
+    this.#checkWritable();
+    assert(this.canSeal, "at most two sealed memtables wait for the worker");
+    const [sequence, historyFloor] = [this.#sequence, this.historyFloor];
+    this.#compactor.seal({ memtable: this.#memtable, sequence, applied, historyFloor });
+    this.#hasSpilled = applied === undefined;
     this.#memtable = this.#newMemtable();
     this.#pausedAtBytes = 0;
   }
@@ -495,7 +515,7 @@ export class Store {
     const { applied: known, sequence, historyFloor } = this.#compactor.runs.manifest;
     const isKnown =
       applied.index === known.index && applied.term === known.term && historyFloor === this.historyFloor;
-    if (this.#memtable.isEmpty && isKnown && this.#sequence === sequence) return;
+    if (this.#memtable.isEmpty && !this.#hasSpilled && isKnown && this.#sequence === sequence) return;
     this.seal(applied);
     this.flushSealed();
   }
@@ -547,9 +567,9 @@ export class Store {
    */
   scanDurable(options: DurableScanOptions = {}): DurableScan {
     this.#checkOpen();
-    const { runs, manifest } = this.#compactor.runs;
+    const { durableRuns, manifest } = this.#compactor.runs;
     const closed = (scan: DurableScan) => this.#readers.delete(scan);
-    const scan = new DurableScan(runs, manifest, this.#retention, options, closed);
+    const scan = new DurableScan(durableRuns, manifest, this.#retention, options, closed);
     this.#readers.add(scan);
     return scan;
   }
@@ -571,7 +591,8 @@ export class Store {
       },
     };
     return this.#compactor.beginInstall(ownHooks, syncs, ({ sequence, applied }) => {
-      const known = this.#compactor.sealed[0]?.applied ?? this.applied;
+      const known =
+        this.#compactor.sealed.find((each) => each.applied !== undefined)?.applied ?? this.applied;
       assert(applied.index > known.index, "an installed state is newer than the store");
       assert(sequence >= this.#sequence, "sequence numbers never go back");
     });
@@ -581,6 +602,13 @@ export class Store {
   tolerateGarbage(tolerance: GarbageTolerance): void {
     this.#checkOpen();
     if (this.failure === undefined) this.#compactor.tolerateGarbage(tolerance);
+  }
+
+  /** Changes the option `memtableBytesMax`. The size of new files stays. */
+  resizeMemtables(bytesMax: number): void {
+    if (bytesMax === this.#memtableBytesMax) return;
+    this.#memtableBytesMax = bytesMax;
+    this.#pool.resize((1 + sealedMax) * bytesMax);
   }
 
   /** Frees most of the memory that the store has kept from flushed memtables for reuse. Call it while writes are rare. */
@@ -666,6 +694,7 @@ export class Store {
   #followInstall(): void {
     this.#gaps.clear();
     this.#keyCounter.clear();
+    this.#hasSpilled = false;
     this.#memtable.done();
     this.#memtable = this.#newMemtable();
     this.#sequence = this.#compactor.runs.manifest.sequence;

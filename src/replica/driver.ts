@@ -523,6 +523,12 @@ export class Driver {
     return true;
   }
 
+  #spillIfDue(): void {
+    const { store, machine } = this.#options;
+    if (machine.isWriting && !this.#isInstalling && !this.#isStopped && store.isAtLimit && store.canSeal)
+      store.spill();
+  }
+
   get #isSealDue(): boolean {
     const { store, machine, unsealedBytesMax } = this.#options;
     if (machine.isWriting || this.#isRetired || this.#isStopped) return false;
@@ -629,6 +635,7 @@ export class Driver {
         const isSealed = this.#sealStore(saveSliceSessions + 2 * appliedCount);
         isSaving = !isSealed;
       }
+      this.#spillIfDue();
       // Keep this line after the call of `#sealStore`, which replaces a full memtable with an empty one. While the memtable
       // is still full, `#applyBytesMax` may return 0.
       const bytesMax = Math.min(this.#applyBytesMax(), isSaving ? savingSliceBytesMax : applySliceBytesMax);
@@ -645,9 +652,11 @@ export class Driver {
    */
   #applyBytesMax(): number {
     if (this.#isInstalling || this.#isRetired || this.#options.machine.waits.isWaiting) return 0;
-    const { pressure } = this.#options.store;
-    // Only a flush lowers the pressure, and no flush can begin before a large command has written all its changes.
-    if (pressure === 0 || this.#options.machine.isWriting) return Number.POSITIVE_INFINITY;
+    const { store, machine } = this.#options;
+    // A large command waits only for its spills. No merge takes them, so the pressure could not fall before its end.
+    if (machine.isWriting) return store.isAtLimit ? 0 : Number.POSITIVE_INFINITY;
+    const { pressure } = store;
+    if (pressure === 0) return Number.POSITIVE_INFINITY;
     // Round down: the result is used as a byte count for reading the log.
     return Math.max(0, Math.floor((1 - pressure) * pressedTickBytesMax) - this.#pressedBytes);
   }

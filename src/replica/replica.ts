@@ -1,5 +1,5 @@
 import { adminCalls } from "../api/admin-calls.ts";
-import { type MemberUpgradeStatus, nodeStatusOf } from "../api/status.ts";
+import { type NodeStatus, nodeStatusOf } from "../api/status.ts";
 import { defaultScrubEveryMs, finalizeAfterMsOf, type ServerConfig } from "../config/config.ts";
 import type { Env } from "../env/env.ts";
 import type { Prng } from "../env/prng.ts";
@@ -13,6 +13,7 @@ import { advice, etcdLines, joined } from "../lib/advice.ts";
 import { type ByteWriter, DecodeError } from "../lib/codec.ts";
 import { isDamage, UnreadableFile } from "../lib/damage.ts";
 import { inDialect, isNoSpace, KvraftError, LostFolder, messageOf, withoutAdvice } from "../lib/error.ts";
+import { roundedSize } from "../lib/text.ts";
 import type { InvalidMessage } from "../raft/message-check.ts";
 import { isVoter, voters } from "../raft/quorum.ts";
 import type { Raft } from "../raft/raft.ts";
@@ -41,11 +42,13 @@ import {
 } from "./folder/data-folder.ts";
 import type { Identity } from "./folder/identity.ts";
 import { writeRefusalNote } from "./folder/refusal-note.ts";
+import { WorkNote } from "./folder/work-note.ts";
 import { Freshness } from "./freshness.ts";
 import { HistoryCompaction } from "./history/history-compaction.ts";
 import { KeyCount } from "./key-count.ts";
 import { LogCompaction } from "./log-compaction.ts";
 import { makeRaft } from "./make-raft.ts";
+import { MemberMemory } from "./member-memory.ts";
 import { KnownMembers, storedMembers } from "./members/known-members.ts";
 import { MemberAddresses } from "./members/member-addresses.ts";
 import { ownProfile, ownServer, peerAddressIn } from "./members/profile.ts";
@@ -81,9 +84,7 @@ const removedLingerMs = 500;
  * other members may be corrupt too.
  */
 const damageEveryMs = 60_000;
-/**
- * How long the leader waits for a member to report its progress towards finalizing an upgrade. A later answer may be stale.
- */
+/** How long the leader waits for the status of a member. A later answer may be stale. */
 const askWaitMsMax = 1_000;
 
 /** The replica's interface to the incoming connections from its peers. */
@@ -172,6 +173,8 @@ export class Replica {
   readonly delays: RecentDelays;
   readonly keyCount: KeyCount;
   readonly scrub: Scrub;
+  readonly memberMemory: MemberMemory;
+  readonly #workNote: WorkNote;
   readonly #snapshotFetch: SnapshotFetch;
   readonly #corruptionCheck: CorruptionCheck;
   #isRemoved = false;
@@ -210,6 +213,8 @@ export class Replica {
     });
     try {
       this.log = folder.openLog(identity, this.store.applied);
+      this.#workNote = jobs.add(new WorkNote(env.disk, config.dataDir));
+      this.#reportUnfinished(this.#workNote.takeLeftover());
       this.machine = this.#openMachine();
       this.raft = this.#makeRaft();
       this.members = new KnownMembers({
@@ -230,6 +235,7 @@ export class Replica {
       const { machine, driver, time, quota } = this;
       jobs.add(new ExpirySweep({ clock: env.clock, machine, driver, time, quota }));
       this.history = jobs.add(this.#makeHistory());
+      this.memberMemory = jobs.add(this.#makeMemberMemory());
       this.keyCount = new KeyCount(jobs, this.machine);
       this.scrub = jobs.add(
         new Scrub({
@@ -516,7 +522,7 @@ export class Replica {
       nodeId: identity.nodeId,
       wait: new UpgradeWait({ clock, disk, dataDir: config.dataDir, boots: folder.boots, release }),
       finalizeAfterMs: finalizeAfterMsOf(config),
-      askWait: (nodeId) => this.#askWait(nodeId),
+      askWait: async (nodeId) => (await this.#askStatus(nodeId))?.upgrade,
       levelMax: config.levelMax ?? Number.POSITIVE_INFINITY,
       firstLevel: foundingLevel(identity),
       raft: this.raft,
@@ -529,10 +535,42 @@ export class Replica {
     });
   }
 
-  async #askWait(nodeId: NodeId): Promise<MemberUpgradeStatus | undefined> {
+  #makeMemberMemory(): MemberMemory {
+    const { env, identity } = this.#options;
+    return new MemberMemory({
+      clock: env.clock,
+      nodeId: identity.nodeId,
+      machine: this.machine,
+      members: this.members,
+      isLeader: () => this.raft.isLeader,
+      ownBytes: () => env.memory?.limitBytes() ?? Infinity,
+      ask: async (nodeId) => (await this.#askStatus(nodeId))?.memoryLimitBytes,
+    });
+  }
+
+  #noteWork(): void {
+    const { machine, driver } = this;
+    if (machine.areLeasesWhole || driver.isRetired) this.#workNote.set("");
+    else if (machine.isLoading) this.#workNote.set("loaded the leases");
+    else this.#workNote.set(`applied entry ${driver.applied.index + 1}, which changes many keys`);
+  }
+
+  #reportUnfinished(work: string): void {
+    if (work === "") return;
+    const { env, log } = this.#options;
+    const memory =
+      env.memory === undefined ? "" : ` This server has ${roundedSize(env.memory.limitBytes())} of memory.`;
+    log(
+      "warn",
+      `The previous process was killed while it ${work}. Nothing is lost.${memory} If it was killed for lack of ` +
+        "memory, raise the limit; see docs/reference/deployment.md#memory",
+    );
+  }
+
+  async #askStatus(nodeId: NodeId): Promise<NodeStatus | undefined> {
     const reply = await this.peers.ask(nodeId, adminCalls.status, false, askWaitMsMax);
     try {
-      return reply.kind === "failure" ? undefined : nodeStatusOf("", reply.payload).upgrade;
+      return reply.kind === "failure" ? undefined : nodeStatusOf("", reply.payload);
     } catch (error) {
       if (error instanceof SyntaxError) return undefined;
       throw error;
@@ -559,7 +597,10 @@ export class Replica {
       turnBegins: () => this.expiry.turnBegins(),
       isDueWithin: (ms) => this.driver.isReady && this.expiry.isDueWithin(ms),
       messagesSent: () => this.peers.flush(),
-      turnEnds: () => this.boots.turn(),
+      turnEnds: () => {
+        this.boots.turn();
+        if (!this.jobs.isClosed) this.#noteWork();
+      },
       damaged: (error) => this.metDamage(error),
       failed: (error) => this.#options.failed(error),
     };
@@ -714,6 +755,7 @@ export class Replica {
       chance: prng.fork(),
       peers: this.members.others,
       start: this.boots.start,
+      memberAt: () => (this.members.hasAppliedOwnMembership ? this.driver.applied.index : undefined),
       ...(config.etcd?.dialect && { connectedText: etcdLines.connected }),
       log: (line) => log("info", line),
       message: (from, bootId, frame) => this.message(from, bootId, frame, "dialled"),

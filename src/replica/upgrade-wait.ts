@@ -3,9 +3,8 @@ import type { Disk, DiskFile } from "../env/disk/disk.ts";
 import { toUtf8 } from "../lib/bytes.ts";
 import { crc32 } from "../lib/checksum.ts";
 import { ByteReader, ByteWriter } from "../lib/codec.ts";
-import { KvraftError } from "../lib/error.ts";
 import type { BootList } from "./boots/boot-list.ts";
-import { createScratchFile, keptScratchPaths } from "./folder/scratch.ts";
+import { createScratchFile, ignoringDiskErrors, keptScratchPaths } from "./folder/scratch.ts";
 
 /** A kill loses at most this much of the waited time. */
 const saveEveryMs = 60_000;
@@ -102,14 +101,5 @@ export class UpgradeWait {
 
   get #seed(): number {
     return crc32(toUtf8(this.#options.release), 0);
-  }
-}
-
-function ignoringDiskErrors<Result>(run: () => Result): Result | undefined {
-  try {
-    return run();
-  } catch (error) {
-    if (error instanceof KvraftError) return undefined;
-    throw error;
   }
 }

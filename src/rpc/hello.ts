@@ -20,6 +20,7 @@
  *     8    hello    the highest feature level that the sender supports, u16; absent for level 1
  *     9    hello    a nonce, if the sender has a cluster key (key-proof.ts)
  *     10   hello    the address that the sender dialled, host:port; only together with tag 9
+ *     11   hello    a log index that the sender has applied, and at which it was a member, varint
  *
  * A boot is one start of a server's process. Its id is random.
  *
@@ -114,6 +115,8 @@ export interface Hello {
    * before the cluster is formed.
    */
   readonly start?: ProcessStart;
+  /** A log index that the sender has applied, and at which it was a member. Releases before 0.11.0 do not send it. */
+  readonly memberAt?: number | undefined;
   /** Random bytes that start the cluster key authentication (key-proof.ts). Absent if the sender has no cluster key. */
   readonly nonce?: Bytes;
   /**
@@ -212,6 +215,7 @@ export function encodeHello(output: ByteWriter, hello: Hello): void {
   writeField(output, clientAddressTag, hello.clientAddress ?? "");
   writeStart(output, hello.start);
   writeLevel(output, hello.level);
+  writeMemberAt(output, hello.memberAt);
   if (hello.nonce === undefined) return;
   output.u8(nonceTag);
   output.bytes(hello.nonce);
@@ -232,13 +236,14 @@ export function decodeHello(input: ByteReader): Hello {
   if (role === undefined || role === "") throw new DecodeError("the hello has an unknown role");
   if (purpose === undefined || purpose === "") throw new DecodeError("the hello has an unknown purpose");
   const hello = { versionMin, versionMax, role, purpose, clusterId: input.id(), nodeId: input.id() };
-  const { address, clientAddress, start, level, nonce, to } = readFields(input);
+  const { address, clientAddress, start, level, memberAt, nonce, to } = readFields(input);
   return {
     ...hello,
     ...(address !== "" && { address }),
     ...(clientAddress !== "" && { clientAddress }),
     ...(start && { start }),
     ...(level !== undefined && { level }),
+    ...(memberAt !== undefined && { memberAt }),
     ...(nonce && { nonce, ...(to !== "" && { to }) }),
   };
 }
@@ -314,6 +319,7 @@ const clientAddressTag = 7;
 const levelTag = 8;
 const nonceTag = 9;
 const toTag = 10;
+const memberAtTag = 11;
 
 function readMagic(input: ByteReader): void {
   if (input.u32() !== magic) throw new DecodeError("the hello does not start with KVRF");
@@ -343,6 +349,14 @@ function writeStart(output: ByteWriter, start: ProcessStart | undefined): void {
   output.bytes(field.view());
 }
 
+function writeMemberAt(output: ByteWriter, index: number | undefined): void {
+  if (index === undefined) return;
+  const field = new ByteWriter(8);
+  field.varint(index);
+  output.u8(memberAtTag);
+  output.bytes(field.view());
+}
+
 function writeLevel(output: ByteWriter, level: number | undefined): void {
   if (level === undefined) return;
   output.u8(levelTag);
@@ -362,6 +376,7 @@ interface Fields extends Pick<HelloReply, "text" | "leader" | "bootId" | "server
   readonly clientAddress: string;
   readonly start: ProcessStart | undefined;
   readonly level: number | undefined;
+  readonly memberAt: number | undefined;
   readonly nonce: Bytes | undefined;
   readonly to: string;
 }
@@ -371,12 +386,14 @@ function readFields(input: ByteReader): Fields {
   let nonce: Bytes | undefined;
   let start: ProcessStart | undefined;
   let level: number | undefined;
+  let memberAt: number | undefined;
   while (input.remaining > 0) {
     const tag = input.u8();
     const bytes = input.bytes(); // The size of the frame limits a field with an unknown tag.
     if (tag === nonceTag) nonce = Uint8Array.from(bytes);
     if (tag === startTag) start = readStart(bytes);
     if (tag === levelTag) level = new ByteReader(bytes).u16();
+    if (tag === memberAtTag) memberAt = new ByteReader(bytes).varint();
     const text = printable(fromUtf8(cut(tag, bytes)));
     if (tag === textTag) fields.text = text;
     else if (tag === toTag) fields.to = text;
@@ -386,7 +403,7 @@ function readFields(input: ByteReader): Fields {
     else if (tag === bootIdTag) fields.bootId = /^[0-9a-f]{16}$/.test(text) ? text : "";
     else if (tag === serversTag) fields.servers = /^[\x20-\x7e]*$/.test(text) ? text : "";
   }
-  return { ...fields, start, level, nonce };
+  return { ...fields, start, level, memberAt, nonce };
 }
 
 /**

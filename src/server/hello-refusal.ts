@@ -33,7 +33,9 @@ export function helloRefusalOf(hello: Hello, replica: Replica | undefined): Gree
       code: "node",
       text: `This is node ${hello.nodeId} itself; another member is listed at its address`,
     };
-  if (replica.members.isRemoved(hello.nodeId))
+  const wasMember = hello.clusterId === own && (hello.memberAt ?? Infinity) < replica.driver.applied.index;
+  const isForgotten = wasMember && replica.members.mayHaveForgotten(hello.nodeId);
+  if (replica.members.isRemoved(hello.nodeId) || isForgotten)
     return { code: "removed", text: `Node ${hello.nodeId} was removed from cluster ${own}` };
   if (hello.clusterId !== own || !replica.isWelcome(hello.nodeId))
     return { code: "node", text: `Node ${hello.nodeId} is not a member of cluster ${own}` };

@@ -1,5 +1,6 @@
 import packageJson from "kvraft/package.json" with { type: "json" };
 import type { Limits, LogLevel, SecurityConfig, ServerConfig } from "../config/config.ts";
+import { allClientBytesFor } from "../config/memory-defaults.ts";
 import { liveLimits } from "../config/reload.ts";
 import { readResetMark } from "../directory/reset-mark.ts";
 import { appendTo } from "../env/disk/appended-file.ts";
@@ -18,6 +19,7 @@ import { Services } from "../service/services.ts";
 import type { OpenSource } from "../standby/source.ts";
 import { ConnectionRouter } from "./connection-router.ts";
 import { checkDescriptors, descriptorsOf } from "./descriptors.ts";
+import { MemoryWatch } from "./memory-watch.ts";
 import { describeLimits } from "./monitor/machine-limits.ts";
 import { Monitor } from "./monitor/monitor.ts";
 import { Node } from "./node.ts";
@@ -73,6 +75,9 @@ export class KVServer {
   /** @internal */
   readonly gateway: Services;
   readonly #config: ServerConfig;
+  /** The limits as they were configured. `#config` has them for the present memory. */
+  readonly #givenLimits: Limits;
+  readonly #memory: MemoryWatch;
   readonly #level: FeatureLevel;
   readonly #env: Env;
   readonly #log: (level: LogLevel, line: string) => void;
@@ -113,6 +118,8 @@ export class KVServer {
     this.security = security;
     // Copy the settings `limits` and `history`, because `reload` modifies them and the caller's object must not change.
     this.#config = { ...config, limits: { ...config.limits }, history: { ...config.history } };
+    this.#givenLimits = { ...config.limits };
+    this.#memory = new MemoryWatch(env, log);
     this.#level = level;
     this.#env = env;
     this.#scope = new Scope(env.clock);
@@ -168,6 +175,7 @@ export class KVServer {
         level,
         lifecycle: this.#lifecycle,
         security,
+        memory: this.#memory,
         isStopping: () => this.#isStopping,
       });
       security.start(this.#scope, {
@@ -247,7 +255,15 @@ export class KVServer {
     this.security.reload(files);
     Object.assign(this.#config.history, { automatic: true }, history);
     for (const key of liveLimits)
-      if (limits[key] !== undefined) Object.assign(this.#config.limits, { [key]: limits[key] });
+      if (limits[key] !== undefined) Object.assign(this.#givenLimits, { [key]: limits[key] });
+    this.#applyLimits();
+  }
+
+  #applyLimits(): void {
+    const { limits } = this.#config;
+    Object.assign(limits, this.#memory.limitsOf({ ...this.#config, limits: this.#givenLimits }));
+    this.#node?.replica.store.resizeMemtables(limits.memtableBytes);
+    this.#ports.ledger.bytesMax = allClientBytesFor(this.#memory.limitBytes, limits);
   }
 
   /** Lets an empty server with the setting `rejoin` form a new cluster, for a moment. This is what `kvraft form` does. */
@@ -296,9 +312,10 @@ export class KVServer {
     }
   }
 
-  /** Measures the free disk space, judges the health, and looks whether the data folder was removed or replaced. */
+  /** Measures disk space and memory, judges the health, and looks whether the data folder was removed or replaced. */
   #watchFolder(): void {
     this.monitor.measureDisk();
+    if (this.#memory.measure()) this.#applyLimits();
     this.monitor.health.conditions();
     const gone = this.#lifecycle.whyGone;
     if (gone !== undefined) this.#lifecycle.fail(gone);

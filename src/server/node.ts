@@ -208,6 +208,7 @@ export class Node implements Answerer {
       writeRefusal: () => standby().writeRefusal,
       level: replica.levelRaiser,
       expiry: replica.expiry,
+      memberMemory: replica.memberMemory,
       quota: replica.quota,
       space: replica.space,
       isLeftBehind: () => replica.clusterSpace.isLeftBehind,

@@ -18,6 +18,7 @@ interface Reporter {
   /** Undefined while the server belongs to no cluster. */
   readonly node: Node | undefined;
   readonly backup: BackupStatus | undefined;
+  readonly memoryLimitBytes: number | undefined;
 }
 
 export function statusReportOf({
@@ -27,6 +28,7 @@ export function statusReportOf({
   conditions,
   node,
   backup,
+  memoryLimitBytes,
 }: Reporter): StatusReport {
   const report: StatusReport = {
     ...profile,
@@ -40,7 +42,14 @@ export function statusReportOf({
   };
   if (node === undefined) return report;
   const behind = conditions.find(({ code }) => code === "Behind")?.message;
-  return { ...report, ...reportMember(node), supportedLevel: profile.level ?? 1, behind, backup };
+  return {
+    ...report,
+    ...reportMember(node),
+    supportedLevel: profile.level ?? 1,
+    behind,
+    backup,
+    memoryLimitBytes,
+  };
 }
 
 function reportMember(node: Node): StatusReport {

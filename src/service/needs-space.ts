@@ -1,5 +1,6 @@
 import type { LogCommand } from "../kv/command.ts";
 import type { KeyRange } from "../kv/key-range.ts";
+import { mustFail } from "../kv/lease/lease-memory.ts";
 import type { Transaction, TxnOperation } from "../kv/transaction/transaction.ts";
 
 /**
@@ -27,19 +28,10 @@ function operationsOf({ ifTrue, ifFalse }: Transaction): TxnOperation[] {
   );
 }
 
-function mayGrow({ ifTrue, ifFalse, continuesAfterFailure }: Transaction, wallMs: number): boolean {
-  return [ifTrue, ifFalse].some(
-    (branch) =>
-      branch.some((operation) => grows(operation, wallMs)) && (continuesAfterFailure || !mustFail(branch)),
+function mayGrow(transaction: Transaction, wallMs: number): boolean {
+  return [transaction.ifTrue, transaction.ifFalse].some(
+    (branch) => branch.some((operation) => grows(operation, wallMs)) && !mustFail(transaction, branch),
   );
-}
-
-/**
- * Whether a transaction's branch is certain to fail, because it begins by granting one lease twice. A write under a lock
- * uses such a branch to fail when the lock is lost.
- */
-function mustFail([first, second]: readonly TxnOperation[]): boolean {
-  return first?.type === "grant" && second?.type === "grant" && first.lease === second.lease;
 }
 
 function grows(operation: TxnOperation, wallMs: number): boolean {

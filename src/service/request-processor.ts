@@ -33,6 +33,7 @@ import { type Caller, ownSource, type Proposer, type Read, type Source } from ".
 import { type KeyCommand, keyProblemOf, type Problem, sizeProblemOf } from "./command-limits.ts";
 import type { Forwarding } from "./forwarding.ts";
 import { LargeWrites } from "./large-writes.ts";
+import { LeaseAdmission, type LeaseAdmissionOptions } from "./lease-admission.ts";
 import { deletedRangesOf, needsSpace } from "./needs-space.ts";
 import { ReadQueue } from "./read-queue.ts";
 import { RenewalBatch } from "./renewal-batch.ts";
@@ -68,6 +69,7 @@ export interface RequestProcessorOptions {
   readonly level: Pick<FeatureLevelRaiser, "refusalOf">;
   readonly freshness: Pick<Freshness, "ageMs">;
   readonly revisionsInUse: Pick<RevisionsInUse, "note">;
+  readonly memberMemory: LeaseAdmissionOptions["memberMemory"];
   readonly forwarder: Forwarding;
   /** See `Standby.reach`. */
   readonly reachSource: () => Promise<string | undefined>;
@@ -126,6 +128,7 @@ export class RequestProcessor {
   readonly #ready: ReadQueue;
   readonly #forecast: RenewalForecast;
   readonly #large: LargeWrites;
+  readonly #leases: LeaseAdmission;
   /** The applied index at which the overdue reads were tried last. */
   #triedIndex = 0;
   /**
@@ -151,6 +154,7 @@ export class RequestProcessor {
     this.authorizer = authorizer;
     this.#forecast = new RenewalForecast(options.machine);
     this.#large = new LargeWrites(options.clock, options.driver);
+    this.#leases = new LeaseAdmission(options);
     this.#ready = new ReadQueue({ ...options, authorizer });
     this.watches = new Watches({ ...options, authorizer, afterBarrier: (run) => this.afterBarrier(run) });
   }
@@ -201,6 +205,7 @@ export class RequestProcessor {
       this.authorizer.refusalOf(caller, command) ??
       this.#roleProblemOf(command, login) ??
       this.#problemOf(command, bytes.length) ??
+      this.#leases.problemOf(command) ??
       this.#spaceProblemOf(command, bytes.length);
     if (problem !== undefined) return caller.refused(problem.status, problem.text);
     if (command.type === "renew") return this.#renew(caller, command);
@@ -210,6 +215,7 @@ export class RequestProcessor {
     const index = this.#start(caller, ownedBytes(bytes, chunk), session, deadlineMs, login);
     if (index === undefined) return;
     this.#forecast.commandProposed(index, command);
+    this.#leases.proposed(index, command);
     if (command.type === "role" && command.record.role === "primary") this.#promotionIndex = index;
   }
 
@@ -546,6 +552,7 @@ export class RequestProcessor {
     this.#renewals?.refused("ErrWrongLeader", "This node does not lead any more");
     this.#renewals = undefined;
     this.#forecast.lostLeadership();
+    this.#leases.lostLeadership();
     this.#promotionIndex = 0;
     for (const chain of this.#waiters.takeAll())
       for (let waiter: Waiter<Proposer> | undefined = chain; waiter !== undefined; waiter = waiter.next)

@@ -1,4 +1,4 @@
-import { type Execution, type OnChange, type Steps, writtenAtOnceMax } from "../execution.ts";
+import { type Execution, isLargeWrite, type OnChange, type Steps } from "../execution.ts";
 import type { Overdue } from "../expiry/overdue.ts";
 import type { Result } from "../result.ts";
 
@@ -14,7 +14,7 @@ export class AfterOverdue implements Execution {
     this.#overdue = overdue;
     this.#execute = execute;
     this.finishSteps = overdue.count;
-    this.isLarge = overdue.count > writtenAtOnceMax;
+    this.isLarge = isLargeWrite(overdue.count, overdue.bytes);
   }
 
   step(): boolean {

@@ -2,7 +2,7 @@
 
 import type { ByteReader, ByteWriter } from "../../lib/codec.ts";
 import { CommandHead } from "../command-head.ts";
-import { type Execution, type OnChange, type Steps, stepBytes, writtenAtOnceMax } from "../execution.ts";
+import { type Execution, isLargeWrite, type OnChange, type Steps, stepBytes } from "../execution.ts";
 import { Overdue } from "../expiry/overdue.ts";
 import { effortLevel, historyLevel, wideLevel } from "../feature-level.ts";
 import { endless } from "../key-record.ts";
@@ -95,8 +95,9 @@ export class TransactionExecution implements Execution {
 
   get isLarge(): boolean {
     const { clearances } = this.#steps.buffer;
-    const overdue = this.#circumstances.overdue?.count ?? 0;
-    return clearances.reduce((sum, { count }) => sum + count, overdue) > writtenAtOnceMax;
+    const { count = 0, bytes = 0 } = this.#circumstances.overdue ?? {};
+    const keys = clearances.reduce((sum, clearance) => sum + clearance.count, count);
+    return isLargeWrite(keys, bytes + this.#steps.clearedBytes);
   }
 
   *finish(changed: OnChange): Steps<Result> {

@@ -2,7 +2,7 @@ import { type Bytes, copyBytes, emptyBytes } from "../../lib/bytes.ts";
 import type { ExpireCommand } from "../commands/expire.ts";
 import { type Execution, type OnChange, type Steps, stepBytes } from "../execution.ts";
 import { expiryPrefix, userKey } from "../keys.ts";
-import { keyAsMapKey } from "../lease/lease-table.ts";
+import { keyAsMapKey, keysNamed } from "../lease/lease-table.ts";
 import type { Result } from "../result.ts";
 import { type State, wallMsAt } from "../state.ts";
 import { expireBytesMax } from "../state-limits.ts";
@@ -33,8 +33,8 @@ export class ExpireExecution implements Execution {
   /** The rows of the expiry index that this command has processed. `finish` deletes them. */
   readonly #rows: Bytes[] = [];
   #nextRow: Bytes;
-  /** The expired keys found so far, by `nameOf(key)`. The expiry index may list a key twice; the map removes duplicates. */
-  readonly #expired = new Map<string, Bytes>();
+  /** The expired keys found so far, as `keyAsMapKey` gives them. The expiry index may list a key twice. */
+  readonly #expired = new Set<string>();
   /**
    * Keys that the scan found in the expiry index but that have not expired yet. This happens because the index rounds times
    * down. `finish` adds these keys to the index again, with their exact times.
@@ -84,10 +84,10 @@ export class ExpireExecution implements Execution {
     for (const row of this.#rows) expiries.remove(row, state.revision);
     expiries.walkFrom = this.#nextRow;
     for (const { key, expires } of this.#early) expiries.add(key, expires, 0, state.revision);
-    const keys = [...this.#expired.values()];
-    for (const key of keys) state.leases.detach(key, state.revision);
-    yield* this.#endLeases(keys);
-    yield* deleteExpired(state, keys, changed);
+    const names = [...this.#expired];
+    for (const key of keysNamed(names)) state.leases.detach(key, state.revision);
+    yield* this.#endLeases(names);
+    yield* deleteExpired(state, names, changed);
     const hasMore = expiries.firstMs <= this.#upToMs || this.#isLeaseDue(state.clockMs);
     return { status: "OK", revision: state.revision, payload: Uint8Array.of(Number(hasMore)) };
   }
@@ -103,7 +103,7 @@ export class ExpireExecution implements Execution {
     this.#rows.push(row);
     this.readBytes += key.length + valueBytes;
     if (expires === undefined) return;
-    if (expires <= this.#upToMs) this.#expired.set(keyAsMapKey(key), key);
+    if (expires <= this.#upToMs) this.#expired.add(keyAsMapKey(key));
     else if (rowCovers(row, value, expires)) this.#early.push({ key, expires });
   };
 
@@ -113,15 +113,15 @@ export class ExpireExecution implements Execution {
     return true;
   }
 
-  /** Removes expired leases, earliest first, up to the command's work limit. Appends all their keys to `keys`. */
-  *#endLeases(keys: Bytes[]): Steps<void> {
+  /** Removes expired leases, earliest first, up to the command's work limit. Appends all their keys to `names`. */
+  *#endLeases(names: string[]): Steps<void> {
     const { leases, clockMs } = this.#state;
     let [count, bytes] = [this.#rows.length, 0];
     while (count < this.#count && bytes < expireBytesMax && this.#isLeaseDue(clockMs)) {
       const { id, keyCount, keyBytes } = leases.first!;
       count += Math.max(1, keyCount);
       bytes += keyBytes;
-      yield* endLease(this.#state, id, keys);
+      yield* endLease(this.#state, id, names);
     }
     this.finishSteps = count + bytes / stepBytes;
   }

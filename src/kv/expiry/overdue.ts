@@ -3,7 +3,7 @@ import type { OnChange, Steps } from "../execution.ts";
 import { overdueLevel } from "../feature-level.ts";
 import { endless } from "../key-record.ts";
 import { userKey } from "../keys.ts";
-import { keyAsMapKey } from "../lease/lease-table.ts";
+import { keyAsMapKey, keysNamed } from "../lease/lease-table.ts";
 import type { State } from "../state.ts";
 import { expireBytesMax, expireCountMax } from "../state-limits.ts";
 
@@ -15,7 +15,7 @@ export class Overdue {
   readonly #state: State;
   readonly #leaseMs: number;
   readonly #wallMs: number;
-  readonly #keys = new Map<string, Bytes>();
+  readonly #keys = new Set<string>();
   readonly #leases = new Set<string>();
   #count = 0;
   #bytes = 0;
@@ -54,7 +54,7 @@ export class Overdue {
     const { expires = Number.POSITIVE_INFINITY, valueBytes = 0 } = store.getHead(userKey(key)) ?? {};
     if (expires > this.#wallMs) return false;
     const name = keyAsMapKey(key);
-    if (!this.#keys.has(name) && this.#spend(1, key.length + valueBytes)) this.#keys.set(name, key.slice());
+    if (!this.#keys.has(name) && this.#spend(1, key.length + valueBytes)) this.#keys.add(name);
     return true;
   }
 
@@ -68,13 +68,18 @@ export class Overdue {
     return this.#count;
   }
 
+  /** The size of what `count` counts. */
+  get bytes(): number {
+    return this.#bytes;
+  }
+
   /** Ends the remembered keys and leases, in a revision of their own. */
   *end(changed: OnChange): Steps<void> {
     const state = this.#state;
-    const keys = [...this.#keys.values()];
-    for (const key of keys) state.leases.detach(key, state.revision);
-    for (const id of this.#leases) yield* endLease(state, id, keys);
-    yield* deleteExpired(state, keys, changed);
+    const names = [...this.#keys];
+    for (const key of keysNamed(names)) state.leases.detach(key, state.revision);
+    for (const id of this.#leases) yield* endLease(state, id, names);
+    yield* deleteExpired(state, names, changed);
   }
 
   #spend(count: number, bytes: number): boolean {
@@ -85,27 +90,29 @@ export class Overdue {
   }
 }
 
-/** Removes a lease, and appends its keys to `keys`. The caller deletes them. */
-export function* endLease({ leases, revision }: State, id: string, keys: Bytes[]): Steps<void> {
-  for (const key of leases.keysOf(id)) {
+/** Removes a lease, and appends its keys to `names`, as `keyAsMapKey` gives them. The caller deletes them. */
+export function* endLease({ leases, revision }: State, id: string, names: string[]): Steps<void> {
+  const attached = leases.namesOf(id);
+  for (const key of keysNamed(attached)) {
     leases.detach(key, revision);
-    keys.push(key);
     yield;
   }
+  for (const name of attached) names.push(name);
   leases.remove(id, revision);
 }
 
 /** Deletes keys in one new revision, with the event `expired`. They must have left their leases. */
-export function* deleteExpired(state: State, keys: readonly Bytes[], changed: OnChange): Steps<void> {
-  if (keys.length > 0) state.revision++;
-  for (const key of keys) {
+export function* deleteExpired(state: State, names: readonly string[], changed: OnChange): Steps<void> {
+  if (names.length > 0) state.revision++;
+  let left = names.length;
+  for (const key of keysNamed(names)) {
     const stored = userKey(key);
     state.store.delete(stored, state.revision);
     changed(stored, undefined, endless);
     yield;
   }
-  for (let at = 0; at < keys.length; at++) {
-    state.events.add(state.revision, "expired", keys[at]!, 0, at === keys.length - 1);
+  for (const key of keysNamed(names)) {
+    state.events.add(state.revision, "expired", key, 0, --left === 0);
     yield;
   }
 }

@@ -74,7 +74,7 @@ export function writeLeasePage(
  */
 function writeKeysOfLease(
   output: ByteWriter,
-  keys: readonly Bytes[],
+  keys: Iterable<Bytes>,
   read: RangeRead,
   { bytesMax }: SliceLimits,
 ): void {

@@ -1,7 +1,7 @@
 import { assert } from "../../lib/assert.ts";
 import { type Bytes, emptyBytes } from "../../lib/bytes.ts";
 import { DecodeError } from "../../lib/codec.ts";
-import { writtenAtOnceMax } from "../execution.ts";
+import { isLargeWrite } from "../execution.ts";
 import { attachedPrefix, leasePrefix } from "../keys.ts";
 import { attachedOverheadBytes } from "../state-limits.ts";
 import type { StateStore, StoreIterator } from "../state-store.ts";
@@ -115,15 +115,19 @@ export class LeaseTable {
     return this.#filter.mayHave(key) ? this.#byKey.get(keyAsMapKey(key))?.id : undefined;
   }
 
-  /** Returns the keys attached to a lease, sorted. */
-  keysOf(id: string): Bytes[] {
-    return [...(this.#byId.get(id)?.keys ?? [])].sort().map(keyOf);
+  /** Returns the keys attached to a lease as `keyAsMapKey` gives them, sorted. Copies no key. */
+  namesOf(id: string): string[] {
+    return [...(this.#byId.get(id)?.keys ?? [])].sort();
+  }
+
+  /** Yields the keys that are attached to a lease now, sorted. */
+  keysOf(id: string): Generator<Bytes> {
+    return keysNamed(this.namesOf(id));
   }
 
   /** Yields the keys of one lease, or of all. The table may change meanwhile. */
   *unsortedKeysOf(id: string | undefined): Generator<Bytes> {
-    for (const name of id === undefined ? this.#byKey.keys() : (this.#byId.get(id)?.keys ?? []))
-      yield keyOf(name);
+    yield* keysNamed(id === undefined ? this.#byKey.keys() : (this.#byId.get(id)?.keys ?? []));
   }
 
   /**
@@ -236,9 +240,9 @@ export class LeaseTable {
     this.#pinned.delete(name);
     this.#filter.count(key, -1);
     lease.keys!.delete(name);
-    if (lease.keyCount === writtenAtOnceMax) this.#large.delete(lease);
     countOutside(lease, key, -1);
     lease.keyBytes -= attachedBytesOf(key);
+    if (this.#large.size > 0 && !isLargeWrite(lease.keyCount, lease.keyBytes)) this.#large.delete(lease);
     this.#attachedBytes -= attachedBytesOf(key);
     this.#store.delete(attachedRowKey(lease.id, key), revision);
   }
@@ -257,9 +261,9 @@ export class LeaseTable {
     this.#filter.count(key, 1);
     lease.keys ??= new Set();
     lease.keys.add(name);
-    if (lease.keyCount > writtenAtOnceMax) this.#large.add(lease);
     countOutside(lease, key, 1);
     lease.keyBytes += attachedBytesOf(key);
+    if (isLargeWrite(lease.keyCount, lease.keyBytes)) this.#large.add(lease);
     this.#attachedBytes += attachedBytesOf(key);
   }
 }
@@ -282,6 +286,11 @@ export function attachedBytesOf(key: Bytes): number {
 /** Converts a key to a Latin-1 string, for use in a Map or Set. The strings sort in the same order as the keys. */
 export function keyAsMapKey(key: Bytes): string {
   return Buffer.prototype.latin1Slice.call(key as Buffer, 0, key.length);
+}
+
+/** Reverses `keyAsMapKey`, one key at a time. */
+export function* keysNamed(names: Iterable<string>): Generator<Bytes> {
+  for (const name of names) yield keyOf(name);
 }
 
 function keyOf(name: string): Bytes {

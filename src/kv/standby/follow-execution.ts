@@ -1,7 +1,7 @@
 import { type Bytes, concatBytes, fromUtf8, toUtf8 } from "../../lib/bytes.ts";
 import { abridged } from "../../lib/text.ts";
 import { type FollowCommand, type FollowFields, followOutcome } from "../commands/follow.ts";
-import { type Execution, type OnChange, type Steps, writtenAtOnceMax } from "../execution.ts";
+import { type Execution, isLargeWrite, type OnChange, type Steps } from "../execution.ts";
 import type { StateChange } from "../history/state-change.ts";
 import type { KeyRecord } from "../key-record.ts";
 import { partKey, userKey } from "../keys.ts";
@@ -24,6 +24,7 @@ export class FollowExecution implements Execution {
   readonly #parts: number;
   readonly #check: Steps<string | undefined>;
   #difference: string | undefined;
+  #deletedBytes = 0;
 
   constructor(state: State, { follow: command, timeMs }: FollowCommand) {
     const { role, progress } = state;
@@ -44,7 +45,7 @@ export class FollowExecution implements Execution {
   }
 
   get isLarge(): boolean {
-    return this.#difference === undefined && this.finishSteps > writtenAtOnceMax;
+    return this.#difference === undefined && isLargeWrite(this.finishSteps, this.#deletedBytes);
   }
 
   *finish(changed: OnChange): Steps<Result> {
@@ -115,6 +116,7 @@ export class FollowExecution implements Execution {
         if (lives.get(name)?.modified === revision)
           return `revision ${revision} has the key ${shown(change.key)} twice`;
         if (change.kind === "delete") {
+          this.#deletedBytes += change.key.length;
           if (lives.has(name)) lives.set(name, undefined);
           continue;
         }

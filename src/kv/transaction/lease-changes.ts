@@ -1,5 +1,5 @@
-import { type Bytes, compareBytes } from "../../lib/bytes.ts";
-import { attachedBytesOf, type LeaseTable } from "../lease/lease-table.ts";
+import type { Bytes } from "../../lib/bytes.ts";
+import { attachedBytesOf, keyAsMapKey, keysNamed, type LeaseTable } from "../lease/lease-table.ts";
 import type { Status } from "../result-status.ts";
 import { attachedBytesMax } from "../state-limits.ts";
 
@@ -88,11 +88,11 @@ export class LeaseChanges {
   }
 
   /** Returns every key that was attached to the lease at any point of the transaction, sorted. May contain duplicates. */
-  keysEverOf(id: string): Bytes[] {
+  keysEverOf(id: string): Iterable<Bytes> {
     const { added } = this.#get(id);
-    const keys = this.#table.keysOf(id);
-    for (let each = added; each !== undefined; each = each.earlier) keys.push(each.key);
-    return added === undefined ? keys : keys.sort(compareBytes);
+    const names = this.#table.namesOf(id);
+    for (let each = added; each !== undefined; each = each.earlier) names.push(keyAsMapKey(each.key));
+    return keysNamed(added === undefined ? names : names.sort());
   }
 
   /** The number of changes so far. Pass it to `undoTo` to roll back all later changes. */

@@ -132,6 +132,11 @@ export class TransactionSteps {
     return this.#changedBytes;
   }
 
+  /** Bytes of the keys that clearances delete. */
+  get clearedBytes(): number {
+    return this.#clearedBytes;
+  }
+
   /** Bytes of values that were read from the store so far. */
   get readBytes(): number {
     return this.buffer.readBytes + this.#before.readBytes + this.#pastBytes;

@@ -22,6 +22,9 @@ interface Account {
   rights: Rights | undefined;
 }
 
+/** Each user's rights repeat the permissions of its roles. The cache is emptied when it has this many, about 16 MiB. */
+const cachedPermissionsMax = 1_000_000;
+
 const emptyMeta: UsersMeta = { kind: "meta", isEnabled: false, revision: 0, lastPrincipal: 0, resets: [] };
 
 /** The user table without the methods that change it. */
@@ -40,6 +43,7 @@ export class UserTable {
   readonly #store: StateStore;
   readonly #leases: LeaseTable;
   #bytes = 0;
+  #cachedPermissions = 0;
 
   constructor(store: StateStore, leases: LeaseTable) {
     this.#store = store;
@@ -129,10 +133,13 @@ export class UserTable {
 
   #grantedTo({ roles }: StoredUser): Rights {
     if (roles.includes(adminRole)) return adminRights;
-    return new GrantedRights(
-      roles.flatMap((name) => this.#roles.get(name)?.permissions ?? []),
-      this.#leases,
-    );
+    const permissions = roles.flatMap((name) => this.#roles.get(name)?.permissions ?? []);
+    this.#cachedPermissions += permissions.length;
+    if (this.#cachedPermissions > cachedPermissionsMax) {
+      for (const account of this.#accounts.values()) account.rights = undefined;
+      this.#cachedPermissions = permissions.length;
+    }
+    return new GrantedRights(permissions, this.#leases);
   }
 }
 

@@ -1,6 +1,6 @@
 import type { ErrorCode, Explanation } from "../../lib/error.ts";
 import type { InstallOrder, InstallReport } from "../install/install-messages.ts";
-import type { Applied, Manifest, TableFile } from "../manifest.ts";
+import type { Applied, Manifest, RunState, TableFile } from "../manifest.ts";
 import type { MemtableParts } from "../memtable/memtable.ts";
 import type { Retention } from "../retention.ts";
 import type { TableLayout } from "../run/table-layout.ts";
@@ -30,13 +30,13 @@ export type CompactorOrder =
     }
   /**
    * Write a sealed (immutable) memtable to disk as a new run. `sequence` and `applied` are the store's last sequence
-   * number and last applied log entry at the time of sealing.
+   * number and last applied log entry at the time of sealing. Without `applied` the memtable is a spill (`Store.spill`).
    */
   | {
       readonly kind: "flush";
       readonly parts: MemtableParts;
       readonly sequence: number;
-      readonly applied: Applied;
+      readonly applied: Applied | undefined;
       /**
        * The oldest sequence number at which the store can still be read. The worker may drop versions that were
        * overwritten at or before that number.
@@ -105,6 +105,8 @@ export type CompactorReport =
       /** Size of the data that the unfinished merges still have to read, in bytes. */
       readonly mergeDebtBytes: number;
     }
+  /** The oldest immutable memtable was a spill, and is this run now. MANIFEST will list it with the next flush. */
+  | { readonly kind: "spilled"; readonly run: RunState }
   | { readonly kind: "compacted" }
   /** Work has run out of space, and will be tried again. No MANIFEST will list the built files `unneeded`. */
   | {

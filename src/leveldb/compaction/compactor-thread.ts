@@ -27,12 +27,12 @@ import type { RationedWork, SpaceAllowance } from "./space-ration.ts";
 
 /**
  * A sealed (immutable) memtable that waits for its flush. `sequence` and `applied` are the store's last sequence number and
- * last applied log entry at the time of sealing.
+ * last applied log entry at the time of sealing. A spill has no `applied`.
  */
 export interface Sealed {
   readonly memtable: Memtable;
   readonly sequence: number;
-  readonly applied: Applied;
+  readonly applied: Applied | undefined;
   /** The oldest sequence number at which the store could still be read when the memtable was sealed. */
   readonly historyFloor: number;
 }
@@ -310,6 +310,11 @@ export class CompactorThread {
         return this.#installed(report);
       case "built":
         return this.#built(report.file);
+      case "spilled":
+        if (this.#failure !== undefined) return;
+        this.runs.addSpill(report.run);
+        this.waitsForSpace.delete("flush");
+        return this.#dropOldestSealed();
       case "compacted":
         this.#compacted.shift();
         this.waitsForSpace.delete("merge");
@@ -354,7 +359,7 @@ export class CompactorThread {
     this.#spaceRatio = spaceRatio;
     this.#mergeDebtBytes = mergeDebtBytes;
     const isNew = install !== undefined;
-    const follow = () => (isNew ? this.runs.replace(manifest) : this.runs.follow(manifest));
+    const follow = () => (isNew ? this.runs.replace(manifest) : this.runs.follow(manifest, isFlush));
     if (!this.#reading(follow)) return;
     this.waitsForSpace.delete(isFlush ? "flush" : "merge");
     if (isNew) {
@@ -362,10 +367,14 @@ export class CompactorThread {
       this.#dropSealed();
       this.#install!.installed();
     } else if (isFlush) {
-      this.#sealed.at(-1)!.memtable.done();
-      this.#sealed = this.#sealed.slice(0, -1);
+      this.#dropOldestSealed();
       this.#options.flushed?.();
     }
+  }
+
+  #dropOldestSealed(): void {
+    this.#sealed.at(-1)!.memtable.done();
+    this.#sealed = this.#sealed.slice(0, -1);
   }
 
   #dropSealed(): void {

@@ -64,7 +64,7 @@ const mergedBytesPerFlushedByte = 3;
 interface Flush {
   readonly parts: MemtableParts;
   readonly sequence: number;
-  readonly applied: Manifest["applied"];
+  readonly applied: Manifest["applied"] | undefined;
   readonly historyFloor: number;
 }
 
@@ -96,6 +96,8 @@ export class Compactor implements WorkerService {
   readonly #flushes: Flush[] = [];
   /** The complete files of the present flush and merge step, which MANIFEST does not list yet. */
   readonly #unlisted = new Set<number>();
+  /** The runs of spills, newest first. They are newer than those of MANIFEST, and no merge takes them. */
+  #spills: { readonly run: RunState; readonly outputs: readonly BuiltFile[] }[] = [];
   /** How long the present flush and the present merge step have run. */
   readonly #spentMs: Record<RationedWork, number> = { flush: 0, merge: 0 };
   #flush: { readonly flush: Flush; readonly build: RunBuild } | undefined;
@@ -270,14 +272,24 @@ export class Compactor implements WorkerService {
     const { flush, build } = this.#flush;
     if (!build.work()) return;
     this.#flush = undefined;
-    const { runs } = this.#known;
     const files = build.outputs.map(({ file }) => file);
     const run = { id: this.#nextNumber++, parts: files.map((file) => ({ file, from: undefined })) };
+    const unlisted = [{ run, outputs: build.outputs }, ...this.#spills].filter(
+      ({ outputs }) => outputs.length > 0,
+    );
     this.#work.flushes++;
     this.#work.flushedBytes += totalFileBytes(files);
     const { sequence, applied, historyFloor } = flush;
-    const changed = { ...this.#known, sequence, applied, historyFloor };
-    this.#install({ ...changed, runs: files.length === 0 ? runs : [run, ...runs] }, build, true);
+    if (applied === undefined) {
+      for (const { number } of files) this.#unlisted.delete(number);
+      this.#spills = unlisted;
+      this.#flushes.shift();
+      return this.#send({ kind: "spilled", run });
+    }
+    const runs = [...unlisted.map((each) => each.run), ...this.#known.runs];
+    const outputs = unlisted.flatMap((each) => each.outputs);
+    this.#install({ ...this.#known, sequence, applied, historyFloor, runs }, { outputs }, true);
+    this.#spills = [];
     this.#flushes.shift();
     const { ratio, isThrottling } = this.#space;
     const hasGarbage =
@@ -295,7 +307,7 @@ export class Compactor implements WorkerService {
       newestFirst: [source],
       // A tombstone is needed only to hide older values in other runs. So if the disk has no runs, this flush may drop
       // tombstones (`isBottom`). No other run can appear during the flush.
-      rules: this.#rules(this.#known.runs.length === 0, flush.historyFloor),
+      rules: this.#rules(this.#known.runs.length + this.#spills.length === 0, flush.historyFloor),
       tableBytesMax: this.#tableBytesMax,
       keysMax: Infinity,
       filesMax: Infinity,
@@ -310,7 +322,8 @@ export class Compactor implements WorkerService {
       this.#unlisted.add(file.number);
       this.#send({ kind: "built", file });
     };
-    return { folder: this.#folder, nextNumber: () => this.#nextNumber++, dropped, layout, built };
+    const [folder, fileBytesMax] = [this.#folder, this.#ration.allowance?.fileBytes];
+    return { folder, nextNumber: () => this.#nextNumber++, dropped, layout, fileBytesMax, built };
   }
 
   #rules(isBottom: boolean, historyFloor: number): MergeRules {
@@ -599,6 +612,7 @@ export class Compactor implements WorkerService {
     const changed = { sequence, applied, historyFloor, logStart: applied, runs, merges: [] };
     this.#install({ ...this.#known, ...changed }, incoming, false, incoming.install);
     this.#flushes.length = 0;
+    this.#spills = [];
     this.#unlisted.clear();
   }
 

@@ -81,8 +81,7 @@ export class RunBuild {
     this.#keys++;
     this.#withSourceNames(() => this.#merge.step(this.#writer));
     // A file may end only between two keys, because all versions of a key must be in the same file.
-    if (this.#merge.isBetweenKeys && this.#writer.fileBytes >= this.#options.tableBytesMax)
-      this.#writer.endFile();
+    if (this.#merge.isBetweenKeys && this.#writer.isFull(this.#options.tableBytesMax)) this.#writer.endFile();
   }
 
   #end(): boolean {

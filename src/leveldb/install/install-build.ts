@@ -136,7 +136,7 @@ export class InstallBuild {
 
   #endFullFile(): void {
     const fileBytes = Math.max(this.#options.tableBytesMax, this.#filesBytes / filePartOfAll);
-    if (this.#writer.fileBytes >= fileBytes) this.#writer.endFile();
+    if (this.#writer.isFull(fileBytes)) this.#writer.endFile();
   }
 
   #endChunk({ bytes, keyStart, keyEnd, sequence, isTombstone }: RowChunk): void {

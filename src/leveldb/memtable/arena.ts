@@ -15,11 +15,16 @@ export const chunksMax = 1 << (32 - offsetBits);
 /** Recycles the memory chunks of released memtables, which avoids the page faults of freshly allocated memory. */
 export class ChunkPool {
   readonly #free: SharedArrayBuffer[] = [];
-  readonly #chunksMax: number;
+  #chunksMax: number;
 
   /** The pool keeps at most `bytesMax` bytes of free chunks for reuse. */
   constructor(bytesMax: number) {
     this.#chunksMax = Math.floor(bytesMax / chunkBytes);
+  }
+
+  resize(bytesMax: number): void {
+    this.#chunksMax = Math.floor(bytesMax / chunkBytes);
+    this.shrinkTo(bytesMax);
   }
 
   shrinkTo(bytes: number): void {

@@ -57,11 +57,16 @@ export class LeafSlab {
  */
 export class LeafPool {
   readonly #free: LeafSlab[] = [];
-  readonly #slabsMax: number;
+  #slabsMax: number;
 
   /** The pool keeps at most `bytesMax` bytes of free slabs for reuse. */
   constructor(bytesMax: number) {
     this.#slabsMax = Math.floor(bytesMax / slabBytes);
+  }
+
+  resize(bytesMax: number): void {
+    this.#slabsMax = Math.floor(bytesMax / slabBytes);
+    this.shrinkTo(bytesMax);
   }
 
   shrinkTo(bytes: number): void {

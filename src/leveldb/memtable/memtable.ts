@@ -55,6 +55,11 @@ export class MemtablePool {
     this.leaves = new LeafPool(bytesMax * leavesPart);
   }
 
+  resize(bytesMax: number): void {
+    this.chunks.resize(bytesMax);
+    this.leaves.resize(bytesMax * leavesPart);
+  }
+
   /** Releases most of the pool's memory to the garbage collector. Keeps enough for one small memtable. */
   shrink(): void {
     this.chunks.shrinkTo(restingBytes);

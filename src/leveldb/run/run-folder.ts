@@ -11,6 +11,7 @@ import {
   emptyManifest,
   filesOf,
   type Manifest,
+  type RunState,
   readManifest,
   type TableFile,
   writeManifest,
@@ -73,6 +74,8 @@ export class RunFolder {
   readonly #open = new Map<number, Table>();
   #manifest: Manifest = emptyManifest;
   #runs: readonly Run[] = [];
+  /** How many of the newest runs are spills, which MANIFEST does not name yet. */
+  #spillCount = 0;
 
   /**
    * Opens all files of a store, and removes files that a crash has left over. If `open` throws CORRUPTION or FORMAT, no file
@@ -122,6 +125,15 @@ export class RunFolder {
     return this.#runs;
   }
 
+  /** The runs that MANIFEST names, newest first. */
+  get durableRuns(): readonly Run[] {
+    return this.#runs.slice(this.#spillCount);
+  }
+
+  get spillCount(): number {
+    return this.#spillCount;
+  }
+
   /** The size of the complete files that MANIFEST does not name yet. */
   get preparedBytes(): number {
     let bytes = -this.fileBytes;
@@ -144,17 +156,28 @@ export class RunFolder {
     this.#openTable(file);
   }
 
+  /** Lets reads see the run of a spill. Requires that `prepare` has opened its files. */
+  addSpill(state: RunState): void {
+    if (state.parts.length === 0) return;
+    this.#runs = [this.#runOf(state), ...this.#runs];
+    this.#spillCount++;
+  }
+
   /**
    * Opens the files that a new MANIFEST names, and releases the files that it no longer names. A released file stays
-   * open while a reader still uses it.
+   * open while a reader still uses it. `endsSpills` is false after a merge, which leaves the spills as they are.
    */
-  follow(manifest: Manifest): void {
+  follow(manifest: Manifest, endsSpills = true): void {
     const present = new Map(filesOf(manifest).map((file) => [file.number, file]));
     const before = filesOf(this.#manifest);
     for (const file of present.values()) if (!this.#open.has(file.number)) this.#openTable(file);
     this.#manifest = manifest;
     this.fileBytes = filesOf(manifest).reduce((sum, { bytes }) => sum + bytes, 0);
-    this.#runs = manifest.runs.map((state) => new Run(state, (number) => this.#tableOf(number)));
+    if (endsSpills) this.#spillCount = 0;
+    this.#runs = [
+      ...this.#runs.slice(0, this.#spillCount),
+      ...manifest.runs.map((state) => this.#runOf(state)),
+    ];
     // Release only files that the previous MANIFEST listed. Files opened early by `prepare` must stay open, because a
     // later MANIFEST will list them.
     for (const { number } of before) {
@@ -201,6 +224,10 @@ export class RunFolder {
     const table = new Table(this.#tables, this.#folder, file, this.#cache, released);
     table.onDamage = (error) => this.onDamage?.(error) ?? error;
     this.#open.set(file.number, table);
+  }
+
+  #runOf(state: RunState): Run {
+    return new Run(state, (number) => this.#tableOf(number));
   }
 
   #tableOf(number: number): Table {

@@ -30,9 +30,19 @@ export interface RunWriterOptions {
   /** Whether no older run has any of the keys. */
   readonly isBottom?: boolean;
   readonly syncs?: TableSyncs;
+  /** Long keys make a file no larger than this. */
+  readonly fileBytesMax?: number | undefined;
   /** Called for each file when it is complete. */
   readonly built: (file: TableFile) => void;
 }
+
+/**
+ * MANIFEST has two keys of each file, and is copied at each change. So a file with keys above `longKeyBytes` gets the size
+ * of `keysPerFile` of them, up to `longFileBytesMax`. With files of 1 MiB, MANIFEST would take an eighth of the data.
+ */
+const longKeyBytes = 4096;
+const keysPerFile = 256;
+const longFileBytesMax = 8 * 1024 * 1024;
 
 /**
  * Writes rows into the files of a run. Rows must be added in sorted order. When a file is complete, its content is synced to
@@ -44,6 +54,8 @@ export class RunWriter implements RunRowSink {
   readonly #options: RunWriterOptions;
   #writer: TableWriter | undefined;
   #path = "";
+  /** The size that the longest key of the present file asks for. */
+  #leastBytes = 0;
 
   constructor(env: Pick<WorkerEnv, "disk" | "tables">, options: RunWriterOptions) {
     this.#env = env;
@@ -55,9 +67,18 @@ export class RunWriter implements RunRowSink {
     return this.#writer?.bytes ?? 0;
   }
 
+  /** Whether the file that is being written should end, if files usually have `usualBytes`. */
+  isFull(usualBytes: number): boolean {
+    const { fileBytes } = this;
+    if (fileBytes < usualBytes) return false;
+    return fileBytes >= Math.min(this.#leastBytes, longFileBytesMax, this.#options.fileBytesMax ?? Infinity);
+  }
+
   /** Adds a row, and begins a file if none is open. See `TableWriter.add`. */
   add(bytes: Bytes, keyStart: number, keyEnd: number, recordEnd: number, sequence: number): void {
     this.#writer ??= this.#beginFile();
+    if (keyEnd - keyStart > longKeyBytes)
+      this.#leastBytes = Math.max(this.#leastBytes, keysPerFile * (keyEnd - keyStart));
     this.#writer.add(bytes, keyStart, keyEnd, recordEnd, sequence);
   }
 
@@ -83,6 +104,7 @@ export class RunWriter implements RunRowSink {
 
   #beginFile(): TableWriter {
     const number = this.#options.nextNumber();
+    this.#leastBytes = 0;
     this.#path = runPath(this.#options.folder, number);
     const { dropped, layout, isBottom, syncs } = this.#options;
     return new TableWriter(number, this.#env.tables.begin(this.#path, syncs), dropped, layout, isBottom);

@@ -3,6 +3,7 @@
  * 0.9.0 knows it: that release empties the directory at each start, and its restore refuses any name that it does not know.
  */
 import type { Disk, DiskFile } from "../../env/disk/disk.ts";
+import { KvraftError } from "../../lib/error.ts";
 
 export const scratchName = "standby-seed";
 
@@ -14,6 +15,7 @@ export const keptScratchPaths = {
   startReserve: `${scratchName}/reserve-start`,
   runningReserve: `${scratchName}/reserve-running`,
   upgradeWait: `${scratchName}/upgrade-wait`,
+  workNote: `${scratchName}/work`,
 } as const;
 
 /** Creates an empty file in the scratch directory, in place of an earlier one. */
@@ -30,4 +32,13 @@ export function clearScratch(disk: Disk, dataDir: string, kept: readonly string[
   for (const name of disk.list(directory))
     if (!kept.includes(`${scratchName}/${name}`)) disk.remove(`${directory}/${name}`);
   if (disk.exists(directory)) disk.removeFolder?.(directory);
+}
+
+export function ignoringDiskErrors<Result>(run: () => Result): Result | undefined {
+  try {
+    return run();
+  } catch (error) {
+    if (error instanceof KvraftError) return undefined;
+    throw error;
+  }
 }

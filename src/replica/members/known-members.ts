@@ -4,7 +4,7 @@ import type { NodeId } from "../../raft/types.ts";
 import { decodeLogMembers } from "../folder/data-folder.ts";
 import type { PeerAddress } from "../peers/peers.ts";
 import type { MemberAddresses } from "./member-addresses.ts";
-import { type Members, noMembers, wasRemoved } from "./members.ts";
+import { type Members, noMembers, removedMax, wasRemoved } from "./members.ts";
 
 export interface KnownMembersOptions {
   readonly nodeId: NodeId;
@@ -69,6 +69,12 @@ export class KnownMembers {
 
   isRemoved(nodeId: string): boolean {
     return wasRemoved(this.#applied, nodeId);
+  }
+
+  /** Whether the applied list lacks the node, and has dropped its oldest removed nodes. */
+  mayHaveForgotten(nodeId: string): boolean {
+    const { list, removed } = this.#applied;
+    return removed.length === removedMax && !list.some((member) => member.nodeId === nodeId);
   }
 
   /** Returns the `host:port` at which clients reach a member, or "" if the node is not a member. */

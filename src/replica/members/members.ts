@@ -37,9 +37,9 @@ export interface Members extends Configuration {
 
 /**
  * The cluster remembers this many removed nodes, so that it can tell them of their removal when they connect. It forgets the
- * oldest first, and treats a forgotten node as unknown.
+ * oldest first, and recognises a forgotten node by `Hello.memberAt`.
  */
-const removedMax = 64;
+export const removedMax = 64;
 const version = 4;
 
 export const noMembers: Members = membersOf([], []);

@@ -33,6 +33,8 @@ export interface PeerOptions {
    * older copy.
    */
   readonly start?: ProcessStart;
+  /** See `Hello.memberAt`. */
+  readonly memberAt?: () => number | undefined;
   /** The highest feature level that this node supports. The default is 1. */
   readonly level?: FeatureLevel;
   readonly chance: Randomness;
@@ -225,7 +227,13 @@ export class Peer {
       ...(start && { start }),
       ...(level > 1 && { level }),
     };
-    const hello = makeHello({ clusterId, nodeId, role: "peer", purpose, ...fields });
+    const { memberAt } = this.#options;
+    const hello = {
+      ...makeHello({ clusterId, nodeId, role: "peer", purpose, ...fields }),
+      get memberAt() {
+        return memberAt?.();
+      },
+    };
     return new ClientEnd(env, address, hello, {
       keepConnected: { chance },
       outputKeptBytesMax: windowBytesMax,

@@ -17,15 +17,15 @@ const countedBytesMin = 4096;
 
 /** The memory of a server's clients, with an account for each port. Above `bytesMax`, the fullest port gives way. */
 export class Ledger {
+  bytesMax: number;
   readonly #clock: Clock;
-  readonly #bytesMax: number;
   readonly #accounts: Account[] = [];
   #bytes = 0;
   #isCheckDue = false;
 
   constructor(clock: Clock, bytesMax: number) {
     this.#clock = clock;
-    this.#bytesMax = bytesMax;
+    this.bytesMax = bytesMax;
   }
 
   get bytes(): number {
@@ -38,16 +38,16 @@ export class Ledger {
 
   changed(bytes: number): void {
     this.#bytes += bytes;
-    if (this.#bytes <= this.#bytesMax || this.#isCheckDue) return;
+    if (this.#bytes <= this.bytesMax || this.#isCheckDue) return;
     this.#isCheckDue = true;
     // Closing a connection ends its calls, which must not happen in the middle of another port's work.
     this.#clock.soon(() => this.#check());
   }
 
   #check(): void {
-    const problem = `the clients of all ports hold more than ${this.#bytesMax} bytes together`;
+    const problem = `the clients of all ports hold more than ${this.bytesMax} bytes together`;
     for (const account of this.#accounts.toSorted((a, b) => b.bytes - a.bytes))
-      if (this.#bytes > this.#bytesMax) account.cutOff(this.#bytes - this.#bytesMax * keptFraction, problem);
+      if (this.#bytes > this.bytesMax) account.cutOff(this.#bytes - this.bytesMax * keptFraction, problem);
     this.#isCheckDue = false;
   }
 }

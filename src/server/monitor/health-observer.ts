@@ -9,10 +9,12 @@ import {
 import type { BackupStatus, HealthCondition } from "../../api/status.ts";
 import type { ServerConfig } from "../../config/config.ts";
 import type { Clock } from "../../env/clock.ts";
+import { leaseBytesMaxFor, leaseBytesOf } from "../../kv/lease/lease-memory.ts";
 import { roleRefusalOf } from "../../kv/standby/refusal.ts";
 import { inDialect } from "../../lib/error.ts";
 import { lateVoterProblemOf } from "../../replica/members/late-voters.ts";
 import type { ForwardingReport } from "../../service/port-host.ts";
+import type { MemoryWatch } from "../memory-watch.ts";
 import type { Node } from "../node.ts";
 import type { ServerSecurity } from "../security/server-security.ts";
 import type { NodeLifecycle } from "../start/node-lifecycle.ts";
@@ -21,6 +23,7 @@ export interface HealthSources {
   readonly config: ServerConfig;
   readonly lifecycle: Pick<NodeLifecycle, "identity" | "node" | "servingNode" | "problem" | "startCondition">;
   readonly security: ServerSecurity;
+  readonly memory: Pick<MemoryWatch, "observed" | "limitBytes">;
   readonly isStopping: () => boolean;
 }
 
@@ -59,7 +62,7 @@ export class HealthObserver {
   }
 
   #observe(): Observations {
-    const { config, lifecycle, security, isStopping } = this.#sources;
+    const { config, lifecycle, security, memory, isStopping } = this.#sources;
     const { node, servingNode } = lifecycle;
     // After the event loop was blocked, a probe may run before the timer of the detector, and would miss the stall.
     if (!isStopping()) node?.stalls.tick();
@@ -88,6 +91,11 @@ export class HealthObserver {
       sourceAlarms: this.#parts.forwarding?.alarms,
       reserved: servingNode?.services.members.reserved,
       disk: servingNode?.diskStatus,
+      memory: memory.observed,
+      leases: servingNode && {
+        bytes: leaseBytesOf(servingNode.replica.machine.leases),
+        bytesMax: leaseBytesMaxFor(memory.limitBytes),
+      },
       backup: this.#parts.backups?.status,
     };
   }

@@ -85,7 +85,10 @@ export class Monitor {
     const { identity, servingNode: node } = lifecycle;
     const [profile, conditions] = [ownProfile(config, level), this.health.conditions()];
     const backup = this.backups?.status;
-    return JSON.stringify(statusReportOf({ version, profile, identity, conditions, node, backup }));
+    const memoryLimitBytes = this.#options.env.memory?.limitBytes();
+    return JSON.stringify(
+      statusReportOf({ version, profile, identity, conditions, node, backup, memoryLimitBytes }),
+    );
   }
 
   conditions(): readonly HealthCondition[] {

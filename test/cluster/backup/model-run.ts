@@ -142,7 +142,7 @@ async function compare(site, model, revision, isSettled) {
   for (const [id, ttlMs] of model.ttls) {
     const lease = machine.leases.get(id);
     const leased = keys.filter(([, record]) => record.lease === id).map(([key]) => key);
-    deepStrictEqual(machine.leases.keysOf(id).map(fromUtf8), leased);
+    deepStrictEqual([...machine.leases.keysOf(id)].map(fromUtf8), leased);
     const allowed = isSettled ? [wanted.leases.get(id)] : [undefined, ttlMs, 60_000];
     ok(
       allowed.includes(lease?.ttlMs),

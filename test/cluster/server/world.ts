@@ -152,6 +152,7 @@ export class Machine {
   /** The size of the disk, as the server measures it. Writes beyond it do not fail. */
   diskBytes: number | undefined;
   usage: ProcessUsage | undefined;
+  memory: Env["memory"];
   #net: ProcessNet | undefined;
   /** The error with which the last process ended by itself. Undefined while it runs. */
   failure: KvraftError | undefined;
@@ -214,6 +215,7 @@ export class Machine {
       workers: new MemoryWorkers({ disk, tables: workerTables }, (run) => clock.soon(run)),
       passwords: quickPasswords(clock),
       ...(this.usage && { usage: () => this.usage! }),
+      ...(this.memory && { memory: this.memory }),
       ...(this.diskBytes !== undefined && { fileSystems: this.#fileSystems(clock) }),
       random32: () => this.world.prng.u32(),
     };

@@ -1,5 +1,5 @@
 import { afterAll, expect, test } from "bun:test";
-import { cgroupLimit } from "../../../src/env/memory-limit.ts";
+import { cgroupLimitReader } from "../../../src/env/memory-limit.ts";
 import { cleanUp, temporaryFolder } from "../../e2e/processes.ts";
 
 afterAll(cleanUp);
@@ -9,7 +9,7 @@ async function limitWith(groups, root, kind, files) {
   await Bun.write(`${folder}/cgroup`, `${groups}\n`);
   await Bun.write(`${folder}/mountinfo`, `40 36 0:36 ${root} ${folder}/a\\040b rw shared:9 - ${kind}\n`);
   for (const [path, text] of Object.entries(files)) await Bun.write(`${folder}/a b/${path}`, `${text}\n`);
-  return cgroupLimit(folder);
+  return cgroupLimitReader(folder)();
 }
 
 test.each([
@@ -29,5 +29,5 @@ test("cgroup v1 beside v2: a unit in a container", async () => {
 });
 
 test("without /proc there is no limit", () => {
-  expect(cgroupLimit(temporaryFolder())).toBe(Infinity);
+  expect(cgroupLimitReader(temporaryFolder())()).toBe(Infinity);
 });

@@ -80,7 +80,7 @@ function contentOf({ machine }) {
   }));
   const held = Array.from(
     machine.leases.all(),
-    ({ id, ttlMs }) => `${id} ${ttlMs} ${machine.leases.keysOf(id)}`,
+    ({ id, ttlMs }) => `${id} ${ttlMs} ${[...machine.leases.keysOf(id)]}`,
   );
   const { byName, roles, meta } = machine.users;
   return { events, leases: held.sort(), byName, roles, lastPrincipal: meta.lastPrincipal };

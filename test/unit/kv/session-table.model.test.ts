@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import type { Prng } from "../../../src/env/prng.ts";
 import type { SessionStamp } from "../../../src/kv/command-head.ts";
 import { plainResult, type Result } from "../../../src/kv/result.ts";
-import { SessionTable } from "../../../src/kv/session-table.ts";
+import { type SessionRecords, SessionTable } from "../../../src/kv/session-table.ts";
 import { sessionLifeMs, sessionResultsMax } from "../../../src/kv/state-limits.ts";
 import { type Bytes, toHex } from "../../../src/lib/bytes.ts";
 import { eachSeed } from "../leveldb/seed.ts";
@@ -75,10 +75,25 @@ class Replica {
   readonly most: number;
   table: SessionTable;
   readonly stored = new Map<string, Bytes>();
+  reads = 0;
+  readonly #heldBytesMax: number;
+  readonly #records: SessionRecords = {
+    read: (name) => {
+      this.reads++;
+      return this.stored.get(name)!;
+    },
+    write: ({ name, record }) =>
+      record === undefined ? this.stored.delete(name) : this.stored.set(name, record),
+  };
 
-  constructor(most: number) {
+  constructor(most: number, heldBytesMax = Infinity) {
     this.most = most;
-    this.table = new SessionTable(0, most);
+    this.#heldBytesMax = heldBytesMax;
+    this.table = this.#newTable(0);
+  }
+
+  #newTable(floor: number): SessionTable {
+    return new SessionTable(this.#records, floor, this.most, 1000, this.#heldBytesMax);
   }
 
   apply(stamp: SessionStamp, index: number, clockMs: number, result: Result): Result | "ended" | "gap" {
@@ -90,15 +105,13 @@ class Replica {
   }
 
   save(): void {
-    for (const { name, record } of this.table.takeChanges())
-      if (record === undefined) this.stored.delete(name);
-      else this.stored.set(name, record);
+    for (const change of this.table.takeChanges()) this.#records.write(change);
   }
 
   restart(): void {
     this.save();
     const floor = this.table.bornFloorMs;
-    this.table = new SessionTable(floor, this.most);
+    this.table = this.#newTable(floor);
     this.table.load([...this.stored].map(([name, record]) => ({ name, record })));
   }
 
@@ -158,5 +171,29 @@ test("a table that restarts after each command evicts the same sessions as one t
       restarted.restart();
     }
     expect(restarted.state()).toBe(steady.state());
+  });
+});
+
+test("a table that keeps results only in the store answers and saves the same as one that has all in memory", () => {
+  eachSeed(30, (prng) => {
+    const most = prng.int(2, 12);
+    const replicas = [new Replica(most), new Replica(most, prng.int(0, 600))] as const;
+    const [whole, parking] = replicas;
+    const sent: SessionStamp[] = [];
+    let clockMs = 10 * sessionLifeMs;
+    for (let index = 1; index <= 600; index++) {
+      clockMs += prng.chance(1, 60) ? prng.int(0, sessionLifeMs + 10) : prng.int(0, 500);
+      const stamp = drawStamp(prng, sent, clockMs);
+      sent.push(stamp);
+      const payload = new Uint8Array(prng.pick([0, 1, 200, 2000])).fill(index);
+      const result: Result = { status: prng.pick(["OK", "ErrNoKey"]), revision: index, payload };
+      const [wanted, found] = replicas.map((replica) => replica.apply(stamp, index, clockMs, result));
+      expect(found).toEqual(wanted!);
+      if (prng.chance(1, 50)) for (const { table } of replicas) table.dropPayloadsOf(new Set([0]));
+      if (prng.chance(1, 30)) expect(parking.state()).toBe(whole.state());
+      if (prng.chance(1, 40)) parking.restart();
+    }
+    expect(parking.state()).toBe(whole.state());
+    expect([whole.reads, parking.reads > 0]).toEqual([0, true]);
   });
 });

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import type { SessionStamp } from "../../../src/kv/command-head.ts";
 import { plainResult, type Result } from "../../../src/kv/result.ts";
-import { SessionTable } from "../../../src/kv/session-table.ts";
+import { type SessionRecords, SessionTable } from "../../../src/kv/session-table.ts";
 import {
   keptPayloadBytesMax,
   keptPayloadOverheadBytes,
@@ -12,6 +12,8 @@ import {
 import type { Bytes } from "../../../src/lib/bytes.ts";
 import { DecodeError } from "../../../src/lib/codec.ts";
 import { processorMs } from "../processor-time.ts";
+
+const noRecords: SessionRecords = { read: () => expect.unreachable(), write: () => expect.unreachable() };
 
 const t0 = 1_000_000;
 /** The user of all these sessions. */
@@ -35,7 +37,7 @@ const ended = { kind: "refuse", status: "ErrSessionEnded" } as const;
 const outOfOrder = { kind: "refuse", status: "ErrOutOfOrder" } as const;
 
 test("a duplicate gets the original result, also much later", () => {
-  const table = new SessionTable();
+  const table = new SessionTable(noRecords);
   for (let sequence = 1; sequence <= 5; sequence++) apply(table, stamp("s", sequence), 10 + sequence);
   for (let sequence = 1; sequence <= 5; sequence++)
     expect(table.admit(stamp("s", sequence), user, t0 + sessionLifeMs)).toEqual({
@@ -45,7 +47,7 @@ test("a duplicate gets the original result, also much later", () => {
 });
 
 test("only the command after the last one is applied: a gap is refused and changes nothing", () => {
-  const table = new SessionTable();
+  const table = new SessionTable(noRecords);
   expect(table.admit(stamp("s", 2), user, t0)).toEqual(outOfOrder);
   apply(table, stamp("s", 1), 1);
   expect(table.admit(stamp("s", 3), user, t0)).toEqual(outOfOrder);
@@ -54,7 +56,7 @@ test("only the command after the last one is applied: a gap is refused and chang
 });
 
 test("acknowledged results are dropped, and a duplicate of such a command is refused and never applied", () => {
-  const table = new SessionTable();
+  const table = new SessionTable(noRecords);
   for (let sequence = 1; sequence <= 4; sequence++) apply(table, stamp("s", sequence), sequence);
   apply(table, stamp("s", 5, 3), 5);
   expect(table.admit(stamp("s", 3), user, t0)).toEqual(ended);
@@ -62,7 +64,7 @@ test("acknowledged results are dropped, and a duplicate of such a command is ref
 });
 
 test("a late or repeated acknowledgement changes nothing", () => {
-  const table = new SessionTable();
+  const table = new SessionTable(noRecords);
   for (let sequence = 1; sequence <= 4; sequence++) apply(table, stamp("s", sequence), sequence);
   apply(table, stamp("s", 5, 4), 5);
   apply(table, stamp("s", 6, 2), 6);
@@ -70,7 +72,7 @@ test("a late or repeated acknowledgement changes nothing", () => {
 });
 
 test("the number of kept results is limited, and a further command must wait for an acknowledgement", () => {
-  const table = new SessionTable();
+  const table = new SessionTable(noRecords);
   for (let sequence = 1; sequence <= sessionResultsMax; sequence++)
     apply(table, stamp("s", sequence), sequence);
   const next = sessionResultsMax + 1;
@@ -81,7 +83,7 @@ test("the number of kept results is limited, and a further command must wait for
 });
 
 test("a session expires exactly one session life after its last command", () => {
-  const table = new SessionTable();
+  const table = new SessionTable(noRecords);
   apply(table, stamp("s", 1), 1);
   apply(table, stamp("s", 2), 2, t0 + sessionLifeMs);
   expect(table.admit(stamp("s", 3), user, t0 + 2 * sessionLifeMs)).toEqual({ kind: "apply" });
@@ -89,14 +91,14 @@ test("a session expires exactly one session life after its last command", () => 
 });
 
 test("no retry opens an expired session again, not even its first command", () => {
-  const table = new SessionTable();
+  const table = new SessionTable(noRecords);
   apply(table, stamp("s", 1), 1);
   for (const later of [1, 2, sessionLifeMs, 1e12])
     expect(table.admit(stamp("s", 1), user, t0 + sessionLifeMs + later)).toEqual(ended);
 });
 
 test("a session that was born ahead of the log's time lives for a full life after its birth", () => {
-  const table = new SessionTable();
+  const table = new SessionTable(noRecords);
   const born = t0 + 50_000;
   apply(table, stamp("s", 1, 0, born), 1);
   expect(table.admit(stamp("s", 1, 0, born), user, born + sessionLifeMs).kind).toBe("duplicate");
@@ -104,7 +106,7 @@ test("a session that was born ahead of the log's time lives for a full life afte
 });
 
 test("an evicted session is never opened again by its own retry, also after a restart", () => {
-  const table = new SessionTable(0, 2);
+  const table = new SessionTable(noRecords, 0, 2);
   apply(table, stamp("a", 1, 0, t0), 1);
   apply(table, stamp("b", 1, 0, t0 + 1), 2);
   apply(table, stamp("c", 1, 0, t0 + 2), 3);
@@ -118,7 +120,7 @@ test("an evicted session is never opened again by its own retry, also after a re
 });
 
 test("the session without a command for the longest time is evicted, not the oldest one", () => {
-  const table = new SessionTable(0, 2);
+  const table = new SessionTable(noRecords, 0, 2);
   apply(table, stamp("a", 1), 1);
   apply(table, stamp("b", 1, 0, t0 + 1), 2);
   apply(table, stamp("a", 2), 3);
@@ -128,7 +130,7 @@ test("the session without a command for the longest time is evicted, not the old
 });
 
 test("expired sessions are removed before others are evicted, and keep no session from opening", () => {
-  const table = new SessionTable(0, 2);
+  const table = new SessionTable(noRecords, 0, 2);
   const later = t0 + sessionLifeMs + 1;
   apply(table, stamp("a", 1), 1);
   apply(table, stamp("b", 1, 0, later - 10), 2, later - 10);
@@ -138,7 +140,7 @@ test("expired sessions are removed before others are evicted, and keep no sessio
 });
 
 test("two sessions with the same name differ by their birth", () => {
-  const table = new SessionTable();
+  const table = new SessionTable(noRecords);
   apply(table, stamp("s", 1), 1);
   expect(table.admit(stamp("s", 1, 0, t0 + 5), user, t0)).toEqual(ended);
   const later = t0 + sessionLifeMs + 1;
@@ -148,7 +150,7 @@ test("two sessions with the same name differ by their birth", () => {
 });
 
 test("a session answers only the user who has opened it", () => {
-  const table = new SessionTable();
+  const table = new SessionTable(noRecords);
   apply(table, stamp("s", 1), 1);
   for (const one of [table, restored(table)])
     for (const sequence of [1, 2]) {
@@ -176,7 +178,7 @@ function keptIn(table: SessionTable, ...stamps: SessionStamp[]): (number | strin
 test("the payload of the oldest log entry of all sessions is dropped first, also after a restart", () => {
   // The limit allows three of these payloads.
   const room = 3 * (1000 + keptPayloadOverheadBytes);
-  let table = new SessionTable(0, 10, room);
+  let table = new SessionTable(noRecords, 0, 10, room);
   const [a1, a2, a3, b1, b2] = [stamp("a", 1), stamp("a", 2), stamp("a", 3), stamp("b", 1), stamp("b", 2)];
   applyReturning(table, b1, 1, 1000);
   applyReturning(table, a1, 2, 1000);
@@ -184,7 +186,7 @@ test("the payload of the oldest log entry of all sessions is dropped first, also
   // After a restart the table reads "b" first, because of its activity. But of the next two payloads, "a" has the older
   // one.
   const records = table.takeChanges().map(({ name, record }) => ({ name, record: record! }));
-  const again = new SessionTable(0, 10, room);
+  const again = new SessionTable(noRecords, 0, 10, room);
   again.load(records);
   for (table of [table, again]) {
     applyReturning(table, a2, 4, 1000);
@@ -196,7 +198,7 @@ test("the payload of the oldest log entry of all sessions is dropped first, also
 });
 
 test("the payloads that a revocation drops stay gone after a restart, and later ones are kept", () => {
-  const table = new SessionTable(0, 10, 1000 + keptPayloadOverheadBytes);
+  const table = new SessionTable(noRecords, 0, 10, 1000 + keptPayloadOverheadBytes);
   applyReturning(table, stamp("a", 1), 1, 1000);
   table.takeChanges();
   table.dropPayloadsOf(new Set([user]));
@@ -208,7 +210,7 @@ test("the payloads that a revocation drops stay gone after a restart, and later 
 });
 
 test("a payload that was acknowledged, or whose session has ended, takes no memory", () => {
-  const table = new SessionTable(0, 2, 2 * (1000 + keptPayloadOverheadBytes));
+  const table = new SessionTable(noRecords, 0, 2, 2 * (1000 + keptPayloadOverheadBytes));
   applyReturning(table, stamp("a", 1), 1, 1000);
   for (let sequence = 2; sequence <= 20; sequence++)
     applyReturning(table, stamp("a", sequence, sequence - 1), sequence, 1000);
@@ -221,7 +223,7 @@ test("a payload that was acknowledged, or whose session has ended, takes no memo
 });
 
 test("a payload is kept if it is not longer than the limit", () => {
-  const table = new SessionTable();
+  const table = new SessionTable(noRecords);
   applyReturning(table, stamp("a", 1), 1, keptPayloadBytesMax);
   applyReturning(table, stamp("a", 2), 2, keptPayloadBytesMax + 1);
   for (const one of [table, restored(table)])
@@ -229,27 +231,27 @@ test("a payload is kept if it is not longer than the limit", () => {
 });
 
 test("a stored session with missing or additional bytes is refused", () => {
-  const table = new SessionTable();
+  const table = new SessionTable(noRecords);
   apply(table, stamp("s", 1), 1);
   applyReturning(table, stamp("s", 2), 300, 5);
   const record = table.takeChanges()[0]!.record!;
   for (let length = 0; length < record.length; length++)
-    expect(() => new SessionTable().load([{ name: "s", record: record.subarray(0, length) }])).toThrow(
-      DecodeError,
-    );
+    expect(() =>
+      new SessionTable(noRecords).load([{ name: "s", record: record.subarray(0, length) }]),
+    ).toThrow(DecodeError);
   const longer = new Uint8Array([...record, 0]);
-  expect(() => new SessionTable().load([{ name: "s", record: longer }])).toThrow(DecodeError);
+  expect(() => new SessionTable(noRecords).load([{ name: "s", record: longer }])).toThrow(DecodeError);
 });
 
 test("a session that ends before it was stored leaves nothing to store", () => {
-  const table = new SessionTable(0, 2);
+  const table = new SessionTable(noRecords, 0, 2);
   for (let at = 1; at <= 1_000; at++) apply(table, stamp(`s${at}`, 1, 0, t0 + at), at);
   expect(table.takeChanges().map(({ name }) => name)).toEqual(["s999", "s1000"]);
   expect(table.hasChanges).toBe(false);
 });
 
 test("the record of an ended session is deleted before a new session with its name is stored", () => {
-  const table = new SessionTable(0, 1);
+  const table = new SessionTable(noRecords, 0, 1);
   apply(table, stamp("a", 1, 0, t0), 1);
   table.takeChanges();
   const later = t0 + sessionLifeMs + 1;
@@ -264,7 +266,7 @@ test("the record of an ended session is deleted before a new session with its na
 });
 
 test("changes are taken in slices, and a session that changes again in between is taken again", () => {
-  const table = new SessionTable();
+  const table = new SessionTable(noRecords);
   for (let at = 1; at <= 5; at++) apply(table, stamp(`s${at}`, 1, 0, t0 + at), at);
   const namesOf = (count: number) => table.takeChanges(count).map(({ name }) => name);
   expect(namesOf(2)).toEqual(["s1", "s2"]);
@@ -275,7 +277,7 @@ test("changes are taken in slices, and a session that changes again in between i
 });
 
 test("opening a session takes the same time with many sessions, also when all others have just expired", () => {
-  const [few, many] = [new SessionTable(0, 64), new SessionTable()];
+  const [few, many] = [new SessionTable(noRecords, 0, 64), new SessionTable(noRecords)];
   let index = 0;
   const open = (table: SessionTable, clockMs: number) => {
     const one = stamp(`s${++index}`, 1, 0, clockMs + index);
@@ -305,7 +307,7 @@ function restored(table: SessionTable, most?: number): SessionTable {
   const records = table.takeChanges().filter((change): change is { name: string; record: Bytes } => {
     return change.record !== undefined;
   });
-  const twin = new SessionTable(table.bornFloorMs, most);
+  const twin = new SessionTable(noRecords, table.bornFloorMs, most);
   twin.load(records.reverse());
   return twin;
 }

@@ -42,7 +42,7 @@ test("transactions with queries and clears behave like a simple model", () => {
         names.map((name) => model.records.get(name)),
       );
       for (const id of [leaseId(1), leaseId(2)])
-        expect(replica.machine.leases.keysOf(id).map(fromUtf8)).toEqual(
+        expect([...replica.machine.leases.keysOf(id)].map(fromUtf8)).toEqual(
           names.filter((name) => model.records.get(name)?.lease === id),
         );
     };

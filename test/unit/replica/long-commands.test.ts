@@ -2,8 +2,11 @@ import { expect, test } from "bun:test";
 import { encodeCommand, featureLevelCommand } from "../../../src/kv/command.ts";
 import { nobody } from "../../../src/kv/command-head.ts";
 import type { TxnOperation } from "../../../src/kv/transaction/transaction.ts";
+import { decodeRows } from "../../../src/leveldb/install/row-chunk.ts";
+import { filesOf } from "../../../src/leveldb/manifest.ts";
 import { type Bytes, emptyBytes, toUtf8 } from "../../../src/lib/bytes.ts";
 import { ByteWriter } from "../../../src/lib/codec.ts";
+import { repetitions } from "../../faults/repetitions.ts";
 import { Replica } from "../kv/replica.ts";
 import { Bench, ids, put } from "./driver-bench.ts";
 
@@ -177,4 +180,112 @@ test("a large deletion ends under full back-pressure, which only the flush after
     Object.defineProperty(store, "pressure", { value: 1 }),
   );
   expect(machine.revision).toBe(3);
+});
+
+const smallMemtableBytes = 256 << 10;
+
+/** A single node with a small memtable, which begins to delete 3 MB of names when it next runs. */
+function benchThatSpills(): Bench {
+  const bench = new Bench(1, undefined, smallMemtableBytes);
+  bench.lead();
+  bench.run(5);
+  const put = (at: number): TxnOperation => {
+    return {
+      type: "put",
+      key: toUtf8(`${at}`.padEnd(12_500, "k")),
+      value: emptyBytes,
+      returnsPrevious: false,
+    };
+  };
+  for (const command of [
+    featureLevelCommand(5),
+    transaction(...Array.from({ length: 240 }, (_, at) => put(at))),
+  ])
+    bench.driver.propose(command);
+  bench.run(200);
+  bench.clock.costMs = 4;
+  bench.driver.propose(
+    transaction({ type: "clear", range: { start: emptyBytes, end: undefined }, returnsPrevious: false }),
+  );
+  return bench;
+}
+
+function expectDeleted({ machine, store, driver }: Bench): void {
+  expect([machine.revision, [...machine.eventsFrom(3)].length]).toEqual([3, 240]);
+  expect(machine.countKeys(emptyBytes, 1_000).count).toBe(0);
+  expect([store.state.runs.spillCount, store.state.runs.preparedBytes]).toEqual([0, 0]);
+  expect(store.applied.index).toBeGreaterThan(driver.applied.index - 2);
+}
+
+test("a large deletion spills, waits for a slow worker, and shows no part of itself in MANIFEST or in a copy", () => {
+  const bench = benchThatSpills();
+  const { store, machine } = bench;
+  const keysOfCopy = (): number => {
+    const scan = store.scanDurable();
+    const rows = [...decodeRows(scan.read(1 << 24)!)];
+    scan.close();
+    return rows.filter(({ key }) => key.length > 10_000).length;
+  };
+  bench.turnEnded = () => {
+    bench.isWorkerHeld ||= store.state.runs.spillCount >= 3;
+  };
+  bench.run(1_000);
+  const { memtableBytes, sealedBytes, runs } = store.state;
+  expect([machine.isWriting, store.canSeal, runs.manifest.sequence, keysOfCopy()]).toEqual([
+    true,
+    false,
+    2,
+    240,
+  ]);
+  expect(memtableBytes + sealedBytes).toBeLessThan(3 * (smallMemtableBytes + 2 ** 20));
+  expect(runs.preparedBytes).toBeGreaterThan(3 * smallMemtableBytes);
+  bench.turnEnded = () => {};
+  bench.releaseWorker();
+  bench.run(3_000);
+  expectDeleted(bench);
+});
+
+test("a node that is killed at any step of a deletion that spills gets the same hash, and keeps no spill", () => {
+  const whole = benchThatSpills();
+  let steps = 0;
+  whole.turnEnded = () => {
+    if (whole.machine.isWriting || whole.store.state.runs.spillCount > 0) steps++;
+  };
+  whole.run(3_000);
+  expect(steps).toBeGreaterThan(8);
+  // A new leader adds an entry.
+  whole.machine.applyNoop(whole.driver.applied.index + 1);
+  for (let step = 1; step <= steps; step += step < steps - 2 ? Math.ceil(steps / repetitions(4, 100)) : 1) {
+    const bench = benchThatSpills();
+    let left = step;
+    bench.turnEnded = () => {
+      if ((bench.machine.isWriting || bench.store.state.runs.spillCount > 0) && --left === 0) {
+        bench.driver.stop();
+        bench.isWorkerHeld = true;
+      }
+    };
+    bench.run(3_000);
+    const again = new Bench(1, bench.disk.kill(), smallMemtableBytes);
+    again.run(3_000);
+    expectDeleted(again);
+    expect(again.machine.hash, `step ${step}`).toBe(whole.machine.hash);
+    const named = filesOf(again.store.state.runs.manifest).length;
+    expect(again.disk.list("store").filter((name) => name.endsWith(".run"))).toHaveLength(named);
+  }
+});
+
+test("a spill that finds no space keeps the earlier ones, and the deletion ends when there is space", () => {
+  const bench = benchThatSpills();
+  const allow = (bytes: number): void =>
+    bench.store.allowSpace({ bytes, fileBytes: Infinity, isTight: false });
+  bench.turnEnded = () => void (bench.store.state.runs.spillCount === 2 && allow(0));
+  bench.run(1_000);
+  bench.turnEnded = () => {};
+  expect([bench.machine.isWriting, bench.store.waitsForSpace.has("flush")]).toEqual([true, true]);
+  expect(bench.store.state.runs.spillCount).toBeGreaterThan(0);
+  for (let round = 0; round < 20 && bench.store.applied.index < 4; round++) {
+    allow(1 << 30);
+    bench.run(500);
+  }
+  expectDeleted(bench);
 });

@@ -5,7 +5,7 @@ export const canary: Canary = {
   edits: [
     {
       file: "src/server/hello-refusal.ts",
-      from: `  if (replica.members.isRemoved(hello.nodeId))
+      from: `  if (replica.members.isRemoved(hello.nodeId) || isForgotten)
 `,
       to: `  if (hello.nodeId === "")
 `,

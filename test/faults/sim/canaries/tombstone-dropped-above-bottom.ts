@@ -5,7 +5,7 @@ export const canary: Canary = {
   edits: [
     {
       file: "src/leveldb/compaction/compactor.ts",
-      from: "this.#rules(this.#known.runs.length === 0, flush",
+      from: "this.#rules(this.#known.runs.length + this.#spills.length === 0, flush",
       to: "this.#rules(true, flush",
     },
     {

@@ -1,0 +1,50 @@
+/** The rule for the memory of leases, which are the only part of the state that has no small bound. */
+import { attachedBytesMax, leasesMax } from "../state-limits.ts";
+import type { Transaction, TxnOperation } from "../transaction/transaction.ts";
+import { attachedBytesOf, type LeaseTable } from "./lease-table.ts";
+
+/** The manual's minimum. A member with less is treated as if it had this much. */
+const memoryBytesMin = 256 * 1024 * 1024;
+/** Leases and their keys may take this part of a member's memory. */
+const leasesPart = 1 / 4;
+/** The estimated memory of a lease without keys. */
+const bytesPerLease = 256;
+
+export function leaseBytesOf({ size, attachedBytes }: Pick<LeaseTable, "size" | "attachedBytes">): number {
+  return size * bytesPerLease + attachedBytes;
+}
+
+/** Returns how much `leaseBytesOf` a member can hold: Infinity if that is all which the fixed limits allow. */
+export function leaseBytesMaxFor(memoryBytes: number): number {
+  const bytes = Math.max(memoryBytes, memoryBytesMin) * leasesPart;
+  return bytes < leaseBytesOf({ size: leasesMax, attachedBytes: attachedBytesMax }) ? bytes : Infinity;
+}
+
+/** Returns the most that a transaction can add to `leaseBytesOf`. */
+export function leaseGrowthOf(transaction: Transaction, leases: Pick<LeaseTable, "leaseOf">): number {
+  const growthOf = (operation: TxnOperation): number => {
+    if (operation.type === "transaction") return leaseGrowthOf(operation.transaction, leases);
+    if (operation.type === "grant") return bytesPerLease;
+    if (operation.type !== "put" || operation.lease === undefined || operation.lease === "keep") return 0;
+    return leases.leaseOf(operation.key) === undefined ? attachedBytesOf(operation.key) : 0;
+  };
+  const sumOf = (branch: readonly TxnOperation[]): number =>
+    mustFail(transaction, branch) ? 0 : branch.reduce((sum, operation) => sum + growthOf(operation), 0);
+  return Math.max(sumOf(transaction.ifTrue), sumOf(transaction.ifFalse));
+}
+
+/**
+ * Whether a branch is certain to change nothing, because it begins by granting one lease twice. A write under a lock uses
+ * such a branch to fail when the lock is lost.
+ */
+export function mustFail(
+  { continuesAfterFailure }: Transaction,
+  [first, second]: readonly TxnOperation[],
+): boolean {
+  return (
+    !continuesAfterFailure &&
+    first?.type === "grant" &&
+    second?.type === "grant" &&
+    first.lease === second.lease
+  );
+}
