@@ -11,6 +11,11 @@ export function whyClosed(error: Error | undefined): string {
   return code === "ECONNRESET" ? "the other side reset the connection" : (code ?? error.message);
 }
 
+/** Whether the cause of `error` is a file system that is mounted read-only, or has become so after an error. */
+export function isReadOnlyDisk(error: unknown): boolean {
+  return codeOf(error) === "EROFS" || (error instanceof Error && isReadOnlyDisk(error.cause));
+}
+
 /** Whether the cause of `error` is that this process, or the whole system, may open no further file. */
 export function lacksDescriptor(error: unknown): boolean {
   return error instanceof Error && ["EMFILE", "ENFILE"].includes(codeOf(error.cause) ?? "");

@@ -1,5 +1,6 @@
 import type { LogLevel, ServerConfig } from "../../config/config.ts";
 import { BunClock } from "../../env/bun-clock.ts";
+import { isReadOnlyDisk } from "../../env/error-code.ts";
 import { type Address, parseFindableAddress } from "../../lib/address.ts";
 import { KvraftError, messageOf } from "../../lib/error.ts";
 import type { KVServer } from "../../server/kv-server.ts";
@@ -146,7 +147,7 @@ export async function runWithLog(
       : [error.message])
       serverLog.log("error", line);
     // A later start may succeed without a change of the configuration, so systemd must be allowed to try again.
-    const isTemporary = error.code === "NO_ADDRESS" || error.code === "NO_SPACE";
+    const isTemporary = error.code === "NO_ADDRESS" || error.code === "NO_SPACE" || isReadOnlyDisk(error);
     return isTemporary ? exitStatus.notDone : exitStatusOf(error);
   } finally {
     serverLog.close();

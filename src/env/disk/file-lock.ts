@@ -9,6 +9,7 @@
 import { Database } from "bun:sqlite";
 import * as fs from "node:fs";
 import { KvraftError } from "../../lib/error.ts";
+import { isReadOnlyDisk } from "../error-code.ts";
 import type { DiskLock } from "./disk.ts";
 import { kindOf } from "./file-kind.ts";
 
@@ -64,12 +65,7 @@ function beginExclusive(path: string): Database | undefined {
     // Keep SQLite's journal in memory. A journal on disk would need space, and the disk may be full.
     database.run("PRAGMA journal_mode=MEMORY");
     database.run("begin exclusive");
-    if (!excludesOthers(path))
-      throw unusable(
-        path,
-        "SQLite cannot write to it, so the lock would not exclude other processes",
-        rightsAdvice,
-      );
+    if (!excludesOthers(path)) throw unwritable(path);
     return database;
   } catch (error) {
     database.close(true);
@@ -114,13 +110,7 @@ function checkRights(path: string, { uid, mode }: fs.Stats): void {
   try {
     fs.accessSync(path, fs.constants.R_OK | fs.constants.W_OK);
   } catch (error) {
-    const isReadOnlyDisk = (error as { code?: unknown }).code === "EROFS";
-    if (isReadOnlyDisk)
-      throw unusable(
-        path,
-        "its file system is read-only, so the lock would not exclude other processes",
-        "use a copy of the whole folder on a disk that can be written",
-      );
+    if (isReadOnlyDisk(error)) throw readOnly(path, error);
     const rights = (mode & 0o7777).toString(8).padStart(4, "0");
     const user = process.geteuid?.() ?? "another one";
     const found = `it belongs to user ${uid} with mode ${rights}, and this process (user ${user}) may not write it`;
@@ -132,8 +122,29 @@ const rightsAdvice =
   "run as the user that owns the data directory, or give this user the whole directory (chown -R)";
 const removeAdvice = "make sure that no server uses the folder, remove it, and try again";
 
-function unusable(path: string, found: string, advice: string): KvraftError {
-  return new KvraftError("IO_ERROR", `Cannot lock "${path}": ${found}; ${advice}`);
+function unusable(path: string, found: string, advice: string, options?: ErrorOptions): KvraftError {
+  return new KvraftError("IO_ERROR", `Cannot lock "${path}": ${found}; ${advice}`, options);
+}
+
+/** SQLite does not say why it has opened the file only for reading. The same attempt through node:fs does. */
+function unwritable(path: string): KvraftError {
+  try {
+    fs.closeSync(fs.openSync(path, "r+"));
+  } catch (error) {
+    if (isReadOnlyDisk(error)) return readOnly(path, error);
+  }
+  return unusable(
+    path,
+    "SQLite cannot write to it, so the lock would not exclude other processes",
+    rightsAdvice,
+  );
+}
+
+function readOnly(path: string, cause: unknown): KvraftError {
+  const found = "its file system is read-only, so the lock would not exclude other processes";
+  const advice =
+    "check the disk and mount it for writing, or use a copy of the whole folder on a disk that can be written";
+  return unusable(path, found, advice, { cause });
 }
 
 function isBusy(error: unknown): boolean {

@@ -30,8 +30,8 @@ async function stoppedCluster(dataDir?: string): Promise<Cluster> {
   return cluster;
 }
 
-/** Runs each command that locks a data folder. All of them must end with status 2 and this message. */
-function expectRefused(cluster: Cluster, wrapper: readonly string[], message: RegExp): void {
+/** Runs each command that locks a data folder. All of them must end with this message, by default with status 2. */
+function expectRefused(cluster: Cluster, wrapper: readonly string[], message: RegExp, ofServer = 2): void {
   const folder = cluster.dataDir(0);
   const backup = join(cluster.folder, "backup");
   for (const command of [
@@ -41,7 +41,7 @@ function expectRefused(cluster: Cluster, wrapper: readonly string[], message: Re
   ]) {
     const { code, text } = run(...wrapper, binary, ...command);
     expect(text).toMatch(message);
-    expect({ command, code }).toEqual({ command, code: 2 });
+    expect({ command, code }).toEqual({ command, code: command[0] === "server" ? ofServer : 2 });
   }
   expect(existsSync(backup)).toBe(false);
 }
@@ -70,13 +70,13 @@ describe.if(isRoot)("a lock file that this user may not write", () => {
     },
   );
 
-  test("on a read-only disk, the message tells the user to copy the folder", async () => {
+  test("on a read-only disk, a server may be started again, and the message says what else helps", async () => {
     const disk = temporaryFolder();
     if (run("mount", "-t", "tmpfs", "-o", "size=64m", "tmpfs", disk).code !== 0) return;
     atEnd(() => run("umount", "-l", disk));
     await using cluster = await stoppedCluster(join(disk, "data"));
     expect(run("mount", "-o", "remount,ro", disk).code).toBe(0);
-    expectRefused(cluster, [], /LOCK": its file system is read-only, .* use a copy of the whole folder/);
+    expectRefused(cluster, [], /LOCK": its file system is read-only, .* use a copy of the whole folder/, 3);
     const elsewhere = new Cluster({ nodes: 1, dataDir: () => disk });
     expect(run(binary, "server", elsewhere.servers[0]!.configPath).text).toMatch(
       /read-only .* ReadWritePaths/,
