@@ -330,10 +330,13 @@ function check(name: string, reason: string | undefined): HealthCheck {
   return { name, isOk: reason === undefined, reason: reason ?? "" };
 }
 
-function describeAge({ ms, electionMaxMs }: NonNullable<Observations["age"]>): string | false {
-  if (ms === "unknown") return "This node has not caught up with its cluster yet";
-  const isTooOld = ms > Math.max(thresholds.ageMs, 2 * electionMaxMs);
-  return isTooOld && `The data of this node may be ${Math.round(ms)} ms out of date`;
+export function isBehind({ ms, electionMaxMs }: NonNullable<Observations["age"]>): boolean {
+  return ms === "unknown" || ms > Math.max(thresholds.ageMs, 2 * electionMaxMs);
+}
+
+function describeAge(age: NonNullable<Observations["age"]>): string | false {
+  if (age.ms === "unknown") return "This node has not caught up with its cluster yet";
+  return isBehind(age) && `The data of this node may be ${Math.round(age.ms)} ms out of date`;
 }
 
 export function describeStall(part: StallPart, ms: number): string {
@@ -368,21 +371,26 @@ function describeMemory({ memory, leases }: Observations): string | false {
   );
 }
 
-function isLow({ writableBytes, offeredBytes, totalBytes }: FileSystemStatus): boolean {
+function isLow({ writableBytes, offeredBytes, totalBytes, rootBytes = 0 }: FileSystemStatus): boolean {
   const { lowDiskPart, lowDiskBytes } = thresholds;
   return (
-    writableBytes < Math.max(lowDiskPart * offeredBytes, Math.min(lowDiskPart * totalBytes, lowDiskBytes))
+    writableBytes - rootBytes <
+    Math.max(lowDiskPart * offeredBytes, Math.min(lowDiskPart * totalBytes, lowDiskBytes))
   );
 }
 
 function judgeDisk(disk: DiskStatus): Messages {
-  const { fileSystems, isFull, isLeftBehind, snapshotBytes } = disk;
+  const { fileSystems, isFull, isLeftBehind, snapshotBytes, missingBytes } = disk;
   const [scarcest] = fileSystems.filter(isLow).sort((a, b) => a.writableBytes - b.writableBytes);
   const name = scarcest?.holds === "log" ? "The disk of the log" : "The disk";
   const figures = scarcest === undefined ? "a write has found no space" : describeSpace(scarcest, disk);
   const effect = isLeftBehind ? "goes on without this member" : "refuses new data";
+  const missing =
+    missingBytes === undefined
+      ? ""
+      : `. The reserve is taken, so deleting keys helps only once ${roundedSize(missingBytes)} are freed`;
   return {
-    DiskFull: isFull && `${name} is full, and the cluster ${effect}: ${figures}`,
+    DiskFull: isFull && `${name} is full, and the cluster ${effect}: ${figures}${missing}`,
     NoSpaceForSnapshot:
       snapshotBytes !== undefined &&
       `This member needs a snapshot of about ${roundedSize(snapshotBytes)}, and has no space for it beside its store`,

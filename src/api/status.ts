@@ -170,6 +170,8 @@ const fileSystemFields = {
   reservedBytes: withDefault(numberField, 0),
   /** The space that is left for new data. If it is negative, that much must be freed. */
   writableBytes: withDefault(numberField, 0),
+  /** The blocks that ext4 keeps for root, if the member may use them. `freeBytes` leaves them out, as `df` does. */
+  rootBytes: numberField,
   lacksInodes: flagField,
 };
 /** One file system that a member writes to. */
@@ -188,7 +190,11 @@ const diskFields = {
   isFull: flagField,
   /** Present while this member is full and the cluster goes on without it. */
   isLeftBehind: flagField,
-  /** Present while the log, or a flush or merge of the store, waits for space. */
+  /** While this member is full, the size of the deletions that it can still take. */
+  deletableBytes: numberField,
+  /** Present if another program or release has taken the reserve. Deleting keys helps again once this much is freed. */
+  missingBytes: numberField,
+  /** Present while the log, or a flush of the store, waits for space. */
   waits: word<"log" | "store">(),
   /** Why the cluster refuses new data. The cause may be the disk of another member. */
   refusal: textField,

@@ -12,6 +12,8 @@ export interface UpgradeMember {
   readonly supportedLevel?: number | undefined;
   /** The settings that must be removed before this member is rolled back. */
   readonly newSettings: readonly string[];
+  /** Present if its disk is full. An earlier release may use up the reserve that freeing the space needs. */
+  readonly isDiskFull?: true;
 }
 
 /** How far the upgrade of a cluster has got, and whether it can be rolled back. */
@@ -105,8 +107,22 @@ function membersOf(leader: NodeStatus, nodes: readonly NodeStatus[]): NodeStatus
   return [leader, ...followers].sort((a, b) => (a.address < b.address ? -1 : 1));
 }
 
-function upgradeMemberOf({ address, name, version, supportedLevel, upgrade }: NodeStatus): UpgradeMember {
+function upgradeMemberOf({
+  address,
+  name,
+  version,
+  supportedLevel,
+  upgrade,
+  disk,
+}: NodeStatus): UpgradeMember {
   // If a server reports no version, derive it from its feature level: each such release has a level of its own.
   const known = version ?? firstReleaseOf(supportedLevel ?? 0);
-  return { address, name, version: known, supportedLevel, newSettings: upgrade?.newSettings ?? [] };
+  return {
+    address,
+    name,
+    version: known,
+    supportedLevel,
+    newSettings: upgrade?.newSettings ?? [],
+    ...(disk?.isFull && { isDiskFull: true }),
+  };
 }

@@ -203,10 +203,14 @@ async function acquire(call: GrpcCall, name: Bytes, wanted: bigint, value: Bytes
   }
 }
 
-/** Retries `read` after transient errors, so that a client that waits for a lock keeps its position through any outage. */
+/**
+ * Retries `read` after transient errors, so that a client that waits for a lock keeps its position through any outage. Only
+ * a member that does not catch up sends the client elsewhere, because it would never see the lock's release.
+ */
 async function untilAnswered<Answer>(call: GrpcCall, read: () => Promise<Answer>): Promise<Answer> {
   for (; ; await call.pause(retryMs))
     try {
+      if (call.db.watches.isStranded) throw errors.stopped;
       return await read();
     } catch (error) {
       if (!isTransient(error)) throw error;

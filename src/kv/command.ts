@@ -154,6 +154,12 @@ export function levelOfType(bytes: Bytes): FeatureLevel {
   return levelsByNumber[bytes[typeOffset]!]!;
 }
 
+/** Whether an encoded command is one with which clients change keys. */
+export function changesKeys(bytes: Bytes): boolean {
+  const type = typesByNumber[bytes[typeOffset] ?? 0] ?? "";
+  return type === "put" || type === "delete" || type === "follow" || type.endsWith("transaction");
+}
+
 export function encodeCommand(writer: ByteWriter, command: LogCommand): void {
   encodeHead(writer, typeNumbers[encodedTypeOf(command)], command);
   switch (command.type) {

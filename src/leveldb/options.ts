@@ -19,6 +19,8 @@ export interface StoreOptions {
    * member must never use it. Default: false.
    */
   readonly acceptsRepaired?: boolean;
+  /** Whether flushes and merges that find no space wait for `allowSpace`. Otherwise they fail the store. Default: false. */
+  readonly waitsOnFullDisk?: boolean;
   /** The block compression for new files. Existing files are readable with any setting. Default: "none". */
   readonly compression?: Compression | undefined;
   /** The level of zstd, from 1 (fastest) to 22 (smallest). Default: 1. */

@@ -153,6 +153,7 @@ export class Store {
         ...forWorker,
         versioned,
         dropped,
+        waitsOnFullDisk: options.waitsOnFullDisk === true,
         flushed: options.flushed,
         failed: options.failed ?? (() => {}),
       },
@@ -232,13 +233,17 @@ export class Store {
     return this.#compactor.slices;
   }
 
+  /** Whether all writes must wait, because the memtable is near its hard size limit and cannot be sealed yet. */
+  get mustPause(): boolean {
+    return this.#memtable.isNearLimit && !this.canSeal;
+  }
+
   /**
    * Write backpressure, from 0 (write at full speed) to 1 (stop writing until it falls). It rises when the worker thread
    * falls behind with flushes or merges.
    */
   get pressure(): number {
-    // Stop all writes if the memtable is near its hard size limit and cannot be sealed yet.
-    if (this.#memtable.isNearLimit && !this.canSeal) return 1;
+    if (this.mustPause) return 1;
     const memtables = (this.#memtable.bytes + this.#sealedBytes) / Math.max(1, this.#memtableBytesMax);
     return pressureOf(memtables, this.#compactor.runs.runs.length, this.#runsMax);
   }

@@ -65,6 +65,11 @@ export class RaftLog {
     return { index, term: this.termAt(index) };
   }
 
+  /** The size of the entries that are not on the disk yet. */
+  get unsyncedBytes(): number {
+    return this.#front.reduce((bytes, { data }) => bytes + data.length, 0);
+  }
+
   /** All entries up to this index are on the disk of this node. */
   get durable(): Index {
     return this.#durable;

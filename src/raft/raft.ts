@@ -112,6 +112,11 @@ export class Raft {
     this.#stalls.reportStore(isHeldUp);
   }
 
+  /** Call before each tick. `isFull` is true if the log write in flight waits for disk space, and so does not hang. */
+  reportFullDisk(isFull: boolean): void {
+    this.#stalls.isDiskFull = isFull;
+  }
+
   /** Call after the process was suspended for `ticks` ticks. A leader steps down if a new one may have been elected. */
   overslept(ticks: number): void {
     const voterCount = voters(this.configuration).length;
@@ -338,9 +343,9 @@ export class Raft {
     return this.#configurations.isSettled;
   }
 
-  /** The size of the commands that this leader has proposed and not yet handed out for applying. */
-  get uncommittedBytes(): number {
-    return this.isLeader ? this.#uncommittedBytes : 0;
+  /** The size of the entries that are not on the disk yet. */
+  get unsyncedBytes(): number {
+    return this.#log.unsyncedBytes;
   }
 
   get isTransferring(): boolean {

@@ -26,6 +26,8 @@ const steadilySlowerFactor = 2;
  * node should not lead, because it would block a cluster that could continue under another leader.
  */
 export class Stalls {
+  /** Whether the log write in flight waits for disk space. */
+  isDiskFull = false;
   readonly #options: StallOptions;
   readonly #log: RaftLog;
   readonly #write: WriteSlot;
@@ -83,7 +85,8 @@ export class Stalls {
    * Returns the reason why this leader must step down, or undefined if it may go on. There are two cases:
    *
    * - A write to the log hangs. The leader steps down after `diskStallTicks`. If its own disk still lacks committed entries,
-   *   it steps down as soon as the write is much slower than the quorum and has taken `electionTicksMax`.
+   *   it steps down as soon as the write is much slower than the quorum and has taken `electionTicksMax`. If the write
+   *   only waits for space and the others commit nothing either, no election could succeed, so it stays and serves reads.
    * - The store hangs. The leader first tries to transfer the leadership, and steps down if no other node takes over in
    *   time. In a cluster with a single voter, it stays the leader.
    */
@@ -92,7 +95,8 @@ export class Stalls {
     const isBehind = this.#log.commit > this.#log.durable;
     const { lastTicks, usual } = leadership.commitTimer;
     const behindTicks = Math.max(electionTicksMax, slowerFactor * Math.max(lastTicks, usual.ticks));
-    if (this.#write.hangsFor(isBehind ? Math.min(diskStallTicks, behindTicks) : diskStallTicks))
+    const aloneTicks = this.isDiskFull ? Number.POSITIVE_INFINITY : diskStallTicks;
+    if (this.#write.hangsFor(isBehind ? Math.min(diskStallTicks, behindTicks) : aloneTicks))
       return `its write takes more than ${this.#write.ticks} ticks`;
     const slowTicks = Math.min(storeStallWrites * this.#write.usualTicks, diskStallTicks);
     const stallTicks = Math.max(storeStallElections * electionTicksMax, slowTicks);

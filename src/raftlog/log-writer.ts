@@ -16,6 +16,7 @@ import {
   unfinishedName,
 } from "./segment.ts";
 import { type LogWritten, SegmentAppender } from "./segment-appender.ts";
+import type { SpareSegment } from "./spare-segment.ts";
 import { StoredSegment } from "./stored-segment.ts";
 
 /** The state of the log at the point where a new segment file begins. It is stored in that file's header. */
@@ -41,6 +42,11 @@ export interface BatchPlace {
 
 export type BatchDone = (error: Error | undefined, place: BatchPlace | undefined) => void;
 
+/** The file of a new segment, under its temporary name. Only the spare segment exists already, and has blocks. */
+type NewFile = ReturnType<SpareSegment["take"]>;
+/** Gets an error from before a new segment has its final name. */
+type Unfinished = (error: Error) => void;
+
 /** The writer's buffer is soon freed if it has grown beyond this size, so that one large value does not pin memory. */
 const usualBatchBytes = 1024 * 1024;
 const writerBytes = 64 * 1024;
@@ -55,7 +61,8 @@ const fileOverheadBytes = 8192;
  * complete first batch.
  *
  * A batch that finds no space fails with an `UnwrittenBatch`. The error may stem from a sync, so a segment in which a write
- * has failed is never written again: the next batch goes into a new file, and follows the last durable batch.
+ * has failed is never written again: the next batch goes into a new file, and follows the last durable batch. If there is
+ * no space for a new file, that is the spare segment.
  */
 export class LogWriter {
   readonly written: LogWritten = { entries: 0, zeros: 0 };
@@ -63,6 +70,7 @@ export class LogWriter {
   readonly #folder: string;
   readonly #owner: LogOwner;
   readonly #options: LogOptions;
+  readonly #spare: SpareSegment;
   readonly #seed: number;
   readonly #failed: (error: Error) => void;
   /**
@@ -86,12 +94,14 @@ export class LogWriter {
     folder: string,
     owner: LogOwner,
     options: LogOptions,
+    spare: SpareSegment,
     failed: (error: Error) => void,
   ) {
     this.#disk = disk;
     this.#folder = folder;
     this.#owner = owner;
     this.#options = options;
+    this.#spare = spare;
     this.#seed = batchSeed(owner);
     this.#failed = failed;
   }
@@ -99,6 +109,13 @@ export class LogWriter {
   /** The sequence number of the latest write to the log. That write may still be in flight. */
   get lastBatch(): number {
     return this.#number;
+  }
+
+  /** How much the newest segment can still take without any free space. */
+  get heldBytes(): number {
+    if (this.#appender === undefined || this.#lack !== undefined) return 0;
+    const { allocatedTo, fileBytes, position } = this.#appender;
+    return Math.max(allocatedTo, fileBytes) - position;
   }
 
   /**
@@ -124,23 +141,29 @@ export class LogWriter {
     const [segment, appender] = [this.#segment, this.#appender];
     const mayStay = (): boolean =>
       (beginning === "when-full" || beginning === "early") && this.#lack === undefined;
-    if (mayStay() && !isFull) return this.#appendBatch(segment, appender, done);
+    // Leaving the former spare segment would give up its blocks while there may be no others.
+    const holdsLastBlocks = appender.position + bytes <= appender.allocatedTo && this.#spare.bytes === 0;
+    if (mayStay() && (!isFull || holdsLastBlocks)) return this.#appendBatch(segment, appender, done);
     const isAnew = beginning === "anew";
     const header = this.#nextHeader(start, isAnew ? 0 : this.#after, isAnew ? 0 : this.#link);
     const before = [this.#number, this.#after, this.#link] as const;
-    const unfinished = (error: Error): void => {
-      [this.#number, this.#after, this.#link] = before;
-      const failure = this.#abandon(header, error);
-      // A full segment grows until there is a descriptor, an inode and space for the next one.
-      const mayPass = lacksDescriptor(error) || failure instanceof UnwrittenBatch;
-      if (mayPass && mayStay()) this.#appendBatch(segment, appender, done);
-      else done(failure, undefined);
+    const attempt = (file: NewFile): void => {
+      const unfinished = (error: Error): void => {
+        [this.#number, this.#after, this.#link] = before;
+        const failure = this.#abandon(file, error);
+        // A full segment grows until there is a descriptor, an inode and space for the next one.
+        const mayPass = lacksDescriptor(error) || failure instanceof UnwrittenBatch;
+        if (mayPass && mayStay()) this.#appendBatch(segment, appender, done);
+        else if (this.#fitsSpare(failure)) attempt(this.#spare.take());
+        else done(failure, undefined);
+      };
+      try {
+        this.#appendSegment(header, file, done, unfinished);
+      } catch (error) {
+        unfinished(error as Error);
+      }
     };
-    try {
-      this.#appendSegment(header, done, unfinished);
-    } catch (error) {
-      unfinished(error as Error);
-    }
+    attempt(this.#newFileFor(header));
   }
 
   /**
@@ -156,21 +179,41 @@ export class LogWriter {
   begin(start: SegmentStart, number: number, afterBatch: number, link: number): BatchPlace {
     this.#number = number;
     const header = this.#nextHeader(start, afterBatch, link);
+    try {
+      return this.#beginIn(this.#newFileFor(header), header);
+    } catch (error) {
+      if (!this.#fitsSpare(error)) throw error;
+      return this.#beginIn(this.#spare.take(), header);
+    }
+  }
+
+  #beginIn(newFile: NewFile, header: SegmentHeader): BatchPlace {
     const bytes = this.#seal(header);
-    const unfinished = unfinishedName(this.#pathOf(header));
     let file: DiskFile | undefined;
     try {
-      file = this.#disk.open(unfinished, "create");
+      file = this.#open(newFile);
       file.write(0, bytes);
       file.sync();
-      this.#disk.rename(unfinished, this.#pathOf(header));
+      this.#disk.rename(newFile.path, this.#pathOf(header));
     } catch (error) {
-      throw this.#abandon(header, error as Error);
+      throw this.#abandon(newFile, error as Error);
     } finally {
       file?.close();
     }
     this.#disk.syncFolder(this.#folder);
-    return this.#appendTo(header, bytes.length);
+    return this.#appendTo(header, newFile, bytes.length);
+  }
+
+  #newFileFor(header: SegmentHeader): NewFile {
+    return { path: unfinishedName(this.#pathOf(header)), allocatedBytes: 0 };
+  }
+
+  #open({ path, allocatedBytes }: NewFile): DiskFile {
+    return this.#disk.open(path, allocatedBytes > 0 ? "write" : "create");
+  }
+
+  #fitsSpare(failure: unknown): boolean {
+    return failure instanceof UnwrittenBatch && this.#writer.length <= this.#spare.bytes;
   }
 
   /** Writes the prepared batch into a new segment file that replaces the entire old log. Blocks until it is durable. */
@@ -204,10 +247,11 @@ export class LogWriter {
   }
 
   /** Removes an unfinished segment that has found no space. Returns the error of its batch. */
-  #abandon(header: SegmentHeader, error: Error): Error {
+  #abandon({ path }: NewFile, error: Error): Error {
+    this.#spare.isTaken = false;
     if (!isNoSpace(error)) return error;
     try {
-      this.#disk.remove(unfinishedName(this.#pathOf(header)));
+      this.#disk.remove(path);
     } catch (failure) {
       return failure as Error;
     }
@@ -237,23 +281,27 @@ export class LogWriter {
     });
   }
 
-  /** `unfinished` gets an error from before the file has its final name. */
-  #appendSegment(header: SegmentHeader, done: BatchDone, unfinished: (error: Error) => void): void {
-    const file = this.#disk.open(unfinishedName(this.#pathOf(header)), "create");
+  #appendSegment(header: SegmentHeader, newFile: NewFile, done: BatchDone, unfinished: Unfinished): void {
+    const file = this.#open(newFile);
     const bytes = this.#seal(header);
     file.writeDurably(0, bytes, (error) => {
       file.close();
       if (this.#isClosed) return;
-      if (error === undefined) this.#publish(header, bytes.length, done, unfinished);
+      if (error === undefined) this.#publish(header, newFile, bytes.length, done, unfinished);
       else unfinished(error);
     });
   }
 
   /** Renames a synced segment file from its temporary name to its final one, and makes that name durable. */
-  #publish(header: SegmentHeader, length: number, done: BatchDone, unfinished: (error: Error) => void): void {
-    const path = this.#pathOf(header);
+  #publish(
+    header: SegmentHeader,
+    newFile: NewFile,
+    length: number,
+    done: BatchDone,
+    unfinished: Unfinished,
+  ): void {
     try {
-      this.#disk.rename(unfinishedName(path), path);
+      this.#disk.rename(newFile.path, this.#pathOf(header));
     } catch (error) {
       return unfinished(error as Error);
     }
@@ -262,7 +310,7 @@ export class LogWriter {
       if (failure !== undefined) return done(failure, undefined);
       let place: BatchPlace;
       try {
-        place = this.#appendTo(header, length);
+        place = this.#appendTo(header, newFile, length);
       } catch (error) {
         return done(error as Error, undefined);
       }
@@ -272,8 +320,9 @@ export class LogWriter {
   }
 
   /** Makes a segment file with a durable name the one to which later batches are appended. */
-  #appendTo(header: SegmentHeader, length: number): BatchPlace {
+  #appendTo(header: SegmentHeader, { allocatedBytes }: NewFile, length: number): BatchPlace {
     const path = this.#pathOf(header);
+    this.#spare.isTaken = false;
     this.#appender?.close();
     this.#segment = new StoredSegment(path, header, length);
     this.#lack = undefined;
@@ -281,6 +330,7 @@ export class LogWriter {
       if (isNoSpace(error)) this.#lack = error;
       else this.#failed(error);
     });
+    this.#appender.allocatedTo = allocatedBytes;
     return { segment: this.#segment, begins: true, offset: segmentHeaderBytes, limit: length };
   }
 

@@ -24,6 +24,7 @@ import { scrubSegment } from "./scrub-segment.ts";
 import { isStartOfLog } from "./segment.ts";
 import type { LogWritten } from "./segment-appender.ts";
 import { SegmentFiles } from "./segment-files.ts";
+import { SpareSegment } from "./spare-segment.ts";
 import type { StoredSegment } from "./stored-segment.ts";
 
 export interface SavedState {
@@ -63,11 +64,9 @@ const noState: HardState = { term: 0, vote: undefined, commit: 0 };
  * Only one save may be in progress. The caller must hold the lock of the data folder.
  */
 export class Persister implements LogView {
-  /**
-   * Asked before each save, with about its size. If this is set, a save that is not allowed or finds no space waits for
-   * `retry`. Otherwise a full disk is a failure.
-   */
-  mayGrow: ((bytes: number) => boolean) | undefined;
+  /** Whether a save that finds no space waits for `retry`. Otherwise a full disk is a failure. */
+  waitsOnFullDisk = false;
+  readonly spare: SpareSegment;
   readonly #folder: string;
   /** The writer shares this object, so it sees what `resize` changes. */
   readonly #options: LogOptions;
@@ -128,7 +127,8 @@ export class Persister implements LogView {
     this.#map = recovered?.map ?? new LogMap();
     this.#tail = new EntryTail(options.tailBytesMax);
     this.#files = new SegmentFiles(disk, batchSeed(owner), options.openSegmentsMax);
-    this.#writer = new LogWriter(disk, folder, owner, options, (error) => this.#fail(error));
+    this.spare = new SpareSegment(disk, folder);
+    this.#writer = new LogWriter(disk, folder, owner, options, this.spare, (error) => this.#fail(error));
     this.#hardState = recovered?.hardState ?? noState;
     this.#hardStateWritten = this.#hardState;
     if (recovered === undefined) this.#beginLog();
@@ -163,6 +163,11 @@ export class Persister implements LogView {
     let bytes = 0;
     for (const segment of this.#map.segments) bytes += segment.fileBytes;
     return bytes;
+  }
+
+  /** How much the log can still write without any free space, into blocks that it has allocated. */
+  get heldBytes(): number {
+    return this.#writer.heldBytes + this.spare.bytes;
   }
 
   get written(): Readonly<LogWritten> {
@@ -243,7 +248,7 @@ export class Persister implements LogView {
    *
    * After a failed write the content of the file is unknown. Retrying the sync would not help, because the kernel does not
    * write the failed pages again. So the log accepts no more writes, and every later save reports the same error. In this
-   * case `done` may run before this method returns. Only a lack of space is no such failure, if the log has `mayGrow`.
+   * case `done` may run before this method returns. Only a lack of space is no such failure, with `waitsOnFullDisk`.
    */
   saveRaftState(state: SavedState, done: Done): void {
     assert(!this.#isClosed, "a log is not written after it was closed");
@@ -256,7 +261,7 @@ export class Persister implements LogView {
     const { entries, start, endsSegment } = state;
     const hardState = start === undefined ? state.hardState : this.#stateAnew(start, state.hardState);
     this.#save = { hardState, entries, start, endsSegment, done, parts: [], written: 0, hasWaited: false };
-    this.#beginSave(this.#save);
+    this.#writePart(this.#save);
   }
 
   /** Whether the present save has lacked space. */
@@ -411,18 +416,6 @@ export class Persister implements LogView {
     }
   }
 
-  #beginSave(save: Save): void {
-    let bytes = batchHeaderBytes;
-    for (const { data } of save.entries) bytes += data.length + entryOverheadBytes;
-    if (this.mayGrow?.(bytes) === false) this.#wait(save, () => this.#beginSave(save));
-    else this.#writePart(save);
-  }
-
-  #wait(save: Save, resume: () => void): void {
-    save.hasWaited = true;
-    this.#resume = resume;
-  }
-
   /** Encodes as many unwritten entries of `save` as fit into one batch, and starts to write that batch. */
   #writePart(save: Save): void {
     const { entries, written } = save;
@@ -495,9 +488,10 @@ export class Persister implements LogView {
     place: BatchPlace | undefined,
   ): void {
     if (this.#isClosed || this.#save !== save) return;
-    if (error instanceof UnwrittenBatch && this.mayGrow !== undefined) {
+    if (error instanceof UnwrittenBatch && this.waitsOnFullDisk) {
       this.#hardStateWritten = start.hardState;
-      this.#wait(save, () => this.#writePart(save));
+      save.hasWaited = true;
+      this.#resume = () => this.#writePart(save);
       return;
     }
     if (place === undefined) {

@@ -39,6 +39,8 @@ function zerosOf(length: number): Bytes {
  *                 #position        #filledTo            #fillingTo
  */
 export class SegmentAppender {
+  /** The file offset up to which blocks are allocated, if this was the spare segment. Zeros might go beyond them. */
+  allocatedTo = 0;
   readonly #file: DiskFile;
   /**
    * A second descriptor, for preallocation. Linux reports a failed sync once per descriptor, and a batch must not miss it.
@@ -121,6 +123,7 @@ export class SegmentAppender {
    * file, so that a node that writes little or restarts often does not waste megabytes.
    */
   #fill(): void {
+    if (this.#position < this.allocatedTo) return;
     const { aheadBytes, fillBytes, segmentBytesMax } = this.#options;
     const ahead = Math.min(aheadBytes, Math.max(firstAheadBytes, this.#position));
     const limit = Math.min(this.#position + ahead, segmentBytesMax);

@@ -55,6 +55,8 @@ export interface ClusterTimeOptions {
   readonly electionMs: number;
   /** How long a durable write usually takes, in ms. */
   readonly writeMs: () => number;
+  /** Whether renewals are refused for lack of disk space. Lease time stands still meanwhile. */
+  readonly cannotAppend: () => boolean;
 }
 
 /**
@@ -118,9 +120,12 @@ export class ClusterTime {
   /** When each voter has last replied to this node in the term of `#voterClocks` (monotonic clock, in ms). */
   readonly #heardAtMs = new Map<NodeId, number>();
   #voterClocks = new VoterClocks(0);
+  /** The lease time that the last tick saw, and since when it has had this value. */
+  #advanced: { readonly leaseMs: number; readonly atMs: number };
 
   constructor(options: ClusterTimeOptions) {
     this.#options = options;
+    this.#advanced = { leaseMs: 0, atMs: options.clock.monotonicMs() };
   }
 
   /**
@@ -229,6 +234,11 @@ export class ClusterTime {
     return this.#servedTerm !== 0 && nowMs <= this.#runsUntilMs;
   }
 
+  /** For how long lease time has stood still, in ms. So every member knows since when no leader could commit. */
+  get stalledMs(): number {
+    return this.#options.clock.monotonicMs() - this.#advanced.atMs;
+  }
+
   /**
    * Returns the timestamp for the next command, in ms on the cluster's lease clock. Also remembers the timestamp, so that
    * `tick` can tell how long ago this leader last proposed a command. Call `prepare` first.
@@ -260,7 +270,7 @@ export class ClusterTime {
   }
 
   /**
-   * Called several times a second. Acts only on a leader.
+   * Called several times a second. Except for `stalledMs`, it acts only on a leader.
    *
    * Records whether the leader is still applying entries. If the leader is stuck, the lease clock pauses.
    *
@@ -273,9 +283,12 @@ export class ClusterTime {
   tick(): void {
     const nowMs = this.#options.clock.monotonicMs();
     this.#follow(nowMs);
+    const leaseMs = this.#servedTerm === 0 ? this.#toldMs : this.#leaseMs;
+    if (leaseMs !== this.#advanced.leaseMs) this.#advanced = { leaseMs, atMs: nowMs };
     if (this.#servedTerm === 0) return;
     const { applied, last } = this.#options.raft.getState();
-    if (applied > this.#applied || applied === last.index) this.#progressAtMs = nowMs;
+    if (this.#options.cannotAppend()) this.#runsUntilMs = Number.NEGATIVE_INFINITY;
+    else if (applied > this.#applied || applied === last.index) this.#progressAtMs = nowMs;
     this.#applied = applied;
     this.#transferAtMs = this.#options.raft.isTransferring
       ? Math.min(this.#transferAtMs, nowMs)
@@ -352,7 +365,8 @@ export class ClusterTime {
    * - the last time that the leader applied an entry, or had none to apply. Slow disks get more time for this.
    */
   #stopsAtMs(nowMs: number): number {
-    const { electionMs, writeMs } = this.#options;
+    const { electionMs, writeMs, cannotAppend } = this.#options;
+    if (cannotAppend()) return Number.NEGATIVE_INFINITY;
     const applyMs = Math.max(electionMs, applyWrites * writeMs());
     return Math.min(
       this.quorumAtMs(nowMs) + electionMs,

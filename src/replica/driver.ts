@@ -92,6 +92,8 @@ export interface DriverOptions {
    * never fill the memtable. The value may change while the driver runs.
    */
   readonly unsealedBytesMax: number;
+  /** Whether the log lacks the space for further commands. A leader that proposes none can go on serving reads. */
+  readonly cannotAppend: () => boolean;
 }
 
 /**
@@ -273,6 +275,8 @@ export class Driver {
    * driver runs. If a refusal also woke the driver, that would be a busy loop.
    */
   propose(command: Bytes, mayUseReserve = false): StartResult {
+    if (this.#raft.isLeader && this.#options.cannotAppend())
+      return { ok: false, reason: "busy", leader: this.#raft.leader };
     const result = this.#raft.propose(command, mayUseReserve);
     if (result.ok) this.schedule();
     return result;
@@ -448,6 +452,7 @@ export class Driver {
     this.#guard(() => {
       if (this.#isRetired || this.avoidsLeading) this.#avoidLeading();
       else this.#checkStore();
+      this.#raft.reportFullDisk(this.#options.persister.waitsForSpace);
       this.#raft.tick();
       this.#checkWriteRate();
       this.#evictEntries();
@@ -655,6 +660,8 @@ export class Driver {
     const { store, machine } = this.#options;
     // A large command waits only for its spills. No merge takes them, so the pressure could not fall before its end.
     if (machine.isWriting) return store.isAtLimit ? 0 : Number.POSITIVE_INFINITY;
+    // On a full disk no flush will lower the pressure, and reads wait for the entries that this leader has proposed.
+    if (store.waitsForSpace.size > 0 && this.isReady && !store.mustPause) return Number.POSITIVE_INFINITY;
     const { pressure } = store;
     if (pressure === 0) return Number.POSITIVE_INFINITY;
     // Round down: the result is used as a byte count for reading the log.

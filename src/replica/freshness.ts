@@ -1,3 +1,4 @@
+import { isBehind } from "../api/conditions.ts";
 import type { Clock } from "../env/clock.ts";
 import type { Index, RaftMessage } from "../raft/types.ts";
 
@@ -20,7 +21,17 @@ export interface FreshnessOptions {
    * waited unread during the suspension, and the current time would make it look new.
    */
   readonly workedAtMs: () => number;
+  readonly electionMaxMs: number;
+  /** Whether another node leads, and this node is not in the middle of a command, so that it should be applying entries. */
+  readonly shouldApply: () => boolean;
+  /** Whether the cluster goes on without this node, because its disk is full. */
+  readonly isLeftBehind: () => boolean;
 }
+
+/** A follower that is behind, and has applied nothing for this long, does not count as catching up. */
+const idleMsMax = 5_000;
+/** A longer pause between two ticks counts only this much, because the process may have been suspended. */
+const tickMsMax = 250;
 
 /**
  * Estimates the age of this node's data, for stale reads. Example: a heartbeat with commit index 7 arrived 50 ms ago. If
@@ -30,6 +41,8 @@ export interface FreshnessOptions {
  * its quorum still sends heartbeats for one election timeout, although a new leader may already commit newer entries.
  */
 export class Freshness {
+  /** Whether this node is behind and does not catch up, so that its watches would wait for ever. As of the last tick. */
+  isStranded = false;
   readonly #options: FreshnessOptions;
   /** The highest commit index that a leader has reported to this node. */
   #commit: Index = 0;
@@ -41,6 +54,8 @@ export class Freshness {
    * from `atMs`.
    */
   #next: { readonly commit: Index; readonly atMs: number } | undefined;
+  /** What the last tick saw, and for how long nothing of that has changed. */
+  #seen = { atMs: 0, index: 0, freshAtMs: 0, idleMs: 0 };
 
   constructor(options: FreshnessOptions) {
     this.#options = options;
@@ -52,6 +67,15 @@ export class Freshness {
     if (isReady()) return ageSince(this.#ledAtMs, nowMs);
     this.#follow();
     return ageSince(this.#freshAtMs, nowMs);
+  }
+
+  tick(): void {
+    const { clock, appliedIndex, shouldApply, isLeftBehind, electionMaxMs } = this.#options;
+    const [ms, atMs, index, seen] = [this.ageMs, clock.monotonicMs(), appliedIndex(), this.#seen];
+    const isIdle = shouldApply() && index === seen.index && this.#freshAtMs === seen.freshAtMs;
+    const idleMs = isIdle ? seen.idleMs + Math.min(atMs - seen.atMs, tickMsMax) : 0;
+    this.#seen = { atMs, index, freshAtMs: this.#freshAtMs, idleMs };
+    this.isStranded = (isLeftBehind() || idleMs >= idleMsMax) && isBehind({ ms, electionMaxMs });
   }
 
   /** Called when this node stops leading. The age of its data then counts from the last time that a quorum replied. */

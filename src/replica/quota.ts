@@ -56,6 +56,11 @@ export class Quota {
     return this.problem !== "";
   }
 
+  /** Whether the space of a compaction is about to come free on a full disk. */
+  get isReclaiming(): boolean {
+    return this.#reclaimer.isBusy;
+  }
+
   get usedBytes(): number {
     return this.#options.persister.bytes + fileBytesOf(this.#options.store.state);
   }

@@ -203,6 +203,7 @@ export class Replica {
     this.store = Store.open(env, folder.storeFolder, {
       ...stateRetention,
       createIfMissing: true,
+      waitsOnFullDisk: true,
       memtableBytesMax: config.limits.memtableBytes,
       memtableBytesMin: firstMemtableBytes(config.limits.memtableBytes),
       report: (line, isRoutine) => options.log(isRoutine ? "debug" : "info", line),
@@ -229,7 +230,8 @@ export class Replica {
       this.time = jobs.add(this.#makeTime());
       this.expiry = jobs.add(new Expiry({ machine: this.machine, driver: this.driver, time: this.time }));
       this.levelRaiser = jobs.add(this.#makeLevelRaiser());
-      this.space = jobs.add(new DiskSpace({ env, config, replica: this, becameFull: options.becameFull }));
+      const [{ peers }, { becameFull }] = [this.clusterSpace, options];
+      this.space = jobs.add(new DiskSpace({ env, config, replica: this, peers, becameFull }));
       jobs.add(this.clusterSpace);
       this.quota = jobs.add(this.#makeQuota());
       const { machine, driver, time, quota } = this;
@@ -456,6 +458,7 @@ export class Replica {
         tickMs: this.#options.config.timings.tickMs,
         restTicks: restTicksOf(this.#options.config.timings),
         leaderlessMsMax: 4 * this.#options.config.timings.electionMaxMs,
+        cannotAppend: () => this.space.cannotAppend,
         get unsealedBytesMax() {
           return Math.min(unsealedMemtables * limits.memtableBytes, memtableBytesOnDisk());
         },
@@ -510,6 +513,7 @@ export class Replica {
       propose: (command) => this.driver.propose(command, true),
       electionMs: config.timings.electionMaxMs,
       writeMs: () => this.writeMs,
+      cannotAppend: () => this.space.cannotAppend,
     });
   }
 
@@ -672,7 +676,7 @@ export class Replica {
         ),
       heldIndex: () =>
         Math.min(
-          this.space.isFull ? Infinity : this.#options.heldIndex(),
+          this.space.isShort ? Infinity : this.#options.heldIndex(),
           this.clusterSpace.retention.heldIndex,
         ),
     });
@@ -685,6 +689,12 @@ export class Replica {
       appliedIndex: () => this.driver.applied.index,
       quorumAtMs: () => this.time.quorumAtMs(),
       workedAtMs: () => this.driver.workedAtMs,
+      electionMaxMs: this.#options.config.timings.electionMaxMs,
+      shouldApply: () =>
+        this.raft.leader !== undefined &&
+        !this.raft.isLeader &&
+        this.driver.meter.commandBeganMs === Infinity,
+      isLeftBehind: () => this.driver.avoidsLeading,
     });
   }
 

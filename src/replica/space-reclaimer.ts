@@ -84,6 +84,13 @@ export class SpaceReclaimer {
     return this.#quota.staysFull || this.#defragmentedFloor < this.#fullFloor;
   }
 
+  get isBusy(): boolean {
+    const { historyFloor, isCompacting, waitsForSpace } = this.#options.store;
+    return (
+      this.#isUrgent && waitsForSpace.size === 0 && (isCompacting || this.#defragmentedFloor < historyFloor)
+    );
+  }
+
   #limitGarbage(): void {
     const { clock, store, persister, space } = this.#options;
     const { bytesMax, usedBytes } = this.#quota;

@@ -203,6 +203,7 @@ export class Node implements Answerer {
           return standby().ageMs;
         },
       },
+      isStranded: () => replica.freshness.isStranded,
       forwarder,
       reachSource: () => standby().reach(),
       writeRefusal: () => standby().writeRefusal,
@@ -211,7 +212,7 @@ export class Node implements Answerer {
       memberMemory: replica.memberMemory,
       quota: replica.quota,
       space: replica.space,
-      isLeftBehind: () => replica.clusterSpace.isLeftBehind,
+      clusterSpace: replica.clusterSpace,
       revisionsInUse: replica.history.inUse,
       limits: config.limits,
       dialect: config.dialect,

@@ -2,24 +2,55 @@ import type { LogCommand } from "../kv/command.ts";
 import type { KeyRange } from "../kv/key-range.ts";
 import { mustFail } from "../kv/lease/lease-memory.ts";
 import type { Transaction, TxnOperation } from "../kv/transaction/transaction.ts";
+import { equalBytes, toUtf8 } from "../lib/bytes.ts";
+import type { Work } from "../replica/space/space-rules.ts";
+
+/** Kubernetes' API server puts a revision, as digits, under this key before each compaction, and stops if that fails. */
+const compactionKey = toUtf8("compact_rev_key");
+const compactionValueBytesMax = 32;
+const expiringKeyBytes = 192;
+const deletions: readonly TxnOperation["type"][] = ["delete", "delete-range", "clear"];
 
 /**
- * Whether a command may add keys, values or leases, and must therefore be refused while the disk quota is exceeded. Checks
- * both branches of a transaction, since either may run. Lease renewals stay allowed, so that clients keep their locks.
- * `wallMs` is the cluster's time: a put whose key expires before it only deletes.
+ * Returns which part of the disk space a command needs. "data" may add keys, values or leases, and is also refused while
+ * the quota is exceeded. Checks both branches of a transaction, since either may run. `wallMs` is the cluster's time: a
+ * put whose key expires before it only deletes.
  */
-export function needsSpace(command: LogCommand, wallMs = 0): boolean {
-  return command.type === "put" || (command.type === "transaction" && mayGrow(command.transaction, wallMs));
+export function workOf(command: LogCommand, wallMs = 0): Work {
+  if (command.type !== "transaction")
+    return command.type === "put" ? "data" : command.type === "delete" ? "deletion" : "upkeep";
+  const { transaction } = command;
+  if (mayGrow(transaction, wallMs)) return precedesCompaction(transaction) ? "compaction" : "data";
+  return operationsOf(transaction).some(({ type }) => deletions.includes(type)) ? "deletion" : "upkeep";
 }
 
-/** Returns the ranges that a command may delete: none for single keys, and undefined if it deletes no key. */
-export function deletedRangesOf(command: LogCommand): readonly KeyRange[] | undefined {
-  if (command.type !== "transaction") return command.type === "delete" ? [] : undefined;
-  const operations = operationsOf(command.transaction);
-  const ranges = operations.flatMap((each) =>
+/**
+ * Returns what a command's keys take beyond their size in the command: the store keeps a name twice, and the reserve holds
+ * the tombstone of a key that may expire.
+ */
+export function nameBytesOf(command: LogCommand | TxnOperation): number {
+  if (command.type === "delete") return command.key.length;
+  if (command.type === "put" || command.type === "add") return 2 * command.key.length + expiringKeyBytes;
+  if (command.type !== "transaction") return 0;
+  let bytes = 0;
+  for (const operation of command.transaction.ifTrue) bytes += nameBytesOf(operation);
+  for (const operation of command.transaction.ifFalse) bytes += nameBytesOf(operation);
+  return bytes;
+}
+
+/** Returns the ranges that a command may delete. */
+export function deletedRangesOf(command: LogCommand): readonly KeyRange[] {
+  if (command.type !== "transaction") return [];
+  return operationsOf(command.transaction).flatMap((each) =>
     each.type === "delete-range" || each.type === "clear" ? each.range : [],
   );
-  return ranges.length > 0 || operations.some(({ type }) => type === "delete") ? ranges : undefined;
+}
+
+function precedesCompaction({ ifTrue, ifFalse }: Transaction): boolean {
+  const put = ifTrue[0];
+  if (put?.type !== "put" || ifTrue.length > 1 || !equalBytes(put.key, compactionKey)) return false;
+  const onlyReads = ifFalse.every(({ type }) => type === "get" || type === "query");
+  return onlyReads && put.value !== undefined && put.value.length <= compactionValueBytesMax;
 }
 
 function operationsOf({ ifTrue, ifFalse }: Transaction): TxnOperation[] {

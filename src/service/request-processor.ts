@@ -12,7 +12,7 @@ import type { StateMachine } from "../kv/state-machine.ts";
 import { isReadOnly } from "../kv/transaction/transaction.ts";
 import { resultForRetry } from "../kv/users/apply-check.ts";
 import { clusterLogin, type Login } from "../kv/users/login.ts";
-import { advice, type Dialect, worded } from "../lib/advice.ts";
+import type { Dialect } from "../lib/advice.ts";
 import { assert } from "../lib/assert.ts";
 import { type Bytes, ownedBytes } from "../lib/bytes.ts";
 import { roundedAge } from "../lib/text.ts";
@@ -25,6 +25,7 @@ import type { Freshness } from "../replica/freshness.ts";
 import type { RevisionsInUse } from "../replica/history/revisions-in-use.ts";
 import type { Quota } from "../replica/quota.ts";
 import { bornAheadMsMax } from "../replica/replica-limits.ts";
+import type { ClusterSpace } from "../replica/space/cluster-space.ts";
 import type { DiskSpace } from "../replica/space/disk-space.ts";
 import type { AuditLog } from "./access/audit-log.ts";
 import { Authorizer } from "./access/authorizer.ts";
@@ -34,7 +35,7 @@ import { type KeyCommand, keyProblemOf, type Problem, sizeProblemOf } from "./co
 import type { Forwarding } from "./forwarding.ts";
 import { LargeWrites } from "./large-writes.ts";
 import { LeaseAdmission, type LeaseAdmissionOptions } from "./lease-admission.ts";
-import { deletedRangesOf, needsSpace } from "./needs-space.ts";
+import { deletedRangesOf, nameBytesOf, workOf } from "./needs-space.ts";
 import { ReadQueue } from "./read-queue.ts";
 import { RenewalBatch } from "./renewal-batch.ts";
 import { RenewalForecast } from "./renewal-forecast.ts";
@@ -68,6 +69,8 @@ export interface RequestProcessorOptions {
   readonly expiry: Pick<Expiry, "proposeIfDue" | "commandProposed">;
   readonly level: Pick<FeatureLevelRaiser, "refusalOf">;
   readonly freshness: Pick<Freshness, "ageMs">;
+  /** See `Freshness.isStranded`. */
+  readonly isStranded: () => boolean;
   readonly revisionsInUse: Pick<RevisionsInUse, "note">;
   readonly memberMemory: LeaseAdmissionOptions["memberMemory"];
   readonly forwarder: Forwarding;
@@ -82,8 +85,8 @@ export interface RequestProcessorOptions {
    */
   readonly isJoining: () => boolean;
   readonly quota: Pick<Quota, "isExceeded" | "problem">;
-  readonly space: Pick<DiskSpace, "take" | "admit" | "takeFromReserve" | "limitsDeletions">;
-  readonly isLeftBehind: () => boolean;
+  readonly space: Pick<DiskSpace, "admit" | "limitsDeletions" | "cannotAppend">;
+  readonly clusterSpace: Pick<ClusterSpace, "refusalOf">;
   /** The limits on requests. Their values may change while the server runs. */
   readonly limits: Pick<Limits, "keyBytes" | "valueBytes" | "requestsInFlight">;
 }
@@ -401,11 +404,14 @@ export class RequestProcessor {
    * Gets a read index for `reads`. `hasSource` says that this standby has all writes that its primary had when they arrived.
    */
   #confirm(reads: readonly Read[], hasSource: boolean): void {
-    const { driver } = this.#options;
+    const { driver, space } = this.#options;
     if (!driver.isReady) return this.#askLeader(reads);
     const [batch, index] = [++this.#batchNumber, this.#giveTime(reads)];
     if (index !== undefined && driver.readIndex(batch))
       this.#unconfirmed.set(batch, { reads, index, hasSource });
+    else if (space.cannotAppend)
+      for (const read of this.#countAsReady(reads))
+        this.#refuseRead(read, freeingSpace.text, freeingSpace.status);
     else this.#askLeader(reads);
   }
 
@@ -651,27 +657,20 @@ export class RequestProcessor {
         ? { ...problem, status: "ErrLevel" }
         : problem;
     }
-    if (quota.isExceeded && needsSpace(command, this.#options.time.wallMs))
+    if (quota.isExceeded && workOf(command, this.#options.time.wallMs) === "data")
       return { status: "ErrQuota", text: quota.problem };
     return sizeProblemOf(command, bytes, limits);
   }
 
   /** Takes the disk space for a command that is about to be proposed, or returns why there is none. */
   #spaceProblemOf(command: KeyCommand, bytes: number): Problem | undefined {
-    const { space, time, isLeftBehind, dialect } = this.#options;
+    const { space, time, clusterSpace } = this.#options;
+    const work = workOf(command, time.wallMs);
     const ranges = space.limitsDeletions ? deletedRangesOf(command) : undefined;
-    if (ranges === undefined && space.take(bytes)) return undefined;
-    const admission = needsSpace(command, time.wallMs) ? space.admit(bytes) : "now";
-    if (admission === "now" && (ranges === undefined || space.takeFromReserve(bytes, ranges)))
-      return undefined;
-    // Let the client retry if space is being freed, or if this full leader is about to hand over to a member with free
-    // space.
-    if (admission === "soon" || isLeftBehind()) return freeingSpace;
-    const text =
-      admission === "never"
-        ? `The leader's disk has no space for this write; ${worded(advice.freeDisk, dialect)}`
-        : "The leader's disk has no space to record this deletion; delete fewer keys at a time, and compact in between";
-    return { status: "ErrQuota", text };
+    const verdict = space.admit(work, bytes, nameBytesOf(command), ranges);
+    if (verdict === "now") return undefined;
+    const text = clusterSpace.refusalOf(work, verdict);
+    return text === undefined ? freeingSpace : { status: "ErrQuota", text };
   }
 
   /**
@@ -799,7 +798,7 @@ const clientCommands: ReadonlySet<LogCommand["type"]> = new Set<KeyCommand["type
 
 const freeingSpace: Problem = {
   status: "ErrBusy",
-  text: "The leader is freeing disk space; try again in a moment",
+  text: "The leader waits for disk space; try again in a moment",
 };
 const roleChanged: Problem = {
   status: "ErrBusy",

@@ -48,10 +48,9 @@ export function recordSizeProblemOf(key: Bytes, valueBytes: number, limits: Limi
 export function checkRoom({ clusterSpace, space, machine }: Replica, bytes: number): void {
   if (clusterSpace.retiredRefusal !== "")
     throw new SourceError("halted", `The standby cannot follow. ${clusterSpace.retiredRefusal}`);
-  if (!space.take(bytes) && !space.takeFromReserve(bytes)) {
-    if (space.admit(bytes) === "soon") throw new ServiceError("ErrBusy", "The standby is freeing disk space");
-    throw halt("its disk is full", "free space on that disk, or enlarge it");
-  }
+  const verdict = space.admitFromSource(bytes);
+  if (verdict === "soon") throw new ServiceError("ErrBusy", "The standby is freeing disk space");
+  if (verdict === "never") throw halt("its disk is full", "free space on that disk, or enlarge it");
   if (
     machine.areLeasesWhole &&
     (machine.leases.size > leasesMax || machine.leases.attachedBytes > attachedBytesMax)

@@ -34,7 +34,14 @@ test("a link to a peer keeps one buffer while large messages come, and then free
 
 test("the log keeps one buffer while large batches come, and then frees it", () => {
   const owner = { clusterId: "c".repeat(16), nodeId: "a".repeat(16) };
-  const log = new LogWriter(new CrashDisk(new Prng(1)), "/log", owner, defaultLogOptions, () => {});
+  const log = new LogWriter(
+    new CrashDisk(new Prng(1)),
+    "/log",
+    owner,
+    defaultLogOptions,
+    { bytes: 0 },
+    () => {},
+  );
   expectReuse((bytes) => {
     const batch = log.startBatch();
     batch.skip(bytes);

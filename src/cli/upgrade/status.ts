@@ -58,6 +58,11 @@ function upgradeText(status: UpgradeStatus, nowMs: number): string {
       `feature level: ${level}; ${progressOf(status)}`,
       `rollback: ${rollbackOf(status, nowMs)}`,
       ...(rollbackTo === undefined ? [] : settings),
+      ...members.flatMap(({ address, isDiskFull }) =>
+        isDiskFull && rollbackTo !== undefined
+          ? `${address}: the disk is full; free space before a rollback, or an earlier release may use up the reserve`
+          : [],
+      ),
       ...pending.map((feature, at) => `waiting for level ${level + at + 1}: ${feature}`),
     ],
     false,

@@ -5,6 +5,7 @@ import type { Bytes } from "../../lib/bytes.ts";
 import { UnreadableFile } from "../../lib/damage.ts";
 import { type ErrorCode, KvraftError } from "../../lib/error.ts";
 import { codeOf } from "../error-code.ts";
+import { allocate } from "./allocate.ts";
 import type { Disk, DiskFile, DiskLock } from "./disk.ts";
 import { lockFile } from "./file-lock.ts";
 import { forgetCached } from "./page-cache.ts";
@@ -74,6 +75,10 @@ export class BunDisk implements Disk {
 
   forgetCached(path: string): void {
     attempt("open", path, () => forgetCached(path));
+  }
+
+  allocate(path: string, bytes: number): number | undefined {
+    return attempt("allocate space for", path, () => allocate(path, bytes));
   }
 
   read(path: string): Bytes | undefined {
@@ -333,7 +338,7 @@ function judge(systemCode: string | undefined, path: string): [ErrorCode, string
     case "EROFS":
       return [
         "IO_ERROR",
-        "choose a disk that can be written; under systemd, add the folder to ReadWritePaths",
+        "check the disk and mount it for writing, or choose another; under systemd, add the folder to ReadWritePaths",
       ];
     case "EEXIST":
       return [

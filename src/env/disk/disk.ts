@@ -26,6 +26,11 @@ export interface Disk {
   isLinked?(path: string): boolean;
   /** Makes the next read of the file come from the device instead of memory, if possible. Only the real disk has this. */
   forgetCached?(path: string): void;
+  /**
+   * Allocates blocks for the first `bytes` of a file, without changing its size, as far as there is space. Creates the file
+   * if `bytes` is above 0. Returns how many bytes are allocated then, or undefined if the system cannot do this.
+   */
+  allocate?(path: string, bytes: number): number | undefined;
   /** Returns the whole content of a small file, or undefined when the file does not exist. */
   read(path: string): Bytes | undefined;
   /**

@@ -7,6 +7,10 @@ import { freeBytesOf } from "../process-usage.ts";
 export interface FileSystemSpace {
   readonly totalBytes: number;
   readonly freeBytes: number;
+  /** The part of `freeBytes` that ext4 keeps for root, and that this process may use. */
+  readonly rootBytes?: number;
+  /** Whether writes into blocks that were allocated in advance need no further space, as on ext4 and xfs. */
+  readonly keepsAllocations?: boolean;
   /** Whether hardly any further file can be created, whatever the free bytes. */
   readonly lacksInodes: boolean;
 }
@@ -25,6 +29,9 @@ export interface FileSystems {
 const inodesMin = 32;
 /** CephFS and FUSE, whose count of free inodes may be 0 or -1 for "no limit". A failed write still shows a real lack. */
 const uncountedTypes = [0x00c36400, 0x65735546];
+const [ext4Type, xfsType] = [0xef53, 0x58465342];
+/** Even root cannot use the blocks that ext4 keeps for itself: 2 % of all blocks, metadata included, or 16 MiB. */
+const [ext4OwnPart, ext4OwnBytesMax] = [1 / 40, 16 * 1024 * 1024];
 
 export const realFileSystems: FileSystems = {
   idOf(path) {
@@ -38,17 +45,35 @@ export const realFileSystems: FileSystems = {
 };
 
 /** Some file systems report no blocks, and those that make inodes on demand report no inodes. */
-export function spaceIn(system: StatsFs): FileSystemSpace | undefined {
+export function spaceIn(system: StatsFs, isRoot: boolean = isInitialRoot()): FileSystemSpace | undefined {
   if (system.blocks === 0) return undefined;
+  const bytesOf = (blocks: number): number => freeBytesOf({ ...system, bsize: system.bsize, bavail: blocks });
+  const [totalBytes, availableBytes] = [bytesOf(system.blocks), bytesOf(system.bavail)];
+  const ownBytes = Math.ceil(Math.min(ext4OwnPart * totalBytes, ext4OwnBytesMax));
+  const rootBytes =
+    isRoot && system.type === ext4Type ? Math.max(0, bytesOf(system.bfree) - ownBytes - availableBytes) : 0;
   return {
-    totalBytes: freeBytesOf({ ...system, bsize: system.bsize, bavail: system.blocks }),
-    freeBytes: freeBytesOf(system),
+    totalBytes,
+    freeBytes: availableBytes + rootBytes,
+    rootBytes,
+    keepsAllocations: system.type === ext4Type || system.type === xfsType,
     lacksInodes:
       system.files > 0 &&
       system.ffree >= 0 &&
       system.ffree < inodesMin &&
       !uncountedTypes.includes(system.type),
   };
+}
+
+let isInitialNamespace: boolean | undefined;
+
+/** Root of another user namespace, as in a rootless container, is an ordinary user to the file system. */
+function isInitialRoot(): boolean {
+  if (process.geteuid?.() !== 0) return false;
+  isInitialNamespace ??= /^\s*0\s+0\s+4294967295\s*$/.test(
+    orUndefined(() => readFileSync("/proc/self/uid_map", "utf8")) ?? "",
+  );
+  return isInitialNamespace;
 }
 
 function orUndefined<T>(read: () => T): T | undefined {

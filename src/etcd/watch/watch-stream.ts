@@ -92,7 +92,8 @@ class WatchStream implements StreamReceiver<"WatchRequest">, WatchResponder {
         compactRevision: BigInt(call.db.oldestWatchRevision),
       });
     }
-    if (status === "ErrWrongLeader" && !watch.hasBegun) return this.#creation!.answered(false);
+    if (status === "ErrWrongLeader" && !watch.hasBegun && !call.db.watches.isStranded)
+      return this.#creation!.answered(false);
     // The client opens the stream again, perhaps on another member, and resumes its watches.
     if (status === "ErrWrongLeader") return call.fail(errors.stopped);
     if (status === "ErrLevelDB" || status === "ErrFenced") return call.fail(new ServiceError(status, text));

@@ -4,6 +4,7 @@ import { isTemporary, type LockQueue } from "../../client/lock/lock-queue.ts";
 import { Operation } from "../../client/writes/operation.ts";
 import { type Bytes, compareBytes, toUtf8 } from "../../lib/bytes.ts";
 import { HttpError } from "../../port/http-error.ts";
+import { stranded } from "../../service/watch/watches.ts";
 import type { ApiCall } from "./route.ts";
 
 /** The place of a request in the queue, at `revision`. `ahead` is undefined for the holder. */
@@ -69,6 +70,8 @@ export class LockRequest {
 
   async #awaitTurn(stop: AbortSignal): Promise<number> {
     for (let isWaiting = false; ; ) {
+      if (this.#call.host.services.member?.db.watches.isStranded)
+        throw new HttpError(503, "Unreachable", `Cannot take the lock: ${stranded.text}`, "not-done");
       try {
         const { revision, fence, ahead } = await this.#place();
         if (ahead === undefined) return fence;
@@ -102,12 +105,17 @@ export class LockRequest {
     throw new HttpError(409, "LockLost", `The request cannot get the lock: ${why}`, "not-done");
   }
 
-  /** Waits until the key ahead is deleted, or the own key changes. */
+  /** Waits until the key ahead is deleted, or the own key changes, or this member ends the watches. */
   async #awaitChange(ahead: Bytes, revision: number, signal: AbortSignal): Promise<void> {
-    const watchOf = (options: WatchOptions) => this.#client.watch({ ...options, from: revision + 1, signal });
+    const delayed = Promise.withResolvers<unknown>();
+    const watchOf = (options: WatchOptions) =>
+      this.#client.watch({ ...options, from: revision + 1, signal, onDelay: delayed.resolve });
     using other = watchOf({ key: ahead, types: ["delete", "expired"] });
     using own = watchOf({ key: this.#key });
-    await Promise.race([other, own].map((watch) => watch[Symbol.asyncIterator]().next()));
+    await Promise.race([
+      delayed.promise,
+      ...[other, own].map((watch) => watch[Symbol.asyncIterator]().next()),
+    ]);
   }
 
   async #leave(): Promise<void> {

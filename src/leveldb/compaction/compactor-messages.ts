@@ -27,6 +27,8 @@ export type CompactorOrder =
       readonly lockId: string | undefined;
       readonly manifest: Manifest;
       readonly options: CompactorOptions;
+      /** It cannot come in a later message, because the worker may begin a merge before it reads that. */
+      readonly allowance?: SpaceAllowance | undefined;
     }
   /**
    * Write a sealed (immutable) memtable to disk as a new run. `sequence` and `applied` are the store's last sequence

@@ -46,6 +46,7 @@ export interface CompactorThreadOptions extends CompactorOptions {
    */
   readonly failed: (error: KvraftError) => void;
   readonly flushed: (() => void) | undefined;
+  readonly waitsOnFullDisk: boolean;
 }
 
 /**
@@ -92,6 +93,7 @@ export class CompactorThread {
   ) {
     this.#env = env;
     this.#options = options;
+    if (options.waitsOnFullDisk) this.#allowance = { bytes: Infinity, fileBytes: Infinity, isTight: false };
     this.#lockId = env.disk.fileId?.(lockPath(options.folder));
     this.runs = openRuns((number) => this.#send({ kind: "remove", number }));
   }
@@ -169,7 +171,11 @@ export class CompactorThread {
   }
 
   allowSpace(allowance: SpaceAllowance): void {
+    const { bytes, fileBytes, isTight } = this.#allowance ?? {};
     this.#allowance = allowance;
+    // A finite allowance is sent again even if it is the same, because the worker subtracts what it wrote since the last.
+    const isSame = bytes === Infinity && allowance.bytes === bytes && allowance.fileBytes === fileBytes;
+    if (isSame && allowance.isTight === isTight && this.waitsForSpace.size === 0) return;
     if (this.#thread !== undefined) this.#send({ kind: "space", allowance });
   }
 
@@ -261,7 +267,7 @@ export class CompactorThread {
 
   #send(order: CompactorOrder): void {
     if (this.#thread === undefined) {
-      const { folder, report, failed, flushed, ...options } = this.#options;
+      const { folder, report, failed, flushed, waitsOnFullDisk, ...options } = this.#options;
       this.#thread = this.#env.workers.start((message) => this.#receive(message as CompactorReport));
       this.#thread.post({
         kind: "begin",
@@ -269,8 +275,8 @@ export class CompactorThread {
         lockId: this.#lockId,
         manifest: this.runs.manifest,
         options,
+        allowance: this.#allowance,
       } satisfies CompactorOrder);
-      if (this.#allowance !== undefined) this.allowSpace(this.#allowance);
       if (this.#tolerance !== "usual") this.#thread.post({ kind: "garbage", tolerance: this.#tolerance });
     }
     this.#thread.post(order);

@@ -170,6 +170,7 @@ export class Compactor implements WorkerService {
     switch (order.kind) {
       case "begin":
         this.#lockId = order.lockId;
+        this.#ration.allowance = order.allowance;
         return this.#begin(order.folder, order.manifest, order.options);
       case "flush":
         this.#flushes.push(order);

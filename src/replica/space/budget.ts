@@ -5,22 +5,21 @@ const kibibyte = 1024;
 const mebibyte = 1024 * kibibyte;
 /** A row takes this many times its size in a table file, because pages are not full. */
 const flushFactor = 1.25;
-/**
- * The number of segments that a fully compacted log still occupies: the newest, the one before it, and preallocated zeros.
- */
+/** A tombstone takes as much, and the part of the reserve for a merge grows with the store. */
+export const tombstoneFactor = 1.3;
+/** A fully compacted log still occupies this many segments: the newest, the one before it, and preallocated zeros. */
 const lastingSegments = 3;
 
 /** What a member holds, and what it has promised to write. */
 export interface SpaceUsage {
   readonly logBytes: number;
-  /**
-   * The sizes of the store's live files (`storeBytes`), of merged files that readers still pin (`pinnedBytes`), and of new
-   * files that are not in MANIFEST yet (`preparedBytes`).
-   */
+  /** The setting `limits.segmentBytes`. */
+  readonly segmentBytesMax: number;
+  /** The store's live files, the merged files that readers still pin, and the new files that MANIFEST does not list yet. */
   readonly storeBytes: number;
   readonly pinnedBytes: number;
   readonly preparedBytes: number;
-  /** Commands that are proposed, and are not in the log yet. */
+  /** Entries that are accepted, and are not in the log yet. */
   readonly unloggedBytes: number;
   /** Commands and rows that are in the log, and not in the store's files yet. */
   readonly unflushedBytes: number;
@@ -32,87 +31,84 @@ export interface SpaceUsage {
   readonly expiryBytes: number;
 }
 
-export interface Budget {
+/** A member's share of one file system. */
+export interface Share {
   readonly holds: FileSystemStatus["holds"];
-  /** This member's share of the free space. */
   readonly freeBytes: number;
+  /** What the other voters' disks offer. */
+  readonly otherOffers: readonly number[];
+}
+
+export interface Budget extends Share {
   readonly offeredBytes: number;
   readonly reservedBytes: number;
-  /** The part of the reserve for renewals, elections and small files. */
-  readonly workingBytes: number;
+  /** The size of the small parts of the reserve. */
+  readonly unitBytes: number;
   /** The space that one byte of a command takes until its log segment is dropped. */
   readonly costPerByte: number;
   /** The space for new data now. It is negative while the reserve is in use. */
   readonly headroomBytes: number;
-  /** What `headroomBytes` will be once the log is compacted and readers have released the files that they pin. */
-  readonly settledBytes: number;
-  /** The space that deletions may use: the free space, less what the merge that follows them needs. */
-  readonly deletableBytes: number;
-  /**
-   * The space that any log entry may use: the free space, less what a flush needs. Without a flush, the log could never
-   * shrink.
-   */
-  readonly appendableBytes: number;
-}
-
-/** Another member that writes to the same file system. */
-export interface Sharer {
-  readonly heldBytes: number;
-  /** Whether it has applied entries that this member has not. */
-  readonly isAhead: boolean;
-}
-
-/** Returns what a member's log and live table files take on one of its file systems. */
-export function heldBytesOn(
-  holds: Budget["holds"],
-  usage: Pick<SpaceUsage, "logBytes" | "storeBytes">,
-): number {
-  return (holds === "store" ? 0 : usage.logBytes) + (holds === "log" ? 0 : usage.storeBytes);
+  /** What comes free once the log is compacted and readers have released the files that they pin. */
+  readonly passingBytes: number;
+  /** How much of the reserve deletions may spend. */
+  readonly deletionBytes: number;
+  /** Whether even a merge no longer fits, which only another program or release can cause. */
+  readonly isReserveTaken: boolean;
+  /** How much free space would restore the reserve, whose parts grow with the space. */
+  readonly lackingBytes: number;
 }
 
 /**
- * Returns a member's share of the free space. Members on one file system write the same bytes, so they get equal shares.
- * What a member that is ahead holds beyond this one counts as drawn in advance. Otherwise a lagging member could lack the
- * space to catch up, while the others keep their logs until it has.
+ * Divides a share. The reserve is a sum, and each kind of work spends only its own part, so that no order of work can
+ * take the space of the merge that frees space again. The parts, in the order in which they are spent: deletions, the
+ * grace of small deletions, a unit for compaction and small files, expiry, the log, and one merge step.
  */
-export function shareOf(freeBytes: number, heldBytes: number, sharers: readonly Sharer[]): number {
-  let drawnBytes = 0;
-  for (const sharer of sharers) if (sharer.isAhead) drawnBytes += Math.max(0, sharer.heldBytes - heldBytes);
-  return Math.min(freeBytes, Math.floor((freeBytes + drawnBytes) / (1 + sharers.length)));
-}
-
-export function budgetOf(holds: Budget["holds"], freeBytes: number, usage: SpaceUsage): Budget {
+export function budgetOf(share: Share, usage: SpaceUsage): Budget {
+  const { holds, freeBytes, otherOffers } = share;
   const [log, store] = [Number(holds !== "store"), Number(holds !== "log")];
   const { logBytes, storeBytes, pinnedBytes, preparedBytes, unloggedBytes, unflushedBytes } = usage;
   const offeredBytes = freeBytes + log * logBytes + store * (storeBytes + pinnedBytes + preparedBytes);
-  const workingBytes = within(offeredBytes / (holds === "log" ? 16 : 64), 64 * kibibyte, 256 * mebibyte);
-  const deletionBytes = Math.max(usage.expiryBytes, Math.min(usage.deletionBytes, offeredBytes / 32));
-  const reservedBytes = workingBytes + store * (usage.mergeBytes + deletionBytes);
+  const unitBytes = within(offeredBytes / 128, 32 * kibibyte, 128 * mebibyte);
   const costPerByte = log + store * flushFactor;
-  const appendableBytes = freeBytes - store * Math.max(0, flushFactor * unflushedBytes - preparedBytes);
-  const unpromisedBytes = appendableBytes - costPerByte * unloggedBytes;
-  const passingLogBytes = Math.max(
-    0,
-    logBytes + unloggedBytes - lastingSegments * segmentBytesOn(offeredBytes),
-  );
-  const headroomBytes = unpromisedBytes - reservedBytes;
+  const flushBytes = store * Math.max(0, flushFactor * unflushedBytes - preparedBytes);
+  const unpromisedBytes = freeBytes - flushBytes - costPerByte * unloggedBytes;
+  const lastingBytes = lastingSegments * Math.min(usage.segmentBytesMax, segmentBytesOn(offeredBytes));
+  const logExcessBytes = log * (logBytes + unloggedBytes - lastingBytes);
+  // The log shrinks only after a flush.
+  const passingBytes = (flushBytes > freeBytes ? 0 : Math.max(0, logExcessBytes)) + store * pinnedBytes;
+  const deletionBytes = within(store * usage.deletionBytes, unitBytes, 4 * unitBytes);
+  // Voters hold the same data, so disks that count as equal stay in step only if each budgets by the smallest.
+  const unequalBytes = offeredBytes - Math.min(offeredBytes, ...otherOffers.filter(isEqualTo(offeredBytes)));
+  const reservedBytes =
+    deletionBytes +
+    graceBytesOf(unitBytes) +
+    unitBytes +
+    store * (usage.expiryBytes + usage.mergeBytes) +
+    Math.max(0, -logExcessBytes) +
+    unequalBytes;
   return {
-    holds,
-    freeBytes,
+    ...share,
     offeredBytes,
     reservedBytes,
-    workingBytes,
+    unitBytes,
     costPerByte,
-    headroomBytes,
-    settledBytes: headroomBytes + log * passingLogBytes + store * pinnedBytes,
-    deletableBytes: unpromisedBytes - store * usage.unbegunMergeBytes,
-    appendableBytes,
+    headroomBytes: unpromisedBytes - reservedBytes,
+    passingBytes,
+    // A merge that has begun has taken a part of its space already.
+    deletionBytes: deletionBytes + store * (usage.mergeBytes - usage.unbegunMergeBytes),
+    lackingBytes: Math.ceil(1.1 * Math.max(0, reservedBytes - unpromisedBytes - passingBytes) + unitBytes),
+    isReserveTaken: unpromisedBytes + passingBytes < store * usage.unbegunMergeBytes + unitBytes / 4,
   };
 }
 
-/** Whether the member should keep its log short and merge early, to put off refusing writes. */
-export function isTightBudget({ headroomBytes, offeredBytes }: Budget): boolean {
-  return headroomBytes < Math.min(offeredBytes / 8, 1024 * mebibyte);
+/** Whether a disk offers at least nine tenths of `offeredBytes`, and so does not count as smaller. */
+export function isEqualTo(offeredBytes: number): (otherBytes: number) => boolean {
+  return (otherBytes) => otherBytes >= 0.9 * offeredBytes;
+}
+
+/** Returns what small deletions may spend once beyond their part. It must fit into a memtable that cannot be flushed. */
+export function graceBytesOf(unitBytes: number): number {
+  return Math.min(unitBytes, 2 * mebibyte);
 }
 
 /**
@@ -134,6 +130,10 @@ export function fileBytesOn(offeredBytes: number): number {
 
 export function reserveFileBytesOn(totalBytes: number): number {
   return within(totalBytes / 128, 16 * kibibyte, 2 * mebibyte);
+}
+
+export function spareSegmentBytesOn(totalBytes: number): number {
+  return within(totalBytes / 100, 64 * kibibyte, 8 * mebibyte);
 }
 
 function within(bytes: number, least: number, most: number): number {

@@ -5,25 +5,23 @@ import { advice, worded } from "../../lib/advice.ts";
 import { roundedSize } from "../../lib/text.ts";
 import { isQuorum, isVoter } from "../../raft/quorum.ts";
 import type { NodeId } from "../../raft/types.ts";
-import { heldBytesOn, type Sharer } from "./budget.ts";
+import { restMs } from "./disk-space.ts";
 import { LogRetention, type LogRetentionParts } from "./log-retention.ts";
 import { logFullLevel, PeerDisks } from "./peer-disks.ts";
+import type { SpaceVerdict, Work } from "./space-rules.ts";
+import { hasClearlyMore } from "./standing.ts";
 
 export interface ClusterSpaceOptions {
   readonly clock: Clock;
   readonly config: ServerConfig;
   readonly replica: LogRetentionParts & {
-    readonly quota: { readonly bytesMax: number; readonly usedBytes: number };
+    readonly quota: { readonly bytesMax: number; readonly usedBytes: number; readonly isReclaiming: boolean };
   };
   /** Sends LogFull to all other members. */
   readonly tellFull: () => void;
   readonly log: (level: "warn" | "info", line: string) => void;
 }
 
-/**
- * The cluster keeps writing without a full member if that member's disk offers less than this fraction of a quorum's disks.
- */
-const equalPart = 0.9;
 const tellEveryMs = 100;
 /** A leader's offer of a snapshot counts for this many ms. The leader repeats the offer far more often. */
 const offerValidMs = 2_000;
@@ -31,7 +29,7 @@ const offerValidMs = 2_000;
 /**
  * Decides what one member's full disk means for the cluster. A follower that is left behind may never catch up, because the
  * deletions that would free its space come after writes that it cannot store. So a full voter makes all members refuse new
- * data, unless its disk is smaller than those of a quorum.
+ * data. Only if a quorum has clearly more space is it left behind, from the first write that does not fit.
  */
 export class ClusterSpace {
   /** Why new data is refused, with advice. Empty if it is not. */
@@ -64,14 +62,20 @@ export class ClusterSpace {
     };
   }
 
-  /** Returns the other members that write to the file system with this id, as of their last reports. */
-  sharersOf(id: string): Sharer[] {
-    const { index } = this.#options.replica.driver.applied;
-    return [...this.peers.all.values()].flatMap(({ report }) => {
-      const system = report?.disk?.fileSystems.find((each) => each.id === id);
-      if (report?.disk === undefined || system === undefined) return [];
-      return [{ heldBytes: heldBytesOn(system.holds, report.disk), isAhead: (report.applied ?? 0) > index }];
-    });
+  /** Returns why this leader refuses work that does not fit, or undefined if the client should try again. */
+  refusalOf(work: Work, verdict: SpaceVerdict): string | undefined {
+    const { space, driver, quota } = this.#options.replica;
+    // A member that is short of space hands over in `tick`. Any other leader just cannot take this one command.
+    if (this.#mayBeLeftBehind()) return void (space.isShort || driver.transferLeadership());
+    if (verdict === "soon" || (work !== "data" && quota.isReclaiming)) return undefined;
+    if (work !== "deletion") return `The leader's disk has no space for this write; ${this.#remedy}`;
+    const { missingBytes, deletableBytes = 1 } = space.status;
+    const lacking =
+      deletableBytes > 0 ? "" : `. If that frees nothing, free ${roundedSize(space.lackingBytes)}`;
+    const remedy = missingBytes
+      ? this.#remedy
+      : `delete fewer keys at a time, and compact in between${lacking}`;
+    return `A full disk has no space to record this deletion; ${remedy}`;
   }
 
   snapshotOffered(): void {
@@ -82,9 +86,11 @@ export class ClusterSpace {
     const { space, driver } = this.#options.replica;
     this.peers.tick();
     if (space.isMeasured) this.retention.tick(this.#options.clock.monotonicMs());
-    this.isLeftBehind = space.isFull && !driver.isRetired && this.#mayBeLeftBehind;
-    driver.avoidsLeading = this.isLeftBehind;
-    const holdsUp = driver.isRetired ? this.#isRetiredLogFull : space.isFull && !this.isLeftBehind;
+    const isOut = space.isShort && !driver.isRetired && this.#mayBeLeftBehind();
+    // If all disks fill at once, an election may fail for good. So wait until the others have measured theirs again.
+    driver.avoidsLeading = isOut && this.#mayBeLeftBehind(space.shortSinceMs! + restMs);
+    this.isLeftBehind = space.isFull && driver.avoidsLeading;
+    const holdsUp = driver.isRetired ? this.#isRetiredLogFull : space.isFull && !isOut;
     if (holdsUp) this.#tell();
     this.#explain(holdsUp && space.isFull);
   }
@@ -93,20 +99,24 @@ export class ClusterSpace {
     return this.#options.clock.monotonicMs() - this.#offeredAtMs < offerValidMs;
   }
 
-  get #mayBeLeftBehind(): boolean {
+  /** Counts only the reports that were asked for at `sinceMs` or later. */
+  #mayBeLeftBehind(sinceMs = -Infinity): boolean {
     const { raft, identity, space, peers } = this.#options.replica;
     if (!isVoter(raft.configuration, identity.nodeId) || this.#needsSnapshot) return true;
-    const own = space.scarcest;
-    const ownBytes = own === undefined || isStuck(space.status) ? 0 : own.offeredBytes;
+    const own = space.status;
     return isQuorum(raft.configuration, (id) => {
-      const report = this.peers.all.get(id)?.report;
-      if (report === undefined || !peers.isMet(id) || isStuck(report.disk)) return false;
-      const offer = own?.holds === "log" ? report.disk?.fileSystems.at(-1) : report.disk?.fileSystems[0];
-      // On a shared disk, a member that lags has a smaller part only because the others have written first.
-      if (own !== undefined && offer?.id === own.id) return false;
-      // Assume that a member that reports no disk has one of the same size as ours, all to itself.
-      return ownBytes < equalPart * (offer?.offeredBytes ?? own?.totalBytes ?? Number.POSITIVE_INFINITY);
+      const { disk, applied, version, atMs = 0 } = this.peers.all.get(id)?.report ?? {};
+      if (applied === undefined || atMs < sinceMs || !peers.isMet(id)) return false;
+      // A release that reports no version reports no disk either, and knows no other way than to go on.
+      return disk === undefined ? version === undefined : hasClearlyMore(disk, own);
     });
+  }
+
+  get #remedy(): string {
+    const { missingBytes } = this.#options.replica.space.status;
+    return missingBytes === undefined
+      ? worded(advice.freeDisk, this.#options.config.dialect)
+      : `another program or release has taken the reserve, so free ${roundedSize(missingBytes)} on that disk, or enlarge it`;
   }
 
   /**
@@ -131,9 +141,8 @@ export class ClusterSpace {
   #explain(isOwn: boolean): void {
     const { replica, log, config } = this.#options;
     const { members, identity } = replica;
-    const remedy = worded(advice.freeDisk, config.dialect);
     const fullText = (id: NodeId): string => `The disk of the member ${members.addressOf(id)} is full`;
-    this.refusal = isOwn ? `${fullText(identity.nodeId)} (${this.#ownFigures}); ${remedy}` : "";
+    this.refusal = isOwn ? `${fullText(identity.nodeId)} (${this.#ownFigures}); ${this.#remedy}` : "";
     this.retiredRefusal = "";
     for (const [id, { full, report }] of this.peers.all) {
       if (full === undefined) continue;
@@ -141,7 +150,7 @@ export class ClusterSpace {
         this.retiredRefusal =
           `The damaged member ${members.addressOf(id)} has no room for more log while it waits for its repair; bring all ` +
           "other members back, or give it more disk space or quota";
-      this.refusal ||= this.retiredRefusal || `${fullText(id)}; ${remedy}`;
+      this.refusal ||= this.retiredRefusal || `${fullText(id)}; ${worded(advice.freeDisk, config.dialect)}`;
     }
     const state = this.isLeftBehind ? "left behind" : this.refusal === "" ? undefined : "refusing";
     if (state === this.#logged) return;
@@ -161,14 +170,8 @@ export class ClusterSpace {
     if (own === undefined) return "a write has found no space";
     if (own.lacksInodes) return "it has no free inodes";
     const free = roundedSize(own.freeBytes);
-    if (own.writableBytes > own.offeredBytes / 8)
+    if (Math.min(own.freeBytes, own.writableBytes) > own.offeredBytes / 8)
       return `writes find no space although ${free} are free; check the disk quota of the server's user`;
     return `${free} free, ${roundedSize(own.reservedBytes)} reserved for deletions and compaction`;
   }
-}
-
-/** Whether a disk refuses writes although it may report free space, as it does when a per-user disk quota is reached. */
-function isStuck(disk: DiskStatus | undefined): boolean {
-  if (disk?.waits !== "store") return disk?.waits === "log";
-  return disk.isFull === true && disk.fileSystems.every((each) => each.writableBytes > each.offeredBytes / 8);
 }

@@ -3,6 +3,7 @@ import type { Index, NodeId } from "../../raft/types.ts";
 import type { DiskSpace } from "./disk-space.ts";
 import type { MemberParts } from "./member-parts.ts";
 import type { PeerDisks } from "./peer-disks.ts";
+import { hasClearlyMore } from "./standing.ts";
 
 export interface LogRetentionParts extends MemberParts {
   readonly space: DiskSpace;
@@ -26,7 +27,6 @@ const refreshEveryMs = 1_000;
 const shortRefreshEveryMs = 100;
 /** When writes need the space, the log is given up for a voter that has not advanced for longer than a restart takes. */
 const stuckMs = 15_000;
-const leftBehindStuckMs = 3_000;
 /** A start reads the whole log, so no more than this is kept for a voter. */
 const keptBytesMax = 4 * 1024 ** 3;
 
@@ -62,16 +62,21 @@ export class LogRetention {
     for (const { nodeId: id } of members.others) {
       const voter = this.#progressOf(id, nowMs);
       const isLagging = voter.index < store.applied.index;
-      const refreshMs = space.isShort && isLagging ? shortRefreshEveryMs : refreshEveryMs;
-      this.#peers.refresh(id, space.isTight || isLagging ? refreshMs : Number.POSITIVE_INFINITY, nowMs);
+      const refreshMs = space.isShort ? shortRefreshEveryMs * (isLagging ? 1 : 3) : refreshEveryMs;
       const disk = this.#peers.all.get(id)?.report?.disk;
+      // A report of a nearly full disk must not outlast its cause, because it may decide where the next write goes.
+      const wasTight =
+        disk?.isFull || disk?.fileSystems.some((each) => each.writableBytes < each.offeredBytes / 8);
+      this.#peers.refresh(id, space.isTight || isLagging || wasTight ? refreshMs : Infinity, nowMs);
       const needsSnapshot = raft.progress.get(id)?.state === "snapshot" || disk?.snapshotBytes !== undefined;
       if (needsSnapshot || !isVoter(raft.configuration, id)) continue;
-      const isStuck = nowMs - voter.sinceMs >= (disk?.isLeftBehind === true ? leftBehindStuckMs : stuckMs);
-      if (space.isShort && isLagging && isStuck) voter.isAbandoned = true;
+      if (space.isShort && isLagging && nowMs - voter.sinceMs >= stuckMs) voter.isAbandoned = true;
       // The log counts against the quota, so keeping it would slow all writes down to the pace of this voter.
       if (voter.isAbandoned || quota.isNear || log.bytesAfter(voter.index) >= keptBytesMax) continue;
-      this.#heldIndexIfTight = Math.min(this.#heldIndexIfTight, voter.index);
+      // A voter that cannot stay in step gets only space that no write needs, however it advances.
+      const isOut =
+        space.isTight && disk !== undefined && (disk.isLeftBehind || hasClearlyMore(space.status, disk));
+      if (!isOut) this.#heldIndexIfTight = Math.min(this.#heldIndexIfTight, voter.index);
       // A voter that has not answered probably has as much space as this member.
       const freeBytes = Math.min(
         disk?.fileSystems[0]?.freeBytes ?? Number.POSITIVE_INFINITY,

@@ -1,21 +1,20 @@
 import { adminCalls } from "../../api/admin-calls.ts";
-import { type DiskStatus, type NodeStatus, nodeStatusOf } from "../../api/status.ts";
+import { type DiskStatus, type FileSystemStatus, type NodeStatus, nodeStatusOf } from "../../api/status.ts";
 import type { Clock } from "../../env/clock.ts";
+import { isVoter } from "../../raft/quorum.ts";
 import type { NodeId } from "../../raft/types.ts";
 import type { MemberParts } from "./member-parts.ts";
+import { cannotFreeSpace, heldBytesOn, offerBeside, type Sharer } from "./standing.ts";
 
 /** From this feature level on, members know the message LogFull, which has no body. */
 export const logFullLevel = 6;
 /** A peer's LogFull message expires after this many ms, so a member that has left need not withdraw it. */
 const validMs = 2_000;
-/**
- * A full member repeats LogFull within this many ms. After a longer pause, this node asks whether that member has space
- * again.
- */
+/** How often a member asks for the status of one that sends LogFull, or has not answered yet. */
 const pauseMsMax = 300;
 const statusMsMax = 1_000;
 
-type PeerReport = Pick<NodeStatus, "disk" | "applied">;
+type PeerReport = Pick<NodeStatus, "disk" | "applied" | "version">;
 
 export interface PeerDisk {
   readonly bootId: string;
@@ -44,6 +43,36 @@ export class PeerDisks {
   /** The peers that were asked for their disk status, or have sent LogFull. */
   get all(): ReadonlyMap<NodeId, Readonly<PeerDisk>> {
     return this.#peers;
+  }
+
+  /** Returns the other members that write to the file system with this id, as of their last reports. */
+  sharersOf(id: string): Sharer[] {
+    const { index } = this.#replica.driver.applied;
+    return [...this.#peers.values()].flatMap(({ report: { disk, applied = 0 } = {} }) => {
+      const system = disk?.fileSystems.find((each) => each.id === id);
+      return disk && system ? { heldBytes: heldBytesOn(system.holds, disk), isAhead: applied > index } : [];
+    });
+  }
+
+  /** Returns what the other voters' disks offer, as far as those members run and can stay in step. */
+  offersBeside(own: Pick<FileSystemStatus, "holds" | "id">): number[] {
+    const { raft, peers } = this.#replica;
+    return [...this.#peers].flatMap(([id, { report: { disk } = {} }]) =>
+      disk && !cannotFreeSpace(disk) && isVoter(raft.configuration, id) && peers.isMet(id)
+        ? (offerBeside(own, disk) ?? [])
+        : [],
+    );
+  }
+
+  /** The least progress, and the least space for deletions, among the peers that hold up new data. */
+  get leastOfFull(): { readonly applied: number; readonly deletableBytes: number } {
+    const reports = [...this.#peers.values()].flatMap(({ full, report }) =>
+      full && report?.disk ? report : [],
+    );
+    return {
+      applied: Math.min(...reports.map(({ applied = 0 }) => applied)),
+      deletableBytes: Math.min(...reports.map(({ disk }) => disk?.deletableBytes ?? Infinity)),
+    };
   }
 
   heardFull(id: NodeId): void {
@@ -75,8 +104,7 @@ export class PeerDisks {
       const nowMs = this.#clock.monotonicMs();
       const isDenied = report?.disk !== undefined && report.atMs > full.atMs && !holdsUpWrites(report.disk);
       if (isDenied || nowMs - full.atMs >= validMs) peer.full = undefined;
-      else if (report === undefined || report.atMs < full.sinceMs) this.refresh(id, 0, nowMs);
-      else if (nowMs - full.atMs > pauseMsMax) this.refresh(id, pauseMsMax, nowMs);
+      else this.refresh(id, report === undefined || report.atMs < full.sinceMs ? 0 : pauseMsMax, nowMs);
     }
   }
 
@@ -96,8 +124,7 @@ function holdsUpWrites({ isFull, isLeftBehind }: DiskStatus): boolean {
 
 function reportIn(json: string): PeerReport {
   try {
-    const { disk, applied } = nodeStatusOf("", json);
-    return { ...(disk !== undefined && { disk }), ...(applied !== undefined && { applied }) };
+    return nodeStatusOf("", json);
   } catch (error) {
     if (error instanceof SyntaxError) return {};
     throw error;

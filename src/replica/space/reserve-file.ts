@@ -1,21 +1,46 @@
 import type { Disk } from "../../env/disk/disk.ts";
+import type { FileSystemSpace } from "../../env/disk/file-systems.ts";
 import { Prng } from "../../env/prng.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import { KvraftError } from "../../lib/error.ts";
+import type { Persister } from "../../raftlog/persister.ts";
 import { createScratchFile, keptScratchPaths } from "../folder/scratch.ts";
+import { type Budget, reserveFileBytesOn, spareSegmentBytesOn } from "./budget.ts";
 
 /**
- * The two files that reserve disk space. A running server may delete `running`. Only a start deletes `start`, because a
- * program that keeps filling the disk takes whatever is freed.
+ * The space that a member keeps from other programs. The log writes into its spare segment. The other two files only give
+ * their space back, which a program that keeps filling the disk takes at once. So only a start deletes the second one.
  */
-export const reserveNames = {
-  start: keptScratchPaths.startReserve,
-  running: keptScratchPaths.runningReserve,
-};
+export class ReserveFiles {
+  /** Whether the spare segment has found no space although enough is reported, as at a quota of the user. */
+  isRefused = false;
+  readonly running: ReserveFile;
+  readonly #start: ReserveFile;
+  readonly #log: Pick<Persister, "spare">;
 
-/** Removes both files. Returns whether that has freed any space. */
+  constructor(disk: Disk, dataDir: string, log: Pick<Persister, "spare">) {
+    this.running = new ReserveFile(disk, `${dataDir}/${keptScratchPaths.runningReserve}`);
+    this.#start = new ReserveFile(disk, `${dataDir}/${keptScratchPaths.startReserve}`);
+    this.#log = log;
+  }
+
+  /** Creates the files that are missing, as far as they fit. Both lists have the store's file system first. */
+  keep(budgets: readonly Budget[], spaces: readonly FileSystemSpace[]): void {
+    const [{ headroomBytes, reservedBytes }, ofLog] = [budgets[0]!, spaces.at(-1)!];
+    const [bytes, spareBytes] = [
+      reserveFileBytesOn(spaces[0]!.totalBytes),
+      spareSegmentBytesOn(ofLog.totalBytes),
+    ];
+    const isSpareDue = ofLog.keepsAllocations === true && budgets.at(-1)!.headroomBytes >= 2 * spareBytes;
+    this.isRefused = isSpareDue && !this.#log.spare.allocate(spareBytes);
+    if (headroomBytes + reservedBytes >= 1.5 * bytes) this.#start.ensure(bytes);
+    if (headroomBytes >= 4 * bytes && !this.isRefused) this.running.ensure(bytes);
+  }
+}
+
+/** Removes the two files that give their space back. Returns whether that has freed any space. */
 export function releaseReserves(disk: Disk, dataDir: string): boolean {
-  const paths = Object.values(reserveNames)
+  const paths = [keptScratchPaths.startReserve, keptScratchPaths.runningReserve]
     .map((name) => `${dataDir}/${name}`)
     .filter((path) => disk.exists(path));
   for (const path of paths) disk.remove(path);

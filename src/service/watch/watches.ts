@@ -47,6 +47,8 @@ export interface WatchesOptions {
   readonly revisionsInUse: Pick<RevisionsInUse, "note">;
   readonly limits: { readonly keyBytes: number };
   readonly dialect?: Dialect | undefined;
+  /** See `Freshness.isStranded`. */
+  readonly isStranded: () => boolean;
 }
 
 interface SourceWatchers {
@@ -59,6 +61,12 @@ interface Ending extends RefusalFacts {
   readonly status: Status;
   readonly text: string;
 }
+
+/** The status is that of a stopping server, at which clients of every release go on at another member. */
+export const stranded = {
+  status: "ErrWrongLeader",
+  text: "This member is behind its cluster and does not catch up; use another member",
+} as const;
 
 /** The revision of a database's first change. It is 2 because an empty database has revision 1. */
 const firstChange = 2;
@@ -127,6 +135,11 @@ export class Watches implements HistoryListener {
    */
   get behindCount(): number {
     return this.#gathering.size + this.#behind.size + this.#catchingUp.size;
+  }
+
+  /** Whether this member ends and refuses all watches, because they would get no further events here. */
+  get isStranded(): boolean {
+    return this.#options.isStranded();
   }
 
   /** The number of connections that have opened watches. */
@@ -317,7 +330,7 @@ export class Watches implements HistoryListener {
   /**
    * Does the periodic work when it is due. Called several times a second.
    *
-   * - Ends the watches of a standby that has halted.
+   * - Ends the watches of a standby that has halted, and of a member that does not catch up.
    * - Drops old events from the cache.
    * - Sends the current revision to idle watchers.
    * - Protects revisions from automatic compaction while lagging watchers still need them.
@@ -328,6 +341,7 @@ export class Watches implements HistoryListener {
     // A watcher of a halted standby first gets the changes that have arrived.
     const halt = this.#halt;
     if (halt !== undefined) this.#each((watcher) => watcher.isIdle && this.#end(watcher, halt));
+    if (this.isStranded) this.#each((watcher) => this.#end(watcher, stranded));
     const atMs = clock.monotonicMs();
     const isDue = atMs - this.#sweep.atMs >= watchSweepEveryMs;
     if (!isDue && !this.#wasCompacted) return;
@@ -540,6 +554,7 @@ export class Watches implements HistoryListener {
       return { status: "ErrLevel", text };
     }
     if (machine.role.role === "fenced") return roleRefusalOf(machine.role);
+    if (this.isStranded) return stranded;
     if (from > machine.revision && this.#halt !== undefined) return this.#halt;
     if (end !== undefined && compareBytes(start, end) >= 0)
       return { status: "NoKeyValue", text: "The range of the watch is empty; wanted a start before its end" };

@@ -4,7 +4,7 @@ import { defaultEtcd } from "../../../src/config/etcd-settings.ts";
 import { parseServerConfig } from "../../../src/config/server-config.ts";
 import { nobody } from "../../../src/kv/command-head.ts";
 import type { TxnOperation } from "../../../src/kv/transaction/transaction.ts";
-import { needsSpace } from "../../../src/service/needs-space.ts";
+import { workOf } from "../../../src/service/needs-space.ts";
 import { RawClient } from "../service/raw-client.ts";
 import { isReady, metric } from "./scrape.ts";
 import { World } from "./world.ts";
@@ -102,8 +102,28 @@ test("a put cannot hide from the quota in an inner branch of a transaction", () 
   });
   const fields = { key: Uint8Array.of(1), value: Uint8Array.of(2), returnsPrevious: false };
   const needs = (type: "put" | "delete") =>
-    needsSpace({ ...nobody, timeMs: 0, session: undefined, ...around(around({ type, ...fields })) });
-  expect([needs("put"), needs("delete")]).toEqual([true, false]);
+    workOf({ ...nobody, timeMs: 0, session: undefined, ...around(around({ type, ...fields })) });
+  expect([needs("put"), needs("delete")]).toEqual(["data", "deletion"]);
+});
+
+test("only the small put with which Kubernetes prepares a compaction passes a quota", () => {
+  const put = (key: string, bytes: number) => ({
+    type: "put",
+    key: Buffer.from(key),
+    value: new Uint8Array(bytes),
+  });
+  const mark = put("compact_rev_key", 32);
+  const branches = [
+    [[mark], [{ type: "query" }]],
+    [[mark], [{ type: "get" }]],
+    [[put("compact_rev_key", 33)], []],
+    [[put("other", 1)], []],
+    [[mark, put("other", 1)], []],
+    [[mark], [put("other", 1)]],
+  ];
+  expect(
+    branches.map(([ifTrue, ifFalse]) => workOf({ type: "transaction", transaction: { ifTrue, ifFalse } })),
+  ).toEqual([...["compaction", "compaction", "data", "data", "data", "data"]]);
 });
 
 test("a quota that the log alone could fill is no valid setting", () => {

@@ -63,10 +63,11 @@ class Scene {
   );
   readonly forwarder = new Forwarder({ leader: () => undefined, request: () => {} });
   readonly service = new RequestProcessor({
+    isStranded: () => false,
     isJoining: () => false,
     writeRefusal: () => undefined,
     quota: { isExceeded: false, problem: "" },
-    space: { take: () => true },
+    space: { admit: () => "now" },
     clock: this.clock,
     machine: new StateMachine(new MapStore(), 0),
     driver: this.driver,

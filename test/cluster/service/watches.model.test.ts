@@ -49,6 +49,7 @@ class Scene {
   readonly changes: Change[] = [];
   readonly values = new Map<string, string | undefined>();
   readonly watches = new Watches({
+    isStranded: () => false,
     ...{ clock: this.clock, machine: this.node.machine, limits: { keyBytes: 1000 } },
     driver: {
       schedule: () => {

@@ -4,9 +4,11 @@ import { mkdirSync, rmSync, statfsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { KVClient } from "../../../src/client/kv-client.ts";
 import { Cluster } from "../cluster.ts";
+import { failureOf, GrpcClient } from "../etcd/clients.ts";
 import { cleanUp, temporaryFolder } from "../processes.ts";
 import { canMount, mountTmpfs, resizeTmpfs } from "../tmpfs.ts";
 import { hangMs, until } from "../wait.ts";
+import { fill, takeAllBlocks, untilItWrites, value } from "./filling.ts";
 
 // Clients or other programs fill real disks. No server ends, and writes resume when there is space again.
 
@@ -14,59 +16,15 @@ afterAll(cleanUp);
 
 const isSlow = process.env["SLOW"] === "1";
 const mebibyte = 1024 * 1024;
-const value = randomBytes(100_000);
-
-/** Writes new keys until the cluster refuses them, and `isFull` agrees. Returns those that were acknowledged. */
-async function fill(client: KVClient, bytesMin: number, isFull = async () => true): Promise<string[]> {
-  const keys: string[] = [];
-  let number = 0;
-  const write = async () => {
-    for (;;) {
-      const key = `k/${number++}`;
-      const failure = await client.put(key, value).then(
-        () => void keys.push(key),
-        (error) => error,
-      );
-      // After any other failure, `until` begins again, and so bounds the attempts.
-      if (failure !== undefined) return failure.code === "ErrQuota";
-    }
-  };
-  // Garbage that is not merged yet, or the log that is kept for a slow voter, may end an attempt early.
-  await until("the disks are full", async () => {
-    const wereRefused = await Promise.all(Array.from({ length: 8 }, write));
-    return !wereRefused.includes(false) && keys.length * value.length >= bytesMin && (await isFull());
-  });
-  return keys;
-}
 
 async function expectKeys(client: KVClient, keys: readonly string[]): Promise<void> {
   const found = await Array.fromAsync(client.scan({ prefix: "k/" }), ({ keyText }) => keyText);
   expect(found).toEqual(expect.arrayContaining([...keys]));
 }
 
-function untilItWrites(client: KVClient): Promise<unknown> {
-  return until("a write succeeds", () =>
-    client.put("again", value).then(
-      () => true,
-      () => false,
-    ),
-  );
-}
-
 async function conditionOf(cluster: Cluster, index: number, code: string): Promise<string | undefined> {
   const nodes = await cluster.status();
   return nodes[index]!.conditions?.find((each) => each.code === code)?.message;
-}
-
-function takeAllBlocks(disk: string): void {
-  Bun.spawnSync([
-    "dd",
-    "if=/dev/zero",
-    `of=${join(disk, "filler")}`,
-    "bs=4096",
-    "oflag=append",
-    "conv=notrunc",
-  ]);
 }
 
 function takeAllInodes(disk: string): void {
@@ -108,6 +66,79 @@ describe.if(canMount)("on small disks", () => {
       expectAllRun(cluster);
     }
   }, 600_000);
+
+  test("five voters and a learner fill their disks, stay in step, and all free them", async () => {
+    const disks = Array.from({ length: 6 }, (_, index) => mountTmpfs(`${16_384 - 128 * index}k`)!);
+    await using cluster = await Cluster.start({ nodes: 5, dataDir: (index) => join(disks[index]!, "data") });
+    cluster.join(cluster.add(), 0);
+    await cluster.awaitEqual();
+    const client = cluster.client({ timeoutMs: hangMs });
+    await expectKeys(client, await fill(client, 9 * mebibyte));
+    await client.deleteRange({ prefix: "k/" });
+    await client.compact();
+    await untilItWrites(client);
+    await cluster.awaitEqual();
+    await cluster.awaitStatus("all disks are free", (nodes) =>
+      nodes.every(({ disk }) => disk?.storeBytes < 2 * mebibyte),
+    );
+    expectAllRun(cluster);
+  });
+
+  test("a lease that ends after all the deletions that fit still leaves a way out", async () => {
+    const disk = mountTmpfs("16m")!;
+    await using cluster = await Cluster.start({ nodes: 1, dataDir: () => join(disk, "data") });
+    const client = cluster.client({ timeoutMs: hangMs });
+    const lease = await client.leases.grant({ ttlMs: 3_600_000 });
+    const nameOf = (folder: string, group: number) =>
+      `${folder}/${group}/${randomBytes(100).toString("hex")}`;
+    const putGroup = (group: number) =>
+      Promise.all(
+        Array.from({ length: 100 }, (_, at) =>
+          client.put(
+            nameOf(at % 5 === 0 ? "leased" : "k", group),
+            "v".repeat(300),
+            at % 5 === 0 ? { lease } : {},
+          ),
+        ),
+      );
+    const isRefused = (call: Promise<unknown>) =>
+      call.then(
+        () => false,
+        (error) => void expect(error.code).toBe("ErrQuota") ?? true,
+      );
+    let [groups, deleted] = [0, 0];
+    while (!(await isRefused(putGroup(groups))) || groups < 50) groups++;
+    while (!(await isRefused(client.deleteRange({ prefix: `k/${deleted}/` })))) deleted++;
+    expect(deleted).toBeWithin(1, groups);
+    await client.leases.revoke(lease);
+    await client.compact();
+    await untilItWrites(client);
+  });
+
+  test.each([
+    [
+      "its quota",
+      "256m",
+      { quotaBytes: "8MiB", segmentBytes: "1MiB", memtableBytes: "1MiB", valueBytes: "128KiB" },
+    ],
+    ["a full disk", "16m", {}],
+  ])("at %s, Kubernetes may record the revision that it will compact", async (_, size, limits) => {
+    const disk = mountTmpfs(size)!;
+    const etcd = { requestBytes: "128KiB" };
+    await using cluster = await Cluster.start({ nodes: 1, dataDir: () => join(disk, "data"), limits, etcd });
+    using grpc = new GrpcClient(cluster.etcdAddress(0));
+    const record = (key, value) =>
+      grpc.call("Txn", {
+        compare: [{ key, target: 0, version: 0n }],
+        success: [{ requestPut: { key, value } }],
+        failure: [{ requestRange: { key } }],
+      });
+    const client = cluster.client({ timeoutMs: hangMs });
+    await fill(client, 6 * mebibyte, async () =>
+      (await failureOf(record("other", "12345"))).includes("space exceeded"),
+    );
+    expect(await record("compact_rev_key", "12345")).toMatchObject({ succeeded: true });
+  });
 
   test.each(["ttl", "lease"])(
     "a disk that is full of long keys with a %s takes writes after they end",
@@ -189,6 +220,8 @@ describe.if(canMount)("on small disks", () => {
       const client = cluster.client({ timeoutMs: hangMs });
       const victim = await cluster.awaitLeader();
       take(disks[victim]!);
+      // A quorum has space, so not even the first of these writes is refused.
+      for (let number = 0; number < 10; number++) await client.put("first", value);
       const isLeftBehind = async () =>
         (await conditionOf(cluster, victim, "DiskFull"))?.includes("goes on without");
       await until("the member is left behind", async () => (await isLeftBehind()) === true);

@@ -2,9 +2,12 @@
 import { afterAll, expect, test } from "bun:test";
 import { randomBytes } from "node:crypto";
 import { join } from "node:path";
+import { sendLargeUpkeep } from "../../faults/sim/large-upkeep.ts";
+import { fill, takeAllBlocks } from "../disks/filling.ts";
 import { cleanUp } from "../processes.ts";
 import { canMount, mountTmpfs, resizeTmpfs } from "../tmpfs.ts";
-import { awaitFollowing, recordsOf, Sites } from "./sites.ts";
+import { until } from "../wait.ts";
+import { awaitFollowing, patient, recordsOf, Sites } from "./sites.ts";
 
 afterAll(cleanUp);
 
@@ -25,5 +28,44 @@ test.if(canMount)(
     await awaitFollowing(standby);
     expect(await recordsOf(atStandby)).toEqual(await recordsOf(atSource));
     expect(standby.servers[0].isRunning).toBe(true);
+  },
+);
+
+test.if(canMount)(
+  "a source and its standby fill equal disks, and a deletion at the source frees both",
+  async () => {
+    const [ofSource, ofStandby] = [0, 1].map(() => mountTmpfs("16m")!);
+    await using sites = new Sites(
+      { dataDir: () => join(ofSource, "data") },
+      { dataDir: () => join(ofStandby, "data") },
+    );
+    const { atSource, atStandby } = await sites.start();
+    await fill(atSource, 9 * 2 ** 20);
+    await awaitFollowing(sites.standby);
+    await atSource.deleteRange({ prefix: "k/" });
+    await atSource.compact();
+    await fill(atSource, 9 * 2 ** 20);
+    await awaitFollowing(sites.standby);
+    expect(await recordsOf(atStandby)).toEqual(await recordsOf(atSource));
+  },
+);
+
+test.if(canMount)(
+  "a source that only serves reads, because its log is full, does not prevent a failover",
+  async () => {
+    const disk = mountTmpfs("8m")!;
+    await using sites = new Sites({ dataDir: () => join(disk, "data") }, {});
+    const { atSource, atStandby } = await sites.start();
+    await until("the log is full", async () => {
+      takeAllBlocks(disk);
+      while (await sendLargeUpkeep(atSource, 15_000, { timeoutMs: 1000 }));
+      return (await sites.source.status())[0].disk?.waits === "log";
+    });
+    await until("the standby is promoted", async () => {
+      takeAllBlocks(disk);
+      return (await sites.standby.cli(["standby", "promote", "--yes", "--force"], patient)).code === 0;
+    });
+    await atStandby.put("new", "value");
+    expect(await atSource.get("seeded")).toBe("1");
   },
 );

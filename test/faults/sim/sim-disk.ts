@@ -72,6 +72,7 @@ export class SimDisk {
   volumeOf: ((path: string) => SimVolume) | undefined;
   /** What each file with a name takes of its volume. */
   readonly #charges = new Map<SimFile, { readonly volume: SimVolume; bytes: number }>();
+  readonly #allocatedBytes = new WeakMap<SimFile, number>();
   readonly #timeline: Timeline;
   readonly #prng: Prng;
   readonly #fates: Prng;
@@ -199,6 +200,18 @@ export class SimDisk {
     const file = new SimFile();
     this.#change(path, (names) => names.set(path, file));
     return file;
+  }
+
+  allocate(path: string, bytes: number): number {
+    const file = this.open(path, bytes > 0 && !this.#names.has(path));
+    const charge = this.#charges.get(file);
+    if (charge === undefined) return 0;
+    this.#allocatedBytes.set(
+      file,
+      Math.min(inBlocks(Math.max(bytes, charge.bytes)), charge.bytes + charge.volume.writableBytes),
+    );
+    this.#recount();
+    return this.#allocatedBytes.get(file)!;
   }
 
   rename(from: string, to: string): void {
@@ -384,7 +397,10 @@ export class SimDisk {
     for (const { volume, bytes } of this.#charges.values()) volume.usedBytes -= bytes;
     this.#charges.clear();
     for (const [path, file] of this.#names)
-      this.#charges.set(file, { volume: this.volumeOf(path), bytes: inBlocks(file.bytes.length) });
+      this.#charges.set(file, {
+        volume: this.volumeOf(path),
+        bytes: Math.max(inBlocks(file.bytes.length), this.#allocatedBytes.get(file) ?? 0),
+      });
     for (const { volume, bytes } of this.#charges.values()) volume.usedBytes += bytes;
   }
 
@@ -438,6 +454,11 @@ class ProcessDisk implements Disk {
   open(path: string, mode: "create" | "write" | "read"): DiskFile {
     if (mode === "create") this.#disk.operate(this.#process, `create ${path}`);
     return new ProcessFile(this.#disk, this.#process, this.#disk.open(path, mode === "create"), path);
+  }
+
+  allocate(path: string, bytes: number): number {
+    this.#disk.operate(this.#process, `allocate ${path}`);
+    return this.#disk.allocate(path, bytes);
   }
 
   rename(from: string, to: string): void {

@@ -14,6 +14,8 @@ export class SimVolume {
    * although free space is reported.
    */
   taken: { readonly bytes: number } | "blocks" | "inodes" | "quota" | undefined;
+  /** Whether blocks can be allocated in advance, as on ext4 and xfs. */
+  keepsAllocations = false;
 
   constructor(id: string, totalBytes: number) {
     this.id = id;
@@ -27,6 +29,7 @@ export class SimVolume {
       totalBytes,
       freeBytes: Math.max(0, totalBytes - usedBytes - takenBytes),
       lacksInodes: taken === "inodes",
+      keepsAllocations: this.keepsAllocations,
     };
   }
 

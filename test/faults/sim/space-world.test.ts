@@ -27,7 +27,7 @@ test("an idle member on a nearly full disk frees deleted values that are too few
       );
     await new Promise((done) => world.machines[0].server.gateway.parts.quota.reclaim(done));
     await world.sleep(2000);
-    volume.taken = { bytes: volume.space.freeBytes - 450_000 };
+    volume.taken = { bytes: volume.space.freeBytes - 700_000 };
     await world.sleep(5000);
     // The disk is not full, or the member would free space for that reason.
     await client.put("small", "value");

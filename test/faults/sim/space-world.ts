@@ -7,13 +7,18 @@ import { clientEndsOf } from "../../../src/client/client-ends.ts";
 import { KVClient } from "../../../src/client/kv-client.ts";
 import { defaultHistory, defaultLimits, shortTimings } from "../../../src/config/config.ts";
 import { Prng } from "../../../src/env/prng.ts";
+import { eventKinds } from "../../../src/kv/history/event-row.ts";
 import { assert } from "../../../src/lib/assert.ts";
+import { emptyBytes } from "../../../src/lib/bytes.ts";
 import { KvraftError } from "../../../src/lib/error.ts";
+import { spareName } from "../../../src/raftlog/spare-segment.ts";
 import { reserveFileBytesOn } from "../../../src/replica/space/budget.ts";
 import { KVServer } from "../../../src/server/kv-server.ts";
+import { ownSource } from "../../../src/service/caller.ts";
 import { MemoryTables } from "../../unit/leveldb/memory-tables.ts";
 import { calmWorld } from "./calm-world.ts";
 import { EventLoop } from "./event-loop.ts";
+import { sendLargeUpkeep } from "./large-upkeep.ts";
 import { PowerCut, SimDisk } from "./sim-disk.ts";
 import { SimNet } from "./sim-net.ts";
 import { SimProcess } from "./sim-process.ts";
@@ -34,6 +39,7 @@ interface Shape {
   readonly layout?: Layout;
   readonly members?: number;
   readonly diskBytes?: number;
+  readonly keepsAllocations?: boolean;
 }
 
 class Machine {
@@ -138,7 +144,14 @@ class Machine {
 
 export class SpaceWorld {
   readonly timeline = new Timeline();
-  readonly counts = { ownFills: 0, foreignFills: 0, fullStarts: 0, evictedSnapshots: 0 };
+  readonly counts = {
+    ownFills: 0,
+    foreignFills: 0,
+    fullStarts: 0,
+    evictedSnapshots: 0,
+    strandedWatches: 0,
+    lastingFills: 0,
+  };
   readonly loop = new EventLoop(this.timeline, () => this.#describe());
   readonly prng: Prng;
   readonly net: SimNet;
@@ -180,6 +193,9 @@ export class SpaceWorld {
       };
       return new Machine(this, `s${at + 1}`, volumes[this.#layout]);
     });
+    const keepsAllocations = shape.keepsAllocations ?? new Prng(seed ^ 0xe_4).chance(1, 2);
+    for (const { volumes } of this.machines)
+      for (const each of volumes) each.keepsAllocations = keepsAllocations;
     tell(
       `── ${count} members, ${this.#layout} of ${this.#diskBytes} bytes, values of up to ${this.#valueBytes} bytes`,
     );
@@ -221,6 +237,8 @@ export class SpaceWorld {
     const { machines, prng } = this;
     for (let round = 0; round < 2; round++)
       await (prng.chance(1, 2) ? this.#fillByClients() : this.#fillByOthers());
+    if (prng.chance(1, 3))
+      await this.keepFull(machines.length === 1 && prng.chance(1, 2) ? "quota" : "blocks");
     this.#begin("after a power cut everywhere, all that was acknowledged is there");
     for (const machine of machines) machine.restart();
     await this.#verify();
@@ -304,11 +322,17 @@ export class SpaceWorld {
     };
     victims[0].atOperation(fill);
     const isMinority = victims.length < machines.length;
+    const watch = isMinority ? this.#watchAt(victims[0]) : undefined;
+    const failAtNoSpace = (error) => {
+      if (error.code === "ErrQuota")
+        this.loop.fail(`a quorum has space, and a put is refused: ${error.message}`);
+      throw error;
+    };
     const write = async (writer: number) => {
       for (let left = 12, at = 0; left > 0; left--) {
         const put = () => this.#put(`k/${writer}/${at++ % 4}`);
         // The others are not held up.
-        if (isMinority) await this.insist(put, 8000);
+        if (isMinority) await this.insist(() => put().catch(failAtNoSpace), 8000);
         else if ((await put().catch(codeOf)) !== undefined) return;
       }
     };
@@ -316,6 +340,12 @@ export class SpaceWorld {
     fill();
     await Promise.all([3, 4].map(write));
     this.counts.foreignFills++;
+    if (watch !== undefined) {
+      this.#begin("a watch at the full member gets the last change, or ends");
+      const revision = Math.max(...machines.map(({ member }) => member?.db.appliedRevision ?? 0));
+      while (!watch.hasEnded && watch.upTo < revision) await this.sleep(100);
+      this.counts.strandedWatches += Number(watch.hasEnded);
+    }
     if (prng.chance(1, 2)) {
       this.counts.fullStarts++;
       victims[0].restart();
@@ -330,6 +360,50 @@ export class SpaceWorld {
     await this.#verify();
     await this.#clear();
     for (const each of victims) each.mayNotStart = false;
+  }
+
+  /** Watches all keys at one member, as a client that never looks for another one. */
+  #watchAt({ member, process }: Machine) {
+    const seen = { upTo: 0, hasEnded: member === undefined };
+    const sink = {
+      source: ownSource,
+      neverPauses: true,
+      page: ({ upTo }) => (seen.upTo = upTo),
+      ended: () => (seen.hasEnded = true),
+    };
+    const selection = {
+      range: { start: emptyBytes, end: undefined },
+      kinds: eventKinds,
+      withPrevious: false,
+    };
+    process?.soon(() => member?.db.watch(sink, selection, member.db.appliedRevision + 1));
+    return seen;
+  }
+
+  /** Another program keeps all disks full, until the logs have used up the space that they hold, and longer. */
+  async keepFull(how: "blocks" | "quota") {
+    const client = this.#client;
+    const volumes = this.machines.flatMap((each) => each.volumes);
+    const ttlMs = shortTimings.diskStallMs + 3000;
+    this.#begin("renewals go on while another program keeps all disks full");
+    const lease = await this.insist(() => client.leases.grant({ ttlMs }));
+    await this.insist(() => client.put("held", "yes", { lease }));
+    await this.awaitInStep();
+    const hasSpares = this.machines.every(({ disk }) => disk.exists(`data/log/${spareName}`));
+    for (const volume of volumes) volume.taken = how;
+    const renews = () => client.leases.renew(lease).then(Boolean, () => false);
+    let bytes = 0;
+    for (; (await renews()) && (await sendLargeUpkeep(client, 2000)); bytes += 2000)
+      this.#stepBeganMs = this.timeline.nowMs;
+    assert(!hasSpares || bytes >= 50_000, `the spare segments take more than ${bytes} bytes`);
+    while (await renews());
+    this.counts.lastingFills++;
+    this.#begin("reads go on without a write, and the lease that cannot be renewed stays");
+    await this.sleep(ttlMs - 2000);
+    assert((await client.get("held")) === "yes", "a lease lasts while its renewals are refused");
+    for (const volume of volumes) volume.taken = undefined;
+    await this.insist(() => client.leases.revoke(lease).then(() => this.#put("resumed")));
+    await this.awaitInStep();
   }
 
   async #clear() {

@@ -46,6 +46,8 @@ class Script {
   #slow: NodeId[] = [];
   /** Nodes whose stores take no committed entries. */
   #hanging: readonly string[] = [];
+  /** Nodes whose slow writes wait for disk space. */
+  #full: readonly string[] = [];
   /** The messages that `deliver copy` has kept. */
   readonly #copies: RaftMessage[] = [];
   #isQuiet = false;
@@ -102,6 +104,7 @@ class Script {
     for (let done = 0; done < count; done++) {
       const isHeldUp = this.#hanging.includes(id);
       this.cluster.run(id, (raft) => raft.reportStore(isHeldUp));
+      this.cluster.run(id, (raft) => raft.reportFullDisk(this.#full.includes(id)));
       this.cluster.tick(id);
     }
   }
@@ -109,6 +112,11 @@ class Script {
   /** `hang-store n1` makes the stores of these nodes hang, and those of all other nodes work. */
   hangStore(ids: readonly string[]): void {
     this.#hanging = ids;
+  }
+
+  /** `full-disk n1` says that the slow writes of these nodes wait for disk space. */
+  fullDisk(ids: readonly string[]): void {
+    this.#full = ids;
   }
 
   /** `campaign n1` lets the election timeout of n1 pass. */
@@ -258,6 +266,7 @@ const commands = new Map<string, (script: Script, command: Command) => void>([
   ["replay", (script) => script.replay()],
   ["write-done", (script, { words }) => void script.cluster.finishWrite(words[0] as NodeId)],
   ["slow", (script, { words }) => script.slow(words)],
+  ["full-disk", (script, { words }) => script.fullDisk(words)],
   ["hang-store", (script, { words }) => script.hangStore(words)],
   ["stabilize", (script, command) => script.stabilize(command)],
   ["network", (script) => script.network()],

@@ -69,7 +69,7 @@ test("with an owner of the space, a save that finds none waits, and no crash los
     for (const crash of ["lost", "kept", "torn"] as const) {
       const disk = new CrashDisk();
       const { log } = openLog(disk, { ...smallOptions, aheadBytes: 0 });
-      log.mayGrow = () => true;
+      log.waitsOnFullDisk = true;
       const [first, second] = [entries(1, 5, 1, 800), entries(5, 7, 1, bytes)];
       save(disk, log, { hardState: state(1), entries: first });
       const outcomes: unknown[] = [];

@@ -42,7 +42,9 @@ class Scene {
   isBusy = false;
   readonly proposed: ClockCommand[] = [];
   writeMs = 0;
+  cannotAppend = false;
   readonly time = new ClusterTime({
+    cannotAppend: () => this.cannotAppend,
     clock: this.clock,
     nodeId: own,
     raft: this.raft as never,
@@ -127,6 +129,29 @@ test("lease time continues from the highest value in log and heartbeats, at the 
     scene.run(10_000);
     expect(scene.time.leaseMs).toBe(15_000);
   }
+});
+
+test("lease time stands still while renewals are refused for space, and the leader counts as stalled", () => {
+  const scene = new Scene();
+  scene.run(1_000);
+  scene.cannotAppend = true;
+  scene.run(50);
+  const { leaseMs } = scene.time;
+  scene.run(10_000);
+  expect([scene.time.leaseMs, scene.time.stalledMs]).toEqual([leaseMs, 10_000]);
+  scene.cannotAppend = false;
+  scene.run(1_050);
+  expect([scene.time.leaseMs, scene.time.stalledMs]).toEqual([leaseMs + 1_000, 0]);
+});
+
+test("a follower sees from the heartbeats for how long its leader has been stalled", () => {
+  const scene = new Scene();
+  const stalledAfter = (ms: number, timeMs: number) => {
+    scene.follow(b, 4, timeMs);
+    scene.run(ms, []);
+    return scene.time.stalledMs;
+  };
+  expect([stalledAfter(50, 700), stalledAfter(9_000, 700), stalledAfter(50, 800)]).toEqual([0, 9_000, 0]);
 });
 
 test("a leader that does not serve yet does not add the time of the election to its heartbeats", () => {

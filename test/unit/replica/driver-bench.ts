@@ -101,6 +101,7 @@ export class Bench {
         tickMs: 10,
         restTicks: 5,
         unsealedBytesMax: 1 << 30,
+        cannotAppend: () => false,
       },
       {
         send: (message) => this.sent.push(message) > 0,

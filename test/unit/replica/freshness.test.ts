@@ -24,7 +24,21 @@ class Node {
     appliedIndex: () => this.applied,
     quorumAtMs: () => this.quorumAtMs,
     workedAtMs: () => this.workedAtMs ?? this.nowMs,
+    electionMaxMs: 2_000,
+    shouldApply: () => this.shouldApply,
+    isLeftBehind: () => this.isLeftBehind,
   });
+  shouldApply = true;
+  isLeftBehind = false;
+
+  /** Lets time pass, and returns whether the node is stranded then. */
+  after(ms: number, atEachTick = () => {}) {
+    for (const untilMs = this.nowMs + ms; this.nowMs < untilMs; this.freshness.tick()) {
+      this.nowMs += 50;
+      atEachTick();
+    }
+    return this.freshness.isStranded;
+  }
 }
 
 test("the age is unknown until the node has applied what the leader has committed", () => {
@@ -84,4 +98,38 @@ test("a leader that has heard no quorum yet has an unknown age, and not an endle
   isReady = false;
   freshness.lostLeadership();
   expect(freshness.ageMs).toBe("unknown");
+});
+
+/** A follower that was up to date just now. */
+function freshFollower() {
+  const node = new Node();
+  node.applied = 10;
+  node.freshness.heard(heartbeat(10));
+  node.freshness.tick();
+  return node;
+}
+
+test("a follower is stranded once it is behind and has applied nothing for 5 s, and not when it has caught up", () => {
+  const node = freshFollower();
+  expect([node.after(5_000), node.after(50)]).toEqual([false, true]);
+  node.freshness.heard(heartbeat(10));
+  expect(node.after(50)).toBe(false);
+});
+
+test("a follower that is behind but applies entries is stranded only if the cluster goes on without it", () => {
+  const node = freshFollower();
+  const crawl = () => node.applied++;
+  node.isLeftBehind = true;
+  expect([node.after(5_000, crawl), node.after(50, crawl)]).toEqual([false, true]);
+  node.isLeftBehind = false;
+  expect(node.after(20_000, crawl)).toBe(false);
+});
+
+test("neither a long command, an election nor a pause of the process strands a follower", () => {
+  const node = freshFollower();
+  node.shouldApply = false;
+  expect(node.after(60_000)).toBe(false);
+  node.shouldApply = true;
+  node.nowMs += 60_000;
+  expect([node.after(4_000), node.after(1_000)]).toEqual([false, true]);
 });

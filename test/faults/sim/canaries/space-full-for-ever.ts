@@ -4,9 +4,9 @@ export const canary: Canary = {
   fault: "A member whose disk was full refuses writes until it is restarted.",
   edits: [
     {
-      file: "src/replica/space/disk-space.ts",
-      from: "this.isFull = isStuck ||",
-      to: "this.isFull ||= isStuck ||",
+      file: "src/replica/space/space-rules.ts",
+      from: "const isShort = isWaiting ||",
+      to: "const isShort = wasFull || isWaiting ||",
     },
   ],
   hasSpace: true,

@@ -5,7 +5,7 @@ export const canary: Canary = {
   edits: [
     {
       file: "src/replica/space/cluster-space.ts",
-      from: "!driver.isRetired && this.#mayBeLeftBehind",
+      from: "!driver.isRetired && this.#mayBeLeftBehind()",
       to: "false",
     },
   ],

@@ -8,13 +8,13 @@ export const canary: Canary = {
       from: `    file.writeDurably(0, bytes, (error) => {
       file.close();
       if (this.#isClosed) return;
-      if (error === undefined) this.#publish(header, bytes.length, done, unfinished);
+      if (error === undefined) this.#publish(header, newFile, bytes.length, done, unfinished);
       else unfinished(error);
     });`,
       to: `    file.write(0, bytes);
     queueMicrotask(() => {
       file.close();
-      if (!this.#isClosed) this.#publish(header, bytes.length, done, unfinished);
+      if (!this.#isClosed) this.#publish(header, newFile, bytes.length, done, unfinished);
     });`,
     },
   ],

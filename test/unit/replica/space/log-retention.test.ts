@@ -1,11 +1,13 @@
 import { expect, test } from "bun:test";
-import { LogRetention } from "../../../src/replica/space/log-retention.ts";
+import { LogRetention } from "../../../../src/replica/space/log-retention.ts";
+
+const diskOf = (id: string, offeredBytes: number) => ({ fileSystems: [{ id, offeredBytes, freeBytes: 0 }] });
 
 /** A member on a disk that is short of space, with one other voter. Both have flushed entry 10. */
 function memberAs(role: "leader" | "follower") {
   const [applied, progress, report] = [{ index: 10 }, { match: 10 }, { applied: 10, disk: undefined }];
   const replica = {
-    space: { isTight: true, isShort: true, freeBytes: 0 },
+    space: { isTight: true, isShort: true, freeBytes: 0, status: diskOf("own", 1000) },
     quota: { isNear: false },
     raft: {
       configuration: { incoming: ["a", "b"], outgoing: [] },
@@ -25,7 +27,7 @@ function memberAs(role: "leader" | "follower") {
     if (role === "leader") progress.match = index;
     else report.applied = index;
   };
-  return { applied, report, heldAt, advance };
+  return { space: replica.space, applied, report, heldAt, advance };
 }
 
 test.each(["leader", "follower"])(
@@ -41,9 +43,15 @@ test.each(["leader", "follower"])(
   },
 );
 
-test("the log for a voter that is left behind gives way after 3 s", () => {
-  const { applied, report, heldAt } = memberAs("leader");
-  applied.index = 50;
-  report.disk = { isLeftBehind: true, fileSystems: [] };
-  expect([heldAt(0), heldAt(2_000), heldAt(3_000)]).toEqual([10, 10, Infinity]);
+test.each([
+  ["is left behind", { ...diskOf("other", 1000), isLeftBehind: true }, Infinity],
+  ["has a clearly smaller disk", diskOf("other", 899), Infinity],
+  ["has an equal disk", diskOf("other", 900), 11],
+])("the log for an advancing voter that %s is kept while no write needs the space", (_, disk, ifTight) => {
+  const { space, applied, report, heldAt, advance } = memberAs("leader");
+  [applied.index, report.disk, space.isTight, space.isShort] = [50, disk, false, false];
+  expect(heldAt(0)).toBe(10);
+  space.isTight = true;
+  advance(11);
+  expect(heldAt(50)).toBe(ifTight);
 });

@@ -1,0 +1,75 @@
+import type { Limits } from "../../config/config.ts";
+import type { KeyRange } from "../../kv/key-range.ts";
+import { expiryPrefix, userKey, userKeysEnd } from "../../kv/keys.ts";
+import { approximateSize } from "../../leveldb/properties.ts";
+import type { Run } from "../../leveldb/run/run.ts";
+import { deletionBytesOf, mergeBytesOf } from "../../leveldb/space-needs.ts";
+import { KvraftError } from "../../lib/error.ts";
+import type { SpaceUsage } from "./budget.ts";
+import type { MemberParts } from "./member-parts.ts";
+
+/** The expiry of a key writes the key's name this many times: in a tombstone, in an event, and in the expiry index. */
+const namesPerExpiry = 3;
+const expiryIndex = { start: Uint8Array.of(expiryPrefix), limit: Uint8Array.of(expiryPrefix + 1) };
+
+/** Measures what a member holds and needs. The figures of the table files are kept until the files change. */
+export class UsageGauge {
+  readonly #replica: MemberParts;
+  readonly #limits: Pick<Limits, "segmentBytes">;
+  #runs: readonly Run[] | undefined;
+  #needs = { mergeBytes: 0, unbegunMergeBytes: 0, deletionBytes: 0 };
+  #indexBytes: number | undefined;
+
+  constructor(replica: MemberParts, limits: Pick<Limits, "segmentBytes">) {
+    this.#replica = replica;
+    this.#limits = limits;
+  }
+
+  /** What the deletion of all keys would write. */
+  get deletionBytes(): number {
+    return this.#needs.deletionBytes;
+  }
+
+  usageAt(freeBytes: number): SpaceUsage {
+    const { log, store, driver, raft, machine } = this.#replica;
+    const { runs: files, memtableBytes, sealedBytes } = store.state;
+    const { runs, fileBytes: storeBytes, pinnedBytes, preparedBytes } = files;
+    if (this.#runs !== runs) {
+      const [mergeBytes, unbegunMergeBytes] = [mergeBytesOf(runs), mergeBytesOf(runs, false)];
+      this.#needs = { mergeBytes, unbegunMergeBytes, deletionBytes: deletionBytesOf(runs) };
+      [this.#runs, this.#indexBytes] = [runs, undefined];
+    }
+    // Measuring the expiry index may read from the disk, so it waits until the result could matter.
+    if (machine.firstExpiryMs < Infinity && freeBytes < 16 * storeBytes)
+      this.#indexBytes ??= orZeroIfCorrupt(() => approximateSize(runs, expiryIndex));
+    else this.#indexBytes = undefined;
+    const { index } = driver.applied;
+    const unappliedBytes = index < log.lastIndex ? log.bytesAfter(index) : 0;
+    return {
+      ...this.#needs,
+      ...{ storeBytes, pinnedBytes, preparedBytes, logBytes: log.bytes },
+      segmentBytesMax: this.#limits.segmentBytes,
+      expiryBytes: namesPerExpiry * ((this.#indexBytes ?? 0) + machine.leases.attachedBytes),
+      unloggedBytes: raft.unsyncedBytes,
+      // A retired member flushes nothing.
+      unflushedBytes: driver.isRetired ? 0 : memtableBytes + sealedBytes + unappliedBytes,
+    };
+  }
+
+  tombstoneBytesOf(ranges: readonly KeyRange[]): number {
+    const { runs } = this.#replica.store.state.runs;
+    const bytesOf = ({ start, end }: KeyRange): number =>
+      deletionBytesOf(runs, { start: userKey(start), limit: end === undefined ? userKeysEnd : userKey(end) });
+    return orZeroIfCorrupt(() => ranges.reduce((sum, range) => sum + bytesOf(range), 0));
+  }
+}
+
+/** Returns the estimate, or 0 if a file is corrupt. The next command that reads that file reports the corruption. */
+function orZeroIfCorrupt(estimate: () => number): number {
+  try {
+    return estimate();
+  } catch (error) {
+    if (error instanceof KvraftError) return 0;
+    throw error;
+  }
+}

@@ -1,0 +1,190 @@
+// Goal: what full disks do on real file systems, and beside earlier releases. These tests need root.
+import { afterAll, expect, test } from "bun:test";
+import {
+  closeSync,
+  existsSync,
+  openSync,
+  readdirSync,
+  rmSync,
+  statfsSync,
+  truncateSync,
+  writeFileSync,
+  writeSync,
+} from "node:fs";
+import { basename, join } from "node:path";
+import { $ } from "bun";
+import { spareName } from "../../../src/raftlog/spare-segment.ts";
+import { isThorough } from "../../faults/repetitions.ts";
+import { sendLargeUpkeep } from "../../faults/sim/large-upkeep.ts";
+import { binary } from "../binary.ts";
+import { Cluster } from "../cluster.ts";
+import { fill, takeAllBlocks, untilItWrites, value } from "../disks/filling.ts";
+import { atEnd, cleanUp, temporaryFolder } from "../processes.ts";
+import { mountTmpfs, resizeTmpfs } from "../tmpfs.ts";
+import { hangMs, until } from "../wait.ts";
+import { installDebianPackages } from "./install.ts";
+import { programOf } from "./release-programs.ts";
+
+afterAll(cleanUp);
+
+const { root, environment } = await installDebianPackages("e2fsprogs", "xfsprogs");
+const mebibyte = 1024 * 1024;
+const block = new Uint8Array(4096);
+const patient = { timeoutMs: hangMs };
+
+async function mountImage(type: string, megabytes: number, ...flags: string[]): Promise<string> {
+  const [image, path] = [join(temporaryFolder(), "image"), temporaryFolder()];
+  writeFileSync(image, "");
+  truncateSync(image, megabytes * mebibyte);
+  await $`${`${root}/sbin/mkfs.${type}`} -q ${flags} ${image}`
+    .env({ ...process.env, ...environment })
+    .quiet();
+  await $`mount -o loop ${image} ${path}`;
+  atEnd(() => $`umount --lazy ${path}`);
+  return path;
+}
+
+/** Fills a disk, and takes each block that comes free, as a runaway log does. */
+async function keepFull(disk: string) {
+  const { bavail, bsize } = statfsSync(disk);
+  await $`fallocate -l ${bavail * bsize - mebibyte} ${disk}/bulk`;
+  // Only this descriptor is written, so the writer can never reach another file system.
+  const descriptor = openSync(join(disk, "filler"), "a");
+  const takeFreeBlocks = () => {
+    try {
+      for (;;) writeSync(descriptor, block);
+    } catch (error) {
+      expect(error.code).toBe("ENOSPC");
+    }
+  };
+  takeFreeBlocks();
+  const writer = setInterval(takeFreeBlocks, 100);
+  atEnd(() => clearInterval(writer));
+  return () => {
+    clearInterval(writer);
+    closeSync(descriptor);
+    for (const name of ["bulk", "filler"]) rmSync(join(disk, name));
+  };
+}
+
+test.each([
+  ["ext4", 3, 64, ["-m", "0", "-b", "4096"]],
+  ["xfs", 1, 300, []],
+])(
+  "while a program keeps %s full, %i members go on renewing 100 leases, and then serving reads",
+  async (type, nodes, usualMegabytes, flags) => {
+    const megabytes = isThorough ? 1024 : usualMegabytes;
+    const disks = await Promise.all(
+      Array.from({ length: nodes }, () => mountImage(type, megabytes, ...flags)),
+    );
+    await using cluster = await Cluster.start({
+      nodes,
+      dataDir: (index) => join(disks[index], "data"),
+      timings: {},
+    });
+    const client = cluster.client(patient);
+    const ttlMs = isThorough ? 10_000 : 3_600_000;
+    const leases = await Promise.all(Array.from({ length: 100 }, () => client.leases.grant({ ttlMs })));
+    const revision = await client.put("held", "yes", { lease: leases[0] });
+    const filled = Promise.all(disks.map(keepFull));
+    // On 1 GB, each holder renews every third of the TTL for ten minutes. A smaller disk gets its part, without pauses.
+    const beganMs = performance.now();
+    for (let count = 0; count < (18_000 * megabytes) / 1024; count++) {
+      await (isThorough ? Bun.sleep(beganMs + (count * 100) / 3 - performance.now()) : filled);
+      expect(await client.leases.renew(leases[count % 100])).toBe(ttlMs);
+    }
+    await expect(client.put("new", value)).rejects.toMatchObject({ code: "ErrQuota" });
+
+    const quick = { timeoutMs: 2000 };
+    await until("a log is full", async () => {
+      while (await sendLargeUpkeep(client, 15_000, quick));
+      await Promise.allSettled(leases.map((lease) => client.leases.renew(lease, quick)));
+      return (await cluster.status()).some(({ disk }) => disk?.waits === "log");
+    });
+    // This outlasts `diskStall`, after which a leader whose write hangs steps down, and with SLOW the leases.
+    await Bun.sleep(isThorough ? 20_000 : 6_000);
+    expect(await client.get("held")).toBe("yes");
+    using watch = client.watch({ key: "held", from: revision });
+    expect((await watch[Symbol.asyncIterator]().next()).value.revision).toBe(revision);
+    for (const end of await filled) end();
+    await untilItWrites(client);
+    expect(await client.get("held")).toBe("yes");
+    await until("there are spare segments again", () =>
+      disks.every((disk) => existsSync(join(disk, "data/log", spareName))),
+    );
+  },
+  1_200_000,
+);
+
+test("root writes into the blocks that ext4 keeps for it, is warned, and still has a way out when they are used up", async () => {
+  const disk = await mountImage("ext4", 128, "-m", "25", "-b", "4096");
+  const { bavail, bsize } = statfsSync(disk);
+  await $`fallocate -l ${bavail * bsize} ${disk}/bulk`;
+  await using cluster = await Cluster.start({ nodes: 1, dataDir: () => join(disk, "data") });
+  const client = cluster.client(patient);
+  await client.put("first", value);
+  const [{ conditions, disk: found }] = await cluster.status();
+  expect([conditions.map(({ code }) => code), found.fileSystems[0].freeBytes]).toEqual([["DiskLow"], 0]);
+  await fill(client, 16 * mebibyte);
+  await client.deleteRange({ prefix: "k/" });
+  await client.compact();
+  await untilItWrites(client);
+});
+
+test("a server on a volume that ext4 has made read-only may be started again, and is not told to chown", async () => {
+  const disk = await mountImage("ext4", 64, "-e", "remount-ro");
+  await using cluster = await Cluster.start({ nodes: 1, dataDir: () => join(disk, "data") });
+  await cluster.kill9(0);
+  const device = (await $`findmnt --noheadings --output SOURCE ${disk}`.text()).trim();
+  writeFileSync(`/sys/fs/ext4/${basename(device)}/trigger_fs_error`, "test");
+  cluster.restart(0);
+  expect(await cluster.servers[0].ended()).toBe(3);
+  expect(cluster.logOf(0)).toMatch(/read-only.*mount it for writing/);
+  expect(cluster.logOf(0)).not.toContain("chown");
+});
+
+test("0.10.0 starts on a directory with a spare segment, and removes that", async () => {
+  const disk = await mountImage("ext4", 64);
+  await using cluster = await Cluster.start({ nodes: 1, dataDir: () => join(disk, "data") });
+  await cluster.client(patient).put("kept", "yes");
+  await cluster.stop(0);
+  expect(readdirSync(join(disk, "data/log"))).toContain(spareName);
+  Object.assign(cluster.servers[0], { binary: await programOf("0.10.0") }).start();
+  expect(await cluster.client(patient).get("kept")).toBe("yes");
+  expect(readdirSync(join(disk, "data/log"))).not.toContain(spareName);
+});
+
+test("a rollback on a full disk is warned of, and after 0.9.0 has used up the reserve, the named bytes are a way out", async () => {
+  const disk = mountTmpfs("32m")!;
+  await using cluster = await Cluster.start({ nodes: 1, dataDir: () => join(disk, "data") });
+  const [server, client] = [cluster.servers[0], cluster.client(patient)];
+  await fill(client, 16 * mebibyte, async () =>
+    (await cluster.cli(["upgrade", "status"])).stdout.includes("the disk is full"),
+  );
+  await cluster.stop(0);
+  Object.assign(server, { binary: await programOf("0.9.0") }).start();
+  for (let number = 0; server.isRunning; number++)
+    await client.put(`k/old/${number}`, value, { timeoutMs: 500 }).catch(() => {});
+  // That release may end before it has taken the last blocks.
+  takeAllBlocks(disk);
+  Object.assign(server, { binary }).start();
+  const [{ disk: found }] = await cluster.awaitStatus(
+    "missing bytes",
+    ([node]) => node.disk?.missingBytes > 0 && node.role === "leader",
+  );
+  expect(resizeTmpfs(disk, `${32 * mebibyte + found.missingBytes}`)).toBe(true);
+  await until("the keys are deleted", () => client.deleteRange({ prefix: "k/" }).catch(() => false));
+  await client.compact();
+  await untilItWrites(client);
+});
+
+test("a small member of this release does not hold up a quorum of 0.9.0", async () => {
+  const disks = [mountTmpfs("16m")!, temporaryFolder(), temporaryFolder()];
+  await using cluster = new Cluster({ dataDir: (index) => join(disks[index], "data") });
+  for (const [index, server] of cluster.servers.entries())
+    Object.assign(server, { binary: index === 0 ? binary : await programOf("0.9.0") }).start();
+  await cluster.awaitEqual();
+  const client = cluster.client(patient);
+  for (let number = 0; number < 200; number++) await client.put(`k/${number}`, value);
+  await cluster.awaitStatus("a member that is left behind", ([node]) => node.disk?.isLeftBehind);
+});
