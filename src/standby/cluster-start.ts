@@ -48,7 +48,9 @@ export class ClusterStart {
     const nowMs = env.clock.monotonicMs();
     this.#leaderlessSinceMs =
       replica.raft.leader === undefined ? (this.#leaderlessSinceMs ?? nowMs) : undefined;
-    if (nowMs - (this.#leaderlessSinceMs ?? nowMs) >= leaderlessMsMax) this.#begin();
+    // A leader that cannot commit, as on full disks, is none to a standby.
+    const leaderlessMs = Math.max(nowMs - (this.#leaderlessSinceMs ?? nowMs), replica.time.stalledMs);
+    if (leaderlessMs >= leaderlessMsMax) this.#begin();
     if (!this.isStarting) return;
     // Until it has caught up with a leader, this member may have an outdated role.
     const { ageMs } = replica.freshness;
