@@ -5,7 +5,7 @@ import { advice, worded } from "../../lib/advice.ts";
 import { roundedSize } from "../../lib/text.ts";
 import { isQuorum, isVoter } from "../../raft/quorum.ts";
 import type { NodeId } from "../../raft/types.ts";
-import { restMs } from "./disk-space.ts";
+import { idleMeasureMs } from "./disk-space.ts";
 import { LogRetention, type LogRetentionParts } from "./log-retention.ts";
 import { logFullLevel, PeerDisks } from "./peer-disks.ts";
 import type { SpaceVerdict, Work } from "./space-rules.ts";
@@ -88,7 +88,7 @@ export class ClusterSpace {
     if (space.isMeasured) this.retention.tick(this.#options.clock.monotonicMs());
     const isOut = space.isShort && !driver.isRetired && this.#mayBeLeftBehind();
     // If all disks fill at once, an election may fail for good. So wait until the others have measured theirs again.
-    driver.avoidsLeading = isOut && this.#mayBeLeftBehind(space.shortSinceMs! + restMs);
+    driver.avoidsLeading = isOut && this.#mayBeLeftBehind(space.shortSinceMs! + idleMeasureMs);
     this.isLeftBehind = space.isFull && driver.avoidsLeading;
     const holdsUp = driver.isRetired ? this.#isRetiredLogFull : space.isFull && !isOut;
     if (holdsUp) this.#tell();

@@ -10,7 +10,7 @@ import * as sizes from "./budget.ts";
 import type { MemberParts } from "./member-parts.ts";
 import type { PeerDisks } from "./peer-disks.ts";
 import { ReserveFiles } from "./reserve-file.ts";
-import { Ledger, type Measurement, type SpaceVerdict, type Work } from "./space-rules.ts";
+import { SpaceLedger, type Measurement, type SpaceVerdict, type Work } from "./space-rules.ts";
 import { heldBytesOn, shareOf } from "./standing.ts";
 import { UsageGauge } from "./usage-gauge.ts";
 
@@ -35,9 +35,9 @@ interface FileSystem {
   count: number;
 }
 
-/** With this much headroom, or while nothing is written, free space is measured only once in `restMs`. */
+/** With this much headroom, or while nothing is written, free space is measured only once in `idleMeasureMs`. */
 const plentyBytes = 4 * 1024 ** 3;
-export const restMs = 1_000;
+export const idleMeasureMs = 1_000;
 /** What the log and the store add to each command. */
 const commandOverheadBytes = 64;
 
@@ -53,7 +53,7 @@ export class DiskSpace {
   readonly #fileSystems: readonly FileSystem[];
   readonly #gauge: UsageGauge;
   readonly #reserves: ReserveFiles;
-  readonly #ledger: Ledger;
+  readonly #ledger: SpaceLedger;
   #budgets: readonly sizes.Budget[] = [];
   /** What commands take beyond their size. It counts until this member and all full voters have applied `index`. */
   #pending: { readonly bytes: number; readonly index: number }[] = [];
@@ -68,7 +68,7 @@ export class DiskSpace {
     this.#gauge = new UsageGauge(replica, config.limits);
     this.#reserves = new ReserveFiles(env.disk, config.dataDir, replica.log);
     replica.log.waitsOnFullDisk = true;
-    this.#ledger = new Ledger(this.#measurement());
+    this.#ledger = new SpaceLedger(this.#measurement());
     this.#obey();
   }
 
@@ -180,7 +180,7 @@ export class DiskSpace {
     const [{ atMs, lastBatch, runs }, files] = [this.#measured, store.state.runs];
     const hasWritten = log.lastBatch !== lastBatch || files.runs !== runs || files.preparedBytes > 0;
     const isUrgent = this.isShort || this.#ledger.state.wantedBytes > 0 || this.#isWaiting;
-    if (nowMs - atMs < restMs && !isUrgent && (!hasWritten || this.#hasPlenty)) return;
+    if (nowMs - atMs < idleMeasureMs && !isUrgent && (!hasWritten || this.#hasPlenty)) return;
     this.#measured = { atMs: nowMs, lastBatch: log.lastBatch, runs: files.runs };
     this.#measure();
   }

@@ -1,6 +1,6 @@
 /**
  * The rules of a member's disk space, without a clock or a disk. `judgeSpace` turns measurements into one state, and
- * `Ledger` admits work by that state until the next measurement.
+ * `SpaceLedger` admits work by that state until the next measurement.
  */
 import { type Budget, graceBytesOf } from "./budget.ts";
 
@@ -121,7 +121,7 @@ export function judgeSpace(
 }
 
 /** Admits work between two measurements. A request pays one comparison and one addition. */
-export class Ledger {
+export class SpaceLedger {
   state: SpaceState;
   #spentBytes = 0;
   #refusedBytes = 0;
@@ -130,7 +130,7 @@ export class Ledger {
     this.state = judgeSpace(undefined, measured);
   }
 
-  /** `measured` must count all work that was admitted so far. Only a follower or a standby has refused changes to wait for. */
+  /** `measured` must count all work that was admitted so far. Only followers and standbys wait for refused changes. */
   judge(measured: Measurement, isFollower: boolean): void {
     if (!isFollower) this.#refusedBytes = 0;
     this.state = judgeSpace(this.state, measured, this.#refusedBytes);

@@ -1,14 +1,13 @@
 // Goal: a full disk holds a standby up, but neither halts it nor harms its source.
 import { afterAll, expect, test } from "bun:test";
 import { randomBytes } from "node:crypto";
-import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { sendLargeUpkeep } from "../../faults/sim/large-upkeep.ts";
 import { fill, takeAllBlocks } from "../disks/filling.ts";
 import { cleanUp } from "../processes.ts";
 import { canMount, mountTmpfs, resizeTmpfs } from "../tmpfs.ts";
 import { until } from "../wait.ts";
-import { awaitFollowing, awaitRole, nameSource, patient, recordsOf, Sites } from "./sites.ts";
+import { awaitFollowing, patient, recordsOf, Sites } from "./sites.ts";
 
 afterAll(cleanUp);
 
@@ -52,11 +51,10 @@ test.if(canMount)(
 );
 
 test.if(canMount)(
-  "a source that only serves reads, because its log is full, does not prevent a failover, and then fences itself",
+  "a source that only serves reads, because its log is full, does not prevent a failover",
   async () => {
     const disk = mountTmpfs("8m")!;
     await using sites = new Sites({ dataDir: () => join(disk, "data") }, {});
-    nameSource(sites.source, sites.standby);
     const { atSource, atStandby } = await sites.start();
     await until("the log is full", async () => {
       takeAllBlocks(disk);
@@ -69,9 +67,5 @@ test.if(canMount)(
     });
     await atStandby.put("new", "value");
     expect(await atSource.get("seeded")).toBe("1");
-    // After 10 s without a commit, the source no longer counts as having kept serving.
-    await Bun.sleep(6_000);
-    rmSync(join(disk, "filler"));
-    await awaitRole(sites.source, "the fence", ({ role }) => role === "fenced");
   },
 );

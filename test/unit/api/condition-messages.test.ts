@@ -172,6 +172,13 @@ test.each([
   expect(counts).toEqual([0, 1]);
 });
 
+test("the blocks for root do not delay the warning, and a reserve that is taken is named with its bytes", () => {
+  expect(diskLines([{ writableBytes: 150 * mib, rootBytes: 60 * mib }])).toHaveLength(1);
+  expect(diskLines([{}], { isFull: true, missingBytes: 3 * mib })[0]).toEndWith(
+    ". The reserve is taken, so deleting keys helps only once 3.0MiB are freed",
+  );
+});
+
 test("a disk's message names the scarcest file system, and what takes its space", () => {
   const free = "100.0MiB of 1000.0MiB free, 10.0MiB reserved for deletions and compaction";
   const [log, store] = [{ holds: "log", writableBytes: mib }, { holds: "store" }];

@@ -9,7 +9,7 @@ import {
   segmentBytesOn,
   tombstoneFactor,
 } from "../../../../src/replica/space/budget.ts";
-import { Ledger } from "../../../../src/replica/space/space-rules.ts";
+import { SpaceLedger } from "../../../../src/replica/space/space-rules.ts";
 import { nameBytesOf } from "../../../../src/service/needs-space.ts";
 import { repetitions } from "../../../faults/repetitions.ts";
 import { eachSeed } from "../../leveldb/seed.ts";
@@ -32,7 +32,7 @@ class Member {
     foreign: 0,
   };
   nowMs = 0;
-  ledger: Ledger;
+  ledger: SpaceLedger;
   readonly shape;
 
   constructor(shape, files?) {
@@ -79,7 +79,7 @@ class Member {
   }
 
   restart() {
-    this.ledger = new Ledger(this.measured);
+    this.ledger = new SpaceLedger(this.measured);
   }
 
   measure() {

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { judgeSpace, Ledger } from "../../../../src/replica/space/space-rules.ts";
+import { judgeSpace, SpaceLedger } from "../../../../src/replica/space/space-rules.ts";
 
 /** A disk on which each byte of a command takes two. Beyond the headroom, deletions have 150, and the grace is 50. */
 function measured(headroom: number, { passing = 0, ...more } = {}) {
@@ -88,7 +88,7 @@ test.each([{ isWaiting: true }, { appendableBytes: 0 }])(
 );
 
 test("work is subtracted until the next measurement", () => {
-  const ledger = new Ledger(measured(1000));
+  const ledger = new SpaceLedger(measured(1000));
   expect([600, 400, 1].map((cost) => ledger.admit("data", cost))).toEqual(["now", "now", "soon"]);
   expect([150, 1000].map((cost) => ledger.admit("deletion", cost))).toEqual(["now", "soon"]);
   ledger.judge(measured(1000), false);
@@ -96,7 +96,7 @@ test("work is subtracted until the next measurement", () => {
 });
 
 test("a write that fits once the log is cut makes the member short, so that no smaller one overtakes it", () => {
-  const ledger = new Ledger(measured(300, { passing: 700 }));
+  const ledger = new SpaceLedger(measured(300, { passing: 700 }));
   expect([ledger.admit("data", 1000), ledger.admit("data", 500)]).toEqual(["soon", "soon"]);
   for (const headroom of [300, 999]) {
     ledger.judge(measured(headroom, { passing: 1000 - headroom }), false);
@@ -107,7 +107,7 @@ test("a write that fits once the log is cut makes the member short, so that no s
 });
 
 test("a deletion that fits once the log is cut asks only for what its own part lacks", () => {
-  const ledger = new Ledger(measured(300, { passing: 700 }));
+  const ledger = new SpaceLedger(measured(300, { passing: 700 }));
   expect([ledger.admit("deletion", 1151), ledger.state.wantedBytes]).toEqual(["never", 0]);
   expect([ledger.admit("deletion", 1150), ledger.state.wantedBytes]).toEqual(["soon", 1000]);
 });
@@ -116,21 +116,21 @@ test.each([
   [400, "tight", "now"],
   [399, "full", "never"],
 ])("after a write that can never fit, a member with %i of headroom is %s", (headroom, level, small) => {
-  const ledger = new Ledger(measured(headroom));
+  const ledger = new SpaceLedger(measured(headroom));
   expect(ledger.admit("data", 50_000)).toBe("never");
   ledger.judge(measured(headroom), false);
   expect([ledger.state.level, ledger.admit("data", 1)]).toEqual([level, small]);
 });
 
 test("refusals do not raise what a full member waits for", () => {
-  const ledger = new Ledger(measured(-1));
+  const ledger = new SpaceLedger(measured(-1));
   ledger.admit("data", 50_000);
   ledger.judge(measured(100), false);
   expect(ledger.state.level).toBe("tight");
 });
 
 test("a member that has become full for a large write takes small ones again at a 32nd of its disk", () => {
-  const ledger = new Ledger(measured(0, { passing: 1000 }));
+  const ledger = new SpaceLedger(measured(0, { passing: 1000 }));
   ledger.admit("data", 1000);
   const levels = [
     [0, 10_000],
@@ -145,7 +145,7 @@ test("a member that has become full for a large write takes small ones again at 
 });
 
 test("deletions have a grace once, which neither a measurement nor a restart renews, but only space", () => {
-  const ledger = new Ledger(measured(1000));
+  const ledger = new SpaceLedger(measured(1000));
   const verdicts = (headroom, ...costs) => {
     ledger.judge(measured(headroom), false);
     return costs.map((cost) => ledger.admit("deletion", cost));
@@ -158,16 +158,16 @@ test("deletions have a grace once, which neither a measurement nor a restart ren
   ]);
   expect(verdicts(-150, 21, 20, 1)).toEqual(["never", "now", "never"]);
   expect(verdicts(-149, 50)).toEqual(["now"]);
-  expect(new Ledger(measured(-150)).admit("deletion", 1)).toBe("never");
+  expect(new SpaceLedger(measured(-150)).admit("deletion", 1)).toBe("never");
 });
 
 test("a renewal is admitted for as long as the log has any space, and a larger command only if it fits", () => {
-  const ledger = new Ledger(measured(-5000, { appendableBytes: 1 }));
+  const ledger = new SpaceLedger(measured(-5000, { appendableBytes: 1 }));
   expect([16_385, 16_384, 1].map((cost) => ledger.admit("upkeep", cost))).toEqual(["soon", "now", "soon"]);
 });
 
 test("without space in the log, upkeep is never refused for good, and the grace is not spent", () => {
-  const ledger = new Ledger(measured(1000));
+  const ledger = new SpaceLedger(measured(1000));
   ledger.judge(measured(-5000, { appendableBytes: 0 }), false);
   expect([ledger.admit("upkeep", 1), ledger.admit("deletion", 1)]).toEqual(["soon", "never"]);
   expect(ledger.state.graceBytes).toBe(50);
@@ -184,13 +184,13 @@ test.each([
 });
 
 test("a follower keeps half of its space for the next measurement", () => {
-  const ledger = new Ledger(measured(0, { appendableBytes: 1000 }));
+  const ledger = new SpaceLedger(measured(0, { appendableBytes: 1000 }));
   expect([300, 401, 400].map((cost) => ledger.accept(cost, false))).toEqual([true, false, true]);
 });
 
 test("a follower is stuck while its log has no space for the next entry, and not once it leads or has taken one", () => {
   for (const end of [(ledger) => ledger.accept(1, false), (ledger) => ledger.judge(at(11_000), false)]) {
-    const ledger = new Ledger(at(10_000));
+    const ledger = new SpaceLedger(at(10_000));
     ledger.accept(2000, false);
     for (const nowMs of [10_000, 11_000]) ledger.judge(at(nowMs), true);
     expect(ledger.state.isStuck).toBe(true);
@@ -205,7 +205,7 @@ test("a follower is stuck while its log has no space for the next entry, and not
 });
 
 test("a standby takes changes as deletions, and is short of space for as long as a batch does not fit", () => {
-  const ledger = new Ledger(measured(1000));
+  const ledger = new SpaceLedger(measured(1000));
   const levelAfter = (cost) => [
     ledger.follow(cost),
     ledger.judge(measured(1000), true) ?? ledger.state.level,
@@ -217,7 +217,7 @@ test("a standby takes changes as deletions, and is short of space for as long as
 });
 
 test("a follower spends its grace with its leader, so that the next leader has no new one", () => {
-  const ledger = new Ledger(measured(1000));
+  const ledger = new SpaceLedger(measured(1000));
   ledger.accept(1150, true);
   ledger.judge(measured(-5000), true);
   ledger.accept(20, true);
