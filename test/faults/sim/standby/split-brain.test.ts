@@ -187,6 +187,20 @@ test("a primary that regains its quorum after a failover fences itself, and has 
     expect(await write).toBe("ErrFenced");
   }));
 
+test("a primary that only serves reads on full disks allows a failover, and fences itself when it has space again", () =>
+  withPair(3, async ({ world, a, b, force }) => {
+    await world.sleep(70_000);
+    const { leader } = a;
+    for (const { weather } of a.machines) weather.isFull = true;
+    void outcomeOf(a.client().put("large", "v".repeat(600_000)));
+    await world.sleep(3000);
+    await force(b);
+    await world.sleep(10_000);
+    expect([a.leader === leader, a.record.role]).toEqual([true, "primary"]);
+    for (const { weather } of a.machines) weather.isFull = false;
+    await world.until("it is fenced", () => a.record.role === "fenced");
+  }));
+
 test("neither a short loss of the quorum nor a member that was cut off for long ends a drill", () =>
   withPair(3, async ({ world, a, b, cut, force }) => {
     cut("drop");
