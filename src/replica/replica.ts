@@ -765,7 +765,10 @@ export class Replica {
       chance: prng.fork(),
       peers: this.members.others,
       start: this.boots.start,
-      memberAt: () => (this.members.hasAppliedOwnMembership ? this.driver.applied.index : undefined),
+      memberAt: () => {
+        const hasBeenDown = this.boots.start.boot.number > 1;
+        return hasBeenDown && this.members.hasAppliedOwnMembership ? this.driver.applied.index : undefined;
+      },
       ...(config.etcd?.dialect && { connectedText: etcdLines.connected }),
       log: (line) => log("info", line),
       message: (from, bootId, frame) => this.message(from, bootId, frame, "dialled"),

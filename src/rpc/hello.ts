@@ -115,7 +115,7 @@ export interface Hello {
    * before the cluster is formed.
    */
   readonly start?: ProcessStart;
-  /** A log index that the sender has applied, and at which it was a member. Releases before 0.11.0 do not send it. */
+  /** A log index that the sender has applied, and at which it was a member. Sent after a restart, from 0.11.0 on. */
   readonly memberAt?: number | undefined;
   /** Random bytes that start the cluster key authentication (key-proof.ts). Absent if the sender has no cluster key. */
   readonly nonce?: Bytes;
