@@ -100,7 +100,7 @@ test("a user keeps the number of its name, and no number is given twice", () => 
 });
 
 test("a lease that only a key has named ends too, but not by a list that is older than that key", async () => {
-  const list = new LeaseList();
+  const list = new LeaseList(new Map(), () => false);
   const read = async (ids, meanwhile = () => {}) => {
     const answers = {
       LeaseLeases: { leases: ids.map((ID) => ({ ID })) },
