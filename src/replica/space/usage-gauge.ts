@@ -33,7 +33,10 @@ export class UsageGauge {
   usageAt(freeBytes: number): SpaceUsage {
     const { log, store, driver, raft, machine } = this.#replica;
     const { runs: files, memtableBytes, sealedBytes } = store.state;
-    const { runs, fileBytes: storeBytes, pinnedBytes, preparedBytes } = files;
+    const { runs, pinnedBytes } = files;
+    // A spill has left the memtables, so its files are no advance on their flush.
+    const spilledBytes = runs.slice(0, files.spillCount).reduce((sum, { bytes }) => sum + bytes, 0);
+    const [storeBytes, preparedBytes] = [files.fileBytes + spilledBytes, files.preparedBytes - spilledBytes];
     if (this.#runs !== runs) {
       const [mergeBytes, unbegunMergeBytes] = [mergeBytesOf(runs), mergeBytesOf(runs, false)];
       this.#needs = { mergeBytes, unbegunMergeBytes, deletionBytes: deletionBytesOf(runs) };
