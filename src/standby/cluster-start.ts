@@ -19,8 +19,9 @@ const memberMsMax = 1_000;
  * starting until another member says that it is past its own start. So a rolling restart is no start of the cluster.
  */
 export class ClusterStart {
-  isStarting = false;
   readonly #host: StandbyHost;
+  #isStarting = false;
+  #ranAtMs: number;
   #leaderSinceMs: number | undefined;
   #leaderlessSinceMs: number | undefined;
   #holdsUntilMs: number | undefined;
@@ -28,7 +29,20 @@ export class ClusterStart {
 
   constructor(host: StandbyHost) {
     this.#host = host;
+    this.#ranAtMs = host.env.clock.monotonicMs();
     this.#begin();
+  }
+
+  /** A paused process has known no leader either. Each read checks for a pause, as a request may precede the next tick. */
+  get isStarting(): boolean {
+    const nowMs = this.#host.env.clock.monotonicMs();
+    if (nowMs - this.#ranAtMs >= leaderlessMsMax) this.#begin();
+    this.#ranAtMs = nowMs;
+    return this.#isStarting;
+  }
+
+  set isStarting(isStarting: boolean) {
+    this.#isStarting = isStarting;
   }
 
   /** Whether the leader still holds back writes while it asks the other site. Only the leader may call this getter. */
@@ -65,7 +79,7 @@ export class ClusterStart {
   }
 
   #begin(): void {
-    this.isStarting = this.#host.config.standby?.kind === "kvraft";
+    this.#isStarting = this.#host.config.standby?.kind === "kvraft";
     this.#leaderSinceMs = this.#holdsUntilMs = undefined;
   }
 

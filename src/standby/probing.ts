@@ -67,6 +67,7 @@ export class Probing extends LeaderTask {
   async #probeAsPrimary(): Promise<number> {
     const { config, replica } = this.host;
     const { record } = this;
+    const wasStarting = this.#start.isStarting;
     const found = await stateOrFailureOf(this.#source);
     const isAnswered = !(found instanceof SourceError);
     const isRefused = !isAnswered && found.trouble.kind !== "unreachable";
@@ -85,7 +86,8 @@ export class Probing extends LeaderTask {
     }
     if (warning !== undefined && warning !== this.#warning) this.host.log("warn", warning);
     this.#warning = warning;
-    if (isAnswered) this.#start.isStarting = false;
+    // An answer from before a pause of this process says nothing about a failover during the pause.
+    if (isAnswered && wasStarting) this.#start.isStarting = false;
     if (isAnswered && fields.trouble !== undefined) await this.#compareSides(found);
     await this.#commit(fields, record.version);
     // A refused login may cost the other site a password hash, and lasts until a person acts.
@@ -167,5 +169,14 @@ export class Probing extends LeaderTask {
     } catch (error) {
       if (!(error instanceof SourceError)) throw error;
     }
+  }
+}
+
+/** The leader task of a primary that has lost `standby.of`: remove the error about a failed probe, which nobody repeats. */
+export class ProbeErrorRemoval extends LeaderTask {
+  protected async step(): Promise<number> {
+    await this.report(undefined);
+    this.scope.close();
+    return 0;
   }
 }

@@ -19,7 +19,7 @@ import { notLeading, type StandbyHost } from "./host.ts";
 import { LagClock } from "./lag-clock.ts";
 import type { LeaderTask } from "./leader-task.ts";
 import { LeaderTransfer } from "./leader-transfer.ts";
-import { Probing } from "./probing.ts";
+import { ProbeErrorRemoval, Probing } from "./probing.ts";
 import { Promotion } from "./promotion.ts";
 import { Reachability } from "./reachability.ts";
 import { RevisionWaits } from "./revision-waits.ts";
@@ -301,7 +301,9 @@ export class Standby {
       source === undefined ? record.other?.kind === "etcd" : source.oldEtcd !== undefined && record.epoch > 0;
     if (record.role === "primary" && hasReplacedEtcd) return new EtcdGuard(host, reachability, source);
     if (source !== undefined) return new Probing(host, reachability, source, this.#start, this.#sourceSide);
-    return record.role === "fenced" ? new LeaderTransfer(host, reachability) : undefined;
+    if (record.role === "fenced") return new LeaderTransfer(host, reachability);
+    const hasProbeError = record.other === undefined && record.trouble?.kind === "halted";
+    return hasProbeError ? new ProbeErrorRemoval(host, reachability) : undefined;
   }
 
   #logChange(before: RoleRecord, { role, other, trouble }: RoleRecord): void {

@@ -10,6 +10,7 @@ import {
   awaitRole,
   awaitTrouble,
   killAll,
+  Link,
   nameSource,
   patient,
   prints,
@@ -55,6 +56,8 @@ test("a primary whose standby is away is not told to empty its folders, and noti
 test("after --force beside a running primary both clusters raise the alarm, and a detach does not end it while both run", async () => {
   await using sites = new Sites();
   const { source, standby } = sites;
+  using there = new Link(standby, source);
+  using back = new Link(source, standby);
   const { atStandby } = await sites.start();
   await Promise.all([killAll(source), killAll(standby)]);
   nameSource(source, standby);
@@ -64,9 +67,9 @@ test("after --force beside a running primary both clusters raise the alarm, and 
   startAll(standby);
   await source.awaitStatus("an answer", ([{ reachable, warnings }]) => reachable && !warnings);
   await source.client(patient).put("k", "v");
-  source.pause(0);
+  there.isCut = back.isCut = true;
   await atStandby.standby.promote({ force: true });
-  source.resume(0);
+  there.isCut = back.isCut = false;
   expect(await awaitTrouble(source, "two primaries")).toContain("was promoted in place of this one");
   expect(await awaitTrouble(standby, "two primaries")).toContain("was replaced by this one");
   for (const cluster of [source, standby]) {

@@ -201,6 +201,18 @@ test("a primary that only serves reads on full disks allows a failover, and fenc
     await world.until("it is fenced", () => a.record.role === "fenced");
   }));
 
+test.each([1, 3])("a primary of %d members that was paused during a failover fences itself", (size) =>
+  withPair(size, async ({ world, a, b, force }) => {
+    const client = a.client({ timeoutMs: 60_000 });
+    await client.put("k", "before");
+    for (const machine of a.machines) machine.process.pause(30_000);
+    await force(b);
+    const write = outcomeOf(client.put("k", "after"));
+    await world.until("it is fenced", () => a.record.role === "fenced", 40_000);
+    expect(await write).toBe("ErrFenced");
+  }),
+);
+
 test("neither a short loss of the quorum nor a member that was cut off for long ends a drill", () =>
   withPair(3, async ({ world, a, b, cut, force }) => {
     cut("drop");
@@ -241,6 +253,22 @@ test("a primary whose login is refused says so, and fails its health once no mem
     a.settings = settings;
     await restart(a);
     expect(a.record.role).toBe("fenced");
+  }));
+
+test("the error about a refused login ends when standby.of is removed", () =>
+  withPair(1, async ({ world, a, b, client, force, restart }) => {
+    await client.users.add(login.user, login.password);
+    await client.users.grant(login.user, "admin");
+    await client.auth.enable();
+    await world.sleep(3000);
+    a.crash();
+    await force(b);
+    a.settings = { ...a.settings, standby: { ...a.settings.standby, user: undefined } };
+    a.start();
+    await world.until("it reports an error", () => a.record.trouble?.text.includes("standby.user"), 20_000);
+    a.settings = { ...a.settings, standby: undefined };
+    await restart(a);
+    expect(a.record.trouble).toBeUndefined();
   }));
 
 test("a force at the fenced cluster overrules the other one, so that one yields at its next start", () =>
