@@ -22,6 +22,14 @@ export function mergeBytesOf(runs: readonly Run[], countsBegun = true): number {
   return Math.min(totalBytes, partlyReadBytes + Math.max(largestBytes, totalBytes / filesPerRun));
 }
 
+/** Returns about the size of MANIFEST, which has two keys of each file. With long keys, it rivals the files. */
+export function manifestBytesOf(runs: readonly Run[]): number {
+  let bytes = 0;
+  for (const { parts } of runs)
+    for (const { table } of parts) bytes += table.file.smallest.length + table.file.largest.length;
+  return bytes;
+}
+
 /** The bytes that a deletion of `range`, by default of all keys, adds to the files. A range may read their indexes. */
 export function deletionBytesOf(runs: readonly Run[], range?: StoreRange): number {
   if (range !== undefined) return approximateSize(runs, range, deletionBytesIn);

@@ -9,7 +9,8 @@ import type { Work } from "../replica/space/space-rules.ts";
 const compactionKey = toUtf8("compact_rev_key");
 const compactionValueBytesMax = 32;
 const expiringKeyBytes = 192;
-const deletions: readonly TxnOperation["type"][] = ["delete", "delete-range", "clear"];
+/** A put that does not count as data has expired already, and so deletes its key. */
+const deletions: readonly TxnOperation["type"][] = ["delete", "delete-range", "clear", "put"];
 
 /**
  * Returns which part of the disk space a command needs. "data" may add keys, values or leases, and is also refused while

@@ -42,7 +42,7 @@ import { RenewalForecast } from "./renewal-forecast.ts";
 import { openRequestsMax, openRequestsMaxWhenBehind, unansweredReadsMax } from "./service-limits.ts";
 import { TransactionRequest } from "./transaction-request.ts";
 import { type Waiter, Waiters } from "./waiters.ts";
-import { Watches } from "./watch/watches.ts";
+import { stranded, Watches } from "./watch/watches.ts";
 
 /** A standby that lags more refuses linearizable reads at once, and their callers try again. */
 const standbyLagMsMax = 3_000;
@@ -605,12 +605,16 @@ export class RequestProcessor {
    * succeed on a member that is always a little behind.
    */
   #passOn(behind: Behind, nowMs: number): void {
-    const stays = (read: Read): boolean => read.isLocal === true && nowMs - behind.sinceMs < read.remainingMs;
+    const { isStranded, forwarder } = this.#options;
+    const stays = (read: Read): boolean =>
+      read.isLocal === true && !isStranded() && nowMs - behind.sinceMs < read.remainingMs;
     const late = behind.reads.filter((read) => !stays(read));
     behind.reads = behind.reads.filter(stays);
     for (const read of this.#countAsReady(late)) {
       read.memory?.release();
-      this.#options.forwarder.read(read);
+      // No server repeats a read with this status, and clients go on at another member.
+      if (read.isLocal === true && isStranded()) read.refused("ErrLevelDB", stranded.text);
+      else forwarder.read(read);
     }
   }
 

@@ -81,6 +81,9 @@ const busyShare = 1 / 6;
 const busyBytesPerSecondMin = 32 * 1024 * 1024;
 const busyText = "Too many requests wait already; try again in a moment";
 const goneText = "The snapshot is not kept any more; begin again";
+const fullText =
+  "A snapshot needs the newest writes in the store's files, and this member's disk has no space for them; free space on " +
+  "that disk, or use another member";
 const evictedText =
   "The snapshot was ended, because the member's disk is nearly full and needed the space of its files; begin again";
 
@@ -214,12 +217,14 @@ export class Snapshots {
 
   /** Returns whether the request got its answer. */
   #settle({ caller, index, deadlineMs }: Opening, nowMs: number): boolean {
-    const { store, driver, machine } = this.#replica;
+    const { store, driver, machine, space } = this.#replica;
     const { peer, source, level = Number.POSITIVE_INFINITY } = caller;
     if (store.applied.index < index) {
       driver.sealUpTo(index);
-      if (nowMs < deadlineMs) return false;
-      caller.refused("ErrBusy", "The state was not on the disk in time; try again");
+      const lacksSpace = store.waitsForSpace.has("flush") && space.isFull;
+      if (nowMs < deadlineMs && !lacksSpace) return false;
+      if (lacksSpace) caller.refused("ErrLevelDB", fullText);
+      else caller.refused("ErrBusy", "The state was not on the disk in time; try again");
       return true;
     }
     // Include the history only for a member, which must serve reads at past revisions. A backup does not need it.

@@ -84,9 +84,9 @@ async function authenticate(
     await call.pause(keyWaitMs);
   const { token } = await logIn(call.host, { type: "password", user: name, password }, call.client).catch(
     (error: unknown) => {
-      throw error instanceof ServiceError && error.status === "ErrUnauthenticated"
-        ? errors.authFailed
-        : error;
+      if (!(error instanceof ServiceError) || error.status !== "ErrUnauthenticated") throw error;
+      // A member that does not catch up may lack the user or the newest password, so the client must try another member.
+      throw call.db.watches.isStranded ? errors.stopped : errors.authFailed;
     },
   );
   if (token === "") throw errors.authNotEnabled;

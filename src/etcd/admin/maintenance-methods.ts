@@ -167,7 +167,9 @@ async function alarm(
   if (kind !== noSpace || !full.includes(memberID)) return { header };
   throw ownError(
     code.failedPrecondition,
-    `the alarm ends by itself when the member is within its quota; ${worded(advice.raiseQuota, call.host.dialect)}`,
+    call.host.services.parts.quota.bytesMax > 0
+      ? `the alarm ends by itself when the member is within its quota; ${worded(advice.raiseQuota, call.host.dialect)}`
+      : `the alarm ends by itself when the disk has space; ${worded(advice.freeDisk, call.host.dialect)}`,
   );
 }
 

@@ -12,11 +12,17 @@ import { encodePooled } from "../wire/encode.ts";
 
 /**
  * Sends a backup and then its SHA-256. etcdctl wants those 32 bytes after a multiple of 512. Without a quorum it sends this
- * member's own state, as etcd does: that may be the last copy.
+ * member's own state, as etcd does: that may be the last copy. A member that is behind a working leader refuses instead.
  */
 export async function sendSnapshot(call: GrpcCall<"SnapshotResponse">): Promise<void> {
   await permit(call, { type: "snapshot" });
   const isCurrent = await call.host.services.catchUp(call.timeoutMs / 2);
+  const { status, nodeId } = call.host.services.parts;
+  if (!isCurrent && status.leader !== undefined && status.leader !== nodeId)
+    throw ownError(
+      code.unavailable,
+      `this member is behind its cluster; save the snapshot at ${status.leaderAddress}`,
+    );
   const ended = new AbortController();
   call.atEnd(() => ended.abort());
   if (call.isGone) return;

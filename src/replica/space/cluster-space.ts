@@ -166,11 +166,11 @@ export class ClusterSpace {
   }
 
   get #ownFigures(): string {
-    const own = this.#options.replica.space.scarcest;
+    const { scarcest: own, isWaiting } = this.#options.replica.space;
     if (own === undefined) return "a write has found no space";
     if (own.lacksInodes) return "it has no free inodes";
     const free = roundedSize(own.freeBytes);
-    if (Math.min(own.freeBytes, own.writableBytes) > own.offeredBytes / 8)
+    if (isWaiting && Math.min(own.freeBytes, own.writableBytes) > own.totalBytes / 32)
       return `writes find no space although ${free} are free; check the disk quota of the server's user`;
     return `${free} free, ${roundedSize(own.reservedBytes)} reserved for deletions and compaction`;
   }

@@ -10,7 +10,7 @@ import * as sizes from "./budget.ts";
 import type { MemberParts } from "./member-parts.ts";
 import type { PeerDisks } from "./peer-disks.ts";
 import { ReserveFiles } from "./reserve-file.ts";
-import { SpaceLedger, type Measurement, type SpaceVerdict, type Work } from "./space-rules.ts";
+import { type Measurement, SpaceLedger, type SpaceVerdict, type Work } from "./space-rules.ts";
 import { heldBytesOn, shareOf } from "./standing.ts";
 import { UsageGauge } from "./usage-gauge.ts";
 
@@ -134,13 +134,13 @@ export class DiskSpace {
 
   get status(): DiskStatus {
     const { log, store } = this.#options.replica;
-    const { fileBytes: storeBytes, pinnedBytes } = store.state.runs;
+    const { fileBytes, pinnedBytes } = store.state.runs;
     const { isStuck, limits } = this.#ledger.state;
     const fileSystems = this.#budgets.map((budget, at) => statusOf(this.#fileSystems[at]!, budget));
     return {
       fileSystems,
       logBytes: log.bytes,
-      storeBytes,
+      storeBytes: fileBytes + this.#gauge.manifestBytes,
       pinnedBytes,
       ...(this.isFull && { isFull: true }),
       ...(this.isFull && this.isMeasured && { deletableBytes: Math.floor(limits.deletion) }),
@@ -179,7 +179,7 @@ export class DiskSpace {
     const nowMs = this.#options.env.clock.monotonicMs();
     const [{ atMs, lastBatch, runs }, files] = [this.#measured, store.state.runs];
     const hasWritten = log.lastBatch !== lastBatch || files.runs !== runs || files.preparedBytes > 0;
-    const isUrgent = this.isShort || this.#ledger.state.wantedBytes > 0 || this.#isWaiting;
+    const isUrgent = this.isShort || this.#ledger.state.wantedBytes > 0 || this.isWaiting;
     if (nowMs - atMs < idleMeasureMs && !isUrgent && (!hasWritten || this.#hasPlenty)) return;
     this.#measured = { atMs: nowMs, lastBatch: log.lastBatch, runs: files.runs };
     this.#measure();
@@ -250,14 +250,15 @@ export class DiskSpace {
       nowMs: env.clock.monotonicMs(),
       budgets: this.#budgets,
       appendableBytes: log.waitsForSpace || needsFlush ? 0 : appendableBytes,
-      isWaiting: this.#isWaiting,
+      isWaiting: this.isWaiting,
       isStoreBusy: isStoreBusy && store.waitsForSpace.size === 0,
       pendingBytes: this.#pending.reduce((sum, { bytes }) => sum + bytes, 0),
       othersDeletableBytes: replica.raft.isLeader ? deletableBytes : Infinity,
     };
   }
 
-  get #isWaiting(): boolean {
+  /** Whether a write has really found no space, whatever the file system reports. */
+  get isWaiting(): boolean {
     const { log, store } = this.#options.replica;
     return log.waitsForSpace || store.waitsForSpace.has("flush") || this.#reserves.isRefused;
   }

@@ -3,7 +3,7 @@ import type { KeyRange } from "../../kv/key-range.ts";
 import { expiryPrefix, userKey, userKeysEnd } from "../../kv/keys.ts";
 import { approximateSize } from "../../leveldb/properties.ts";
 import type { Run } from "../../leveldb/run/run.ts";
-import { deletionBytesOf, mergeBytesOf } from "../../leveldb/space-needs.ts";
+import { deletionBytesOf, manifestBytesOf, mergeBytesOf } from "../../leveldb/space-needs.ts";
 import { KvraftError } from "../../lib/error.ts";
 import type { SpaceUsage } from "./budget.ts";
 import type { MemberParts } from "./member-parts.ts";
@@ -14,6 +14,7 @@ const expiryIndex = { start: Uint8Array.of(expiryPrefix), limit: Uint8Array.of(e
 
 /** Measures what a member holds and needs. The figures of the table files are kept until the files change. */
 export class UsageGauge {
+  manifestBytes = 0;
   readonly #replica: MemberParts;
   readonly #limits: Pick<Limits, "segmentBytes">;
   #runs: readonly Run[] | undefined;
@@ -36,12 +37,16 @@ export class UsageGauge {
     const { runs, pinnedBytes } = files;
     // A spill has left the memtables, so its files are no advance on their flush.
     const spilledBytes = runs.slice(0, files.spillCount).reduce((sum, { bytes }) => sum + bytes, 0);
-    const [storeBytes, preparedBytes] = [files.fileBytes + spilledBytes, files.preparedBytes - spilledBytes];
     if (this.#runs !== runs) {
-      const [mergeBytes, unbegunMergeBytes] = [mergeBytesOf(runs), mergeBytesOf(runs, false)];
+      // Each flush and merge writes MANIFEST anew beside the old one. The second copy is for its growth by deletions.
+      const manifestBytes = manifestBytesOf(runs);
+      const mergeBytes = mergeBytesOf(runs) + 2 * manifestBytes;
+      const unbegunMergeBytes = mergeBytesOf(runs, false) + 1.5 * manifestBytes;
       this.#needs = { mergeBytes, unbegunMergeBytes, deletionBytes: deletionBytesOf(runs) };
-      [this.#runs, this.#indexBytes] = [runs, undefined];
+      [this.#runs, this.#indexBytes, this.manifestBytes] = [runs, undefined, manifestBytes];
     }
+    const storeBytes = files.fileBytes + spilledBytes + this.manifestBytes;
+    const preparedBytes = files.preparedBytes - spilledBytes;
     // Measuring the expiry index may read from the disk, so it waits until the result could matter.
     if (machine.firstExpiryMs < Infinity && freeBytes < 16 * storeBytes)
       this.#indexBytes ??= orZeroIfCorrupt(() => approximateSize(runs, expiryIndex));

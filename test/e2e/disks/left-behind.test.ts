@@ -50,6 +50,13 @@ test.if(canMount)(
       error: { message: expect.stringContaining("does not catch up") },
     });
     expect(await events).toContain("event: failure");
+    // What needs this member's own state fails at once, with the code at which clients try another member.
+    for (const [method, request] of [["MemberList", { linearizable: true }], ["LeaseLeases"], ["Snapshot"]])
+      await expect(etcd.call(method, request)).rejects.toMatchObject({
+        code: 14,
+        message: expect.stringContaining("behind its cluster"),
+      });
+    expect(cluster.logOf(2)).not.toContain("disk quota");
     await etcd.call("Put", { key: "forwarded", value: "yes" });
     expect(await (await fetch(`${url}/v1/kv/forwarded`)).text()).toBe("yes");
 

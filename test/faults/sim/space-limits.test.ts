@@ -110,6 +110,34 @@ test("a deletion whose tombstones do not fit is refused, and a smaller one passe
   });
 });
 
+test("a disk that is full of the longest names, and so of MANIFEST, can be freed", () => {
+  const world = newWorld(1);
+  world.run(async (client) => {
+    const nameOf = (at: number) => `k/${100 + at}/`.padEnd(64_000, "n");
+    let count = 0;
+    for (let refusals = 0; refusals < 3; await world.sleep(200))
+      if ((await failureOf(client.put(nameOf(count), "v"))) === undefined) count++;
+      else refusals++;
+    expect(replicaOf(world.machines[0]).space.status.missingBytes).toBeUndefined();
+    for (let at = 0; at < count / 2; at++)
+      await world.insist(() =>
+        client.delete(nameOf(at)).catch((error) => client.compact().then(() => Promise.reject(error))),
+      );
+    await client.compact();
+    await world.insist(() => client.put("new", "value"));
+  });
+});
+
+test("a snapshot that waits for a flush without space fails, and says why", () => {
+  const world = newWorld(1);
+  world.run(async (client) => {
+    await client.put("key", "value");
+    world.machines[0].volumes[0].taken = "blocks";
+    await until(world, () => replicaOf(world.machines[0]).space.isFull);
+    expect((await failureOf(client.snapshot({ fresh: true }))).message).toContain("free space on that disk");
+  });
+});
+
 test("a stalled reader of the history gives up its merged files when writes need the space", () => {
   const world = newWorld(1);
   const [machine] = world.machines;
