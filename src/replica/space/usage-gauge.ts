@@ -53,6 +53,8 @@ export class UsageGauge {
     else this.#indexBytes = undefined;
     const { index } = driver.applied;
     const unappliedBytes = index < log.lastIndex ? log.bytesAfter(index) : 0;
+    // New files add to MANIFEST, and to its two copies in the reserve, as the existing files did.
+    const manifestFactor = 1 + (3 * this.manifestBytes) / Math.max(1, files.fileBytes + spilledBytes);
     return {
       ...this.#needs,
       ...{ storeBytes, pinnedBytes, preparedBytes, logBytes: log.bytes },
@@ -60,7 +62,7 @@ export class UsageGauge {
       expiryBytes: namesPerExpiry * ((this.#indexBytes ?? 0) + machine.leases.attachedBytes),
       unloggedBytes: raft.unsyncedBytes,
       // A retired member flushes nothing.
-      unflushedBytes: driver.isRetired ? 0 : memtableBytes + sealedBytes + unappliedBytes,
+      unflushedBytes: driver.isRetired ? 0 : manifestFactor * (memtableBytes + sealedBytes + unappliedBytes),
     };
   }
 

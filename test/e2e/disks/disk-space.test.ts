@@ -115,6 +115,30 @@ describe.if(canMount)("on small disks", () => {
     await untilItWrites(client);
   });
 
+  test("a disk that is full of the longest names takes writes after they are deleted", async () => {
+    const disk = mountTmpfs("16m")!;
+    await using cluster = await Cluster.start({ nodes: 1, dataDir: () => join(disk, "data") });
+    const client = cluster.client({ timeoutMs: hangMs });
+    const succeeds = (call: Promise<unknown>) =>
+      call.then(
+        () => true,
+        (error) => void expect(error.code).toBe("ErrQuota"),
+      );
+    const names: string[] = [];
+    await until("the disk is full", async () => {
+      const nameOf = () => `k/${100 + names.length}/${randomBytes(32_000).toString("hex")}`;
+      for (let name = nameOf(); await succeeds(client.put(name, "v")); name = nameOf()) names.push(name);
+      return names.length >= 16;
+    });
+    for (const name of names)
+      await until("a name is deleted", async () => {
+        await succeeds(client.compact());
+        return succeeds(client.delete(name));
+      });
+    await client.compact();
+    await untilItWrites(client);
+  });
+
   test.each([
     [
       "its quota",
