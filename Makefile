@@ -28,7 +28,7 @@ LANES ?= 2
 MACHINES := test/machines/
 # These run in virtual time, but compute too long for `make test`: the random tests against a model, and the slowest other files.
 LONG := %.model.test.ts \
-	$(patsubst %,test/cluster/%.test.ts,backup/continuous backup/trust calls/matrix coordination/large-revisions coordination/overdue) \
+	$(patsubst %,test/cluster/%.test.ts,backup/continuous backup/long-run backup/trust calls/matrix coordination/large-revisions coordination/overdue) \
 	$(patsubst %,test/cluster/server/%.test.ts,damage formation-by-majority peer-ports quota rejoin rejoin-guards stale-reads timings) \
 	$(patsubst %,test/cluster/service/%.test.ts,activity cold-reads long-reads snapshot) \
 	$(patsubst %,test/unit/%.test.ts,kv/bounded-work kv/read-costs kv/wide raft/leader-exit replica/expiry replica/membership) \

@@ -179,6 +179,15 @@ export class MemoryNet implements Net {
     return this.#dialledByPort.get(port) ?? [];
   }
 
+  /** Drops the closed connections from `dialled`, for a test that counts live objects. */
+  forgetClosed(): void {
+    for (const [port, sockets] of this.#dialledByPort)
+      this.#dialledByPort.set(
+        port,
+        sockets.filter((near) => !near.isClosed || !near.peer!.isClosed),
+      );
+  }
+
   #takeDialled(port: number): MemorySocket[] {
     const sockets = this.#dialledByPort.get(port) ?? [];
     this.#dialledByPort.delete(port);
@@ -212,6 +221,10 @@ export class MemorySocket implements Socket {
     this.#prng = prng;
     this.#capacityBytes = capacityBytes;
     this.remote = remote;
+  }
+
+  get isClosed(): boolean {
+    return this.#isDead;
   }
 
   write(memory: Bytes, from = 0, to = memory.length): number {
