@@ -162,6 +162,18 @@ async function compare(site, model, revision, isSettled) {
   );
 }
 
+/**
+ * During a takeover, two members write branches of one chain, and a restore may take the one whose increments end
+ * elsewhere. Returns the revisions at which the increments of such branches end.
+ */
+function branchedRevisionsOf(names) {
+  const increments = names.map((name) => /^(.+\.\d{8})-.+Z-r(\d+)-/.exec(name)).filter(Boolean);
+  const branches = [...Map.groupBy(increments, ([, place]) => place).values()].filter(
+    ({ length }) => length > 1,
+  );
+  return new Set(branches.flat().map(([, , revision]) => Number(revision)));
+}
+
 export async function runModel(seed) {
   const [site, model, prng] = [new Site(seed, { everyMs: 6_000 }), new Model(), new Prng(seed)];
   const { world, client } = site;
@@ -183,13 +195,11 @@ export async function runModel(seed) {
     await world.wait(put());
     await world.wait(client.compact());
   }
-  const [settled, branched] = [[], new Set()];
+  const settled = [];
   const faults = faultsOf(site);
   while (faults.length > 0) {
     await site.settle();
     settled.push(model.revision);
-    // During a takeover, two members write branches of one chain, and a restore may take the one that ends elsewhere.
-    if (site.statuses.filter(({ saver }) => saver === "saving").length > 1) branched.add(model.revision);
     await write(8);
     const end = faults.splice(prng.int(0, faults.length - 1), 1)[0]();
     await write(12);
@@ -215,7 +225,11 @@ export async function runModel(seed) {
   await write(8);
   await site.settle();
 
-  ok(branched.size < settled.length / 2, "most settled revisions are compared exactly");
+  const branched = branchedRevisionsOf(site.store.names);
+  ok(
+    settled.filter((revision) => branched.has(revision)).length < settled.length / 2,
+    "most settled revisions are compared exactly",
+  );
   for (const revision of [...settled, model.revision])
     await compare(site, model, revision, !branched.has(revision));
   const drawn = Array.from({ length: 50 }, () => prng.int(2, lastWhole));
