@@ -33,7 +33,9 @@ export function damageTables(folder: string): number {
 
 /** Changes a byte in the header of the oldest segment. */
 export function damageLog(folder: string): void {
-  const [oldest] = readdirSync(join(folder, "log")).sort();
+  const [oldest] = readdirSync(join(folder, "log"))
+    .filter((name) => name.endsWith(".log"))
+    .sort();
   flip(join(folder, "log", oldest), () => 20);
 }
 

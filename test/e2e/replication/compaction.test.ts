@@ -1,6 +1,7 @@
 import { afterAll, expect, test } from "bun:test";
 import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
+import { spareName } from "../../../src/raftlog/spare-segment.ts";
 import { repetitions } from "../../faults/repetitions.ts";
 import { kvraft } from "../binary.ts";
 import { Cluster } from "../cluster.ts";
@@ -69,9 +70,9 @@ async function sizeBelow(folder: string, bytesMax: number): Promise<void> {
   await until(`less than ${bytesMax} bytes in ${folder}`, () => sizeOf(folder) < bytesMax, 20_000, seen);
 }
 
-/** Returns the size of all files in a folder, in bytes. */
+/** Returns the size of all files in a folder, in bytes. The spare segment is left out, because it never grows. */
 function sizeOf(folder: string): number {
-  const names = readdirSync(folder);
+  const names = readdirSync(folder).filter((name) => name !== spareName);
   return names.reduce(
     (sum, name) => sum + (statSync(join(folder, name), { throwIfNoEntry: false })?.size ?? 0),
     0,
