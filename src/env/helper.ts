@@ -7,7 +7,7 @@ import { existsSync } from "node:fs";
 import { messageOf } from "../lib/error.ts";
 import { BunClock } from "./bun-clock.ts";
 import { isBuilt, runtimeArguments } from "./own-program.ts";
-import { lowerPriority } from "./priority.ts";
+import { lowerPriority, raiseOomScore } from "./priority.ts";
 import { withTimeout } from "./tasks/waits.ts";
 
 /** A helper that is told to end has this long to remove its temporary files. */
@@ -157,6 +157,7 @@ export async function serveHelper(work: (parent: HelperParent) => Promise<unknow
   // systemd and terminals signal all processes, but a server that stops still needs its helper.
   for (const signal of ["SIGHUP", "SIGINT", "SIGTERM"]) process.on(signal, () => {});
   lowerPriority(10);
+  raiseOomScore();
   const ask = (question: unknown) =>
     new Promise((resolve) => {
       answered = resolve;

@@ -1,4 +1,4 @@
-import { readFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { getPriority, setPriority } from "node:os";
 
 /**
@@ -12,5 +12,14 @@ export function lowerPriority(nice: number): void {
     setPriority(Math.max(getPriority(), nice));
   } catch {
     // Ignore the error: the work then runs at normal priority.
+  }
+}
+
+/** Makes this process the first that Linux kills when its container or machine is out of memory. It needs no privilege. */
+export function raiseOomScore(): void {
+  try {
+    if (process.platform === "linux") writeFileSync("/proc/self/oom_score_adj", "1000");
+  } catch {
+    // Ignore the error: the kernel then chooses the largest process.
   }
 }
