@@ -53,8 +53,9 @@ export class UsageGauge {
     else this.#indexBytes = undefined;
     const { index } = driver.applied;
     const unappliedBytes = index < log.lastIndex ? log.bytesAfter(index) : 0;
-    // New files add to MANIFEST, and to its two copies in the reserve, as the existing files did.
-    const manifestFactor = 1 + (3 * this.manifestBytes) / Math.max(1, files.fileBytes + spilledBytes);
+    // A file's first and last key are in its footer, in MANIFEST, and twice in the reserve. New files resemble the old ones.
+    const rowBytes = Math.max(1, this.manifestBytes / 2, files.fileBytes + spilledBytes - this.manifestBytes);
+    const manifestFactor = 1 + (4 * this.manifestBytes) / rowBytes;
     return {
       ...this.#needs,
       ...{ storeBytes, pinnedBytes, preparedBytes, logBytes: log.bytes },

@@ -55,7 +55,7 @@ for (const version of compatibleReleases)
         if (index === 0) await expectTooOld(Array.fromAsync(client.leases.list()));
       }
       await workload.speedUp();
-      expect(await cluster.stop(index)).toBe(0);
+      expect(await cluster.stop(index), cluster.logOf(index).slice(-2000)).toBe(0);
       // The level rises after the last start, and writes must be under way then.
       if (index < cluster.servers.length - 1) workload.slowDown();
       server.binary = binary;
