@@ -20,8 +20,10 @@ IN_TURN := $(patsubst %,test/e2e/%.test.ts,client/bursts network/client-memory o
 OUTSIDE := test/e2e/outside/
 # The longest ones begin first, so that none of them runs alone at the end.
 LONG_OUTSIDE := $(patsubst %,$(OUTSIDE)%.test.ts,upgrades/rollback-chaos statefulset deployments kubernetes-storage standby/control-plane package)
+# These run alone, after the others: they wait for threads and helpers of low priority, which a busy neighbour starves.
+ALONE_OUTSIDE := $(patsubst %,$(OUTSIDE)%.test.ts,backup-drill upgrades/upgrade-from-release)
 CHOSEN_OUTSIDE = $(sort $(shell find $(OUTSIDE) -path '$(OUTSIDE)$(ONLY)*' -name '*.test.ts'))
-ORDERED_OUTSIDE = $(filter $(CHOSEN_OUTSIDE),$(LONG_OUTSIDE)) $(filter-out $(LONG_OUTSIDE),$(CHOSEN_OUTSIDE))
+ORDERED_OUTSIDE = $(filter $(CHOSEN_OUTSIDE),$(LONG_OUTSIDE)) $(filter-out $(LONG_OUTSIDE) $(ALONE_OUTSIDE),$(CHOSEN_OUTSIDE))
 # How many of them run at a time. test/e2e/ports.ts has ports for four.
 LANES ?= 2
 # These emulate whole machines, which takes too long for `make test-all` and for CI.
@@ -169,7 +171,8 @@ test-outside: build ## kvraft with Kubernetes, etcd, Patroni, nginx, S3 and its 
 ifeq ($(word 2,$(CHOSEN_OUTSIDE)),)
 	$(TEST) --timeout 600000 $(OUTSIDE)$(ONLY)
 else
-	@printf './%s\n' $(ORDERED_OUTSIDE) | $(OUTSIDE)run-files $(LANES) env $(TEST) --timeout 600000
+	@run() { lanes=$$1; shift; for file; do echo "./$$file"; done | $(OUTSIDE)run-files $$lanes env $(TEST) --timeout 600000; }; \
+	  run $(LANES) $(ORDERED_OUTSIDE); status=$$?; run 1 $(filter $(CHOSEN_OUTSIDE),$(ALONE_OUTSIDE)) && exit $$status
 endif
 
 .PHONY: test-machines
