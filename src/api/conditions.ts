@@ -371,11 +371,14 @@ function describeMemory({ memory, leases }: Observations): string | false {
   );
 }
 
-function isLow({ writableBytes, offeredBytes, totalBytes, rootBytes = 0 }: FileSystemStatus): boolean {
+function isLow(system: FileSystemStatus): boolean {
+  const { writableBytes, offeredBytes, totalBytes, freeBytes, rootBytes = 0 } = system;
   const { lowDiskPart, lowDiskBytes } = thresholds;
+  // The warning leaves out root's blocks. Members on one file system share them like the other free blocks.
+  const ofRoot = rootBytes && (writableBytes * rootBytes) / (freeBytes + rootBytes);
   return (
-    writableBytes - rootBytes <
-    Math.max(lowDiskPart * offeredBytes, Math.min(lowDiskPart * totalBytes, lowDiskBytes))
+    writableBytes - ofRoot <
+    Math.max(lowDiskPart * (offeredBytes - ofRoot), Math.min(lowDiskPart * totalBytes, lowDiskBytes))
   );
 }
 

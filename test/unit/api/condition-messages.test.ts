@@ -173,7 +173,9 @@ test.each([
 });
 
 test("the blocks for root do not delay the warning, and a reserve that is taken is named with its bytes", () => {
-  expect(diskLines([{ writableBytes: 150 * mib, rootBytes: 60 * mib }])).toHaveLength(1);
+  expect(diskLines([{ writableBytes: 150 * mib, freeBytes: 90 * mib, rootBytes: 60 * mib }])).toHaveLength(1);
+  // This is one of three members on a disk that keeps much for root.
+  expect(diskLines([{ writableBytes: 300 * mib, freeBytes: 600 * mib, rootBytes: 300 * mib }])).toEqual([]);
   expect(diskLines([{}], { isFull: true, missingBytes: 3 * mib })[0]).toEndWith(
     ". The reserve is taken, so deleting keys helps only once 3.0MiB are freed",
   );

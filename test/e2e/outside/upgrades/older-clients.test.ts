@@ -58,6 +58,8 @@ const steps = [
   ["standby verify", "follows no source", undefined, 4],
   ["standby promote --yes", "is no standby", undefined, 4],
   ["standby detach", "detached"],
+  ["upgrade status", /level/i],
+  ["upgrade finalize --yes", /level/i],
   ["bench --seconds 1 --rate 20 --key-count 5", " 0 failed"],
   ["member list", "learner"],
   ["member add SECOND", "voter"],
@@ -91,7 +93,9 @@ for (const version of process.env.SLOW === "1"
     for (const index of [cluster.add(), cluster.add()]) cluster.join(index, 0);
     await cluster.awaitEqual();
     const binary = await programOf(version);
-    const help = (await kvraft(["--help"], { binary })).stdout.split("\nFlags")[0];
+    // From 0.10.0 on, the plain help names only the common commands.
+    const asked = Bun.semver.order(version, "0.10.0") < 0 ? ["--help"] : ["help", "--all"];
+    const help = (await kvraft(asked, { binary })).stdout.split("\nFlags")[0];
     const commands = help.match(/(?<=^ {2})[a-z]+( [a-z]+)?/gm).filter((name) => !local.test(name));
     const commandOf = (line) => commands.find((name) => `${line} `.startsWith(`${name} `));
     const known = steps.filter(([line]) => commandOf(line) !== undefined);
