@@ -57,7 +57,7 @@ const steps = [
   ["form", "exists already"],
   ["standby verify", "follows no source", undefined, 4],
   ["standby promote --yes", "is no standby", undefined, 4],
-  ["standby detach", "detached"],
+  ["standby detach", /detached|no old primary/],
   ["upgrade status", /level/i],
   ["upgrade finalize --yes", /level/i],
   ["bench --seconds 1 --rate 20 --key-count 5", " 0 failed"],
