@@ -122,7 +122,9 @@ describe.each(["kvraft", "etcd"])("%s", (kind) => {
     const id = (await a.add(wrong)).padStart(16, "0");
     const update = `member update ${id} --peer-urls=${b.peerUrl}`;
     if (kind === "etcd")
-      return expect(await a.ctl(`${update} --command-timeout=2s`)).toContain("deadline exceeded");
+      return expect(await a.ctl(`${update} --command-timeout=2s`)).toMatch(
+        /deadline exceeded|request timed out/,
+      );
     expect(await a.ctl("member list")).toContain(`unstarted, , ${wrong.peerUrl}, , false`);
     expect(await a.native("member list")).toMatch(new RegExp(`${id} +\\S+ +reserved`));
     expect(await a.native("status")).toContain(`is reserved for a voter (${id})`);
