@@ -32,7 +32,7 @@ export const canaries = {
       // The assertion would notice it before the checkers do.
       edit("standby/host", "assertRoleChange(before, after, isForced);", ""),
     ].flatMap(({ edits }) => edits),
-    seed: 29,
+    seed: 113,
     noticed: /^only one cluster takes writes|^a promotion loses nothing/,
   },
   "a linearizable read does not ask the source": {
@@ -66,7 +66,7 @@ export const canaries = {
   },
   "the lag counts from the arrival of a batch": {
     ...edit("standby/kvraft-source", "this.#readAtMs ?? sentMs + heldMs", "this.#env.clock.monotonicMs()"),
-    seed: 110,
+    seed: 154,
     noticed: /^the lag is true/,
   },
   "a standby over its quota halts": {
