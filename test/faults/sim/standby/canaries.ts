@@ -51,7 +51,7 @@ export const canaries = {
   },
   "a fenced cluster renews leases": {
     ...edit("kv/standby/refusal", 'case "renew":', ""),
-    seed: 26,
+    seed: 118,
     noticed: /^a lock has one holder/,
   },
   "a part of a revision is applied as a whole one": {

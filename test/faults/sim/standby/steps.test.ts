@@ -264,7 +264,8 @@ test("a cut that the history does not bridge halts the standby, and the status h
 
 test("with clocks that are hours apart, keys keep their time to live, and the promotion waits for the clocks", () =>
   withSites([1, 1], async ({ world, b, client, caughtUp }) => {
-    b.machines[0].skewMs = 5 * 3_600_000;
+    // The estimate may be some milliseconds short, and the message rounds down.
+    b.machines[0].skewMs = 5 * 3_600_000 + 1000;
     b.start();
     await client.put("brief", "1", { ttlMs: 3_600_000 });
     await caughtUp();
