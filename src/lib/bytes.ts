@@ -10,6 +10,9 @@ const encoder = new TextEncoder();
 const lenientDecoder = new TextDecoder("utf-8", { ignoreBOM: true });
 const strictDecoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
+/** Most keys differ early, where a loop is fastest. For a longer common prefix, memcmp repays the views that it needs. */
+const comparedInLoopMax = 128;
+
 /** Compares two byte strings as memcmp does; a prefix sorts before the longer string. kvraft sorts all keys this way. */
 export function compareBytes(a: Bytes, b: Bytes): number {
   return a.length > loopBytesMax ? Buffer.compare(a, b) : Math.sign(compareRange(a, 0, a.length, b));
@@ -17,11 +20,12 @@ export function compareBytes(a: Bytes, b: Bytes): number {
 
 /** Like `compareBytes`, with source[start, end) as the first operand. Avoids allocating a `subarray`. */
 export function compareRange(source: Bytes, start: number, end: number, other: Bytes): number {
-  const limit = Math.min(end - start, other.length);
+  const limit = Math.min(end - start, other.length, comparedInLoopMax);
   for (let at = 0; at < limit; at++) {
     const difference = source[start + at]! - other[at]!;
     if (difference !== 0) return difference;
   }
+  if (limit === comparedInLoopMax) return Buffer.compare(source.subarray(start, end), other);
   return end - start - other.length;
 }
 
@@ -34,11 +38,12 @@ export function compareRanges(
   bStart: number,
   bEnd: number,
 ): number {
-  const limit = Math.min(aEnd - aStart, bEnd - bStart);
+  const limit = Math.min(aEnd - aStart, bEnd - bStart, comparedInLoopMax);
   for (let at = 0; at < limit; at++) {
     const difference = a[aStart + at]! - b[bStart + at]!;
     if (difference !== 0) return difference;
   }
+  if (limit === comparedInLoopMax) return Buffer.compare(a.subarray(aStart, aEnd), b.subarray(bStart, bEnd));
   return aEnd - aStart - (bEnd - bStart);
 }
 
