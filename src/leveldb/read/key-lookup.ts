@@ -114,10 +114,14 @@ function show(section: Section, key: Bytes, sequence: number, fillCache: boolean
   return pointer !== undefined;
 }
 
-/** Returns the found value. It is copied from a memtable or a single page, as these are reused. A larger block is not. */
+/**
+ * Returns the found value. It is copied from a memtable or a single page, as these are reused. A larger block is kept as the
+ * value, unless most of it is something else.
+ */
 function keptValue(isInMemtable: boolean): Bytes {
   const { bytes, valueStart, valueEnd, valueBytes } = row;
-  if (isInMemtable || valueBytes <= sqlitePageBytes) return copyBetween(bytes, valueStart, valueEnd);
+  if (isInMemtable || valueBytes <= Math.max(sqlitePageBytes, bytes.length / 2))
+    return copyBetween(bytes, valueStart, valueEnd);
   row.bytes = emptyBytes;
   return bytes.subarray(valueStart, valueEnd);
 }

@@ -1,9 +1,9 @@
 import { blockBytesIn, pageBlockBytes } from "../../env/tables/tables.ts";
-import { type Bytes, copyRange } from "../../lib/bytes.ts";
+import { type Bytes, compareRange, copyRange } from "../../lib/bytes.ts";
 import { ByteReader, ByteWriter } from "../../lib/codec.ts";
 import { writeVarint } from "../../lib/varint.ts";
 import { checksumBytes, offsetBytes, rowsTrailerBytes, writeU32 } from "./block.ts";
-import { BlockIndexBuilder } from "./block-index.ts";
+import { BlockIndexBuilder, blockBytesPerIndexByte } from "./block-index.ts";
 import { packRows, savesEnough, sharedBytesMax } from "./packed-block.ts";
 import type { TableLayout } from "./table-layout.ts";
 
@@ -69,16 +69,21 @@ export class BlockBuilder {
     return this.#used;
   }
 
+  get separatorBytes(): number {
+    return this.#index.separatorBytes;
+  }
+
   /**
    * Adds a copy of a row. In `bytes`, the key is at [keyStart, keyEnd), and the record follows up to `recordEnd`. Rows must
    * be added in key order.
    */
   add(bytes: Bytes, keyStart: number, keyEnd: number, recordEnd: number, sequence: number): void {
     const rowBytes = rowHeaderBytesMax + recordEnd - keyStart + offsetBytes;
-    while (this.#count > 0 && !this.#hasRoomFor(rowBytes)) this.#endBlock(bytes.subarray(keyStart, keyEnd));
+    while (this.#count > 0 && !this.#hasRoomFor(rowBytes) && !this.#staysWithKey(bytes, keyStart, keyEnd))
+      this.#endBlock(bytes.subarray(keyStart, keyEnd));
     const wanted = this.#plainBytesOf(this.#count) + rowBytes;
     if (wanted > this.#rows.length) {
-      const larger = new Uint8Array(wanted + this.#plainBytesMax);
+      const larger = new Uint8Array(wanted + Math.max(this.#plainBytesMax, this.#used));
       larger.set(this.#rows.subarray(0, this.#used));
       this.#rows = larger;
     }
@@ -102,6 +107,19 @@ export class BlockBuilder {
     if (this.#layout.fillsPages !== true || this.#storedBytesMax !== pageBlockBytes) return false;
     // A row larger than a page stays alone, because its reader keeps the block as the value.
     return bytes < sparseBytes && rowBytes <= pageBlockBytes && bytes + rowBytes <= overflowingBytesMax;
+  }
+
+  /**
+   * Whether a further version of a long key goes into the full block. All versions of a key are in one file, whose index is
+   * built in memory. With small blocks, that index would repeat the key for almost every version.
+   */
+  #staysWithKey(bytes: Bytes, keyStart: number, keyEnd: number): boolean {
+    const bytesMin = blockBytesPerIndexByte * (keyEnd - keyStart);
+    return (
+      bytesMin > Math.max(this.#used, pageBlockBytes) &&
+      this.#layout.compression === "none" &&
+      compareRange(bytes, keyStart, keyEnd, this.#keyOf(this.#count - 1)) === 0
+    );
   }
 
   /**

@@ -12,6 +12,14 @@ import { ByteWriter, DecodeError, readU32 } from "../../lib/codec.ts";
 import { headOf } from "../key-head.ts";
 
 /**
+ * An index should take at most a 32nd of the size of its blocks. But long keys that differ only at their end, and the
+ * versions of a long key, have separators of their own length.
+ */
+export const blockBytesPerIndexByte = 32;
+/** A truncated index keeps this many bytes of each separator. */
+const truncatedBytes = 64;
+
+/**
  * Builds a table file's index while the file is written. The index holds one separator for each pair of adjacent blocks: a
  * short key that sorts between the two blocks.
  */
@@ -19,6 +27,10 @@ export class BlockIndexBuilder {
   readonly #ends: number[] = [];
   readonly #separators = new ByteWriter(1024);
   readonly #sequences = new ByteWriter();
+
+  get separatorBytes(): number {
+    return this.#separators.length;
+  }
 
   /**
    * Adds the index key that separates two adjacent blocks. The earlier block ends with the key `last`, and the later
@@ -31,7 +43,9 @@ export class BlockIndexBuilder {
   }
 
   finish(): Bytes {
-    const index = new ByteWriter(8 + 4 * this.#ends.length + this.#separators.length);
+    const index = new ByteWriter(
+      8 + 4 * this.#ends.length + this.#separators.length + this.#sequences.length,
+    );
     index.u32(this.#ends.length);
     for (const end of this.#ends) index.u32(end);
     index.raw(this.#separators.view());
@@ -53,6 +67,8 @@ export class BlockIndex {
    */
   readonly #shared: number;
   readonly #heads: Uint32Array;
+  /** In a truncated index, the offset in a key at which the kept bytes begin. Otherwise -1. */
+  #keptFrom = -1;
 
   /**
    * Decodes the index from `payload`. `sharedBytes` is the length of the prefix that all keys of the file share. Throws
@@ -79,11 +95,36 @@ export class BlockIndex {
   }
 
   /**
+   * Returns a copy that keeps only the first bytes of each separator after the file's common prefix. Its size does not
+   * depend on the length of the keys, but it cannot tell the blocks of keys apart that differ only in later bytes.
+   */
+  truncated(): BlockIndex {
+    const payload = new ByteWriter();
+    const separators = new ByteWriter();
+    payload.u32(this.blocks - 1);
+    for (const [at, end] of this.#ends.entries()) {
+      const start = this.#startOf(at) + this.#shared;
+      separators.raw(this.#bytes.subarray(start, Math.min(end, start + truncatedBytes)));
+      payload.u32(separators.length);
+    }
+    payload.raw(separators.view());
+    payload.raw(this.#bytes.subarray(this.#startOf(this.blocks - 1)));
+    const index = new BlockIndex(copyBytes(payload.view()), 0);
+    index.#keptFrom = this.#shared;
+    return index;
+  }
+
+  /** Whether the index compares all of `key`. If not, it treats all keys with the same kept bytes as versions of one key. */
+  isExactFor(key: Bytes): boolean {
+    return this.#keptFrom === -1 || key.length < this.#keptFrom + truncatedBytes;
+  }
+
+  /**
    * Returns the number of the first block that may contain a version of `key`. `key` must begin with the common prefix of
    * all keys in the file, because most comparisons skip that prefix.
    */
   blockOf(key: Bytes): number {
-    return this.#firstBlock(key, 0);
+    return this.#firstBlock(this.#comparedPartOf(key), 0);
   }
 
   /**
@@ -91,14 +132,14 @@ export class BlockIndex {
    * versions may span several blocks. The key must begin with the prefix that all keys of the file share.
    */
   lastBlockOf(key: Bytes): number {
-    return this.#firstBlock(key, 1);
+    return this.#firstBlock(this.#comparedPartOf(key), 1);
   }
 
   /** Whether the versions of `key` may go on after this block. */
   endsInside(block: number, key: Bytes): boolean {
     return (
       block < this.blocks - 1 &&
-      compareRange(this.#bytes, this.#startOf(block), this.#ends[block]!, key) === 0
+      compareRange(this.#bytes, this.#startOf(block), this.#ends[block]!, this.#comparedPartOf(key)) === 0
     );
   }
 
@@ -141,6 +182,10 @@ export class BlockIndex {
       }
     }
     return from;
+  }
+
+  #comparedPartOf(key: Bytes): Bytes {
+    return this.#keptFrom === -1 ? key : key.subarray(this.#keptFrom, this.#keptFrom + truncatedBytes);
   }
 
   #startOf(at: number): number {

@@ -15,6 +15,12 @@ import { defaultLayout } from "./table-layout.ts";
 const smallValueBytesMax = 512;
 /** A file gets no heads if they would take more than this many times the bytes of the large values that they spare. */
 const headsPerLargeByteMax = 4;
+/**
+ * Heads are collected in memory, and all versions of a key are in one file. So a section gets no heads if its keys above
+ * `longKeyBytes` take more than a file usually does.
+ */
+const longKeyBytes = 128;
+const longKeysBytesMax = 8 * 1024 * 1024;
 
 /** Collects the heads of a file while its rows are written. */
 export class HeadsBuilder {
@@ -24,6 +30,7 @@ export class HeadsBuilder {
    */
   readonly #heads = new ByteWriter(4096);
   #largeBytes = 0;
+  #longKeysBytes = 0;
 
   /** `mayBeLarge` is false for a row that nobody reads without its value. */
   add(
@@ -34,6 +41,8 @@ export class HeadsBuilder {
     sequence: number,
     mayBeLarge: boolean,
   ): void {
+    if (keyEnd - keyStart > longKeyBytes) this.#longKeysBytes += keyEnd - keyStart;
+    if (this.#longKeysBytes > longKeysBytesMax) return;
     const heads = this.#heads;
     const isTombstone = isTombstoneAt(bytes, keyEnd);
     const headerEnd = isTombstone ? recordEnd : valueStart(bytes, keyEnd);
@@ -46,6 +55,7 @@ export class HeadsBuilder {
   }
 
   get isWorthIt(): boolean {
+    if (this.#longKeysBytes > longKeysBytesMax) return false;
     return this.#largeBytes > 0 && this.#heads.length <= headsPerLargeByteMax * this.#largeBytes;
   }
 

@@ -330,7 +330,7 @@ export class RunCursor implements RowCursor {
    */
   #seekInPart(at: number, target: Bytes, sequence: number): void {
     const section = this.#sectionOf(at);
-    const blockNumber = section.blockOf(target, sequence, this.#pointer, this.#fillCache);
+    const blockNumber = section.blockOf(target, sequence, this.#fillCache);
     const block = this.#enter(at, blockNumber);
     const row = section.lowerBound(block, this.#pointer, target, sequence);
     if (row < block.count) this.#loadRow(row);

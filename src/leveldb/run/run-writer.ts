@@ -43,6 +43,8 @@ export interface RunWriterOptions {
 const longKeyBytes = 4096;
 const keysPerFile = 256;
 const longFileBytesMax = 8 * 1024 * 1024;
+/** An index is built and read as a whole, so it must not grow with the files of a large merge. */
+const indexBytesMax = 8 * 1024 * 1024;
 
 /**
  * Writes rows into the files of a run. Rows must be added in sorted order. When a file is complete, its content is synced to
@@ -70,7 +72,7 @@ export class RunWriter implements RunRowSink {
   /** Whether the file that is being written should end, if files usually have `usualBytes`. */
   isFull(usualBytes: number): boolean {
     const { fileBytes } = this;
-    if (fileBytes < usualBytes) return false;
+    if (fileBytes < usualBytes) return (this.#writer?.indexBytes ?? 0) >= indexBytesMax;
     return fileBytes >= Math.min(this.#leastBytes, longFileBytesMax, this.#options.fileBytesMax ?? Infinity);
   }
 

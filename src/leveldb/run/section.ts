@@ -8,7 +8,7 @@ import type { ShownRow } from "../read/shown-row.ts";
 import { isTombstoneRecord, readStored } from "../record.ts";
 import { checkBlock, openBlock, type RowBlock, RowPointer } from "./block.ts";
 import type { BlockCache } from "./block-cache.ts";
-import { BlockIndex, sharedBytesOf } from "./block-index.ts";
+import { BlockIndex, blockBytesPerIndexByte, sharedBytesOf } from "./block-index.ts";
 import { aheadMax, type BlocksAhead } from "./blocks-ahead.ts";
 import { readHead } from "./heads.ts";
 import { rowsOf } from "./packed-block.ts";
@@ -66,6 +66,9 @@ export class Section {
     this.#index = table.decoding(readIndex);
     if (this.#index.blocks !== this.blocks)
       throw table.damaged(`its index is of ${this.#index.blocks} blocks, not ${this.blocks}`);
+    const blockBytes = Math.max(sqlitePageBytes, table.file.bytes / table.file.blocks);
+    if (this.#index.bytes * blockBytesPerIndexByte > this.blocks * blockBytes)
+      this.#index = this.#index.truncated();
   }
 
   /** Whether most rows are older versions that lie between the newest ones. */
@@ -171,26 +174,29 @@ export class Section {
   /**
    * Returns the number of the block in which a search for (`key`, `sequence`) should start. The first row at or after
    * (`key`, `sequence`) is either in that block, or is the first row of the next block. For a key outside the file's range,
-   * returns the first or the last block. `pointer` is scratch space and may be overwritten.
+   * returns the first or the last block.
    */
-  blockOf(key: Bytes, sequence = Infinity, pointer = this.#pointer, fillCache = false): number {
+  blockOf(key: Bytes, sequence = Infinity, fillCache = false): number {
     if (compareBytes(key, this.table.file.smallest) < 0) return 0;
     if (compareBytes(key, this.table.file.largest) > 0) return this.blocks - 1;
-    return this.#blockOf(key, sequence, pointer, fillCache);
+    return this.#blockOf(key, sequence, fillCache);
   }
 
-  #blockOf(key: Bytes, sequence: number, pointer: RowPointer, fillCache: boolean): number {
-    if (sequence < this.table.footer.sequenceMin) return this.#index.lastBlockOf(key);
+  #blockOf(key: Bytes, sequence: number, fillCache: boolean): number {
+    const isExact = this.#index.isExactFor(key);
+    if (isExact && sequence < this.table.footer.sequenceMin) return this.#index.lastBlockOf(key);
     let from = this.#index.blockOf(key);
-    if (sequence >= this.table.footer.sequenceMax || !this.#index.endsInside(from, key)) return from;
-    // The versions of one key may span many blocks. Find the block for `sequence` with a binary search that compares with
-    // the last row of each block.
+    if ((isExact && sequence >= this.table.footer.sequenceMax) || !this.#index.endsInside(from, key))
+      return from;
+    // The versions of one key may span many blocks, and so may the keys that a truncated index cannot tell apart. Find the
+    // block with a binary search that compares with the last row of each block.
+    const pointer = this.#pointer;
     let to = this.#index.lastBlockOf(key);
     while (from < to) {
       const middle = (from + to) >>> 1;
-      const last = this.#index.lastSequenceOf(middle);
+      const last = isExact ? this.#index.lastSequenceOf(middle) : undefined;
       if (last === undefined) {
-        const block = this.rows(middle, fillCache);
+        const block = this.#borrowRows(middle, fillCache);
         this.load(pointer, block, block.count - 1);
       }
       if (last === undefined ? pointer.isBefore(key, sequence) : last > sequence) from = middle + 1;
@@ -218,7 +224,7 @@ export class Section {
 
   #find(key: Bytes, sequence: number, fillCache: boolean): RowPointer | undefined {
     const pointer = this.#pointer;
-    let at = this.#blockOf(key, sequence, pointer, fillCache);
+    let at = this.#blockOf(key, sequence, fillCache);
     let block = this.#borrowRows(at, fillCache);
     let row = this.lowerBound(block, pointer, key, sequence);
     if (row === block.count) {

@@ -78,6 +78,15 @@ export class TableWriter {
     return this.#bytes + this.#newest.waitingBytes + this.#deleted.waitingBytes + this.#older.waitingBytes;
   }
 
+  /** The memory that the indexes of the rows take until the file is finished, in bytes. */
+  get indexBytes(): number {
+    return (
+      this.#newest.builder.separatorBytes +
+      this.#deleted.builder.separatorBytes +
+      this.#older.builder.separatorBytes
+    );
+  }
+
   get rows(): number {
     return this.#rows;
   }

@@ -32,19 +32,23 @@ interface Keys {
   readonly valueBytes?: number;
   readonly prefix?: string;
   readonly lease?: string;
+  /** So many names in a row differ only at their end. */
+  readonly groupSize?: number;
 }
 
-async function fill(
-  client: KVClient,
-  { count, nameBytes, valueBytes = 20, prefix = "k", lease }: Keys,
-): Promise<void> {
+function nameOf(number: number, { nameBytes, prefix = "k", groupSize = 1 }: Keys): string {
+  const digits = (each: number): string => `${each}`.padStart(7, "0");
+  const end = groupSize === 1 ? "" : digits(number);
+  return `${prefix}/${digits(Math.floor(number / groupSize))}`.padEnd(nameBytes - end.length, "n") + end;
+}
+
+async function fill(client: KVClient, keys: Keys): Promise<void> {
+  const { count, nameBytes, valueBytes = 20, lease } = keys;
   const step = Math.max(1, Math.min(2_000, Math.floor(mebibyte / (nameBytes + valueBytes))));
   const value = "v".repeat(valueBytes);
   for (let from = 0; from < count; from += step) {
-    const keys = Array.from({ length: Math.min(step, count - from) }, (_, at) =>
-      `${prefix}/${`${from + at}`.padStart(7, "0")}`.padEnd(nameBytes, "n"),
-    );
-    await client.batch(keys.map((key) => ({ type: "put", key, value, ...(lease && { lease }) })));
+    const names = Array.from({ length: Math.min(step, count - from) }, (_, at) => nameOf(from + at, keys));
+    await client.batch(names.map((key) => ({ type: "put", key, value, ...(lease && { lease }) })));
   }
 }
 
@@ -156,6 +160,34 @@ for (const [count, nameBytes, isSlow] of [
   row(`a deletion of ${count} names of ${nameBytes} bytes`, isSlow, async ({ cluster, client, watching }) => {
     await fill(client, { count, nameBytes });
     await watching(count, () => deleteAll(cluster));
+  });
+
+for (const [count, nameBytes, groupSize] of [
+  [24_000, 4_000, 24_000],
+  [24_000, 4_000, 50],
+  [24_000, 4_000, 2],
+  [2_000, 64_000, 2_000],
+  [2_000, 64_000, 2],
+] as const)
+  row(
+    `a deletion of ${count} names of ${nameBytes} bytes, in groups of ${groupSize} that differ only at their end`,
+    true,
+    async ({ cluster, client, watching }) => {
+      await fill(client, { count, nameBytes, groupSize });
+      await watching(count, () => deleteAll(cluster));
+    },
+  );
+
+for (const [count, nameBytes] of [
+  [30_000, 4_000],
+  [2_000, 64_000],
+] as const)
+  row(`${count} versions of a name of ${nameBytes} bytes`, true, async ({ cluster, client }) => {
+    const key = "k/".padEnd(nameBytes, "n");
+    await inLanes(count, 16, (at) => client.put(key, `${at}`));
+    // A defragmentation puts all versions into one file.
+    for (const index of [0, 1])
+      expect(await callEtcd(cluster, "maintenance/defragment", {}, index)).not.toHaveProperty("error");
   });
 
 row("a transaction of many ranges", true, async ({ cluster, client, watching }) => {
@@ -272,6 +304,19 @@ row("undo and rollback of a large deletion", true, async ({ cluster, client }) =
     });
     expect(await client.count({ prefix: "k/" })).toBe(count);
   }
+});
+
+// The rows with such names take long, so this test looks at the indexes instead of waiting for them to fill the memory.
+test("the indexes of 32 MB of names that differ only at their end take less than 3 MiB, also after their deletion", async () => {
+  await using cluster = await started([256]);
+  const client = cluster.client({ timeoutMs });
+  await fill(client, { count: 8_000, nameBytes: 4_000, groupSize: 8_000 });
+  await deleteAll(cluster);
+  expect(await client.count({ prefix: "k/" })).toBe(0);
+  const metrics = await (await fetch(`${cluster.etcdUrls[0]}/metrics`)).text();
+  const indexBytes = Number(/^kvraft_memory_bytes\{part="run_indexes"\} (\d+)/m.exec(metrics)?.[1]);
+  expect(indexBytes).toBeWithin(1, 3 * mebibyte);
+  expect(cluster.kills).toEqual([0]);
 });
 
 test("leases follow the member with the least memory, also when its limit changes", async () => {
