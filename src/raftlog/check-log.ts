@@ -16,7 +16,7 @@ import { RecordReader } from "./records.ts";
 import { chainOf, LogScan, readSegment, type TornWrite } from "./recovery.ts";
 import { firstBatchOfName, isUnfinishedName, ownerOfSegment, segmentHeaderBytes } from "./segment.ts";
 import { SegmentFiles } from "./segment-files.ts";
-import { spareName } from "./spare-segment.ts";
+import { belongsToSpare } from "./spare-segment.ts";
 import type { StoredSegment } from "./stored-segment.ts";
 
 const chunkBytes = 1024 * 1024;
@@ -120,7 +120,7 @@ class Check {
     const segments: StoredSegment[] = [];
     for (const name of this.#disk.list(folder)) {
       const path = `${folder}/${name}`;
-      if (name === spareName) continue;
+      if (belongsToSpare(name)) continue;
       if (isUnfinishedName(name)) this.#leftovers.push(path);
       else if (!name.endsWith(".log")) this.#strangers.push(path);
       else

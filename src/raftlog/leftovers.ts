@@ -2,7 +2,7 @@ import type { Disk } from "../env/disk/disk.ts";
 import type { LogOwner } from "./log-options.ts";
 import { chainOf, readSegments } from "./recovery.ts";
 import { isUnfinishedName } from "./segment.ts";
-import { spareName } from "./spare-segment.ts";
+import { belongsToSpare } from "./spare-segment.ts";
 
 /**
  * Deletes a log's unfinished and superseded segment files. Reads only the segment headers, and works on a full disk. If a
@@ -27,7 +27,7 @@ export function removeFiles(
   report: (line: string) => void,
 ): void {
   for (const name of disk.list(folder)) {
-    if (!isUnfinishedName(name) || name === spareName) continue;
+    if (!isUnfinishedName(name) || belongsToSpare(name)) continue;
     disk.remove(`${folder}/${name}`);
     report(
       `Removed "${folder}/${name}": a segment that was never finished, so nothing in it was acknowledged`,

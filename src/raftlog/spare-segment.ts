@@ -4,6 +4,15 @@ import { segmentName, unfinishedName } from "./segment.ts";
 
 /** No segment has batch 0. Earlier releases take the file for an unfinished segment, and remove it. */
 export const spareName = unfinishedName(segmentName(0, 0));
+/**
+ * Empty files that keep the directory too large for its inode. xfs stores a small directory in the inode, and cannot rename
+ * the spare segment on a full disk if the new name would need the directory's first block.
+ */
+const paddingNames = [1, 2, 3, 4, 5].map((index) => unfinishedName(segmentName(index, 0)));
+
+export function belongsToSpare(name: string): boolean {
+  return name === spareName || paddingNames.includes(name);
+}
 
 /**
  * An empty file with allocated blocks, which becomes the next segment when the disk has no space for a new one. Its blocks
@@ -15,10 +24,12 @@ export class SpareSegment {
   /** Whether the writer is using the file under its old name. */
   isTaken = false;
   readonly #disk: Disk;
+  readonly #folder: string;
   readonly #path: string;
 
   constructor(disk: Disk, folder: string) {
     this.#disk = disk;
+    this.#folder = folder;
     this.#path = `${folder}/${spareName}`;
     if (!disk.exists(this.#path)) return;
     // A crash may have interrupted its first write.
@@ -32,6 +43,8 @@ export class SpareSegment {
     try {
       const allocatedBytes = this.#disk.allocate?.(this.#path, bytes);
       this.bytes = allocatedBytes ?? 0;
+      for (const path of paddingNames.map((name) => `${this.#folder}/${name}`))
+        if (this.bytes > 0 && !this.#disk.exists(path)) this.#disk.open(path, "create").close();
       return allocatedBytes === undefined || allocatedBytes >= bytes;
     } catch (error) {
       // Nothing depends on the file, and a failing disk shows at the next write of the log.

@@ -3,8 +3,11 @@ import { afterAll, expect, test } from "bun:test";
 import {
   closeSync,
   existsSync,
+  mkdirSync,
   openSync,
   readdirSync,
+  readFileSync,
+  renameSync,
   rmSync,
   statfsSync,
   truncateSync,
@@ -13,7 +16,9 @@ import {
 } from "node:fs";
 import { basename, join } from "node:path";
 import { $ } from "bun";
-import { spareName } from "../../../src/raftlog/spare-segment.ts";
+import { BunDisk } from "../../../src/env/disk/bun-disk.ts";
+import { segmentName } from "../../../src/raftlog/segment.ts";
+import { SpareSegment, spareName } from "../../../src/raftlog/spare-segment.ts";
 import { isThorough } from "../../faults/repetitions.ts";
 import { sendLargeUpkeep } from "../../faults/sim/large-upkeep.ts";
 import { binary } from "../binary.ts";
@@ -114,6 +119,25 @@ test.each([
     );
   },
   1_200_000,
+);
+
+test.each([1, 2, 3, 4, 5])(
+  "a log of %i segments goes on in its spare segment on a full xfs",
+  async (count) => {
+    const disk = await mountImage("xfs", 300);
+    const folder = join(disk, "log");
+    mkdirSync(folder);
+    const names = Array.from({ length: count + 1 }, (_, at) => join(folder, segmentName(at + 1, at + 1)));
+    for (const path of names.slice(0, -1)) writeFileSync(path, "");
+    const spare = new SpareSegment(new BunDisk(), folder);
+    expect(spare.allocate(mebibyte)).toBe(true);
+    const end = await keepFull(disk);
+    const { path } = spare.take();
+    writeFileSync(path, value, { flag: "r+" });
+    renameSync(path, names.at(-1));
+    end();
+    expect(readFileSync(names.at(-1))).toEqual(value);
+  },
 );
 
 test("root writes into the blocks that ext4 keeps for it, is warned, and still has a way out when they are used up", async () => {

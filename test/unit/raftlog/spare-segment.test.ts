@@ -50,7 +50,8 @@ test("the log stays in the spare segment beyond the usual size, even if a new fi
   expect([outcomes, disk.exists(sparePath)]).toEqual([[undefined], false]);
   disk.failure = undefined;
   for (let index = 6; index < 26; index++) save(disk, log, { entries: entries(index, index + 1, 1, 1000) });
-  const files = disk.list(folder);
+  const segments = () => disk.list(folder).filter((name) => name.endsWith(".log"));
+  const files = segments();
   expect(files).toHaveLength(2);
   // No zeros were written, which might have gone beyond the allocated blocks.
   expect([log.heldBytes, log.written.zeros]).toEqual([
@@ -59,7 +60,7 @@ test("the log stays in the spare segment beyond the usual size, even if a new fi
   ]);
   log.spare.allocate(spareBytes);
   save(disk, log, { entries: entries(26, 27, 1, 1000) });
-  expect(disk.list(folder)).toHaveLength(4);
+  expect([segments().length, disk.exists(sparePath)]).toEqual([3, true]);
   expect(openLog(disk.crash("lost", new Prng(seedOfRun))).log.lastIndex).toBe(26);
 });
 
