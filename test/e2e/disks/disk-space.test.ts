@@ -76,11 +76,10 @@ describe.if(canMount)("on small disks", () => {
     await expectKeys(client, await fill(client, 9 * mebibyte));
     await client.deleteRange({ prefix: "k/" });
     await client.compact();
-    await untilItWrites(client);
+    // No member has space for these beside the deleted keys.
+    for (let bytes = 0; bytes < 8 * mebibyte; bytes += value.length)
+      await untilItWrites(client, `again/${bytes}`);
     await cluster.awaitEqual();
-    await cluster.awaitStatus("all disks are free", (nodes) =>
-      nodes.every(({ disk }) => disk?.storeBytes < 2 * mebibyte),
-    );
     expectAllRun(cluster);
   });
 

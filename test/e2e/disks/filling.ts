@@ -29,9 +29,9 @@ export async function fill(client: KVClient, bytesMin: number, isFull = async ()
   return keys;
 }
 
-export function untilItWrites(client: KVClient): Promise<unknown> {
+export function untilItWrites(client: KVClient, key = "again"): Promise<unknown> {
   return until("a write succeeds", () =>
-    client.put("again", value).then(
+    client.put(key, value).then(
       () => true,
       () => false,
     ),
