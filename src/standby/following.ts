@@ -111,12 +111,8 @@ export class Following extends LeaderTask {
         batch = await feed.next()
       ) {
         // Compact first: a standby with a full disk may refuse the batch, and would then never reach the compaction.
-        if (
-          batch.current?.role === "primary" &&
-          this.host.replica.space.isFull &&
-          batch.clusterId === from.clusterId
-        )
-          await this.#compact(batch.current.compactRevision);
+        if (this.host.replica.space.isFull && batch.clusterId === from.clusterId)
+          await this.#compact(batch.current?.compactRevision ?? (await this.#known.compactRevision()));
         await this.#add(mirror, batch);
       }
     } catch (error) {
@@ -127,6 +123,8 @@ export class Following extends LeaderTask {
     } finally {
       feed.close();
       await mirror.finish();
+      // A standby that catches up on a tight disk is interrupted at each flush. Its pauses must not grow meanwhile.
+      if (this.host.replica.machine.revision > revision) this.succeeded();
     }
     return 0;
   }

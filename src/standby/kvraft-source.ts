@@ -81,6 +81,10 @@ export class KvraftSource implements StandbySource {
     );
   }
 
+  async compactRevision(): Promise<number> {
+    return (await this.summarize())?.compactRevision ?? 0;
+  }
+
   openFeed(from: FeedStart | undefined, reader: FeedReader): SourceFeed {
     return new KvraftFeed(this.#env, this.#newLink(), this.#settings.of, from, reader);
   }

@@ -13,8 +13,8 @@ import { KvraftError } from "../lib/error.ts";
 import type { EntryId } from "../raft/types.ts";
 import type { StandbyHost } from "./host.ts";
 
-/** A batch ends at the next revision after so many bytes, and within a revision after twice as many. */
-const batchBytes = 1024 * 1024;
+/** A batch ends at the next revision after so many bytes at most, and within a revision after twice as many. */
+const batchBytesMax = 1024 * 1024;
 /** If no new entry arrives, a request is answered after this time. The empty answer tells the standby that it is current. */
 const holdMsMax = 400;
 /** The shortest time between readings. Over a fast link, a busy source would otherwise answer one request for each write. */
@@ -115,6 +115,8 @@ export class ServedFeed {
 
   async #fill(reading: Reading): Promise<Omit<SentBatch, "heldMs">> {
     const { clock } = this.#host.env;
+    // A standby admits a batch as a whole. With a disk like this one, it must fit wherever its writes have fitted here.
+    const batchBytes = Math.min(batchBytesMax, this.#host.replica.space.memtableBytesMax / 8);
     const writer = new ByteWriter();
     const batch = (isWhole: boolean, moment?: SentMoment): Omit<SentBatch, "heldMs"> => {
       const position = isWhole ? this.#positionIn(reading) : undefined;
@@ -129,7 +131,7 @@ export class ServedFeed {
       }
       const change = step.value as StateChange | undefined;
       const isBetween = change?.kind === "revision";
-      if (change !== undefined && writer.length >= (isBetween ? 1 : 2) * batchBytes) {
+      if (change !== undefined && writer.length >= (isBetween ? batchBytes : 2 * batchBytesMax)) {
         reading.held = change;
         return batch(isBetween);
       }

@@ -27,6 +27,8 @@ export interface StandbySource {
   describe(): Promise<SourceState>;
   /** A cheaper `describe` for the standby's linearizable reads. `fences` may be slightly stale if they are costly to ask. */
   present(): Promise<Pick<SourceState, "clusterId" | "role" | "fences" | "mark">>;
+  /** Resolves with the oldest revision that the source keeps, or 0 if it does not tell. */
+  compactRevision(): Promise<number>;
   /** Opens a change feed at `from`, or else at the present. The feed fails if the source is not `from.clusterId`. */
   openFeed(from: FeedStart | undefined, reader: FeedReader): SourceFeed;
   /**

@@ -20,11 +20,11 @@ export function wasForced({ promotion, attempt }: RoleRecord): boolean {
 }
 
 export function summarize(machine: StateMachine): SideSummary {
-  const { revision } = machine;
+  const { revision, compactRevision } = machine;
   try {
-    return { revision, wallMs: machine.originOf(revision).timeMs };
+    return { revision, compactRevision, wallMs: machine.originOf(revision).timeMs };
   } catch (error) {
-    if (error instanceof KvraftError) return { revision };
+    if (error instanceof KvraftError) return { revision, compactRevision };
     throw error;
   }
 }

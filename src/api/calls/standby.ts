@@ -55,6 +55,8 @@ export interface SideSummary {
   readonly revision: number;
   /** The wall time of the last write. Absent if the history no longer has that revision. */
   readonly wallMs?: number | undefined;
+  /** Versions before 0.11.0 do not send it. */
+  readonly compactRevision?: number;
 }
 
 /** What one member finds at `standby.of`. */

@@ -16,7 +16,7 @@ import { RevisionStreams } from "./catch-up/catch-up.ts";
 import { EtcdFeed, type FeedOwner } from "./etcd-feed.ts";
 import { EtcdFence } from "./etcd-fence.ts";
 import { EtcdMembers, firstKey, newestRevision } from "./etcd-members.ts";
-import { type EtcdState, stateOf } from "./etcd-state.ts";
+import { compactRevisionOf, type EtcdState, stateOf } from "./etcd-state.ts";
 import { noNames } from "./etcd-users.ts";
 import { answerMsMax } from "./member-link.ts";
 import { recordOf } from "./revisions.ts";
@@ -95,6 +95,10 @@ export class EtcdSource implements StandbySource, FeedOwner {
       this.#described = { atMs, state: { clusterId: link.clusterId, role, fences, spaceAlarms, mark } };
       return this.#described.state;
     });
+  }
+
+  compactRevision(): Promise<number> {
+    return this.members.ask((link) => compactRevisionOf(link, 1));
   }
 
   async present(): Promise<SourceState> {

@@ -51,6 +51,27 @@ test.if(canMount)(
 );
 
 test.if(canMount)(
+  "a full standby that has missed a compaction and a refill of its source frees its disk, and catches up",
+  async () => {
+    const [ofSource, ofStandby] = [0, 1].map(() => mountTmpfs("16m")!);
+    await using sites = new Sites(
+      { dataDir: () => join(ofSource, "data") },
+      { dataDir: () => join(ofStandby, "data") },
+    );
+    const { atSource, atStandby } = await sites.start();
+    await fill(atSource, 9 * 2 ** 20);
+    await atSource.deleteRange({ prefix: "k/" });
+    await awaitFollowing(sites.standby);
+    await sites.standby.servers[0].stop();
+    await atSource.compact();
+    await fill(atSource, 9 * 2 ** 20);
+    sites.standby.servers[0].start();
+    await awaitFollowing(sites.standby);
+    expect(await recordsOf(atStandby)).toEqual(await recordsOf(atSource));
+  },
+);
+
+test.if(canMount)(
   "a source that only serves reads, because its log is full, does not prevent a failover",
   async () => {
     const disk = mountTmpfs("8m")!;
