@@ -39,6 +39,17 @@ export function nameBytesOf(command: LogCommand | TxnOperation): number {
   return bytes;
 }
 
+/** Returns the length of the longest name that a command may write. */
+export function longestNameOf(command: LogCommand | TxnOperation): number {
+  if (command.type === "delete" || command.type === "put" || command.type === "add")
+    return command.key.length;
+  if (command.type !== "transaction") return 0;
+  let longest = 0;
+  for (const operation of command.transaction.ifTrue) longest = Math.max(longest, longestNameOf(operation));
+  for (const operation of command.transaction.ifFalse) longest = Math.max(longest, longestNameOf(operation));
+  return longest;
+}
+
 /** Returns the ranges that a command may delete. */
 export function deletedRangesOf(command: LogCommand): readonly KeyRange[] {
   if (command.type !== "transaction") return [];

@@ -35,7 +35,7 @@ import { type KeyCommand, keyProblemOf, type Problem, sizeProblemOf } from "./co
 import type { Forwarding } from "./forwarding.ts";
 import { LargeWrites } from "./large-writes.ts";
 import { LeaseAdmission, type LeaseAdmissionOptions } from "./lease-admission.ts";
-import { deletedRangesOf, nameBytesOf, workOf } from "./needs-space.ts";
+import { deletedRangesOf, longestNameOf, nameBytesOf, workOf } from "./needs-space.ts";
 import { ReadQueue } from "./read-queue.ts";
 import { RenewalBatch } from "./renewal-batch.ts";
 import { RenewalForecast } from "./renewal-forecast.ts";
@@ -671,7 +671,7 @@ export class RequestProcessor {
     const { space, time, clusterSpace } = this.#options;
     const work = workOf(command, time.wallMs);
     const ranges = space.limitsDeletions ? deletedRangesOf(command) : undefined;
-    const verdict = space.admit(work, bytes, nameBytesOf(command), ranges);
+    const verdict = space.admit(work, bytes, nameBytesOf(command), longestNameOf(command), ranges);
     if (verdict === "now") return undefined;
     const text = clusterSpace.refusalOf(work, verdict);
     return text === undefined ? freeingSpace : { status: "ErrQuota", text };

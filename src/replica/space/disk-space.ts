@@ -12,7 +12,7 @@ import type { PeerDisks } from "./peer-disks.ts";
 import { ReserveFiles } from "./reserve-file.ts";
 import { type Measurement, SpaceLedger, type SpaceVerdict, type Work } from "./space-rules.ts";
 import { heldBytesOn, shareOf } from "./standing.ts";
-import { UsageGauge } from "./usage-gauge.ts";
+import { edgeCopies, UsageGauge } from "./usage-gauge.ts";
 
 export interface DiskSpaceOptions {
   readonly env: Env;
@@ -58,6 +58,7 @@ export class DiskSpace {
   /** What commands take beyond their size. It counts until this member and all full voters have applied `index`. */
   #pending: { readonly bytes: number; readonly index: number }[] = [];
   #newlyPendingBytes = 0;
+  #fileBytes = Infinity;
   #measured: { readonly atMs: number; readonly lastBatch?: number; readonly runs?: unknown } = { atMs: 0 };
 
   /** Requires the replica's store, log, state machine and driver. Blocks for the first measurement. */
@@ -150,12 +151,25 @@ export class DiskSpace {
   }
 
   /** Takes the space for a command that is about to be proposed. Measuring `deleted` reads the indexes of files. */
-  admit(work: Work, bytes: number, nameBytes = 0, deleted?: readonly KeyRange[]): SpaceVerdict {
+  admit(
+    work: Work,
+    bytes: number,
+    nameBytes = 0,
+    longestName = 0,
+    deleted?: readonly KeyRange[],
+  ): SpaceVerdict {
+    // The longer a name is, the more often it is the first or last one of a file.
+    const edgeBytes = edgeCopies * nameBytes * Math.min(1, longestName / this.#fileBytes);
     const tombstoneBytes = deleted === undefined ? 0 : this.#gauge.tombstoneBytesOf(deleted);
-    const moreBytes =
-      nameBytes + (sizes.tombstoneFactor * tombstoneBytes) / (this.#budgets[0]?.costPerByte ?? 1);
-    const verdict = this.#ledger.admit(work, bytes + commandOverheadBytes + moreBytes);
-    if (verdict === "now") this.#newlyPendingBytes += moreBytes;
+    const costPerByte = this.#budgets[0]?.costPerByte ?? 1;
+    const moreBytes = nameBytes + (sizes.tombstoneFactor * tombstoneBytes) / costPerByte;
+    const verdict = this.#ledger.admit(
+      work,
+      bytes + commandOverheadBytes + moreBytes + edgeBytes / costPerByte,
+    );
+    if (verdict !== "now") return verdict;
+    this.#newlyPendingBytes += moreBytes;
+    this.#gauge.newEdgeBytes += edgeBytes;
     return verdict;
   }
 
@@ -277,10 +291,11 @@ export class DiskSpace {
     const { log, store } = this.#options.replica;
     const [ofStore, ofLog] = [this.#budgets[0], this.#budgets.at(-1)];
     const { freeBytes = Infinity, unitBytes = 0, offeredBytes } = ofStore ?? {};
+    this.#fileBytes = offeredBytes === undefined ? Infinity : sizes.fileBytesOn(offeredBytes);
     store.allowSpace({
       // The store may use the free space except for a part that is kept for MANIFEST and the log.
       bytes: this.#hasPlenty ? Infinity : freeBytes - Math.min(unitBytes, freeBytes / 4),
-      fileBytes: offeredBytes === undefined ? Infinity : sizes.fileBytesOn(offeredBytes),
+      fileBytes: this.#fileBytes,
       isTight: this.isTight,
     });
     if (ofStore === undefined || ofLog === undefined) return;

@@ -10,11 +10,17 @@ import type { MemberParts } from "./member-parts.ts";
 
 /** The expiry of a key writes the key's name this many times: in a tombstone, in an event, and in the expiry index. */
 const namesPerExpiry = 3;
+/** A file's first and last key, its edges, are also in its footer, in MANIFEST, and twice in the reserve. */
+export const edgeCopies = 4;
+const edgeBytesMin = 4096;
 const expiryIndex = { start: Uint8Array.of(expiryPrefix), limit: Uint8Array.of(expiryPrefix + 1) };
 
 /** Measures what a member holds and needs. The figures of the table files are kept until the files change. */
 export class UsageGauge {
   manifestBytes = 0;
+  /** What the names of admitted commands will take as edges of files. It counts until `index` is flushed. */
+  newEdgeBytes = 0;
+  #edges: { readonly bytes: number; readonly index: number }[] = [];
   readonly #replica: MemberParts;
   readonly #limits: Pick<Limits, "segmentBytes">;
   #runs: readonly Run[] | undefined;
@@ -53,9 +59,13 @@ export class UsageGauge {
     else this.#indexBytes = undefined;
     const { index } = driver.applied;
     const unappliedBytes = index < log.lastIndex ? log.bytesAfter(index) : 0;
-    // A file's first and last key are in its footer, in MANIFEST, and twice in the reserve. New files resemble the old ones.
+    // A member that has not admitted the names assumes that new files resemble the old ones.
     const rowBytes = Math.max(1, this.manifestBytes / 2, files.fileBytes + spilledBytes - this.manifestBytes);
-    const manifestFactor = 1 + (4 * this.manifestBytes) / rowBytes;
+    const unflushedBytes = memtableBytes + sealedBytes + unappliedBytes;
+    const edgeBytes = Math.max(
+      this.#edgeBytes(),
+      (edgeCopies * this.manifestBytes * unflushedBytes) / rowBytes,
+    );
     return {
       ...this.#needs,
       ...{ storeBytes, pinnedBytes, preparedBytes, logBytes: log.bytes },
@@ -63,8 +73,18 @@ export class UsageGauge {
       expiryBytes: namesPerExpiry * ((this.#indexBytes ?? 0) + machine.leases.attachedBytes),
       unloggedBytes: raft.unsyncedBytes,
       // A retired member flushes nothing.
-      unflushedBytes: driver.isRetired ? 0 : manifestFactor * (memtableBytes + sealedBytes + unappliedBytes),
+      unflushedBytes: driver.isRetired ? 0 : unflushedBytes + edgeBytes,
     };
+  }
+
+  #edgeBytes(): number {
+    const { raft, store } = this.#replica;
+    if (this.newEdgeBytes >= edgeBytesMin) {
+      this.#edges.push({ bytes: this.newEdgeBytes, index: raft.getState().last.index });
+      this.newEdgeBytes = 0;
+    }
+    this.#edges = this.#edges.filter(({ index }) => index > store.applied.index);
+    return this.#edges.reduce((sum, { bytes }) => sum + bytes, 0);
   }
 
   tombstoneBytesOf(ranges: readonly KeyRange[]): number {

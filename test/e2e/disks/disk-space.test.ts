@@ -125,12 +125,6 @@ describe.if(canMount)("on small disks", () => {
       );
     const names: string[] = [];
     const nameOf = () => `k/${100 + names.length}/${randomBytes(32_000).toString("hex")}`;
-    // The server learns from its files what such names cost.
-    for (let name = nameOf(); names.length < 10; name = nameOf()) {
-      await client.put(name, "v");
-      names.push(name);
-    }
-    await cluster.awaitStatus("a flush", ([node]) => node.disk?.storeBytes > mebibyte);
     await until("the disk is full", async () => {
       for (let name = nameOf(); await succeeds(client.put(name, "v")); name = nameOf()) names.push(name);
       return names.length >= 16;

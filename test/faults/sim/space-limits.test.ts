@@ -128,6 +128,26 @@ test("a disk that is full of the longest names, and so of MANIFEST, can be freed
   });
 });
 
+test("a flood of the longest names that arrives before the first flush leaves the reserve whole", () => {
+  const world = newWorld(1);
+  world.run(async (client) => {
+    const nameOf = (at: number) => `k/${100 + at}/`.padEnd(64_000, "n");
+    const failures = await Promise.all(
+      Array.from({ length: 100 }, (_, at) => failureOf(client.put(nameOf(at), "v"))),
+    );
+    expect(failures).toContain(undefined);
+    await world.sleep(10_000);
+    expect(replicaOf(world.machines[0]).space.status.missingBytes).toBeUndefined();
+    for (const [at, failure] of failures.entries())
+      if (failure === undefined)
+        await world.insist(() =>
+          client.delete(nameOf(at)).catch((error) => client.compact().then(() => Promise.reject(error))),
+        );
+    await client.compact();
+    await world.insist(() => client.put("new", "value"));
+  });
+});
+
 test("a snapshot that waits for a flush without space fails, and says why", () => {
   const world = newWorld(1);
   world.run(async (client) => {
