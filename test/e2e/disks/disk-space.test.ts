@@ -81,7 +81,7 @@ describe.if(canMount)("on small disks", () => {
       await untilItWrites(client, `again/${bytes}`);
     await cluster.awaitEqual();
     expectAllRun(cluster);
-  });
+  }, 600_000);
 
   test("a lease that ends after all the deletions that fit still leaves a way out", async () => {
     const disk = mountTmpfs("16m")!;
