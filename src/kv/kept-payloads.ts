@@ -12,6 +12,8 @@ export interface KeptPayload<Owner> extends Linked<KeptPayload<Owner>> {
   /** The log index of the command that produced this payload. */
   readonly index: number;
   readonly bytes: number;
+  /** Whether the command has succeeded. Only then the payload may contain values. */
+  readonly isOk: boolean;
 }
 
 /**
@@ -23,8 +25,9 @@ export function newPayload<Owner>(
   sequence: number,
   index: number,
   bytes: number,
+  isOk: boolean,
 ): KeptPayload<Owner> {
-  return { owner, sequence, index, bytes, previous: undefined, next: undefined, isListed: false };
+  return { owner, sequence, index, bytes, isOk, previous: undefined, next: undefined, isListed: false };
 }
 
 /**

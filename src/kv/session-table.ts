@@ -234,9 +234,8 @@ export class SessionTable {
     if (principals.size === 0) return;
     for (const session of this.#sessions.values()) {
       if (!principals.has(session.principal) || session.payloads === undefined) continue;
-      const results = this.#resultsOf(session);
       session.payloads = session.payloads.filter((place) => {
-        if (results[place.sequence - session.first]!.status !== "OK") return true;
+        if (!place.isOk) return true;
         this.#dropPayload(place);
         return false;
       });
@@ -337,7 +336,7 @@ export class SessionTable {
     branches: number,
   ): KeptResult {
     if (payload.length > keptPayloadBytesMax) return { status, revision, payload: undefined, branches };
-    const place = newPayload(session, session.last, index, payload.length);
+    const place = newPayload(session, session.last, index, payload.length, status === "OK");
     this.#payloads.add(place);
     session.payloads ??= [];
     session.payloads.push(place);
@@ -516,5 +515,5 @@ function decodeKeptResult(reader: ByteReader, session: Session, sequence: number
   const payload = copyBytes(reader.raw(mark - 1));
   session.results!.push({ status, revision, payload, branches });
   session.payloads ??= [];
-  session.payloads.push(newPayload(session, sequence, index, payload.length));
+  session.payloads.push(newPayload(session, sequence, index, payload.length, status === "OK"));
 }

@@ -209,6 +209,24 @@ test("the payloads that a revocation drops stay gone after a restart, and later 
   }
 });
 
+test("a loss of rights reads no parked session, because all of them together would take seconds", () => {
+  const stored = new Map<string, Bytes>();
+  let reads = 0;
+  const records: SessionRecords = {
+    read: (name) => {
+      reads++;
+      return stored.get(name)!;
+    },
+    write: ({ name, record }) => void stored.set(name, record!),
+  };
+  const table = new SessionTable(records, 0, 10, 10_000, 0);
+  applyReturning(table, stamp("a", 1), 1, 100);
+  table.record(stamp("b", 1), user, 2, t0, { status: "ErrNoKey", revision: 2, payload: new Uint8Array(100) });
+  table.dropPayloadsOf(new Set([user]));
+  expect([stored.size, reads]).toEqual([2, 0]);
+  expect(keptIn(table, stamp("a", 1), stamp("b", 1))).toEqual(["gone", 100]);
+});
+
 test("a payload that was acknowledged, or whose session has ended, takes no memory", () => {
   const table = new SessionTable(noRecords, 0, 2, 2 * (1000 + keptPayloadOverheadBytes));
   applyReturning(table, stamp("a", 1), 1, 1000);
