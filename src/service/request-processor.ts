@@ -7,6 +7,7 @@ import type { TransactionCommand } from "../kv/commands/transaction.ts";
 import { overdueLevel, wideLevel } from "../kv/feature-level.ts";
 import type { Result } from "../kv/result.ts";
 import type { Status } from "../kv/result-status.ts";
+import type { SessionVerdict } from "../kv/session-table.ts";
 import { haltOf, needsPrimary, roleRefusalOf } from "../kv/standby/refusal.ts";
 import type { StateMachine } from "../kv/state-machine.ts";
 import { isReadOnly } from "../kv/transaction/transaction.ts";
@@ -15,6 +16,7 @@ import { clusterLogin, type Login } from "../kv/users/login.ts";
 import type { Dialect } from "../lib/advice.ts";
 import { assert } from "../lib/assert.ts";
 import { type Bytes, ownedBytes } from "../lib/bytes.ts";
+import { KvraftError } from "../lib/error.ts";
 import { roundedAge } from "../lib/text.ts";
 import type { EntryId } from "../raft/types.ts";
 import type { ClusterTime } from "../replica/cluster-time.ts";
@@ -250,8 +252,8 @@ export class RequestProcessor {
    * anonymous client enables authentication, and the reply is lost. Its retry has no login, but must still report success.
    */
   #turnAway(caller: Caller, command: LogCommand): void {
-    const earlier =
-      command.session && this.#options.machine.admit(command.session, caller.login?.principal ?? 0);
+    const earlier = command.session && this.#verdictOn(caller, command.session);
+    if (earlier instanceof KvraftError) return caller.refused("ErrBusy", earlier.message);
     if (earlier?.kind === "duplicate" && earlier.result.payload.length === 0)
       return caller.done(earlier.result);
     const { status, text } = this.authorizer.refusalOf(caller, command)!;
@@ -630,8 +632,9 @@ export class RequestProcessor {
       caller.refused("ErrSessionEnded", text);
       return true;
     }
-    const verdict = this.#options.machine.admit(session, caller.login?.principal ?? nobody.principal);
-    if (verdict.kind === "duplicate")
+    const verdict = this.#verdictOn(caller, session);
+    if (verdict instanceof KvraftError) caller.refused("ErrBusy", verdict.message);
+    else if (verdict.kind === "duplicate")
       caller.done(
         resultForRetry(
           verdict.result,
@@ -644,6 +647,19 @@ export class RequestProcessor {
       caller.refused("ErrSessionEnded", `The session ${session.name} has ended; open another one`);
     else return false;
     return true;
+  }
+
+  /**
+   * The result for a retry may be in a file, whose error is returned. The command was applied then, so the client must try
+   * again instead of failing. A leader with a corrupt file hands over its leadership meanwhile.
+   */
+  #verdictOn({ login }: Caller, session: SessionStamp): SessionVerdict | KvraftError {
+    try {
+      return this.#options.machine.admit(session, login?.principal ?? nobody.principal);
+    } catch (error) {
+      if (error instanceof KvraftError) return error;
+      throw error;
+    }
   }
 
   /**

@@ -1,4 +1,5 @@
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
+import { StateMachine } from "../../../src/kv/state-machine.ts";
 import { KvraftError } from "../../../src/lib/error.ts";
 import { method } from "../../../src/rpc/method.ts";
 import { type Machine, World } from "../server/world.ts";
@@ -191,6 +192,23 @@ test("the number of waiting requests is limited, with duplicates, and further on
   expect(await answered(world, client.put("b", "1"), client.get("b"), client.get("a"))).not.toContain(
     "ErrBusy",
   );
+  await world.stop();
+});
+
+test("a retry whose result is in a corrupt file gets ErrBusy with the reason, and the server goes on", async () => {
+  const world = await started(1);
+  const client = new RawClient(world, world.machines[0]!);
+  await answered(world, client.get("a"));
+  const session = { name: "s", sequence: 1, acknowledged: 0, bornMs: client.serverTimeMs };
+  await answered(world, client.put("a", "1", session));
+  using admit = spyOn(StateMachine.prototype, "admit");
+  admit.mockImplementationOnce(() => {
+    throw new KvraftError("CORRUPTION", "a block has a wrong checksum");
+  });
+  const retry = client.put("a", "1", session);
+  await answered(world, retry);
+  expect([retry.status, retry.text]).toEqual(["ErrBusy", "a block has a wrong checksum"]);
+  expect(await answered(world, client.put("a", "1", session))).toEqual(["OK"]);
   await world.stop();
 });
 
