@@ -218,7 +218,12 @@ export class StoppedNode {
 
   /** Applies the log entries that the store does not have yet to a copy of the store. Call it before `replay`. */
   replayOnCopy(copy: Store): Generator<ExaminationProgress> {
-    return this.#replayOn(replayOf(new StateMachine(copy, this.#index, this.#options.level)));
+    const spillIfFull = (): void => {
+      if (!copy.isAtLimit) return;
+      copy.flushSealed();
+      copy.spill();
+    };
+    return this.#replayOn(replayOf(new StateMachine(copy, this.#index, this.#options.level), spillIfFull));
   }
 
   *#replayOn(machine: Replay): Generator<ExaminationProgress> {
@@ -271,7 +276,8 @@ interface Replay {
   save(): void;
 }
 
-function replayOf(machine: StateMachine): Replay {
+/** `paused` is called between the steps of a long command. */
+function replayOf(machine: StateMachine, paused: () => void = () => {}): Replay {
   return {
     get revision() {
       return machine.revision;
@@ -282,8 +288,10 @@ function replayOf(machine: StateMachine): Replay {
     apply: ({ kind, index, data }) => {
       switch (kind) {
         case "command":
-          for (let result = machine.applyCommand(index, data); result === undefined; )
+          for (let result = machine.applyCommand(index, data); result === undefined; ) {
+            paused();
             result = machine.continueCommand();
+          }
           return;
         case "config":
           return machine.applyConfiguration(index, data);

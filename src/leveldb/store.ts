@@ -220,6 +220,12 @@ export class Store {
     return this.#compactor.sealed.length > 0;
   }
 
+  /** Whether a crash would lose spills, because no flush has put them into MANIFEST yet. */
+  get hasSpills(): boolean {
+    const { runs, sealed } = this.#compactor;
+    return runs.spillCount > 0 || sealed.some(({ applied }) => applied === undefined);
+  }
+
   /** The error that stopped the worker; undefined if the worker has not failed. */
   get failure(): KvraftError | undefined {
     return this.#compactor.failure;

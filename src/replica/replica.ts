@@ -556,9 +556,12 @@ export class Replica {
 
   #noteWork(): void {
     const { machine, driver } = this;
-    if (machine.areLeasesWhole || driver.isRetired) this.#workNote.set("");
+    if (driver.isRetired) this.#workNote.set("");
     else if (machine.isLoading) this.#workNote.set("loaded the leases");
-    else this.#workNote.set(`applied entry ${driver.applied.index + 1}, which changes many keys`);
+    else if (machine.isWriting)
+      this.#workNote.set(`applied entry ${driver.applied.index + 1}, which changes many keys`);
+    // Until its spills are flushed, the next start would apply the entry again.
+    else if (!this.store.hasSpills) this.#workNote.set("");
   }
 
   #reportUnfinished(work: string): void {
