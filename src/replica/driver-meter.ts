@@ -54,7 +54,12 @@ export class DriverMeter {
   readonly #clock: Clock;
   readonly #raft: Pick<Raft, "isLeader" | "getState">;
   /** A ring buffer with the timestamps of recent log writes. The n-th write is at index n % `timedWritesMax`. */
-  readonly #writes: TimedWrite[] = [];
+  readonly #writes: TimedWrite[] = Array.from({ length: timedWritesMax }, () => ({
+    lastIndex: 0,
+    beganMs: 0,
+    syncedMs: 0,
+    committedMs: 0,
+  }));
   #nextWrite = 0;
   #firstUncommitted = 0;
   #unsynced: TimedWrite | undefined;
@@ -76,9 +81,7 @@ export class DriverMeter {
     this.logEntries += entries.length;
     this.#writeBeganMs = this.#clock.monotonicMs();
     if (entries.length === 0 || !this.#raft.isLeader) return;
-    const at = this.#nextWrite++ % timedWritesMax;
-    this.#writes[at] ??= { lastIndex: 0, beganMs: 0, syncedMs: 0, committedMs: 0 };
-    const write = this.#writes[at];
+    const write = this.#writes[this.#nextWrite++ % timedWritesMax]!;
     write.lastIndex = entries[entries.length - 1]!.index;
     write.beganMs = this.#writeBeganMs;
     write.syncedMs = Number.POSITIVE_INFINITY;
