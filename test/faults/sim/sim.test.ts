@@ -163,6 +163,10 @@ for (const seed of [144555119435208, 144555119435394])
     await mustPassAgain(seed);
   });
 
+test("seed 781817724126: a machine that was emptied before it claimed a voter survives the faults", async () => {
+  await mustPass(781817724126);
+});
+
 test("seed 134535304331771: two copies of a folder do not evict the connections of its original", async () => {
   await mustPassAgain(134535304331771);
 });

@@ -560,8 +560,13 @@ export class Simulation implements Observer {
    */
   #core(): SimMachine[] | undefined {
     const { survivors, isFormationDisturbed, founders } = this.plan;
+    // A machine that was emptied before its claim has claimed its member after all, and the leader may be promoting it.
+    const hasClaimed = (machine: SimMachine) => this.plan.reservations !== undefined && machine.holdsNode;
     const isSound = (machine: SimMachine) =>
-      !machine.isDamaged && !machine.isBroken && !machine.isWiped && !machine.isSpare;
+      !machine.isDamaged &&
+      !machine.isBroken &&
+      (!machine.isWiped || hasClaimed(machine)) &&
+      !machine.isSpare;
     const sound = survivors.map((place) => this.machines[place]!).filter(isSound);
     if (this.#raft.members === undefined) return this.machines.slice(0, founders);
     const open = this.#raft.openConfigurations;
