@@ -46,7 +46,9 @@ export class LoginDelays {
     if (this.#failures.size > failurePairsMax) this.#failures.delete(this.#failures.keys().next().value!);
   }
 
+  /** Ends the delays. The wrong passwords stay known, because other programs at the address may go on sending them. */
   succeeded(pair: string): void {
-    this.#failures.delete(pair);
+    const failures = this.#failures.get(pair);
+    if (failures !== undefined && failures.count > 0) this.#failures.set(pair, { ...failures, count: 0 });
   }
 }

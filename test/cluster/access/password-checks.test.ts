@@ -122,3 +122,19 @@ test("programs that repeat their old passwords do not lock the right one out, an
   clock.run(20);
   expect([honest.verdict, startsMs.length]).toEqual([true, 3]);
 });
+
+test("right logins between those of four programs with old passwords are never refused", () => {
+  const { clock, attempt } = scene();
+  const round = () => {
+    for (const password of ["first", "second", "third", "fourth"]) {
+      attempt("ann", password, "sidecar");
+      clock.run(20);
+    }
+    const honest = attempt("ann", "right", "sidecar");
+    clock.run(20);
+    return honest.verdict;
+  };
+  // The server must see each old password once, and makes the address wait meanwhile.
+  for (let count = 0; count < 100; count++) round();
+  expect(new Set(Array.from({ length: 100 }, round))).toEqual(new Set([true]));
+});
