@@ -36,6 +36,12 @@ export class ChosenPorts {
       });
       for (const other of others) replace(other, () => first);
     }
+    // What is left has no listener with port 0. Kubernetes' tests advertise such a URL because it reaches nobody.
+    const advertised = values.get("advertise-client-urls");
+    if (advertised !== undefined) {
+      const urls = advertised.text.split(",").filter((url) => !portZero.test(url.trim()));
+      values.set("advertise-client-urls", { ...advertised, text: urls.join(",") });
+    }
     return new GivenFlags(values);
   }
 }

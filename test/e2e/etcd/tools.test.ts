@@ -151,6 +151,24 @@ test("port 0 gives free ports, also at the next start", async () => {
   }
 });
 
+test("Kubernetes' integration tests get a socket, although they advertise port 0", async () => {
+  const [a] = plan("a");
+  const socket = `${a.cwd}/etcd.sock`;
+  await using server = a.start({
+    "listen-client-urls": `unix://${socket}`,
+    "advertise-client-urls": "http://127.0.0.111:0",
+    "listen-peer-urls": "http://127.0.0.1:0",
+    "initial-advertise-peer-urls": undefined,
+    "initial-cluster": undefined,
+    name: undefined,
+    "quota-backend-bytes": "8589934592",
+  });
+  await until("a start or an error", () => /ready to serve|error|found/.test(server.log()));
+  const body = JSON.stringify({ key });
+  const answer = await fetch("http://localhost/v3/kv/put", { unix: socket, method: "POST", body });
+  expect((await answer.json()).header.revision).toBe("2");
+});
+
 test("advice names etcd's flags, and does not undo a member update", async () => {
   const [a] = plan("a");
   await using server = a.start();
