@@ -77,7 +77,7 @@ const askEveryMs = 200;
 const askTimeoutMs = 1000;
 /** This server waits this many ms before it logs why another server is unreachable. That server may still be starting. */
 const explainAfterMs = 5000;
-/** While a server stays unreachable, its connection error is logged again at this interval, in ms. */
+/** While a server stays unreachable, an unchanged connection error is logged again at this interval, in ms. */
 const explainEveryMs = 60_000;
 /** A proposal that some voter has not stored after this many ms is withdrawn. */
 const withdrawAfterMs = 3000;
@@ -121,11 +121,8 @@ export class Formation {
   #allowedUntilMs = 0;
   /** The error text of each server that refused the last connection attempt, by its index in the list of servers. */
   readonly #refusedDials = new Map<number, string>();
-  /**
-   * For each unreachable server: when to log its connection error next, in monotonic ms. The key is the server's index in
-   * the list of servers.
-   */
-  readonly #explainAtMs = new Map<number, number>();
+  /** For each unreachable server: when it became unreachable or its reason was last logged, and that reason. */
+  readonly #explained = new Map<number, { readonly atMs: number; readonly reason?: string }>();
 
   constructor(options: FormationOptions) {
     this.#options = options;
@@ -253,7 +250,7 @@ export class Formation {
     const result = await end.call(method.form, (body) => encodeFormRequest(body, request), askTimeoutMs);
     if (!result.ok && result.reason === "refused") this.#refusedDials.set(place, result.text);
     else this.#refusedDials.delete(place);
-    if (result.ok || result.reason === "refused") this.#explainAtMs.delete(place);
+    if (result.ok || result.reason === "refused") this.#explained.delete(place);
     else this.#explain(place, result.text);
     if (!result.ok) return undefined;
     try {
@@ -279,10 +276,11 @@ export class Formation {
   /** Occasionally logs why a server is unreachable, so that the operator can spot a wrong host name or a firewall. */
   #explain(place: number, reason: string): void {
     const nowMs = this.#options.env.clock.monotonicMs();
-    const dueMs = this.#explainAtMs.get(place);
-    if (dueMs === undefined) this.#explainAtMs.set(place, nowMs + explainAfterMs);
-    else if (nowMs >= dueMs && !this.#scope.isClosed && this.#mayForm) {
-      this.#explainAtMs.set(place, nowMs + explainEveryMs);
+    const last = this.#explained.get(place);
+    const pauseMs = last?.reason === reason ? explainEveryMs : explainAfterMs;
+    if (last === undefined) this.#explained.set(place, { atMs: nowMs });
+    else if (nowMs >= last.atMs + pauseMs && !this.#scope.isClosed && this.#mayForm) {
+      this.#explained.set(place, { atMs: nowMs, reason });
       const needed = this.#options.majority === undefined ? "all" : "a majority";
       this.#options.log(`A new cluster needs ${needed} of its servers. ${reason}`);
     }
