@@ -9,6 +9,9 @@ import { apiVersion } from "../../src/etcd/version.ts";
 
 const [work, user, ...architectures] = process.argv.slice(2);
 const created = new Date(1000 * Number(process.env["SOURCE_DATE_EPOCH"])).toISOString();
+const revision = Bun.spawnSync(["git", "rev-parse", "HEAD"]).stdout.toString().trim();
+/** glibc and the runtime's JavaScriptCore are under the LGPL, and Mozilla's CA certificates under the MPL. */
+const licenses = `${license} AND LGPL-2.1-or-later AND MPL-2.0`;
 const digestOf = (bytes: Uint8Array): string => `sha256:${Bun.SHA256.hash(bytes, "hex")}`;
 
 const platforms = architectures.map((architecture) => {
@@ -25,7 +28,7 @@ function writeLayout(directory: string, name: string, runAs: string): void {
   };
   const json = (kind: string, content: object) => blob(`${kind}.v1+json`, Buffer.from(JSON.stringify(content)));
   const head = (kind: string) => ({ schemaVersion: 2, mediaType: `application/vnd.oci.image.${kind}.v1+json` });
-  const labels = Object.entries({ title: "kvraft", description, version, licenses: license });
+  const labels = Object.entries({ title: "kvraft", description, version, revision, licenses });
   // The image sets no KVRAFT_ variables, because they would override a mounted configuration.
   const config = {
     User: runAs,

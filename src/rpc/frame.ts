@@ -178,7 +178,8 @@ export class FrameParser {
     if (length <= this.bodyBytesMax) return frameHeaderBytes + length;
     this.error =
       length === httpAnswerStart
-        ? "this port speaks HTTP; use the server's native port, such as 5001, and let a proxy or service mesh pass it on as TCP"
+        ? "this port speaks HTTP; use the server's native port, such as 5001, " +
+          "and let a proxy or service mesh pass it on as TCP"
         : `a frame claims ${length} bytes, at most ${this.bodyBytesMax} are allowed`;
     return undefined;
   }

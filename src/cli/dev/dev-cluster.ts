@@ -69,13 +69,10 @@ export class DevCluster {
   /** Waits until all servers accept connections. Gives up without an error when a server exits, or after `listenMsMax`. */
   async listen(): Promise<void> {
     const untilMs = performance.now() + listenMsMax;
-    const left = new Set([
-      ...this.#plan.servers.map(({ port }) => port),
-      ...this.#plan.httpPorts,
-      ...(this.#plan.etcdPorts ?? []),
-    ]);
+    const { servers, httpPorts, etcdPorts = [], listen: host = "127.0.0.1" } = this.#plan;
+    const left = new Set([...servers, ...[...httpPorts, ...etcdPorts].map((port) => ({ host, port }))]);
     while (left.size > 0 && this.#failure === undefined && performance.now() < untilMs) {
-      for (const port of left) if (await isListening(port)) left.delete(port);
+      for (const address of left) if (await isListening(address.port, address.host)) left.delete(address);
       if (left.size > 0) await Bun.sleep(20);
     }
   }

@@ -1,7 +1,7 @@
 import { configBytesMax, serversMax } from "../../config/config.ts";
 import { parseServerConfig } from "../../config/server-config.ts";
 import type { StartingServer } from "../../directory/version-0.1/migration.ts";
-import { type Address, formatAddress } from "../../lib/address.ts";
+import { type Address, formatAddress, isIp } from "../../lib/address.ts";
 import { KvraftError } from "../../lib/error.ts";
 import type { Context } from "../context.ts";
 import { configText } from "../endpoints.ts";
@@ -15,6 +15,8 @@ export interface DevPlan {
   readonly httpPorts: readonly number[];
   /** The port for etcd's API of each server, if they have one. */
   readonly etcdPorts?: readonly number[];
+  /** The host of those two kinds of ports, if it is not 127.0.0.1. */
+  readonly listen?: string | undefined;
   /**
    * The id of the cluster whose data is in the folder. Undefined before the first start, when there is no cluster yet.
    */
@@ -175,11 +177,15 @@ export function parsePort(text: string): number {
 /** Returns the text of the configuration file of one server. `me` is its position in `plan.servers`. */
 export function devServerConfig(plan: DevPlan, me: number): string {
   const servers = plan.servers.map(({ host, port }) => `  - { ip: ${host}, port: ${port} }\n`);
+  const at = (port: number): string => JSON.stringify(formatAddress({ host: plan.listen ?? host, port }));
+  const names =
+    plan.listen === undefined || isIp(plan.listen) ? "" : `, hosts: [${JSON.stringify(plan.listen)}]`;
+  const access = plan.listen === undefined ? "" : `, allowWrites: true${names}`;
   return (
     `${mark} at each start: ${formatAddress(plan.servers[me]!)}\n` +
     `clusterKey: ${JSON.stringify(devKeyPath(plan.dataDir))}\n` +
-    `http: { listen: "${host}:${plan.httpPorts[me]}" }\n` +
-    (plan.etcdPorts === undefined ? "" : `etcd: { listen: "${host}:${plan.etcdPorts[me]}" }\n`) +
+    `http: { listen: ${at(plan.httpPorts[me]!)}${access} }\n` +
+    (plan.etcdPorts === undefined ? "" : `etcd: { listen: ${at(plan.etcdPorts[me]!)} }\n`) +
     `me: ${me}\nservers:\n${servers.join("")}dataDir: ${JSON.stringify(serverFolder(plan.dataDir, me))}\n`
   );
 }

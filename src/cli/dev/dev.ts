@@ -2,7 +2,7 @@ import { resolve } from "node:path";
 import { leaderOf } from "../../api/cluster-health.ts";
 import { defaultTimeoutMs } from "../../config/config.ts";
 import type { DiskLock } from "../../env/disk/disk.ts";
-import { formatAddress } from "../../lib/address.ts";
+import { formatAddress, isAnyHost, isHost, isLoopbackAddress } from "../../lib/address.ts";
 import { KvraftError } from "../../lib/error.ts";
 import { usageError } from "../args.ts";
 import { loginOptions } from "../auth/login-options.ts";
@@ -55,6 +55,11 @@ export const devCommand: Command = {
       value: "N",
       summary: "the port of the first server of a new cluster; the others follow it (default: 5001)",
     },
+    {
+      name: "listen",
+      value: "HOST",
+      summary: "serve the console and etcd's API on this address, such as 0.0.0.0, without authentication",
+    },
     { name: "detach", summary: "run in the background, and print the addresses when the cluster is healthy" },
     { name: "stop", summary: "stop the cluster of --data-dir; succeeds also if none runs" },
   ],
@@ -65,6 +70,9 @@ export const devCommand: Command = {
     "",
     "If stdin is a pipe or a file, kvraft runs its lines, as kvraft repl does, and then stops the servers.",
     "",
+    "With --listen, everybody who reaches that address may read and write, and without a terminal or input the servers",
+    "run until a signal ends the command. That suits a container.",
+    "",
     "With --detach there is no prompt, and the servers run until kvraft dev --stop. The command prints a value for",
     "--endpoints. With -o json it prints endpoints, url, http, etcd and dataDir.",
   ].join("\n"),
@@ -72,6 +80,7 @@ export const devCommand: Command = {
     "kvraft dev",
     "kvraft dev --nodes 5 --data-dir /tmp/five",
     "printf 'put a 1\\nget a\\n' | kvraft dev",
+    "kvraft dev --etcd --listen 0.0.0.0",
     "kvraft dev --detach --port 6001 -o json",
     "kvraft dev --stop",
   ],
@@ -120,16 +129,20 @@ async function runCluster(
     try {
       await awaitCluster(context, client, cluster, plan.dataDir, isBackground);
       const endpoints = plan.servers.map(formatAddress).join(",");
-      if (!isBackground && !context.stdin.isTerminal && !context.stdin.hasContent)
+      const isUnattended = !context.stdin.isTerminal && !context.stdin.hasContent;
+      const stays = isBackground || (isUnattended && plan.listen !== undefined);
+      if (!stays && isUnattended)
         context.stderr.write(
           "There is no terminal and no input, so the servers stop; use --detach to keep them\n",
         );
-      if (!isBackground) return await runRepl(context, client, { ...call.settings, endpoints }, groups);
+      if (!stays) return await runRepl(context, client, { ...call.settings, endpoints }, groups);
       context.stdout.write(call.settings.format === "json" ? jsonLine(addressesOf(plan)) : `${endpoints}\n`);
     } finally {
       await client.close();
     }
     await cluster.ended();
+    if (cluster.failure !== undefined)
+      throw new KvraftError("IO_ERROR", `All servers have ended. The first was ${cluster.failure}`);
     return exitStatus.done;
   } finally {
     unwatch?.();
@@ -139,7 +152,7 @@ async function runCluster(
 }
 
 async function stop(context: Context, call: Call, dataDir: string): Promise<number> {
-  const other = ["detach", "nodes", "port", "etcd"].find((name) => call.flags.has(name));
+  const other = ["detach", "nodes", "port", "etcd", "listen"].find((name) => call.flags.has(name));
   if (other !== undefined)
     throw usageError(`--stop finds its cluster by --data-dir; leave out --${other}`, devCommand);
   const stopped = await stopCluster(dataDir);
@@ -148,9 +161,15 @@ async function stop(context: Context, call: Call, dataDir: string): Promise<numb
   return exitStatus.done;
 }
 
-function addressesOf({ servers, httpPorts, etcdPorts = [], dataDir }: DevPlan): object {
+function urlsOf({ listen }: DevPlan, ports: readonly number[]): string[] {
+  const host = listen === undefined || isAnyHost(listen) ? "127.0.0.1" : listen;
+  return ports.map((port) => `http://${formatAddress({ host, port })}`);
+}
+
+function addressesOf(plan: DevPlan): object {
+  const { servers, httpPorts, etcdPorts = [], dataDir } = plan;
   const endpoints = servers.map(formatAddress);
-  const [http, etcd] = [httpPorts, etcdPorts].map((ports) => ports.map((port) => `http://127.0.0.1:${port}`));
+  const [http, etcd] = [httpPorts, etcdPorts].map((ports) => urlsOf(plan, ports));
   return { endpoints, url: `kvraft://${endpoints.join(",")}`, http, etcd, dataDir: resolve(dataDir) };
 }
 
@@ -166,8 +185,11 @@ async function planOf(context: Context, call: Call, dataDir: string): Promise<De
   const count = typeof nodes === "string" ? parseNodes(nodes) : undefined;
   const { refuseOldFolders } = await import("../../directory/version-0.1/migration.ts");
   const port = call.flags.get("port");
+  const listen = listenHostOf(call);
+  const isFree = (port: number): boolean =>
+    isPortFree(port) && (listen === undefined || isPortFree(port, listen));
   const world: DevWorld = {
-    isFree: isPortFree,
+    isFree,
     clusterOf,
     checkFolders: (servers) => refuseOldFolders(servers, false),
   };
@@ -178,19 +200,34 @@ async function planOf(context: Context, call: Call, dataDir: string): Promise<De
     world,
     typeof port === "string" ? parsePort(port) : undefined,
   );
-  return call.flags.has("etcd") ? withEtcdPorts(plan, isPortFree) : plan;
+  return { ...(call.flags.has("etcd") ? withEtcdPorts(plan, isFree) : plan), listen };
+}
+
+function listenHostOf(call: Call): string | undefined {
+  const text = call.flags.get("listen");
+  if (typeof text !== "string") return undefined;
+  const host = text.replace(/^\[(.*)\]$/, "$1");
+  if (isHost(host) && isPortFree(0, host)) return host;
+  throw usageError(
+    `--listen is ${JSON.stringify(text)}, must be an address of this machine without a port, such as 0.0.0.0`,
+    devCommand,
+  );
 }
 
 function announce(context: Context, plan: DevPlan): void {
   const addresses = plan.servers.map(formatAddress);
+  const { listen: host } = plan;
   const lines = [
     `Starting ${addresses.length} ${addresses.length === 1 ? "server" : "servers"}: ${addresses.join(" ")}`,
     ...plan.notes,
     `Data and logs: ${plan.dataDir} (kept between runs)`,
-    `Console and HTTP API: http://127.0.0.1:${plan.httpPorts[0]}/`,
-    ...(plan.etcdPorts === undefined
+    `Console and HTTP API: ${urlsOf(plan, plan.httpPorts)[0]}/`,
+    ...(plan.etcdPorts === undefined ? [] : [`etcd's API: ${urlsOf(plan, plan.etcdPorts).join(",")}`]),
+    ...(host === undefined || isLoopbackAddress({ host, port: 0 })
       ? []
-      : [`etcd's API: ${plan.etcdPorts.map((port) => `http://127.0.0.1:${port}`).join(",")}`]),
+      : [
+          `There is no authentication: everybody who reaches these ports on ${host} may read and write all keys`,
+        ]),
     `From another shell: kvraft -e ${addresses.join(",")} status`,
   ];
   context.stderr.write(`${lines.join("\n")}\n`);

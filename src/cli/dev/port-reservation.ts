@@ -31,10 +31,10 @@ export async function reservePorts(): Promise<DiskLock> {
 
 const noLock: DiskLock = { release: () => {} };
 
-/** Whether `port` is free on 127.0.0.1. Tests this by briefly listening on it. */
-export function isPortFree(port: number): boolean {
+/** Whether `port` is free. Tests this by briefly listening on it. */
+export function isPortFree(port: number, hostname = "127.0.0.1"): boolean {
   try {
-    Bun.listen({ hostname: "127.0.0.1", port, socket: { data() {} } }).stop(true);
+    Bun.listen({ hostname, port, socket: { data() {} } }).stop(true);
     return true;
   } catch {
     return false;
@@ -42,11 +42,11 @@ export function isPortFree(port: number): boolean {
 }
 
 /**
- * Whether a connection to this port of 127.0.0.1 succeeds. Unlike `isPortFree`, this does not bind the port, so it cannot
+ * Whether a connection to this port succeeds. Unlike `isPortFree`, this does not bind the port, so it cannot
  * take the port away from a server that is just starting.
  */
-export function isListening(port: number): Promise<boolean> {
-  return Bun.connect({ hostname: "127.0.0.1", port, socket: { data() {} } }).then(
+export function isListening(port: number, hostname = "127.0.0.1"): Promise<boolean> {
+  return Bun.connect({ hostname, port, socket: { data() {} } }).then(
     (socket) => {
       socket.end();
       return true;

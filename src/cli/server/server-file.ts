@@ -24,7 +24,13 @@ export interface ServerSource {
  * Also throws if the user gives --config but no file argument. Only clients read --config. The server would ignore that
  * file, and might start with the wrong data folder.
  */
-export function checkSource(context: Context, call: Call, { path }: ServerSource, command: Command): void {
+export function checkSource(
+  context: Context,
+  call: Call,
+  { path }: ServerSource,
+  command: Command,
+  advice = "",
+): void {
   if (path !== undefined) return;
   const { configPath } = call.settings;
   if (configPath !== undefined)
@@ -35,7 +41,7 @@ export function checkSource(context: Context, call: Call, { path }: ServerSource
     );
   if (new GivenSettings({ ...context.environment }).hasServers) return;
   throw usageError(
-    `${command.name} takes a configuration: a file, or KVRAFT_SERVERS and KVRAFT_ME in the environment; found none`,
+    `${command.name} takes a configuration: a file, or KVRAFT_SERVERS and KVRAFT_ME in the environment; found none${advice}`,
     command,
   );
 }

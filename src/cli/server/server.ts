@@ -22,6 +22,10 @@ import { ServerReload } from "./server-reload.ts";
  */
 const lingerMs = 2_000;
 
+const tryingAdvice =
+  '. To try kvraft, run "kvraft dev", or with the image: ' +
+  "podman run --rm -p 127.0.0.1:2379:2379 -p 127.0.0.1:8001:8001 IMAGE dev --etcd --listen 0.0.0.0";
+
 export const serverCommand: Command = {
   name: "server",
   summary: "Run one server of a cluster",
@@ -78,7 +82,7 @@ export const serverCommand: Command = {
   ],
   run: async (context, call) => {
     const source = sourceOf(call);
-    checkSource(context, call, source, serverCommand);
+    checkSource(context, call, source, serverCommand, tryingAdvice);
     const join = joinOf(call);
     if (!call.flags.has("check-config"))
       return runWithLog(context, source, { join, endsWithStdin: call.flags.has("exit-with-stdin") });

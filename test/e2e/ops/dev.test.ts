@@ -222,7 +222,31 @@ describe("dev in the background", () => {
     expect(await kvraft(["get", "a", "-e", url])).toMatchObject({ stdout: "1\n" });
   });
 
-  test.each(["--port 0", "--port http", "--port 65535", "--stop"])("--detach %s is refused", async (args) => {
+  test("with --listen it stays without input, and its console and etcd's API write at that address", async () => {
+    const data = temporaryFolder();
+    const words = ["dev", "--etcd", "--listen", "127.0.0.2", "--data-dir", data, "-o", "json"];
+    const child = track(
+      Bun.spawn([binary, ...words], { env: cleanEnvironment(), stdin: "ignore", stderr: "ignore" }),
+    );
+    const { value: line } = await child.stdout.getReader().read();
+    const { http, etcd } = JSON.parse(Buffer.from(line).toString());
+    expect([http[0], etcd[0]].map((url) => new URL(url).hostname)).toEqual(["127.0.0.2", "127.0.0.2"]);
+    expect((await fetch(`${http[0]}/v1/kv/a`, { method: "PUT", body: "1" })).status).toBe(201);
+    const range = { method: "POST", body: JSON.stringify({ key: btoa("a") }) };
+    expect((await (await fetch(`${etcd[0]}/v3/kv/range`, range)).json()).count).toBe("1");
+    child.kill("SIGTERM");
+    expect(await child.exited).toBe(143);
+    expect(serversOn(data)).toEqual([]);
+  });
+
+  test.each([
+    "--port 0",
+    "--port http",
+    "--port 65535",
+    "--stop",
+    "--listen 0.0.0.0:80",
+    "--listen 203.0.113.7",
+  ])("--detach %s is refused", async (args) => {
     expect(await dev(temporaryFolder(), "--detach", ...args.split(" "))).toMatchObject({
       code: 2,
       stdout: "",

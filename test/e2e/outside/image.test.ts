@@ -58,8 +58,26 @@ beforeAll(async () => {
   s3Variables = { ...s3.environment, AWS_ENDPOINT_URL: "http://s3.test:8333" };
 }, 900_000);
 
+test("the manual's one line serves etcd's API and a console that writes, and a run without it names that line", async () => {
+  const [machine, other] = machines;
+  // The machines have no plugins for Podman's own networks.
+  const line = manualBlocks("Container")[0].replace(/( -p \S+)+/, " -d --name kvraft --network host");
+  await machine.shell(`ln -s ${built}/${archiveName} .\n${line}\nrm ${archiveName}`);
+  await eventually(0, "podman logs kvraft 2>&1 | grep '^Leader'");
+  expect(await machine.shell("podman logs kvraft 2>&1")).toContain("There is no authentication");
+  await other.shell(`curl -fsS --noproxy '*' -X PUT -d 1 http://${machine.address}:8001/v1/kv/a`);
+  const range = `curl -fsS --noproxy '*' -d '{"key": "YQ=="}' http://${machine.address}:2379/v3/kv/range`;
+  expect(JSON.parse(await other.shell(range)).count).toBe("1");
+  await machine.shell("podman stop --time 120 kvraft; podman rm --force --ignore kvraft");
+  const bare = await machine.shell(`podman run --rm --network none ${image} 2>&1 || echo "status $?"`);
+  expect(bare).toMatch(/IMAGE dev --etcd --listen 0\.0\.0\.0\n.*status 2$/s);
+  const labels = JSON.parse(await machine.shell(`podman inspect --format '{{json .Labels}}' ${image}`));
+  expect(labels["org.opencontainers.image.revision"]).toMatch(/^[0-9a-f]{40}$/);
+  expect(labels["org.opencontainers.image.licenses"]).toContain("LGPL-2.1");
+});
+
 test("the manual's three containers form a cluster, back up to S3, and replace one that has lost its volume", async () => {
-  const [start, form] = manualBlocks("Container");
+  const [, start, form] = manualBlocks("Container");
   const keys = temporaryFolder();
   await kvraft(["cert", "key"], { cwd: keys });
   const backups = variableFlags({
@@ -72,6 +90,7 @@ test("the manual's three containers form a cluster, back up to S3, and replace o
   for (const at of [0, 1, 2]) await eventually(at, "podman logs kvraft 2>&1 | grep 'listens on.*memory 2'");
   expect(await machines[0].shell(form)).toContain("is formed");
   await command(0, "put kept 1");
+  await machines[1].shell(`curl -fsS --noproxy '*' http://${machines[0].address}:8001/metrics`);
   const members = async () => JSON.parse(await command(0, "member list -o json")).members;
   const before = (await members()).map(({ nodeId }) => nodeId);
 
