@@ -25,6 +25,8 @@ const aimedFill = 0.97;
  */
 const sparseBytes = 3072;
 const overflowingBytesMax = 6100;
+/** A block is at least this many times as large as the separator that follows it. */
+const blockBytesPerSeparatorByte = 8;
 
 /** Callback that receives a finished block. The payload ends at `end`, and is followed by room for the checksum. */
 export type BlockSink = (block: Bytes, end: number) => void;
@@ -79,7 +81,7 @@ export class BlockBuilder {
    */
   add(bytes: Bytes, keyStart: number, keyEnd: number, recordEnd: number, sequence: number): void {
     const rowBytes = rowHeaderBytesMax + recordEnd - keyStart + offsetBytes;
-    while (this.#count > 0 && !this.#hasRoomFor(rowBytes) && !this.#staysWithKey(bytes, keyStart, keyEnd))
+    while (this.#count > 0 && !this.#hasRoomFor(rowBytes) && !this.#sparesSeparator(bytes, keyStart, keyEnd))
       this.#endBlock(bytes.subarray(keyStart, keyEnd));
     const wanted = this.#plainBytesOf(this.#count) + rowBytes;
     if (wanted > this.#rows.length) {
@@ -110,15 +112,20 @@ export class BlockBuilder {
   }
 
   /**
-   * Whether a further version of a long key goes into the full block. All versions of a key are in one file, whose index is
-   * built in memory. With small blocks, that index would repeat the key for almost every version.
+   * Whether the full block takes another row, because the separator before that row would be too long for a block of this
+   * size. An index is built and read as a whole, and with small blocks it would repeat almost every such key. Versions get
+   * larger blocks than other keys, because all versions of a key are in one file.
    */
-  #staysWithKey(bytes: Bytes, keyStart: number, keyEnd: number): boolean {
-    const bytesMin = blockBytesPerIndexByte * (keyEnd - keyStart);
+  #sparesSeparator(bytes: Bytes, keyStart: number, keyEnd: number): boolean {
+    const blockBytes = Math.max(this.#used, pageBlockBytes);
+    const keyBytes = keyEnd - keyStart;
+    if (blockBytesPerIndexByte * keyBytes <= blockBytes || this.#layout.compression !== "none") return false;
+    const last = this.#keyOf(this.#count - 1);
+    if (compareRange(bytes, keyStart, keyEnd, last) === 0) return true;
+    const longBytes = Math.ceil(blockBytes / blockBytesPerSeparatorByte);
     return (
-      bytesMin > Math.max(this.#used, pageBlockBytes) &&
-      this.#layout.compression === "none" &&
-      compareRange(bytes, keyStart, keyEnd, this.#keyOf(this.#count - 1)) === 0
+      longBytes < keyBytes &&
+      compareRange(bytes, keyStart, keyStart + longBytes, last.subarray(0, longBytes)) === 0
     );
   }
 

@@ -44,7 +44,7 @@ const longKeyBytes = 4096;
 const keysPerFile = 256;
 const longFileBytesMax = 8 * 1024 * 1024;
 /** An index is built and read as a whole, so it must not grow with the files of a large merge. */
-const indexBytesMax = 8 * 1024 * 1024;
+const indexBytesMax = 2 * 1024 * 1024;
 
 /**
  * Writes rows into the files of a run. Rows must be added in sorted order. When a file is complete, its content is synced to

@@ -21,6 +21,8 @@ import type { TableFooter } from "./table-footer.ts";
  */
 const sharedPage = new Uint8Array(sqlitePageBytes);
 const lendSharedPage = (): Bytes => sharedPage;
+/** Reused by every lookup. A pointer keeps its last block, so one for each section would keep a block of each file. */
+const sharedPointer = new RowPointer(emptyBytes);
 const noIndex = new BlockIndex(new Uint8Array(4), 0);
 
 /** What a section needs of its `TableReader`. */
@@ -41,8 +43,6 @@ export class Section {
   readonly #numbers: Uint32Array;
   readonly #seed: number;
   readonly #index = noIndex;
-  /** Scratch row pointer, reused by every lookup to avoid an allocation. */
-  readonly #pointer = new RowPointer(emptyBytes);
 
   /** Reads the index. Throws CORRUPTION if it is damaged. */
   constructor(
@@ -190,7 +190,7 @@ export class Section {
       return from;
     // The versions of one key may span many blocks, and so may the keys that a truncated index cannot tell apart. Find the
     // block with a binary search that compares with the last row of each block.
-    const pointer = this.#pointer;
+    const pointer = sharedPointer;
     let to = this.#index.lastBlockOf(key);
     while (from < to) {
       const middle = (from + to) >>> 1;
@@ -223,7 +223,7 @@ export class Section {
   }
 
   #find(key: Bytes, sequence: number, fillCache: boolean): RowPointer | undefined {
-    const pointer = this.#pointer;
+    const pointer = sharedPointer;
     let at = this.#blockOf(key, sequence, fillCache);
     let block = this.#borrowRows(at, fillCache);
     let row = this.lowerBound(block, pointer, key, sequence);

@@ -4,6 +4,7 @@ import { RunWriter } from "../../../src/leveldb/run/run-writer.ts";
 import { placeOfIndex } from "../../../src/leveldb/run/section-places.ts";
 import { defaultLayout } from "../../../src/leveldb/run/table-layout.ts";
 import { type Bytes, compareBytes, concatBytes, toUtf8 } from "../../../src/lib/bytes.ts";
+import { liveBytes } from "../live-bytes.ts";
 import { compareRows, putBytes, type Row, RunFiles } from "./rows.ts";
 import { eachSeed } from "./seed.ts";
 
@@ -28,6 +29,8 @@ for (const [name, keyOf] of Object.entries(shapes))
       const files = new RunFiles();
       const table = files.open(files.build(rows.sort(compareRows)));
       expect(table.residentBytes / table.footer.dataBlocks).toBeLessThan(100);
+      const index = table.block(placeOfIndex(table.file, "newest").number);
+      expect(index.length).toBeLessThan(table.footer.contentBytes / 7);
       for (const { key, sequence } of rows)
         expect(table.rows.newest.find(key, sequence, true)?.sequence).toBe(sequence);
     }
@@ -47,7 +50,7 @@ test("the index of the versions of a long key takes a small part of the file, an
     expect(table.rows.older.find(key, sequence, true)?.sequence).toBe(sequence);
 });
 
-test("a file ends when its index has 8 MiB, however large the files of its merge are", () => {
+test("a file ends when its index has 2 MiB, however large the files of its merge are", () => {
   const options = {
     folder: "store",
     nextNumber: () => 1,
@@ -57,11 +60,11 @@ test("a file ends when its index has 8 MiB, however large the files of its merge
   };
   const writer = new RunWriter(new RunFiles(), options);
   let count = 0;
-  for (; count < 200 && !writer.isFull(2 ** 30); count++) {
+  for (; count < 400 && !writer.isFull(2 ** 30); count++) {
     const { key, record } = putBytes(toUtf8(numbered(count).padStart(2 ** 16, "n")), 1, { value });
     writer.add(concatBytes([key, record]), 0, key.length, key.length + record.length, 1);
   }
-  expect(count).toBeWithin(128, 132);
+  expect(count).toBeWithin(256, 300);
 });
 
 test("gets and seeks with a truncated index find the same rows as a search of all rows", () => {
@@ -100,4 +103,15 @@ test("gets and seeks with a truncated index find the same rows as a search of al
       );
     }
   });
+});
+
+test("a table does not keep the large block of its last get in memory", () => {
+  const files = new RunFiles();
+  const key = toUtf8("k");
+  const file = files.build([putBytes(key, 1, { value: new Uint8Array(2 ** 20) })]);
+  const tables = Array.from({ length: 20 }, () => files.open(file));
+  const before = liveBytes();
+  for (const table of tables) expect(table.rows.newest.find(key, 1, true)?.sequence).toBe(1);
+  expect(liveBytes() - before).toBeLessThan(8 * 2 ** 20);
+  for (const table of tables) table.release();
 });
