@@ -28,7 +28,7 @@ export interface Env {
   readonly usage?: () => ProcessUsage;
   readonly freeDiskBytes?: (folder: string) => number | undefined;
   readonly fileSystems?: FileSystems;
-  /** The present memory limit of this process, and the memory of it that the kernel cannot reclaim. */
+  /** The present memory limit of this process, and what it and its helpers hold that the kernel cannot reclaim. */
   readonly memory?: { limitBytes(): number; usedBytes(): number };
   /** Requests a garbage collection. Left to itself, the runtime frees unused buffers too late. */
   readonly collect?: () => void;

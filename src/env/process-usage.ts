@@ -34,9 +34,22 @@ export function processUsage(): ProcessUsage {
   };
 }
 
-/** Returns the resident memory without the pages of files, which the kernel can reclaim. 0 if the system does not say. */
+/**
+ * Returns the resident memory of this process and its helper processes, without the pages of files, which the kernel can
+ * reclaim. 0 if the system does not say.
+ */
 export function anonymousBytes(): number {
-  const status = unlessItFails(() => readFileSync("/proc/self/status", "utf8")) ?? "";
+  return anonymousBytesOf("self") + helperBytes();
+}
+
+/** Returns the part of `anonymousBytes` that the children of the main thread hold. Any thread may call it. */
+export function helperBytes(): number {
+  const children = unlessItFails(() => readFileSync(`/proc/self/task/${process.pid}/children`, "utf8")) ?? "";
+  return (children.match(/\d+/g) ?? []).reduce((sum, id) => sum + anonymousBytesOf(id), 0);
+}
+
+function anonymousBytesOf(processId: string): number {
+  const status = unlessItFails(() => readFileSync(`/proc/${processId}/status`, "utf8")) ?? "";
   return 1024 * Number(/^RssAnon:\s*(\d+)/m.exec(status)?.[1] ?? 0);
 }
 
