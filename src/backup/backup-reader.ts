@@ -1,3 +1,4 @@
+import { noteGarbage } from "../env/collector.ts";
 import { type BackupRow, type OtherRow, SqliteBackupReader } from "../env/tables/sqlite-backup.ts";
 import { type Lifetime, withLifetime } from "../kv/key-record.ts";
 import { commandTimeMsMax } from "../kv/state-limits.ts";
@@ -99,6 +100,7 @@ export class BackupReader {
       if (last !== undefined && compareBytes(last, row.key) >= 0)
         throw this.#damaged("its rows are not in the order of their keys");
       last = row.key;
+      noteGarbage(row.key.length + row.value.length);
       yield row;
     }
   }

@@ -27,7 +27,7 @@ export interface BackupOrigin {
 export class BackupWriter {
   readonly #file: SqliteBackupWriter;
   readonly #checksum = new ContentChecksum();
-  readonly #events = new LastEventRows();
+  readonly #events: LastEventRows | undefined;
   #keys = 0;
   #bytes = 0;
   readonly #counts = { leases: 0, expiringKeys: 0 };
@@ -35,7 +35,8 @@ export class BackupWriter {
   #meta: Bytes | undefined;
 
   /** Creates the file. Throws EXISTS, LOCKED or IO_ERROR when this fails. */
-  constructor(path: string) {
+  constructor(path: string, keepsLastEvents = true) {
+    this.#events = keepsLastEvents ? new LastEventRows() : undefined;
     this.#file = new SqliteBackupWriter(path);
   }
 
@@ -44,7 +45,7 @@ export class BackupWriter {
     if (kind === "meta") this.#meta = row.value.slice();
     else if (kind === "user") this.#addUser({ ...row, key: row.key.subarray(1) });
     else if (kind === "other") this.#addOther({ storeKey: row.key, value: row.value });
-    else this.#events.see(row);
+    else this.#events?.see(row);
   }
 
   /**
@@ -66,7 +67,7 @@ export class BackupWriter {
     const fields = fieldsOf(backup);
     const all = new Map(fields).set("checksum", this.#checksum.finish(fields));
     this.#file.finish(writer === undefined ? all : all.set("writer", encodeWriter(writer)));
-    const events = this.#events.eventsOf(revision);
+    const events = this.#events?.eventsOf(revision) ?? [];
     return events.length === 0 ? backup : { ...backup, lastEvents: () => events };
   }
 

@@ -1,3 +1,4 @@
+import { memoryShare } from "../env/memory-limit.ts";
 import { ArchivedFile, type BackupStorage, KeyMissing } from "../env/storage/storage.ts";
 import { backupStartBytes, readBackupStart } from "../env/tables/backup-start.ts";
 import { DecodeError } from "../lib/codec.ts";
@@ -7,7 +8,7 @@ import { backupOf } from "./backup.ts";
 import type { Moment } from "./backup-name.ts";
 import type { Increment } from "./chain/increment.ts";
 import { incrementEnding, parseIncrementName } from "./chain/increment-name.ts";
-import { decodeListed } from "./chain/read-chain.ts";
+import { decodeListed, fetchIncrement } from "./chain/read-chain.ts";
 import { fromOldFields, isOldBackup } from "./version-0.1/backup-fields.ts";
 import { decodeWriter, type Writer } from "./writer.ts";
 
@@ -28,8 +29,8 @@ export interface UnreadHead {
   readonly problem: string;
 }
 
-/** So many files are fetched at once. */
-const concurrency = 16;
+/** So many files are fetched at once, and fewer with little memory. */
+const concurrencyMax = 16;
 
 /** Reads the heads of a storage's files, each once: the first pages of a full backup, and all of an increment. */
 export class FileHeads {
@@ -59,6 +60,7 @@ export class FileHeads {
 
   async readAll(names: readonly string[]): Promise<(FileHead | UnreadHead)[]> {
     const heads: (FileHead | UnreadHead)[] = [];
+    const concurrency = Math.max(1, memoryShare(concurrencyMax));
     for (let at = 0; at < names.length; at += concurrency)
       heads.push(...(await Promise.all(names.slice(at, at + concurrency).map((name) => this.read(name)))));
     return heads;
@@ -73,9 +75,9 @@ export class FileHeads {
     const listed = name.endsWith(incrementEnding) ? parseIncrementName(name) : undefined;
     const missing = { errorKind: "missing", problem: "it is gone" } as const;
     if (listed !== undefined) {
-      const content = await storage.read(name);
+      const content = await fetchIncrement(storage, name);
       if (content === undefined) return missing;
-      const { blocks: _blocks, ...head } = decodeListed(listed, content);
+      const { blocks: _blocks, ...head } = await decodeListed(listed, content);
       return head;
     }
     const start = await storage.readStart(name, backupStartBytes);

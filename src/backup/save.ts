@@ -31,6 +31,8 @@ export interface SaveOptions {
   readonly version: string;
   /** Identifies the backup member that writes the file. Only an automatic backup has a writer. */
   readonly writer?: Writer | undefined;
+  /** If false, the result lacks `lastEvents`, which take as much memory as the names of a large deletion. */
+  readonly keepsLastEvents?: boolean;
   readonly progress: (progress: ExaminationProgress) => void;
 }
 
@@ -44,7 +46,7 @@ export async function saveSnapshot(
   options: SaveOptions,
 ): Promise<Backup> {
   const { createdAt, version, progress } = options;
-  const writer = new BackupWriter(path);
+  const writer = new BackupWriter(path, options.keepsLastEvents);
   try {
     const source = await open();
     let [done, rowCount] = [0, 0];

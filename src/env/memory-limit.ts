@@ -14,6 +14,11 @@ export function memoryLimit(): number {
   return firstBytes;
 }
 
+/** Returns the size of a buffer that has `bytesMax` with a limit of 2 GiB or more, and shrinks with a lower limit. */
+export function memoryShare(bytesMax: number): number {
+  return Math.floor(bytesMax * Math.min(1, currentMemoryLimit() / 2 ** 31));
+}
+
 /** Returns the bytes of memory that this process may use: those of the machine, or fewer in a cgroup. */
 export function currentMemoryLimit(): number {
   const nowMs = performance.now();

@@ -36,12 +36,18 @@ export class ChainReplay implements Disposable {
   /** The log position of the last file from which anything was applied. */
   #mark: StateMark;
 
-  /** `folder` takes temporary files. */
-  constructor(reader: BackupReader, full: CheckedBackup, point: RestorePoint, folder: string) {
+  /** `folder` takes temporary files. `keepsLastEvents` gives the result its `lastEvents`, which are held in memory. */
+  constructor(
+    reader: BackupReader,
+    full: CheckedBackup,
+    point: RestorePoint,
+    folder: string,
+    keepsLastEvents = false,
+  ) {
     this.moment = { revision: full.revision, timeMs: Date.parse(full.createdAt) || 0 };
     this.#full = full;
     this.#point = point;
-    this.#state = new ReplayedState(reader, folder);
+    this.#state = new ReplayedState(reader, folder, keepsLastEvents);
     this.#link = { ...this.moment, checksum: full.checksum };
     this.#mark = full;
   }
@@ -55,7 +61,7 @@ export class ChainReplay implements Disposable {
     for (const [file, content] of fetchAhead(storage, path)) {
       const before = this.#mark;
       try {
-        if (!this.#apply(decodeListed(file, await content))) return;
+        if (!(await this.#apply(await decodeListed(file, await content)))) return;
       } catch (error) {
         const { errorKind, problem: why } = unreadHeadOf(error);
         if (errorKind !== "damaged") throw error;
@@ -93,7 +99,7 @@ export class ChainReplay implements Disposable {
         version,
         createdAt: new Date(timeMs).toISOString(),
       });
-      return { backup: { ...backup, lastEvents: () => lastEvents }, expiredKeys };
+      return { backup: { ...backup, ...(lastEvents && { lastEvents: () => lastEvents }) }, expiredKeys };
     } finally {
       writer.abandon();
     }
@@ -109,23 +115,24 @@ export class ChainReplay implements Disposable {
   }
 
   /** Returns false if the point lies before one of the increment's revisions. */
-  #apply(increment: Increment): boolean {
+  async #apply(increment: Increment): Promise<boolean> {
     const { chain, previous, after } = increment;
     if (chain !== this.#full.checksum || previous !== this.#link.checksum || after !== this.#link.revision)
       throw new DecodeError("it belongs to another chain");
-    for (const change of changesOfIncrement(increment)) {
-      if (change.kind === "revision") {
-        const moment = { revision: change.revision, timeMs: change.wallMs };
-        if (isBeyond(moment, this.#point)) return false;
-        this.moment = moment;
+    for await (const changes of changesOfIncrement(increment))
+      for (const change of changes) {
+        if (change.kind === "revision") {
+          const moment = { revision: change.revision, timeMs: change.wallMs };
+          if (isBeyond(moment, this.#point)) return false;
+          this.moment = moment;
+        }
+        if (this.#mark !== increment) this.incrementCount++;
+        this.#mark = increment;
+        this.host = increment.writer?.host;
+        // A change of users has no revision of its own, so it is skipped only if the restore point is a time before it.
+        if (change.kind === "users" && isBeyond(increment, this.#point)) this.hasSkippedUsers = true;
+        else this.#state.apply(change);
       }
-      if (this.#mark !== increment) this.incrementCount++;
-      this.#mark = increment;
-      this.host = increment.writer?.host;
-      // A change of users has no revision of its own, so it is skipped only if the restore point is a time before it.
-      if (change.kind === "users" && isBeyond(increment, this.#point)) this.hasSkippedUsers = true;
-      else this.#state.apply(change);
-    }
     this.#link = increment;
     return true;
   }

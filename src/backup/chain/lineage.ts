@@ -10,7 +10,7 @@ import { unabridged } from "./chain-list.ts";
 import { type Chain, endOfChain, type ListedIncrement, lastNameOf, splitBranches } from "./chains.ts";
 import { changesOfIncrement } from "./increment.ts";
 import { hasReached, isBeyond, latestPoint, type RestorePoint } from "./point.ts";
-import { decodeListed } from "./read-chain.ts";
+import { decodeListed, fetchIncrement } from "./read-chain.ts";
 
 /** A branch that may have another history than the chosen one. */
 export interface Rival {
@@ -217,15 +217,20 @@ export class Lineage {
     let moment: Moment = { revision: 0, timeMs: 0 };
     const { path } = hasAllBetween(chain.path, after, last) ? chain : await unabridged(this.#storage, chain);
     for (const file of path.filter(({ revision }) => revision > after)) {
-      for (const change of changesOfIncrement(decodeListed(file, await this.#storage.read(file.name)))) {
-        if (change.kind === "revision") moment = { revision: change.revision, timeMs: change.wallMs };
-        if (moment.revision > last) return;
-        if (moment.revision <= after || !("key" in change)) continue;
-        writer.clear();
-        writer.varint(moment.revision);
-        encodeStateChange(writer, change.kind === "put" ? { ...change, ttlMs: 0, isPinned: false } : change);
-        yield { moment, bytes: writer.view() };
-      }
+      const increment = await decodeListed(file, await fetchIncrement(this.#storage, file.name));
+      for await (const changes of changesOfIncrement(increment))
+        for (const change of changes) {
+          if (change.kind === "revision") moment = { revision: change.revision, timeMs: change.wallMs };
+          if (moment.revision > last) return;
+          if (moment.revision <= after || !("key" in change)) continue;
+          writer.clear();
+          writer.varint(moment.revision);
+          encodeStateChange(
+            writer,
+            change.kind === "put" ? { ...change, ttlMs: 0, isPinned: false } : change,
+          );
+          yield { moment, bytes: writer.view() };
+        }
       if (file.revision >= last) return;
     }
   }

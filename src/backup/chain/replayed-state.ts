@@ -1,3 +1,4 @@
+import { noteGarbage } from "../../env/collector.ts";
 import { ScratchMap } from "../../env/tables/scratch-map.ts";
 import { exactExpiryRow } from "../../kv/expiry/expiry-index.ts";
 import { decodeStateChange, encodeStateChange } from "../../kv/history/change-codec.ts";
@@ -24,8 +25,8 @@ import { type StateRow, userByte } from "../state-row.ts";
 
 /** A full backup with changes on top. Keys lie in temporary files. Leases and users are in memory, as in a server. */
 export class ReplayedState implements Disposable {
-  /** The events of the last revision. */
-  lastEvents: LastEvent[] = [];
+  /** The events of the last revision, if they are kept. */
+  lastEvents: LastEvent[] | undefined;
   /** How many changes of keys were applied. */
   changeCount = 0;
   readonly #full: BackupReader;
@@ -39,7 +40,8 @@ export class ReplayedState implements Disposable {
   #users: readonly PlainRow[];
   readonly #writer = new ByteWriter();
 
-  constructor(full: BackupReader, folder: string) {
+  constructor(full: BackupReader, folder: string, keepsLastEvents: boolean) {
+    if (keepsLastEvents) this.lastEvents = [];
     const users: PlainRow[] = [];
     for (const { storeKey: key, value } of full.otherRows()) {
       if (key[0] === usersPrefix) users.push({ key, value });
@@ -54,7 +56,7 @@ export class ReplayedState implements Disposable {
   }
 
   apply(change: StateChange): void {
-    if (change.kind === "revision") this.lastEvents = [];
+    if (change.kind === "revision") this.lastEvents &&= [];
     else if (change.kind === "users") this.#users = change.rows;
     else if (change.kind === "forget leases") this.#leases.clear();
     else if (change.kind !== "lease") this.#changeKey(change);
@@ -91,6 +93,7 @@ export class ReplayedState implements Disposable {
     for (const [key, encoded] of this.#changed) {
       for (; !next.done && compareBytes(next.value.key, key) <= 0; next = saved.next())
         if (compareBytes(next.value.key, key) < 0) yield next.value;
+      noteGarbage(key.length + encoded.length);
       const change = decodeStateChange(new ByteReader(encoded));
       if (change.kind === "put") yield change;
     }
@@ -106,7 +109,7 @@ export class ReplayedState implements Disposable {
     this.#writer.clear();
     encodeStateChange(this.#writer, change);
     this.#changed.set(change.key, this.#writer.view());
-    this.lastEvents.push({ kind: change.kind, key: change.key });
+    this.lastEvents?.push({ kind: change.kind, key: change.key });
     this.changeCount++;
   }
 

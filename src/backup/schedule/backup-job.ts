@@ -88,7 +88,13 @@ async function writeBackup(
   const name = formatBackupName({ ...cluster, timeMs, revision });
   const path = `${folder}/${name}${unverifiedEnding}`;
   const createdAt = new Date(timeMs).toISOString();
-  await saveSnapshot(path, async () => source, { createdAt, version, writer, progress: () => {} });
+  await saveSnapshot(path, async () => source, {
+    createdAt,
+    version,
+    writer,
+    keepsLastEvents: false,
+    progress: () => {},
+  });
   try {
     const checksum = verify(path, host);
     const bytes = await storage.put(path, name);

@@ -1,5 +1,6 @@
 import { defaultTestEveryMs } from "../../config/backup-settings.ts";
 import { formatDuration } from "../../config/units.ts";
+import type { Env } from "../../env/env.ts";
 import { Backoff } from "../../env/tasks/backoff.ts";
 import { Scope } from "../../env/tasks/scope.ts";
 import { withTimeout } from "../../env/tasks/waits.ts";
@@ -14,6 +15,7 @@ import { ContinuousBackup } from "./continuous-backup.ts";
 import type { ChainParts } from "./open-chain.ts";
 import type { TestOrder, TestResult } from "./restore-test.ts";
 import { StorageOwnership, type StorageOwnershipParts } from "./storage-ownership.ts";
+import { TestMemory } from "./test-memory.ts";
 
 /** See `BackupStatus.saver`. */
 export type BackupMemberRole = "starting" | "saving" | "failing" | "relieved";
@@ -42,7 +44,8 @@ export interface BackupMemberParts extends StorageOwnershipParts, ChainParts {
   readonly catchUp: () => Promise<boolean>;
   /** Makes a full backup. `opened` is called with the backup's revision as soon as the snapshot is taken. */
   readonly backUp: (order: BackupOrder, opened: (revision: number) => void) => Promise<BackupResult>;
-  readonly testRestore: (order: TestOrder) => Promise<TestResult>;
+  readonly testRestore: (order: TestOrder, signal: AbortSignal) => Promise<TestResult>;
+  readonly memory: Env["memory"];
 }
 
 /** The error with which a backup member gives way to the other members, because it has no chain and cannot start a chain. */
@@ -68,6 +71,11 @@ export class BackupMember {
   #failure: unknown;
   /** Set when a restore test has failed, so that a new full backup is made. */
   #needsBackup = false;
+  readonly #testMemory: TestMemory;
+  /** Ends the restore test that is running. */
+  #testAbort: AbortController | undefined;
+  /** Set from a full backup until the next restore test begins. A test that is due then goes before a scheduled backup. */
+  #isTestNext = false;
   /**
    * A chain that has ended, and whose gap is not counted yet. The spool of another backup member may still close the gap.
    */
@@ -89,7 +97,6 @@ export class BackupMember {
   constructor(parts: BackupMemberParts) {
     const { clock, shift, settings, log, record } = parts;
     this.#parts = parts;
-    this.#ownership = new StorageOwnership(parts, (chain) => this.#changes.drop(chain));
     this.#changes = new ContinuousBackup({
       ...parts,
       isContinuous: shift.continuousMs !== undefined,
@@ -107,9 +114,11 @@ export class BackupMember {
         this.#ended = { chain, problem, mayBeClosed: false };
       },
     });
+    this.#ownership = new StorageOwnership(parts, this.#changes);
     const failed = (problem: string, pauseMs: number) => this.#isFinishing || shift.failed(problem, pauseMs);
     const pauseMsMax = Math.min(retryMsMax, settings.everyMs);
     this.#unscheduled = new Backoff(shift.checkMs / 2, pauseMsMax);
+    this.#testMemory = new TestMemory(clock, parts.memory);
     this.#wakeup = new Wakeup(new Scope(clock));
     this.#jobs = {
       // An incremental backup is cheap to retry, and changes wait for it. So this job's backoff stays within one round.
@@ -198,7 +207,7 @@ export class BackupMember {
   /** Runs one iteration of the shift's loop, and returns whether another iteration follows. */
   async #turn(): Promise<boolean> {
     const { clock, source } = this.#parts;
-    const [{ store, backup, check, retention, test, look }, isLast] = [this.#jobs, this.#isFinishing];
+    const [{ store, check, look }, isLast] = [this.#jobs, this.#isFinishing];
     if (this.#failure !== undefined) throw this.#failure;
     source.checkRunning();
     const isCurrent = clock.monotonicMs() < this.#roundAtMs || (await this.#round());
@@ -213,10 +222,26 @@ export class BackupMember {
     look.start(() => this.#look());
     if (this.#isRelieved || this.#isFinishing) return true;
     check.start(() => this.#check());
-    if (this.#isBackupDue) backup.start(() => this.#backUp());
-    if (!test.isRunning) retention.start(() => this.#applyRetention());
-    if (!retention.isRunning && !backup.isRunning && this.#isTestDue) test.start(() => this.#testRestore());
+    this.#startLongJobs();
     return true;
+  }
+
+  /**
+   * Starts the full backup, retention and the restore test when they are due. The test runs alone: retention would remove
+   * its files, and the processes of a test and a backup together would take too much of the server's memory.
+   */
+  #startLongJobs(): void {
+    const { backup, retention, test } = this.#jobs;
+    const startTest = (): void => {
+      if (!retention.isRunning && !backup.isRunning && this.#isTestDue) test.start(() => this.#testRestore());
+    };
+    const isUrgent = this.#isUnscheduledDue;
+    if (isUrgent) this.#testAbort?.abort();
+    else if (this.#isTestNext && this.#isScheduled) startTest();
+    if (test.isRunning) return;
+    if (isUrgent || this.#isScheduled) backup.start(() => this.#backUp());
+    retention.start(() => this.#applyRetention());
+    if (!isUrgent && !this.#isScheduled) startTest();
   }
 
   /** Runs one round: moves the new changes into the spool. Returns false if the member has no quorum. */
@@ -284,9 +309,9 @@ export class BackupMember {
     return last !== undefined && clock.wallMs() - last.timeMs >= settings.everyMs;
   }
 
-  get #isBackupDue(): boolean {
+  /** Whether the present chain cannot be continued, so that a full backup must not wait for its time. */
+  get #isUnscheduledDue(): boolean {
     const { clock, record } = this.#parts;
-    if (this.#isScheduled) return true;
     const { tip, hasChain } = this.#changes;
     if (clock.monotonicMs() < this.#unscheduled.untilMs) return false;
     if (tip === undefined || !hasChain || this.#needsBackup || isBroken(record.value)) return true;
@@ -328,6 +353,7 @@ export class BackupMember {
         this.#ownership.cluster.incarnation === tip.full.incarnation ? { ...old, ...noted } : undefined,
       );
       this.#hasSaved ||= shift.continuousMs === undefined;
+      this.#isTestNext = true;
       shift.found(name);
       log("info", `made the backup ${name} (${tip.bytes} bytes) in ${settings.to}`);
       this.#wakeForRound();
@@ -358,7 +384,7 @@ export class BackupMember {
   get #isTestDue(): boolean {
     const { clock, record, settings } = this.#parts;
     const [{ testEveryMs = defaultTestEveryMs, everyMs }, { test }] = [settings, record.value];
-    if (testEveryMs === 0 || !this.#changes.hasChain || this.#isBackupDue) return false;
+    if (testEveryMs === 0 || !this.#changes.hasChain) return false;
     if (test === undefined) return true;
     const intervalMs = test.outcome === "passed" ? testEveryMs : Math.min(testEveryMs, everyMs);
     return Math.abs(clock.wallMs() - test.timeMs) >= intervalMs;
@@ -368,13 +394,25 @@ export class BackupMember {
     const { clock, record, log, settings, shift, testRestore } = this.#parts;
     const [{ damaged, keyChange, last }, beganMs] = [record.value, clock.monotonicMs()];
     const { full } = this.#changes.tip!;
-    const { outcome, problem, chain } = await testRestore({
+    const order: TestOrder = {
       full,
       previous: last?.name === formatBackupName(full) && last.to === settings.to ? last.previous : undefined,
       keep: settings.keep,
       damaged,
       keyRevision: keyChange?.revision ?? 0,
-    }).catch((error: unknown): TestResult => ({ outcome: "skipped", problem: messageOf(error) }));
+    };
+    const abort = new AbortController();
+    this.#testAbort = abort;
+    this.#isTestNext = false;
+    const unfinished = (error: unknown): TestResult => ({
+      outcome: abort.signal.aborted ? "postponed" : "skipped",
+      problem: messageOf(error),
+    });
+    const { outcome, problem, chain } = await this.#testMemory.run(
+      () => testRestore(order, abort.signal).catch(unfinished),
+      () => abort.abort(),
+    );
+    this.#testAbort = undefined;
     if (outcome === "postponed") {
       this.#jobs.test.notBeforeMs = clock.monotonicMs() + shift.checkMs;
       return;

@@ -1,3 +1,4 @@
+import { noteGarbage } from "../../env/collector.ts";
 import type { BlockSpool } from "../../env/storage/block-spool.ts";
 import type { BackupStorage, StoredFile } from "../../env/storage/storage.ts";
 import type { FeedPosition } from "../../kv/history/change-feed.ts";
@@ -49,6 +50,8 @@ export interface WriterParts {
  */
 export class ChainWriter {
   readonly #parts: WriterParts;
+  /** The spooled changes that `append` is reading. If they are discarded meanwhile, they go when it ends. */
+  readonly #reading = new Map<number, "kept" | "discarded">();
 
   constructor(parts: WriterParts) {
     this.#parts = parts;
@@ -64,11 +67,14 @@ export class ChainWriter {
 
   /** Adds encoded changes to the spool, as the next block of the incremental backup `id`. */
   addBlock(id: number, changes: Bytes): Promise<void> {
+    noteGarbage(3 * changes.length);
     return this.#parts.spool.add(id, packBlock(changes));
   }
 
   async discard(ids: readonly number[]): Promise<void> {
-    for (const id of ids) this.#parts.spool.remove(id);
+    for (const id of ids)
+      if (this.#reading.has(id)) this.#reading.set(id, "discarded");
+      else this.#parts.spool.remove(id);
   }
 
   /** Stores the spooled changes `ids` as one file after `tip`, and returns the new tip. On failure, the spool keeps them. */
@@ -90,18 +96,17 @@ export class ChainWriter {
       writer,
       bytesBefore: tip.bytes,
     };
-    const { bytes: content, checksum } = encodeIncrement(
-      head,
-      ids.flatMap((id) => spool.read(id)),
-    );
+    const { checksum, ...content } = encodeIncrement(head, () => spool.read(ids));
     const name = formatIncrementName({
       ...head,
       full,
       previous: shortChecksum(previous),
       checksum: shortChecksum(checksum),
     });
-    await checkRoom(content.length);
-    const bytes = await (await storage(publicKey)).write(name, content);
+    const bytes = await this.#whileReading(ids, async () => {
+      await checkRoom(content.length);
+      return (await storage(publicKey)).write(name, content);
+    });
     await this.discard(ids);
     await wrote(full, { name, bytes });
     return {
@@ -113,5 +118,17 @@ export class ChainWriter {
       stamp: end.stamp,
       bytes: tip.bytes + bytes,
     };
+  }
+
+  async #whileReading(ids: readonly number[], write: () => Promise<number>): Promise<number> {
+    for (const id of ids) this.#reading.set(id, "kept");
+    try {
+      return await write();
+    } finally {
+      for (const id of ids) {
+        if (this.#reading.get(id) === "discarded") this.#parts.spool.remove(id);
+        this.#reading.delete(id);
+      }
+    }
   }
 }

@@ -42,6 +42,8 @@ export class ContinuousBackup {
   #isBehind = false;
   /** Whether the last attempt to store a file has not succeeded. */
   #hasFailed = false;
+  /** The last attempt to store a file, and the full backup of the file's chain. */
+  #appending: { readonly name: string; readonly done: Promise<ChainTip> } | undefined;
 
   constructor(parts: ContinuousBackupParts) {
     this.#parts = parts;
@@ -133,7 +135,9 @@ export class ContinuousBackup {
       if (joined.length === 0) continue;
       this.#hasFailed = true;
       const ids = joined.map(({ id }) => id);
-      chain.tip = await writer.append(ids, chain.tip!, joined.at(-1)!.end, seal());
+      const done = writer.append(ids, chain.tip!, joined.at(-1)!.end, seal());
+      this.#appending = { name: formatBackupName(chain.tip!.full), done };
+      chain.tip = await done;
       this.#hasFailed = false;
       chain.waiting.splice(0, joined.length);
       for (const each of joined) this.#report(chain, each);
@@ -147,6 +151,11 @@ export class ContinuousBackup {
     chain?.abandon();
     this.#chains = this.#chains.filter((each) => each !== chain);
     if (chain === this.#present) this.#present = undefined;
+  }
+
+  /** Resolves when no file of the chain of `name` is being stored. After `drop`, the chain then gets no further file. */
+  async settled(name: string): Promise<void> {
+    if (this.#appending?.name === name) await this.#appending.done.catch(() => {});
   }
 
   /** Stops reading changes. The changes in the spool can still be stored. */

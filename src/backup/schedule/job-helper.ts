@@ -1,4 +1,5 @@
 /** The helper process of `job-process.ts`. */
+import { noteGarbage } from "../../env/collector.ts";
 import { type HelperParent, serveHelper } from "../../env/helper.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import { type DatedSnapshot, runBackup } from "./backup-job.ts";
@@ -49,6 +50,7 @@ async function openSnapshot({ ask }: HelperParent, check: (chunk: Bytes) => void
         if (chunk === undefined) return;
         check(chunk);
         yield chunk;
+        noteGarbage(2 * chunk.length);
       }
     },
   };

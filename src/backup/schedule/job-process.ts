@@ -58,8 +58,10 @@ export class JobProcesses {
     return (await this.#start({ kind: "backup", setup, order }, answer).result) as BackupResult;
   }
 
-  async testRestore(setup: JobSetup, order: TestOrder): Promise<TestResult> {
-    return (await this.#start({ kind: "test", setup, order }).result) as TestResult;
+  async testRestore(setup: JobSetup, order: TestOrder, signal: AbortSignal): Promise<TestResult> {
+    const { result, stop } = this.#start({ kind: "test", setup, order });
+    signal.addEventListener("abort", stop);
+    return (await result) as TestResult;
   }
 
   /** Starts the backup member's helper process, which runs until `stop`. `ended` rejects when the process is gone. */

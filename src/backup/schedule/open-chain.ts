@@ -140,11 +140,13 @@ export class OpenChain {
       if (change?.kind === "revision") pass.lastMs = change.wallMs;
       if (change?.kind === "users") this.#next.hasUsers = true;
       if (change !== undefined) encodeStateChange(this.#block, change);
-      if (isFull && !(await this.#hasRoom())) return false;
+      const hasBlock = this.#block.length >= blockBytes;
+      if (hasBlock) await this.#sendBlock();
+      // One revision may be larger than the memory, so the read also pauses within a revision.
+      if ((isFull || hasBlock) && !(await this.#hasRoom())) return false;
       if (change === undefined) await sleep(clock, 1);
-      else if (this.#block.length >= blockBytes) await this.#sendBlock();
-      else if (share.hasTime()) continue;
-      else await new Promise<void>((resume) => clock.soon(resume));
+      else if (!hasBlock && share.hasTime()) continue;
+      else if (!hasBlock) await new Promise<void>((resume) => clock.soon(resume));
       share.reset();
     }
     return true;

@@ -40,7 +40,7 @@ export interface TestOrder {
 }
 
 export interface TestResult {
-  /** The outcome is `postponed` while the storage's listing does not yet show the files that the test needs. */
+  /** The outcome is `postponed` if the test has given way, or the listing does not yet show the files that it needs. */
   readonly outcome: "passed" | "failed" | "skipped" | "postponed";
   /** Empty if the test has passed. */
   readonly problem: string;

@@ -10,6 +10,7 @@ import type { Writer } from "../writer.ts";
 import type { BackupMemberCalls } from "./backup-member-calls.ts";
 import { begunAnew, isBroken, type SharedRecord, withDamage, withGap, writersOf } from "./backup-record.ts";
 import type { ChainTip } from "./chain-writer.ts";
+import type { ContinuousBackup } from "./continuous-backup.ts";
 import { forkIn, type ListedFile, writersMax } from "./ownership.ts";
 import type { Damage, Findings } from "./storage-watch.ts";
 
@@ -30,13 +31,13 @@ const [earlierMax, atForkMax, parentsMax] = [96, 16, 16];
 
 /**
  * Looks after the files in the backup storage: decides which cluster wrote them, records losses, and applies retention.
- * `dropped` is called for each chain that must not be continued.
+ * `changes` must drop each chain that may not be continued.
  */
 export class StorageOwnership {
   /** The writer that this process names in its files. Undefined below feature level 8. */
   writer: Writer | undefined;
   readonly #parts: StorageOwnershipParts;
-  readonly #dropped: (chain: string) => void;
+  readonly #changes: Pick<ContinuousBackup, "drop" | "settled">;
   /**
    * The listed files that still need a check for a fork, because the helper reports each file only once. Below feature level
    * 8, a file that shows a fork stays here.
@@ -46,9 +47,9 @@ export class StorageOwnership {
   /** Add this offset to the monotonic time to get the lease time of the last `commitWriter`, plus the time since. */
   #leaseOffsetMs = -Infinity;
 
-  constructor(parts: StorageOwnershipParts, dropped: (chain: string) => void) {
+  constructor(parts: StorageOwnershipParts, changes: Pick<ContinuousBackup, "drop" | "settled">) {
     this.#parts = parts;
-    this.#dropped = dropped;
+    this.#changes = changes;
   }
 
   get cluster(): ClusterName {
@@ -136,7 +137,9 @@ export class StorageOwnership {
           advice: "add its key, or remove its chain",
         });
       if (clusterKeyOf(this.cluster) !== clusterKeyOf(cluster) || this.isSuperseded) return undefined;
-      this.#dropped(name);
+      this.#changes.drop(name);
+      // A file that arrives after the removal would stay for ever.
+      await this.#changes.settled(name);
       await watch.removeChain(full);
     }
     return waitMs;
@@ -150,7 +153,7 @@ export class StorageOwnership {
 
   async noteDamage({ chain, problem }: Damage): Promise<void> {
     const { clock, record, log } = this.#parts;
-    this.#dropped(chain);
+    this.#changes.drop(chain);
     if (record.value.damaged.includes(chain)) return;
     log("error", `the backup is damaged, and a full backup begins a new chain: ${problem}`);
     await record.update((old) => withDamage(old, { chain, problem, timeMs: clock.wallMs() }));

@@ -58,7 +58,7 @@ export const snapshotConvertCommand: Command = {
     const access = accessOf(context, call, place, snapshotConvertCommand);
     return withBackup(
       context,
-      { place, access, point, room: dirname(path) },
+      { place, access, point, room: dirname(path), keepsLastEvents: true },
       async ({ checked, path: from }) => {
         const { checksum: _checksum, ...backup } = checked;
         if (backup.version === "etcd")

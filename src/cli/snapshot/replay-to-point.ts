@@ -21,6 +21,7 @@ interface ReplayRequest {
   /** The directory for the new backup and for temporary files. */
   readonly folder: string;
   readonly signal: AbortSignal;
+  readonly keepsLastEvents: boolean;
 }
 
 type Choose = (point: RestorePoint) => Promise<Chosen>;
@@ -59,6 +60,7 @@ export async function replayToPoint(
         await showSteps(context, "checking", reader.check(), signal),
         end,
         folder,
+        request.keepsLastEvents,
       );
       await readIncrements(context, replay.read(storage, chain.path), signal);
       const [path, nowMs] = [`${folder}/backup`, Date.now()];

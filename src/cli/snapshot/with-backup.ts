@@ -19,6 +19,8 @@ export interface WantedBackup {
   readonly point: RestorePoint | undefined;
   /** Where the backup of `point` is made. The default is the temporary folder of the system. */
   readonly room?: string;
+  /** Whether the backup of `point` needs its `lastEvents`. */
+  readonly keepsLastEvents?: boolean;
 }
 
 interface FoundBackup {
@@ -34,7 +36,7 @@ type Use = (found: FoundBackup) => Promise<number>;
 /** Verifies the whole backup, and calls `use`. If it is damaged, prints the problem and returns exit status 1. */
 export function withBackup(
   context: Context,
-  { place, access, point, room }: WantedBackup,
+  { place, access, point, room, keepsLastEvents = false }: WantedBackup,
   use: Use,
 ): Promise<number> {
   if (place === "-") {
@@ -48,7 +50,7 @@ export function withBackup(
   if (point === undefined) return withFullBackup(context, place, access, use);
   const useReplayed = async (folder: string, signal: AbortSignal): Promise<number> => {
     const { replayToPoint } = await import("./replay-to-point.ts");
-    return replayToPoint(context, { place, access, point, folder, signal }).then(
+    return replayToPoint(context, { place, access, point, folder, signal, keepsLastEvents }).then(
       ({ path, backup, report }) =>
         withCheckedFile(context, path, path, (found) => {
           signal.throwIfAborted();

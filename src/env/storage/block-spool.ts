@@ -1,5 +1,8 @@
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import type { Bytes } from "../../lib/bytes.ts";
+import { KvraftError } from "../../lib/error.ts";
+import { roundedSize } from "../../lib/text.ts";
+import { currentMemoryLimit, memoryShare } from "../memory-limit.ts";
 import { roomCheckOf } from "../spool.ts";
 import { chooseSpool, clearSpool } from "../spool-folder.ts";
 
@@ -8,7 +11,12 @@ export interface SpoolBounds {
   readonly diskBytes: number;
 }
 
-const defaultBounds: SpoolBounds = { memoryBytes: 16 * 1024 * 1024, diskBytes: 4 * 1024 * 1024 * 1024 };
+function defaultBounds(): SpoolBounds {
+  return { memoryBytes: memoryShare(16 * 1024 * 1024), diskBytes: 4 * 1024 * 1024 * 1024 };
+}
+
+/** Blocks that the disk does not take may fill this part of the memory limit. */
+const overflowPart = 1 / 8;
 /** A block counts as at least this much, which bounds their number. */
 const blockBytesMin = 4096;
 
@@ -22,7 +30,7 @@ interface SpoolFolder {
 
 /**
  * Keeps numbered lists of blocks until they are sent: in memory, and beyond that in files that take at most half of the
- * free space. It refuses no block, so its user must stop while there is no room.
+ * free space. Its user must stop while there is no room. A user that cannot stop may overflow into memory, up to a bound.
  */
 export class BlockSpool implements Disposable {
   readonly #dataDir: string;
@@ -34,7 +42,7 @@ export class BlockSpool implements Disposable {
   /** Whether the last block that should have gone to the disk has stayed in memory. */
   #isFull = false;
 
-  constructor(dataDir: string, bounds: SpoolBounds = defaultBounds) {
+  constructor(dataDir: string, bounds: SpoolBounds = defaultBounds()) {
     this.#dataDir = dataDir;
     this.#bounds = bounds;
   }
@@ -44,19 +52,29 @@ export class BlockSpool implements Disposable {
   }
 
   async add(list: number, block: Bytes): Promise<void> {
+    // The spool must not look empty while the block is written, or `remove` would delete its directory.
+    if (!this.#lists.has(list)) this.#lists.set(list, []);
     const bytes = Math.max(blockBytesMin, block.length);
     const isOver = this.#used.memoryBytes + bytes > this.#bounds.memoryBytes;
     const path = isOver ? await this.#write(block, bytes).catch(() => undefined) : undefined;
     this.#isFull = isOver && path === undefined;
+    const overflowBytes = overflowPart * currentMemoryLimit();
+    if (this.#isFull && this.#used.memoryBytes + bytes > overflowBytes)
+      throw new KvraftError("NO_SPACE", {
+        action: "keep the changes for an incremental backup",
+        problem: `the spool is full, and they need more than ${roundedSize(overflowBytes)} of memory`,
+        advice: "free space in the data directory or in TMPDIR",
+      });
     this.#used[path === undefined ? "memoryBytes" : "diskBytes"] += bytes;
     const blocks = this.#lists.get(list) ?? [];
     blocks.push({ content: path ?? block, bytes });
     this.#lists.set(list, blocks);
   }
 
-  read(list: number): Bytes[] {
-    const blocks = this.#lists.get(list) ?? [];
-    return blocks.map(({ content }) => (typeof content === "string" ? readFileSync(content) : content));
+  /** Yields the blocks of the lists, and reads each from the disk only when its turn has come. */
+  *read(lists: readonly number[]): Generator<Bytes> {
+    for (const { content } of lists.flatMap((list) => this.#lists.get(list) ?? []))
+      yield typeof content === "string" ? readFileSync(content) : content;
   }
 
   remove(list: number): void {

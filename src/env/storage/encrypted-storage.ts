@@ -2,8 +2,10 @@ import { closeSync, fdatasyncSync, openSync, readSync, rmSync, statSync, writeFi
 import type { Decrypter, Encrypter } from "age-encryption";
 import { type Bytes, concatBytes, equalBytes, toUtf8 } from "../../lib/bytes.ts";
 import { KvraftError, messageOf } from "../../lib/error.ts";
+import { noteGarbage } from "../collector.ts";
 import { Sha256 } from "../crypto/sha-256.ts";
 import type { BackupKeys } from "./backup-keys.ts";
+import { type FileParts, type NewFileParts, PartReader, partsOf } from "./file-parts.ts";
 import { atProcessEnd } from "./process-end.ts";
 import {
   type BackupStorage,
@@ -88,9 +90,12 @@ export class EncryptedStorage implements BackupStorage {
     }
   }
 
-  async write(name: string, content: Bytes): Promise<number> {
+  async write(name: string, content: Bytes | NewFileParts): Promise<number> {
     const encrypter = await this.#newEncrypter();
-    return this.#stored.write(name, encrypter === undefined ? content : await encrypter.encrypt(content));
+    if (encrypter === undefined) return this.#stored.write(name, content);
+    const { parts, length } = partsOf(content);
+    const encrypted = await encrypter.encrypt(streamFrom(new PartReader(parts)));
+    return this.#stored.write(name, { parts: encrypted, length: encrypted.size(length) });
   }
 
   withFile<T>(name: string, use: (path: string) => Promise<T>): Promise<T> {
@@ -105,9 +110,12 @@ export class EncryptedStorage implements BackupStorage {
     });
   }
 
-  async read(name: string): Promise<Bytes | undefined> {
-    const content = await this.#stored.read(name);
-    if (content === undefined || !isEncrypted(content)) return content;
+  async read(name: string, wholeBytesMax: number): Promise<Bytes | FileParts | undefined> {
+    const content = await this.#stored.read(name, wholeBytesMax);
+    if (content === undefined) return undefined;
+    if (!(content instanceof Uint8Array))
+      return { [Symbol.asyncIterator]: () => this.#plainParts(name, content) };
+    if (!isEncrypted(content)) return content;
     return concatBytes(await Array.fromAsync(this.#decrypted(name, streamWith(content, true))));
   }
 
@@ -155,6 +163,12 @@ export class EncryptedStorage implements BackupStorage {
     }
   }
 
+  async *#plainParts(name: string, stored: FileParts): AsyncGenerator<Bytes> {
+    const reader = new PartReader(stored);
+    if (isEncrypted(await reader.peek(magic.length))) yield* this.#decrypted(name, streamFrom(reader));
+    else yield* reader.rest();
+  }
+
   /** Reads a local file as it is asked for, and reports the progress. */
   #streamOf(path: string, hash?: Sha256): Stream {
     const total = statSync(path).size;
@@ -164,6 +178,7 @@ export class EncryptedStorage implements BackupStorage {
         const chunk = readAt(path, done, 16 * chunkBytes);
         if (chunk.length === 0) return controller.close();
         hash?.update(chunk);
+        noteGarbage(chunk.length);
         controller.enqueue(chunk);
         done += chunk.length;
         this.#moved({ done, total });
@@ -207,6 +222,17 @@ function isEncryptedFile(path: string): boolean {
     // Treat an unreadable file as plain. The code that opens it reports the error.
     return false;
   }
+}
+
+/** The library transforms each piece of a stream at once, and each of its stages holds one, so the pieces are small. */
+function streamFrom(reader: PartReader): Stream {
+  return new ReadableStream({
+    async pull(controller) {
+      const piece = await reader.take(chunkBytes);
+      if (piece.length > 0) controller.enqueue(piece);
+      else controller.close();
+    },
+  });
 }
 
 function streamWith(bytes: Bytes, isAll: boolean): Stream {

@@ -1,14 +1,16 @@
 import { statSync } from "node:fs";
-import { open, readFile, rename, rm, stat, writeFile } from "node:fs/promises";
+import { open, readFile, rename, rm, stat } from "node:fs/promises";
 import type { Bytes } from "../../lib/bytes.ts";
 import { KvraftError, messageOf } from "../../lib/error.ts";
 import { BunDisk } from "../disk/bun-disk.ts";
 import { codeOf } from "../error-code.ts";
 import { publishBackup } from "../tables/sqlite-backup.ts";
+import { type FileParts, type NewFileParts, partsOf } from "./file-parts.ts";
 import { namesOfFolder } from "./folder-names.ts";
 import { type BackupStorage, checkFree, type FilePage, type FileStart, type StoredFile } from "./storage.ts";
 
 const pageFiles = 1000;
+const partBytes = 256 * 1024;
 /** A call that takes longer is taken to hang, as on a mount whose server is gone. */
 const callMsMax = 120_000;
 
@@ -61,10 +63,11 @@ export class FolderStorage implements BackupStorage {
     return size;
   }
 
-  async write(name: string, content: Bytes): Promise<number> {
+  async write(name: string, content: Bytes | NewFileParts): Promise<number> {
+    const { parts, length } = partsOf(content);
     const part = this.addressOf(`${name}.part`);
     const steps = async (): Promise<void> => {
-      await writeFile(part, content, { mode: 0o600, flush: true });
+      await writeDurably(part, parts);
       await rename(part, this.addressOf(name));
       await using folder = await open(this.folder);
       await folder.sync();
@@ -73,12 +76,16 @@ export class FolderStorage implements BackupStorage {
       rm(part, { force: true }).catch(() => {});
       throw error;
     });
-    return content.length;
+    return length;
   }
 
-  read(name: string): Promise<Bytes | undefined> {
+  read(name: string, wholeBytesMax: number): Promise<Bytes | FileParts | undefined> {
     const path = this.addressOf(name);
-    return attempt(`read "${path}"`, readFile(path).catch(ifMissing));
+    const steps = async (): Promise<Bytes | FileParts> =>
+      (await stat(path)).size > wholeBytesMax
+        ? { [Symbol.asyncIterator]: () => readParts(path) }
+        : readFile(path);
+    return attempt(`read "${path}"`, steps().catch(ifMissing));
   }
 
   readStart(name: string, bytes: number): Promise<FileStart | undefined> {
@@ -131,6 +138,28 @@ export async function createStorageFolder(folder: string): Promise<void> {
     stat(folder).catch(() => undefined),
   );
   if (!found?.isDirectory()) new BunDisk().createFolder(folder, "private");
+}
+
+async function writeDurably(path: string, parts: NewFileParts["parts"]): Promise<void> {
+  await using file = await open(path, "w", 0o600);
+  for await (const part of parts)
+    for (let at = 0; at < part.length; ) at += (await file.write(part, at, part.length - at)).bytesWritten;
+  await file.sync();
+}
+
+/** Opens the file for each part, because a reader may give up without closing the iterator. */
+async function* readParts(path: string): AsyncGenerator<Bytes> {
+  const readAt = async (at: number): Promise<Bytes> => {
+    await using file = await open(path);
+    const { buffer, bytesRead } = await file.read(new Uint8Array(partBytes), 0, partBytes, at);
+    return buffer.subarray(0, bytesRead);
+  };
+  for (let at = 0; ; ) {
+    const part = await attempt(`read "${path}"`, readAt(at));
+    if (part.length === 0) return;
+    at += part.length;
+    yield part;
+  }
 }
 
 function ifMissing(error: unknown): undefined {

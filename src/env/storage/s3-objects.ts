@@ -1,5 +1,6 @@
 /** The calls of the S3 API that a storage needs. They reject with AwsFailures. */
 import { type Bytes, emptyBytes, toUtf8 } from "../../lib/bytes.ts";
+import { noteGarbage } from "../collector.ts";
 import { codeOf } from "../error-code.ts";
 import { AwsFailure, childOf, elementText, rootOf } from "./aws-http.ts";
 import type { S3Bucket } from "./s3-bucket.ts";
@@ -54,7 +55,9 @@ export async function hasObject(bucket: S3Bucket, key: string): Promise<boolean>
 
 export interface Upload {
   readonly key: string;
-  readonly file: Blob;
+  readonly size: number;
+  /** Returns the bytes from `at` to `end`, which are valid until the next call. Each range follows the one before. */
+  readonly read: (at: number, end: number) => Promise<Bytes>;
   /** The HTTP headers that are stored with the object. */
   readonly headers: Readonly<Record<string, string>>;
   readonly sent: (bytes: number) => void;
@@ -84,26 +87,26 @@ export async function putNewObject(bucket: S3Bucket, upload: Upload): Promise<bo
 /** `publish` sends the request with which the object appears. */
 export async function putObject(
   bucket: S3Bucket,
-  { key, file, headers, sent }: Upload,
-  publish: S3Bucket["ask"] = (request, read) => bucket.ask(request, read),
+  { key, size, read, headers, sent }: Upload,
+  publish: S3Bucket["ask"] = bucket.ask.bind(bucket),
 ): Promise<void> {
-  const partBytes = Math.max(partBytesMin, Math.ceil(file.size / partsMax));
-  if (file.size <= partBytes)
-    return publish({ method: "PUT", key, headers, body: await file.bytes() }, ignore);
+  const partBytes = Math.max(partBytesMin, Math.ceil(size / partsMax));
+  if (size <= partBytes) return publish({ method: "PUT", key, headers, body: await read(0, size) }, ignore);
   const uploadId = await bucket.ask({ method: "POST", key, headers, query: { uploads: "" } }, (answer) =>
     elementText(rootOf(answer, "InitiateMultipartUploadResult"), "UploadId"),
   );
   if (!uploadId) throw new AwsFailure("", "the answer has no UploadId");
   try {
     const parts: { PartNumber: string; ETag: string | null }[] = [];
-    for (let at = 0; at < file.size; at += partBytes) {
-      const [partNumber, body] = [`${parts.length + 1}`, await file.slice(at, at + partBytes).bytes()];
+    for (let at = 0; at < size; at += partBytes) {
+      const [partNumber, body] = [`${parts.length + 1}`, await read(at, Math.min(size, at + partBytes))];
       const request = { method: "PUT", key, query: { partNumber, uploadId }, body } as const;
       parts.push({
         PartNumber: partNumber,
         ETag: await bucket.ask(request, ({ headers }) => headers.get("etag")),
       });
       sent(at + body.length);
+      noteGarbage(body.length);
     }
     const list = { "@xmlns": "http://s3.amazonaws.com/doc/2006-03-01/", Part: parts };
     const body = toUtf8(Bun.XML.stringify({ CompleteMultipartUpload: list })!);
@@ -129,10 +132,15 @@ export interface ObjectPart {
 }
 
 /** Yields at least one part. */
-export async function* objectParts(bucket: S3Bucket, key: string): AsyncGenerator<ObjectPart> {
+export async function* objectParts(
+  bucket: S3Bucket,
+  key: string,
+  partBytes = partBytesMin,
+): AsyncGenerator<ObjectPart> {
   for (let at = 0, total = Infinity; at < total; ) {
-    const part = await readPart(bucket, key, at, Math.min(total, at + partBytesMin));
+    const part = await readPart(bucket, key, at, Math.min(total, at + Math.min(partBytes, partBytesMin)));
     yield part;
+    noteGarbage(part.bytes.length);
     [at, total] = [at + part.bytes.length, part.total];
   }
 }

@@ -1,9 +1,10 @@
 import { appendFileSync } from "node:fs";
-import { type Bytes, concatBytes } from "../../lib/bytes.ts";
+import { type Bytes, concatBytes, emptyBytes } from "../../lib/bytes.ts";
 import { KvraftError, messageOf } from "../../lib/error.ts";
 import type { S3Address } from "../../lib/s3-address.ts";
 import { codeOf } from "../error-code.ts";
 import { AwsFailure } from "./aws-http.ts";
+import { type FileParts, type NewFileParts, PartReader, partsOf } from "./file-parts.ts";
 import type { StorageOptions } from "./open-storage.ts";
 import type { S3Access } from "./s3-access.ts";
 import { S3Bucket } from "./s3-bucket.ts";
@@ -77,7 +78,8 @@ export class S3Storage implements BackupStorage {
     await checkFree(this, name);
     const file = Bun.file(path);
     const sent = (bytes: number) => this.#advance(bytes, 2 * file.size);
-    const upload = { key: this.#prefix + name, file, headers: this.#headers, sent };
+    const read = (at: number, end: number): Promise<Bytes> => file.slice(at, end).bytes();
+    const upload = { key: this.#prefix + name, size: file.size, read, headers: this.#headers, sent };
     const wasFree = await putNewObject(this.#bucket, upload).catch(this.#fail("write", name));
     const stays = ". The upload is complete and stays; check it with kvraft snapshot inspect";
     if (await this.#isEqual(name, file).catch(this.#fail("read back", name, stays))) return file.size;
@@ -114,16 +116,29 @@ export class S3Storage implements BackupStorage {
     );
   }
 
-  async write(name: string, content: Bytes): Promise<number> {
-    const file = new Blob([content as Uint8Array<ArrayBuffer>]);
-    const upload = { key: this.#prefix + name, file, headers: this.#headers, sent: () => {} };
+  async write(name: string, content: Bytes | NewFileParts): Promise<number> {
+    const { parts, length: size } = partsOf(content);
+    const reader = new PartReader(parts);
+    let buffer: Bytes = emptyBytes;
+    const read = (at: number, end: number): Promise<Bytes> => {
+      if (buffer.length < end - at) buffer = new Uint8Array(end - at);
+      return reader.fill(buffer.subarray(0, end - at));
+    };
+    const upload = { key: this.#prefix + name, size, read, headers: this.#headers, sent: () => {} };
     await putObject(this.#bucket, upload).catch(this.#fail("write", name));
-    return file.size;
+    return size;
   }
 
-  read(name: string): Promise<Bytes | undefined> {
-    const parts = Array.fromAsync(objectParts(this.#bucket, this.#prefix + name), ({ bytes }) => bytes);
-    return parts.then(concatBytes, this.#unlessMissing(name));
+  read(name: string, wholeBytesMax: number): Promise<Bytes | FileParts | undefined> {
+    const steps = async (): Promise<Bytes | FileParts> => {
+      const parts: Bytes[] = [];
+      for await (const { bytes, total } of objectParts(this.#bucket, this.#prefix + name, wholeBytesMax)) {
+        if (total > wholeBytesMax) return { [Symbol.asyncIterator]: () => this.#parts(name, wholeBytesMax) };
+        parts.push(bytes);
+      }
+      return concatBytes(parts);
+    };
+    return steps().catch(this.#unlessMissing(name));
   }
 
   readStart(name: string, bytes: number): Promise<FileStart | undefined> {
@@ -150,6 +165,14 @@ export class S3Storage implements BackupStorage {
     ).catch(this.#fail("list", ""));
     const files = [...sizes].map(([key, bytes]) => ({ name: key.slice(this.#prefix.length), bytes }));
     return { files, next: isWhole ? undefined : files.at(-1)?.name };
+  }
+
+  async *#parts(name: string, partBytes: number): AsyncGenerator<Bytes> {
+    try {
+      for await (const { bytes } of objectParts(this.#bucket, this.#prefix + name, partBytes)) yield bytes;
+    } catch (error) {
+      this.#fail("read", name)(error);
+    }
   }
 
   #unlessMissing(name: string): (error: unknown) => undefined {

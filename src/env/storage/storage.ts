@@ -1,5 +1,6 @@
 import type { Bytes } from "../../lib/bytes.ts";
 import { KvraftError } from "../../lib/error.ts";
+import type { FileParts, NewFileParts } from "./file-parts.ts";
 
 /** A place that keeps whole files by name: a folder, or a prefix of an S3 bucket. Its methods reject with KvraftErrors. */
 export interface BackupStorage {
@@ -23,10 +24,10 @@ export interface BackupStorage {
   put(path: string, name: string): Promise<number>;
   /** Calls `use` with the path of the file, or of a temporary copy. */
   withFile<T>(name: string, use: (path: string) => Promise<T>): Promise<T>;
-  /** Like `put`, for a small file whose name follows from its content. So it may replace a file, and reads nothing back. */
-  write(name: string, content: Bytes): Promise<number>;
-  /** Returns the content of a small file, or undefined if there is none. */
-  read(name: string): Promise<Bytes | undefined>;
+  /** Like `put`, for a file whose name follows from its content. So it may replace a file, and reads nothing back. */
+  write(name: string, content: Bytes | NewFileParts): Promise<number>;
+  /** Returns the content of a file, or undefined if there is none. A file of more than `wholeBytesMax` comes in parts. */
+  read(name: string, wholeBytesMax: number): Promise<Bytes | FileParts | undefined>;
   /** Returns at least the first `bytes` of a file that has so many, or undefined if there is no file. */
   readStart(name: string, bytes: number): Promise<FileStart | undefined>;
   remove(name: string): Promise<void>;

@@ -2,10 +2,11 @@ import { Database, SQLiteError, type Statement } from "bun:sqlite";
 import { rmSync } from "node:fs";
 import type { Bytes } from "../../lib/bytes.ts";
 import { KvraftError } from "../../lib/error.ts";
+import { memoryShare } from "../memory-limit.ts";
 
 /**
  * SQLite's cache size in KiB, for small and for large values. A million small rows fit. Beyond that, each row that arrives
- * out of order reads and writes a page.
+ * out of order reads and writes a page. The cache shrinks with a low memory limit.
  */
 const cacheKib = { small: 64 * 1024, large: 16 * 1024 };
 
@@ -25,7 +26,11 @@ export class ScratchMap<Value> {
     this.#run("PRAGMA temp_store=FILE");
     this.#run("ATTACH ? AS scratch", path);
     // Bun ignores `journal_mode=OFF`. As root, SQLite calls fchown for a journal file, which a seccomp filter may punish.
-    for (const pragma of ["journal_mode=MEMORY", "synchronous=OFF", `cache_size=-${cacheKib[values]}`])
+    for (const pragma of [
+      "journal_mode=MEMORY",
+      "synchronous=OFF",
+      `cache_size=-${memoryShare(cacheKib[values])}`,
+    ])
       this.#run(`PRAGMA scratch.${pragma}`);
     this.#run("BEGIN");
     this.#run(

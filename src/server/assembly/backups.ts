@@ -37,7 +37,7 @@ export interface BackupOptions {
   /** Whether `--force-new-cluster` has found this server to be the only member, so that the cluster has kept its id. */
   readonly isForced?: boolean;
   readonly log: (level: LogLevel, line: string) => void;
-  readonly env: Pick<Env, "clock" | "random32">;
+  readonly env: Pick<Env, "clock" | "random32" | "memory">;
   /** Runs the jobs that access the backup storage. The default is helper processes; only tests replace them. */
   readonly helpers?: Pick<JobProcesses, keyof JobProcesses> &
     Pick<BackupMemberParts, "incrementBytes"> &
@@ -194,7 +194,8 @@ class BackupWork {
         };
         return await helpers.backUp(this.#setup, order, open);
       },
-      testRestore: (order) => helpers.testRestore(this.#setup, order),
+      testRestore: (order, signal) => helpers.testRestore(this.#setup, order, signal),
+      memory: env.memory,
     });
     begun(backupMember);
     this.#shift = { backupMember, ended: Promise.race([backupMember.run(), ended]) };

@@ -127,11 +127,11 @@ test("where two members have saved the same revisions, a restore takes the branc
 test("an increment that continues another branch is refused, although its name fits the chain", async () => {
   const { site, chain, paths } = await withChain();
   const last = decodeIncrement(readFileSync(paths[3]));
-  const { bytes, checksum } = encodeIncrement({ ...last, previous: "ab".repeat(32) }, last.blocks);
+  const { parts, checksum } = encodeIncrement({ ...last, previous: "ab".repeat(32) }, () => last.blocks);
   rmSync(paths[3]);
   writeFileSync(
     site.store.pathOf(formatIncrementName({ ...chain.path[3], checksum: shortChecksum(checksum) })),
-    bytes,
+    Buffer.concat([...parts]),
   );
   expect(await refusalOf(site)).toMatch(/another chain.*use --to 3$/);
 });

@@ -6,6 +6,7 @@ import { runRestoreTest } from "../../../src/backup/schedule/restore-test.ts";
 import { noKeys } from "../../../src/env/storage/backup-keys.ts";
 import { EncryptedStorage } from "../../../src/env/storage/encrypted-storage.ts";
 import { FolderStorage } from "../../../src/env/storage/folder-storage.ts";
+import { sleep } from "../../../src/env/tasks/waits.ts";
 import { KvraftError } from "../../../src/lib/error.ts";
 import { startBackups } from "../../../src/server/assembly/backups.ts";
 import { temporaryFolder } from "../../unit/backup/folders.ts";
@@ -27,7 +28,8 @@ type Fault =
   | "refused for lists"
   | "unconfirmed"
   | "slow"
-  | "slow for backups";
+  | "slow for backups"
+  | "slow for increments";
 
 export class Site {
   readonly world;
@@ -46,6 +48,11 @@ export class Site {
   writeMs = 5;
   /** If set, the process of each restore test ends with it. */
   testError;
+  /** How long each restore test takes at least, and how many tests and full backups have begun and not ended. */
+  testMs = 0;
+  readonly running = { tests: 0, backups: 0 };
+  /** The `Env.memory` of each server. */
+  memory;
   /** The number of pages and whole lists that were asked for. */
   listCount = 0;
 
@@ -104,7 +111,7 @@ export class Site {
       settings: this.settings,
       keys: this.keys,
       log: (_, line) => this.lines.push(line),
-      env: { clock: machine.clock, random32: () => this.world.prng.u32() },
+      env: { clock: machine.clock, random32: () => this.world.prng.u32(), memory: this.memory },
       helpers: this.#helpersOf(machine),
       ...options,
     });
@@ -184,12 +191,24 @@ export class Site {
     return {
       incrementBytes: 600,
       checkMsMax: checkMs,
-      backUp: (setup, order, open) =>
-        job(setup, (host) => runBackup(own(setup), order, { ...host, openSnapshot: open })),
-      testRestore: (setup, order) =>
-        this.testError
-          ? Promise.reject(this.testError)
-          : job(setup, (host) => runRestoreTest(own(setup), order, host)),
+      backUp: (setup, order, open) => {
+        this.running.backups++;
+        const done = job(setup, (host) => runBackup(own(setup), order, { ...host, openSnapshot: open }));
+        const count = () => this.running.backups--;
+        done.then(count, count);
+        return done;
+      },
+      testRestore: async (setup, order, signal) => {
+        if (this.testError) throw this.testError;
+        this.running.tests++;
+        try {
+          for (let ms = 0; ms < this.testMs; ms += 50)
+            await sleep(clock, 50).then(() => signal.throwIfAborted());
+          return await job(setup, (host) => runRestoreTest(own(setup), order, host));
+        } finally {
+          this.running.tests--;
+        }
+      },
       openBackupMember: (setup) => {
         const helper = running;
         const open = async (publicKey) => ({
@@ -271,7 +290,7 @@ export class Site {
         return stored(name, () => real.put(path, name));
       },
       async write(name, content) {
-        await pause("slow");
+        await pause("slow", "slow for increments");
         refuse("refused", "refused for increments");
         const bytes = await stored(name, () => real.write(name, content));
         refuse("unconfirmed");

@@ -4,6 +4,8 @@ import { randomBytes } from "node:crypto";
 import { writeFileSync } from "node:fs";
 import { connect, createServer } from "node:net";
 import { networkInterfaces } from "node:os";
+import { s3AccessOf } from "../../../src/env/storage/s3-access.ts";
+import { S3Storage } from "../../../src/env/storage/s3-storage.ts";
 import { days, TestCa } from "../../cluster/tls/certificates.ts";
 import { awaitSaved } from "../backups/saved.ts";
 import { kvraft } from "../binary.ts";
@@ -389,4 +391,19 @@ test("an object that the listing does not show yet can be read", async () => {
   expect(await snapshot(["inspect", "s3://bucket/b.kvraft"])).toMatchObject(
     failure("there is no such object"),
   );
+});
+
+test("a large incremental backup is uploaded and read in parts", async () => {
+  const access = s3AccessOf({}, { AWS_ENDPOINT_URL: store.url, ...keys });
+  const storage = new S3Storage({ bucket: "bucket", key: "" }, access, () => {}, {});
+  const parts = [1, 9_000_000, 300, 8_000_000].map((bytes) => randomBytes(bytes));
+  const whole = Buffer.concat(parts);
+  store.fault = () => store.requests.length % 4 === 3 && s3Error(503, "SlowDown");
+  expect(await storage.write("file", { parts, length: whole.length })).toBe(whole.length);
+  store.fault = () => false;
+  const found = await Array.fromAsync(await storage.read("file", 4_000_000));
+  expect(found.map(({ length }) => length)).toEqual([4e6, 4e6, 4e6, 4e6, 1_000_301]);
+  expect(Buffer.concat(found).equals(whole)).toBe(true);
+  expect(whole.equals(await storage.read("file", whole.length))).toBe(true);
+  expect(await storage.read("other", 1_000)).toBeUndefined();
 });

@@ -3,7 +3,10 @@
 import {
   changesOfIncrement,
   decodeIncrement,
+  decodeIncrementParts,
   encodeIncrement,
+  type Increment,
+  type IncrementHead,
   packBlock,
 } from "../../../src/backup/chain/increment.ts";
 import type { Prng } from "../../../src/env/prng.ts";
@@ -23,10 +26,31 @@ function bytesOf(changes: Iterable<StateChange>): Bytes {
   });
 }
 
+function fileOf(head: IncrementHead, changes: Bytes): Bytes {
+  return concatBytes([...encodeIncrement(head, () => [packBlock(changes)]).parts]);
+}
+
+/** Reads the file whole and in parts, which must give the same result. */
+async function read(file: Bytes, prng: Prng): Promise<Bytes | undefined> {
+  const cut = prng.int(0, file.length);
+  const parts = {
+    async *[Symbol.asyncIterator]() {
+      yield* [file.subarray(0, cut), file.subarray(cut)];
+    },
+  };
+  const whole = await changesOf(async () => decodeIncrement(file));
+  const inParts = await changesOf(() => decodeIncrementParts(parts));
+  ensure(
+    whole && inParts ? equalBytes(whole, inParts) : whole === inParts,
+    "parts are read like a whole file",
+  );
+  return whole;
+}
+
 /** Returns the changes, encoded again, or undefined if the file is refused with a documented error. */
-function read(file: Bytes): Bytes | undefined {
+async function changesOf(decode: () => Promise<Increment>): Promise<Bytes | undefined> {
   try {
-    return bytesOf(changesOfIncrement(decodeIncrement(file)));
+    return concatBytes(await Array.fromAsync(changesOfIncrement(await decode()), bytesOf));
   } catch (error) {
     const isNewer = error instanceof KvraftError && ["FORMAT", "LEVEL"].includes(error.code);
     if (isNewer || error instanceof DecodeError) return undefined;
@@ -36,7 +60,7 @@ function read(file: Bytes): Bytes | undefined {
 
 export const incrementTarget: FuzzTarget = {
   name: "increment",
-  run(prng: Prng, note) {
+  async run(prng: Prng, note) {
     const after = prng.int(1, 100_000);
     const links = {
       chain: "ab".repeat(32),
@@ -61,18 +85,21 @@ export const incrementTarget: FuzzTarget = {
       clockMs: prng.u32(),
     };
     const changes = bytesOf(randomChanges(prng, after, head.revision));
-    const whole = encodeIncrement(head, [packBlock(changes)]).bytes;
-    ensure(equalBytes(read(whole)!, changes), "an increment is read as it was written");
+    const whole = fileOf(head, changes);
+    ensure(equalBytes((await read(whole, prng))!, changes), "an increment is read as it was written");
     const damaged = randomOrMutated(prng, () => whole);
     note(damaged);
-    ensure(read(damaged) === undefined || equalBytes(damaged, whole), "a damaged increment is refused");
+    ensure(
+      (await read(damaged, prng)) === undefined || equalBytes(damaged, whole),
+      "a damaged increment is refused",
+    );
     const content = mutate(prng, whole.subarray(0, -32));
     for (const forged of [
       concatBytes([content, Bun.CryptoHasher.hash("sha256", content)]),
-      encodeIncrement(head, [packBlock(mutate(prng, changes))]).bytes,
+      fileOf(head, mutate(prng, changes)),
     ]) {
       note(forged);
-      read(forged);
+      await read(forged, prng);
     }
   },
 };

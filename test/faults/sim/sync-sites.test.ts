@@ -23,6 +23,7 @@ const sites: Record<string, { readonly canary: string } | { readonly because: st
   "src/env/storage/folder-storage.ts: await folder.sync();": {
     because: "no simulated server makes backups",
   },
+  "src/env/storage/folder-storage.ts: await file.sync();": { because: "no simulated server makes backups" },
   "src/env/disk/write-behind.ts: file.sync();": { because: "it only spreads the work of the last sync" },
   "src/env/disk/write-behind.ts: file.beginSync((error) => {": {
     because: "it only spreads the work of the last sync",
