@@ -5,6 +5,10 @@ kind: PodDisruptionBudget
 metadata:
   name: kvraft
   namespace: "kvraft"
+  labels:
+    app.kubernetes.io/name: kvraft
+    app.kubernetes.io/instance: kvraft
+    app.kubernetes.io/version: "0.11.0"
 spec:
   maxUnavailable: 1
   selector:
@@ -16,6 +20,10 @@ kind: ConfigMap
 metadata:
   name: kvraft
   namespace: "kvraft"
+  labels:
+    app.kubernetes.io/name: kvraft
+    app.kubernetes.io/instance: kvraft
+    app.kubernetes.io/version: "0.11.0"
 data:
   # All pods use this file. Each pod finds its own entry by its host name.
   kvraft.yml: |
@@ -53,14 +61,18 @@ metadata:
   namespace: "kvraft"
   labels:
     app.kubernetes.io/name: kvraft
+    app.kubernetes.io/instance: kvraft
+    app.kubernetes.io/version: "0.11.0"
+    app.kubernetes.io/component: members
 spec:
   clusterIP: None
   # A pod is ready only when there is a leader, and an election needs the names.
   publishNotReadyAddresses: true
   selector:
     app.kubernetes.io/name: kvraft
+  # Without appProtocol, a service mesh guesses the protocol, and may take a binary one for HTTP.
   ports:
-    - {name: native, port: 5001}
+    - {name: native, port: 5001, appProtocol: tcp}
 ---
 # The JSON API and the web console of any ready pod.
 apiVersion: v1
@@ -68,17 +80,25 @@ kind: Service
 metadata:
   name: http
   namespace: "kvraft"
+  labels:
+    app.kubernetes.io/name: kvraft
+    app.kubernetes.io/instance: kvraft
+    app.kubernetes.io/version: "0.11.0"
 spec:
   selector:
     app.kubernetes.io/name: kvraft
   ports:
-    - {name: http, port: 8001}
+    - {name: http, port: 8001, appProtocol: http}
 ---
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: kvraft
   namespace: "kvraft"
+  labels:
+    app.kubernetes.io/name: kvraft
+    app.kubernetes.io/instance: kvraft
+    app.kubernetes.io/version: "0.11.0"
 spec:
   serviceName: members
   # This number does not change the members of the cluster. Only "kvraft member" does.
@@ -94,7 +114,9 @@ spec:
   template:
     metadata:
       labels:
+        app.kubernetes.io/instance: kvraft
         app.kubernetes.io/name: kvraft
+        app.kubernetes.io/version: 0.11.0
       annotations:
         # A change of this annotation restarts the pods, which then read the new configuration.
         checksum/config: "48804e72da248803ad717490bccce534cb4faf68949183553e4fb4ca5d9b9245"
@@ -103,20 +125,20 @@ spec:
       enableServiceLinks: false
       automountServiceAccountToken: false
       securityContext:
-        runAsNonRoot: true
-        runAsUser: 10001
-        runAsGroup: 10001
         fsGroup: 10001
         fsGroupChangePolicy: OnRootMismatch
-        seccompProfile: {type: RuntimeDefault}
-      # Two voters on one node would fail together. So the pod of a drained node waits for a free node.
+        runAsGroup: 10001
+        runAsNonRoot: true
+        runAsUser: 10001
+        seccompProfile:
+          type: RuntimeDefault
       affinity:
         podAntiAffinity:
           requiredDuringSchedulingIgnoredDuringExecution:
-            - topologyKey: kubernetes.io/hostname
-              labelSelector:
-                matchLabels:
-                  app.kubernetes.io/name: kvraft
+          - labelSelector:
+              matchLabels:
+                app.kubernetes.io/name: kvraft
+            topologyKey: kubernetes.io/hostname
       containers:
         - name: kvraft
           args: [server, /etc/kvraft/kvraft.yml]
@@ -130,8 +152,10 @@ spec:
               memory: 512Mi
           securityContext:
             allowPrivilegeEscalation: false
+            capabilities:
+              drop:
+              - ALL
             readOnlyRootFilesystem: true
-            capabilities: {drop: [ALL]}
           volumeMounts:
             - {name: data, mountPath: /var/lib/kvraft}
             - {name: config, mountPath: /etc/kvraft, readOnly: true}

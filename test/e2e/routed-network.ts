@@ -8,15 +8,17 @@ export class RoutedNetwork {
   readonly #name: string;
   readonly #net: string;
   readonly #count: number;
+  readonly #isIpv6: boolean;
   #silences: string[][] = [];
 
   /**
    * Makes `count` machines, or throws. Callers derive `name` and `subnet` (1 to 250) from their process id, so that
    * several can run.
    */
-  constructor(name: string, subnet: number, count: number) {
+  constructor(name: string, subnet: number, count: number, family: 4 | 6 = 4) {
     this.#name = name;
-    this.#net = `10.${subnet}`;
+    this.#isIpv6 = family === 6;
+    this.#net = this.#isIpv6 ? `fd00:${subnet}` : `10.${subnet}`;
     this.#count = count;
     try {
       this.#make();
@@ -27,7 +29,7 @@ export class RoutedNetwork {
   }
 
   address(machine: number): string {
-    return `${this.#net}.${machine}.2`;
+    return this.#addressAt(machine, 2);
   }
 
   /** Returns the command that runs another command on this machine. */
@@ -38,7 +40,7 @@ export class RoutedNetwork {
   /** On new connections, TCP repeats lost bytes only after two minutes, as it does after a long silence. */
   delayRetransmissions(): void {
     for (let machine = 0; machine < this.#count; machine++) {
-      const route = ["default", "via", `${this.#net}.${machine}.1`, "rto_min", "120s"];
+      const route = ["default", "via", this.#addressAt(machine, 1), "rto_min", "120s"];
       ip("-n", this.#host(machine), "route", "change", ...route);
     }
   }
@@ -77,22 +79,31 @@ export class RoutedNetwork {
     return `${this.#name}-${machine}`;
   }
 
+  #addressAt(machine: number, host: number): string {
+    return this.#isIpv6 ? `${this.#net}:${machine}::${host}` : `${this.#net}.${machine}.${host}`;
+  }
+
   #make(): void {
+    const bits = this.#isIpv6 ? 64 : 24;
+    const forwarding = this.#isIpv6 ? "ipv6/conf/all/forwarding" : "ipv4/ip_forward";
+    // The detection of duplicates would make each address of IPv6 unusable for a second.
+    const noDetection = this.#isIpv6 ? "echo 0 > /proc/sys/net/ipv6/conf/default/accept_dad" : "true";
     const router = this.#router;
     ip("netns", "add", router);
     ip("-n", router, "link", "set", "lo", "up");
-    ip("netns", "exec", router, "sh", "-c", "echo 1 > /proc/sys/net/ipv4/ip_forward");
+    ip("netns", "exec", router, "sh", "-c", `echo 1 > /proc/sys/net/${forwarding} && ${noDetection}`);
     for (let machine = 0; machine < this.#count; machine++) {
       const host = this.#host(machine);
       const near = `m${machine}`;
       ip("netns", "add", host);
+      if (this.#isIpv6) ip("netns", "exec", host, "sh", "-c", noDetection);
       ip("-n", host, "link", "set", "lo", "up");
       ip("-n", router, "link", "add", near, "type", "veth", "peer", "name", "uplink", "netns", host);
-      ip("-n", router, "addr", "add", `${this.#net}.${machine}.1/24`, "dev", near);
+      ip("-n", router, "addr", "add", `${this.#addressAt(machine, 1)}/${bits}`, "dev", near);
       ip("-n", router, "link", "set", near, "up");
-      ip("-n", host, "addr", "add", `${this.address(machine)}/24`, "dev", "uplink");
+      ip("-n", host, "addr", "add", `${this.address(machine)}/${bits}`, "dev", "uplink");
       ip("-n", host, "link", "set", "uplink", "up");
-      ip("-n", host, "route", "add", "default", "via", `${this.#net}.${machine}.1`);
+      ip("-n", host, "route", "add", "default", "via", this.#addressAt(machine, 1));
     }
   }
 }

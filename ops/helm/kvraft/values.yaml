@@ -1,10 +1,19 @@
-# The chart creates no Secret, so that no upgrade can replace a key. docs/deployment.md has the steps.
+# The chart creates no Secret, so that no upgrade can replace a key. README.md lists the values.
+
+# For the condition of a parent chart. This chart ignores it.
+enabled: true
+# The StatefulSet's name, in place of RELEASE-kvraft. It is part of each member's address, so set it only at the installation.
+fullnameOverride: ""
+# The DNS domain of the Kubernetes cluster.
+clusterDomain: cluster.local
 
 image:
   # Required: the repository to which you have pushed the release's image.
   repository: ""
   # The default is the chart's version.
   tag: ""
+  # sha256:... pins the image. Give its version as the tag too, unless that is the chart's.
+  digest: ""
   pullPolicy: IfNotPresent
   # The names of Secrets.
   pullSecrets: []
@@ -58,13 +67,25 @@ restore:
 etcd:
   enabled: false
 
-# Kubernetes does not let an upgrade change the size or the class.
+# The Service for HTTP and etcd's API. Enable TLS and authentication before you expose it.
+service:
+  type: ClusterIP
+  annotations: {}
+
+networkPolicy:
+  # Admits only the members, and the clients below. It does not restrict outgoing connections.
+  enabled: false
+  # Who may reach the ports for clients and metrics, as in a NetworkPolicy. The default is each pod of this namespace.
+  from: []
+
+# An upgrade alone cannot change the size or the class. README.md has the steps for growing the volumes.
 persistence:
   size: 10Gi
   # The default is the cluster's default class.
   storageClass: ""
 
 # Further settings of the servers. Merges and snapshots need space beside the data, so keep the quota below half of the volume.
+# For pods with IPv6, add listen: "[::]:5001", which all ports follow. http.hosts adds to the names of the Service.
 config:
   limits:
     quotaBytes: 4GiB
@@ -77,6 +98,8 @@ resources:
 
 # required, preferred or none. Two voters on one node fail together, so with "required" a pod waits for a free node.
 antiAffinity: required
+# A podAntiAffinity here replaces that of antiAffinity.
+affinity: {}
 nodeSelector: {}
 tolerations: []
 topologySpreadConstraints: []
@@ -84,6 +107,17 @@ priorityClassName: ""
 # An existing ServiceAccount, such as one that may write to the bucket.
 serviceAccountName: ""
 podAnnotations: {}
+podLabels: {}
+# These two add to the settings of the security level "restricted". OpenShift assigns the ids: there, set all three to null.
+podSecurityContext:
+  runAsUser: 10001
+  runAsGroup: 10001
+  fsGroup: 10001
+securityContext: {}
+# These three are as in a pod's specification, and apply to the server and to a restore.
+extraEnv: []
+extraVolumes: []
+extraVolumeMounts: []
 # Further flags of "kvraft server", such as --force-new-cluster.
 extraArgs: []
 

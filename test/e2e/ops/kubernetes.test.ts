@@ -53,9 +53,10 @@ test("a pod can write to /tmp, which a backup over HTTP needs", () => {
 });
 
 test("two pods never share a node, also while another node is drained", () => {
-  const { metadata, spec } = firstOf("StatefulSet").spec.template;
-  expect(spec.affinity.podAntiAffinity.requiredDuringSchedulingIgnoredDuringExecution).toEqual([
-    { topologyKey: "kubernetes.io/hostname", labelSelector: { matchLabels: metadata.labels } },
+  const { selector, template } = firstOf("StatefulSet").spec;
+  expect(template.metadata.labels).toMatchObject(selector.matchLabels);
+  expect(template.spec.affinity.podAntiAffinity.requiredDuringSchedulingIgnoredDuringExecution).toEqual([
+    { topologyKey: "kubernetes.io/hostname", labelSelector: selector },
   ]);
 });
 

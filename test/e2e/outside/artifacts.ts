@@ -1,12 +1,14 @@
 /** The files of a release, made by its scripts from the binary under test, and the manual's commands for them. */
-import { readFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { $ } from "bun";
 import { parseAllDocuments } from "yaml";
 import { version } from "../../../package.json";
 import { binary } from "../binary.ts";
 import { temporaryFolder } from "../processes.ts";
 import { installOnce } from "./install.ts";
 import { condaPrograms, outputOf } from "./programs.ts";
+import { released } from "./release-programs.ts";
 
 const root = join(import.meta.dir, "../../..");
 
@@ -20,6 +22,25 @@ export async function buildArtifacts(script: string, binaries = [binary], env = 
 
 export async function packChart(env = {}): Promise<string> {
   return `${await buildArtifacts("chart", [], env)}/kvraft-${version}-chart.tgz`;
+}
+
+/** Returns the directory of an earlier release's chart. */
+export async function chartOf(release: string): Promise<string> {
+  const out = temporaryFolder();
+  await $`git archive ${released[release].commit} ops/helm ops/monitoring | tar -x -C ${out}`.cwd(root);
+  return `${out}/ops/helm/kvraft`;
+}
+
+/** Returns the directory of a chart that has this one as a dependency, with the usual condition. */
+export async function parentChart(): Promise<string> {
+  const out = temporaryFolder();
+  const dependencies = [{ name: "kvraft", version, condition: "kvraft.enabled" }];
+  writeFileSync(
+    `${out}/Chart.yaml`,
+    JSON.stringify({ apiVersion: "v2", name: "shop", version: "1.0.0", dependencies }),
+  );
+  await $`mkdir charts && cp ${await packChart()} charts`.cwd(out);
+  return out;
 }
 
 export const installHelm = async (): Promise<string> => `${await condaPrograms("kubernetes-helm=4.2")}/helm`;
@@ -41,6 +62,8 @@ export async function templateOf(values, { release = "kvraft", chart = `${root}/
 
 /** Returns the chart's objects by their kind; of the Services, the one for members. `all` lists each object. */
 export async function renderChart(values, options = {}) {
-  const all = parseAllDocuments(await templateOf(values, options)).map((document) => document.toJS());
+  const all = parseAllDocuments(await templateOf(values, options)).flatMap(
+    (document) => document.toJS() ?? [],
+  );
   return { ...Object.fromEntries(all.toReversed().map((object) => [object.kind, object])), all };
 }

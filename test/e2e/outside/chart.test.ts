@@ -5,7 +5,7 @@ import { parse, parseAllDocuments } from "yaml";
 import { version } from "../../../package.json";
 import { binary } from "../binary.ts";
 import { cleanUp, temporaryFolder } from "../processes.ts";
-import { installHelm, packChart, renderChart, templateOf } from "./artifacts.ts";
+import { chartOf, installHelm, packChart, parentChart, renderChart, templateOf } from "./artifacts.ts";
 import { outputOf, run } from "./programs.ts";
 import { programOf, released } from "./release-programs.ts";
 
@@ -37,14 +37,23 @@ const everything = {
   extraArgs: ["--log-level", "debug"],
   serviceMonitor: { enabled: true, labels: { release: "prometheus" } },
   prometheusRule: { enabled: true },
+  service: { type: "LoadBalancer", annotations: { balancer: "internal" } },
+  networkPolicy: { enabled: true },
+  podLabels: { team: "storage" },
+  affinity: { nodeAffinity: {} },
+  extraEnv: [{ name: "TZ", value: "UTC" }],
+  extraVolumes: [{ name: "audit", emptyDir: {} }],
+  extraVolumeMounts: [{ name: "audit", mountPath: "/audit" }],
 };
+const configIn = ({ ConfigMap }) => parse(ConfigMap.data["kvraft.yml"]);
+const podIn = ({ StatefulSet }) => StatefulSet.spec.template.spec;
 
 test("the plain manifests are the chart's; if not, run this test with UPDATE=1", async () => {
   const path = "ops/kubernetes/kvraft.yml";
   const rendered = await templateOf({ image, rejoin: false });
   const text = `# Three servers in the namespace kvraft. Replace the image with yours; docs/reference/deployment.md explains the setup.
 # Written from ops/helm/kvraft by: UPDATE=1 make test-outside ONLY=chart
-${rendered.replace(/^# Source: .*\n|^\n/gm, "").replace(/^---\n/, "")}`;
+${rendered.replace(/^# Source: .*\n|^\n|^ *(helm\.sh\/chart|\S*managed-by): .*\n/gm, "").replace(/^---\n/, "")}`;
   if (process.env["UPDATE"] === "1") writeFileSync(path, text);
   expect(readFileSync(path, "utf8")).toBe(text);
 });
@@ -60,11 +69,11 @@ test("the packed chart is reproducible, has this version, passes helm lint, and 
   const { PrometheusRule, ServiceMonitor, all } = await renderChart(everything, { chart });
   expect(PrometheusRule.spec).toEqual(parse(readFileSync("ops/monitoring/alerts.yml", "utf8")));
   const scraped = all.filter(({ metadata }) =>
-    Bun.deepEquals(metadata.labels, ServiceMonitor.spec.selector.matchLabels),
+    Bun.deepMatch(ServiceMonitor.spec.selector.matchLabels, metadata.labels),
   );
   const [{ port, relabelings }] = ServiceMonitor.spec.endpoints;
   expect(scraped).toMatchObject([{ kind: "Service", spec: { publishNotReadyAddresses: true } }]);
-  expect(scraped[0].spec.ports).toContainEqual({ name: port, port: 2381 });
+  expect(scraped[0].spec.ports).toContainEqual({ name: port, port: 2381, appProtocol: "http" });
   expect(relabelings[0]).toMatchObject({ targetLabel: "job", replacement: "kvraft/kvraft" });
 });
 
@@ -155,7 +164,140 @@ test("two releases in one namespace share no name, and select only their own pod
   );
 });
 
+test("each object has Helm's labels, and no label of the values changes a selector", async () => {
+  const { all, StatefulSet } = await renderChart({
+    ...everything,
+    podLabels: { team: "storage", "app.kubernetes.io/name": "other" },
+  });
+  const labels = {
+    "app.kubernetes.io/name": "kvraft",
+    "app.kubernetes.io/instance": "kvraft",
+    "app.kubernetes.io/version": version,
+  };
+  const ofHelm = { "app.kubernetes.io/managed-by": "Helm", "helm.sh/chart": `kvraft-${version}` };
+  for (const { metadata } of all) expect(metadata.labels).toMatchObject({ ...labels, ...ofHelm });
+  expect(StatefulSet.spec.template.metadata.labels).toEqual({ ...labels, team: "storage" });
+});
+
+test("the usual values reach the pod and the Service, and each port of a Service names its protocol", async () => {
+  const digest = `sha256:${"a".repeat(64)}`;
+  const extraEnv = [{ name: "KVRAFT_USER", value: "admin" }];
+  const securityContext = { readOnlyRootFilesystem: false };
+  const objects = await renderChart({
+    ...everything,
+    image: { ...image, digest },
+    extraEnv,
+    securityContext,
+  });
+  const { containers, initContainers, volumes, affinity } = podIn(objects);
+  for (const container of [...initContainers, ...containers]) {
+    expect(container.image).toBe(`${image.repository}@${digest}`);
+    expect(container.env.filter(({ name }) => name === "KVRAFT_USER")).toEqual(extraEnv);
+    expect(container.volumeMounts).toContainEqual(everything.extraVolumeMounts[0]);
+    expect(container.securityContext).toMatchObject({ ...securityContext, allowPrivilegeEscalation: false });
+  }
+  expect(volumes).toContainEqual(everything.extraVolumes[0]);
+  expect(Object.keys(affinity)).toEqual(["nodeAffinity", "podAntiAffinity"]);
+  const [members, http] = objects.all.filter(({ kind }) => kind === "Service");
+  expect(members.spec.type).toBeUndefined();
+  expect(http).toMatchObject({
+    metadata: { annotations: { balancer: "internal" } },
+    spec: { type: "LoadBalancer" },
+  });
+  const protocolsOf = ({ spec }) =>
+    spec.ports.map(({ name, appProtocol }) => `${name} ${appProtocol}`).join();
+  expect([members, http].map(protocolsOf)).toEqual([
+    "native tcp,peer tcp,etcd tcp,metrics http",
+    "http https,etcd tcp",
+  ]);
+});
+
+test("the NetworkPolicy admits the namespace or the given clients, but not to the port for members", async () => {
+  const rulesOf = async (from) =>
+    (await renderChart({ ...everything, networkPolicy: { enabled: true, from } })).NetworkPolicy.spec.ingress;
+  const ports = [5001, 8001, 2379, 2381].map((port) => ({ port }));
+  expect((await rulesOf([])).at(-1)).toEqual({ from: [{ podSelector: {} }], ports });
+  const from = [{ namespaceSelector: { matchLabels: { team: "shop" } } }];
+  expect(await rulesOf(from)).toEqual([
+    { from: [{ podSelector: { matchLabels: { "app.kubernetes.io/name": "kvraft" } } }] },
+    { from, ports },
+  ]);
+});
+
+test("config.listen moves every port to IPv6", async () => {
+  const { listen, peerListen, http, etcd, metrics } = configIn(
+    await renderChart({ ...everything, config: { listen: "[::]:5001" } }),
+  );
+  expect([listen, peerListen, http.listen, etcd.listen, metrics.listen]).toEqual(
+    [5001, 6001, 8001, 2379, 2381].map((port) => `[::]:${port}`),
+  );
+});
+
+test("a further host name keeps those of the Service, and another cluster domain changes no member's address", async () => {
+  const config = { http: { hosts: ["kv.example.org", "http"] } };
+  const { http, servers } = configIn(await renderChart({ image, config, clusterDomain: "corp.test" }));
+  expect(http.hosts.join()).toBe("http,http.kvraft,http.kvraft.svc,http.kvraft.svc.corp.test,kv.example.org");
+  expect(servers).toEqual(configIn(await renderChart({ image })).servers);
+});
+
+test("as a dependency, the chart obeys enabled, and leaves the ids to OpenShift", async () => {
+  const options = { chart: await parentChart(), release: "shop" };
+  expect((await renderChart({ kvraft: { enabled: false } }, options)).all).toEqual([]);
+  const podSecurityContext = { runAsUser: null, runAsGroup: null, fsGroup: null };
+  const objects = await renderChart({ kvraft: { enabled: true, image, podSecurityContext } }, options);
+  expect(podIn(objects).securityContext).toEqual({
+    runAsNonRoot: true,
+    fsGroupChangePolicy: "OnRootMismatch",
+    seccompProfile: { type: "RuntimeDefault" },
+  });
+});
+
+test("fullnameOverride names every object, and the alerts still find the job", async () => {
+  const objects = await renderChart({ ...everything, fullnameOverride: "db" });
+  expect(objects.all.filter(({ metadata }) => !/^db(-|$)/.test(metadata.name))).toEqual([]);
+  expect(configIn(objects).servers[0].ip).toBe("db-0.db-members.kvraft.svc");
+  expect(objects.ServiceMonitor.spec.endpoints[0].relabelings[0].replacement).toBe("kvraft/db-kvraft");
+});
+
+test("a drill restores with the key and the S3 server of the backups, and makes no backup", async () => {
+  const backup = { keySecret: "key", endpoint: "http://127.0.0.1:1", region: "eu" };
+  const objects = await renderChart({ image, backup, restore: { from: "s3://bucket/prefix" } });
+  expect(configIn(objects).backup).toBeUndefined();
+  const [{ args, volumeMounts }] = podIn(objects).initContainers;
+  const { mountPath } = volumeMounts.find(({ name }) => name === "backup");
+  expect(args.slice(4, -2)).toEqual([
+    `--backup-key=${mountPath}/backup.key`,
+    `--s3-endpoint=${backup.endpoint}`,
+    "--s3-region=eu",
+  ]);
+});
+
+test("with only the defaults of 0.10.0, as under --reuse-values, the chart renders the same objects", async () => {
+  const chart = `${temporaryFolder()}/kvraft`;
+  await $`cp -rL ops/helm/kvraft ${chart} && cp ${await chartOf("0.10.0")}/values.yaml ${chart}`;
+  for (const values of [{ image }, { ...everything, podSecurityContext: { runAsUser: 7 } }])
+    expect(await templateOf(values, { chart })).toBe(await templateOf(values));
+});
+
+test("the chart's README lists each value with its default", () => {
+  const rows = readFileSync("ops/helm/kvraft/README.md", "utf8").matchAll(/^\| `(\S+)` \| (.*?) \|/gm);
+  const listed = Object.fromEntries(Array.from(rows, ([, name, text]) => [name, text]));
+  const rowsOf = (values, prefix = "") =>
+    Object.entries(values).flatMap(([key, value]) => {
+      const name = prefix + key;
+      if (typeof value === "object" && Object.keys(value).length > 0)
+        return name in listed ? [[name, expect.any(String)]] : rowsOf(value, `${name}.`);
+      return [[name, `\`${(typeof value === "string" && value) || JSON.stringify(value)}\``]];
+    });
+  expect(listed).toEqual(
+    Object.fromEntries(rowsOf(parse(readFileSync("ops/helm/kvraft/values.yaml", "utf8")))),
+  );
+});
+
 test.each([
+  [{ config: { listen: "[::]:5002" } }, "/config/listen"],
+  [{ image: { ...image, digest: "abc" } }, "/image/digest"],
+  [{ fullnameOverride: "my.db" }, "must begin with a letter"],
   [{ image: { repository: "" } }, "image.repository is empty"],
   [{ replicaCount: 5 }, "replicaCount"],
   [{ tls: { enabled: true } }, "enabled"],

@@ -1,19 +1,16 @@
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { kvraft } from "../binary.ts";
 import { Cluster } from "../cluster.ts";
-import { atEnd, cleanUp, temporaryFolder, track } from "../processes.ts";
-import { RoutedNetwork } from "../routed-network.ts";
-import { until } from "../wait.ts";
-import { installHelm, packChart } from "./artifacts.ts";
+import { cleanUp } from "../processes.ts";
+import { packChart, parentChart } from "./artifacts.ts";
 import { Kubernetes } from "./kubernetes.ts";
-import { canContain, makeImage } from "./pods/container.ts";
-import { Kubelet } from "./pods/kubelet.ts";
+import { makeImage } from "./pods/container.ts";
+import { makeNetwork, Site } from "./pods/site.ts";
 import { outputOf } from "./programs.ts";
 import { programOf, released } from "./release-programs.ts";
 
-// Goal: the files of ops/kubernetes give a cluster that needs no person. Method: a real API server and real controllers,
+// Goal: the manifests and the chart give a cluster that needs no person. Method: a real API server and real controllers,
 // whose own database is kvraft, and a stand-in for the kubelet. Each test begins where the one before it has ended.
 
 afterAll(cleanUp);
@@ -23,39 +20,32 @@ const plainFile = readFileSync(join(ops, "kvraft.yml"), "utf8");
 const image = /image: (.*)/.exec(plainFile)[1];
 const oldImage = image.replace(/:.*/, ":0.5.0");
 const names = ["kvraft-0", "kvraft-1", "kvraft-2"];
-const addressOf = (name) => `${name}.members.kvraft.svc:5001`;
-const statefulSet = "/apis/apps/v1/namespaces/kvraft/statefulsets/kvraft";
-const machineCount = 6;
-
-function makeNetwork() {
-  if (Bun.which("ip") === null || process.getuid?.() !== 0 || !canContain()) return undefined;
-  try {
-    const network = new RoutedNetwork(`kvp${process.pid}`, 1 + (process.pid % 250), machineCount);
-    atEnd(() => network.close());
-    return network;
-  } catch {
-    return undefined;
-  }
-}
+const repository = image.replace(/:.*/, "");
 
 const network = makeNetwork();
 if (network === undefined)
   process.stdout.write("Skipped: the StatefulSet; its pods need root and iproute2\n");
 
-describe.skipIf(network === undefined)("the StatefulSet", () => {
-  let kube, kubelet, writer, reading;
-  let written = "";
-  const acknowledged = () => written.split("\n").slice(0, -1);
-  const kubectl = (words, stdin) => kube.kubectl(`-n kvraft ${words}`, stdin);
-  const ask = (name, path) => kubelet.get(name, { port: "http", path });
+let kube, images;
 
-  function eventually(what, isSo, everyMs = 250) {
-    const check = async () => {
-      expect(kubelet.troubles).toEqual([]);
-      return (await isSo()) || Bun.sleep(everyMs);
-    };
-    return until(what, check, 300_000, () => kubelet.logs);
-  }
+beforeAll(async () => {
+  if (network === undefined) return;
+  kube = await Kubernetes.make();
+  const database = await Cluster.start({ nodes: 1, etcd: {}, history: { automatic: false } });
+  await kube.startApiServer(database.etcdUrls);
+  kube.startControllerManager(
+    "statefulset,disruption,endpointslice,pvc-protection,serviceaccount,garbagecollector",
+    "--leader-elect=false",
+  );
+  images = { [image]: makeImage(), [oldImage]: makeImage(await programOf("0.5.0")) };
+}, 900_000);
+
+describe.skipIf(network === undefined)("the StatefulSet", () => {
+  let site, kubelet;
+  const kubectl = (words, stdin) => site.kubectl(words, stdin);
+  const eventually = (what, isSo, everyMs) => site.eventually(what, isSo, everyMs);
+  const settled = (count) => site.settled(count);
+  const ask = (name, path) => kubelet.get(name, { port: "http", path });
 
   const membersAt = (name) =>
     eventually(`${name} lists the members`, async () => {
@@ -63,25 +53,6 @@ describe.skipIf(network === undefined)("the StatefulSet", () => {
       return status === 200 && JSON.parse(text);
     });
   const idsOf = ({ members }) => Object.fromEntries(members.map(({ name, nodeId }) => [name, nodeId]));
-
-  /** Waits until all pods have the newest template and are Ready, and writes go on. Returns the list of members. */
-  async function settled() {
-    await eventually("all pods are Ready", async () => {
-      const { metadata, status } = await (await kube.request("GET", statefulSet)).json();
-      const isDone =
-        status.observedGeneration === metadata.generation &&
-        status.updatedReplicas === 3 &&
-        status.readyReplicas === 3;
-      return isDone && names.every((name) => kubelet.pods.get(name)?.isReady);
-    });
-    const count = acknowledged().length;
-    if (writer !== undefined) await eventually("writes go on", () => acknowledged().length > count + 10);
-    return eventually("the members are three voters", async () => {
-      const list = await membersAt(names[0]);
-      const roles = list.members.map(({ role }) => role);
-      return roles.join() === "voter,voter,voter" && list.leaderId !== "" && list;
-    });
-  }
 
   const leaderOf = ({ members, leaderId }) => members.find(({ nodeId }) => nodeId === leaderId).name;
 
@@ -102,22 +73,10 @@ describe.skipIf(network === undefined)("the StatefulSet", () => {
   }
 
   beforeAll(async () => {
-    kube = await Kubernetes.make();
-    const database = await Cluster.start({ nodes: 1, etcd: {}, history: { automatic: false } });
-    await kube.startApiServer(database.etcdUrls);
-    kube.startControllerManager(
-      "statefulset,disruption,endpointslice,pvc-protection,serviceaccount",
-      "--leader-elect=false",
-    );
-    const images = { [image]: makeImage(), [oldImage]: makeImage(await programOf("0.5.0")) };
-    kubelet = new Kubelet(kube, "kvraft", network, machineCount, images);
-    const cwd = temporaryFolder();
-    expect((await kvraft(["cert", "key"], { cwd })).code).toBe(0);
-    const labels = { "pod-security.kubernetes.io/enforce": "restricted" };
-    await kube.create({ apiVersion: "v1", kind: "Namespace", metadata: { name: "kvraft", labels } });
-    await kubectl(`create secret generic kvraft --from-file=${cwd}/certs/cluster.key`);
-    await kubelet.start();
-  }, 900_000);
+    site = new Site(kube, "kvraft", network, images);
+    kubelet = site.kubelet;
+    await site.start();
+  });
 
   afterAll(() => kubelet?.stop());
 
@@ -126,11 +85,7 @@ describe.skipIf(network === undefined)("the StatefulSet", () => {
     await kubectl("apply -f -", file.replace(/image: .*/, `image: ${oldImage}`));
     await settled();
     expect((await kubelet.exec(names[0], "kvraft", "version")).stdout).toContain("0.5.0");
-    const command = [process.execPath, join(import.meta.dir, "pods/writer.ts"), ...names.map(addressOf)];
-    writer = track(Bun.spawn([...kubelet.beside, ...command], { stdin: "pipe", stderr: "inherit" }));
-    reading = (async () => {
-      for await (const bytes of writer.stdout) written += Buffer.from(bytes);
-    })();
+    site.startWriter();
   });
 
   test("the overlay upgrades them under load, and the level rises", async () => {
@@ -148,7 +103,7 @@ describe.skipIf(network === undefined)("the StatefulSet", () => {
     const before = await pods();
     const [line] = /^helm .*--take-ownership.*/m.exec(readFileSync("docs/reference/deployment.md", "utf8"));
     const words = line.replace(/\S+\.tgz/, await packChart()).replace("REGISTRY", image.split("/")[0]);
-    await outputOf([await installHelm(), `--kubeconfig=${kube.config}`, ...words.split(" ").slice(1)]);
+    await site.shell(words);
     expect(await kubectl("get statefulset/kvraft --show-labels")).toContain("managed-by=Helm");
     await settled();
     expect(await pods()).toBe(before);
@@ -194,20 +149,20 @@ describe.skipIf(network === undefined)("the StatefulSet", () => {
     await eventually("a voter may be evicted again", () => mayEvict(leader));
   });
 
+  test("an upgrade that would rename the StatefulSet is refused", async () => {
+    const renaming = site.helm(
+      `upgrade kvraft ${await packChart()} --reuse-values --set fullnameOverride=db`,
+    );
+    await expect(renaming).rejects.toThrow("set fullnameOverride to kvraft");
+  });
+
   test("each pod has every acknowledged write", async () => {
-    await writer.stdin.end();
-    expect(await writer.exited).toBe(0);
-    await reading;
-    writer = undefined;
-    const { stdout } = await kubelet.exec(names[0], "kvraft", "list", "load/", "--keys", "--timeout=2m");
-    const keys = acknowledged().sort();
-    expect(stdout.split("\n").slice(0, -1)).toEqual(keys);
+    const keys = await site.stopWriter();
     for (const name of names)
       await eventually(`${name} has ${keys.length} keys`, async () => {
         const { text } = await ask(name, "/v1/kv?prefix=load/&count=1&stale=1");
         return JSON.parse(text).count === keys.length;
       });
-    console.log(`${keys.length} writes were acknowledged`);
   });
 
   test("three empty volumes wait for kvraft form", async () => {
@@ -226,3 +181,57 @@ describe.skipIf(network === undefined)("the StatefulSet", () => {
     expect((await settled()).clusterId).not.toBe(clusterId);
   });
 });
+
+const ipv6Network = network && makeNetwork(6);
+if (network !== undefined && ipv6Network === undefined)
+  process.stdout.write("Skipped: the chart as a dependency; its pods need IPv6\n");
+
+describe.skipIf(ipv6Network === undefined)(
+  "the chart as a dependency, on IPv6 and under a random user",
+  () => {
+    let site, chart;
+    const values = {
+      enabled: true,
+      image: { repository },
+      clusterDomain: "corp.test",
+      config: { listen: "[::]:5001", http: { hosts: ["kv.example.org"] } },
+      podSecurityContext: { runAsUser: null, runAsGroup: null, fsGroup: null },
+      networkPolicy: { enabled: true },
+      service: { type: "NodePort" },
+    };
+
+    beforeAll(async () => {
+      chart = await parentChart();
+      site = new Site(kube, "shop", ipv6Network, images);
+      await site.start();
+    });
+
+    afterAll(() => site?.kubelet.stop());
+
+    test("the API server accepts a drill", async () => {
+      const drill = { backup: { keySecret: "key" }, restore: { from: "s3://bucket/prefix" } };
+      const objects = await site.helm(`template shop ${chart}`, { kvraft: { ...values, ...drill } });
+      expect(await site.kubectl("apply --dry-run=server --warnings-as-errors -f -", objects)).toContain(
+        "statefulset",
+      );
+    });
+
+    test("the pods form a cluster, and answer under the Service's name and the added one", async () => {
+      await site.helm(`install shop ${chart}`, { kvraft: values });
+      await site.form(3);
+      await site.settled();
+      const [pod] = site.podNames(1);
+      expect((await site.kubelet.exec(pod, "id", "-u")).stdout).toBe("1000650000\n");
+      const statusAs = async (value) =>
+        (
+          await site.kubelet.get(pod, {
+            port: "http",
+            path: "/v1/members",
+            httpHeaders: [{ name: "Host", value }],
+          })
+        ).status;
+      const hosts = ["shop-kvraft-http.shop.svc.corp.test", "kv.example.org", "other.example.org"];
+      expect(await Promise.all(hosts.map(statusAs))).toEqual([200, 200, 403]);
+    });
+  },
+);

@@ -1,14 +1,20 @@
+{{/* "helm upgrade --reuse-values" omits the defaults that an earlier chart lacked, so each value after 0.10.0 may be absent. */}}
+
 {{/* The StatefulSet's name. It is also the pods' only label in selectors, which can never change. */}}
 {{- define "kvraft.name" -}}
+{{- .Values.fullnameOverride | default (include "kvraft.defaultName" .) -}}
+{{- end }}
+
+{{- define "kvraft.defaultName" -}}
 {{- contains "kvraft" .Release.Name | ternary .Release.Name (printf "%s-kvraft" .Release.Name) -}}
 {{- end }}
 
 {{/* The release "kvraft" has the names of the plain manifests, so that it can take over what they have deployed. */}}
 {{- define "kvraft.servicePrefix" -}}
-{{- if ne .Release.Name "kvraft" }}{{ include "kvraft.name" . }}-{{ end -}}
+{{- if ne (include "kvraft.name" .) "kvraft" }}{{ include "kvraft.name" . }}-{{ end -}}
 {{- end }}
 
-{{/* The domain below which each pod has its name. */}}
+{{/* The domain of the pods' names. The search path completes it, so that clusterDomain changes no member's address. */}}
 {{- define "kvraft.domain" -}}
 {{ include "kvraft.servicePrefix" . }}members.{{ .Release.Namespace }}.svc
 {{- end }}
@@ -20,7 +26,60 @@
 {{- end }}
 
 {{- define "kvraft.label" -}}
-app.kubernetes.io/name: {{ include "kvraft.name" . }}
+app.kubernetes.io/name: {{ include "kvraft.name" . | toYaml }}
+{{- end }}
+
+{{/* The pods lack the labels that name Helm and the chart, so that neither a takeover nor a new chart restarts them. */}}
+{{- define "kvraft.podLabels" -}}
+{{ include "kvraft.label" . }}
+app.kubernetes.io/instance: {{ toYaml .Release.Name }}
+app.kubernetes.io/version: {{ .Values.image.tag | default .Chart.AppVersion | trunc 63 | trimAll "-_." | quote }}
+{{- end }}
+
+{{- define "kvraft.labels" -}}
+{{ include "kvraft.podLabels" . }}
+app.kubernetes.io/managed-by: {{ .Release.Service }}
+helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" | trunc 63 | trimAll "-_." }}
+{{- end }}
+
+{{/* Takes a list of mappings. A later key replaces an earlier one, also with false or 0, and null removes it. */}}
+{{- define "kvraft.overlay" -}}
+{{- $result := dict }}
+{{- range . }}
+  {{- range $key, $value := . }}
+    {{- if kindIs "invalid" $value }}{{ $_ := unset $result $key }}{{ else }}{{ $_ := set $result $key $value }}{{ end }}
+  {{- end }}
+{{- end }}
+{{- toYaml $result }}
+{{- end }}
+
+{{- define "kvraft.image" -}}
+{{- with .Values.image }}
+  {{- if .digest }}{{ .repository }}{{ with .tag }}:{{ . }}{{ end }}@{{ .digest }}
+  {{- else }}{{ .repository }}:{{ .tag | default $.Chart.AppVersion }}
+  {{- end }}
+{{- end }}
+{{- end }}
+
+{{- define "kvraft.podSecurityContext" -}}
+{{- $restricted := dict "runAsNonRoot" true "fsGroupChangePolicy" "OnRootMismatch" "seccompProfile" (dict "type" "RuntimeDefault") }}
+{{- /* Helm drops a default that is set to null. So missing ids are filled in only if all new defaults are missing. */}}
+{{- $ids := hasKey .Values "enabled" | ternary dict (dict "runAsUser" 10001 "runAsGroup" 10001 "fsGroup" 10001) }}
+{{- include "kvraft.overlay" (list $restricted $ids .Values.podSecurityContext) }}
+{{- end }}
+
+{{- define "kvraft.securityContext" -}}
+{{- $restricted := dict "allowPrivilegeEscalation" false "readOnlyRootFilesystem" true "capabilities" (dict "drop" (list "ALL")) }}
+{{- include "kvraft.overlay" (list $restricted .Values.securityContext) }}
+{{- end }}
+
+{{/* Two voters on one node would fail together. So with "required", the pod of a drained node waits for a free node. */}}
+{{- define "kvraft.affinity" -}}
+{{- $term := dict "topologyKey" "kubernetes.io/hostname" "labelSelector" (dict "matchLabels" (include "kvraft.label" . | fromYaml)) }}
+{{- $rules := dict
+  "required" (dict "requiredDuringSchedulingIgnoredDuringExecution" (list $term))
+  "preferred" (dict "preferredDuringSchedulingIgnoredDuringExecution" (list (dict "weight" 100 "podAffinityTerm" $term))) }}
+{{- include "kvraft.overlay" (list (dict "podAntiAffinity" (index $rules .Values.antiAffinity)) .Values.affinity) }}
 {{- end }}
 
 {{/* Not empty if the servers open the listener that needs neither a certificate nor a login. */}}
@@ -39,13 +98,18 @@ app.kubernetes.io/name: {{ include "kvraft.name" . }}
   {{- $servers = append $servers $server }}
 {{- end }}
 {{- $hosts := list $http }}
-{{- range list "" ".svc" ".svc.cluster.local" }}{{ $hosts = append $hosts (printf "%s.%s%s" $http $.Release.Namespace .) }}{{ end }}
+{{- range list "" ".svc" (printf ".svc.%s" (.Values.clusterDomain | default "cluster.local")) }}
+  {{- $hosts = append $hosts (printf "%s.%s%s" $http $.Release.Namespace .) }}
+{{- end }}
+{{- $given := deepCopy (.Values.config | default dict) }}
+{{- /* All listeners have the address family of "listen". */}}
+{{- $any := $given.listen | default "0.0.0.0:5001" | trimSuffix ":5001" }}
 {{- /* The data directory lies below the mount point, because the root of a volume may contain lost+found. */}}
-{{- $config := dict "me" "hostname" "servers" $servers "listen" "0.0.0.0:5001" "dataDir" "/var/lib/kvraft/data" }}
-{{- $_ := set $config "http" (dict "listen" "0.0.0.0:8001" "hosts" $hosts) }}
+{{- $config := dict "me" "hostname" "servers" $servers "listen" (print $any ":5001") "dataDir" "/var/lib/kvraft/data" }}
+{{- $_ := set $config "http" (dict "listen" (print $any ":8001") "hosts" $hosts) }}
 {{- if .Values.tls.secret }}
   {{- $files := dict "cert" "/etc/kvraft-tls/tls.crt" "key" "/etc/kvraft-tls/tls.key" }}
-  {{- $_ := set $config "peerListen" "0.0.0.0:6001" }}
+  {{- $_ := set $config "peerListen" (print $any ":6001") }}
   {{- $_ := set $config "peerTls" (merge (dict "ca" "/etc/kvraft-tls/ca.crt") $files) }}
   {{- $_ := set $config "tls" $files }}
   {{- if ne .Values.auth.clientCertificates "none" }}
@@ -54,8 +118,8 @@ app.kubernetes.io/name: {{ include "kvraft.name" . }}
 {{- else }}
   {{- $_ := set $config "clusterKey" (list "/etc/kvraft-secret/cluster.key") }}
 {{- end }}
-{{- if include "kvraft.hasMetricsPort" . }}{{ $_ := set $config "metrics" (dict "listen" "0.0.0.0:2381") }}{{ end }}
-{{- if .Values.etcd.enabled }}{{ $_ := set $config "etcd" (dict "listen" "0.0.0.0:2379") }}{{ end }}
+{{- if include "kvraft.hasMetricsPort" . }}{{ $_ := set $config "metrics" (dict "listen" (print $any ":2381")) }}{{ end }}
+{{- if .Values.etcd.enabled }}{{ $_ := set $config "etcd" (dict "listen" (print $any ":2379")) }}{{ end }}
 {{- if .Values.backup.to }}
   {{- $backup := dict }}
   {{- range $key, $value := omit .Values.backup "credentialsSecret" "keySecret" }}
@@ -64,7 +128,9 @@ app.kubernetes.io/name: {{ include "kvraft.name" . }}
   {{- if .Values.backup.keySecret }}{{ $_ := set $backup "keyFile" "/etc/kvraft-backup/backup.key" }}{{ end }}
   {{- $_ := set $config "backup" $backup }}
 {{- end }}
-{{- mergeOverwrite $config .Values.config | toYaml }}
+{{- $config = mergeOverwrite $config $given }}
+{{- if kindIs "slice" ($config.http).hosts }}{{ $_ := set $config.http "hosts" (concat $hosts $config.http.hosts | uniq) }}{{ end }}
+{{- toYaml $config }}
 {{- end }}
 
 {{/* The port of the probes. A kubelet has no client certificate. */}}
@@ -110,23 +176,24 @@ KVRAFT_PASSWORD_FILE: /etc/kvraft-root/password
 
 {{/* What the server's container and that of a restore share. */}}
 {{- define "kvraft.container" -}}
-image: {{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}
+image: {{ include "kvraft.image" . }}
 imagePullPolicy: {{ .Values.image.pullPolicy }}
-{{- with include "kvraft.variables" . | fromYaml }}
+{{- $variables := include "kvraft.variables" . | fromYaml }}
+{{- /* Server-side apply refuses a name that is listed twice. */}}
+{{- range .Values.extraEnv }}{{ $_ := unset $variables .name }}{{ end }}
+{{- if or $variables .Values.extraEnv }}
 env:
-  {{- range $name, $value := . }}
+  {{- range $name, $value := $variables }}
   - {name: {{ $name }}, value: {{ quote $value }}}
   {{- end }}
+  {{- with .Values.extraEnv }}{{ toYaml . | nindent 2 }}{{ end }}
 {{- end }}
 {{- with .Values.backup.credentialsSecret }}
 envFrom:
   - secretRef: {name: {{ quote . }}}
 {{- end }}
 resources: {{- toYaml .Values.resources | nindent 2 }}
-securityContext:
-  allowPrivilegeEscalation: false
-  readOnlyRootFilesystem: true
-  capabilities: {drop: [ALL]}
+securityContext: {{- include "kvraft.securityContext" . | nindent 2 }}
 volumeMounts:
   - {name: data, mountPath: /var/lib/kvraft}
   - {name: config, mountPath: /etc/kvraft, readOnly: true}
@@ -134,4 +201,5 @@ volumeMounts:
   - {name: {{ $name }}, mountPath: /etc/kvraft-{{ $name }}, readOnly: true}
   {{- end }}
   - {name: temporary, mountPath: /tmp}
+  {{- with .Values.extraVolumeMounts }}{{ toYaml . | nindent 2 }}{{ end }}
 {{- end }}

@@ -4,7 +4,7 @@
   {{- fail "Cannot deploy kvraft: image.repository is empty; set it to the repository to which you have pushed the image" }}
 {{- end }}
 {{- if not (regexMatch "^[a-z][a-z0-9-]{0,51}$" $name) }}
-  {{- fail (printf "Cannot deploy kvraft as %s: the name must begin with a letter, and have no dot and at most 52 characters; choose another release name" $name) }}
+  {{- fail (printf "Cannot deploy kvraft as %s: the name must begin with a letter, and have no dot and at most 52 characters; choose another release name, or set fullnameOverride" $name) }}
 {{- end }}
 {{- if and (ne .Values.auth.clientCertificates "none") (not .Values.tls.secret) }}
   {{- fail "Cannot deploy kvraft: auth.clientCertificates needs TLS; set tls.secret" }}
@@ -12,8 +12,8 @@
 {{- if and .Values.clusterKeySecret .Values.tls.secret }}
   {{- fail "Cannot deploy kvraft: with TLS, the members use no cluster key; remove clusterKeySecret" }}
 {{- end }}
-{{- if and (or .Values.backup.keySecret .Values.backup.endpoint .Values.backup.region) (not .Values.backup.to) }}
-  {{- fail "Cannot deploy kvraft: the backups have settings but no destination; set backup.to" }}
+{{- if and (or .Values.backup.keySecret .Values.backup.endpoint .Values.backup.region) (not .Values.backup.to) (not .Values.restore.from) }}
+  {{- fail "Cannot deploy kvraft: the backups have settings but no destination; set backup.to, or after a drill remove backup.keySecret, backup.endpoint and backup.region" }}
 {{- end }}
 {{- if and .Values.prometheusRule.enabled (not .Values.serviceMonitor.enabled) }}
   {{- fail "Cannot deploy kvraft: the alerts need metrics; set serviceMonitor.enabled" }}
@@ -21,5 +21,16 @@
 {{- with lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
   {{- if gt (int .spec.replicas) (int $.Values.replicas) }}
     {{- fail (printf "Cannot reduce kvraft from %d to %d pods: the cluster could lose its quorum; first run kvraft member remove for the last pods, and then kubectl scale" (int .spec.replicas) (int $.Values.replicas)) }}
+  {{- end }}
+{{- else }}
+  {{- if .Release.IsUpgrade }}
+    {{- range (lookup "apps/v1" "StatefulSet" .Release.Namespace "").items }}
+      {{- /* The chart's name is its alias in a parent chart. The StatefulSet of 0.10.0 has no such label. */}}
+      {{- $chart := dig "labels" "helm.sh/chart" "" .metadata }}
+      {{- $isOfChart := or (regexMatch (printf "^%s-[0-9]" $.Chart.Name) $chart) (and (not $chart) (eq .metadata.name (include "kvraft.defaultName" $))) }}
+      {{- if and $isOfChart (eq (dig "annotations" "meta.helm.sh/release-name" "" .metadata) $.Release.Name) }}
+        {{- fail (printf "Cannot rename kvraft from %s to %s: the new pods would have empty volumes; set fullnameOverride to %s" .metadata.name $name .metadata.name) }}
+      {{- end }}
+    {{- end }}
   {{- end }}
 {{- end }}

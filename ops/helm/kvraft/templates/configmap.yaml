@@ -3,6 +3,7 @@ kind: ConfigMap
 metadata:
   name: {{ include "kvraft.name" . }}
   namespace: {{ .Release.Namespace | quote }}
+  labels: {{- include "kvraft.labels" . | nindent 4 }}
 data:
   # All pods use this file. Each pod finds its own entry by its host name.
   kvraft.yml: | {{- include "kvraft.config" . | nindent 4 }}

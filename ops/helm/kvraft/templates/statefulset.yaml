@@ -3,6 +3,7 @@ kind: StatefulSet
 metadata:
   name: {{ include "kvraft.name" . }}
   namespace: {{ .Release.Namespace | quote }}
+  labels: {{- include "kvraft.labels" . | nindent 4 }}
 spec:
   serviceName: {{ include "kvraft.servicePrefix" . }}members
   # This number does not change the members of the cluster. Only "kvraft member" does.
@@ -17,8 +18,7 @@ spec:
       {{ include "kvraft.label" . }}
   template:
     metadata:
-      labels:
-        {{ include "kvraft.label" . }}
+      labels: {{- include "kvraft.overlay" (list .Values.podLabels (include "kvraft.podLabels" . | fromYaml)) | nindent 8 }}
       annotations:
         # A change of this annotation restarts the pods, which then read the new configuration.
         checksum/config: {{ include "kvraft.config" . | sha256sum | quote }}
@@ -27,13 +27,7 @@ spec:
       # The variables of a service whose name starts with kvraft would look like settings.
       enableServiceLinks: false
       automountServiceAccountToken: false
-      securityContext:
-        runAsNonRoot: true
-        runAsUser: 10001
-        runAsGroup: 10001
-        fsGroup: 10001
-        fsGroupChangePolicy: OnRootMismatch
-        seccompProfile: {type: RuntimeDefault}
+      securityContext: {{- include "kvraft.podSecurityContext" . | nindent 8 }}
       {{- range $key, $value := pick .Values "nodeSelector" "tolerations" "topologySpreadConstraints" "priorityClassName" "serviceAccountName" }}
       {{- if $value }}{{ dict $key $value | toYaml | nindent 6 }}{{ end }}
       {{- end }}
@@ -43,33 +37,23 @@ spec:
         - name: {{ quote . }}
         {{- end }}
       {{- end }}
-      {{- if eq .Values.antiAffinity "required" }}
-      # Two voters on one node would fail together. So the pod of a drained node waits for a free node.
-      affinity:
-        podAntiAffinity:
-          requiredDuringSchedulingIgnoredDuringExecution:
-            - topologyKey: kubernetes.io/hostname
-              labelSelector:
-                matchLabels:
-                  {{ include "kvraft.label" . }}
-      {{- else if eq .Values.antiAffinity "preferred" }}
-      affinity:
-        podAntiAffinity:
-          preferredDuringSchedulingIgnoredDuringExecution:
-            - weight: 100
-              podAffinityTerm:
-                topologyKey: kubernetes.io/hostname
-                labelSelector:
-                  matchLabels:
-                    {{ include "kvraft.label" . }}
+      {{- with include "kvraft.affinity" . | fromYaml }}
+      affinity: {{- toYaml . | nindent 8 }}
       {{- end }}
       {{- with .Values.restore.from }}
       {{- $to := $.Values.restore.to }}
       {{- /* Helm reads a revision as a floating-point number, which it would print with an exponent. */}}
       {{- if kindIs "float64" $to }}{{ $to = int64 $to }}{{ end }}
+      {{- $flags := list }}
+      {{- /* Without a destination, as in a drill, the configuration has no section "backup" that could give these. */}}
+      {{- if not $.Values.backup.to }}
+        {{- if $.Values.backup.keySecret }}{{ $flags = append $flags "--backup-key=/etc/kvraft-backup/backup.key" }}{{ end }}
+        {{- with $.Values.backup.endpoint }}{{ $flags = append $flags (print "--s3-endpoint=" .) }}{{ end }}
+        {{- with $.Values.backup.region }}{{ $flags = append $flags (print "--s3-region=" .) }}{{ end }}
+      {{- end }}
       initContainers:
         - name: restore
-          args: [snapshot, restore, {{ quote . }}, /etc/kvraft/kvraft.yml{{ with $to }}, --to, {{ quote . }}{{ end }}]
+          args: [snapshot, restore, {{ quote . }}, /etc/kvraft/kvraft.yml{{ range $flags }}, {{ quote . }}{{ end }}{{ with $to }}, --to, {{ quote . }}{{ end }}]
           {{- include "kvraft.container" $ | nindent 10 }}
       {{- end }}
       containers:
@@ -117,6 +101,7 @@ spec:
           # 288 is the mode 0440.
           secret: {secretName: {{ quote $secret }}, defaultMode: 288}
         {{- end }}
+        {{- with .Values.extraVolumes }}{{ toYaml . | nindent 8 }}{{ end }}
   {{- /* This template can never change, so it has no label with a version. */}}
   volumeClaimTemplates:
     - apiVersion: v1

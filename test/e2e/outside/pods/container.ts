@@ -39,19 +39,24 @@ export function makeVolume(group: number, files = {}, mode = 0o644): string {
   return folder;
 }
 
+/** Returns the pod's user and groups. Those that it leaves open are assigned as by OpenShift, and have no name. */
+export function idsOf({ spec }) {
+  return { runAsUser: 1000650000, runAsGroup: 0, fsGroup: 1000650000, ...spec.securityContext };
+}
+
 /**
  * Returns the start of a command that runs a program with the user and the mounts of the pod's container. `folders` has the
  * folder of each volume, and `files` further files by their place in the container.
  */
 export function enter({ metadata, spec }, image: string, folders, files): string[] {
   const bind = (from, to, flags = "--bind") => `mount -n --no-canonicalize ${flags} '${from}' '${to}'`;
-  const { runAsUser, runAsGroup, fsGroup } = spec.securityContext;
+  const { runAsUser, runAsGroup, fsGroup } = idsOf({ spec });
   const steps = [
     `hostname ${spec.hostname ?? metadata.name}`,
     `umask 022 && cd '${temporaryFolder()}' && mkdir -p ${ownFolders.join(" ")}`,
     bind(image, "usr/local"),
     ...Object.entries(files).map(([place, file]) => `touch .${place} && ${bind(file, `.${place}`)}`),
-    ...spec.containers[0].volumeMounts.flatMap(({ name, mountPath, readOnly }) => [
+    ...(spec.containers[0].volumeMounts ?? []).flatMap(({ name, mountPath, readOnly }) => [
       `mkdir -p .${mountPath}`,
       bind(folders[name], `.${mountPath}`, readOnly ? "--bind -o ro" : "--bind"),
     ]),

@@ -4,13 +4,12 @@ import { temporaryFolder } from "../../processes.ts";
 import type { RoutedNetwork } from "../../routed-network.ts";
 import type { Kubernetes } from "../kubernetes.ts";
 import { background, run } from "../programs.ts";
-import { commandOf, enter, environmentOf, makeVolume } from "./container.ts";
+import { commandOf, enter, environmentOf, idsOf, makeVolume } from "./container.ts";
 
-const nodeName = "node";
 /** The machine of the network from which probes and clients come. The others are for pods. */
 const ownMachine = 0;
 /** The hosts file always has this length and is overwritten in place, so that no reader finds it empty. */
-const hostsBytes = 1024;
+const hostsBytes = 4096;
 
 /**
  * Stands in for all that lies between an API server and the processes of one namespace: the scheduler, the kubelet, the
@@ -47,7 +46,7 @@ export class Kubelet {
   }
 
   async start() {
-    await this.#kube.create({ apiVersion: "v1", kind: "Node", metadata: { name: nodeName } });
+    await this.#kube.create({ apiVersion: "v1", kind: "Node", metadata: { name: this.#namespace } });
     this.#loop = (async () => {
       for (; !this.#isStopped; await Bun.sleep(250))
         await this.#reconcile().catch((error) => console.error("The kubelet tries again:", error));
@@ -84,12 +83,12 @@ export class Kubelet {
   }
 
   /** Sends a request to a named port of a pod. The status is 0 without an answer. */
-  async get(name, { port, path, httpHeaders = [] }, timeoutSeconds = 30) {
+  async get(name, { port, path, httpHeaders = [], scheme = "HTTP" }, timeoutSeconds = 30) {
     const { address, container } = this.pods.get(name);
     const { containerPort } = container.ports.find((each) => each.name === port);
-    const curl = ["curl", "-s", "--noproxy", "*", "-m", `${timeoutSeconds}`, "-w", "%{http_code}"];
+    const curl = ["curl", "-sk", "--noproxy", "*", "-m", `${timeoutSeconds}`, "-w", "%{http_code}"];
     const headers = httpHeaders.flatMap((header) => ["-H", `${header.name}: ${header.value}`]);
-    const url = `http://${address}:${containerPort}${path}`;
+    const url = `${scheme.toLowerCase()}://${address.includes(":") ? `[${address}]` : address}:${containerPort}${path}`;
     const { stdout } = await run([...this.#network.on(ownMachine), ...curl, ...headers, url]);
     return { status: Number(stdout.slice(-3)), text: stdout.slice(0, -3) };
   }
@@ -126,7 +125,10 @@ export class Kubelet {
       const claim = await this.#api("GET", `persistentvolumeclaims/${persistentVolumeClaim.claimName}`);
       if (claim === undefined || claim.metadata.deletionTimestamp !== undefined) return;
     }
-    await this.#api("POST", `pods/${name}/binding`, { metadata: { name, uid }, target: { name: nodeName } });
+    await this.#api("POST", `pods/${name}/binding`, {
+      metadata: { name, uid },
+      target: { name: this.#namespace },
+    });
   }
 
   async #folderOf({ emptyDir, configMap, secret, persistentVolumeClaim }, group) {
@@ -150,7 +152,7 @@ export class Kubelet {
     const [{ name, uid }, [container]] = [pod.metadata, pod.spec.containers];
     const folders = {};
     for (const volume of pod.spec.volumes)
-      folders[volume.name] = await this.#folderOf(volume, pod.spec.securityContext.fsGroup);
+      folders[volume.name] = await this.#folderOf(volume, idsOf(pod).fsGroup);
     if (!this.#machines.has(name)) this.#machines.set(name, this.#freeMachines.shift());
     const machine = this.#machines.get(name);
     const files = { "/etc/hosts": this.#hosts, "/etc/resolv.conf": this.#resolvers };
@@ -161,7 +163,18 @@ export class Kubelet {
     ];
     const server = background([...entrance, ...commandOf(container)]);
     const address = this.#network.address(machine);
-    const running = { name, uid, container, address, entrance, server, isStarted: false, isReady: false };
+    const host = `${pod.spec.hostname}.${pod.spec.subdomain}`;
+    const running = {
+      name,
+      host,
+      uid,
+      container,
+      address,
+      entrance,
+      server,
+      isStarted: false,
+      isReady: false,
+    };
     this.pods.set(name, running);
     server.child.exited.then((status) => {
       if (running.killer === undefined || status !== 0)
@@ -228,6 +241,9 @@ export class Kubelet {
             `${addresses[0]} ${hostname}.${labels["kubernetes.io/service-name"]}.${this.#namespace}.svc\n`,
         ),
     );
+    // The API server gives each Service the family IPv4, so a pod with only IPv6 is in no slice.
+    for (const { address, host } of this.pods.values())
+      if (address.includes(":")) lines.push(`${address} ${host}.${this.#namespace}.svc\n`);
     writeFileSync(this.#hosts, lines.sort().join("").padEnd(hostsBytes, "\n"), { flag: "r+" });
   }
 }

@@ -1,7 +1,7 @@
-/** Writes new keys to the servers in its arguments until its stdin closes. Prints each key that was acknowledged. */
+/** Writes new keys until its stdin closes, and prints each that was acknowledged. Usage: writer.ts OPTIONS-AS-JSON SERVER... */
 import { makeKVClient } from "../../../../src/client/kv-client.ts";
 
-const client = makeKVClient(process.argv.slice(2), { timeoutMs: 120_000 });
+const client = makeKVClient(process.argv.slice(3), { timeoutMs: 120_000, ...JSON.parse(process.argv[2]) });
 let isOver = false;
 process.stdin
   .on("end", () => {
