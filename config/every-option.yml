@@ -62,6 +62,7 @@ servers:
 #   reservedOnly: false # true: a server joins only with a reservation, or in the place of its lost member
 #   healthyFor: 0s      # adding and removing count only voters that have been connected for so long
 #   learnersMax: 1000   # "etcdctl member add --learner" adds no learner beyond this number
+#   whenRemoved: stop   # wait: a removed server stays, and sets its data aside when its address is reserved again
 
 # The server reads and checks all its files in the background, to find damage early.
 # scrub:

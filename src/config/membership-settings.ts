@@ -22,6 +22,8 @@ export interface MembershipSettings {
   readonly healthyForMs?: number | undefined;
   /** MemberAdd adds no learner beyond this number. */
   readonly learnersMax?: number | undefined;
+  /** With `wait`, a removed server keeps running, and joins as a new member when its address is reserved again. */
+  readonly whenRemoved?: "stop" | "wait" | undefined;
 }
 
 /** Reads the section `membership`. The result is empty if all its settings have their defaults. */
@@ -36,6 +38,7 @@ export function readMembership(file: Mapping): { membership?: MembershipSettings
     "reservedOnly",
     "healthyFor",
     "learnersMax",
+    "whenRemoved",
   ]);
   const peerUrls = readUrls(from, "peerUrls", (url) => parsePeerUrl(url) !== undefined || isSocketUrl(url));
   const clientUrls = readUrls(from, "clientUrls", isClientUrl);
@@ -45,6 +48,7 @@ export function readMembership(file: Mapping): { membership?: MembershipSettings
   const reservedOnly = readBoolean(from, "reservedOnly", false);
   const healthyForMs = readDuration(from, "healthyFor", { min: 0, max: 3_600_000 }, 0);
   const learnersMax = readWhole(from, "learnersMax", { min: 0, max: anyLearners }, anyLearners);
+  const whenRemoved = readWord<"stop" | "wait">(from, "whenRemoved", ["stop", "wait"], "stop");
   const membership = {
     ...(peerUrls && { peerUrls }),
     ...(clientUrls && { clientUrls }),
@@ -54,6 +58,7 @@ export function readMembership(file: Mapping): { membership?: MembershipSettings
     ...(reservedOnly && { reservedOnly }),
     ...(healthyForMs !== 0 && { healthyForMs }),
     ...(learnersMax !== anyLearners && { learnersMax }),
+    ...(whenRemoved === "wait" && { whenRemoved }),
   };
   return Object.keys(membership).length === 0 ? {} : { membership };
 }

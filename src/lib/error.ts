@@ -112,6 +112,9 @@ export class LostFolder extends KvraftError {
   }
 }
 
+/** The cluster has committed the removal of this server's node, so it no longer needs the node's data. */
+export class NodeRemoved extends LostFolder {}
+
 /** Returns a message without its leading `Cannot ACTION: `, for a message that names an action of its own. */
 export function withoutAction(message: string): string {
   return message.replace(/^Cannot [a-z ]+: /, "");

@@ -12,7 +12,7 @@ import { parseFindableAddress } from "../lib/address.ts";
 import { advice, etcdLines, joined } from "../lib/advice.ts";
 import { type ByteWriter, DecodeError } from "../lib/codec.ts";
 import { isDamage, UnreadableFile } from "../lib/damage.ts";
-import { inDialect, isNoSpace, KvraftError, LostFolder, messageOf, withoutAdvice } from "../lib/error.ts";
+import { inDialect, isNoSpace, KvraftError, messageOf, NodeRemoved, withoutAdvice } from "../lib/error.ts";
 import { roundedSize } from "../lib/text.ts";
 import type { InvalidMessage } from "../raft/message-check.ts";
 import { isVoter, voters } from "../raft/quorum.ts";
@@ -826,7 +826,7 @@ export class Replica {
     this.#isRemoved = true;
     const { config, failed, log } = this.#options;
     if (config.etcd?.dialect) log("warn", etcdLines.removed);
-    const error = new LostFolder({
+    const error = new NodeRemoved({
       problem: `Node ${this.identity.nodeId} was removed from the cluster ${this.identity.clusterId} (${why}): it stops`,
       advice: joined("To use this server again, ", advice.joinAgain(config.dataDir)),
     });

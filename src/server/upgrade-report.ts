@@ -13,6 +13,11 @@ const laterSettings: readonly { name: string; since: string; isGiven(config: Ser
   { name: "backup.kmsKey", since: "0.9.0", isGiven: ({ backup }) => backup?.kmsKey !== undefined },
   { name: "standby", since: "0.9.0", isGiven: ({ standby }) => standby !== undefined },
   { name: "upgrade", since: "0.10.0", isGiven: ({ upgrade }) => upgrade !== undefined },
+  {
+    name: "membership.whenRemoved",
+    since: "0.11.0",
+    isGiven: ({ membership }) => membership?.whenRemoved !== undefined,
+  },
 ];
 
 /** What a member's status says about upgrades and rollbacks. */

@@ -6,7 +6,7 @@ import { Scope, Task } from "../../env/tasks/scope.ts";
 import type { FeatureLevel } from "../../kv/feature-level.ts";
 import { type Address, formatAddress, parseAddress } from "../../lib/address.ts";
 import { etcdLines } from "../../lib/advice.ts";
-import { KvraftError, LostFolder } from "../../lib/error.ts";
+import { KvraftError, NodeRemoved } from "../../lib/error.ts";
 import type { NodeId } from "../../raft/types.ts";
 import { joinAddressOf, type OwnServer, profileOf } from "../../replica/members/profile.ts";
 import { ClientEnd } from "../../rpc/client-end.ts";
@@ -119,7 +119,8 @@ export class Joining<Joined> {
     if (!retryable && !(this.#call.since !== undefined && code === "NoKeyValue")) {
       const message = `Cannot join the cluster: ${text}`;
       this.stop();
-      if (reason === "removed") return this.#done.reject(new LostFolder(`${message} (${etcdLines.removed})`));
+      if (reason === "removed")
+        return this.#done.reject(new NodeRemoved(`${message} (${etcdLines.removed})`));
       return this.#done.reject(new KvraftError(code === "ErrLevel" ? "LEVEL" : "IDENTITY", message));
     }
     this.#tell(text, true);

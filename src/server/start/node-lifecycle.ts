@@ -2,7 +2,7 @@ import { adminCalls } from "../../api/admin-calls.ts";
 import type { AdminCall } from "../../api/call.ts";
 import type { Join } from "../../api/calls/members.ts";
 import { formingMessage, type Messages } from "../../api/conditions.ts";
-import type { LogLevel, ServerConfig } from "../../config/config.ts";
+import { type LogLevel, peerAddressOf, type ServerConfig } from "../../config/config.ts";
 import { setForceSpent } from "../../directory/forced-swap.ts";
 import { names } from "../../directory/layout.ts";
 import { finishInterrupted, openDirectory } from "../../directory/open.ts";
@@ -12,11 +12,18 @@ import type { Timer } from "../../env/clock.ts";
 import type { DiskLock } from "../../env/disk/disk.ts";
 import type { Env } from "../../env/env.ts";
 import { type FeatureLevel, reservationLevel } from "../../kv/feature-level.ts";
-import { type Address, placeOf } from "../../lib/address.ts";
+import { type Address, parseAddress, placeOf } from "../../lib/address.ts";
 import { advice } from "../../lib/advice.ts";
 import { assert } from "../../lib/assert.ts";
 import { isDamage } from "../../lib/damage.ts";
-import { isNoSpace, KvraftError, LostFolder, messageOf, withoutAdvice } from "../../lib/error.ts";
+import {
+  isNoSpace,
+  KvraftError,
+  LostFolder,
+  messageOf,
+  NodeRemoved,
+  withoutAdvice,
+} from "../../lib/error.ts";
 import type { NodeId } from "../../raft/types.ts";
 import { type DataFolder, openDataFolder } from "../../replica/folder/data-folder.ts";
 import {
@@ -28,7 +35,13 @@ import {
 } from "../../replica/folder/identity.ts";
 import { newId } from "../../replica/folder/ids.ts";
 import type { Members } from "../../replica/members/members.ts";
-import { joinAddressOf, ownProfile, ownServer, titleOf } from "../../replica/members/profile.ts";
+import {
+  joinAddressOf,
+  ownProfile,
+  ownServer,
+  peerAddressIn,
+  titleOf,
+} from "../../replica/members/profile.ts";
 import { nameOf, placesOf, predecessorOf } from "../../replica/members/succession.ts";
 import { releaseReserves } from "../../replica/space/reserve-file.ts";
 import { noId } from "../../rpc/hello.ts";
@@ -40,6 +53,7 @@ import { Majority } from "./formation-majority.ts";
 import type { FormReply, FormRequest } from "./formation-messages.ts";
 import { JoinErrors } from "./join-errors.ts";
 import { Joining, type JoiningOptions, joinRetryMs } from "./joining.ts";
+import { ReservationWait } from "./reservation-wait.ts";
 import { Seed } from "./seed.ts";
 
 export interface NodeLifecycleOptions {
@@ -69,6 +83,9 @@ const reopenAfterMs = 1_000;
  */
 const searchAgainMs = 10_000;
 
+const removedStage =
+  'This server was removed from its cluster, and waits until "kvraft member sync" reserves its address again';
+
 /** A Formation or a Joining. */
 interface Asking<Outcome> {
   run(): Promise<Outcome>;
@@ -79,6 +96,8 @@ type State =
   | { readonly kind: "closed" }
   /** The folder could not be opened, and only a rejoin can mend that. */
   | { readonly kind: "lost"; readonly loss: KvraftError }
+  /** The node was removed, and the server waits until its address is reserved again. */
+  | { readonly kind: "removed"; readonly wait: ReservationWait }
   | { readonly kind: "open"; readonly folder: DataFolder; readonly mark: RejoinMark | undefined }
   | { readonly kind: "running"; readonly folder: DataFolder; readonly node: Node };
 
@@ -87,6 +106,7 @@ type State =
  *
  *     an empty folder --> Formation or Joining --> Node
  *     with `rejoin`: a damaged folder --> Joining asks for approval --> set aside --> Joining --> Node, as a learner first
+ *     with `whenRemoved: wait`: a removed node --> ReservationWait --> set aside --> Joining --> Node
  *
  * A node that finds damage while it runs keeps running while it asks for the approval.
  */
@@ -151,7 +171,8 @@ export class NodeLifecycle {
   /** `stage`, with the last refusal of another server. */
   get problem(): string | undefined {
     const { stage } = this;
-    const waitReason = this.#asking instanceof Joining && this.#asking.errors.main;
+    const waitReason =
+      this.#state.kind !== "removed" && this.#asking instanceof Joining && this.#asking.errors.main;
     return stage !== undefined && waitReason ? `${stage}: ${waitReason}` : stage;
   }
 
@@ -179,6 +200,7 @@ export class NodeLifecycle {
 
   /** Says how far a rejoin has got; undefined if none is under way. The text names no file, because anybody may read it. */
   get stage(): string | undefined {
+    if (this.#state.kind === "removed") return removedStage;
     if (this.#options.config.rejoin === undefined) return undefined;
     const node = this.servingNode;
     if (node !== undefined) return stageOfLearner(node.replica.members.inForce, this.identity.nodeId);
@@ -224,6 +246,14 @@ export class NodeLifecycle {
   /** Handles an error that ends the present node. The server ends too, unless a rejoin can mend the cause. */
   fail(error: KvraftError): void {
     const { config, failed } = this.#options;
+    if (
+      error instanceof NodeRemoved &&
+      config.membership?.whenRemoved === "wait" &&
+      this.node !== undefined
+    ) {
+      if (this.#isStopped) return;
+      if (this.whyGone === undefined) return this.#awaitReservation(this.node, error);
+    }
     if (config.rejoin === undefined || this.#others.length === 0) return failed(error);
     if (this.#isStopped) return failed(error, isDamage(error));
     if (this.whyGone !== undefined) return this.#beginAnew();
@@ -243,6 +273,7 @@ export class NodeLifecycle {
   stop(): void {
     this.#isStopped = true;
     this.#stopAsking();
+    this.#stopWaiting();
     this.#dropSeed();
   }
 
@@ -545,13 +576,55 @@ export class NodeLifecycle {
     }
   }
 
+  #awaitReservation({ replica }: Node, removal: NodeRemoved): void {
+    const { env, config, level, log } = this.#options;
+    const { identity } = replica;
+    const { nodeId, clusterId } = identity;
+    const listed = replica.members.inForce.list.flatMap(
+      (member) => parseAddress(peerAddressIn(member)) ?? [],
+    );
+    const known = [...config.servers.map(peerAddressOf), ...listed];
+    const others = new Map(known.map((address) => [placeOf(address), address]));
+    others.delete(placeOf(peerAddressOf(ownServer(config))));
+    this.#leave("this server was removed from the cluster");
+    log("warn", `${removedStage}. Node ${nodeId} of cluster ${clusterId} has stopped, and its files stay`);
+    const why = withoutAdvice(removal);
+    // The mark names no old node, because the leader would refuse its successor for good if the reservation is withdrawn.
+    const mark = {
+      stage: "clearing",
+      why,
+      oldId: noId,
+      clusterId,
+      folder: names.setAside,
+      isSpare: true,
+    } as const;
+    const wait = new ReservationWait({
+      env,
+      identity,
+      profile: ownProfile(config, level),
+      others: [...others.values()],
+      reserved: () => this.#orFail(() => this.#setAside(mark, nodeId)),
+    });
+    this.#state = { kind: "removed", wait };
+    // A node that a rejoin has replaced is removed too, but its address gets no reservation.
+    if (config.rejoin !== undefined && this.#others.length > 0) this.#pollApproval(why);
+  }
+
+  #stopWaiting(): void {
+    if (this.#state.kind === "removed") this.#state.wait.stop();
+  }
+
   #askApproval(loss: KvraftError): void {
-    const { config, env, log } = this.#options;
     const why = withoutAdvice(loss);
-    log(
+    this.#options.log(
       "error",
       `${why}. This server asks the cluster for approval to set its data directory aside, and to rejoin`,
     );
+    this.#pollApproval(why);
+  }
+
+  #pollApproval(why: string): void {
+    const { config, env } = this.#options;
     this.#orFail(() => {
       const { nodeId: oldId = noId, clusterId = noId } =
         this.node?.replica.identity ?? this.#oldIdentity ?? {};
@@ -573,7 +646,7 @@ export class NodeLifecycle {
     });
   }
 
-  #setAside(mark: RejoinMark): void {
+  #setAside(mark: RejoinMark, oldId = mark.oldId): void {
     const { env, config, log } = this.#options;
     if (this.whyGone !== undefined) return this.#beginAnew();
     this.#leave();
@@ -586,7 +659,7 @@ export class NodeLifecycle {
     }
     log(
       "warn",
-      `Setting the files of node ${mark.oldId} aside, in "${config.dataDir}/${mark.folder}"; delete them when ` +
+      `Setting the files of node ${oldId} aside, in "${config.dataDir}/${mark.folder}"; delete them when ` +
         "the cluster is healthy",
     );
     this.#reopen();
@@ -618,9 +691,12 @@ export class NodeLifecycle {
         this.#stopAsking();
         next(given);
       })
-      .catch((error: unknown) =>
-        error instanceof LostFolder ? this.fail(error) : this.#options.failed(asKvraftError(error)),
-      );
+      .catch((error: unknown) => {
+        // The leader approves no rejoin of a node that a command has removed. A reservation may still come.
+        if (this.#state.kind === "removed") this.#options.log("debug", asKvraftError(error).message);
+        else if (error instanceof LostFolder) this.fail(error);
+        else this.#options.failed(asKvraftError(error));
+      });
   }
 
   #orFail(work: () => void): void {
@@ -638,14 +714,15 @@ export class NodeLifecycle {
   }
 
   /** Stops the node, and closes the folder without writing to it. */
-  #leave(): void {
+  #leave(why = "this server has lost its data directory"): void {
     const [node, folder] = [this.node, this.#folder];
     this.#stopAsking();
+    this.#stopWaiting();
     this.#dropSeed();
     this.#state = { kind: "closed" };
     node?.abandon();
     folder?.close(false);
-    this.#options.changed("this server has lost its data directory", "all");
+    this.#options.changed(why, "all");
   }
 }
 
