@@ -27,6 +27,7 @@ import { memberListCommand } from "./member/list.ts";
 import { memberPromoteCommand } from "./member/promote.ts";
 import { memberRemoveCommand } from "./member/remove.ts";
 import { memberReplaceCommand } from "./member/replace.ts";
+import { memberSyncCommand } from "./member/sync.ts";
 import { roleCommands } from "./role/role-commands.ts";
 import { standbyDetachCommand } from "./standby/detach.ts";
 import { standbyPromoteCommand } from "./standby/promote.ts";
@@ -86,6 +87,7 @@ export const clusterCommands: readonly Command[] = [
   memberPromoteCommand,
   memberRemoveCommand,
   memberReplaceCommand,
+  memberSyncCommand,
   leaderTransferCommand,
   standbyVerifyCommand,
   standbyPromoteCommand,

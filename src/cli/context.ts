@@ -12,6 +12,7 @@ import type { InterruptStatus } from "./exit-status.ts";
  * - `server` and `dev` run servers.
  * - `lock`, `elect`, `edit` and `watch --exec` run another program.
  * - `doctor`, `snapshot`, `export`, `import`, `init`, `cert` and `auth reset` read or write files.
+ * - `member sync` looks up host names.
  * - The interactive prompt of `repl` and `dev` reads the keyboard, and keeps its history in a file.
  */
 export interface Context {
@@ -121,6 +122,8 @@ export type Client = Pick<
   | "usage"
   | "members"
   | "changeMembers"
+  | "reserveVoter"
+  | "announcedMembers"
   | "transferLeadership"
   | "close"
 > & {

@@ -39,6 +39,7 @@ import {
   type MemberChange,
   type MemberReference,
   sendMemberChange,
+  sendPeerUrlChange,
   sendTransfer,
 } from "./cluster/member-calls.ts";
 import type { MemberList, MemberStatus } from "./cluster/member-list.ts";
@@ -502,6 +503,25 @@ export class KVClient extends KeyClient {
    */
   changeMembers(change: MemberChange, options: CallOptions = {}): Promise<void> {
     return sendMemberChange(this.#core, change, options);
+  }
+
+  /**
+   * Reserves a voter for the server with this peer URL, as etcd's MemberAdd does. The caller draws the id.
+   *
+   * @internal
+   */
+  reserveVoter(nodeId: string, peerUrl: string): Promise<void> {
+    return sendPeerUrlChange(this.#core, { kind: "add-voter", nodeId, peerUrls: [peerUrl] });
+  }
+
+  /**
+   * The members' addresses, as the connected servers have announced them. That needs no login.
+   *
+   * @internal
+   */
+  announcedMembers(): string[] {
+    const lists = this.#core.search.ends.filter((end) => end.isConnected && end.servers !== "");
+    return [...new Set(lists.flatMap((end) => end.servers.split(" ")))];
   }
 
   /**

@@ -244,6 +244,7 @@ test("every file is used", () => {
     "src/server/assembly/backups.ts",
     "src/backup/schedule/job-main.ts",
     "src/cli/etcd/run-etcd.ts",
+    "src/cli/member/sync-run.ts",
     "src/etcd/metrics-port.ts",
     "src/etcd/source/etcd-source.ts",
     "src/env/crypto/self-signed.ts",

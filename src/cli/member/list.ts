@@ -29,7 +29,7 @@ export const memberListCommand: Command = {
     "  learner   receives all data and does not vote",
     "  incoming  becomes a voter in a change that is not finished",
     "  outgoing  stops being a voter in a change that is not finished",
-    "  reserved  was added with etcdctl, and has not started; ADDRESS is its peer address",
+    "  reserved  was added with etcdctl or member sync, and has not started; ADDRESS is its peer address",
   ].join("\n"),
   examples: ["kvraft member list", "kvraft member list -o json"],
   run: (context, call) =>

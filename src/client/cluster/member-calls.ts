@@ -1,6 +1,6 @@
 import { adminCalls } from "../../api/admin-calls.ts";
 import type { AdminCall } from "../../api/call.ts";
-import type { ChangeMembers, NamedMember } from "../../api/calls/members.ts";
+import type { ChangeMembers, NamedMember, PeerUrlChange } from "../../api/calls/members.ts";
 import { type Address, formatAddress, parseAddress } from "../../lib/address.ts";
 import type { ClientEnd } from "../../rpc/client-end.ts";
 import { noId } from "../../rpc/hello.ts";
@@ -69,6 +69,11 @@ export async function sendMemberChange(
     replace: replace.map((pair) => ({ old: namedMember(pair.old), new: namedMember(pair.new) })),
   };
   await send(core, "change the members", adminCalls.changeMembers, change, options);
+}
+
+export function sendPeerUrlChange(core: ClientCore, peer: PeerUrlChange): Promise<void> {
+  const change = { promote: [], remove: [], replace: [], peer };
+  return send(core, "reserve a member", adminCalls.changeMembers, change, {});
 }
 
 export async function sendTransfer(

@@ -199,7 +199,7 @@ describe("a command line", () => {
     [["dev", "-e", "a:1"], "dev starts its own servers; leave out --endpoints and --config"],
     [
       ["member"],
-      '"member" needs a second word, one of: list, add, promote, remove, replace\n' +
+      '"member" needs a second word, one of: list, add, promote, remove, replace, sync\n' +
         "Usage: kvraft member <command> [arguments]\nHelp:  kvraft help member",
     ],
     [

@@ -1,0 +1,111 @@
+import { type Address, parseFindableAddress, placeOf } from "../../lib/address.ts";
+import { messageOf } from "../../lib/error.ts";
+import { newId } from "../../replica/folder/ids.ts";
+import { titleOf } from "../../replica/members/profile.ts";
+import { usageError } from "../args.ts";
+import type { Call, Client, Command, Context } from "../context.ts";
+import { resolveEndpoints } from "../endpoints.ts";
+import { exitStatus, failedOutcomeOf } from "../exit-status.ts";
+import { isYes } from "../kv/delete.ts";
+import { stderrFor } from "../output/messages.ts";
+import { jsonLine } from "../output/output.ts";
+import { withClient } from "../with-client.ts";
+import { type MemberSyncPlan, planMemberSync, type SyncGoal } from "./sync-plan.ts";
+import { existingServers, survey } from "./sync-survey.ts";
+
+/** What the command has done, or with `--dry-run` would do. */
+interface Synced extends MemberSyncPlan {
+  /** Why the members may not match the given addresses. */
+  readonly warning?: string;
+}
+
+const nothing: MemberSyncPlan = { remove: [], reserve: [], notes: [] };
+
+export async function runSync(context: Context, call: Call, command: Command): Promise<number> {
+  const goal = goalOf(call, command);
+  const isDryRun = call.flags.has("dry-run");
+  const asks = !isDryRun && !call.flags.has("yes");
+  if (asks && !context.stdin.isTerminal)
+    throw usageError(
+      "member sync cannot ask, because stdin is not a terminal; give --yes or --dry-run",
+      command,
+    );
+  const { servers, timeoutMs, tls } = await resolveEndpoints(context, call.settings);
+  const existing = await existingServers(servers, timeoutMs);
+  // This comes before the credentials are read, because they may not exist before the first installation.
+  if (existing.length === 0)
+    return report(context, call, { ...nothing, warning: "no server's host name is known" });
+  return withClient(context, call.settings, async (client) => {
+    const found = await survey(client, goal, existing);
+    if ("warning" in found) return report(context, call, { ...nothing, ...found });
+    const plan = planMemberSync(goal, found.list);
+    if (isDryRun || plan.remove.length + plan.reserve.length === 0) return report(context, call, plan);
+    if (asks) {
+      context.stderr.write(linesOf(plan, true));
+      if (!isYes(await context.ask("Change the members? [y/N] "))) {
+        context.stderr.write("nothing was changed\n");
+        return exitStatus.negative;
+      }
+    }
+    return report(context, call, await carryOut(client, plan, tls === undefined ? "http" : "https"));
+  });
+}
+
+function goalOf({ positionals, flags }: Call, command: Command): SyncGoal {
+  const wanted = new Map<string, Address>();
+  for (const text of positionals) {
+    const address = parseFindableAddress(text);
+    if (address === undefined)
+      throw usageError(
+        `member sync found ${JSON.stringify(text)}, wanted the host:port of a server`,
+        command,
+      );
+    wanted.set(placeOf(address), address);
+  }
+  const pattern = flags.get("within");
+  const glob = typeof pattern === "string" ? new Bun.Glob(pattern.toLowerCase()) : undefined;
+  return { wanted: [...wanted.values()], isWithin: (address) => glob?.match(address) === true };
+}
+
+async function carryOut(client: Client, plan: MemberSyncPlan, scheme: string): Promise<Synced> {
+  // The removal comes first, so that its refusal leaves everything as it was.
+  if (plan.remove.length > 0) await client.changeMembers({ remove: plan.remove.map(({ nodeId }) => nodeId) });
+  const random32 = (): number => crypto.getRandomValues(new Uint32Array(1))[0]!;
+  for (const [at, { peerAddress }] of plan.reserve.entries()) {
+    try {
+      await client.reserveVoter(newId({ random32 }), `${scheme}://${peerAddress}`);
+    } catch (error) {
+      // A missing reservation endangers no voter, and the caller may be about to cure the outage.
+      if (failedOutcomeOf(error) !== "not-done" || (await client.members()).leaderId !== "") throw error;
+      const warning = `no member was reserved for ${plan.reserve[at]!.address} (${messageOf(error)})`;
+      return { ...plan, reserve: plan.reserve.slice(0, at), warning };
+    }
+  }
+  return plan;
+}
+
+function report(context: Context, { flags, settings }: Call, synced: Synced): number {
+  const { remove, reserve, notes, warning } = synced;
+  const stderr = stderrFor(settings.format, context.stderr);
+  for (const note of notes) stderr.write(`kvraft: ${note}\n`);
+  if (warning !== undefined)
+    stderr.write(
+      `kvraft: warning: the members are not synced: ${warning}; run this again when that has changed\n`,
+    );
+  const dryRun = flags.has("dry-run");
+  const removed = remove.map(({ nodeId, address }) => ({ nodeId, address }));
+  context.stdout.write(
+    settings.format === "json"
+      ? jsonLine({ removed, reserved: reserve, dryRun, warning })
+      : linesOf(synced, dryRun) || "nothing was changed\n",
+  );
+  return exitStatus.done;
+}
+
+function linesOf({ remove, reserve }: MemberSyncPlan, isPlanned: boolean): string {
+  const [removed, reserved] = isPlanned ? ["would remove", "would reserve"] : ["removed", "reserved"];
+  return [
+    ...remove.map((member) => `${removed} ${titleOf(member)} (${member.nodeId})\n`),
+    ...reserve.map(({ address }) => `${reserved} a voter for ${address}\n`),
+  ].join("");
+}

@@ -1,0 +1,94 @@
+/** How `member sync` finds a list of members, and what it concludes if there is none. */
+import type { NodeStatus } from "../../api/status.ts";
+import type { MemberList } from "../../client/cluster/member-list.ts";
+import { KVError } from "../../client/kv-error.ts";
+import { codeOf } from "../../env/error-code.ts";
+import { isNoSuchHost } from "../../env/net/dns-question.ts";
+import { lookUpAddresses } from "../../env/net/resolver.ts";
+import { type Address, formatAddress, isIp } from "../../lib/address.ts";
+import type { Client } from "../context.ts";
+import { failedOutcomeOf, reportedCodeOf } from "../exit-status.ts";
+import { isSameAddress, isSurplus, type SyncGoal } from "./sync-plan.ts";
+
+/** Without a list, `warning` says why the command passes nevertheless. */
+export type MemberSurvey = { readonly list: MemberList } | { readonly warning: string };
+
+const askEveryMs = 500;
+
+/**
+ * Returns the servers whose hosts exist. In Kubernetes, a pod has a name only while it has an address. A name server that
+ * fails is asked again until `timeoutMs` has passed.
+ */
+export async function existingServers(servers: readonly Address[], timeoutMs: number): Promise<string[]> {
+  const endMs = performance.now() + timeoutMs;
+  const exists = async (host: string): Promise<boolean> => {
+    while (performance.now() < endMs) {
+      const lookup = lookUpAddresses(host);
+      const ended = Promise.withResolvers<boolean>();
+      const timer = setTimeout(() => ended.resolve(false), Math.max(0, endMs - performance.now()));
+      try {
+        return await Promise.race([lookup.addresses.then(() => true), ended.promise]);
+      } catch (error) {
+        if (isNoSuchHost(String(codeOf(error)))) return false;
+      } finally {
+        clearTimeout(timer);
+        lookup.cancel();
+      }
+      await Bun.sleep(askEveryMs);
+    }
+    return false;
+  };
+  const found = await Promise.all(servers.map(({ host }) => isIp(host) || exists(host)));
+  return servers.filter((_, at) => found[at]).map(formatAddress);
+}
+
+/** Throws a KVError if there is no list, and a surplus server may be a voter. */
+export async function survey(
+  client: Client,
+  goal: SyncGoal,
+  existing: readonly string[],
+): Promise<MemberSurvey> {
+  try {
+    return await surveyLoggedIn(client, goal, existing);
+  } catch (error) {
+    // A release of the chart may have no password, and must still be upgraded as long as its size stays.
+    if (reportedCodeOf(error) !== "ErrUnauthenticated") throw error;
+    const announced = client.announcedMembers();
+    const isListed = (address: Address): boolean =>
+      announced.some((each) => isSameAddress(each, formatAddress(address)));
+    const hasSurplus = [...announced, ...existing].some((address) => isSurplus(goal, address));
+    if (hasSurplus || !goal.wanted.every(isListed)) throw error;
+    return { warning: "the servers refuse the login, but their members have the given addresses" };
+  }
+}
+
+async function surveyLoggedIn(
+  client: Client,
+  goal: SyncGoal,
+  existing: readonly string[],
+): Promise<MemberSurvey> {
+  const possibleMembers = async (): Promise<NodeStatus[]> =>
+    (await client.status()).filter(({ address, reachable, role }) =>
+      reachable ? role !== "waiting" : existing.includes(address),
+    );
+  const unformed = { warning: "the servers have no cluster" };
+  if ((await possibleMembers()).length === 0) return unformed;
+  // A status gets only a second, which a throttled process may miss. This call waits for the whole timeout.
+  const list = await client.members().catch((error: unknown) => {
+    if (failedOutcomeOf(error) !== "not-done") throw error;
+  });
+  // A server that has just joined has no list yet.
+  if (list !== undefined && list.members.length > 0) return { list };
+  const silent = await possibleMembers();
+  const surplus = silent.find(({ address }) => isSurplus(goal, address));
+  const server = surplus ?? silent[0];
+  if (server === undefined) return unformed;
+  const { address, error = "it has no list of members" } = server;
+  if (surplus === undefined) return { warning: `no member answers (${error})` };
+  throw new KVError(
+    "not-done",
+    "Unreachable",
+    `Cannot sync the members: no member answers, and ${address} may be a voter (${error}); keep that server until ` +
+      "the cluster answers again",
+  );
+}
