@@ -18,5 +18,5 @@ export const canary: Canary = {
   kinds: ["clog", "slow-network"],
   hasEtcdClients: true,
   isStatic: true,
-  runsMax: 100,
+  runsMax: 500,
 };
