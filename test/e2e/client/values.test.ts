@@ -99,6 +99,8 @@ describe("what is over a limit is refused with status 4", () => {
   afterAll(() => cluster?.[Symbol.asyncDispose]());
 
   test("by the library, and the other writes succeed", async () => {
+    // The client must know the leader. While an attempt at a follower is unanswered, a refused write has an unknown outcome.
+    await client.put("a", "0");
     const around = [client.put("a", "1"), client.put("b", "2")];
     const big = client.put("c", new Uint8Array(1024 * 1024 + 1));
     const after = [client.put("d", "4"), client.put("x".repeat(1000), "5")];
