@@ -5,16 +5,9 @@ kind: Kustomization
 resources: [kvraft.yml]
 patches:
   # The setting is not in the ConfigMap: during an upgrade pods of 0.5.0 still read that, and they refuse unknown settings.
-  - patch: |
-      apiVersion: apps/v1
-      kind: StatefulSet
-      metadata:
-        name: kvraft
-        namespace: kvraft
-      spec:
-        template:
-          spec:
-            containers:
-              - name: kvraft
-                env:
-                  - {name: KVRAFT_REJOIN, value: "true"}
+  # It comes last, as in the chart, so that a takeover by Helm restarts no pod.
+  - target: {kind: StatefulSet, name: kvraft}
+    patch: |
+      - op: add
+        path: /spec/template/spec/containers/0/env/-
+        value: {name: KVRAFT_REJOIN, value: "true"}

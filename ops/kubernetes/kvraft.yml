@@ -101,7 +101,7 @@ metadata:
     app.kubernetes.io/version: "0.11.0"
 spec:
   serviceName: members
-  # This number does not change the members of the cluster. Only "kvraft member" does.
+  # Before you change this number by hand, change the members with "kvraft member sync".
   replicas: 3
   # The first pod cannot become ready alone, so all pods start together. Updates still restart one pod at a time.
   podManagementPolicy: Parallel
@@ -118,8 +118,9 @@ spec:
         app.kubernetes.io/name: kvraft
         app.kubernetes.io/version: 0.11.0
       annotations:
-        # A change of this annotation restarts the pods, which then read the new configuration.
-        checksum/config: "48804e72da248803ad717490bccce534cb4faf68949183553e4fb4ca5d9b9245"
+        # A change of this annotation restarts the pods, which then read the new configuration. It leaves out the list
+        # of servers, because a running member gets the members from its cluster.
+        checksum/config: "2c1f3f5177144fdedc1094832df77a4b5b62974842c5d3dab356127bef6b8436"
     spec:
       # The variables of a service whose name starts with kvraft would look like settings.
       enableServiceLinks: false
@@ -144,6 +145,8 @@ spec:
           args: [server, /etc/kvraft/kvraft.yml]
           image: registry.example.org/kvraft:0.11.0
           imagePullPolicy: IfNotPresent
+          env:
+            - {name: KVRAFT_MEMBERSHIP_WHENREMOVED, value: "wait"}
           resources:
             limits:
               memory: 2Gi

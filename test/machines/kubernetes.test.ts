@@ -32,9 +32,9 @@ async function eventually(condition: string): Promise<void> {
   while ((await run(attempt)) !== "so");
 }
 
-async function settle(): Promise<void> {
+async function settle(count = 3): Promise<void> {
   await eventually(`${kubectl} rollout status statefulset/kvraft --timeout 1m`);
-  await eventually(`[ "$(${client} member list | grep -c voter)" = 3 ]`);
+  await eventually(`[ "$(${client} member list | grep -c voter)" = ${count} ]`);
 }
 
 async function memberIds(): Promise<Record<string, string>> {
@@ -93,7 +93,7 @@ test("kubeadm init makes a cluster on the image, which keeps its objects through
 }, 3_600_000);
 
 test("the manual's commands install three members with TLS, and those of the notes enable authentication", async () => {
-  const volumes = [0, 1, 2, 3].map((number) => ({
+  const volumes = [0, 1, 2, 3, 4, 5].map((number) => ({
     apiVersion: "v1",
     kind: "PersistentVolume",
     metadata: { name: `volume-${number}` },
@@ -112,7 +112,7 @@ test("the manual's commands install three members with TLS, and those of the not
   const helm = `${kubectl} create secret generic root --from-file password
     kubectl label namespace kvraft pod-security.kubernetes.io/enforce=restricted
     helm -f /opt/node/values.yml --set image.tag=${previous}`;
-  await run(`mkdir /srv/volume-{0..3}; cp /opt/${chart} .; echo 'long and secret' > password
+  await run(`mkdir /srv/volume-{0..5}; cp /opt/${chart} .; echo 'long and secret' > password
     kubectl create -f - <<< '${JSON.stringify({ apiVersion: "v1", kind: "List", items: volumes })}'
     printf 'nameserver 10.96.0.10\\nsearch cluster.local\\noptions ndots:5\\n' > /etc/resolv.conf
     ${install.replace("REGISTRY", "localhost").replace(/^helm/m, helm)}`);
@@ -139,8 +139,31 @@ test("helm upgrade replaces the image under load, and the members stay the same"
   await settle();
   expect(await memberIds()).toEqual(ids);
   for (const pod of pods) expect(await run(`${kubectl} exec ${pod} -- kvraft version`)).toContain(version);
-  await expect(run(upgrade("replicas=1"))).rejects.toThrow("the cluster could lose its quorum");
+  await expect(run(upgrade("replicas=1,memberSync=false"))).rejects.toThrow(
+    "the cluster could lose its quorum",
+  );
 }, 3_600_000);
+
+test("replicas alone takes the cluster to 5, 3, 1 and 3 members under load, and rollbacks to 1 and 3", async () => {
+  const containers = `${kubectl} get pods -l app.kubernetes.io/name=kvraft --no-headers \\
+    -o custom-columns=:metadata.name,:status.containerStatuses[0].containerID`;
+  const rollback = "helm -n kvraft rollback kvraft";
+  const steps = [
+    ...[5, 3, 1, 3].map((count) => [count, upgrade(`replicas=${count}`)]),
+    [1, rollback],
+    [3, rollback],
+  ];
+  for (const [count, command] of steps) {
+    const staying = (await run(containers)).split("\n").slice(0, count);
+    // The hook may take longer than the guest allows one script.
+    await run(`rm -f status; (set +e; ${command} > helm.log 2>&1; echo $? > status) > /dev/null 2>&1 &`);
+    await eventually("[ -s status ]");
+    expect(await run("cat helm.log status")).toEndWith("\n0");
+    await settle(count);
+    await eventually(`[ "$(${containers} | wc -l)" = ${count} ]`);
+    expect((await run(containers)).split("\n").slice(0, staying.length)).toEqual(staying);
+  }
+}, 7_200_000);
 
 test("a deleted pod is the same member again, and a pod that loses its volume replaces its member", async () => {
   const ids = await memberIds();

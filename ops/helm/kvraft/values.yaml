@@ -18,8 +18,11 @@ image:
   # The names of Secrets.
   pullSecrets: []
 
-# The number of pods. It does not change the members of a running cluster: only "kvraft member" does.
+# The number of pods, and of members. With TLS, the certificate needs the names of new pods first.
 replicas: 3
+# true: before each upgrade and rollback, a Job removes or reserves members to match replicas. It needs an image of 0.11.0 or
+# later, and with authentication auth.rootPasswordSecret. false: there is no Job, and an upgrade cannot lower replicas.
+memberSync: true
 
 # true: a pod replaces its lost or corrupt volume by itself, and empty volumes wait for "kvraft form".
 # false: empty volumes form a new cluster, also after the loss of all volumes.
@@ -73,7 +76,7 @@ service:
   annotations: {}
 
 networkPolicy:
-  # Admits only the members, and the clients below. It does not restrict outgoing connections.
+  # Admits only the members, the Job of memberSync, and the clients below. It does not restrict outgoing connections.
   enabled: false
   # Who may reach the ports for clients and metrics, as in a NetworkPolicy. The default is each pod of this namespace.
   from: []

@@ -55,8 +55,11 @@ export function manualBlocks(heading: string): string[] {
 }
 
 /** Returns what `helm template` prints for these values. */
-export async function templateOf(values, { release = "kvraft", chart = `${root}/ops/helm/kvraft` } = {}) {
-  const command = [await installHelm(), "template", release, chart, "--namespace=kvraft", "--values=-"];
+export async function templateOf(
+  values,
+  { release = "kvraft", namespace = "kvraft", chart = `${root}/ops/helm/kvraft` } = {},
+) {
+  const command = [await installHelm(), "template", release, chart, `--namespace=${namespace}`, "--values=-"];
   return outputOf(command, { stdin: JSON.stringify(values) });
 }
 

@@ -50,7 +50,7 @@ const podIn = ({ StatefulSet }) => StatefulSet.spec.template.spec;
 
 test("the plain manifests are the chart's; if not, run this test with UPDATE=1", async () => {
   const path = "ops/kubernetes/kvraft.yml";
-  const rendered = await templateOf({ image, rejoin: false });
+  const rendered = await templateOf({ image, rejoin: false, memberSync: false });
   const text = `# Three servers in the namespace kvraft. Replace the image with yours; docs/reference/deployment.md explains the setup.
 # Written from ops/helm/kvraft by: UPDATE=1 make test-outside ONLY=chart
 ${rendered.replace(/^# Source: .*\n|^\n|^ *(helm\.sh\/chart|\S*managed-by): .*\n/gm, "").replace(/^---\n/, "")}`;
@@ -102,6 +102,7 @@ test("with all features, each object fits its schema of Kubernetes", async () =>
 
 test("with all features, this release and 0.9.0 accept the configuration and the variables", async () => {
   const { ConfigMap, StatefulSet } = await renderChart(everything);
+  const older = await renderChart({ ...everything, image: { ...image, tag: "0.9.0" } });
   const cwd = temporaryFolder();
   await $`${binary} cert ca --dir . && ${binary} cert server --dir . kvraft-0 kvraft-0.members.kvraft.svc
     mv kvraft-0.crt tls.crt && mv kvraft-0.key tls.key && ${binary} snapshot keygen backup.key`
@@ -110,12 +111,13 @@ test("with all features, this release and 0.9.0 accept the configuration and the
   const here = (text) => text.replace(/\/etc\/kvraft-\w+|\/var\/lib\/kvraft/g, cwd);
   writeFileSync(`${cwd}/kvraft.yml`, here(ConfigMap.data["kvraft.yml"]));
   writeFileSync(`${cwd}/password`, "secret");
-  const variables = StatefulSet.spec.template.spec.containers[0].env.map(({ name, value }) => [
-    name,
-    here(value),
-  ]);
-  const env = { ...Object.fromEntries(variables), AWS_ACCESS_KEY_ID: "a", AWS_SECRET_ACCESS_KEY: "b" };
-  for (const program of [binary, await programOf("0.9.0")]) {
+  expect(older.ConfigMap.data).toEqual(ConfigMap.data);
+  for (const [program, objects] of [
+    [binary, { StatefulSet }],
+    [await programOf("0.9.0"), older],
+  ]) {
+    const variables = podIn(objects).containers[0].env.map(({ name, value }) => [name, here(value)]);
+    const env = { ...Object.fromEntries(variables), AWS_ACCESS_KEY_ID: "a", AWS_SECRET_ACCESS_KEY: "b" };
     const outcome = await run([program, "server", "--check-config", "kvraft.yml", "--me", "0"], { cwd, env });
     expect(outcome).toEqual({ status: 0, stdout: "OK\n", stderr: "" });
   }
@@ -130,19 +132,23 @@ test("no value and no version changes what Kubernetes forbids to change in the S
   };
   const namesOf = (objects) => objects.map(({ kind, metadata }) => `${kind}/${metadata.name}`).sort();
   const configOf = (objects) => parse(objects.find(({ kind }) => kind === "ConfigMap").data["kvraft.yml"]);
-  const { all } = await renderChart({ image });
+  const { all } = await renderChart({ image, memberSync: false });
   expect([namesOf(all), configOf(all)]).toEqual([namesOf(old), configOf(old)]);
   for (const objects of [all, (await renderChart(everything)).all])
     expect(fixedOf(objects)).toEqual(fixedOf(old));
 });
 
-test("empty volumes form no cluster: rejoin is the default, and the chart has no hook, job or generated secret", async () => {
+test("empty volumes form no cluster: rejoin is the default, and the only hook syncs the members", async () => {
   const { StatefulSet } = await renderChart({ image });
   expect(StatefulSet.spec.template.spec.containers[0].env).toEqual([
+    { name: "KVRAFT_MEMBERSHIP_WHENREMOVED", value: "wait" },
     { name: "KVRAFT_REJOIN", value: "true" },
   ]);
   const text = await templateOf(everything);
-  expect(text).not.toMatch(/helm\.sh\/hook|kind: (Job|CronJob|Pod|Secret)$|lifecycle:/m);
+  expect(text.match(/helm\.sh\/hook:.*|kind: (Job|CronJob|Pod|Secret)$|lifecycle:/gm)).toEqual([
+    "kind: Job",
+    "helm.sh/hook: pre-upgrade,pre-rollback",
+  ]);
   expect(await templateOf(everything)).toBe(text);
 });
 
@@ -150,6 +156,37 @@ test("a change of the configuration restarts the pods", async () => {
   const metadataOf = async (config) =>
     (await renderChart({ image, config })).StatefulSet.spec.template.metadata;
   expect(await metadataOf({ logLevel: "debug" })).not.toEqual(await metadataOf({}));
+});
+
+test("the pod template does not depend on replicas or memberSync", async () => {
+  const one = await renderChart({ ...everything, replicas: 1, memberSync: false });
+  expect((await renderChart({ ...everything, replicas: 5 })).StatefulSet.spec.template).toEqual(
+    one.StatefulSet.spec.template,
+  );
+  expect(one.Job).toBeUndefined();
+});
+
+test("the hook needs nothing that the release creates, and removes only the chart's pods", async () => {
+  const { Job, StatefulSet } = await renderChart(everything);
+  const { metadata, spec } = Job.spec.template;
+  expect(metadata.labels).not.toMatchObject(StatefulSet.spec.selector.matchLabels);
+  expect(spec.serviceAccountName).toBeUndefined();
+  expect(spec.volumes.map(({ secret }) => secret.optional)).toEqual([true, true]);
+  expect(Job.spec.activeDeadlineSeconds).toBeLessThan(300);
+  const within = new Bun.Glob(
+    spec.containers[0].args.find((word) => word.startsWith("--within=")).split("=")[1],
+  );
+  const names = ["kvraft-0", "kvraft-14", "kvraft-15", "kvraft-extra", "shop-kvraft-1"];
+  expect(names.filter((name) => within.match(`${name}.members.kvraft.svc:5001`))).toEqual(names.slice(0, 2));
+});
+
+test.each([
+  ["0.10.0", false],
+  ["v0.9.0-corp", false],
+  ["0.100.0", true],
+  ["stable", true],
+])("an image with the tag %s has a hook: %p", async (tag, hasHook) => {
+  expect("Job" in (await renderChart({ image: { ...image, tag } }))).toBe(hasHook);
 });
 
 test("two releases in one namespace share no name, and select only their own pods", async () => {
@@ -175,7 +212,10 @@ test("each object has Helm's labels, and no label of the values changes a select
     "app.kubernetes.io/version": version,
   };
   const ofHelm = { "app.kubernetes.io/managed-by": "Helm", "helm.sh/chart": `kvraft-${version}` };
-  for (const { metadata } of all) expect(metadata.labels).toMatchObject({ ...labels, ...ofHelm });
+  for (const { kind, metadata } of all) {
+    const own = kind === "Job" && { "app.kubernetes.io/name": "kvraft-sync" };
+    expect(metadata.labels).toMatchObject({ ...labels, ...ofHelm, ...own });
+  }
   expect(StatefulSet.spec.template.metadata.labels).toEqual({ ...labels, team: "storage" });
 });
 
@@ -220,6 +260,10 @@ test("the NetworkPolicy admits the namespace or the given clients, but not to th
   const from = [{ namespaceSelector: { matchLabels: { team: "shop" } } }];
   expect(await rulesOf(from)).toEqual([
     { from: [{ podSelector: { matchLabels: { "app.kubernetes.io/name": "kvraft" } } }] },
+    {
+      from: [{ podSelector: { matchLabels: { "app.kubernetes.io/name": "kvraft-sync" } } }],
+      ports: [{ port: 5001 }],
+    },
     { from, ports },
   ]);
 });

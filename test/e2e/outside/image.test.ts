@@ -145,7 +145,7 @@ async function startPods(values, secrets: Record<string, string>) {
   const objects = await renderChart({ image: { repository: "localhost/kvraft" }, ...values });
   const { spec } = objects.StatefulSet.spec.template;
   const config = temporaryFolder();
-  writeFileSync(`${config}/kvraft.yml`, objects.ConfigMap.data["kvraft.yml"]);
+  for (const [name, text] of Object.entries(objects.ConfigMap.data)) writeFileSync(`${config}/${name}`, text);
   await $`chmod -R a+rX ${config} ${Object.values(secrets)}`;
   const sourceOf = ({ name, mountPath }) => {
     const { secret, configMap, emptyDir } = spec.volumes.find((volume) => volume.name === name) ?? {};

@@ -1,13 +1,16 @@
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
+import { $ } from "bun";
+import { isThorough } from "../../faults/repetitions.ts";
+import { binary } from "../binary.ts";
 import { Cluster } from "../cluster.ts";
-import { cleanUp } from "../processes.ts";
-import { packChart, parentChart } from "./artifacts.ts";
+import { cleanUp, temporaryFolder } from "../processes.ts";
+import { chartOf, installHelm, packChart, parentChart } from "./artifacts.ts";
 import { Kubernetes } from "./kubernetes.ts";
 import { makeImage } from "./pods/container.ts";
 import { makeNetwork, Site } from "./pods/site.ts";
-import { outputOf } from "./programs.ts";
+import { background, outputOf } from "./programs.ts";
 import { programOf, released } from "./release-programs.ts";
 
 // Goal: the manifests and the chart give a cluster that needs no person. Method: a real API server and real controllers,
@@ -34,7 +37,7 @@ beforeAll(async () => {
   const database = await Cluster.start({ nodes: 1, etcd: {}, history: { automatic: false } });
   await kube.startApiServer(database.etcdUrls);
   kube.startControllerManager(
-    "statefulset,disruption,endpointslice,pvc-protection,serviceaccount,garbagecollector",
+    "statefulset,disruption,endpointslice,pvc-protection,serviceaccount,garbagecollector,job",
     "--leader-elect=false",
   );
   images = { [image]: makeImage(), [oldImage]: makeImage(await programOf("0.5.0")) };
@@ -149,6 +152,26 @@ describe.skipIf(network === undefined)("the StatefulSet", () => {
     await eventually("a voter may be evicted again", () => mayEvict(leader));
   });
 
+  test("replicas alone takes the cluster to 5, 3, 1 and 3 members, and a rollback to 1, with no restart", async () => {
+    const chart = await packChart();
+    const upgradeTo = (count) => `upgrade kvraft ${chart} --reuse-values --set replicas=${count}`;
+    const steps = [
+      // Since the takeover, kubectl still owns the fields that Helm has not changed.
+      [5, `${upgradeTo(5)} --force-conflicts`],
+      ...[3, 1, 3].map((count) => [count, upgradeTo(count)]),
+      [1, "rollback kvraft"],
+      [3, "rollback kvraft"],
+    ];
+    for (const [count, words] of steps) {
+      const staying = Math.min(count, kubelet.pods.size);
+      const processes = site.processes(staying);
+      await site.helm(words);
+      await settled(count);
+      expect(site.processes(staying)).toEqual(processes);
+    }
+    expect((await kubelet.exec(names[2], "ls", "data/set-aside")).stdout).toContain("identity");
+  });
+
   test("an upgrade that would rename the StatefulSet is refused", async () => {
     const renaming = site.helm(
       `upgrade kvraft ${await packChart()} --reuse-values --set fullnameOverride=db`,
@@ -179,6 +202,35 @@ describe.skipIf(network === undefined)("the StatefulSet", () => {
     const formed = await kubelet.exec(names[0], "kvraft", "form", "--timeout", "2m");
     expect(formed).toMatchObject({ status: 0, stdout: expect.stringContaining("is formed") });
     expect((await settled()).clusterId).not.toBe(clusterId);
+  });
+
+  test("the README's steps grow the volumes, and restart no pod", async () => {
+    const processes = site.processes(3);
+    const storage = { provisioner: "example.org/test", allowVolumeExpansion: true };
+    await kube.create({
+      apiVersion: "storage.k8s.io/v1",
+      kind: "StorageClass",
+      metadata: { name: "ssd" },
+      ...storage,
+    });
+    // Only a bound claim of such a class can grow.
+    const claims = "/api/v1/namespaces/kvraft/persistentvolumeclaims";
+    const listed = async () => (await (await kube.request("GET", claims)).json()).items;
+    for (const claim of await listed()) {
+      const path = `${claims}/${claim.metadata.name}`;
+      claim.spec.storageClassName = "ssd";
+      const classed = await (await kube.request("PUT", path, claim)).json();
+      await kube.request("PUT", `${path}/status`, { ...classed, status: { phase: "Bound" } });
+    }
+    const [, steps] = /## Grow the volumes.*?```sh\n(.*?)```/s.exec(
+      readFileSync("ops/helm/kvraft/README.md", "utf8"),
+    );
+    await site.shell(steps.replace(/\S+\.tgz/, await packChart()));
+    const { spec } = JSON.parse(await kubectl("get statefulset/kvraft -o json"));
+    for (const claim of [...spec.volumeClaimTemplates, ...(await listed())])
+      expect(claim.spec.resources.requests.storage).toBe("20Gi");
+    await settled();
+    expect(site.processes(3)).toEqual(processes);
   });
 });
 
@@ -216,9 +268,11 @@ describe.skipIf(ipv6Network === undefined)(
       );
     });
 
-    test("the pods form a cluster, and answer under the Service's name and the added one", async () => {
-      await site.helm(`install shop ${chart}`, { kvraft: values });
-      await site.form(3);
+    test("a cluster is synced as by Argo CD, grows, and answers under the Service's name and the added one", async () => {
+      await site.sync(chart, { kvraft: { ...values, replicas: 1 } });
+      expect(site.kubelet.jobLog).toContain("no server's host name is known");
+      await site.form(1);
+      await site.sync(chart, { kvraft: values });
       await site.settled();
       const [pod] = site.podNames(1);
       expect((await site.kubelet.exec(pod, "id", "-u")).stdout).toBe("1000650000\n");
@@ -232,6 +286,125 @@ describe.skipIf(ipv6Network === undefined)(
         ).status;
       const hosts = ["shop-kvraft-http.shop.svc.corp.test", "kv.example.org", "other.example.org"];
       expect(await Promise.all(hosts.map(statusAs))).toEqual([200, 200, 403]);
+    });
+  },
+);
+
+describe.skipIf(network === undefined || !isThorough)(
+  "a release of 0.10.0, with TLS and authentication",
+  () => {
+    let site, chart, certs;
+    const upgrade = (values) => site.helm(`upgrade safe ${chart} --reuse-values`, values);
+
+    beforeAll(async () => {
+      [chart, certs] = [await packChart(), temporaryFolder()];
+      const previous = { [`${repository}:0.10.0`]: makeImage(await programOf("0.10.0")) };
+      site = new Site(kube, "safe", makeNetwork(), { ...images, ...previous });
+      await site.start();
+      const pods = site.podNames(3);
+      await $`${binary} cert ca --dir . && ${binary} cert server --dir . ${pods} ${pods.map((pod) => site.hostOf(pod))}`
+        .cwd(certs)
+        .quiet();
+    });
+
+    afterAll(() => site?.kubelet.stop());
+
+    test("the hook passes before its Secrets exist", async () => {
+      const values = { image: { repository }, tls: { secret: "tls" }, auth: { rootPasswordSecret: "root" } };
+      await site.sync(chart, values, { isInterrupted: true });
+      expect(site.kubelet.jobLog).toContain("no server's host name is known");
+    });
+
+    test("one upgrade with --reuse-values replaces the image and grows the cluster", async () => {
+      const files = `--from-file=${certs}/ca.crt --from-file=tls.crt=${certs}/${site.name}-0.crt --from-file=tls.key=${certs}/${site.name}-0.key`;
+      await site.kubectl(`create secret generic tls ${files}`);
+      await site.kubectl("create secret generic root --from-literal=password=long-and-secret");
+      await site.helm(`install safe ${await chartOf("0.10.0")}`, {
+        image: { repository },
+        replicas: 1,
+        tls: { secret: "tls" },
+        auth: { clientCertificates: "required", rootPasswordSecret: "root" },
+      });
+      await site.form(1);
+      const addRoot = "kvraft user add root --timeout=2m < /etc/kvraft-root/password";
+      expect(await site.kubelet.exec(`${site.name}-0`, "sh", "-c", addRoot)).toMatchObject({ status: 0 });
+      for (const words of ["user grant root admin", "auth enable"]) await site.command(words);
+      const tls = {
+        ca: `${certs}/ca.crt`,
+        cert: `${certs}/${site.name}-0.crt`,
+        key: `${certs}/${site.name}-0.key`,
+      };
+      site.startWriter({ tls, user: "root", password: "long-and-secret" });
+      await upgrade({ replicas: 3 });
+      await site.settled();
+      expect(await site.command("version")).not.toContain("0.10.0");
+    });
+
+    test("an upgrade cures a shrink that was interrupted after its hook", async () => {
+      const processes = site.processes(3);
+      const values = JSON.parse(await site.helm("get values safe -o json"));
+      await site.sync(chart, { ...values, replicas: 1 }, { isInterrupted: true });
+      const isWaiting = (pod) =>
+        site.kubelet.pods.get(pod).server.log().includes("was removed from its cluster");
+      await site.eventually("the removed servers wait", () => site.podNames(3).slice(1).every(isWaiting));
+      await upgrade({});
+      await site.settled();
+      expect(site.processes(3)).toEqual(processes);
+      await site.stopWriter();
+    });
+
+    test("the manual's rollback ends the state pending-rollback", async () => {
+      await site.kubectl(`delete job/${site.name}-sync`);
+      site.kubelet.holdsJobs = true;
+      const helm = background([
+        await installHelm(),
+        `--kubeconfig=${kube.config}`,
+        "-n",
+        "safe",
+        "rollback",
+        "safe",
+      ]);
+      await site.eventually("the hook exists", async () => (await site.kubectl("get jobs -o name")) !== "");
+      helm.child.kill("SIGKILL");
+      site.kubelet.holdsJobs = false;
+      await site.kubectl(`wait --for=condition=Complete job/${site.name}-sync --timeout=5m`);
+      await expect(upgrade({})).rejects.toThrow(
+        "another operation (install/upgrade/rollback) is in progress",
+      );
+      const history = JSON.parse(await site.helm("history safe -o json"));
+      expect(history.at(-1).status).toBe("pending-rollback");
+      await site.helm(`rollback safe ${history.findLast(({ status }) => status === "deployed").revision}`);
+      await upgrade({});
+      await site.settled();
+    });
+
+    test("without a quorum, the cluster does not shrink, and the manual's steps recover it", async () => {
+      const [first, ...lost] = site.podNames(3);
+      const { clusterId } = await site.settled();
+      await site.kubectl(`delete --wait=false ${lost.map((pod) => `pvc/data-${pod} pod/${pod}`).join(" ")}`);
+      await site.eventually("no pod is Ready", async () => {
+        const { status } = JSON.parse(await site.kubectl(`get statefulset/${site.name} -o json`));
+        return !status.readyReplicas;
+      });
+      await expect(upgrade({ replicas: 1 })).rejects.toThrow("no pod is Ready");
+      const values = JSON.parse(await site.helm("get values safe -o json"));
+      await expect(site.sync(chart, { ...values, replicas: 1 })).rejects.toThrow("Cannot change the members");
+
+      await upgrade({ extraArgs: ["--force-new-cluster"] });
+      await site.kubectl(`delete pods -l app.kubernetes.io/name=${site.name}`);
+      await site.eventually("the survivor is Ready", () => site.kubelet.pods.get(first)?.isReady);
+      await upgrade({ extraArgs: [] });
+      expect((await site.settled()).clusterId).not.toBe(clusterId);
+      expect((await site.command("list load/ --keys")).split("\n").slice(0, -1)).toEqual(
+        site.acknowledged.sort(),
+      );
+    });
+
+    test("the image goes back to 0.10.0, which has no hook and refuses to shrink", async () => {
+      await upgrade({ image: { tag: "0.10.0" } });
+      await site.settled();
+      expect(await site.command("version")).toContain("0.10.0");
+      await expect(upgrade({ replicas: 1 })).rejects.toThrow("the cluster could lose its quorum");
     });
   },
 );

@@ -25,6 +25,15 @@
 {{- end -}}
 {{- end }}
 
+{{/* Not empty unless the image's tag names a version before 0.11.0, which lacks "member sync". */}}
+{{- define "kvraft.canSync" -}}
+{{- if not (regexMatch "^v?0\\.([0-9]|10)([^0-9]|$)" (.Values.image.tag | default "")) }}true{{ end -}}
+{{- end }}
+
+{{- define "kvraft.hasHook" -}}
+{{- if and (include "kvraft.canSync" .) (ne (toString .Values.memberSync) "false") }}true{{ end -}}
+{{- end }}
+
 {{- define "kvraft.label" -}}
 app.kubernetes.io/name: {{ include "kvraft.name" . | toYaml }}
 {{- end }}
@@ -155,13 +164,17 @@ backup: {{ quote . }}
 {{- end }}
 {{- end }}
 
-{{/* The variables: a setting that 0.5.0 would refuse in the shared file, and what commands need under kubectl exec. */}}
+{{/* The variables: settings that older releases would refuse in the shared file, and what commands need under kubectl exec. */}}
 {{- define "kvraft.variables" -}}
 {{- if .Values.rejoin }}
 KVRAFT_REJOIN: "true"
 {{- end }}
+{{- if include "kvraft.canSync" . }}
+KVRAFT_MEMBERSHIP_WHENREMOVED: wait
+{{- end }}
 {{- if .Values.tls.secret }}
-KVRAFT_ENDPOINTS: {{ include "kvraft.endpoints" . }}
+{{- /* The endpoints are in /etc/kvraft/client.yml, because a variable that depends on replicas would restart the pods. */}}
+XDG_CONFIG_HOME: /etc
 KVRAFT_CACERT: /etc/kvraft-tls/ca.crt
 {{- end }}
 {{- if eq .Values.auth.clientCertificates "required" }}

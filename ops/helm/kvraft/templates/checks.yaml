@@ -20,7 +20,12 @@
 {{- end }}
 {{- with lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
   {{- if gt (int .spec.replicas) (int $.Values.replicas) }}
-    {{- fail (printf "Cannot reduce kvraft from %d to %d pods: the cluster could lose its quorum; first run kvraft member remove for the last pods, and then kubectl scale" (int .spec.replicas) (int $.Values.replicas)) }}
+    {{- $action := printf "Cannot reduce kvraft from %d to %d pods" (int .spec.replicas) (int $.Values.replicas) }}
+    {{- if not (include "kvraft.hasHook" $) }}
+      {{- fail (print $action ": the cluster could lose its quorum; first run kvraft member remove for the last pods, and then kubectl scale") }}
+    {{- else if not (.status).readyReplicas }}
+      {{- fail (print $action ": no pod is Ready, so the last pods may be voters that cannot be removed; repair the cluster first. If it has no data, uninstall the release, and install it again") }}
+    {{- end }}
   {{- end }}
 {{- else }}
   {{- if .Release.IsUpgrade }}

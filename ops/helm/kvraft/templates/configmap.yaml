@@ -7,3 +7,8 @@ metadata:
 data:
   # All pods use this file. Each pod finds its own entry by its host name.
   kvraft.yml: | {{- include "kvraft.config" . | nindent 4 }}
+  {{- if .Values.tls.secret }}
+  # For commands in the pods. The certificate may lack the default address, 127.0.0.1.
+  client.yml: |
+    servers: {{ include "kvraft.endpoints" . | splitList "," | toJson }}
+  {{- end }}

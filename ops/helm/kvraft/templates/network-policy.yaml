@@ -15,6 +15,13 @@ spec:
         - podSelector:
             matchLabels:
               {{ include "kvraft.label" . }}
+    {{- /* This does not depend on memberSync, because a hook runs under the policy of the revision before it. */}}
+    - from:
+        - podSelector:
+            matchLabels:
+              app.kubernetes.io/name: {{ include "kvraft.name" . }}-sync
+      ports:
+        - port: 5001
     {{- /* An empty list would admit every address. */}}
     - from: {{- .Values.networkPolicy.from | default (list (dict "podSelector" dict)) | toYaml | nindent 8 }}
       ports:

@@ -6,7 +6,7 @@ metadata:
   labels: {{- include "kvraft.labels" . | nindent 4 }}
 spec:
   serviceName: {{ include "kvraft.servicePrefix" . }}members
-  # This number does not change the members of the cluster. Only "kvraft member" does.
+  # Before you change this number by hand, change the members with "kvraft member sync".
   replicas: {{ .Values.replicas }}
   # The first pod cannot become ready alone, so all pods start together. Updates still restart one pod at a time.
   podManagementPolicy: Parallel
@@ -20,8 +20,9 @@ spec:
     metadata:
       labels: {{- include "kvraft.overlay" (list .Values.podLabels (include "kvraft.podLabels" . | fromYaml)) | nindent 8 }}
       annotations:
-        # A change of this annotation restarts the pods, which then read the new configuration.
-        checksum/config: {{ include "kvraft.config" . | sha256sum | quote }}
+        # A change of this annotation restarts the pods, which then read the new configuration. It leaves out the list
+        # of servers, because a running member gets the members from its cluster.
+        checksum/config: {{ omit (include "kvraft.config" . | fromYaml) "servers" | toYaml | sha256sum | quote }}
         {{- with .Values.podAnnotations }}{{ toYaml . | nindent 8 }}{{ end }}
     spec:
       # The variables of a service whose name starts with kvraft would look like settings.

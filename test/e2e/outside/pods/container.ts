@@ -53,7 +53,7 @@ export function enter({ metadata, spec }, image: string, folders, files): string
   const { runAsUser, runAsGroup, fsGroup } = idsOf({ spec });
   const steps = [
     `hostname ${spec.hostname ?? metadata.name}`,
-    `umask 022 && cd '${temporaryFolder()}' && mkdir -p ${ownFolders.join(" ")}`,
+    `umask 022 && cd '${temporaryFolder()}' && mkdir -p ${ownFolders.join(" ")} .${instruction("WORKDIR")}`,
     bind(image, "usr/local"),
     ...Object.entries(files).map(([place, file]) => `touch .${place} && ${bind(file, `.${place}`)}`),
     ...(spec.containers[0].volumeMounts ?? []).flatMap(({ name, mountPath, readOnly }) => [

@@ -2,11 +2,12 @@ import { chmodSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { temporaryFolder } from "../../processes.ts";
 import type { RoutedNetwork } from "../../routed-network.ts";
+import { until } from "../../wait.ts";
 import type { Kubernetes } from "../kubernetes.ts";
 import { background, run } from "../programs.ts";
 import { commandOf, enter, environmentOf, idsOf, makeVolume } from "./container.ts";
 
-/** The machine of the network from which probes and clients come. The others are for pods. */
+/** The machine of the network from which probes, clients and Jobs come. The others are for the servers. */
 const ownMachine = 0;
 /** The hosts file always has this length and is overwritten in place, so that no reader finds it empty. */
 const hostsBytes = 4096;
@@ -18,10 +19,14 @@ const hostsBytes = 4096;
 export class Kubelet {
   /** The pods that have a process, by name. */
   readonly pods = new Map();
+  /** The process of each Job's pod, by the pod's uid, the newest last. */
+  readonly jobs = new Map();
   /** What no healthy pod does: it ends by itself, with an error or too late, or fails its liveness probe. */
   readonly troubles: string[] = [];
   /** While this is true, the names keep their addresses, as in a cache of DNS. */
   areNamesStale = false;
+  /** While this is true, no Job starts or ends. */
+  holdsJobs = false;
   readonly #kube: Kubernetes;
   readonly #namespace: string;
   readonly #network: RoutedNetwork;
@@ -33,6 +38,7 @@ export class Kubelet {
   readonly #volumes = new Map<string, string>();
   readonly #hosts = join(temporaryFolder(), "hosts");
   readonly #resolvers = join(temporaryFolder(), "resolv.conf");
+  readonly #jobResolvers = join(temporaryFolder(), "resolv.conf");
   #isStopped = false;
   #loop: Promise<void> | undefined;
 
@@ -42,11 +48,18 @@ export class Kubelet {
     writeFileSync(this.#hosts, "");
     // Nothing listens there, so an unknown name fails at once.
     writeFileSync(this.#resolvers, "nameserver 127.0.0.1\n");
-    for (const file of [this.#hosts, this.#resolvers]) chmodSync(file, 0o644);
+    writeFileSync(this.#jobResolvers, "nameserver 127.0.0.2\n");
+    for (const file of [this.#hosts, this.#resolvers, this.#jobResolvers]) chmodSync(file, 0o644);
   }
 
   async start() {
     await this.#kube.create({ apiVersion: "v1", kind: "Node", metadata: { name: this.#namespace } });
+    const names = background([
+      ...this.#network.on(ownMachine),
+      process.execPath,
+      join(import.meta.dir, "no-such-name.ts"),
+    ]);
+    await until("the name server listens", () => names.log().includes("listening"), 60_000, names.log);
     this.#loop = (async () => {
       for (; !this.#isStopped; await Bun.sleep(250))
         await this.#reconcile().catch((error) => console.error("The kubelet tries again:", error));
@@ -94,7 +107,12 @@ export class Kubelet {
   }
 
   get logs(): string {
-    return [...this.pods].map(([name, { server }]) => `\n--- ${name}\n${server.log().slice(-3000)}`).join("");
+    const servers = [...this.pods].map(([name, { server }]) => `\n--- ${name}\n${server.log().slice(-3000)}`);
+    return `${servers.join("")}\n--- the last Job\n${this.jobLog}`;
+  }
+
+  get jobLog(): string {
+    return [...this.jobs.values()].at(-1)?.log() ?? "";
   }
 
   async #api(method, path, body = undefined, group = "api/v1") {
@@ -115,13 +133,16 @@ export class Kubelet {
       const running = this.pods.get(pod.metadata.name);
       if (pod.metadata.deletionTimestamp !== undefined) await this.#end(pod, running);
       else if (pod.spec.nodeName === undefined) await this.#bind(pod);
+      else if (pod.spec.restartPolicy === "Never") await this.#runToEnd(pod);
       else await this.#report(pod, running ?? (await this.#run(pod)));
     }
     if (!this.areNamesStale) await this.#publishNames();
   }
 
   async #bind({ metadata: { name, uid }, spec }) {
-    for (const { persistentVolumeClaim } of spec.volumes.filter((each) => each.persistentVolumeClaim)) {
+    for (const { persistentVolumeClaim } of (spec.volumes ?? []).filter(
+      (each) => each.persistentVolumeClaim,
+    )) {
       const claim = await this.#api("GET", `persistentvolumeclaims/${persistentVolumeClaim.claimName}`);
       if (claim === undefined || claim.metadata.deletionTimestamp !== undefined) return;
     }
@@ -138,7 +159,8 @@ export class Kubelet {
       return makeVolume(group, data, configMap.defaultMode);
     }
     if (secret) {
-      const { data } = await this.#api("GET", `secrets/${secret.secretName}`);
+      const found = await this.#api("GET", `secrets/${secret.secretName}`);
+      const { data } = found ?? (secret.optional ? { data: {} } : undefined);
       const files = Object.entries(data).map(([name, text]) => [name, Buffer.from(text, "base64")]);
       return makeVolume(group, Object.fromEntries(files), secret.defaultMode);
     }
@@ -148,19 +170,24 @@ export class Kubelet {
     return this.#volumes.get(uid);
   }
 
-  async #run(pod) {
-    const [{ name, uid }, [container]] = [pod.metadata, pod.spec.containers];
+  /** Returns the start of a command that runs a program in the pod's container. */
+  async #entranceOf(pod, machine, resolvers): Promise<string[]> {
     const folders = {};
-    for (const volume of pod.spec.volumes)
+    for (const volume of pod.spec.volumes ?? [])
       folders[volume.name] = await this.#folderOf(volume, idsOf(pod).fsGroup);
-    if (!this.#machines.has(name)) this.#machines.set(name, this.#freeMachines.shift());
-    const machine = this.#machines.get(name);
-    const files = { "/etc/hosts": this.#hosts, "/etc/resolv.conf": this.#resolvers };
-    const entrance = [
+    const files = { "/etc/hosts": this.#hosts, "/etc/resolv.conf": resolvers };
+    return [
       ...this.#network.on(machine),
-      ...enter(pod, this.#images[container.image], folders, files),
+      ...enter(pod, this.#images[pod.spec.containers[0].image], folders, files),
       ...["env", "-i", ...Object.entries(environmentOf(pod)).map((variable) => variable.join("="))],
     ];
+  }
+
+  async #run(pod) {
+    const [{ name, uid }, [container]] = [pod.metadata, pod.spec.containers];
+    if (!this.#machines.has(name)) this.#machines.set(name, this.#freeMachines.shift());
+    const machine = this.#machines.get(name);
+    const entrance = await this.#entranceOf(pod, machine, this.#resolvers);
     const server = background([...entrance, ...commandOf(container)]);
     const address = this.#network.address(machine);
     const host = `${pod.spec.hostname}.${pod.spec.subdomain}`;
@@ -218,7 +245,21 @@ export class Kubelet {
     await this.#api("PUT", `pods/${pod.metadata.name}/status`, { ...pod, status });
   }
 
+  async #runToEnd(pod) {
+    if (this.holdsJobs) return;
+    const { name, uid } = pod.metadata;
+    if (!this.jobs.has(uid)) {
+      const entrance = await this.#entranceOf(pod, ownMachine, this.#jobResolvers);
+      this.jobs.set(uid, background([...entrance, ...commandOf(pod.spec.containers[0])]));
+    }
+    const { exitCode, signalCode } = this.jobs.get(uid).child;
+    const phase = exitCode === 0 ? "Succeeded" : (exitCode ?? signalCode) === null ? "Running" : "Failed";
+    if (phase !== pod.status.phase)
+      await this.#api("PUT", `pods/${name}/status`, { ...pod, status: { ...pod.status, phase } });
+  }
+
   async #end({ metadata: { name, uid, deletionGracePeriodSeconds } }, running) {
+    this.jobs.get(uid)?.child.kill("SIGKILL");
     if (running !== undefined) {
       const { child } = running.server;
       if (running.killer === undefined) child.kill("SIGTERM");

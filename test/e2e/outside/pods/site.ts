@@ -4,7 +4,7 @@ import { kvraft } from "../../binary.ts";
 import { atEnd, temporaryFolder, track } from "../../processes.ts";
 import { RoutedNetwork } from "../../routed-network.ts";
 import { until } from "../../wait.ts";
-import { installHelm } from "../artifacts.ts";
+import { installHelm, renderChart } from "../artifacts.ts";
 import type { Kubernetes } from "../kubernetes.ts";
 import { outputOf } from "../programs.ts";
 import { canContain } from "./container.ts";
@@ -72,7 +72,29 @@ export class Site {
     const command = [await installHelm(), `--kubeconfig=${this.#kube.config}`, "-n", this.#namespace];
     return outputOf([...command, ...words.split(" "), ...(values ? ["--values=-"] : [])], {
       stdin: JSON.stringify(values ?? {}),
+    }).catch((error) => {
+      throw new Error(`${error.message}\nThe last Job: ${this.kubelet.jobLog}`);
     });
+  }
+
+  /** Deploys the output of `helm template` as Argo CD does: first the hooks, and the rest only if they succeed. */
+  async sync(chart: string, values: object, { isInterrupted = false } = {}): Promise<void> {
+    const { all, Job } = await renderChart(values, {
+      chart,
+      release: this.#namespace,
+      namespace: this.#namespace,
+    });
+    await this.kubectl(`delete job/${Job.metadata.name} --ignore-not-found --wait=false`);
+    await this.#kube.create(Job);
+    const path = `/apis/batch/v1/namespaces/${this.#namespace}/jobs/${Job.metadata.name}`;
+    const status = await this.eventually("the hook has ended", async () => {
+      const { status } = await (await this.#kube.request("GET", path)).json();
+      return (status.succeeded || status.failed) && status;
+    });
+    if (status.failed) throw new Error(`The hook has failed: ${this.kubelet.jobLog}`);
+    const items = all.filter((object) => object !== Job);
+    if (!isInterrupted)
+      await this.kubectl("apply -f -", JSON.stringify({ apiVersion: "v1", kind: "List", items }));
   }
 
   /** Runs commands of the manual, with the test's kubectl and Helm. */

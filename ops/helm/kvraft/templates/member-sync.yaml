@@ -1,0 +1,94 @@
+{{- if include "kvraft.hasHook" . }}
+{{- $name := include "kvraft.name" . }}
+{{- $domain := include "kvraft.domain" . }}
+{{- /* With a name of its own, no Service, disruption budget or anti-affinity selects the hook's pod. */}}
+{{- $own := dict "app.kubernetes.io/name" (print $name "-sync") }}
+{{- /* The hook does not know the present size, and a surplus pod may be the only one that answers. */}}
+{{- $endpoints := list }}
+{{- range until 15 }}{{ $endpoints = append $endpoints (printf "%s-%d.%s:5001" $name . $domain) }}{{ end }}
+{{- $secrets := pick (include "kvraft.secrets" . | fromYaml) "tls" "root" -}}
+# Removes and reserves members before the StatefulSet gets its new size.
+apiVersion: batch/v1
+kind: Job
+metadata:
+  name: {{ $name }}-sync
+  namespace: {{ .Release.Namespace | quote }}
+  labels: {{- include "kvraft.overlay" (list (include "kvraft.labels" . | fromYaml) $own) | nindent 4 }}
+  annotations:
+    helm.sh/hook: pre-upgrade,pre-rollback
+    # The Job stays after a success too, because its log may have a warning.
+    helm.sh/hook-delete-policy: before-hook-creation
+spec:
+  backoffLimit: 0
+  # Helm gives up after five minutes. The Job must not change the members after that.
+  activeDeadlineSeconds: 240
+  ttlSecondsAfterFinished: 86400
+  template:
+    metadata:
+      {{- /* A sidecar would keep the Job from ending. */}}
+      labels: {{- include "kvraft.overlay" (list .Values.podLabels (include "kvraft.podLabels" . | fromYaml) $own (dict "sidecar.istio.io/inject" "false" "kuma.io/sidecar-injection" "disabled")) | nindent 8 }}
+      annotations:
+        linkerd.io/inject: disabled
+        consul.hashicorp.com/connect-inject: "false"
+    spec:
+      restartPolicy: Never
+      enableServiceLinks: false
+      automountServiceAccountToken: false
+      securityContext: {{- include "kvraft.podSecurityContext" . | nindent 8 }}
+      {{- range $key, $value := pick .Values "nodeSelector" "tolerations" "priorityClassName" }}
+      {{- if $value }}{{ dict $key $value | toYaml | nindent 6 }}{{ end }}
+      {{- end }}
+      {{- with (.Values.affinity).nodeAffinity }}
+      affinity:
+        nodeAffinity: {{- toYaml . | nindent 10 }}
+      {{- end }}
+      {{- with .Values.image.pullSecrets }}
+      imagePullSecrets:
+        {{- range . }}
+        - name: {{ quote . }}
+        {{- end }}
+      {{- end }}
+      containers:
+        - name: sync
+          image: {{ include "kvraft.image" . }}
+          imagePullPolicy: {{ .Values.image.pullPolicy }}
+          args:
+            - member
+            - sync
+            {{- range include "kvraft.endpoints" . | splitList "," }}
+            - {{ . }}
+            {{- end }}
+            - --within={{ $name }}-{[0-9],1[0-4]}.{{ $domain }}:5001
+            - --timeout=30s
+            - --yes
+          env:
+            - {name: KVRAFT_ENDPOINTS, value: {{ join "," $endpoints | quote }}}
+            {{- if .Values.tls.secret }}
+            - {name: KVRAFT_CACERT, value: /etc/kvraft-tls/ca.crt}
+            {{- /* The running servers may require a certificate although the new values do not. */}}
+            - {name: KVRAFT_CERT, value: /etc/kvraft-tls/tls.crt}
+            - {name: KVRAFT_KEY_FILE, value: /etc/kvraft-tls/tls.key}
+            {{- end }}
+            {{- if .Values.auth.rootPasswordSecret }}
+            - {name: KVRAFT_USER, value: root}
+            - {name: KVRAFT_PASSWORD_FILE, value: /etc/kvraft-root/password}
+            {{- end }}
+          resources:
+            requests: {cpu: 50m, memory: 64Mi}
+            {{- /* A namespace with a quota of CPU limits admits no pod without one. */}}
+            limits: {memory: 256Mi{{ with ((.Values.resources).limits).cpu }}, cpu: {{ quote . }}{{ end }}}
+          terminationMessagePolicy: FallbackToLogsOnError
+          securityContext: {{- include "kvraft.securityContext" . | nindent 12 }}
+          {{- with $secrets }}
+          volumeMounts:
+            {{- range $volume, $_ := . }}
+            - {name: {{ $volume }}, mountPath: /etc/kvraft-{{ $volume }}, readOnly: true}
+            {{- end }}
+      # Argo CD runs the hook before the first installation too, when the Secrets may not exist yet.
+      volumes:
+        {{- range $volume, $secret := . }}
+        - name: {{ $volume }}
+          secret: {secretName: {{ quote $secret }}, defaultMode: 288, optional: true}
+        {{- end }}
+          {{- end }}
+{{- end }}
