@@ -11,6 +11,11 @@ import { awaitFollowing, patient, recordsOf, Sites } from "./sites.ts";
 
 afterAll(cleanUp);
 
+function sitesOnEqualDisks(): Sites {
+  const [ofSource, ofStandby] = [0, 1].map(() => mountTmpfs("16m")!);
+  return new Sites({ dataDir: () => join(ofSource, "data") }, { dataDir: () => join(ofStandby, "data") });
+}
+
 test.if(canMount)(
   "a standby with a full disk serves stale reads, and follows again on a larger one",
   async () => {
@@ -34,11 +39,7 @@ test.if(canMount)(
 test.if(canMount)(
   "a source and its standby fill equal disks, and a deletion at the source frees both",
   async () => {
-    const [ofSource, ofStandby] = [0, 1].map(() => mountTmpfs("16m")!);
-    await using sites = new Sites(
-      { dataDir: () => join(ofSource, "data") },
-      { dataDir: () => join(ofStandby, "data") },
-    );
+    await using sites = sitesOnEqualDisks();
     const { atSource, atStandby } = await sites.start();
     await fill(atSource, 9 * 2 ** 20);
     await awaitFollowing(sites.standby);
@@ -53,11 +54,7 @@ test.if(canMount)(
 test.if(canMount)(
   "a full standby that has missed a compaction and a refill of its source frees its disk, and catches up",
   async () => {
-    const [ofSource, ofStandby] = [0, 1].map(() => mountTmpfs("16m")!);
-    await using sites = new Sites(
-      { dataDir: () => join(ofSource, "data") },
-      { dataDir: () => join(ofStandby, "data") },
-    );
+    await using sites = sitesOnEqualDisks();
     const { atSource, atStandby } = await sites.start();
     await fill(atSource, 9 * 2 ** 20);
     await atSource.deleteRange({ prefix: "k/" });
