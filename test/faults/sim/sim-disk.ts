@@ -170,7 +170,8 @@ export class SimDisk {
   list(folder: string): string[] {
     const names: string[] = [];
     for (const path of this.#names.keys())
-      if (folderOf(path) === folder) names.push(path.slice(folder.length + 1));
+      if (path[folder.length] === "/" && path.startsWith(folder) && !path.includes("/", folder.length + 1))
+        names.push(path.slice(folder.length + 1));
     return names.sort();
   }
 
