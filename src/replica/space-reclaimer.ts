@@ -12,7 +12,7 @@ export interface SpaceReclaimerOptions {
   readonly clock: Clock;
   readonly limits: Pick<Limits, "segmentBytes">;
   readonly store: Store;
-  readonly machine: Pick<StateMachine, "freedCount">;
+  readonly machine: Pick<StateMachine, "freedCount" | "role">;
   readonly persister: Pick<Persister, "bytes" | "written">;
   readonly driver: Pick<Driver, "applied" | "sealUpTo" | "isInstalling">;
   readonly space: Pick<DiskSpace, "isTight" | "freeBytes">;
@@ -91,6 +91,15 @@ export class SpaceReclaimer {
     );
   }
 
+  /**
+   * The reserve has a file's space for each run. So a standby with more runs than its source is full before the source is,
+   * and no client notices that and deletes keys. A defragmentation leaves two runs at most.
+   */
+  get #needsFewerRuns(): boolean {
+    const { machine, store } = this.#options;
+    return this.#quota.staysFull && machine.role.role === "following" && store.state.runs.runs.length > 2;
+  }
+
   #limitGarbage(): void {
     const { clock, store, persister, space } = this.#options;
     const { bytesMax, usedBytes } = this.#quota;
@@ -122,7 +131,7 @@ export class SpaceReclaimer {
     // during a pause, because they show a large deletion to the automatic merges.
     const isResting = nowMs < this.#restsUntilMs;
     const hasGarbage = store.historyFloor > this.#mergedFloor || machine.freedCount > this.#mergedFreedCount;
-    if (hasGarbage && (this.#mergeIndex === undefined || isResting)) {
+    if ((hasGarbage || this.#needsFewerRuns) && (this.#mergeIndex === undefined || isResting)) {
       this.#mergedFreedCount = machine.freedCount;
       this.#mergedFloor = store.historyFloor;
       this.#mergeIndex = driver.applied.index;

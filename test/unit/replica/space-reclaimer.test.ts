@@ -17,7 +17,7 @@ function reclaiming(staysFull: boolean) {
   const options = {
     clock,
     store,
-    machine: { freedCount: 0 },
+    machine: { freedCount: 0, role: { role: "primary" } },
     persister: { written: { entries: 0 } },
     driver: { applied: { index: 9 }, sealUpTo: (index) => calls.push(`flush ${index}`) },
     space: { isTight: true, freeBytes: 0 },
@@ -31,7 +31,7 @@ function reclaiming(staysFull: boolean) {
     }
     return calls.splice(0);
   };
-  return { store, quota, space: options.space, callsOf };
+  return { ...options, quota, callsOf };
 }
 
 /** Like `reclaiming`, but a defragmentation of 20 s has just ended, and more revisions were discarded. */
@@ -72,5 +72,16 @@ test("what was discarded while a disk was full is freed, even if another member 
   [store.isCompacting, quota.staysFull, space.isTight] = [false, false, false];
   expect(callsOf(5)).toEqual(["flush 9", "defragment"]);
   store.historyFloor++;
+  expect(callsOf(100)).toEqual([]);
+});
+
+test("a full standby merges its runs although they have no garbage, and a full primary does not", () => {
+  const { store, machine, callsOf } = reclaiming(true);
+  Object.assign(store, { applied: { index: 9 }, historyFloor: 0 });
+  store.state.runs.runs = Array(3).fill({ parts: [] });
+  expect(callsOf(10)).toEqual([]);
+  machine.role.role = "following";
+  expect(callsOf(2)).toEqual(["flush 9", "defragment"]);
+  store.state.runs.runs.pop();
   expect(callsOf(100)).toEqual([]);
 });
