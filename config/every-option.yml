@@ -130,6 +130,13 @@ servers:
 # - listen: 127.0.0.1:2381   plain HTTP; or a list of URLs, as in etcd.listen
 # metrics: {}
 
+# OpenTelemetry spans for the calls on the etcd and HTTP ports (docs/monitoring.md). Version 0.10.0 refuses this section.
+# - endpoint: http://localhost:4317   a receiver of OTLP over gRPC, or https://; tracing is off without it
+# - sampleRate: 0                     the sampled share of the requests that bring no sampling decision, from 0 to 1
+# - serviceName: kvraft
+# - instanceId: db1                   by default the member's name, or its address
+# tracing: {}
+
 # Backups that the cluster makes by itself (docs/backup.md). Give all servers the same. By default there are none. Its keys:
 # - to: s3://bucket/prefix   or a folder. Credentials come from AWS_ACCESS_KEY_ID and so on, or from ~/.aws/credentials
 # - every: 1h

@@ -8,6 +8,7 @@ import type { HttpSettings } from "./http-settings.ts";
 import type { MetricsSettings } from "./listen-settings.ts";
 import type { MembershipSettings } from "./membership-settings.ts";
 import type { StandbySettings } from "./standby-settings.ts";
+import type { TracingSettings } from "./tracing-settings.ts";
 
 /** One entry of the setting `servers`. Clients connect to the server at `host` and `port`. */
 export interface ListedServer extends Address {
@@ -89,6 +90,7 @@ export interface ServerConfig extends SecurityConfig {
   /** The addresses after the first, if the setting `peerListen` is a list. */
   readonly morePeerListen?: readonly Address[];
   readonly metrics?: MetricsSettings;
+  readonly tracing?: TracingSettings;
   /** New passwords are hashed by bcrypt with this cost, and not by argon2id. */
   readonly bcryptCost?: number;
   /** Where the log goes: `stderr`, `stdout` or paths. Default: `stderr`. */

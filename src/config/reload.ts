@@ -68,6 +68,7 @@ export function reloadConfig(running: ServerConfig, file: ServerConfig): Reload 
     "forceNewCluster",
     "membership",
     "metrics",
+    "tracing",
     "insecurePeers",
     "bcryptCost",
     "keySeparators",

@@ -24,7 +24,7 @@ export function readWhole(
   otherwise?: number,
 ): number | undefined {
   const wanted = `a whole number from ${range.min} to ${range.max}`;
-  return read(from, key, wanted, otherwise, ({ scalar }) => {
+  return readScalar(from, key, wanted, otherwise, ({ scalar }) => {
     // Flags, variables and templates give numbers as text.
     const isDigits = /^(\d{1,15}|\d{1,3}(_\d{3}){1,4})$/.test(String(scalar));
     const number = isDigits ? Number(String(scalar).replaceAll("_", "")) : scalar;
@@ -43,7 +43,7 @@ export function readDuration(
   examples = "50ms or 5s",
 ): number | undefined {
   const wanted = `a duration from ${formatDuration(range.min)} to ${formatDuration(range.max)}, such as ${examples}`;
-  return read(
+  return readScalar(
     from,
     key,
     wanted,
@@ -61,12 +61,19 @@ export function readSize(
   otherwise: number,
 ): number | undefined {
   const wanted = `a size from ${formatSize(range.min)} to ${formatSize(range.max)}, such as 8MB or 8MiB`;
-  return read(from, key, wanted, otherwise, ({ scalar }) => quantity(scalar, parseSize, range), formatSize);
+  return readScalar(
+    from,
+    key,
+    wanted,
+    otherwise,
+    ({ scalar }) => quantity(scalar, parseSize, range),
+    formatSize,
+  );
 }
 
 /** Reads true or false, also as text and as the words yes, no, on and off of YAML 1.1. */
 export function readBoolean(from: Mapping, key: string, otherwise: boolean): boolean | undefined {
-  return read(from, key, "true or false", otherwise, ({ scalar }) => {
+  return readScalar(from, key, "true or false", otherwise, ({ scalar }) => {
     if (/^(true|yes|on)$/i.test(String(scalar))) return true;
     return /^(false|no|off)$/i.test(String(scalar)) ? false : undefined;
   });
@@ -80,7 +87,7 @@ export function readWord<T extends string>(
   otherwise: T,
   otherWords: Readonly<Record<string, T>> = {},
 ): T | undefined {
-  return read(from, key, `one of ${words.join(", ")}`, otherwise, ({ scalar }) => {
+  return readScalar(from, key, `one of ${words.join(", ")}`, otherwise, ({ scalar }) => {
     const given = String(scalar).trim().toLowerCase();
     return words.find((word) => word === given || word === otherWords[given]);
   });
@@ -94,7 +101,7 @@ export function readClusterId(from: Mapping, key: string): string | undefined {
   // text of the file.
   const { node, scalar } = located;
   const text = isScalar(node) && typeof scalar === "number" ? (node.source ?? "") : scalar;
-  return read(from, key, "16 hexadecimal digits", undefined, () =>
+  return readScalar(from, key, "16 hexadecimal digits", undefined, () =>
     typeof text === "string" && /^[0-9a-f]{16}$/i.test(text) ? text.toLowerCase() : undefined,
   );
 }
@@ -103,7 +110,7 @@ export function readPath(from: Mapping, key: string, otherwise: string): string 
   const wanted = String(from.get(key)?.scalar).startsWith("~")
     ? "a full path, because ~ stands only for the home folder of this process, as in ~/data (./~ is a folder of that name)"
     : "a path as text";
-  return read(from, key, wanted, otherwise, (located) => pathIn(from, located));
+  return readScalar(from, key, wanted, otherwise, (located) => pathIn(from, located));
 }
 
 /** Returns the path that a value names, with the home folder for a leading `~/`. Undefined if it is no path. */
@@ -131,7 +138,7 @@ export function readHost(from: Mapping, key: string): string | undefined {
   const wanted = isAny
     ? "an address at which others find this server; to listen on all addresses, set the key listen"
     : "an IP address or a host name";
-  return read(from, key, wanted, undefined, () =>
+  return readScalar(from, key, wanted, undefined, () =>
     typeof scalar === "string" && isHost(scalar) && !isAny ? canonicalHost(scalar) : undefined,
   );
 }
@@ -143,7 +150,7 @@ export function readListen(
   example = '0.0.0.0:5001 or "[::]:5001"',
 ): Address | undefined {
   if (from.get(key) === undefined) return undefined;
-  return read(from, key, `HOST:PORT, such as ${example}`, undefined, ({ scalar }) =>
+  return readScalar(from, key, `HOST:PORT, such as ${example}`, undefined, ({ scalar }) =>
     typeof scalar === "string" ? parseListenAddress(scalar) : undefined,
   );
 }
@@ -178,7 +185,7 @@ export function readItems<T>(
 /** Like `readName`, but takes the name as it is written. */
 export function readMemberName(from: Mapping, key: string): string | undefined {
   if (from.get(key) === undefined) return undefined;
-  return read(
+  return readScalar(
     from,
     key,
     "a text of at most 253 bytes, without control characters",
@@ -190,8 +197,13 @@ export function readMemberName(from: Mapping, key: string): string | undefined {
 /** Reads a few punctuation marks of ASCII. A backslash is none, because it begins the escapes in printed keys. */
 export function readPunctuation(from: Mapping, key: string): string | undefined {
   if (from.get(key) === undefined) return undefined;
-  return read(from, key, 'up to 8 punctuation marks other than \\, such as "/:"', undefined, ({ scalar }) =>
-    typeof scalar === "string" && /^[!-/:-@[\]-`{-~]{1,8}$/.test(scalar) ? scalar : undefined,
+  return readScalar(
+    from,
+    key,
+    'up to 8 punctuation marks other than \\, such as "/:"',
+    undefined,
+    ({ scalar }) =>
+      typeof scalar === "string" && /^[!-/:-@[\]-`{-~]{1,8}$/.test(scalar) ? scalar : undefined,
   );
 }
 
@@ -200,21 +212,21 @@ export function readName(from: Mapping, key: string): string | undefined {
   if (from.get(key) === undefined) return undefined;
   const wanted =
     "a name of at most 63 letters, digits, -, _ and . that begins with a letter and is no node id, such as alpha";
-  return read(from, key, wanted, undefined, ({ scalar }) =>
+  return readScalar(from, key, wanted, undefined, ({ scalar }) =>
     typeof scalar === "string" && isServerName(scalar.toLowerCase()) ? scalar.toLowerCase() : undefined,
   );
 }
 
 /** Reads a port, which may be a number or text. */
 export function readPort(from: Mapping, key: string): number | undefined {
-  return read(from, key, "a port from 1 to 65535", undefined, ({ scalar }) => {
+  return readScalar(from, key, "a port from 1 to 65535", undefined, ({ scalar }) => {
     const isDigits = typeof scalar === "string" && /^\d{1,5}$/.test(scalar);
     const port = isDigits ? Number(scalar) : scalar;
     return typeof port === "number" && isPort(port) ? port : undefined;
   });
 }
 
-function read<T>(
+export function readScalar<T>(
   from: Mapping,
   key: string,
   wanted: string,

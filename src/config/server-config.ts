@@ -49,6 +49,7 @@ import {
 import { readSecurity } from "./security-settings.ts";
 import { readServers } from "./server-list.ts";
 import { readStandby } from "./standby-settings.ts";
+import { readTracing } from "./tracing-settings.ts";
 import { formatDuration, formatSize } from "./units.ts";
 import { readUpgrade } from "./upgrade-settings.ts";
 import { type Mapping, Problems, parseMapping } from "./yaml-mapping.ts";
@@ -83,6 +84,7 @@ export function parseServerConfig(
     warning: "warn",
   });
   const logging = readLogging(file);
+  const tracing = readTracing(file, listens.etcd !== undefined || listens.http !== undefined);
   const levelMax = readWhole(file, "levelMax", { min: 1, max: highestLevel }, highestLevel);
   const upgrade = readUpgrade(file);
   if (areForPeers) checkNativeClients(file, servers, levelMax);
@@ -106,6 +108,7 @@ export function parseServerConfig(
       ...passwords,
       ...separators,
       ...logging,
+      ...tracing,
       ...held,
       ...upgrade,
       ...repair,
@@ -145,6 +148,7 @@ export const serverKeys = [
   "scrub",
   "membership",
   "metrics",
+  "tracing",
   "insecurePeers",
   "bcryptCost",
   "logTo",

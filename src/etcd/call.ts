@@ -5,7 +5,7 @@ import type { ConnectionUse } from "../port/connection-table.ts";
 import type { MeteredRequest } from "../service/activity/metered-request.ts";
 import type { AsyncCaller } from "../service/attempts.ts";
 import type { KeyValues } from "../service/key-values.ts";
-import type { EtcdHost } from "../service/port-host.ts";
+import type { CallSpan, EtcdHost } from "../service/port-host.ts";
 import type { RequestKind } from "../service/request-meter.ts";
 import type { ClientIdentity } from "./logins.ts";
 import type { OutputBudget } from "./output-budget.ts";
@@ -20,6 +20,8 @@ export interface GrpcCall<Output extends MessageName = MessageName> extends Asyn
   readonly clock: Clock;
   readonly settings: EtcdSettings;
   readonly budget: OutputBudget;
+  /** Undefined unless the call is sampled for tracing. */
+  readonly span: CallSpan | undefined;
   /** The size of the encoded request. */
   readonly requestBytes: number;
   header(revision: number): Draft<"ResponseHeader">;

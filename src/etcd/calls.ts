@@ -7,7 +7,7 @@ import { Traffic } from "../rpc/traffic.ts";
 import { CallCounts } from "../service/call-counts.ts";
 import { ownSource } from "../service/caller.ts";
 import type { KeyValues } from "../service/key-values.ts";
-import type { EtcdHost } from "../service/port-host.ts";
+import type { CallSpan, EtcdHost } from "../service/port-host.ts";
 import { type GrpcMethod, isLongLived } from "./call.ts";
 import { code, type EtcdError, errors, ownError } from "./errors.ts";
 import { InputBudget } from "./input-budget.ts";
@@ -80,7 +80,7 @@ export class Calls implements CallOwner {
       this.traffic = member.etcdTraffic;
       this.ids = { clusterId: BigInt(`0x${member.clusterId}`), memberId: BigInt(`0x${member.nodeId}`) };
     }
-    const call = new RunningCall(this, member.db, method, transport);
+    const call = new RunningCall(this, member.db, method, transport, this.#spanOf(transport));
     this.#open.add(call);
     if (needsLeader && isLongLived(method)) this.#leaderCheck.start(this.host.timings.electionMaxMs);
     return call;
@@ -108,6 +108,10 @@ export class Calls implements CallOwner {
 
   ended(call: RunningCall, status: number): void {
     this.#open.delete(call);
+    if (call.span !== undefined) {
+      call.span.login = call.login;
+      call.span.endGrpc(call.method.name, status);
+    }
     this.#count(call.method, status, this.host.env.clock.monotonicMs() - call.arrivedMs);
   }
 
@@ -142,7 +146,12 @@ export class Calls implements CallOwner {
 
   #refuse(method: GrpcMethod, transport: Transport, error: EtcdError): undefined {
     this.#count(method, error.code, 0);
+    this.#spanOf(transport)?.endGrpc(method.name, error.code);
     transport.end(error);
+  }
+
+  #spanOf({ metadata }: Transport): CallSpan | undefined {
+    return this.host.monitor.tracer?.begin(metadata.traceparent, metadata.tracestate);
   }
 
   /**

@@ -4,6 +4,8 @@ export interface Metadata {
   readonly timeoutMs: number | undefined;
   /** Whether the client wants an error rather than a member that is cut off from the leader. */
   readonly needsLeader: boolean;
+  readonly traceparent: string | undefined;
+  readonly tracestate: string | undefined;
 }
 
 const timeoutUnitsMs: Readonly<Record<string, number>> = {
@@ -20,9 +22,12 @@ export function metadataOf(headers: { get(name: string): string | undefined }): 
   const timeout = headers.get("grpc-timeout");
   const ms =
     timeout === undefined ? Number.NaN : Number(timeout.slice(0, -1)) * timeoutUnitsMs[timeout.at(-1)!]!;
+  const traceparent = headers.get("traceparent");
   return {
     token: token ? token.replace(/^Bearer /, "") : undefined,
     timeoutMs: ms >= 0 ? Math.max(1, ms) : undefined,
     needsLeader: headers.get("hasleader") === "true",
+    traceparent,
+    tracestate: traceparent && headers.get("tracestate"),
   };
 }

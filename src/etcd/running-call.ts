@@ -10,7 +10,7 @@ import type { Reservation } from "../rpc/memory/reservation.ts";
 import type { Traffic } from "../rpc/traffic.ts";
 import type { Source } from "../service/caller.ts";
 import type { KeyValues } from "../service/key-values.ts";
-import type { EtcdHost } from "../service/port-host.ts";
+import type { CallSpan, EtcdHost } from "../service/port-host.ts";
 import { type GrpcCall, type GrpcMethod, isLongLived, type StreamReceiver } from "./call.ts";
 import { code, type EtcdError, errors, etcdErrorOf, isTransient, ownError } from "./errors.ts";
 import type { ClientIdentity } from "./logins.ts";
@@ -70,6 +70,7 @@ export class RunningCall implements GrpcCall {
   readonly source: Source;
   readonly timeoutMs: number;
   readonly transport: Transport;
+  readonly span: CallSpan | undefined;
   /** Released when the call ends. */
   readonly memory: Reservation;
   login: Login | undefined;
@@ -92,12 +93,19 @@ export class RunningCall implements GrpcCall {
   #cleanups: Set<() => void | Promise<void>> | undefined;
   #wakeAtRoom: (() => void) | undefined;
 
-  constructor(calls: CallOwner, db: KeyValues, method: GrpcMethod, transport: Transport) {
+  constructor(
+    calls: CallOwner,
+    db: KeyValues,
+    method: GrpcMethod,
+    transport: Transport,
+    span: CallSpan | undefined,
+  ) {
     this.#calls = calls;
     this.host = calls.host;
     this.db = db;
     this.method = method;
     this.transport = transport;
+    this.span = span;
     const { timeoutMs } = transport.metadata;
     this.timeoutMs = Math.min(timeoutMs ?? timeoutMsMax, timeoutMsMax);
     this.arrivedMs = this.clock.monotonicMs();
@@ -129,6 +137,7 @@ export class RunningCall implements GrpcCall {
   received(message: Message<MessageName>, bytes: number): void {
     if (this.isGone) return;
     this.#calls.traffic.received(bytes);
+    if (this.span !== undefined) this.span.requestBytes += bytes;
     if (!("open" in this.method)) {
       if (this.#isBusy)
         return this.fail(ownError(code.internal, "the call has more than one request; send one"));
@@ -188,6 +197,7 @@ export class RunningCall implements GrpcCall {
     this.movedBytes += bytes;
     if (this.isGone) return;
     this.#calls.traffic.sent(bytes);
+    if (this.span !== undefined) this.span.responseBytes += bytes;
     this.transport.begin(bytes);
   }
 

@@ -6,7 +6,7 @@ import { HttpListener } from "../port/http-listener.ts";
 import type { HttpRequestHead } from "../port/request-head.ts";
 import type { HttpResponse } from "../port/response.ts";
 import { TurnBudget } from "../port/turn-budget.ts";
-import type { HttpHost } from "../service/port-host.ts";
+import type { CallSpan, HttpHost } from "../service/port-host.ts";
 import { type GivenParameters, parseParameters } from "./api/parameters.ts";
 import { checkNoCondition } from "./api/preconditions.ts";
 import { findRoute } from "./api/routes.ts";
@@ -59,7 +59,7 @@ export class HttpServer {
   }
 
   #answer(head: HttpRequestHead, exchange: Exchange): Promise<HttpResponse> {
-    return this.#route(head, exchange).catch((thrown: unknown) => {
+    return this.#route(head, exchange, this.#spanOf(head, exchange)).catch((thrown: unknown) => {
       const error = httpErrorOf(thrown);
       // If the request comes from the web console, a 401 response names the scheme Bearer. With Basic, the browser would
       // open its own login dialog.
@@ -70,7 +70,19 @@ export class HttpServer {
     });
   }
 
-  async #route(head: HttpRequestHead, exchange: Exchange): Promise<HttpResponse> {
+  /** Begins a span, which ends when the response is sent or the client is gone. */
+  #spanOf({ method, headers }: HttpRequestHead, exchange: Exchange): CallSpan | undefined {
+    const span = this.#host.monitor.tracer?.begin(headers.get("traceparent"), headers.get("tracestate"));
+    if (span === undefined) return undefined;
+    exchange.defer(() => {
+      span.requestBytes = exchange.requestBytes;
+      span.responseBytes = exchange.responseBytes;
+      span.endHttp(method, exchange.status);
+    });
+    return span;
+  }
+
+  async #route(head: HttpRequestHead, exchange: Exchange, span: CallSpan | undefined): Promise<HttpResponse> {
     const [host, turns, clients, guard] = [this.#host, this.#turns, this.#clients, this.#guard];
     // Some proxies ask "OPTIONS *" to see whether the server is there.
     if (head.path === "*") return { status: 200, headers: {}, body: "" };
@@ -78,7 +90,9 @@ export class HttpServer {
     const file = consoleFile(head, access, host.keySeparators);
     if (file !== undefined) return { status: 200, ...file };
     const { route, ofPath } = findRoute(head);
+    if (span !== undefined) span.route = route.path;
     const login = await guard.admit(head, exchange, route.isPublic === true);
+    if (span !== undefined) span.login = login;
     const given = await turns.run(
       () => parseParameters(ofPath, head.query, route.query ?? []),
       head.path.length + head.query.length,

@@ -18,6 +18,12 @@ const lineEnd = toUtf8("\r\n");
 /** One request and its response. Its methods reject with an HttpError for bad input, or with ClientGone. */
 export class Exchange {
   readonly memory: Reservation;
+  /** The status of the response, once it has begun. */
+  status: number | undefined;
+  /** The size of the request's body, once it is read. */
+  requestBytes = 0;
+  /** How much of the response's body has been written. */
+  responseBytes = 0;
   readonly #stream: SocketStream;
   readonly #clock: Clock;
   readonly #turns: TurnBudget;
@@ -110,6 +116,7 @@ export class Exchange {
     if (bodyBytes === "chunked") await this.#readChunks(body, checkRoom);
     else await this.#readInto(body, bodyBytes);
     this.#isRead = true;
+    this.requestBytes = body.length;
     return body.view;
   }
 
@@ -123,8 +130,10 @@ export class Exchange {
       (isChunked ? "Transfer-Encoding: chunked\r\n" : "") +
       (this.isLast ? "Connection: close\r\n" : "");
     this.hold(0);
+    this.status = response.status;
     stream.write(toUtf8(responseHead(response, framing, this.#clock.wallMs())));
     if (this.#head?.method === "HEAD") return stream.sent(0);
+    if (typeof body !== "function") this.responseBytes = body.length;
     if (typeof body === "function") await body((bytes) => this.#writePart(bytes, isChunked));
     else if (body.length > bufferedBytesMax) await this.#writeLarge(body);
     else stream.write(body);
@@ -146,6 +155,7 @@ export class Exchange {
   }
 
   #writePart(bytes: Bytes, isChunked: boolean): Promise<void> {
+    this.responseBytes += bytes.length;
     // Do not send empty data as a chunk: in chunked encoding, a chunk of size 0 ends the body.
     const isFramed = isChunked && bytes.length > 0;
     if (isFramed) this.#stream.write(toUtf8(`${bytes.length.toString(16)}\r\n`));

@@ -386,6 +386,7 @@ export class KVServer {
   async #end(error: KvraftError | undefined, isInOrder = error === undefined): Promise<void> {
     await this.#closeConnections();
     this.#lifecycle.close(isInOrder);
+    if (this.monitor.tracer !== undefined) await this.monitor.tracer.close();
     this.#ended.resolve(error && inDialect(error, this.#config.dialect));
   }
 }

@@ -18,6 +18,7 @@ const laterSettings: readonly { name: string; since: string; isGiven(config: Ser
     since: "0.11.0",
     isGiven: ({ membership }) => membership?.whenRemoved !== undefined,
   },
+  { name: "tracing", since: "0.11.0", isGiven: ({ tracing }) => tracing !== undefined },
 ];
 
 /** What a member's status says about upgrades and rollbacks. */

@@ -5,6 +5,7 @@ import type { EtcdSettings } from "../config/etcd-settings.ts";
 import type { HttpSettings } from "../config/http-settings.ts";
 import type { ReloadableTls } from "../env/crypto/tls.ts";
 import type { Env } from "../env/env.ts";
+import type { Login } from "../kv/users/login.ts";
 import type { Dialect } from "../lib/advice.ts";
 import type { OwnServer } from "../replica/members/profile.ts";
 import type { CallCounts } from "./call-counts.ts";
@@ -41,9 +42,33 @@ export interface PortMonitor {
   readonly isWorking: boolean;
   etcdCalls: readonly CallCounts[];
   forwarding: ForwardingReport | undefined;
+  /** Undefined while tracing is off. */
+  readonly tracer: PortTracer | undefined;
   summary(): RequestSummary;
   portOpened(name: string, port: { readonly connectionCount: number }): void;
   portAnswered(name: string, code: number): void;
+}
+
+export interface PortTracer {
+  readonly droppedSpans: number;
+  /** Takes the headers of W3C Trace Context. Returns undefined if the call is not sampled. */
+  begin(traceparent: string | undefined, tracestate: string | undefined): CallSpan | undefined;
+  /** Exports the last spans. Resolves soon, also if the collector hangs. */
+  close(): Promise<void>;
+}
+
+/** The span of one call. It takes no URL and no error text, because those can quote keys and values. */
+export interface CallSpan {
+  login: Login | undefined;
+  /** The template of the HTTP route, such as `/v1/kv/{key}`. */
+  route: string | undefined;
+  requestBytes: number;
+  responseBytes: number;
+  /** The headers that make a forwarded call a child of this span. */
+  readonly headers: Record<string, string>;
+  endGrpc(method: string, code: number): void;
+  /** `status` is undefined if the client has left before the response. */
+  endHttp(method: string, status: number | undefined): void;
 }
 
 /** What the etcd port knows about the source of a standby that forwards. */

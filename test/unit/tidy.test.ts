@@ -255,6 +255,7 @@ test("every file is used", () => {
     "src/server/start/etcd-import.ts",
     "src/directory/flat-move.ts",
     "src/server/start/force.ts",
+    "src/server/tracing/server-tracer.ts",
     "src/etcd/transport/json-gateway.ts",
   ];
   expect(files.filter((file) => !used.has(file) && !roots.includes(file))).toEqual([]);

@@ -51,6 +51,13 @@ const translated: Rows = [
   ["bcrypt-cost", "`bcryptCost`, at most 14"],
   ["log-level log-format log-outputs", "`logLevel`, `logFormat`, `logTo`"],
   ["warning-unary-request-duration*", "`slowRequest`"],
+  [
+    "enable-distributed-tracing?* distributed-tracing-address*",
+    "`tracing.endpoint`, by default `localhost:4317`",
+  ],
+  ["distributed-tracing-sampling-rate*", "`tracing.sampleRate`; the flag is per million"],
+  ["distributed-tracing-service-name*", "`tracing.serviceName`, by default `etcd`"],
+  ["distributed-tracing-instance-id*", "`tracing.instanceId`"],
 ];
 
 const withoutEffect: Rows = [
@@ -82,11 +89,7 @@ const withoutEffect: Rows = [
   ["client-cert-file client-key-file", "the JSON gateway does not dial its own server"],
   ["metrics", "all metrics are always served"],
   ["logger log-rotation-config-json warning-apply-duration*", "kvraft has its own log"],
-  [
-    "enable-pprof? enable-distributed-tracing?* distributed-tracing-address* distributed-tracing-service-name* " +
-      "distributed-tracing-instance-id* distributed-tracing-sampling-rate*",
-    "kvraft has no pprof and no tracing",
-  ],
+  ["enable-pprof?", "kvraft has no pprof"],
   ["downgrade-check-time*", "kvraft has feature levels"],
   ["enable-v2? experimental-enable-v2v3 v2-deprecation", "there is no v2 API, as in etcd 3.6"],
   [

@@ -8,6 +8,7 @@ import { clusterSettings, listenersOf, listenTexts, memberNameOf } from "./clust
 import { etcdFlags } from "./flag-table.ts";
 import type { GivenFlags } from "./given-flags.ts";
 import { tlsSettings, tokenRules } from "./security-flags.ts";
+import { tracingOfFlags } from "./tracing-flags.ts";
 
 type Warn = (line: string) => void;
 
@@ -57,6 +58,7 @@ export function translateFlags(flags: GivenFlags, hasData: boolean, warn: Warn):
       .list("log-outputs")
       ?.map((to) => (to === "default" || to === "systemd/journal" ? "stderr" : to)),
     slowRequest: durationText(flags.durationMs("warning-unary-request-duration")),
+    tracing: tracingOfFlags(flags, warn),
     notifyWhen: "ready",
   };
   return stringify(settings, { lineWidth: 0 });

@@ -157,7 +157,7 @@ export class ForwardedCall {
    */
   #metadataFor({ certificateName: name }: MemberLink): Record<string, string> {
     const mayBeUser = name === "root" || this.#member.users.byName.has(name ?? "");
-    return mayBeUser ? withoutCertificateUser : {};
+    return { ...(mayBeUser && withoutCertificateUser), ...this.#call.span?.headers };
   }
 
   #leave(link: MemberLink, { message }: RemoteError): void {

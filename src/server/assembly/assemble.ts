@@ -1,4 +1,4 @@
-/** The one place that puts a server together. It loads the code of a port, or of backups, only if the setting is there. */
+/** The one place that puts a server together. It loads the code of a port, of backups or of tracing only if that is set. */
 
 import type { ServerConfig } from "../../config/config.ts";
 import { isFlat } from "../../directory/layout.ts";
@@ -58,12 +58,13 @@ async function startParts(
   stopsPreparing: AbortSignal | undefined,
 ): Promise<KVServer> {
   const { env, log } = options;
-  const { http, etcd, metrics, backup, bcryptCost, dialect } = config;
+  const { http, etcd, metrics, tracing, backup, bcryptCost, dialect } = config;
   await signOwnCertificates(env, config);
   // All code is loaded first, so that the server cannot stop between the starts of its parts.
   const httpPort = http && (await import("./http-port.ts"));
   const etcdPort = etcd && (await import("./etcd-port.ts"));
   const metricsPort = metrics && (await import("../../etcd/metrics-port.ts"));
+  const tracer = tracing?.endpoint && (await import("../tracing/server-tracer.ts"));
   const backups = backup && (await import("./backups.ts"));
   const source = config.standby?.kind === "etcd" && (await import("../../etcd/source/etcd-source.ts"));
   const own: typeof options = {
@@ -82,6 +83,10 @@ async function startParts(
     throw error;
   }
   try {
+    if (tracing?.endpoint) {
+      const host = { ...portHostOf(server, config), settings: tracing, env, log };
+      server.monitor.tracer = new tracer!.ServerTracer(host, tracing.endpoint);
+    }
     if (http)
       opening("the setting http.listen", () => httpPort!.openHttpPort(server, { ...config, http }, log, env));
     const port =

@@ -5,7 +5,7 @@ import type { ProcessUsage } from "../../env/process-usage.ts";
 import type { FeatureLevel } from "../../kv/feature-level.ts";
 import { ownProfile } from "../../replica/members/profile.ts";
 import type { CallCounts } from "../../service/call-counts.ts";
-import type { ForwardingReport } from "../../service/port-host.ts";
+import type { ForwardingReport, PortTracer } from "../../service/port-host.ts";
 import { type RequestSummary, summaryOf } from "../../service/request-summary.ts";
 import type { Node } from "../node.ts";
 import type { ServerPorts } from "../server-ports.ts";
@@ -34,6 +34,8 @@ export class Monitor {
   etcdCalls: readonly CallCounts[] = [];
   /** Set by the etcd port. */
   forwarding: ForwardingReport | undefined;
+  /** Set if the server has the setting `tracing.endpoint`. */
+  tracer: PortTracer | undefined;
   readonly health: HealthObserver;
   readonly #options: MonitorOptions;
   readonly #responses: Record<SidePortName, Record<number, number>> = { http: { 200: 0 }, etcd: { 0: 0 } };
@@ -73,6 +75,11 @@ export class Monitor {
     if (serving !== undefined) writeNodeMetrics(out, serving);
     writeBackupMetrics(out, this.backups?.status);
     writeStandbyMetrics(out, serving?.services.standby.status());
+    out.counter(
+      "tracing_dropped_spans_total",
+      "Sampled spans that the collector has not accepted, or that found the queue full.",
+      this.tracer?.droppedSpans,
+    );
     this.#writeMemory(out, serving, usage);
     this.#writeProcess(out, usage);
     if (withEtcdNames)

@@ -23,5 +23,7 @@ upgrade: {finalizeAfter: 1d}`;
     "upgrade",
   ]);
   expect(newSettingsAt(8, lines)).toEqual(["upgrade"]);
+  for (const section of ["{}", "{endpoint: http://b:4317}"])
+    expect(newSettingsAt(8, `tracing: ${section}`)).toEqual(["tracing"]);
   expect(newSettingsAt(7, "backup: {to: backups}")).toEqual([]);
 });

@@ -13,14 +13,14 @@ function need(tool, where) {
     throw new Error(`Cannot install the programs of this test: ${tool} is missing; ${where}`);
 }
 
-/** Builds a folder of the Go module, and returns the program. A folder with tests gives a program that runs them. */
+/** Builds a directory of `go`, which may be a module of its own. One with tests gives a program that runs them. */
 export async function goProgram(name) {
   need("go", "see https://go.dev/doc/install");
   const files = ["go.sum", ...readdirSync(join(goModule, name)).map((file) => join(name, file))];
   const version = Bun.hash(files.map((file) => readFileSync(join(goModule, file), "utf8")).join());
   const verb = files.some((file) => file.endsWith("_test.go")) ? ["test", "-c", "-vet=off"] : ["build"];
   const build = (folder) =>
-    runInstaller("go", "-C", goModule, ...verb, "-o", join(folder, name), `./${name}`);
+    runInstaller("go", "-C", join(goModule, name), ...verb, "-o", join(folder, name), ".");
   return join(await installOnce(`go-${name}-${version.toString(16)}`, build), name);
 }
 

@@ -51,6 +51,7 @@ test("the translation reads each flag that the table calls translated", () => {
     `${clientTls} ${peerTls} --peer-trusted-ca-file=a`,
     "--listen-client-urls=https://a:1 --auto-tls",
     peerTls,
+    "--enable-distributed-tracing",
   ];
   for (const line of lines) {
     const flags = new GivenFlags(argumentsOf(line));
@@ -243,4 +244,25 @@ test("a member that has moved takes its advertised peer URL, and not the old one
 
 test("the quota never shortens the history", () => {
   for (const flags of ["", "--auto-compaction-retention=1"]) expect(of(flags).etcd.keepHistory).toBe(true);
+});
+
+test("the flags of tracing have etcd's defaults, and its rate per million", () => {
+  const on = "--experimental-enable-distributed-tracing";
+  const endpoint = { host: "localhost", port: 4317, isTls: false };
+  expect(of(on).tracing).toEqual({ endpoint, sampleRate: 0, serviceName: "etcd" });
+  const all = ["address=dns:///b:1", "sampling-rate=1", "service-name=db", "instance-id=007"]
+    .map((flag) => `--distributed-tracing-${flag}`)
+    .join(" ");
+  const tracing = {
+    endpoint: { host: "b", port: 1 },
+    sampleRate: 1e-6,
+    serviceName: "db",
+    instanceId: "007",
+  };
+  expect(of(`${on} ${all}`)).toMatchObject({ tracing, warnings: [] });
+  expect(() => of(`${on} --distributed-tracing-sampling-rate=1000001`)).toThrow("per million");
+  for (const line of [all, `${on} --distributed-tracing-address=unix:///otlp`]) {
+    expect(of(line).tracing).toBeUndefined();
+    expect(of(line).warnings).toEqual([expect.stringContaining("--distributed-tracing-address")]);
+  }
 });

@@ -44,7 +44,12 @@ test("the file of every option shows each key at its default", () => {
   const asShipped = parseServerConfig(text, "every-option.yml").config;
   const uncommented = text.replaceAll(/^# ( *[a-zA-Z]+:( |$))/gm, "$1");
   const upgrade = { finalizeAfterMs: defaultFinalizeAfterMs };
-  expect(parseServerConfig(uncommented, "every-option.yml").config).toEqual({ ...asShipped, upgrade });
+  const tracing = { sampleRate: 0, serviceName: "kvraft" };
+  expect(parseServerConfig(uncommented, "every-option.yml").config).toEqual({
+    ...asShipped,
+    upgrade,
+    tracing,
+  });
 
   const keys = ["me", "servers", "ip", "port", "dataDir", "timings", "limits", "logLevel", "levelMax"];
   keys.push("history", "revisions", "age", "bytes");
