@@ -1,12 +1,14 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
-import { cpSync, readdirSync, readFileSync } from "node:fs";
+import { cpSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { basename } from "node:path";
 import { $ } from "bun";
 import { version } from "../../../package.json";
+import { isThorough } from "../../faults/repetitions.ts";
 import { binary, kvraft } from "../binary.ts";
 import { cleanUp, temporaryFolder } from "../processes.ts";
 import { buildArtifacts } from "./artifacts.ts";
 import { installDebianPackages } from "./install.ts";
-import { outputOf } from "./programs.ts";
+import { outputOf, run } from "./programs.ts";
 
 // Goal: the deb and the rpm have the right files and scripts. test/machines/packages.test.ts installs them under systemd.
 
@@ -14,6 +16,8 @@ afterAll(cleanUp);
 
 let deb: string;
 let rpm: string;
+/** The directory with the packages of a small program in place of the binary. */
+let small: string;
 const scriptOf = (name) => readFileSync(`ops/release/packages/${name}.sh`, "utf8");
 const common = [
   "/usr/bin/kvraft",
@@ -25,16 +29,40 @@ const common = [
   "/usr/share/man/man1/kvraft.1.gz",
 ];
 
+async function installTools() {
+  const { root, environment } = await installDebianPackages("lintian", "rpmlint", "rpm", "cpio");
+  const perlPaths = (await $`/usr/bin/perl -e 'print join ":", @INC'`.text()).split(":");
+  // nfpm writes absolute names, so rpmlint's "cpio -id" would unpack the rpm into this machine's /usr.
+  const home = temporaryFolder();
+  const cpio = Bun.which("cpio", { PATH: `${root}/bin:${root}/usr/bin` });
+  writeFileSync(`${home}/cpio`, `#!/bin/sh\nexec "${cpio}" --no-absolute-filenames "$@"\n`, { mode: 0o755 });
+  const env = {
+    ...environment,
+    PATH: `${home}:${environment.PATH}`,
+    HOME: home,
+    PERL5LIB: perlPaths.map((path) => root + path).join(":"),
+    PYTHONPATH: `${root}/usr/lib/python3/dist-packages`,
+    RPM_CONFIGDIR: `${root}/usr/lib/rpm`,
+  };
+  return { root, env };
+}
+
 beforeAll(async () => {
   const built = await buildArtifacts("packages");
   [deb, rpm] = [`${built}/kvraft_${version}-1_amd64.deb`, `${built}/kvraft-${version}-1.x86_64.rpm`];
+  small = await buildArtifacts("packages", ["/bin/true"]);
 }, 1_800_000);
 
 test("the deb has the binary, its unit, its manual and its completions, and owns no data", async () => {
   const root = temporaryFolder();
   await $`dpkg-deb --raw-extract ${deb} ${root}/deb`;
   const files = (await $`find etc usr -type f -printf '/%p\n'`.cwd(`${root}/deb`).text()).trim().split("\n");
-  const own = ["/etc/needrestart/conf.d/kvraft.conf", "/usr/share/zsh/vendor-completions/_kvraft"];
+  const own = [
+    "/etc/needrestart/conf.d/kvraft.conf",
+    "/usr/share/zsh/vendor-completions/_kvraft",
+    "/usr/share/doc/kvraft/changelog.Debian.gz",
+    "/usr/share/lintian/overrides/kvraft",
+  ];
   expect(files.sort()).toEqual([...common, ...own].sort());
   expect(readdirSync(`${root}/deb`).sort()).toEqual(["DEBIAN", "etc", "usr"]);
   const textOf = (path) => readFileSync(`${root}/deb${path}`, "utf8");
@@ -53,8 +81,7 @@ test("the deb has the binary, its unit, its manual and its completions, and owns
 });
 
 test("the rpm has the same files and scripts, and its digests are right", async () => {
-  const { root, environment } = await installDebianPackages("rpm");
-  const env = { ...environment, RPM_CONFIGDIR: `${root}/usr/lib/rpm` };
+  const { root, env } = await installTools();
   const ask = (...args) =>
     outputOf([`${root}/usr/bin/rpm`, `--dbpath=${temporaryFolder()}`, ...args, rpm], { env });
   const own = ["/etc/kvraft", "/usr/share/doc/kvraft", "/usr/share/zsh/site-functions/_kvraft"];
@@ -68,11 +95,27 @@ test("the rpm has the same files and scripts, and its digests are right", async 
   );
 });
 
+test("lintian finds no error and no warning beyond the deb's overrides", async () => {
+  const { root, env } = await installTools();
+  // The real binary takes lintian half a minute.
+  const file = isThorough ? deb : `${small}/${basename(deb)}`;
+  const command = [`${root}/usr/bin/lintian`, "--no-cfg", "--allow-root", "--fail-on=error,warning", file];
+  expect(await run(command, { env })).toMatchObject({ status: 0, stdout: "" });
+}, 900_000);
+
+test("rpmlint finds no error and no warning beyond those that rpmlint.toml explains", async () => {
+  const { root, env } = await installTools();
+  const command = [`${root}/usr/bin/rpmlint`, "--config=ops/release/packages/rpmlint.toml", rpm];
+  expect(await outputOf(command, { env })).toContain(
+    "1 packages and 0 specfiles checked; 0 errors, 0 warnings",
+  );
+});
+
 test("the packages are reproducible", async () => {
   // A small program stands in for the binary, which takes seconds to compress.
   const copy = `${temporaryFolder()}/kvraft`;
   cpSync("/bin/true", copy);
   const sumsOf = (directory) => $`sha256sum ${readdirSync(directory).sort()}`.cwd(directory).text();
-  const first = await sumsOf(await buildArtifacts("packages", ["/bin/true"]));
+  const first = await sumsOf(small);
   expect(await sumsOf(await buildArtifacts("packages", [copy], { TZ: "Asia/Tokyo" }))).toBe(first);
 });
