@@ -36,6 +36,10 @@ describe.skipIf(!canIsolate)("the binary under the name etcd", () => {
     await passes("kubeadm-move.ts", 3, { ...(await kubeadmPrograms()), ETCD: await goProgram("etcd") });
   });
 
+  test("starts as Cilium's tests, k3s and kind start etcd", async () => {
+    await passes("command-lines.ts", 3, await kubeadmPrograms());
+  });
+
   test("runs in Debian's unit, with Debian's etcdctl", async () => {
     await passes("debian-unit.ts", 3, {
       UNPACKED: (await installDebianPackages("etcd-server", "etcd-client")).root,
