@@ -400,6 +400,19 @@ describe.skipIf(network === undefined || !isThorough)(
       );
     });
 
+    test("after the loss of all volumes, the hook lets a restore begin", async () => {
+      const pods = site.podNames(3);
+      const uids = pods.map((pod) => site.kubelet.pods.get(pod).uid);
+      await site.kubectl(`delete --wait=false ${pods.map((pod) => `pvc/data-${pod} pod/${pod}`).join(" ")}`);
+      const isNew = (pod) => pod?.isStarted && !uids.includes(pod.uid);
+      await site.eventually("empty pods run", () => pods.every((pod) => isNew(site.kubelet.pods.get(pod))));
+      const values = JSON.parse(await site.helm("get values safe -o json"));
+      await site.sync(chart, { ...values, restore: { from: "s3://bucket/prefix" } }, { isInterrupted: true });
+      expect(site.kubelet.jobLog).toContain("the members are not synced");
+      await site.form(3);
+      await site.settled();
+    });
+
     test("the image goes back to 0.10.0, which has no hook and refuses to shrink", async () => {
       await upgrade({ image: { tag: "0.10.0" } });
       await site.settled();

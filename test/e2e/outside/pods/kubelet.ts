@@ -262,9 +262,12 @@ export class Kubelet {
     this.jobs.get(uid)?.child.kill("SIGKILL");
     if (running !== undefined) {
       const { child } = running.server;
+      const isAlive = child.exitCode === null && child.signalCode === null;
+      // Before the server's first line, the signal could hit the programs that set up its container.
+      if (isAlive && running.server.log() === "") return;
       if (running.killer === undefined) child.kill("SIGTERM");
       running.killer ??= setTimeout(() => child.kill("SIGKILL"), 1000 * deletionGracePeriodSeconds);
-      if (child.exitCode === null && child.signalCode === null) return;
+      if (isAlive) return;
       clearTimeout(running.killer);
       this.pods.delete(name);
     }
