@@ -51,7 +51,13 @@ import {
 } from "./merge-policy.ts";
 import { patientEnv } from "./patient-env.ts";
 import { RunBuild } from "./run-build.ts";
-import { bytesOfRun, estimateSpace, type SpaceEstimate, totalFileBytes } from "./space-estimate.ts";
+import {
+  bytesOfRun,
+  estimateSpace,
+  historyBytesOf,
+  type SpaceEstimate,
+  totalFileBytes,
+} from "./space-estimate.ts";
 import { type RationedWork, SpaceRation } from "./space-ration.ts";
 
 /** A merge saves its progress in MANIFEST after at most this many keys, even if its output file is not full yet. */
@@ -459,6 +465,7 @@ export class Compactor implements WorkerService {
     const sizes = runs.map((run) => ({
       bytes: bytesOfRun(run),
       garbageBytes: this.#space.garbageBytes.get(run.id) ?? 0,
+      historyBytes: historyBytesOf(run),
       isMerging: merging.has(run.id),
     }));
     return pickMerge(sizes, {

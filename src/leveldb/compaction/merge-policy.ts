@@ -10,6 +10,8 @@ export interface RunSize {
   readonly bytes: number;
   /** An estimate of the bytes that a merge with all newer runs would drop from this run. */
   readonly garbageBytes: number;
+  /** The bytes that become garbage when the history is dropped, whatever newer runs hold (run/aging.ts). */
+  readonly historyBytes: number;
   /** Whether the run is an input or the output of a merge that is under way. */
   readonly isMerging: boolean;
 }
@@ -43,6 +45,9 @@ const mergeRunsMin = 8;
  */
 const largestPart = 1 / 4;
 
+/** With this fraction of the tolerated garbage, a merge for space will soon rewrite whatever another merge writes now. */
+const nearPart = 1 / 3;
+
 /** A merge for space leaves out the oldest runs only if it still drops this fraction of the garbage. */
 const dirtyPartMin = 3 / 4;
 
@@ -62,6 +67,9 @@ export const filesPerRun = 64;
  *
  * Rules 1, 3 and 4 apply only while no merge is running, because a running merge may solve the problem.
  *
+ * With the highest tolerance for garbage and at most `runsMax` runs, rule 2 saves writes: it waits if rule 1 will soon
+ * apply, and it does not merge hot runs with the cold ones below them.
+ *
  * Write amplification: if the store is S times the size of a memtable, rule 2 rewrites each row about log8(S) times, and at
  * worst log4(S) times.
  */
@@ -70,7 +78,9 @@ export function pickMerge(runs: readonly RunSize[], aims: MergeGoals): MergeRang
   const { liveBytes, garbageBytes } = totalOf(runs);
   if (isQuiet && liveBytes + garbageBytes > aims.spaceRatioMax * liveBytes)
     return { from: 0, to: dirtyUntil(runs) };
-  for (const range of freeRanges(runs)) {
+  const mayWait = aims.spaceRatioMax >= spaceRatiosMax.high && runs.length <= aims.runsMax;
+  const isSpaceMergeNear = garbageBytes > nearPart * (aims.spaceRatioMax - 1) * liveBytes;
+  for (const range of mayWait && isSpaceMergeNear ? [] : freeRanges(runs, mayWait)) {
     for (let from = range.from; from + mergeRunsMin <= range.to; from++) {
       const to = similarUntil(runs, from, range.to);
       if (to !== undefined) return { from, to };
@@ -99,15 +109,22 @@ function dirtyUntil(runs: readonly RunSize[]): number {
   return until;
 }
 
-/** Returns the ranges of adjacent runs that are not being merged. Each range is as long as possible. */
-function freeRanges(runs: readonly RunSize[]): MergeRange[] {
+/** Whether most of the run has been overwritten. Its size then says nothing about what a merge will leave of it. */
+function isHot({ bytes, garbageBytes, historyBytes }: RunSize): boolean {
+  return Math.max(garbageBytes, historyBytes) > bytes / 2;
+}
+
+/**
+ * Returns the longest ranges of adjacent runs that are not being merged. With `sparesCold`, a range also ends after the
+ * oldest hot run.
+ */
+function freeRanges(runs: readonly RunSize[], sparesCold: boolean): MergeRange[] {
+  const coldFrom = sparesCold ? runs.findLastIndex(isHot) + 1 : 0;
   const ranges: MergeRange[] = [];
-  for (let from = 0; from < runs.length; from++) {
-    if (runs[from]!.isMerging) continue;
-    let to = from;
-    while (to < runs.length && !runs[to]!.isMerging) to++;
-    ranges.push({ from, to });
-    from = to;
+  for (const [at, { isMerging }] of runs.entries()) {
+    if (isMerging) continue;
+    const continues = at !== coldFrom && ranges.at(-1)?.to === at;
+    ranges.push({ from: continues ? ranges.pop()!.from : at, to: at + 1 });
   }
   return ranges;
 }

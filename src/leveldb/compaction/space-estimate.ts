@@ -32,7 +32,7 @@ export function estimateSpace(manifest: Manifest, samples: ReadonlyMap<number, F
   const files = filesOf(manifest);
   const total = totalFileBytes(files);
   const agedOf = (file: TableFile): number => agedBytes(file.aging, historyFloor);
-  const newestBytes = total - sumOf(files, (file) => agedBytes(file.aging, Infinity));
+  const newestBytes = total - sumOf(runs, historyBytesOf);
   const { parts, samples: count } = estimateGarbage(
     files.map((file) => samples.get(file.number)!),
     historyFloor,
@@ -79,6 +79,10 @@ function hiddenAtWorst({ runs, historyFloor }: Manifest, samples: ReadonlyMap<nu
 
 export function totalFileBytes(files: readonly TableFile[]): number {
   return files.reduce((sum, file) => sum + file.bytes, 0);
+}
+
+export function historyBytesOf(run: RunState): number {
+  return sumOf(run.parts, ({ file }) => agedBytes(file.aging, Infinity));
 }
 
 export function bytesOfRun(run: RunState): number {

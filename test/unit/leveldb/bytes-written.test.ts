@@ -56,6 +56,19 @@ test("the garbage of hot keys is removed without rewriting the cold data", () =>
   expect(db.get(keyOf(keys))).toBe(`4${value}`);
 });
 
+test("runs with the history of hot keys are merged without the cold runs of the same size", () => {
+  const db = new TextStore({ versioned: { start: new Uint8Array(0) } });
+  db.store.tolerateGarbage("high");
+  const flush = (numberOf: (count: number) => number): void => {
+    for (let count = 0; count < 200; count++) db.put(keyOf(numberOf(count)), value);
+    db.flush();
+  };
+  for (let run = 0; run < 6; run++) flush((count) => 200 * run + count);
+  const cold = manifestOf(db).runs;
+  for (let run = 0; run < 8; run++) flush((count) => count % 12);
+  expect(manifestOf(db).runs.slice(1)).toEqual(cold);
+});
+
 test.each([
   ["all keys were deleted", 0, 0],
   ["many keys that never existed were deleted", keys, 1.1],

@@ -6,7 +6,12 @@ const aims: MergeGoals = { runsMax: 100, spaceRatioMax: 1.5 };
 
 /** Runs with these sizes. A negative size means that the run is being merged. */
 function runsOf(...sizes: number[]): RunSize[] {
-  return sizes.map((size) => ({ bytes: Math.abs(size), garbageBytes: 0, isMerging: size < 0 }));
+  return sizes.map((size) => ({
+    bytes: Math.abs(size),
+    garbageBytes: 0,
+    historyBytes: 0,
+    isMerging: size < 0,
+  }));
 }
 
 function withGarbage(runs: readonly RunSize[], ...garbage: number[]): RunSize[] {
@@ -54,17 +59,29 @@ test("pickMerge leaves out the oldest runs if they have little of the garbage, a
   expect(untilOf(withGarbage(runsOf(20, 100), 20, 0))).toBe(2);
 });
 
+test("with the highest tolerance, similar runs wait for a merge for space that is near, unless they are too many", () => {
+  const high = { ...aims, spaceRatioMax: 2 };
+  const runsWith = (garbageBytes: number) =>
+    withGarbage(runsOf(...Array(8).fill(1), 92), ...Array(8).fill(0), garbageBytes);
+  const similar = { from: 0, to: 8 };
+  expect(pickMerge(runsWith(30), high)).toBeUndefined();
+  expect(pickMerge(runsWith(20), high)).toEqual(similar);
+  expect(pickMerge(runsWith(30), aims)).toEqual(similar);
+  expect(pickMerge(runsWith(30), { ...high, runsMax: 8 })).toEqual(similar);
+});
+
 test("pickMerge always chooses existing runs that are not being merged, and two or more without garbage", () => {
   eachSeed(200, (prng, seed) => {
     const runs = Array.from({ length: prng.int(0, 40) }, () => ({
       bytes: 2 ** prng.int(0, 20),
+      historyBytes: 0,
       isMerging: prng.chance(1, 10),
     }));
     const hasGarbage = prng.chance(1, 2);
     const garbage = runs.map(({ bytes }) => (hasGarbage ? prng.int(0, bytes) : 0));
     const range = pickMerge(withGarbage(runs, ...garbage), {
       runsMax: prng.int(1, 20),
-      spaceRatioMax: 1.5,
+      spaceRatioMax: prng.chance(1, 2) ? 1.5 : 2,
     });
     if (range === undefined) return;
     const picked = runs.slice(range.from, range.to);
