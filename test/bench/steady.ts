@@ -64,7 +64,7 @@ async function measure(side, { before, run }) {
   };
 }
 
-function rowOf(title, results, peer, writes) {
+function rowOf(title, { results, counts, emptyMb }, peer, writes) {
   const mean = (all, figure) => all.reduce((sum, result) => sum + result[figure], 0) / rounds;
   const ratio = (figure) =>
     peer === undefined || peer === results
@@ -81,6 +81,7 @@ function rowOf(title, results, peer, writes) {
     latencies[Math.floor(0.99 * latencies.length)] ?? Number.NaN,
     rounds * mean(results, "timeouts"),
     ...["wall", "cpu", "written", "dirtied"].map((figure) => mean(results, figure)),
+    counts.written - emptyMb,
     Math.max(...results.map(({ space }) => space)),
     ...["cpu", "written", "dirtied"].map(ratio),
     Object.entries(account)
@@ -98,6 +99,7 @@ async function compare(name) {
       title,
       disk,
       results: [],
+      emptyMb: (await disk.writtenBytes()) / 1e6,
       ...(await startEtcdCluster(nodes, commands[title], 0, disk.path)),
     };
     await runByGo(side.urls, workload.once ?? []);
@@ -108,7 +110,7 @@ async function compare(name) {
     for (const side of sides) side.results.push(await measure(side, workload));
   const peer = sides.find(({ title }) => title === "etcd")?.results;
   const writes = workload.run.reduce((sum, step) => sum + (step.bytes === undefined ? 0 : step.count), 0);
-  return sides.map(({ title, results }) => rowOf(`${name}: ${title}`, results, peer, writes || Number.NaN));
+  return sides.map((side) => rowOf(`${name}: ${side.title}`, side, peer, writes || Number.NaN));
 }
 
 const figures = [
@@ -119,6 +121,7 @@ const figures = [
   "CPU s",
   "written MB",
   "dirtied MB",
+  "all MB, with the first load",
   "space MiB",
 ];
 const ratios = ["etcd's CPU / this (median; all rounds)", "written", "dirtied"];
