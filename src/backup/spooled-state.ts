@@ -11,7 +11,7 @@ import { DecodeError } from "../lib/codec.ts";
 import type { Backup } from "./backup.ts";
 import { metaOfState } from "./backup-writer.ts";
 import { type LastEvent, LastEventRows } from "./last-events.ts";
-import { kindOfRow, type StateRow, stateRowOf, userByte } from "./state-row.ts";
+import { kindOfRow, type StateRow, userByte } from "./state-row.ts";
 
 /**
  * Takes the rows of a state in the order of their keys, and gives them back in the order of their revisions. The chunks go
@@ -115,11 +115,9 @@ export class SpooledState implements Disposable {
   }
 }
 
-/** Decodes the chunk's current row, and drops the first `skipped` bytes of its key. */
-function currentRow({ bytes, keyStart, keyEnd, recordEnd, sequence }: RowChunk, skipped = 0): StateRow {
-  return stateRowOf({
-    key: bytes.subarray(keyStart + skipped, keyEnd),
-    sequence,
-    record: bytes.subarray(keyEnd, recordEnd),
-  });
+/** Returns the chunk's current row, without the first `skipped` bytes of its key. */
+function currentRow({ bytes, keyStart, keyEnd, record, sequence }: RowChunk, skipped = 0): StateRow {
+  const { value, created, count, lease, expires } = record;
+  const key = bytes.subarray(keyStart + skipped, keyEnd);
+  return { key, value, created, modified: sequence, count, lease, expires };
 }

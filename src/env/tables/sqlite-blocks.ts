@@ -112,14 +112,12 @@ export class SqliteBlocks {
     const bytes = this.#read(page, count, memoryFor, count === 1 ? 1 : scanPages);
     const first = leaf === 0 ? 0 : lastBlocks[leaf - 1]! + 1;
     if (count === 1) return [this.#block(bytes, number, first)];
-    return Array.from({ length: count }, (_, at) => {
-      const from = at * sqlitePageBytes;
-      return this.#block(
-        bytes.subarray(from, from + sqlitePageBytes),
-        number + at,
-        at === 0 ? first : number + at,
-      );
-    });
+    const blocks: Bytes[] = [];
+    for (let at = 0; at < count; at++) {
+      const leafBytes = bytes.subarray(at * sqlitePageBytes, (at + 1) * sqlitePageBytes);
+      blocks.push(this.#block(leafBytes, number + at, at === 0 ? first : number + at));
+    }
+    return blocks;
   }
 
   close(): void {

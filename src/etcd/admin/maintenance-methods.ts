@@ -2,8 +2,10 @@ import { statusOfReply } from "../../client/cluster/cluster-status.ts";
 import { queryOf } from "../../kv/query.ts";
 import { allKeys } from "../../kv/users/permissions.ts";
 import { advice, worded } from "../../lib/advice.ts";
+import { copyRange } from "../../lib/bytes.ts";
 import { crc32 } from "../../lib/checksum.ts";
 import { ByteWriter } from "../../lib/codec.ts";
+import { writeVarint } from "../../lib/varint.ts";
 import { isListedAsLearner } from "../../service/members/listed-role.ts";
 import type { EtcdHost } from "../../service/port-host.ts";
 import { type GrpcCall, type GrpcMethod, grpcMethod } from "../call.ts";
@@ -27,6 +29,8 @@ const emptyHash = 1_084_519_789;
  * rows.
  */
 const hashedBytesMin = 16 * 1024;
+/** A hashed row has five varints. */
+const rowNumbersBytesMax = 5 * 8;
 
 export const maintenanceMethods: readonly GrpcMethod[] = [
   grpcMethod({
@@ -207,13 +211,16 @@ async function hashKeys(call: GrpcCall, wanted: number): Promise<Draft<"HashKVRe
   await reader.read({
     isFull: false,
     needsValues: true,
-    add(row) {
-      bytes.bytesBetween(row.bytes, row.keyStart + 1, row.keyEnd);
-      bytes.bytesBetween(row.bytes, row.valueStart, row.valueEnd);
-      bytes.varint(row.created);
-      bytes.varint(row.modified);
-      bytes.varint(row.count);
-      const { lease } = row;
+    add({ bytes: source, keyStart, keyEnd, valueStart, valueEnd, created, modified, count, lease }) {
+      let at = bytes.claim(keyEnd - keyStart + valueEnd - valueStart + rowNumbersBytesMax);
+      const { memory } = bytes;
+      at = writeVarint(memory, at, keyEnd - keyStart - 1);
+      copyRange(source, keyStart + 1, keyEnd, memory, at);
+      at = writeVarint(memory, at + keyEnd - keyStart - 1, valueEnd - valueStart);
+      copyRange(source, valueStart, valueEnd, memory, at);
+      at = writeVarint(memory, at + valueEnd - valueStart, created);
+      at = writeVarint(memory, at, modified);
+      bytes.shorten(writeVarint(memory, at, count));
       if (lease === undefined) bytes.u8(0);
       else bytes.text(lease);
       if (bytes.length >= hashedBytesMin) addToHash();

@@ -105,13 +105,15 @@ export class BoltWriter {
     const start = this.#unwritten.skip(pages * pageBytes);
     const bytes = emptyPage(id, flags, Buffer.from(this.#unwritten.memory.buffer, start, pages * pageBytes));
     bytes.writeUInt16LE(elements.length, 10);
-    for (const [index, { key, value, page, isBucket = false }] of elements.entries()) {
-      let at = headBytes * (1 + index);
+    let at = 0;
+    for (const { key, value, page, isBucket = false } of elements) {
+      at += headBytes;
       const fields =
         page === undefined
           ? [Number(isBucket), end - at, key.length, value.length]
           : [end - at, key.length, page];
-      for (const field of fields) at = bytes.writeUInt32LE(field, at);
+      for (let field = 0; field < fields.length; field++)
+        this.#unwritten.setU32(start + at + 4 * field, fields[field]!);
       bytes.set(key, end);
       bytes.set(value, end + key.length);
       end += key.length + value.length;

@@ -1,5 +1,5 @@
 import { assert } from "../../lib/assert.ts";
-import { type Bytes, compareBytes } from "../../lib/bytes.ts";
+import { type Bytes, compareBytes, compareRange } from "../../lib/bytes.ts";
 import { DecodeError } from "../../lib/codec.ts";
 import { KvraftError } from "../../lib/error.ts";
 import { Merge, type MergeRules } from "../compaction/merge.ts";
@@ -91,7 +91,7 @@ export class DurableScan {
     this.bytes = this.#parts.flat().reduce((sum, { table }) => sum + table.file.bytes, 0);
     this.#sink = {
       add: (bytes, keyStart, keyEnd, recordEnd, sequence) => {
-        const isBelow = limit === undefined || compareBytes(bytes.subarray(keyStart, keyEnd), limit) < 0;
+        const isBelow = limit === undefined || compareRange(bytes, keyStart, keyEnd, limit) < 0;
         if (!isBelow) this.#isAtLimit = true;
         else {
           this.#chunk.add(bytes, keyStart, keyEnd, recordEnd, sequence);

@@ -19,7 +19,13 @@
  */
 import { type Bytes, copyRange, emptyBytes } from "../../lib/bytes.ts";
 import { ByteReader, type ByteWriter, DecodeError } from "../../lib/codec.ts";
-import { decodeRecord, putHeaderBytes, type StoreRecord, writePutHeader } from "../record.ts";
+import {
+  decodeRecord,
+  putHeaderBytes,
+  type StoredRecord,
+  type StoreRecord,
+  writePutHeader,
+} from "../record.ts";
 import type { RowSource, RunRowSink } from "../run/row-stream.ts";
 
 /** The maximum size of a row's header, in bytes. The header consists of three varints. */
@@ -85,6 +91,8 @@ export class RowChunk implements RowSource {
   recordEnd = 0;
   sequence = 0;
   isTombstone = false;
+  /** The current row's record. Its value is a view of `bytes`. */
+  record!: StoredRecord;
   /** The sequence number of the write that overwrote this row. Infinity if the row is the newest version of its key. */
   newerSequence = Infinity;
   readonly #reader: ByteReader;
@@ -116,15 +124,15 @@ export class RowChunk implements RowSource {
     this.sequence = reader.varint();
     const keyLength = reader.varint();
     const recordLength = reader.varint();
-    this.keyStart = reader.offset;
-    reader.raw(keyLength);
+    this.keyStart = reader.pass(keyLength);
     this.keyEnd = reader.offset;
     this.#checkRecord(reader.raw(recordLength));
     this.recordEnd = reader.offset;
   }
 
   #checkRecord(bytes: Bytes): void {
-    const { isTombstone, isComplete, created, count } = decodeRecord(bytes);
+    this.record = decodeRecord(bytes);
+    const { isTombstone, isComplete, created, count } = this.record;
     this.isTombstone = isTombstone;
     if (isTombstone && !this.#hasHistory) throw new DecodeError("a row is a tombstone");
     if (!isComplete || (!isTombstone && count < 1) || created > this.sequence)
