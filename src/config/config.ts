@@ -234,6 +234,8 @@ export interface History {
 
 /** Which messages a server logs. Each level includes the levels before it, so `warn` also logs errors. */
 export type LogLevel = "error" | "warn" | "info" | "debug";
+/** Writes one line to the server's log. */
+export type Logger = (level: LogLevel, line: string) => void;
 
 export type LogFormat = "text" | "json";
 

@@ -3,7 +3,7 @@
  * start of 0.7.0.
  */
 
-import type { LogLevel, ServerConfig } from "../config/config.ts";
+import type { Logger, ServerConfig } from "../config/config.ts";
 import type { Disk } from "../env/disk/disk.ts";
 import { isFile } from "../env/disk/path-kind.ts";
 import { renameDurably } from "../env/disk/rename-durably.ts";
@@ -33,12 +33,7 @@ const noteText =
  * Moves the directory, or finishes its move, unless it must stay flat. Returns the data folder. `rehearse` throws if the
  * server could not start afterwards.
  */
-export function moveFlatDirectory(
-  env: Env,
-  config: ServerConfig,
-  log: (level: LogLevel, line: string) => void,
-  rehearse: () => void,
-): string {
+export function moveFlatDirectory(env: Env, config: ServerConfig, log: Logger, rehearse: () => void): string {
   const [{ disk }, { dataDir }] = [env, config];
   const { member, db, moveMark } = memberLayoutOf(dataDir);
   using _lock = lockDataFolder(disk, dataDir);

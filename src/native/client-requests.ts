@@ -77,19 +77,19 @@ export class ClientRequests {
   ): void {
     switch (number) {
       case method.get:
-        return this.#options.service.read(
+        return this.#options.service.reads.read(
           new KeyRequest(this.#replies, connection, number, requestId, head, reader),
         );
       case method.range: {
         const request = new PageRequest(this.#replies, connection, number, requestId, head, reader);
         this.#notePage(request);
-        return this.#options.service.read(request);
+        return this.#options.service.reads.read(request);
       }
       case method.readIndex: {
         const request = new IndexRequest(this.#replies, connection, number, requestId, head);
         request.skipsSource = reader.remaining > 0 && reader.u8() === 1;
         reader.end();
-        return this.#options.service.read(request);
+        return this.#options.service.reads.read(request);
       }
       case method.put:
       case method.delete:

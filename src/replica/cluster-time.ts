@@ -1,15 +1,12 @@
-import type { Clock } from "../env/clock.ts";
 import { encodeCommand } from "../kv/command.ts";
 import { nobody } from "../kv/command-head.ts";
 import { commandTimeMsMax } from "../kv/state-limits.ts";
-import type { StateMachine } from "../kv/state-machine.ts";
-import type { Bytes } from "../lib/bytes.ts";
 import { ByteWriter } from "../lib/codec.ts";
 import { isQuorum, quorumIndex } from "../raft/quorum.ts";
-import type { Raft } from "../raft/raft.ts";
-import type { StartResult } from "../raft/raft-options.ts";
 import type { NodeId, RaftMessage, Term } from "../raft/types.ts";
 import { medianOffset } from "./median-offset.ts";
+import type { MemberParts } from "./member-parts.ts";
+import type { DiskSpace } from "./space/disk-space.ts";
 import { VoterClocks } from "./voter-clocks.ts";
 
 /**
@@ -36,27 +33,9 @@ const wallOffMsMax = 100;
  */
 const applyWrites = 3;
 
-export interface ClusterTimeOptions {
-  readonly clock: Clock;
-  readonly nodeId: NodeId;
-  readonly raft: Pick<Raft, "term" | "leader" | "configuration" | "getState" | "isTransferring">;
-  readonly machine: Pick<StateMachine, "clockMs" | "wallOffsetMs"> & {
-    readonly leases: { readonly size: number };
-  };
-  /** Whether this node leads and has applied every entry that earlier leaders may have committed. */
-  readonly isReady: () => boolean;
-  readonly propose: (command: Bytes) => StartResult;
-  /**
-   * The election timeout, in ms. The leader pauses the clock by which leases expire in three cases:
-   * - No quorum has replied for this long.
-   * - Entries are waiting, but the leader has applied none for this long, nor in the time of `applyWrites` writes.
-   * - A transfer of the leadership has held back all proposals for this long.
-   */
-  readonly electionMs: number;
-  /** How long a durable write usually takes, in ms. */
-  readonly writeMs: () => number;
-  /** Whether renewals are refused for lack of disk space. Lease time stands still meanwhile. */
-  readonly cannotAppend: () => boolean;
+interface Neighbours extends MemberParts {
+  readonly space: Pick<DiskSpace, "cannotAppend">;
+  readonly writeMs: number;
 }
 
 /**
@@ -72,7 +51,7 @@ export interface ClusterTimeOptions {
  * lease time by 5 s, 6 s and 900 s. Then the offset becomes 6 s, and the wrong clock has almost no effect.
  */
 export class ClusterTime {
-  readonly #options: ClusterTimeOptions;
+  readonly #replica: Neighbours;
   /** The current term if this node is the leader and is ready for requests. Otherwise 0. */
   #servedTerm: Term = 0;
   /**
@@ -88,7 +67,7 @@ export class ClusterTime {
   #runsUntilMs = 0;
   /**
    * `#progressAtMs` is the last time at which this leader applied entries or had none to apply (monotonic clock, in ms). The
-   * lease clock pauses when this time is more than `electionMs` in the past.
+   * lease clock pauses when this time is more than an election timeout in the past.
    * `#applied` is the applied index at the last call of `tick`. The next call compares with it to see whether entries were
    * applied.
    */
@@ -123,9 +102,9 @@ export class ClusterTime {
   /** The lease time that the last tick saw, and since when it has had this value. */
   #advanced: { readonly leaseMs: number; readonly atMs: number };
 
-  constructor(options: ClusterTimeOptions) {
-    this.#options = options;
-    this.#advanced = { leaseMs: 0, atMs: options.clock.monotonicMs() };
+  constructor(replica: Neighbours) {
+    this.#replica = replica;
+    this.#advanced = { leaseMs: 0, atMs: replica.clock.monotonicMs() };
   }
 
   /**
@@ -133,11 +112,11 @@ export class ClusterTime {
    * to clients.
    */
   get leaseMs(): number {
-    const nowMs = this.#options.clock.monotonicMs();
+    const nowMs = this.#replica.clock.monotonicMs();
     this.#follow(nowMs);
     if (this.#servedTerm !== 0) return Math.floor(this.#leaseMs);
-    const { machine, electionMs } = this.#options;
-    const passedMs = this.#toldMs === 0 ? 0 : Math.min(nowMs - this.#toldAtMs, electionMs);
+    const { machine, config } = this.#replica;
+    const passedMs = this.#toldMs === 0 ? 0 : Math.min(nowMs - this.#toldAtMs, config.timings.electionMaxMs);
     return Math.max(machine.clockMs, Math.floor(this.#toldMs + passedMs));
   }
 
@@ -145,8 +124,8 @@ export class ClusterTime {
    * Returns when this leader last had contact with a quorum (monotonic clock, in ms). Example with three voters: the
    * followers last replied at 5 and at 9. The leader and one follower are a quorum, so the result is 9.
    */
-  quorumAtMs(nowMs = this.#options.clock.monotonicMs()): number {
-    const { raft, nodeId } = this.#options;
+  quorumAtMs(nowMs = this.#replica.clock.monotonicMs()): number {
+    const [{ raft }, { nodeId }] = [this.#replica, this.#replica.identity];
     return quorumIndex(raft.configuration, (id) =>
       id === nodeId ? nowMs : (this.#heardAtMs.get(id) ?? Number.NEGATIVE_INFINITY),
     );
@@ -162,7 +141,7 @@ export class ClusterTime {
 
   /** The present wall time in milliseconds since 1970, as far as this node knows. */
   get wallMs(): number {
-    return this.leaseMs + this.#options.machine.wallOffsetMs;
+    return this.leaseMs + this.#replica.machine.wallOffsetMs;
   }
 
   /**
@@ -174,11 +153,11 @@ export class ClusterTime {
    */
   stamp(message: RaftMessage): void {
     if (message.kind === "heartbeat") {
-      const nowMs = this.#options.clock.monotonicMs();
+      const nowMs = this.#replica.clock.monotonicMs();
       message.timeMs = this.#heartbeatMs(nowMs);
       this.#clocksOf(message.term).asked(message.context, nowMs);
     } else if (message.kind === "request-vote" && !message.preVote)
-      this.#clocksOf(message.term).asked(0, this.#options.clock.monotonicMs());
+      this.#clocksOf(message.term).asked(0, this.#replica.clock.monotonicMs());
     else if (message.kind === "heartbeat-reply" || message.kind === "request-vote-reply")
       message.timeMs = this.#ownWallMs;
   }
@@ -189,7 +168,7 @@ export class ClusterTime {
    * - A voter's reply can have the voter's wall time. This node also records when the reply arrived.
    */
   heard(message: RaftMessage): void {
-    const { raft, clock } = this.#options;
+    const { raft, clock } = this.#replica;
     const { from, term } = message;
     if (term !== raft.term) return;
     // There is a new leader, so forget the time from the old leader's heartbeats (`#toldMs`). That time may be too high if
@@ -218,7 +197,7 @@ export class ClusterTime {
    * fails, or if this node is not a leader that serves requests.
    */
   prepare(): boolean {
-    this.#follow(this.#options.clock.monotonicMs());
+    this.#follow(this.#replica.clock.monotonicMs());
     if (this.#servedTerm === 0) return false;
     if (this.#isOffsetDue) this.#proposeOffset();
     return !this.#isOffsetDue;
@@ -229,14 +208,14 @@ export class ClusterTime {
    * It pauses while the leader cannot commit or apply entries, because clients cannot renew their leases then.
    */
   get isRunning(): boolean {
-    const nowMs = this.#options.clock.monotonicMs();
+    const nowMs = this.#replica.clock.monotonicMs();
     this.#follow(nowMs);
     return this.#servedTerm !== 0 && nowMs <= this.#runsUntilMs;
   }
 
   /** For how long lease time has stood still, in ms. So every member knows since when no leader could commit. */
   get stalledMs(): number {
-    return this.#options.clock.monotonicMs() - this.#advanced.atMs;
+    return this.#replica.clock.monotonicMs() - this.#advanced.atMs;
   }
 
   /**
@@ -281,23 +260,23 @@ export class ClusterTime {
    * - The cluster's wall time differs too much from the voters' clocks.
    */
   tick(): void {
-    const nowMs = this.#options.clock.monotonicMs();
+    const nowMs = this.#replica.clock.monotonicMs();
     this.#follow(nowMs);
     const leaseMs = this.#servedTerm === 0 ? this.#toldMs : this.#leaseMs;
     if (leaseMs !== this.#advanced.leaseMs) this.#advanced = { leaseMs, atMs: nowMs };
     if (this.#servedTerm === 0) return;
-    const { applied, last } = this.#options.raft.getState();
-    if (this.#options.cannotAppend()) this.#runsUntilMs = Number.NEGATIVE_INFINITY;
+    const { applied, last } = this.#replica.raft.getState();
+    if (this.#replica.space.cannotAppend) this.#runsUntilMs = Number.NEGATIVE_INFINITY;
     else if (applied > this.#applied || applied === last.index) this.#progressAtMs = nowMs;
     this.#applied = applied;
-    this.#transferAtMs = this.#options.raft.isTransferring
+    this.#transferAtMs = this.#replica.raft.isTransferring
       ? Math.min(this.#transferAtMs, nowMs)
       : Number.POSITIVE_INFINITY;
     // Propose no `clock` command while the lease clock is paused. The cluster's wall time is the lease clock plus an offset,
     // so it is paused too, and falls behind real time. A `clock` command would correct the offset, but the wall time would
     // fall behind again, and the code below would keep adding such commands to the log.
     if (!this.isRunning) return;
-    const everyMs = this.#options.machine.leases.size > 0 ? leasedClockEntryEveryMs : clockEntryEveryMs;
+    const everyMs = this.#replica.machine.leases.size > 0 ? leasedClockEntryEveryMs : clockEntryEveryMs;
     if (this.#isOffsetDue || this.#leaseMs - this.#stampedMs >= everyMs) return this.#proposeOffset();
     if (nowMs - this.#checkedAtMs < wallCheckEveryMs) return;
     this.#checkedAtMs = nowMs;
@@ -309,7 +288,7 @@ export class ClusterTime {
    * leases. So the lease clock stands still until then, and this method returns the last known lease time.
    */
   #heartbeatMs(nowMs: number): number {
-    const { machine, raft } = this.#options;
+    const { machine, raft } = this.#replica;
     this.#follow(nowMs);
     if (this.#servedTerm === 0) return Math.max(machine.clockMs, this.#toldMs);
     this.#toldTerm = raft.term;
@@ -322,7 +301,7 @@ export class ClusterTime {
    * This node's wall clock in ms, clamped to the range that a message allows. The minimum is 1, because 0 means "no time".
    */
   get #ownWallMs(): number {
-    return Math.min(Math.max(this.#options.clock.wallMs(), 1), commandTimeMsMax);
+    return Math.min(Math.max(this.#replica.clock.wallMs(), 1), commandTimeMsMax);
   }
 
   /**
@@ -330,14 +309,14 @@ export class ClusterTime {
    * the lease clock. A new leader continues from the last lease time that it knows.
    */
   #follow(nowMs: number): void {
-    const { raft, isReady } = this.#options;
-    if (!isReady()) this.#servedTerm = 0;
+    const { raft, driver } = this.#replica;
+    if (!driver.isReady) this.#servedTerm = 0;
     else if (this.#servedTerm === raft.term) this.#advance(nowMs);
     else this.#serve(nowMs);
   }
 
   #serve(nowMs: number): void {
-    const { raft, machine } = this.#options;
+    const { raft, machine } = this.#replica;
     this.#servedTerm = raft.term;
     this.#stampedMs = 0;
     this.#leaseMs = Math.max(1, machine.clockMs, this.#toldMs);
@@ -365,9 +344,10 @@ export class ClusterTime {
    * - the last time that the leader applied an entry, or had none to apply. Slow disks get more time for this.
    */
   #stopsAtMs(nowMs: number): number {
-    const { electionMs, writeMs, cannotAppend } = this.#options;
-    if (cannotAppend()) return Number.NEGATIVE_INFINITY;
-    const applyMs = Math.max(electionMs, applyWrites * writeMs());
+    const { config, writeMs, space } = this.#replica;
+    const electionMs = config.timings.electionMaxMs;
+    if (space.cannotAppend) return Number.NEGATIVE_INFINITY;
+    const applyMs = Math.max(electionMs, applyWrites * writeMs);
     return Math.min(
       this.quorumAtMs(nowMs) + electionMs,
       this.#transferAtMs + electionMs,
@@ -376,7 +356,7 @@ export class ClusterTime {
   }
 
   #heardVoter(id: NodeId, term: Term, round: number, wallMs: number | undefined): void {
-    const nowMs = this.#options.clock.monotonicMs();
+    const nowMs = this.#replica.clock.monotonicMs();
     // Update the lease clock before recording this reply. The clock must not count a period in which the leader had no
     // quorum. `#follow` finds such a period from the time of each voter's last reply, and recording this reply overwrites
     // one of those times.
@@ -397,7 +377,7 @@ export class ClusterTime {
 
   /** Estimates a voter's wall clock. Returns undefined if the voter has reported no value in this term. */
   #wallOf(id: NodeId, nowMs: number): number | undefined {
-    if (id === this.#options.nodeId) return this.#ownWallMs;
+    if (id === this.#replica.identity.nodeId) return this.#ownWallMs;
     return this.#voterClocks.term === this.#servedTerm ? this.#voterClocks.wallMsOf(id, nowMs) : undefined;
   }
 
@@ -406,7 +386,7 @@ export class ClusterTime {
    * has reported its wall clocks, returns the current offset, `#offsetMs`.
    */
   #median(nowMs: number): number {
-    const { configuration } = this.#options.raft;
+    const { configuration } = this.#replica.raft;
     if (!isQuorum(configuration, (id) => this.#wallOf(id, nowMs) !== undefined)) return this.#offsetMs;
     const leaseMs = Math.floor(this.#leaseMs);
     return medianOffset(configuration, this.#offsetMs, (id) => {
@@ -416,7 +396,7 @@ export class ClusterTime {
   }
 
   #proposeOffset(): void {
-    const { raft, clock, propose } = this.#options;
+    const { raft, clock, driver } = this.#replica;
     const nowMs = clock.monotonicMs();
     if (!isQuorum(raft.configuration, (id) => this.#wallOf(id, nowMs) !== undefined)) return;
     const offsetMs = this.#median(nowMs);
@@ -424,7 +404,8 @@ export class ClusterTime {
     const writer = new ByteWriter(24);
     const head = { timeMs, session: undefined, ...nobody };
     encodeCommand(writer, { type: "clock", ...head, wallMs: timeMs + offsetMs });
-    const started = propose(writer.take());
+    // The command may use the reserve of the proposal limit, because renewals wait while a clock correction is due.
+    const started = driver.propose(writer.take(), true);
     if (!started.ok) return;
     if (this.#isOffsetDue || offsetMs - this.#offsetMs >= wallOffMsMax) this.#correctedIndex = started.index;
     this.#isOffsetDue = false;

@@ -11,19 +11,12 @@
  * A node trusts only hashes that arrive on its outgoing connections. Any process can connect and claim to be a member, but
  * only the real member answers at the member's address.
  */
-import type { ByteReader, ByteWriter } from "../lib/codec.ts";
+import type { ByteReader } from "../lib/codec.ts";
 import { KvraftError } from "../lib/error.ts";
 import { isQuorum, isVoter } from "../raft/quorum.ts";
-import type { Configuration, Index, NodeId } from "../raft/types.ts";
-
-export interface CorruptionCheckOptions {
-  readonly nodeId: NodeId;
-  /** The interval, in log entries, at which the nodes compare the hashes of their states. 0 turns the comparisons off. */
-  readonly everyEntries: number;
-  readonly configuration: () => Configuration;
-  readonly tell: (write: (body: ByteWriter) => void) => void;
-  readonly corrupt: (error: KvraftError) => void;
-}
+import type { Index, NodeId } from "../raft/types.ts";
+import { method } from "../rpc/method.ts";
+import type { MemberParts } from "./member-parts.ts";
 
 /**
  * The maximum number of log indexes for which a node keeps state hashes (its own and its peers'). Above this limit, it drops
@@ -33,14 +26,14 @@ export interface CorruptionCheckOptions {
 const checkpointsMax = 64;
 
 export class CorruptionCheck {
-  readonly #options: CorruptionCheckOptions;
+  readonly #replica: MemberParts;
   /** For each log index, the hash of each node's state after the node had applied that entry. This node is included. */
   readonly #hashes = new Map<Index, Map<NodeId, number>>();
   /** The highest log index at which this node had the same state hash as a majority. Used only in the error message. */
   #agreedIndex = 0;
 
-  constructor(options: CorruptionCheckOptions) {
-    this.#options = options;
+  constructor(replica: MemberParts) {
+    this.#replica = replica;
   }
 
   /**
@@ -48,10 +41,11 @@ export class CorruptionCheck {
    * to the peers, and compares it with their hashes for the same index.
    */
   applied(index: Index, hash: number): void {
-    const { everyEntries, nodeId, tell } = this.#options;
+    const { config, identity, accepted } = this.#replica;
+    const everyEntries = config.limits.agreementEntries;
     if (everyEntries === 0 || index % everyEntries !== 0) return;
-    this.#note(index, nodeId, hash);
-    tell((body) => {
+    this.#note(index, identity.nodeId, hash);
+    accepted.tellBack(method.stateHash, (body) => {
       body.varint(index);
       body.u32(hash);
     });
@@ -67,7 +61,7 @@ export class CorruptionCheck {
     reader.end();
     // Ignore the hash of a node that is not a voter. It would never be compared, and storing it could evict voters' hashes
     // from `#hashes`.
-    if (!isVoter(this.#options.configuration(), from)) return;
+    if (!isVoter(this.#replica.raft.configuration, from)) return;
     this.#note(index, from, hash);
     this.#compare(index);
   }
@@ -83,15 +77,24 @@ export class CorruptionCheck {
   }
 
   #compare(index: Index): void {
-    const { nodeId, configuration, corrupt } = this.#options;
+    const { identity, raft } = this.#replica;
     const hashes = this.#hashes.get(index);
-    const own = hashes?.get(nodeId);
+    const own = hashes?.get(identity.nodeId);
     if (hashes === undefined || own === undefined) return;
     for (const hash of new Set(hashes.values())) {
-      if (!isQuorum(configuration(), (id) => hashes.get(id) === hash)) continue;
+      if (!isQuorum(raft.configuration, (id) => hashes.get(id) === hash)) continue;
       if (hash === own) this.#agreedIndex = Math.max(this.#agreedIndex, index);
-      else corrupt(this.#difference(index, own, hash));
+      else this.#quarantine(this.#difference(index, own, hash));
     }
+  }
+
+  /**
+   * Called when this node's state hash differs from the majority's. Stops the node, and marks its data folder as unusable.
+   * Without the mark, the node could restart with the corrupt state, and even become the leader.
+   */
+  #quarantine(error: KvraftError): void {
+    this.#replica.folder.quarantine("state", error.message);
+    this.#replica.failed(error);
   }
 
   #difference(index: Index, own: number, other: number): KvraftError {

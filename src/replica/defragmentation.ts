@@ -1,9 +1,5 @@
-import type { StoreEnv } from "../leveldb/run/run-folder.ts";
 import { mergeBytesOf } from "../leveldb/space-needs.ts";
-import type { Store } from "../leveldb/store.ts";
-import type { Persister } from "../raftlog/persister.ts";
-import type { Driver } from "./driver.ts";
-import type { DiskSpace } from "./space/disk-space.ts";
+import type { ReclaimerParts } from "./space-reclaimer.ts";
 
 /**
  * Log compaction counts as finished when the log has not shrunk for this many checks. It deletes only one segment per tick,
@@ -21,27 +17,13 @@ export type Done = (problem?: string) => void;
 export class Defragmentation {
   /** The last log entry that a defragmentation has flushed. */
   index = 0;
-  readonly #store: Store;
-  readonly #log: Pick<Persister, "bytes" | "firstIndex">;
-  readonly #driver: Pick<Driver, "applied" | "sealUpTo" | "isInstalling" | "endSegment">;
-  readonly #env: StoreEnv;
-  readonly #space: Pick<DiskSpace, "freeBytes" | "measureAgain">;
+  readonly #replica: ReclaimerParts;
   /** The callbacks of the requests that arrived during the current defragmentation. They all share the next one. */
   readonly #waiting: Done[] = [];
   #run: Generator<undefined, void, undefined> | undefined;
 
-  constructor(
-    env: StoreEnv,
-    store: Store,
-    log: Pick<Persister, "bytes" | "firstIndex">,
-    driver: Pick<Driver, "applied" | "sealUpTo" | "isInstalling" | "endSegment">,
-    space: Pick<DiskSpace, "freeBytes" | "measureAgain">,
-  ) {
-    this.#env = env;
-    this.#space = space;
-    this.#store = store;
-    this.#log = log;
-    this.#driver = driver;
+  constructor(replica: ReclaimerParts) {
+    this.#replica = replica;
   }
 
   get isRunning(): boolean {
@@ -55,7 +37,7 @@ export class Defragmentation {
   /** Called several times a second. */
   check(): void {
     if (this.#waiting.length > 0) this.#run ??= this.#serve(this.#waiting.splice(0));
-    if (this.#driver.isInstalling || this.#store.failure !== undefined) return;
+    if (this.#replica.driver.isInstalling || this.#replica.store.failure !== undefined) return;
     if (this.#run?.next().done === true) this.#run = undefined;
   }
 
@@ -65,39 +47,40 @@ export class Defragmentation {
   }
 
   *#steps(): Generator<undefined, string | undefined, undefined> {
-    yield* this.#space.measureAgain();
-    const { memtableBytes, sealedBytes } = this.#store.state;
+    yield* this.#replica.space.measureAgain();
+    const { memtableBytes, sealedBytes } = this.#replica.store.state;
     const beforeFlush = this.#lackOfSpace(memtableBytes + sealedBytes);
     if (beforeFlush !== undefined) return beforeFlush;
-    const endedAfter = this.#driver.applied.index;
-    this.#driver.endSegment();
+    const endedAfter = this.#replica.driver.applied.index;
+    this.#replica.driver.endSegment();
     yield;
-    const { index } = this.#driver.applied;
+    const { index } = this.#replica.driver.applied;
     // The flush saves the history floor, which tells the compaction what it may drop.
-    for (; this.#store.applied.index < index; yield) {
-      if (this.#store.waitsForSpace.has("flush")) return ranOut;
-      this.#driver.sealUpTo(index);
+    for (; this.#replica.store.applied.index < index; yield) {
+      if (this.#replica.store.waitsForSpace.has("flush")) return ranOut;
+      this.#replica.driver.sealUpTo(index);
     }
     this.index = index;
-    yield* this.#space.measureAgain();
-    const { runs, spaceRatio } = this.#store.state;
-    const keptBytes = this.#store.keptBytes(this.#env);
+    yield* this.#replica.space.measureAgain();
+    const { runs, spaceRatio } = this.#replica.store.state;
+    const keptBytes = this.#replica.store.keptBytes(this.#replica.env);
     // Estimate the free space that the merge needs. Its output is at most the live data, because it drops the garbage.
     const mergeBytes = Math.min(mergeBytesOf(runs.runs) + keptBytes, runs.fileBytes / spaceRatio);
     const beforeMerge = this.#lackOfSpace(mergeBytes, keptBytes);
     if (beforeMerge !== undefined) return beforeMerge;
-    this.#store.beginDefragment();
-    for (; this.#store.isCompacting; yield) if (this.#store.waitsForSpace.has("merge")) return ranOut;
-    for (let [quiet, least] = [0, this.#log.bytes]; quiet < quietChecksMin; quiet++) {
+    this.#replica.store.beginDefragment();
+    for (; this.#replica.store.isCompacting; yield)
+      if (this.#replica.store.waitsForSpace.has("merge")) return ranOut;
+    for (let [quiet, least] = [0, this.#replica.persister.bytes]; quiet < quietChecksMin; quiet++) {
       yield;
-      if (this.#log.firstIndex > endedAfter) break;
-      if (this.#log.bytes < least) [quiet, least] = [0, this.#log.bytes];
+      if (this.#replica.persister.firstIndex > endedAfter) break;
+      if (this.#replica.persister.bytes < least) [quiet, least] = [0, this.#replica.persister.bytes];
     }
     return undefined;
   }
 
   #lackOfSpace(bytes: number, keptBytes = 0): string | undefined {
-    const [{ freeBytes }, neededBytes] = [this.#space, bytes + reserveBytes];
+    const [{ freeBytes }, neededBytes] = [this.#replica.space, bytes + reserveBytes];
     if (freeBytes >= neededBytes) return undefined;
     const cause =
       keptBytes === 0 ? "" : ", because a snapshot that is being read or a hard link keeps the old files";

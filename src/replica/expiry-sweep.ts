@@ -1,21 +1,16 @@
-import type { Clock } from "../env/clock.ts";
 import { shareMs, TimeShare } from "../env/scheduler.ts";
 import { sweepCommand } from "../kv/command.ts";
 import { overdueLevel } from "../kv/feature-level.ts";
-import type { StateMachine } from "../kv/state-machine.ts";
 import type { Bytes } from "../lib/bytes.ts";
 import { ColdRead } from "../lib/cold-read.ts";
 import { KvraftError } from "../lib/error.ts";
 import type { ClusterTime } from "./cluster-time.ts";
-import type { Driver } from "./driver.ts";
+import type { MemberParts } from "./member-parts.ts";
 import type { Quota } from "./quota.ts";
 
-export interface ExpirySweepOptions {
-  readonly clock: Clock;
-  readonly machine: StateMachine;
-  readonly driver: Pick<Driver, "propose" | "applied">;
-  readonly time: Pick<ClusterTime, "isRunning" | "prepare" | "nextStampMs">;
-  readonly quota: Pick<Quota, "isNear">;
+interface Neighbours extends MemberParts {
+  readonly time: ClusterTime;
+  readonly quota: Quota;
 }
 
 /** One check searches at most this many rows. */
@@ -29,7 +24,7 @@ const restMsPerRow = 1;
  * time. Without this, such a row would take space until it is due, which may be years later.
  */
 export class ExpirySweep {
-  readonly #options: ExpirySweepOptions;
+  readonly #replica: Neighbours;
   /** Where the present pass goes on; undefined between two passes. */
   #next: Bytes | undefined;
   /** The revision at the start of the last pass. Only a change of a key can outdate a row. */
@@ -38,13 +33,13 @@ export class ExpirySweep {
   #keptCount = 0;
   #proposedIndex = 0;
 
-  constructor(options: ExpirySweepOptions) {
-    this.#options = options;
+  constructor(replica: Neighbours) {
+    this.#replica = replica;
   }
 
   /** Called several times a second. */
   tick(): void {
-    const { clock, machine, driver, time, quota } = this.#options;
+    const { clock, machine, driver, time, quota } = this.#replica;
     if (machine.firstExpiryMs === Number.POSITIVE_INFINITY || machine.featureLevel < overdueLevel) return;
     if (!time.isRunning || machine.isWriting || driver.applied.index < this.#proposedIndex) return;
     if (this.#next === undefined) {
@@ -71,7 +66,7 @@ export class ExpirySweep {
   }
 
   #search(): void {
-    const { clock, machine, driver, time } = this.#options;
+    const { clock, machine, driver, time } = this.#replica;
     const share = new TimeShare(clock, shareMs.expirySweep);
     share.begin();
     let visits = 0;

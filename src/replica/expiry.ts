@@ -2,9 +2,8 @@ import { expireCommand } from "../kv/command.ts";
 import { leaseLevel } from "../kv/feature-level.ts";
 import type { Result } from "../kv/result.ts";
 import { expireCountMax } from "../kv/state-limits.ts";
-import type { StateMachine } from "../kv/state-machine.ts";
 import type { ClusterTime } from "./cluster-time.ts";
-import type { Driver } from "./driver.ts";
+import type { MemberParts } from "./member-parts.ts";
 
 /**
  * One `expire` command normally deletes at most this many expired leases and keys, which takes about 1 ms. If more have
@@ -37,13 +36,8 @@ const urgentCommandsMax = 16;
 /** While commands take longer than this to be applied, the leader proposes an `expire` command this often. */
 const slowApplyMs = 1_000;
 
-export interface ExpiryOptions {
-  readonly machine: Pick<
-    StateMachine,
-    "leases" | "firstExpiryMs" | "expiringCount" | "freedCount" | "clockMs" | "featureLevel" | "role"
-  >;
-  readonly driver: Pick<Driver, "propose" | "schedule">;
-  readonly time: Pick<ClusterTime, "isRunning" | "prepare" | "nextStampMs" | "preparedMs" | "preparedWallMs">;
+interface Neighbours extends MemberParts {
+  readonly time: ClusterTime;
 }
 
 /**
@@ -52,7 +46,7 @@ export interface ExpiryOptions {
  * nothing early.
  */
 export class Expiry {
-  readonly #options: ExpiryOptions;
+  readonly #replica: Neighbours;
   /** The log indexes of the `expire` commands that this leader has proposed and not yet applied, in order. */
   #pending: number[] = [];
   /** When this leader last proposed an `expire` command, in ms on the cluster's lease clock. */
@@ -78,8 +72,8 @@ export class Expiry {
   #lastCommandMs = 0;
   #busySinceMs = 0;
 
-  constructor(options: ExpiryOptions) {
-    this.#options = options;
+  constructor(replica: Neighbours) {
+    this.#replica = replica;
   }
 
   /**
@@ -87,7 +81,7 @@ export class Expiry {
    * driver runs.
    */
   turnBegins(): void {
-    const { machine, time } = this.#options;
+    const { machine, time } = this.#replica;
     const isEmpty = machine.leases.size === 0 && machine.firstExpiryMs === Number.POSITIVE_INFINITY;
     // Check `time.isRunning` before calling `time.prepare()`, to avoid an endless loop. While the clock that expires leases
     // is paused, each `prepare` proposes a time correction, and each proposal makes the Raft driver call this method again.
@@ -99,7 +93,7 @@ export class Expiry {
    * learns deadlines only by applying commands, which can take seconds on slow disks.
    */
   tick(): void {
-    const { machine, time } = this.#options;
+    const { machine, time } = this.#replica;
     const isUnsure =
       machine.clockMs < this.#lastCommandMs || (this.#pending.length > 0 && this.#delayMs >= 0);
     if (!isUnsure || this.#hasBacklog || machine.featureLevel < leaseLevel) return;
@@ -111,7 +105,7 @@ export class Expiry {
 
   /** Called when a client's command has been proposed. */
   commandProposed(): void {
-    const { machine, time } = this.#options;
+    const { machine, time } = this.#replica;
     if (machine.clockMs >= this.#lastCommandMs) this.#busySinceMs = time.preparedMs;
     this.#lastCommandMs = time.preparedMs;
   }
@@ -122,10 +116,10 @@ export class Expiry {
    */
   proposeIfDue(): void {
     const delayMs = this.#delayMs;
-    const passedMs = this.#options.time.preparedMs - this.#proposedMs;
+    const passedMs = this.#replica.time.preparedMs - this.#proposedMs;
     if (delayMs < 0 || passedMs === 0) return;
     this.#leastDelayMs = this.#hasBacklog ? Math.min(this.#leastDelayMs, delayMs) : delayMs;
-    const { expiringCount, freedCount } = this.#options.machine;
+    const { expiringCount, freedCount } = this.#replica.machine;
     if (!this.#hasBacklog) {
       this.#countsBefore = { added: expiringCount, freed: freedCount };
       return this.#propose(usualCount);
@@ -135,7 +129,7 @@ export class Expiry {
     const steps = isFed ? Math.floor((delayMs - this.#leastDelayMs) / delayStepMs) : 0;
     const urgent = Math.min(steps - 1, urgentCommandsMax);
     for (let sent = this.#pending.length; sent < urgent; sent++) this.#propose(expireCountMax);
-    const isShared = this.#options.time.preparedMs - this.#sharedAtMs < sharedMs;
+    const isShared = this.#replica.time.preparedMs - this.#sharedAtMs < sharedMs;
     const countMax = isShared && !isFed ? usualCount : expireCountMax;
     if (this.#pending.length === 0) this.#propose(Math.min(passedMs * backlogCountPerMs, countMax));
   }
@@ -147,14 +141,14 @@ export class Expiry {
 
   /** For how long the first lease or key has been expired. Negative if it has time left. */
   get #delayMs(): number {
-    const { machine, time } = this.#options;
+    const { machine, time } = this.#replica;
     if (machine.role.role !== "primary") return Number.NEGATIVE_INFINITY;
     const deadlineMs = machine.leases.first?.deadlineMs ?? Number.POSITIVE_INFINITY;
     return Math.max(time.preparedMs - deadlineMs, time.preparedWallMs - machine.firstExpiryMs);
   }
 
   #propose(count: number): void {
-    const { driver, time } = this.#options;
+    const { driver, time } = this.#replica;
     const started = driver.propose(expireCommand(time.nextStampMs(), time.preparedWallMs, count));
     if (!started.ok) return;
     this.#proposedMs = time.preparedMs;
@@ -167,10 +161,10 @@ export class Expiry {
   applied(index: number, result: Result): void {
     if (this.#pending.length === 0 || index < this.#pending[0]!) return;
     this.#pending.shift();
-    if (this.#hasBacklog && index > this.#appliedIndex + 1) this.#sharedAtMs = this.#options.time.preparedMs;
+    if (this.#hasBacklog && index > this.#appliedIndex + 1) this.#sharedAtMs = this.#replica.time.preparedMs;
     this.#appliedIndex = index;
     this.#hasBacklog = result.payload[0] === 1;
-    if (this.#hasBacklog) this.#options.driver.schedule();
+    if (this.#hasBacklog) this.#replica.driver.schedule();
   }
 
   lostLeadership(): void {

@@ -1,46 +1,20 @@
-import type { MemberUpgradeStatus } from "../api/status.ts";
 import { remainingWaitMs } from "../api/upgrade.ts";
-import type { Clock } from "../env/clock.ts";
+import { finalizeAfterMsOf } from "../config/config.ts";
 import { featureLevelCommand } from "../kv/command.ts";
 import { type FeatureLevel, lastImmediateLevel } from "../kv/feature-level.ts";
 import type { Status } from "../kv/result-status.ts";
-import type { StateMachine } from "../kv/state-machine.ts";
-import type { Raft } from "../raft/raft.ts";
 import type { NodeId } from "../raft/types.ts";
-import type { Driver } from "./driver.ts";
-import type { Member, Members } from "./members/members.ts";
+import { foundingLevel } from "./folder/data-folder.ts";
+import type { MemberParts } from "./member-parts.ts";
+import type { Member } from "./members/members.ts";
 import { isJoint } from "./members/membership.ts";
 import { titleOf } from "./members/profile.ts";
+import { askStatus } from "./peers/ask-status.ts";
 import type { UpgradeWait } from "./upgrade-wait.ts";
 
 /** The leader asks the other members how long they have waited to finalize an upgrade at most once in this many ms. */
 const askEveryMs = 1_000;
 const finalizeCommand = '"kvraft upgrade finalize"';
-
-export interface FeatureLevelRaiserOptions {
-  readonly clock: Pick<Clock, "monotonicMs">;
-  readonly nodeId: NodeId;
-  readonly wait: Pick<UpgradeWait, "waitedMs" | "tick" | "reset" | "close">;
-  /** The setting `upgrade.finalizeAfter`. Infinity for `never`. */
-  readonly finalizeAfterMs: number;
-  /** Asks another member how long it has waited to finalize the upgrade. Resolves with undefined if it does not say. */
-  readonly askWait: (nodeId: NodeId) => Promise<MemberUpgradeStatus | undefined>;
-  /** The highest feature level to which this server, as the leader, may raise the cluster. */
-  readonly levelMax: FeatureLevel;
-  /**
-   * The feature level that the cluster had when it was created. A server that joined later does not know that level, and
-   * uses 1.
-   */
-  readonly firstLevel: FeatureLevel;
-  readonly raft: Pick<Raft, "term" | "isSettled">;
-  readonly machine: Pick<StateMachine, "featureLevel">;
-  readonly driver: Pick<Driver, "isReady" | "applied" | "propose" | "sealUpTo">;
-  /** Returns the members in the newest configuration, which may not be committed yet. */
-  readonly members: () => Members;
-  /** Returns the highest feature level that a member supports, or undefined if the member is not connected. */
-  readonly supportedBy: (nodeId: NodeId) => number | undefined;
-  readonly log: (line: string) => void;
-}
 
 /**
  * Tracks the cluster's feature level, which decides what commands the log may contain (kv/DESIGN.md). The leader raises the
@@ -49,7 +23,8 @@ export interface FeatureLevelRaiserOptions {
  * `finalize`, or every member has waited as long as the strictest one demands.
  */
 export class FeatureLevelRaiser {
-  readonly #options: FeatureLevelRaiserOptions;
+  readonly #replica: MemberParts;
+  readonly #wait: UpgradeWait;
   /** This node's last proposal to raise the feature level: the term of the proposal, and the new level. */
   #proposed = { term: 0, level: 1 };
   /** The cluster's feature level at the last check, or at startup. Used to log a message only when the level has changed. */
@@ -61,9 +36,10 @@ export class FeatureLevelRaiser {
   #isAwaitingOthers = false;
   #isStopped = false;
 
-  constructor(options: FeatureLevelRaiserOptions) {
-    this.#options = options;
-    this.#told = options.machine.featureLevel;
+  constructor(replica: MemberParts, wait: UpgradeWait) {
+    this.#replica = replica;
+    this.#wait = wait;
+    this.#told = replica.machine.featureLevel;
   }
 
   /**
@@ -71,7 +47,7 @@ export class FeatureLevelRaiser {
    * but not applied yet. The value is valid only after the leader has applied all entries of earlier terms.
    */
   get inLog(): number {
-    const { raft, machine } = this.#options;
+    const { raft, machine } = this.#replica;
     const { term, level } = this.#proposed;
     return term === raft.term ? Math.max(level, machine.featureLevel) : machine.featureLevel;
   }
@@ -83,7 +59,7 @@ export class FeatureLevelRaiser {
   tick(): void {
     this.#noticeRise();
     this.#countWait();
-    const level = this.#options.machine.featureLevel + 1;
+    const level = this.#replica.machine.featureLevel + 1;
     if (!this.#mayPropose(level)) return;
     if (level <= lastImmediateLevel) this.#propose(level);
     else if (this.#hasWaited) void this.#proposeIfAllHaveWaited(level);
@@ -91,17 +67,18 @@ export class FeatureLevelRaiser {
 
   stop(): void {
     this.#isStopped = true;
-    this.#options.wait.close();
+    this.#wait.close();
   }
 
   /** How long this member has waited so far for the automatic finalization of the upgrade. */
   get waitedMs(): number {
-    return this.#options.wait.waitedMs;
+    return this.#wait.waitedMs;
   }
 
   /** Returns the highest feature level that a member supports, or undefined if the member is not connected. */
   supportedBy(nodeId: NodeId): FeatureLevel | undefined {
-    return this.#options.supportedBy(nodeId);
+    const { identity, level, accepted, boots } = this.#replica;
+    return nodeId === identity.nodeId ? level : accepted.levelOf(nodeId, boots.admittedBoot(nodeId) ?? "");
   }
 
   /**
@@ -109,7 +86,7 @@ export class FeatureLevelRaiser {
    * the log now has that level.
    */
   finalize(level: FeatureLevel): Refusal | undefined {
-    const { driver } = this.#options;
+    const { driver } = this.#replica;
     if (driver.isReady && this.inLog >= level) return undefined;
     if (!driver.isReady) return { status: "ErrWrongLeader", text: "This node does not lead" };
     const reason = this.#reasonAgainst(level);
@@ -129,20 +106,20 @@ export class FeatureLevelRaiser {
       level > Math.max(lastImmediateLevel, this.inLog) && (!this.#hasWaited || this.#isAwaitingOthers);
     if (isWaiting) steps.push(`run ${finalizeCommand}, after which the members cannot be rolled back`);
     const why = steps.join(", and then ") || "the level rises in a moment: try again";
-    const text = `The request needs level ${level}, and the cluster has level ${this.#options.machine.featureLevel}: ${why}`;
+    const text = `The request needs level ${level}, and the cluster has level ${this.#replica.machine.featureLevel}: ${why}`;
     return { status: isWaiting || reason?.isLasting ? "ErrLevel" : "ErrBusy", text };
   }
 
   get #hasWaited(): boolean {
-    return this.waitedMs >= this.#options.finalizeAfterMs;
+    return this.waitedMs >= finalizeAfterMsOf(this.#replica.config);
   }
 
   #mayPropose(level: FeatureLevel): boolean {
-    return this.#options.driver.isReady && this.inLog < level && this.#reasonAgainst(level) === undefined;
+    return this.#replica.driver.isReady && this.inLog < level && this.#reasonAgainst(level) === undefined;
   }
 
   #propose(level: FeatureLevel): boolean {
-    const { driver, raft } = this.#options;
+    const { driver, raft } = this.#replica;
     const { ok } = driver.propose(featureLevelCommand(level));
     if (ok) this.#proposed = { term: raft.term, level };
     return ok;
@@ -153,61 +130,67 @@ export class FeatureLevelRaiser {
    * upgraded, so removing the last old member starts the wait rather than ending it.
    */
   #countWait(): void {
-    const { machine, members, supportedBy, nodeId, wait, finalizeAfterMs, log } = this.#options;
+    const { machine, members, config, log } = this.#replica;
+    const finalizeAfterMs = finalizeAfterMsOf(config);
     const level = machine.featureLevel;
     if (level < lastImmediateLevel) return;
-    if (supportedBy(nodeId)! <= level) return wait.reset();
-    const levels = members().list.map((member) => supportedBy(member.nodeId));
-    if (levels.some((supported) => supported !== undefined && supported <= level)) wait.reset();
+    if (this.#replica.level <= level) return this.#wait.reset();
+    const levels = members.inForce.list.map((member) => this.supportedBy(member.nodeId));
+    if (levels.some((supported) => supported !== undefined && supported <= level)) this.#wait.reset();
     const isCounted = levels.every((supported = 0) => supported > level);
-    wait.tick(isCounted);
+    this.#wait.tick(isCounted);
     if (!isCounted || this.#hasToldWait || finalizeAfterMs === 0) return;
     this.#hasToldWait = true;
     log(
+      "info",
       `All members support level ${level + 1}, and can be rolled back until the upgrade is finalized; ` +
         '"kvraft upgrade status" tells when that happens',
     );
   }
 
   async #proposeIfAllHaveWaited(level: FeatureLevel): Promise<void> {
-    const { clock, members, nodeId, askWait, finalizeAfterMs } = this.#options;
+    const { clock, members, identity, peers, config } = this.#replica;
+    const finalizeAfterMs = finalizeAfterMsOf(config);
+    const askWait = async (id: NodeId) => (await askStatus(peers, id))?.upgrade;
     if (clock.monotonicMs() < this.#askAtMs) return;
     this.#askAtMs = Infinity;
-    const asked = members().list.map((member) => member.nodeId);
-    const answers = await Promise.all(asked.filter((id) => id !== nodeId).map(askWait));
+    const asked = members.inForce.list.map((member) => member.nodeId);
+    const answers = await Promise.all(asked.filter((id) => id !== identity.nodeId).map(askWait));
     if (this.#isStopped) return;
     this.#askAtMs = clock.monotonicMs() + askEveryMs;
     if (!answers.every((answer) => answer !== undefined)) return;
     this.#isAwaitingOthers = remainingWaitMs([{ waitedMs: this.waitedMs, finalizeAfterMs }, ...answers]) > 0;
-    const areAllAsked = members().list.every((member) => asked.includes(member.nodeId));
+    const areAllAsked = members.inForce.list.every((member) => asked.includes(member.nodeId));
     if (!this.#isAwaitingOthers && areAllAsked && this.#mayPropose(level)) this.#propose(level);
   }
 
   /** Returns why the cluster's feature level cannot be raised to `level` now, or undefined if it can. */
   #reasonAgainst(level: FeatureLevel): Reason | undefined {
-    const { members, supportedBy, levelMax, raft } = this.#options;
-    const { list } = members();
+    const { members, config, raft } = this.#replica;
+    const { levelMax = Infinity } = config;
+    const { list } = members.inForce;
     // Find the members that do not support the feature level `level`. If a member is not connected, take its highest
     // supported level from the list of members.
-    const old = list.filter((member) => (supportedBy(member.nodeId) ?? member.level ?? 1) < level);
+    const old = list.filter((member) => (this.supportedBy(member.nodeId) ?? member.level ?? 1) < level);
     if (old.length > 0) return lasting(`upgrade the members that are too old: ${namesOf(old)}`);
-    const away = list.filter(({ nodeId }) => supportedBy(nodeId) === undefined);
+    const away = list.filter(({ nodeId }) => this.supportedBy(nodeId) === undefined);
     if (away.length > 0)
       return passing(`start or remove the members that are not connected: ${namesOf(away)}`);
     if (level > levelMax) return lasting(`raise the setting levelMax, which is ${levelMax} on the leader`);
-    if (!raft.isSettled || isJoint(members())) return passing("wait until the change of the members is over");
+    if (!raft.isSettled || isJoint(members.inForce))
+      return passing("wait until the change of the members is over");
     return undefined;
   }
 
   #noticeRise(): void {
-    const { machine, driver, log, firstLevel } = this.#options;
+    const { machine, driver, log, identity } = this.#replica;
     if (machine.featureLevel === this.#told) return;
     this.#told = machine.featureLevel;
-    log(`The cluster has level ${machine.featureLevel} now: older servers cannot join it any more`);
+    log("info", `The cluster has level ${machine.featureLevel} now: older servers cannot join it any more`);
     // Flush the store, so that the new feature level is on disk. An older kvraft release then sees the level, and refuses to
-    // start on this data folder. The cluster's initial level (`firstLevel`) needs no flush, because the first log entries
+    // start on this data folder. The cluster's initial level (`foundingLevel`) needs no flush, because the first log entries
     // already contain it.
-    if (machine.featureLevel > firstLevel) driver.sealUpTo(driver.applied.index);
+    if (machine.featureLevel > foundingLevel(identity)) driver.sealUpTo(driver.applied.index);
   }
 }
 

@@ -1,6 +1,7 @@
 import { isBehind } from "../api/conditions.ts";
-import type { Clock } from "../env/clock.ts";
 import type { Index, RaftMessage } from "../raft/types.ts";
+import type { ClusterTime } from "./cluster-time.ts";
+import type { MemberParts } from "./member-parts.ts";
 
 /**
  * How stale this node's data is estimated to be, in ms. "unknown" if the node has not caught up with a leader since it
@@ -8,24 +9,8 @@ import type { Index, RaftMessage } from "../raft/types.ts";
  */
 export type Age = number | "unknown";
 
-export interface FreshnessOptions {
-  readonly clock: Clock;
-  /** Whether this node leads and serves requests. */
-  readonly isReady: () => boolean;
-  readonly appliedIndex: () => Index;
-  /** Returns the time (monotonic clock, in ms) at which this leader last had replies from a quorum. */
-  readonly quorumAtMs: () => number;
-  /**
-   * Returns the time to record as a heartbeat's arrival time (monotonic clock, in ms). Normally this is the current time. If
-   * this process has just resumed from a suspension, returns the time of the last Raft tick instead. A heartbeat may have
-   * waited unread during the suspension, and the current time would make it look new.
-   */
-  readonly workedAtMs: () => number;
-  readonly electionMaxMs: number;
-  /** Whether another node leads, and this node is not in the middle of a command, so that it should be applying entries. */
-  readonly shouldApply: () => boolean;
-  /** Whether the cluster goes on without this node, because its disk is full. */
-  readonly isLeftBehind: () => boolean;
+interface Neighbours extends MemberParts {
+  readonly time: ClusterTime;
 }
 
 /** A follower that is behind, and has applied nothing for this long, does not count as catching up. */
@@ -43,7 +28,7 @@ const tickMsMax = 250;
 export class Freshness {
   /** Whether this node is behind and does not catch up, so that its watches would wait for ever. As of the last tick. */
   isStranded = false;
-  readonly #options: FreshnessOptions;
+  readonly #replica: Neighbours;
   /** The highest commit index that a leader has reported to this node. */
   #commit: Index = 0;
   /** The last time at which this node's data was known to be up to date, in monotonic ms. */
@@ -57,25 +42,28 @@ export class Freshness {
   /** What the last tick saw, and for how long nothing of that has changed. */
   #seen = { atMs: 0, index: 0, freshAtMs: 0, idleMs: 0 };
 
-  constructor(options: FreshnessOptions) {
-    this.#options = options;
+  constructor(replica: Neighbours) {
+    this.#replica = replica;
   }
 
   get ageMs(): Age {
-    const { clock, isReady } = this.#options;
+    const { clock, driver } = this.#replica;
     const nowMs = clock.monotonicMs();
-    if (isReady()) return ageSince(this.#ledAtMs, nowMs);
+    if (driver.isReady) return ageSince(this.#ledAtMs, nowMs);
     this.#follow();
     return ageSince(this.#freshAtMs, nowMs);
   }
 
   tick(): void {
-    const { clock, appliedIndex, shouldApply, isLeftBehind, electionMaxMs } = this.#options;
-    const [ms, atMs, index, seen] = [this.ageMs, clock.monotonicMs(), appliedIndex(), this.#seen];
-    const isIdle = shouldApply() && index === seen.index && this.#freshAtMs === seen.freshAtMs;
+    const { clock, config, driver, raft } = this.#replica;
+    const { electionMaxMs } = config.timings;
+    const shouldApply =
+      raft.leader !== undefined && !raft.isLeader && driver.meter.commandBeganMs === Infinity;
+    const [ms, atMs, index, seen] = [this.ageMs, clock.monotonicMs(), driver.applied.index, this.#seen];
+    const isIdle = shouldApply && index === seen.index && this.#freshAtMs === seen.freshAtMs;
     const idleMs = isIdle ? seen.idleMs + Math.min(atMs - seen.atMs, tickMsMax) : 0;
     this.#seen = { atMs, index, freshAtMs: this.#freshAtMs, idleMs };
-    this.isStranded = (isLeftBehind() || idleMs >= idleMsMax) && isBehind({ ms, electionMaxMs });
+    this.isStranded = (driver.avoidsLeading || idleMs >= idleMsMax) && isBehind({ ms, electionMaxMs });
   }
 
   /** Called when this node stops leading. The age of its data then counts from the last time that a quorum replied. */
@@ -96,8 +84,9 @@ export class Freshness {
     this.#follow();
     // Set the next target: once this node has applied the log up to `commit`, its data counts as up to date at the time
     // `atMs`. Keep an earlier target that is not reached yet. If every heartbeat raised the target, a node that is always a
-    // little behind would never reach it.
-    this.#next ??= { commit: this.#commit, atMs: this.#options.workedAtMs() };
+    // little behind would never reach it. A heartbeat may have waited unread while the process was suspended, so its time
+    // is `workedAtMs`.
+    this.#next ??= { commit: this.#commit, atMs: this.#replica.driver.workedAtMs };
     this.#follow();
   }
 
@@ -107,11 +96,11 @@ export class Freshness {
    * the time of the last Raft tick before the suspension (`workedAtMs`).
    */
   get #ledAtMs(): number {
-    return Math.min(this.#options.quorumAtMs(), this.#options.workedAtMs());
+    return Math.min(this.#replica.time.quorumAtMs(), this.#replica.driver.workedAtMs);
   }
 
   #follow(): void {
-    if (this.#next === undefined || this.#options.appliedIndex() < this.#next.commit) return;
+    if (this.#next === undefined || this.#replica.driver.applied.index < this.#next.commit) return;
     this.#freshAtMs = this.#next.atMs;
     this.#next = undefined;
   }

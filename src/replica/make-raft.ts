@@ -1,27 +1,22 @@
-import type { ServerConfig } from "../config/config.ts";
 import type { Prng } from "../env/prng.ts";
+import { isVoter } from "../raft/quorum.ts";
 import { Raft } from "../raft/raft.ts";
-import type { RaftOptions } from "../raft/raft-options.ts";
-import type { NodeId } from "../raft/types.ts";
-import type { Persister } from "../raftlog/persister.ts";
+import { decodeLogMembers } from "./folder/data-folder.ts";
+import type { MemberParts } from "./member-parts.ts";
+import { storedMembers } from "./members/known-members.ts";
 import { windowBytesMax } from "./replica-limits.ts";
 
 /** The maximum size of the entries in one AppendEntries message, in bytes. A larger entry is sent alone. */
 const appendBytesMax = 256 * 1024;
 
 /** Creates the Raft core of a node from the settings of its server and from its log. */
-export function makeRaft(
-  id: NodeId,
-  config: ServerConfig,
-  log: Persister,
-  prng: Prng,
-  state: Pick<RaftOptions, "configuration" | "decodeConfiguration" | "applied" | "trace">,
-): Raft {
+export function makeRaft(replica: MemberParts, prng: Prng): Raft {
+  const { config, identity, persister: log, machine, store } = replica;
   const { tickMs, heartbeatMs, electionMinMs, electionMaxMs, diskStallMs } = config.timings;
   const ticks = (ms: number) => Math.max(1, Math.round(ms / tickMs));
   const { hardState } = log.readRaftState();
   return new Raft({
-    id,
+    id: identity.nodeId,
     hardState,
     log,
     chance: prng.fork(),
@@ -34,6 +29,16 @@ export function makeRaft(
     get uncommittedBytesMax() {
       return config.limits.uncommittedBytes;
     },
-    ...state,
+    configuration: storedMembers(machine, config.dataDir),
+    decodeConfiguration: (data) => decodeLogMembers(data, config.dataDir),
+    applied: store.applied.index,
+    trace: (line, role, term) => {
+      const { raft, driver } = replica;
+      if (role === "candidate") driver.meter.elections++;
+      // Warn if a leader gives way although it is still a voter and has seen no newer term. That happens only after a
+      // fault: it has lost its quorum, or has stalled.
+      const isFault = raft.isLeader && term === raft.term && isVoter(raft.configuration, identity.nodeId);
+      replica.log(isFault ? "warn" : "info", line);
+    },
   });
 }

@@ -1,20 +1,13 @@
 import type { Limits } from "../config/config.ts";
 import { formatSize } from "../config/units.ts";
 import { fileBytesOf } from "../leveldb/properties.ts";
-import { advice, type Dialect, worded } from "../lib/advice.ts";
-import type { Defragmentation, Done } from "./defragmentation.ts";
+import { advice, worded } from "../lib/advice.ts";
+import { Defragmentation, type Done } from "./defragmentation.ts";
 import type { ClusterSpace } from "./space/cluster-space.ts";
-import type { DiskSpace } from "./space/disk-space.ts";
-import { SpaceReclaimer, type SpaceReclaimerOptions } from "./space-reclaimer.ts";
+import { type ReclaimerParts, SpaceReclaimer } from "./space-reclaimer.ts";
 
-export interface QuotaOptions extends SpaceReclaimerOptions {
-  /** The server's limits. Do not cache the values, because `quotaBytes` may change while the server runs. */
-  readonly limits: Pick<Limits, "quotaBytes" | "segmentBytes" | "memtableBytes">;
-  readonly dialect?: Dialect | undefined;
-  readonly space: Pick<DiskSpace, "isFull" | "isTight" | "freeBytes">;
-  readonly clusterSpace: Pick<ClusterSpace, "refusal" | "retiredRefusal">;
-  readonly defragmentation: Defragmentation;
-  readonly log: (level: "warn" | "info", line: string) => void;
+interface Neighbours extends ReclaimerParts {
+  readonly clusterSpace: ClusterSpace;
 }
 
 /**
@@ -41,15 +34,15 @@ export class Quota {
   /** The text for `problem` if this node's own quota is exceeded, otherwise empty. */
   ownProblem = "";
   readonly defragmentation: Defragmentation;
-  readonly #options: QuotaOptions;
+  readonly #replica: Neighbours;
   readonly #reclaimer: SpaceReclaimer;
   #exceededAtMs = 0;
   #fullSinceMs: number | undefined;
 
-  constructor(options: QuotaOptions) {
-    this.#options = options;
-    this.defragmentation = options.defragmentation;
-    this.#reclaimer = new SpaceReclaimer(options, this);
+  constructor(replica: Neighbours) {
+    this.#replica = replica;
+    this.defragmentation = new Defragmentation(replica);
+    this.#reclaimer = new SpaceReclaimer(replica, this);
   }
 
   get isExceeded(): boolean {
@@ -62,12 +55,12 @@ export class Quota {
   }
 
   get usedBytes(): number {
-    return this.#options.persister.bytes + fileBytesOf(this.#options.store.state);
+    return this.#replica.persister.bytes + fileBytesOf(this.#replica.store.state);
   }
 
   /** The disk quota in bytes, or 0 if there is none. */
   get bytesMax(): number {
-    return this.#options.limits.quotaBytes;
+    return this.#replica.config.limits.quotaBytes;
   }
 
   /**
@@ -75,7 +68,7 @@ export class Quota {
    * the usage is near or above the quota. Called several times a second.
    */
   tick(): void {
-    const { log, clusterSpace } = this.#options;
+    const { log, clusterSpace } = this.#replica;
     const wasExceeded = this.ownProblem !== "";
     if (this.bytesMax > 0 || this.isNear) this.#checkOwn();
     this.problem = this.ownProblem || clusterSpace.refusal;
@@ -93,24 +86,25 @@ export class Quota {
   }
 
   #checkOwn(): void {
-    const { clock, store, limits } = this.#options;
+    const { clock, store, config } = this.#replica;
     const { usedBytes, bytesMax } = this;
     // Count the memtables as used disk space too. A flush will write their data to table files before the node can delete it
     // from the Raft log, so for a while the data is on disk twice.
     const { memtableBytes, sealedBytes } = store.state;
-    this.isNear = bytesMax > 0 && usedBytes + memtableBytes + sealedBytes > bytesMax - reserveBytesOf(limits);
+    this.isNear =
+      bytesMax > 0 && usedBytes + memtableBytes + sealedBytes > bytesMax - reserveBytesOf(config.limits);
     const isExceeded = bytesMax > 0 && usedBytes > bytesMax;
     if (this.ownProblem === "") this.#exceededAtMs = clock.monotonicMs();
     this.staysExceeded = isExceeded && clock.monotonicMs() - this.#exceededAtMs >= staysExceededMs;
     this.ownProblem = isExceeded
       ? `The data directory holds ${(Math.ceil((10 * usedBytes) / 2 ** 20) / 10).toFixed(1)}MiB, and its quota is ` +
-        `${formatSize(bytesMax)}; ${worded(advice.freeSpace, this.#options.dialect)}; ` +
+        `${formatSize(bytesMax)}; ${worded(advice.freeSpace, config.dialect)}; ` +
         "kvraft du shows what takes the space"
       : "";
   }
 
   #checkDisks(): void {
-    const { clock, space, clusterSpace } = this.#options;
+    const { clock, space, clusterSpace } = this.#replica;
     const isFull = space.isFull || (clusterSpace.refusal !== "" && clusterSpace.retiredRefusal === "");
     this.#fullSinceMs = isFull ? (this.#fullSinceMs ?? clock.monotonicMs()) : undefined;
     this.staysFull =
@@ -123,6 +117,6 @@ export class Quota {
  * early, to avoid having to refuse writes. The reserve is small because early compaction has a cost: with a shorter log,
  * more followers need a snapshot.
  */
-function reserveBytesOf({ quotaBytes, memtableBytes, segmentBytes }: QuotaOptions["limits"]): number {
+function reserveBytesOf({ quotaBytes, memtableBytes, segmentBytes }: Limits): number {
   return Math.min(quotaBytes / 4, 2 * (memtableBytes + segmentBytes));
 }

@@ -1,13 +1,6 @@
-import type { Clock } from "../env/clock.ts";
 import { type DelayName, type Delays, delaySentence, longDelaysOf } from "../lib/findings.ts";
 import type { Histogram } from "../lib/histogram.ts";
-import type { DriverMeter } from "./driver-meter.ts";
-import type { Peers } from "./peers/peers.ts";
-
-interface MeasuredReplica {
-  readonly driver: { readonly meter: DriverMeter };
-  readonly peers: Pick<Peers, "all">;
-}
+import type { MemberParts } from "./member-parts.ts";
 
 const sampleEveryMs = 1_000;
 /** A delay is the median of the last samples, so one hiccup does not move it. */
@@ -47,22 +40,18 @@ class Samples {
 /** Tells how fast this member's disk, network and event loop are at present. It only reads what the metrics count anyway. */
 export class RecentDelays {
   values: Delays = {};
-  readonly #clock: Clock;
-  readonly #replica: MeasuredReplica;
-  readonly #warn: (line: string) => void;
+  readonly #replica: MemberParts;
   readonly #samples = new WeakMap<Histogram, Samples>();
   readonly #quietUntilMs: Record<DelayName, number> = { syncMs: 0, roundTripMs: 0, loopDelayMs: 0 };
   #sampledMs: number;
 
-  constructor(clock: Clock, replica: MeasuredReplica, warn: (line: string) => void) {
-    this.#clock = clock;
+  constructor(replica: MemberParts) {
     this.#replica = replica;
-    this.#warn = warn;
-    this.#sampledMs = clock.monotonicMs();
+    this.#sampledMs = replica.clock.monotonicMs();
   }
 
   tick(): void {
-    const nowMs = this.#clock.monotonicMs();
+    const nowMs = this.#replica.clock.monotonicMs();
     if (nowMs - this.#sampledMs < sampleEveryMs) return;
     this.#sampledMs = nowMs;
     const { driver, peers } = this.#replica;
@@ -79,7 +68,7 @@ export class RecentDelays {
     for (const name of longDelaysOf(this.values)) {
       if (nowMs < this.#quietUntilMs[name]) continue;
       this.#quietUntilMs[name] = nowMs + warnEveryMs;
-      this.#warn(`On this member ${delaySentence(name, this.values[name]!)}: ${advice[name]}`);
+      this.#replica.log("warn", `On this member ${delaySentence(name, this.values[name]!)}: ${advice[name]}`);
     }
   }
 

@@ -1,46 +1,33 @@
-import { adminCalls } from "../api/admin-calls.ts";
-import { type NodeStatus, nodeStatusOf } from "../api/status.ts";
-import { defaultScrubEveryMs, finalizeAfterMsOf, type ServerConfig } from "../config/config.ts";
-import type { Env } from "../env/env.ts";
 import type { Prng } from "../env/prng.ts";
 import { pollUntil } from "../env/tasks/waits.ts";
-import { approvalLevel, type FeatureLevel } from "../kv/feature-level.ts";
+import { approvalLevel } from "../kv/feature-level.ts";
 import { stateRetention } from "../kv/history/state-retention.ts";
 import { StateMachine } from "../kv/state-machine.ts";
 import { Store } from "../leveldb/store.ts";
 import { parseFindableAddress } from "../lib/address.ts";
 import { advice, etcdLines, joined } from "../lib/advice.ts";
-import { type ByteWriter, DecodeError } from "../lib/codec.ts";
+import { DecodeError } from "../lib/codec.ts";
 import { isDamage, UnreadableFile } from "../lib/damage.ts";
 import { inDialect, isNoSpace, KvraftError, messageOf, NodeRemoved, withoutAdvice } from "../lib/error.ts";
 import { roundedSize } from "../lib/text.ts";
 import type { InvalidMessage } from "../raft/message-check.ts";
-import { isVoter, voters } from "../raft/quorum.ts";
+import { voters } from "../raft/quorum.ts";
 import type { Raft } from "../raft/raft.ts";
 import type { AppendEntries, Index, NodeId, RaftMessage } from "../raft/types.ts";
 import type { Persister } from "../raftlog/persister.ts";
 import type { Frame } from "../rpc/frame.ts";
 import type { ProcessStart } from "../rpc/hello.ts";
 import { method } from "../rpc/method.ts";
-import { BackgroundJobs } from "./background-jobs.ts";
 import { MemberBoots } from "./boots/member-boots.ts";
-import { type InboundPeers, ProcessLinks } from "./boots/process-links.ts";
+import { ProcessLinks } from "./boots/process-links.ts";
 import { ClusterTime } from "./cluster-time.ts";
 import { CorruptionCheck } from "./corruption-check.ts";
-import { Defragmentation } from "./defragmentation.ts";
 import { Driver, type DriverOwner } from "./driver.ts";
 import { checkEntries } from "./entry-check.ts";
 import { Expiry } from "./expiry.ts";
 import { ExpirySweep } from "./expiry-sweep.ts";
 import { FeatureLevelRaiser } from "./feature-level-raiser.ts";
-import {
-  checkApplied,
-  type DataFolder,
-  decodeLogMembers,
-  followStore,
-  foundingLevel,
-} from "./folder/data-folder.ts";
-import type { Identity } from "./folder/identity.ts";
+import { checkApplied, followStore } from "./folder/data-folder.ts";
 import { writeRefusalNote } from "./folder/refusal-note.ts";
 import { WorkNote } from "./folder/work-note.ts";
 import { Freshness } from "./freshness.ts";
@@ -48,10 +35,11 @@ import { HistoryCompaction } from "./history/history-compaction.ts";
 import { KeyCount } from "./key-count.ts";
 import { LogCompaction } from "./log-compaction.ts";
 import { makeRaft } from "./make-raft.ts";
+import { MemberContext } from "./member-context.ts";
 import { MemberMemory } from "./member-memory.ts";
-import { KnownMembers, storedMembers } from "./members/known-members.ts";
+import { KnownMembers } from "./members/known-members.ts";
 import { MemberAddresses } from "./members/member-addresses.ts";
-import { ownProfile, ownServer, peerAddressIn } from "./members/profile.ts";
+import { ownProfile, peerAddressIn } from "./members/profile.ts";
 import { Peers } from "./peers/peers.ts";
 import { decodeMessage } from "./peers/raft-messages.ts";
 import { Quota } from "./quota.ts";
@@ -84,53 +72,13 @@ const removedLingerMs = 500;
  * other members may be corrupt too.
  */
 const damageEveryMs = 60_000;
-/** How long the leader waits for the status of a member. A later answer may be stale. */
-const askWaitMsMax = 1_000;
 
-/** The replica's interface to the incoming connections from its peers. */
-export interface AcceptedConnections extends InboundPeers {
-  /**
-   * Sends a message over a connection that the peer has opened. Returns false if that is not possible. In two cases, this
-   * node must reach a peer without knowing its address:
-   *
-   * - The peer is a leader that is not in this node's list of members yet.
-   * - The peer has moved to a new address. The cluster may need the peer's vote before it can commit the address change.
-   */
-  readonly sendBack: (message: RaftMessage, bootId: string) => boolean;
-  /** Sends a message to every node that has dialled this node. */
-  readonly tellBack: (method: number, write: (body: ByteWriter) => void) => void;
-  /**
-   * Returns the address (`host:port`) at which a peer accepts connections from other members. The peer's process `bootId`
-   * announced this address in its handshake.
-   */
-  readonly addressOf: (nodeId: NodeId, bootId: string) => string | undefined;
-  /** Returns the client address (`host:port`) that a peer's process announced when it dialled this node. */
-  readonly clientAddressOf: (nodeId: NodeId, bootId: string) => string | undefined;
-  /**
-   * Returns the highest feature level that a peer's process supports. `bootId` identifies the process. The peer sends its
-   * level when it connects to this node, so the result is undefined while there is no such connection.
-   */
-  readonly levelOf: (nodeId: NodeId, bootId: string) => FeatureLevel | undefined;
-}
-
-export interface ReplicaOptions {
-  readonly env: Env;
-  readonly config: ServerConfig;
-  /** The highest feature level that this server supports. */
-  readonly level: FeatureLevel;
-  /** The version of kvraft that this server runs. */
-  readonly version: string;
-  readonly identity: Identity;
-  readonly folder: DataFolder;
+export interface ReplicaOptions extends Omit<MemberContext, "clock" | "scope"> {
   readonly prng: Prng;
-  readonly log: (level: "error" | "warn" | "info" | "debug", line: string) => void;
-  /** Called when the replica cannot go on because of this error. */
-  readonly failed: (error: KvraftError) => void;
   /** Called once, soon after the node has retired because its store is damaged. See `Replica.metDamage`. */
   readonly retired: (error: KvraftError) => void;
   /** Called when the disk has become full, so that files which nobody needs should be deleted. */
   readonly becameFull: () => void;
-  readonly accepted: AcceptedConnections;
   /** Called after a configuration entry was applied or a snapshot was installed. `removed` lists the newly removed nodes. */
   readonly membersChanged: (removed: readonly NodeId[]) => void;
   /**
@@ -148,12 +96,9 @@ export interface ReplicaOptions {
  *     driver --> log (writes), machine and store (committed entries), peers (messages), those of `Driver.serve`
  *     snapshotFetch --> store (another node's snapshot) --> driver and machine, which continue from that snapshot
  */
-export class Replica {
-  readonly identity: Identity;
-  /** Closing this scope stops the replica. The store's worker continues to merge. */
-  readonly jobs: BackgroundJobs;
+export class Replica extends MemberContext {
   readonly store: Store;
-  readonly log: Persister;
+  readonly persister: Persister;
   readonly machine: StateMachine;
   readonly raft: Raft;
   readonly members: KnownMembers;
@@ -185,18 +130,12 @@ export class Replica {
    * error the caller must close `folder`, which closes the log.
    */
   constructor(options: ReplicaOptions) {
-    const { env, config, identity, folder } = options;
-    const jobs = new BackgroundJobs(env.clock);
-    this.jobs = jobs;
+    super(options);
     this.#options = options;
-    this.identity = identity;
-    this.clusterSpace = new ClusterSpace({
-      clock: env.clock,
-      config,
-      replica: this,
-      tellFull: () => options.accepted.tellBack(method.logFull, () => {}),
-      log: options.log,
-    });
+    const { env, config, identity, folder, scope } = this;
+    this.clusterSpace = new ClusterSpace(this);
+    // Corruption ends a start. Only a member that runs can handle it.
+    const inStore = { damaged: (error: KvraftError) => error, failed: this.failed };
     // Open the store before the Raft log. Opening the log writes to disk, and two things must happen before that:
     // - The store takes its own lock. No other process can then write here, even if the data folder's lock file was deleted.
     // - The store deletes its leftover files. On a full disk, that makes room for the log.
@@ -207,62 +146,48 @@ export class Replica {
       memtableBytesMax: config.limits.memtableBytes,
       memtableBytesMin: firstMemtableBytes(config.limits.memtableBytes),
       report: (line, isRoutine) => options.log(isRoutine ? "debug" : "info", line),
-      damaged: (error) => this.#readMetDamage(error),
-      failed: (error) => {
-        if (!isDamage(error) || !this.metDamage(error)) options.failed(error);
-      },
+      damaged: (error) => inStore.damaged(error),
+      failed: (error) => inStore.failed(error),
     });
     try {
-      this.log = folder.openLog(identity, this.store.applied);
-      this.#workNote = jobs.add(new WorkNote(env.disk, config.dataDir));
+      this.persister = folder.openLog(identity, this.store.applied);
+      this.#workNote = scope.add(new WorkNote(env.disk, config.dataDir));
       this.#reportUnfinished(this.#workNote.takeLeftover());
-      this.machine = this.#openMachine();
-      this.raft = this.#makeRaft();
-      this.members = new KnownMembers({
-        nodeId: identity.nodeId,
-        dataDir: config.dataDir,
-        raft: this.raft,
-        machine: this.machine,
-        addresses: () => this.addresses,
-      });
-      this.driver = jobs.add(this.#makeDriver());
-      this.boots = jobs.add(this.#makeBoots());
-      this.time = jobs.add(this.#makeTime());
-      this.expiry = jobs.add(new Expiry({ machine: this.machine, driver: this.driver, time: this.time }));
-      this.levelRaiser = jobs.add(this.#makeLevelRaiser());
-      const [{ peers }, { becameFull }] = [this.clusterSpace, options];
-      this.space = jobs.add(new DiskSpace({ env, config, replica: this, peers, becameFull }));
-      jobs.add(this.clusterSpace);
-      this.quota = jobs.add(this.#makeQuota());
-      const { machine, driver, time, quota } = this;
-      jobs.add(new ExpirySweep({ clock: env.clock, machine, driver, time, quota }));
-      this.history = jobs.add(this.#makeHistory());
-      this.memberMemory = jobs.add(this.#makeMemberMemory());
-      this.keyCount = new KeyCount(jobs, this.machine);
-      this.scrub = jobs.add(
-        new Scrub({
-          scope: jobs,
-          everyMs: config.scrubEveryMs ?? defaultScrubEveryMs,
-          phase: Number.parseInt(identity.nodeId.slice(-2), 16) / 256,
-          files: () => [folder.scrub(), ...this.log.scrubs(env.disk, identity), ...this.store.scrubs(env)],
-          damaged: (error) => this.metDamage(error),
-          log: options.log,
-        }),
-      );
-      this.freshness = jobs.add(this.#makeFreshness());
-      this.#snapshotFetch = jobs.add(this.#makeSnapshotFetch());
-      this.#corruptionCheck = this.#makeCorruptionCheck();
-      this.addresses = this.#makeAddresses();
+      followStore(this.persister, this.store);
+      checkApplied(this.persister, this.store, config.dataDir);
+      this.machine = new StateMachine(this.store, this.store.applied.index, this.level);
+      this.raft = makeRaft(this, options.prng);
+      this.members = new KnownMembers(this);
+      this.driver = scope.add(this.#makeDriver());
+      this.boots = scope.add(this.#makeBoots());
+      this.time = scope.add(new ClusterTime(this));
+      this.expiry = scope.add(new Expiry(this));
+      this.levelRaiser = scope.add(new FeatureLevelRaiser(this, new UpgradeWait(this)));
+      this.space = scope.add(new DiskSpace(this, options.becameFull));
+      scope.add(this.clusterSpace);
+      this.quota = scope.add(new Quota(this));
+      scope.add(new ExpirySweep(this));
+      this.history = scope.add(new HistoryCompaction(this));
+      this.memberMemory = scope.add(new MemberMemory(this));
+      this.keyCount = new KeyCount(scope, this.machine);
+      this.scrub = scope.add(new Scrub(this));
+      this.freshness = scope.add(new Freshness(this));
+      this.#snapshotFetch = scope.add(new SnapshotFetch(this));
+      this.#corruptionCheck = new CorruptionCheck(this);
+      this.addresses = new MemberAddresses(this);
       this.peers = this.#makePeers();
-      this.delays = jobs.add(new RecentDelays(env.clock, this, (line) => options.log("warn", line)));
-      this.raft.reportArrived(identity.nodeId);
-      if (this.members.isRemoved(identity.nodeId)) this.#wasRemoved("its own log says so");
+      this.delays = scope.add(new RecentDelays(this));
     } catch (error) {
-      jobs.close();
-      void (this as Partial<Replica>).peers?.close();
+      scope.close();
       this.store.close();
       throw error;
     }
+    inStore.damaged = (error) => this.#readMetDamage(error);
+    inStore.failed = (error) => {
+      if (!isDamage(error) || !this.metDamage(error)) this.failed(error);
+    };
+    this.raft.reportArrived(identity.nodeId);
+    if (this.members.isRemoved(identity.nodeId)) this.#wasRemoved("its own log says so");
   }
 
   /**
@@ -296,10 +221,6 @@ export class Replica {
     if (this.boots.isAdmitted(nodeId, start.boot.id)) this.addresses.met(nodeId, address);
   }
 
-  /** Returns the `host:port` that the current process of the peer `id` announced when it dialled this node. */
-  readonly announcedAddress = (id: NodeId) =>
-    this.#options.accepted.addressOf(id, this.boots.admittedBoot(id) ?? "");
-
   /**
    * Handles a message received from a peer. `side` says whether this node accepted or dialled the connection. Throws a
    * DecodeError if the message is malformed or violates the protocol; the caller must then close the connection.
@@ -320,7 +241,7 @@ export class Replica {
       return;
     }
     const message = decodeMessage(frame.method, frame.reader(), from, this.identity.nodeId);
-    checkEntries(message, this.#options.level);
+    checkEntries(message, this.level);
     if (!this.boots.mayStep(message, bootId, this.#stepLater)) return;
     const problem = this.#step(message);
     if (problem !== undefined) throw new DecodeError(`no member can have sent it: ${problem.message}`);
@@ -348,8 +269,7 @@ export class Replica {
 
   readonly #stepLater = (message: RaftMessage): void => {
     const problem = this.#step(message);
-    if (problem !== undefined)
-      this.#options.log("warn", `No member can have sent a message: ${problem.message}`);
+    if (problem !== undefined) this.log("warn", `No member can have sent a message: ${problem.message}`);
   };
 
   /**
@@ -359,7 +279,7 @@ export class Replica {
   async handOver(): Promise<void> {
     const msMax = Math.max(transferMsMax, transferWrites * this.writeMs);
     const hasSuccessor = (): boolean => !this.raft.isLeader && this.raft.leader !== undefined;
-    if (this.driver.transferLeadership()) await pollUntil(this.jobs.clock, hasSuccessor, 1, msMax);
+    if (this.driver.transferLeadership()) await pollUntil(this.clock, hasSuccessor, 1, msMax);
   }
 
   /**
@@ -368,8 +288,6 @@ export class Replica {
    */
   metDamage(error: KvraftError): boolean {
     const { config, env, retired, log } = this.#options;
-    // The constructor may still be reading the state.
-    if (this.peers === undefined) return false;
     if (this.driver.isRetired) return true;
     this.scrub.damage ??= error;
     const hasApprovals =
@@ -390,7 +308,6 @@ export class Replica {
    * peer.
    */
   #readMetDamage(error: KvraftError): KvraftError {
-    if (this.peers === undefined) return error;
     const { config, level } = this.#options;
     const member = `The member ${ownProfile(config, level).address} has a damaged file`;
     const text = this.metDamage(error)
@@ -412,7 +329,7 @@ export class Replica {
       this.driver.flushStore();
     } catch (error) {
       if (!isNoSpace(error) || this.store.failure !== undefined) throw error;
-      this.#options.log("warn", `${error.message}. Nothing is lost: the next start replays the log`);
+      this.log("warn", `${error.message}. Nothing is lost: the next start replays the log`);
     } finally {
       this.store.close();
     }
@@ -423,43 +340,20 @@ export class Replica {
     return this.peers.close();
   }
 
-  #openMachine(): StateMachine {
-    followStore(this.log, this.store);
-    checkApplied(this.log, this.store, this.#options.config.dataDir);
-    return new StateMachine(this.store, this.store.applied.index, this.#options.level);
-  }
-
-  #makeRaft(): Raft {
-    const { config, prng, log } = this.#options;
-    return makeRaft(this.identity.nodeId, config, this.log, prng, {
-      configuration: storedMembers(this.machine, config.dataDir),
-      decodeConfiguration: (data) => decodeLogMembers(data, config.dataDir),
-      applied: this.store.applied.index,
-      trace: (line, role, term) => {
-        const { raft, driver, identity } = this;
-        if (role === "candidate") driver.meter.elections++;
-        // Warn if a leader gives way although it is still a voter and has seen no newer term. That happens only after a
-        // fault: it has lost its quorum, or has stalled.
-        const isFault = raft.isLeader && term === raft.term && isVoter(raft.configuration, identity.nodeId);
-        log(isFault ? "warn" : "info", line);
-      },
-    });
-  }
-
   #makeDriver(): Driver {
-    const { limits } = this.#options.config;
+    const { limits } = this.config;
     const memtableBytesOnDisk = (): number => this.space.memtableBytesMax;
     return new Driver(
       {
-        clock: this.#options.env.clock,
+        clock: this.clock,
         raft: this.raft,
-        persister: this.log,
+        persister: this.persister,
         machine: this.machine,
         store: this.store,
         compaction: this.#makeCompaction(),
-        tickMs: this.#options.config.timings.tickMs,
-        restTicks: restTicksOf(this.#options.config.timings),
-        leaderlessMsMax: 4 * this.#options.config.timings.electionMaxMs,
+        tickMs: this.config.timings.tickMs,
+        restTicks: restTicksOf(this.config.timings),
+        leaderlessMsMax: 4 * this.config.timings.electionMaxMs,
         cannotAppend: () => this.space.cannotAppend,
         get unsealedBytesMax() {
           return Math.min(unsealedMemtables * limits.memtableBytes, memtableBytesOnDisk());
@@ -471,87 +365,7 @@ export class Replica {
 
   /** How long a durable write usually takes, in ms. A timeout that spans such writes grows with it. */
   get writeMs(): number {
-    return this.raft.writeTicks * this.#options.config.timings.tickMs;
-  }
-
-  #makeQuota(): Quota {
-    const { env, config, log } = this.#options;
-    const { store, driver, machine, space, clusterSpace } = this;
-    const { limits, dialect } = config;
-    const defragmentation = new Defragmentation(env, store, this.log, driver, space);
-    const parts = { store, driver, machine, persister: this.log, space, clusterSpace, defragmentation };
-    return new Quota({ ...parts, clock: env.clock, limits, dialect, log });
-  }
-
-  #makeHistory(): HistoryCompaction {
-    const { env, config, log } = this.#options;
-    const { quota, machine, raft, driver, time } = this;
-    const parts = {
-      machine,
-      raft,
-      driver,
-      time,
-      clock: env.clock,
-      ...(!config.etcd?.keepHistory && { quota }),
-    };
-    return new HistoryCompaction({
-      ...parts,
-      history: config.history,
-      dialect: config.dialect,
-      log: (line) => log("error", line),
-    });
-  }
-
-  #makeTime(): ClusterTime {
-    const { env, config, identity } = this.#options;
-    return new ClusterTime({
-      clock: env.clock,
-      nodeId: identity.nodeId,
-      raft: this.raft,
-      machine: this.machine,
-      isReady: () => this.driver.isReady,
-      // Clock commands may use the reserve of the proposal limit, because lease renewals wait while a clock correction is
-      // due.
-      propose: (command) => this.driver.propose(command, true),
-      electionMs: config.timings.electionMaxMs,
-      writeMs: () => this.writeMs,
-      cannotAppend: () => this.space.cannotAppend,
-    });
-  }
-
-  #makeLevelRaiser(): FeatureLevelRaiser {
-    const { env, config, identity, folder, accepted, level, version, log } = this.#options;
-    const { clock, disk } = env;
-    const release = `${version}, level ${level}`;
-    return new FeatureLevelRaiser({
-      clock,
-      nodeId: identity.nodeId,
-      wait: new UpgradeWait({ clock, disk, dataDir: config.dataDir, boots: folder.boots, release }),
-      finalizeAfterMs: finalizeAfterMsOf(config),
-      askWait: async (nodeId) => (await this.#askStatus(nodeId))?.upgrade,
-      levelMax: config.levelMax ?? Number.POSITIVE_INFINITY,
-      firstLevel: foundingLevel(identity),
-      raft: this.raft,
-      machine: this.machine,
-      driver: this.driver,
-      members: () => this.members.inForce,
-      supportedBy: (id) =>
-        id === identity.nodeId ? level : accepted.levelOf(id, this.boots.admittedBoot(id) ?? ""),
-      log: (line) => log("info", line),
-    });
-  }
-
-  #makeMemberMemory(): MemberMemory {
-    const { env, identity } = this.#options;
-    return new MemberMemory({
-      clock: env.clock,
-      nodeId: identity.nodeId,
-      machine: this.machine,
-      members: this.members,
-      isLeader: () => this.raft.isLeader,
-      ownBytes: () => env.memory?.limitBytes() ?? Infinity,
-      ask: async (nodeId) => (await this.#askStatus(nodeId))?.memoryLimitBytes,
-    });
+    return this.raft.writeTicks * this.config.timings.tickMs;
   }
 
   #noteWork(): void {
@@ -576,16 +390,6 @@ export class Replica {
     );
   }
 
-  async #askStatus(nodeId: NodeId): Promise<NodeStatus | undefined> {
-    const reply = await this.peers.ask(nodeId, adminCalls.status, false, askWaitMsMax);
-    try {
-      return reply.kind === "failure" ? undefined : nodeStatusOf("", reply.payload);
-    } catch (error) {
-      if (error instanceof SyntaxError) return undefined;
-      throw error;
-    }
-  }
-
   #driverOwner(): DriverOwner {
     return {
       send: (message) => {
@@ -602,16 +406,16 @@ export class Replica {
       configurationApplied: () => this.#configurationApplied(),
       reached: (index) => this.#corruptionCheck.applied(index, this.machine.hash),
       snapshotOffered: (from) => this.#snapshotOffered(from),
-      lostLeadership: () => this.jobs.lostLeadership(),
+      lostLeadership: () => this.scope.lostLeadership(),
       turnBegins: () => this.expiry.turnBegins(),
       isDueWithin: (ms) => this.driver.isReady && this.expiry.isDueWithin(ms),
       messagesSent: () => this.peers.flush(),
       turnEnds: () => {
         this.boots.turn();
-        if (!this.jobs.isClosed) this.#noteWork();
+        if (!this.scope.isClosed) this.#noteWork();
       },
       damaged: (error) => this.metDamage(error),
-      failed: (error) => this.#options.failed(error),
+      failed: (error) => this.failed(error),
     };
   }
 
@@ -619,7 +423,7 @@ export class Replica {
     if (message.kind === "append-entries") this.driver.meter.appends++;
     if (this.peers.send(message)) return true;
     const bootId = this.peers.isConnected(message) ? undefined : this.boots.admittedBoot(message.to);
-    if (bootId !== undefined && this.#options.accepted.sendBack(message, bootId)) return true;
+    if (bootId !== undefined && this.accepted.sendBack(message, bootId)) return true;
     this.driver.meter.failedSends++;
     const peer = this.peers.all.get(message.to);
     if (peer !== undefined) peer.failedSends++;
@@ -639,7 +443,7 @@ export class Replica {
     const { env, config, folder, log, failed, accepted } = this.#options;
     folder.failed = (error) => failed(new KvraftError("IO_ERROR", messageOf(error)));
     return new MemberBoots({
-      scope: this.jobs,
+      scope: this.scope,
       clock: env.clock,
       nodeId: this.identity.nodeId,
       dataDir: config.dataDir,
@@ -670,9 +474,9 @@ export class Replica {
 
   #makeCompaction(): LogCompaction {
     return new LogCompaction({
-      persister: this.log,
+      persister: this.persister,
       store: this.store,
-      limits: this.#options.config.limits,
+      limits: this.config.limits,
       isShortOfSpace: () => this.quota.isNear || this.space.wantsShortLog,
       unwantedIndex: () =>
         Math.min(
@@ -684,76 +488,6 @@ export class Replica {
           this.space.isShort ? Infinity : this.#options.heldIndex(),
           this.clusterSpace.retention.heldIndex,
         ),
-    });
-  }
-
-  #makeFreshness(): Freshness {
-    return new Freshness({
-      clock: this.#options.env.clock,
-      isReady: () => this.driver.isReady,
-      appliedIndex: () => this.driver.applied.index,
-      quorumAtMs: () => this.time.quorumAtMs(),
-      workedAtMs: () => this.driver.workedAtMs,
-      electionMaxMs: this.#options.config.timings.electionMaxMs,
-      shouldApply: () =>
-        this.raft.leader !== undefined &&
-        !this.raft.isLeader &&
-        this.driver.meter.commandBeganMs === Infinity,
-      isLeftBehind: () => this.driver.avoidsLeading,
-    });
-  }
-
-  #makeSnapshotFetch(): SnapshotFetch {
-    return new SnapshotFetch({
-      scope: this.jobs,
-      store: this.store,
-      driver: this.driver,
-      space: this.space,
-      ask: (...asked) => this.peers.ask(...asked),
-      silentMs: this.#options.config.timings.electionMinMs,
-      log: (line) => this.#options.log("info", line),
-      level: this.#options.level,
-      tooOld: this.#options.failed,
-      installed: () => this.#snapshotInstalled(),
-    });
-  }
-
-  #makeCorruptionCheck(): CorruptionCheck {
-    return new CorruptionCheck({
-      nodeId: this.identity.nodeId,
-      everyEntries: this.#options.config.limits.agreementEntries,
-      configuration: () => this.raft.configuration,
-      tell: (write) => this.#options.accepted.tellBack(method.stateHash, write),
-      corrupt: (error) => this.#quarantineState(error),
-    });
-  }
-
-  /**
-   * Called when this node's state hash differs from the majority's. Stops the node, and marks its data folder as unusable.
-   * Without the mark, the node could restart with the corrupt state, and even become the leader.
-   */
-  #quarantineState(error: KvraftError): void {
-    this.#options.folder.quarantine("state", error.message);
-    this.#options.failed(error);
-  }
-
-  #makeAddresses(): MemberAddresses {
-    const { env, config } = this.#options;
-    const { clusterId, nodeId } = this.identity;
-    return new MemberAddresses({
-      scope: this.jobs,
-      env,
-      clusterId,
-      nodeId,
-      address: ownServer(config),
-      listed: config.servers,
-      members: () => this.members.inForce.list,
-      isMet: (id) => this.peers.isMet(id),
-      announcedAddress: this.announcedAddress,
-      announcedClientAddress: (id) =>
-        this.#options.accepted.clientAddressOf(id, this.boots.admittedBoot(id) ?? ""),
-      // Defer `update`, because it may close the very `Peer` whose callback is running now.
-      changed: () => env.clock.soon(() => this.peers.update(this.members.others)),
     });
   }
 
@@ -797,7 +531,7 @@ export class Replica {
     if (this.store.failure !== undefined) return;
     this.clusterSpace.snapshotOffered();
     if (!this.members.isMember(from)) {
-      const address = this.#options.accepted.addressOf(from, this.boots.admittedBoot(from) ?? "");
+      const address = this.addresses.announcedBy(from);
       if (address === undefined || parseFindableAddress(address) === undefined) return;
       if (this.members.dialSource({ nodeId: from, address })) this.peers.update(this.members.others);
     }
@@ -805,7 +539,7 @@ export class Replica {
   }
 
   /** Called when a snapshot has replaced the store's contents. Resumes the driver with the snapshot's list of members. */
-  #snapshotInstalled(): void {
+  snapshotInstalled(): void {
     this.driver.meter.snapshots++;
     this.members.forgetSource();
     this.driver.installed(this.members.stored);
@@ -830,6 +564,6 @@ export class Replica {
       problem: `Node ${this.identity.nodeId} was removed from the cluster ${this.identity.clusterId} (${why}): it stops`,
       advice: joined("To use this server again, ", advice.joinAgain(config.dataDir)),
     });
-    this.jobs.after(removedLingerMs, () => failed(error));
+    this.scope.after(removedLingerMs, () => failed(error));
   }
 }

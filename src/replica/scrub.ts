@@ -1,21 +1,14 @@
-import type { LogLevel } from "../config/config.ts";
+import { defaultScrubEveryMs } from "../config/config.ts";
 import { codeOf } from "../env/error-code.ts";
-import type { Scope } from "../env/tasks/scope.ts";
 import { ColdRead } from "../lib/cold-read.ts";
 import { UnreadableFile } from "../lib/damage.ts";
 import { explanationOf, KvraftError, withoutAdvice } from "../lib/error.ts";
 import type { ExaminationProgress } from "../lib/examination.ts";
 import type { FileScrub } from "../lib/file-scrub.ts";
+import type { MemberParts } from "./member-parts.ts";
 
-export interface ScrubOptions {
-  readonly scope: Scope;
-  /** The time from the end of one pass to the next. 0 means that only a person starts one. */
-  readonly everyMs: number;
-  /** A fraction from 0 to 1 that delays the first pass, so that the members do not all scrub at the same time. */
-  readonly phase: number;
-  readonly files: () => FileScrub[];
-  readonly damaged: (error: KvraftError) => void;
-  readonly log: (level: LogLevel, line: string) => void;
+interface Neighbours extends MemberParts {
+  readonly metDamage: (error: KvraftError) => void;
 }
 
 interface Pass {
@@ -45,20 +38,25 @@ export class Scrub {
   passes = 0;
   /** The first corruption found by the current pass, by the last complete pass, or by a read since then. */
   damage: KvraftError | undefined;
-  readonly #options: ScrubOptions;
+  readonly #replica: Neighbours;
+  /** The time from the end of one pass to the next. 0 means that only a person starts one. */
+  readonly #everyMs: number;
   #pass: Pass | undefined;
   #endedMs: number;
   #dueMs: number;
 
-  constructor(options: ScrubOptions) {
-    this.#options = options;
-    this.#endedMs = options.scope.clock.monotonicMs();
-    this.#dueMs = this.#endedMs + (Math.min(options.everyMs, firstMsMax) * (1 + options.phase)) / 2;
+  constructor(replica: Neighbours) {
+    this.#replica = replica;
+    this.#endedMs = replica.clock.monotonicMs();
+    this.#everyMs = replica.config.scrubEveryMs ?? defaultScrubEveryMs;
+    // The members must not all scrub at the same time.
+    const phase = Number.parseInt(replica.identity.nodeId.slice(-2), 16) / 256;
+    this.#dueMs = this.#endedMs + (Math.min(this.#everyMs, firstMsMax) * (1 + phase)) / 2;
   }
 
   /** The time since the end of the last complete pass, or else since the start of the node. */
   get ageMs(): number {
-    return this.#options.scope.clock.monotonicMs() - this.#endedMs;
+    return this.#replica.clock.monotonicMs() - this.#endedMs;
   }
 
   /** Undefined between passes. */
@@ -69,8 +67,8 @@ export class Scrub {
 
   /** Called several times a second. */
   tick(): void {
-    const { scope, everyMs } = this.#options;
-    if (everyMs > 0 && this.#pass === undefined && scope.clock.monotonicMs() >= this.#dueMs)
+    const { scope } = this.#replica;
+    if (this.#everyMs > 0 && this.#pass === undefined && scope.clock.monotonicMs() >= this.#dueMs)
       this.begin("due");
   }
 
@@ -79,7 +77,8 @@ export class Scrub {
    */
   begin(why: keyof typeof pausesMs): void {
     this.stop();
-    const files = this.#options.files().reverse();
+    const { env, folder, identity, persister, store } = this.#replica;
+    const files = [folder.scrub(), ...persister.scrubs(env.disk, identity), ...store.scrubs(env)].reverse();
     const total = files.reduce((sum, { bytes }) => sum + bytes, 0);
     this.#pass = { files, total, pauseMs: pausesMs[why], doneBytes: 0, partBytes: 0, damage: undefined };
     this.#later(this.#pass);
@@ -91,7 +90,7 @@ export class Scrub {
   }
 
   #later(pass: Pass): void {
-    if (pass === this.#pass) this.#options.scope.after(pass.pauseMs, () => this.#step(pass));
+    if (pass === this.#pass) this.#replica.scope.after(pass.pauseMs, () => this.#step(pass));
   }
 
   #step(pass: Pass): void {
@@ -116,7 +115,7 @@ export class Scrub {
   }
 
   #failed(pass: Pass, error: KvraftError): void {
-    const { scope, log, damaged } = this.#options;
+    const { scope, log } = this.#replica;
     if (error.code === "IO_ERROR" && !(error instanceof UnreadableFile) && codeOf(error.cause) !== "EIO") {
       log("warn", `The scrub cannot go on, and begins anew in a minute: ${error.message}`);
       this.#dueMs = scope.clock.monotonicMs() + retryMs;
@@ -129,17 +128,17 @@ export class Scrub {
         cause: error,
       },
     );
-    damaged(damage);
+    this.#replica.metDamage(damage);
     this.damage = pass.damage ??= damage;
   }
 
   #end({ damage, total }: Pass): void {
-    const { scope, everyMs, log } = this.#options;
+    const { scope, log } = this.#replica;
     this.#pass = undefined;
     this.damage = damage;
     this.passes++;
     this.#endedMs = scope.clock.monotonicMs();
-    this.#dueMs = this.#endedMs + everyMs;
+    this.#dueMs = this.#endedMs + this.#everyMs;
     if (damage === undefined) log("info", `the scrub has checked ${total} bytes, and found no damage`);
   }
 }

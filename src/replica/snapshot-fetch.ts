@@ -5,36 +5,19 @@ import { type SnapshotHead, type SnapshotPiece, snapshotIdleMsMax } from "../api
 import { Backoff } from "../env/tasks/backoff.ts";
 import type { Scope } from "../env/tasks/scope.ts";
 import { Wakeup } from "../env/tasks/wakeup.ts";
-import type { FeatureLevel } from "../kv/feature-level.ts";
 import { allowFilesOf, askAheadLevel, problemOfFeatureLevel } from "../kv/feature-level.ts";
 import type { Install } from "../leveldb/install/install.ts";
-import type { Store } from "../leveldb/store.ts";
 import { crc32 } from "../lib/checksum.ts";
 import { KvraftError } from "../lib/error.ts";
 import type { NodeId } from "../raft/types.ts";
-import type { Driver } from "./driver.ts";
-import type { Peers } from "./peers/peers.ts";
+import type { MemberParts } from "./member-parts.ts";
 import { snapshotPieceBytes, snapshotPiecesAheadMax } from "./replica-limits.ts";
 import type { DiskSpace } from "./space/disk-space.ts";
 
-export interface SnapshotFetchOptions {
-  readonly scope: Scope;
-  readonly store: Store;
-  readonly driver: Driver;
-  readonly ask: Peers["ask"];
-  readonly space: Pick<DiskSpace, "freeBytes" | "lackedSnapshot">;
-  /**
-   * If a new leader offers a snapshot during a download, this node aborts the download only if the current sender has not
-   * answered for at least this many ms.
-   */
-  readonly silentMs: number;
-  readonly log: (line: string) => void;
-  /** The highest feature level that this node supports. */
-  readonly level: FeatureLevel;
-  /** Called when the offered snapshot needs a higher feature level than this build supports. */
-  readonly tooOld: (error: KvraftError) => void;
+interface Neighbours extends MemberParts {
+  readonly space: DiskSpace;
   /** Called when the fetched snapshot has replaced the store's data, and is durable. */
-  readonly installed: () => void;
+  readonly snapshotInstalled: () => void;
 }
 
 /** The timeout of one request for a piece of a snapshot, in ms. The request is retried after a timeout. */
@@ -67,14 +50,14 @@ const progressEveryMs = 5_000;
  * A lost piece is requested again.
  */
 export class SnapshotFetch {
-  readonly #options: SnapshotFetchOptions;
+  readonly #replica: Neighbours;
   #transfer: Transfer | undefined;
   readonly #backoff = new Backoff(pauseMsMin, pauseMsMax);
   /** The sender of the last transfer that has failed. */
   #failedFrom: NodeId | undefined;
 
-  constructor(options: SnapshotFetchOptions) {
-    this.#options = options;
+  constructor(replica: Neighbours) {
+    this.#replica = replica;
   }
 
   /**
@@ -88,8 +71,8 @@ export class SnapshotFetch {
   offered(from: NodeId): void {
     if (this.#transfer !== undefined) return this.#transfer.replaceBy(from);
     const isPausing =
-      this.#failedFrom === from && this.#options.scope.clock.monotonicMs() < this.#backoff.untilMs;
-    if (!isPausing) void this.#run(new Transfer(this.#options, from), from);
+      this.#failedFrom === from && this.#replica.scope.clock.monotonicMs() < this.#backoff.untilMs;
+    if (!isPausing) void this.#run(new Transfer(this.#replica, from), from);
   }
 
   /** Aborts the running snapshot transfer, if there is one. */
@@ -102,22 +85,22 @@ export class SnapshotFetch {
     try {
       const why = await transfer.run();
       if (why === undefined) this.#failedFrom = undefined;
-      else if (!this.#options.scope.isClosed) this.#noteFailure(from, why);
+      else if (!this.#replica.scope.isClosed) this.#noteFailure(from, why);
     } catch (error) {
       // A KvraftError means that the store has failed. The store reports its own failures, so a log line is enough here.
       if (!(error instanceof KvraftError)) throw error;
-      this.#options.log(`Could not fetch the state: ${error.message}`);
+      this.#replica.log("info", `Could not fetch the state: ${error.message}`);
     } finally {
       this.#transfer = undefined;
     }
   }
 
   #noteFailure(from: NodeId, why: string): void {
-    const { scope, log } = this.#options;
+    const { scope, log } = this.#replica;
     if (this.#failedFrom !== from) this.#backoff.reset();
     this.#failedFrom = from;
     this.#backoff.pause(scope.clock.monotonicMs());
-    log(`Could not fetch the state from ${from}: ${why}; the next offer starts a new transfer`);
+    log("info", `Could not fetch the state from ${from}: ${why}; the next offer starts a new transfer`);
   }
 }
 
@@ -125,7 +108,7 @@ const replacedText = "its source does not answer, and another node offers it";
 
 class Transfer {
   readonly #scope: Scope;
-  readonly #options: SnapshotFetchOptions;
+  readonly #replica: Neighbours;
   readonly #from: NodeId;
   #install: Install | undefined;
   #receivedBytes = 0;
@@ -153,12 +136,12 @@ class Transfer {
   #isReplaced = false;
   #refusal: KvraftError | undefined;
 
-  constructor(options: SnapshotFetchOptions, from: NodeId) {
-    this.#options = options;
+  constructor(replica: Neighbours, from: NodeId) {
+    this.#replica = replica;
     this.#from = from;
-    this.#scope = options.scope;
-    this.#wakeup = new Wakeup(options.scope);
-    this.#loggedAtMs = options.scope.clock.monotonicMs();
+    this.#scope = replica.scope;
+    this.#wakeup = new Wakeup(replica.scope);
+    this.#loggedAtMs = replica.scope.clock.monotonicMs();
   }
 
   stop(): void {
@@ -170,7 +153,7 @@ class Transfer {
    * node and has stopped answering, aborts the fetch. The next offer can then start a new fetch.
    */
   replaceBy(from: NodeId): void {
-    const [{ clock }, { silentMs }] = [this.#scope, this.#options];
+    const [{ clock }, silentMs] = [this.#scope, this.#replica.config.timings.electionMinMs];
     if (from === this.#from || this.#isReplaced || this.#askedAtMs === undefined) return;
     const waitedMs = clock.monotonicMs() - this.#askedAtMs;
     // Compute how long to wait for the current sender. It may be slow rather than dead, so wait `slowPieces` times as long
@@ -187,13 +170,13 @@ class Transfer {
    * installed or is no longer needed.
    */
   async run(): Promise<string | undefined> {
-    const { driver, store, space, log, level, tooOld } = this.#options;
+    const { driver, store, space, log, level, failed } = this.#replica;
     const opened = await this.#replyTo(this.#ask(adminCalls.openSnapshot, false));
     if (opened.kind === "failure") return textOf(opened);
     const head = opened.payload;
     const problem = problemOfFeatureLevel("the state of the cluster", head.level, level);
     if (problem !== undefined) {
-      tooOld(problem);
+      failed(problem);
       return problem.message;
     }
     if (this.#scope.isClosed || head.index <= driver.applied.index) return undefined;
@@ -206,7 +189,10 @@ class Transfer {
       head.bytes - freeBytes > 0.9 * (lacked.bytes - lacked.freeBytes)
     )
       return `the disk has no space for about ${head.bytes} bytes beside the present store`;
-    log(`Fetching the state after entry ${head.index}, about ${head.bytes} bytes, from ${this.#from}`);
+    log(
+      "info",
+      `Fetching the state after entry ${head.index}, about ${head.bytes} bytes, from ${this.#from}`,
+    );
     allowFilesOf(head.level, store);
     this.#install = store.beginInstall({
       consumed: (bytes) => this.#consumed(bytes),
@@ -250,7 +236,7 @@ class Transfer {
   }
 
   async #finish(head: SnapshotHead): Promise<string | undefined> {
-    const { driver, store, log } = this.#options;
+    const { driver, store, log } = this.#replica;
     await this.#waitUntil(() => this.#waitingBytes === 0);
     const why = this.#whyEnded();
     if (why !== undefined) return why;
@@ -265,7 +251,7 @@ class Transfer {
     });
     await this.#waitUntil(() => this.#isInstalled);
     if (this.#isInstalled)
-      log(`Installed the state after entry ${head.index}: ${this.#receivedBytes} bytes of rows`);
+      log("info", `Installed the state after entry ${head.index}: ${this.#receivedBytes} bytes of rows`);
     return this.#whyEnded();
   }
 
@@ -297,7 +283,7 @@ class Transfer {
     call: AdminCall<Request, Response>,
     request: Request,
   ): Promise<AdminReply<Response>> {
-    return this.#options.ask(this.#from, call, request, snapshotPieceMsMax);
+    return this.#replica.peers.ask(this.#from, call, request, snapshotPieceMsMax);
   }
 
   /** Waits for a reply, unless `replaceBy` gives it up, and notes how long the sender took. */
@@ -326,13 +312,13 @@ class Transfer {
 
   #installed(): void {
     this.#isInstalled = true;
-    this.#options.installed();
+    this.#replica.snapshotInstalled();
     this.#wakeup.wake();
   }
 
   #refused(error: KvraftError): void {
     this.#refusal = error;
-    this.#options.driver.abandonInstall();
+    this.#replica.driver.abandonInstall();
     this.#wakeup.wake();
   }
 
@@ -345,7 +331,7 @@ class Transfer {
     if (nowMs - this.#loggedAtMs < progressEveryMs) return;
     this.#loggedAtMs = nowMs;
     const percent = Math.min(99, Math.floor((100 * this.#receivedBytes) / Math.max(1, head.bytes)));
-    this.#options.log(`Fetched ${this.#receivedBytes} bytes of the state, about ${percent} %`);
+    this.#replica.log("info", `Fetched ${this.#receivedBytes} bytes of the state, about ${percent} %`);
   }
 }
 

@@ -1,21 +1,10 @@
-import type { Limits } from "../config/config.ts";
-import type { Clock } from "../env/clock.ts";
-import type { StateMachine } from "../kv/state-machine.ts";
 import { fileBytesOf } from "../leveldb/properties.ts";
-import type { Store } from "../leveldb/store.ts";
-import type { Persister } from "../raftlog/persister.ts";
-import type { Driver } from "./driver.ts";
 import { GarbageLimit } from "./garbage-limit.ts";
+import type { MemberParts } from "./member-parts.ts";
 import type { DiskSpace } from "./space/disk-space.ts";
 
-export interface SpaceReclaimerOptions {
-  readonly clock: Clock;
-  readonly limits: Pick<Limits, "segmentBytes">;
-  readonly store: Store;
-  readonly machine: Pick<StateMachine, "freedCount" | "role">;
-  readonly persister: Pick<Persister, "bytes" | "written">;
-  readonly driver: Pick<Driver, "applied" | "sealUpTo" | "isInstalling">;
-  readonly space: Pick<DiskSpace, "isTight" | "freeBytes">;
+export interface ReclaimerParts extends MemberParts {
+  readonly space: DiskSpace;
 }
 
 /** The fields of `Quota` that say how urgently space is needed. */
@@ -37,7 +26,7 @@ const mergeShare = 1 / 4;
  * defragmentations that free the space of old log entries and discarded revisions.
  */
 export class SpaceReclaimer {
-  readonly #options: SpaceReclaimerOptions;
+  readonly #replica: ReclaimerParts;
   readonly #quota: QuotaState;
   readonly #garbageLimit = new GarbageLimit();
   #freedAtMs = Number.NEGATIVE_INFINITY;
@@ -65,13 +54,13 @@ export class SpaceReclaimer {
   /** The earliest time for the next defragmentation (monotonic ms). Each one moves it forward, to give the disk a pause. */
   #restsUntilMs = 0;
 
-  constructor(options: SpaceReclaimerOptions, quota: QuotaState) {
-    this.#options = options;
+  constructor(replica: ReclaimerParts, quota: QuotaState) {
+    this.#replica = replica;
     this.#quota = quota;
   }
 
   tick(): void {
-    if (this.#quota.staysFull) this.#fullFloor = this.#options.store.historyFloor;
+    if (this.#quota.staysFull) this.#fullFloor = this.#replica.store.historyFloor;
     if (this.#quota.isNear || this.#isUrgent || this.#isIdleAndTight) this.#freeSpace();
     this.#limitGarbage();
   }
@@ -85,7 +74,7 @@ export class SpaceReclaimer {
   }
 
   get isBusy(): boolean {
-    const { historyFloor, isCompacting, waitsForSpace } = this.#options.store;
+    const { historyFloor, isCompacting, waitsForSpace } = this.#replica.store;
     return (
       this.#isUrgent && waitsForSpace.size === 0 && (isCompacting || this.#defragmentedFloor < historyFloor)
     );
@@ -96,12 +85,12 @@ export class SpaceReclaimer {
    * and no client notices that and deletes keys. A defragmentation leaves two runs at most.
    */
   get #needsFewerRuns(): boolean {
-    const { machine, store } = this.#options;
+    const { machine, store } = this.#replica;
     return this.#quota.staysFull && machine.role.role === "following" && store.state.runs.runs.length > 2;
   }
 
   #limitGarbage(): void {
-    const { clock, store, persister, space } = this.#options;
+    const { clock, store, persister, space } = this.#replica;
     const { bytesMax, usedBytes } = this.#quota;
     const tolerance = this.#garbageLimit.toleranceAt(clock.monotonicMs(), {
       loggedBytes: persister.written.entries,
@@ -113,13 +102,14 @@ export class SpaceReclaimer {
   }
 
   #freeSpace(): void {
-    const { clock, store, persister, driver, limits, machine } = this.#options;
+    const { clock, store, persister, driver, config, machine } = this.#replica;
     const nowMs = clock.monotonicMs();
     if (nowMs - this.#freedAtMs < freeEveryMs || driver.isInstalling || store.failure !== undefined) return;
     this.#freedAtMs = nowMs;
     // Flush the memtable, so that old Raft log segments can be deleted. A segment is needed until the store has written the
     // changes from all its entries to disk.
-    if (this.#quota.isNear && persister.bytes > limits.segmentBytes) driver.sealUpTo(driver.applied.index);
+    if (this.#quota.isNear && persister.bytes > config.limits.segmentBytes)
+      driver.sealUpTo(driver.applied.index);
     // A full disk gets no pause. It takes no new data, so its garbage comes to an end, and clients wait for the space.
     if (this.#isUrgent) this.#restsUntilMs = 0;
     else if (store.isCompacting && store.waitsForSpace.size === 0)

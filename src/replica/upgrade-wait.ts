@@ -1,10 +1,9 @@
-import type { Clock } from "../env/clock.ts";
-import type { Disk, DiskFile } from "../env/disk/disk.ts";
+import type { DiskFile } from "../env/disk/disk.ts";
 import { toUtf8 } from "../lib/bytes.ts";
 import { crc32 } from "../lib/checksum.ts";
 import { ByteReader, ByteWriter } from "../lib/codec.ts";
-import type { BootList } from "./boots/boot-list.ts";
 import { createScratchFile, ignoringDiskErrors, keptScratchPaths } from "./folder/scratch.ts";
+import type { MemberContext } from "./member-context.ts";
 
 /** A kill loses at most this much of the waited time. */
 const saveEveryMs = 60_000;
@@ -15,15 +14,6 @@ const saveEveryMs = 60_000;
 const stepMsMax = 5_000;
 const recordBytes = 20;
 
-export interface UpgradeWaitOptions {
-  readonly clock: Clock;
-  readonly disk: Disk;
-  readonly dataDir: string;
-  readonly boots: Pick<BootList, "boot" | "holds">;
-  /** Identifies the release that runs. */
-  readonly release: string;
-}
-
 /**
  * How long this member has run its release in a cluster whose members were all upgraded. The file carries that time from one
  * boot to the next, and no further, so the boot of any other release starts the wait anew without knowing the file:
@@ -33,16 +23,16 @@ export interface UpgradeWaitOptions {
  * The file is never synced, and its errors are ignored, because its loss only makes the wait longer.
  */
 export class UpgradeWait {
-  readonly #options: UpgradeWaitOptions;
+  readonly #replica: MemberContext;
   readonly #path: string;
   #waitedMs: number;
   #savedMs: number | undefined;
   #tickedAtMs: number | undefined;
   #file: DiskFile | undefined;
 
-  constructor(options: UpgradeWaitOptions) {
-    this.#options = options;
-    this.#path = `${options.dataDir}/${keptScratchPaths.upgradeWait}`;
+  constructor(replica: MemberContext) {
+    this.#replica = replica;
+    this.#path = `${replica.config.dataDir}/${keptScratchPaths.upgradeWait}`;
     this.#waitedMs = ignoringDiskErrors(() => this.#load()) ?? 0;
   }
 
@@ -52,7 +42,7 @@ export class UpgradeWait {
 
   /** Counts the time since the last call, if `isCounted`. */
   tick(isCounted: boolean): void {
-    const nowMs = this.#options.clock.monotonicMs();
+    const nowMs = this.#replica.clock.monotonicMs();
     if (isCounted) this.#waitedMs += Math.min(stepMsMax, nowMs - (this.#tickedAtMs ?? nowMs));
     this.#tickedAtMs = nowMs;
     if (this.#savedMs === undefined || this.#waitedMs - this.#savedMs >= saveEveryMs) this.#save();
@@ -71,7 +61,7 @@ export class UpgradeWait {
   }
 
   #load(): number {
-    const { disk, boots } = this.#options;
+    const [{ disk }, { boots }] = [this.#replica.env, this.#replica.folder];
     const bytes = disk.read(this.#path);
     if (bytes?.length !== recordBytes) return 0;
     const reader = new ByteReader(bytes);
@@ -82,7 +72,7 @@ export class UpgradeWait {
   }
 
   #save(): void {
-    const { disk, boots } = this.#options;
+    const [{ disk }, { boots }] = [this.#replica.env, this.#replica.folder];
     const body = new ByteWriter(recordBytes);
     body.u32(boots.boot.number);
     body.id(boots.boot.id);
@@ -100,6 +90,6 @@ export class UpgradeWait {
   }
 
   get #seed(): number {
-    return crc32(toUtf8(this.#options.release), 0);
+    return crc32(toUtf8(`${this.#replica.version}, level ${this.#replica.level}`), 0);
   }
 }

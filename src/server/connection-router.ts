@@ -1,5 +1,5 @@
 import { adminCallsById } from "../api/admin-calls.ts";
-import type { LogLevel, ServerConfig } from "../config/config.ts";
+import type { Logger, ServerConfig } from "../config/config.ts";
 import type { Env } from "../env/env.ts";
 import type { Socket, SocketHandler } from "../env/net/net.ts";
 import type { FeatureLevel } from "../kv/feature-level.ts";
@@ -40,7 +40,7 @@ export interface ConnectionRouterOptions {
   readonly config: ServerConfig;
   /** The highest feature level that this server supports. */
   readonly level: FeatureLevel;
-  readonly log: (level: LogLevel, line: string) => void;
+  readonly log: Logger;
   readonly security: ServerSecurity;
   readonly lifecycle: NodeLifecycle;
   /** Answers a server that wants to form a cluster. Without a reply, that server gets no answer. */
@@ -108,7 +108,7 @@ export class ConnectionRouter implements Router {
         config: this.#options.config,
         security: this.#options.security,
         memberCount: () => this.node?.replica.serverAddresses.length ?? 0,
-        openRequestsMax: () => this.node?.service.openRequestsMax ?? openRequestsMax,
+        openRequestsMax: () => this.node?.service.reads.openRequestsMax ?? openRequestsMax,
       },
       {
         greet: (hello, connection) => this.#greet(hello, connection),

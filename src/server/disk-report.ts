@@ -5,8 +5,8 @@ import { KvraftError } from "../lib/error.ts";
 import type { Replica } from "../replica/replica.ts";
 
 /** Returns the status of a member's disk space. Only when that is tight, it looks for directories that could be deleted. */
-export function diskReportOf(disk: Disk, dataDir: string, { space, clusterSpace }: Replica): DiskStatus {
-  const oldDirectories = space.isTight ? oldDirectoriesIn(disk, dataDir) : [];
+export function diskReportOf({ env, config, space, clusterSpace }: Replica): DiskStatus {
+  const oldDirectories = space.isTight ? oldDirectoriesIn(env.disk, config.dataDir) : [];
   return { ...clusterSpace.status, ...(oldDirectories.length > 0 && { oldDirectories }) };
 }
 

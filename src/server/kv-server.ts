@@ -1,5 +1,5 @@
 import packageJson from "kvraft/package.json" with { type: "json" };
-import type { Limits, LogLevel, SecurityConfig, ServerConfig } from "../config/config.ts";
+import type { Limits, Logger, SecurityConfig, ServerConfig } from "../config/config.ts";
 import { allClientBytesFor } from "../config/memory-defaults.ts";
 import { liveLimits } from "../config/reload.ts";
 import { readResetMark } from "../directory/reset-mark.ts";
@@ -31,7 +31,7 @@ import type { FormReply, FormRequest } from "./start/formation-messages.ts";
 import { asKvraftError, NodeLifecycle, type NodeLifecycleOptions } from "./start/node-lifecycle.ts";
 
 export interface KVServerOptions {
-  readonly log?: (level: LogLevel, line: string) => void;
+  readonly log?: Logger;
   /** The clock, disk and network. The real ones by default. */
   readonly env?: Env;
   /** The address of any member of the cluster to join. A server that already belongs to a cluster stays in that cluster. */
@@ -80,7 +80,7 @@ export class KVServer {
   readonly #memory: MemoryWatch;
   readonly #level: FeatureLevel;
   readonly #env: Env;
-  readonly #log: (level: LogLevel, line: string) => void;
+  readonly #log: Logger;
   readonly #lifecycle: NodeLifecycle;
   readonly #ended = Promise.withResolvers<KvraftError | undefined>();
   readonly #router: ConnectionRouter;

@@ -1,5 +1,5 @@
 import type { MemoryObservation } from "../api/conditions.ts";
-import type { Limits, LogLevel, ServerConfig } from "../config/config.ts";
+import type { Limits, Logger, ServerConfig } from "../config/config.ts";
 import { resizedLimits } from "../config/memory-defaults.ts";
 import type { Env } from "../env/env.ts";
 import { roundedSize } from "../lib/text.ts";
@@ -10,12 +10,12 @@ const samplesKept = 10;
 /** Follows the memory limit, which changes when Kubernetes resizes a pod in place, and the use of memory. */
 export class MemoryWatch {
   readonly #env: Pick<Env, "memory">;
-  readonly #log: (level: LogLevel, line: string) => void;
+  readonly #log: Logger;
   readonly #firstLimitBytes: number;
   #limitBytes: number;
   #samples: number[] = [];
 
-  constructor(env: Pick<Env, "memory">, log: (level: LogLevel, line: string) => void) {
+  constructor(env: Pick<Env, "memory">, log: Logger) {
     this.#env = env;
     this.#log = log;
     this.#firstLimitBytes = env.memory?.limitBytes() ?? Infinity;

@@ -22,12 +22,9 @@ import type { ReadFile } from "./security/cluster-key-files.ts";
 const commandMs = 60_000;
 const readMs = 3_000;
 
-export function standbyHostOf(
-  { env, config, log }: Pick<StandbyHost, "env" | "config" | "log">,
-  replica: Replica,
-  db: KeyValues,
-): StandbyHost {
-  const scope = new Scope(replica.jobs);
+export function standbyHostOf(replica: Replica, db: KeyValues): StandbyHost {
+  const { env, config, log } = replica;
+  const scope = new Scope(replica.scope);
   const callerOf = (timeoutMs: number) => ({
     ...{ source: ownSource, login: clusterLogin, timeoutMs },
     get isGone() {

@@ -8,7 +8,7 @@ import { secretBytes, type UserChange } from "../kv/users/user-change.ts";
 import { advice, worded } from "../lib/advice.ts";
 import { ByteWriter } from "../lib/codec.ts";
 import { KvraftError } from "../lib/error.ts";
-import type { Replica, ReplicaOptions } from "../replica/replica.ts";
+import type { Replica } from "../replica/replica.ts";
 import { signingKeyLifeMs } from "../service/access/access-limits.ts";
 import type { AuditLog } from "../service/access/audit-log.ts";
 import { Logins } from "../service/access/logins.ts";
@@ -16,7 +16,7 @@ import { PasswordChecks } from "../service/access/password-checks.ts";
 import { type Caller, ownSource } from "../service/caller.ts";
 import type { RequestProcessor } from "../service/request-processor.ts";
 
-export interface NodeUsersOptions extends Pick<ReplicaOptions, "env" | "config" | "log"> {
+export interface NodeUsersOptions {
   readonly audit?: AuditLog | undefined;
   /** The content of the file `auth-reset`, if the data folder has one. */
   readonly resetMark: ResetMark | undefined;
@@ -40,7 +40,6 @@ const flushEveryMs = 1000;
 export class NodeUsers {
   readonly logins: Logins;
   readonly audit: AuditLog | undefined;
-  readonly #options: NodeUsersOptions;
   readonly #replica: Replica;
   readonly #service: RequestProcessor;
   readonly #checks: PasswordChecks;
@@ -49,11 +48,9 @@ export class NodeUsers {
   #flushed = { revision: 0, atMs: Number.NEGATIVE_INFINITY };
   #owesWarning: boolean;
 
-  constructor(options: NodeUsersOptions, replica: Replica, service: RequestProcessor) {
-    const { env, config, audit } = options;
-    const { machine, time } = replica;
+  constructor({ audit, resetMark }: NodeUsersOptions, replica: Replica, service: RequestProcessor) {
+    const { env, config, machine, time } = replica;
     this.audit = audit;
-    this.#options = options;
     this.#replica = replica;
     this.#service = service;
     const checksPeers = (config.clusterKey ?? config.peerTls ?? config.tls) !== undefined;
@@ -65,11 +62,11 @@ export class NodeUsers {
       time,
       checks: this.#checks,
       audit,
-      warn: (line) => options.log("warn", line),
+      warn: (line) => replica.log("warn", line),
       checksPeers,
       tokenLifeMs: config.etcd?.nativeClients && config.etcd.tokenTtlMs,
     });
-    this.#mark = options.resetMark;
+    this.#mark = resetMark;
     if (audit !== undefined) machine.listenToUsers(audit.listenerFor(machine.users));
   }
 
@@ -87,10 +84,10 @@ export class NodeUsers {
     if (isKeyDue && time.isRunning && !this.#isProposing) this.#addSigningKey();
     if (!meta.isEnabled || !this.#owesWarning) return;
     this.#owesWarning = false;
-    this.#options.log(
+    this.#replica.log(
       "warn",
       "Authentication is enabled, but anybody can bypass it by connecting as a server; " +
-        worded(advice.authenticatePeers, this.#options.config.dialect),
+        worded(advice.authenticatePeers, this.#replica.config.dialect),
     );
   }
 
@@ -112,7 +109,7 @@ export class NodeUsers {
    * entries. Meanwhile it already serves stale reads and backups, with the permissions from its store.
    */
   #flushChanges(revision: number): void {
-    const atMs = this.#options.env.clock.monotonicMs();
+    const atMs = this.#replica.env.clock.monotonicMs();
     if (revision === this.#flushed.revision || atMs - this.#flushed.atMs < flushEveryMs) return;
     this.#flushed = { revision, atMs };
     const { driver } = this.#replica;
@@ -121,12 +118,12 @@ export class NodeUsers {
 
   #addSigningKey(): void {
     const secret = new ByteWriter(secretBytes);
-    while (secret.length < secretBytes) secret.u32(this.#options.env.random32());
+    while (secret.length < secretBytes) secret.u32(this.#replica.env.random32());
     this.#propose({ type: "add-signing-key", secret: secret.view() });
   }
 
   #reset(mark: ResetMark): void {
-    if (!isFresh(mark, this.#options.env.clock.wallMs()))
+    if (!isFresh(mark, this.#replica.env.clock.wallMs()))
       return this.#dropMark(
         'The reset of the users is ignored: its mark is damaged or over an hour old; run "kvraft auth reset" again',
       );
@@ -148,7 +145,7 @@ export class NodeUsers {
    * resets, and refuses to repeat them.
    */
   #dropMark(line: string): void {
-    const { env, config, log } = this.#options;
+    const { env, config, log } = this.#replica;
     this.#mark = undefined;
     log("warn", line);
     try {

@@ -10,7 +10,7 @@ import type { EachClient } from "../native/unauthenticated-clients.ts";
 import type { NodeId } from "../raft/types.ts";
 import type { Answerer } from "../replica/driver.ts";
 import { ChangeSource } from "../replica/history/change-source.ts";
-import { ownProfile, ownServer } from "../replica/members/profile.ts";
+import { ownProfile } from "../replica/members/profile.ts";
 import { rejoinsOf } from "../replica/members/succession.ts";
 import { Replica, type ReplicaOptions } from "../replica/replica.ts";
 import { Traffic } from "../rpc/traffic.ts";
@@ -18,9 +18,9 @@ import { ActivityCounter } from "../service/activity/activity-counter.ts";
 import { ClusterActivity } from "../service/activity/cluster-activity.ts";
 import { UsagePages } from "../service/activity/usage-pages.ts";
 import { KeyValues } from "../service/key-values.ts";
-import type { MemberContext } from "../service/members/member-context.ts";
 import { MemberService } from "../service/members/member-service.ts";
 import { Membership } from "../service/members/membership.ts";
+import type { MembershipContext } from "../service/members/membership-context.ts";
 import { ReplicaStatus } from "../service/replica-status.ts";
 import { RequestMeter } from "../service/request-meter.ts";
 import { RequestProcessor } from "../service/request-processor.ts";
@@ -91,28 +91,22 @@ export class Node implements Answerer {
       heldIndex: () => this.services.snapshots.heldIndex,
     });
     this.replica = replica;
-    const { driver, raft, members, jobs } = replica;
+    const { driver, raft, members, scope } = replica;
     const { env, config, identity, level } = options;
     const { clock } = env;
     this.requestMeter = this.#makeRequestMeter();
     this.#garbage = new GarbagePacer(env, [this.clientTraffic, this.#etcdTraffic, replica.peers.traffic]);
-    this.stalls = jobs.add(
-      new StallDetector({
-        clock,
-        meter: driver.meter,
-        waitsForSpace: () => replica.log.waitsForSpace,
-        dataDir: config.dataDir,
-        log: options.log,
-      }),
-    );
-    this.cluster = jobs.add(new OutageDetector(clock, replica, (line) => options.log("warn", line)));
+    this.stalls = scope.add(new StallDetector(replica));
+    this.cluster = scope.add(new OutageDetector(replica));
 
     const leader = () => (raft.leader === identity.nodeId ? undefined : raft.leader);
     const forwarder = new Forwarder({ leader, request: (to, call) => replica.peers.request(to, call) });
-    this.service = jobs.add(this.#makeService(forwarder));
-    this.users = jobs.add(new NodeUsers(options, replica, this.service));
+    this.service = scope.add(
+      new RequestProcessor(replica, forwarder, () => this.services.standby, options.audit),
+    );
+    this.users = scope.add(new NodeUsers(options, replica, this.service));
     this.services = this.#makeServices(forwarder);
-    this.native = jobs.add(
+    this.native = scope.add(
       new NativeRequests({
         clock,
         scheduleTurn: () => driver.schedule(),
@@ -126,15 +120,14 @@ export class Node implements Answerer {
         eachClient: options.eachClient,
       }),
     );
-    driver.serve(this.service, this);
-    this.#ownAddress = jobs.add(this.#makeOwnAddress());
+    driver.serve(this.service.writes, this);
+    this.#ownAddress = scope.add(new OwnAddress(replica, options.join));
     try {
       const { role, users } = replica.machine;
       const problem = role.role === "following" ? openPortProblemOf(config, users.meta.isEnabled) : undefined;
       if (problem !== undefined) throw new KvraftError("CONFIG", problem);
       this.#ownAddress.check(members.inForce.list);
-      jobs.add({ tick: () => this.#ownAddress.publish(replica) });
-      new Task(jobs, () => this.#tick()).run();
+      new Task(scope, () => this.#tick()).run();
     } catch (error) {
       this.abandon();
       throw error;
@@ -149,7 +142,7 @@ export class Node implements Answerer {
   }
 
   readable(context: number): void {
-    if (!this.services.members.readable(context)) this.service.readable(context);
+    if (!this.services.members.readable(context)) this.service.reads.readable(context);
   }
 
   turnBegins(): void {
@@ -168,7 +161,7 @@ export class Node implements Answerer {
 
   /** Stops the node and answers the waiting requests. The store stays open, and the caller must close it. */
   stop(): void {
-    this.replica.jobs.close();
+    this.replica.scope.close();
   }
 
   /** Sends the waiting clients to other members. Call it after the driver has retired. */
@@ -186,48 +179,11 @@ export class Node implements Answerer {
     void this.replica.closed();
   }
 
-  #makeService(forwarder: Forwarder): RequestProcessor {
-    const { replica } = this;
-    const options = this.#options;
-    const { config, identity } = options;
-    const { clock } = options.env;
-    const { driver, machine, members, time } = replica;
-    const standby = (): Standby => this.services.standby;
-    return new RequestProcessor({
-      clock,
-      machine,
-      driver,
-      time,
-      freshness: {
-        get ageMs() {
-          return standby().ageMs;
-        },
-      },
-      isStranded: () => replica.freshness.isStranded,
-      forwarder,
-      reachSource: () => standby().reach(),
-      writeRefusal: () => standby().writeRefusal,
-      level: replica.levelRaiser,
-      expiry: replica.expiry,
-      memberMemory: replica.memberMemory,
-      quota: replica.quota,
-      space: replica.space,
-      clusterSpace: replica.clusterSpace,
-      revisionsInUse: replica.history.inUse,
-      limits: config.limits,
-      dialect: config.dialect,
-      audit: options.audit,
-      isJoining: () => identity.state === "joined" && !members.hasAppliedOwnMembership,
-    });
-  }
-
   #makeServices(forwarder: Forwarder): MemberServices {
     const { replica, service } = this;
     const { env, identity, audit, config, level, log, source, spooled } = this.#options;
-    const snapshots = replica.jobs.add(
-      new Snapshots(env.clock, replica, config.limits, () => problemOfBackup(env)),
-    );
-    const context: MemberContext = {
+    const snapshots = replica.scope.add(new Snapshots(replica, () => problemOfBackup(env)));
+    const context: MembershipContext = {
       env,
       clock: env.clock,
       config,
@@ -237,8 +193,8 @@ export class Node implements Answerer {
       stateSentTo: (nodeId) => snapshots.sentTo(nodeId),
       log,
     };
-    const members = replica.jobs.add(new MemberService(context));
-    const db = new KeyValues(env.clock, service, replica);
+    const members = replica.scope.add(new MemberService(context));
+    const db = new KeyValues(service, replica);
     return {
       clusterId: identity.clusterId,
       nodeId: identity.nodeId,
@@ -246,9 +202,9 @@ export class Node implements Answerer {
       status: new ReplicaStatus(replica),
       snapshots,
       changes: new ChangeSource(replica, config),
-      standby: replica.jobs.add(new Standby(standbyHostOf(this.#options, replica, db), source, spooled)),
+      standby: replica.scope.add(new Standby(standbyHostOf(replica, db), source, spooled)),
       members,
-      membership: replica.jobs.add(new Membership(context, members, forwarder)),
+      membership: replica.scope.add(new Membership(context, members, forwarder)),
       quota: replica.quota,
       scrub: replica.scrub,
       users: replica.machine.users,
@@ -258,7 +214,7 @@ export class Node implements Answerer {
       meter: this.requestMeter,
       etcdTraffic: this.#etcdTraffic,
       activity: new ClusterActivity(replica, this.requestMeter.activity),
-      usage: new UsagePages(env.clock, replica, db, service.authorizer, this.keySeparators),
+      usage: new UsagePages(replica, db, service.authorizer, this.keySeparators),
       upgrades: new Upgrades(replica),
     };
   }
@@ -267,29 +223,10 @@ export class Node implements Answerer {
     return this.#options.config.keySeparators ?? defaultKeySeparators;
   }
 
-  #makeOwnAddress(): OwnAddress {
-    const { replica } = this;
-    const options = this.#options;
-    const { env, config, identity, level } = options;
-    return new OwnAddress({
-      env,
-      clusterId: identity.clusterId,
-      nodeId: identity.nodeId,
-      address: ownServer(config),
-      level,
-      dialect: config.dialect,
-      listed: config.servers,
-      join: options.join,
-      others: () => replica.addresses.joinAddresses,
-      log: options.log,
-      failed: options.failed,
-    });
-  }
-
   #makeRequestMeter(): RequestMeter {
     const { env, config, log, level } = this.#options;
-    const { driver, jobs, machine } = this.replica;
-    const activity = jobs.add(new ActivityCounter(env.clock, machine.users, this.keySeparators));
+    const { driver, scope, machine } = this.replica;
+    const activity = scope.add(new ActivityCounter(env.clock, machine.users, this.keySeparators));
     const { name, address } = ownProfile(config, level);
     return new RequestMeter({
       activity,
@@ -317,17 +254,17 @@ export class Node implements Answerer {
   }
 
   get diskStatus(): DiskStatus {
-    return diskReportOf(this.#options.env.disk, this.#options.config.dataDir, this.replica);
+    return diskReportOf(this.replica);
   }
 
   get upgradeStatus(): MemberUpgradeStatus {
-    return upgradeReportOf(this.#options, this.replica);
+    return upgradeReportOf(this.replica);
   }
 
   /** Returns the pause before the next tick. */
   #tick(): number {
-    const { jobs, driver } = this.replica;
-    jobs.tick();
+    const { scope, driver } = this.replica;
+    scope.tick();
     const restMs = Math.min(restingJobsMsMax, this.#options.config.timings.electionMinMs / 5);
     return driver.isResting ? Math.max(jobsEveryMs, restMs) : jobsEveryMs;
   }

@@ -1,21 +1,17 @@
 import { adminCalls } from "../api/admin-calls.ts";
 import type { JoinAnswer } from "../api/calls/members.ts";
-import type { ListedServer } from "../config/config.ts";
-import type { Clock } from "../env/clock.ts";
-import type { Net } from "../env/net/net.ts";
 import { Backoff } from "../env/tasks/backoff.ts";
-import { type FeatureLevel, wideLevel } from "../kv/feature-level.ts";
+import { wideLevel } from "../kv/feature-level.ts";
 import { type Address, formatAddress } from "../lib/address.ts";
-import { advice, type Dialect, worded } from "../lib/advice.ts";
+import { advice, worded } from "../lib/advice.ts";
 import { KvraftError } from "../lib/error.ts";
-import type { NodeId } from "../raft/types.ts";
 import type { Member } from "../replica/members/members.ts";
 import {
   isSameProfile,
-  type OwnServer,
+  ownProfile,
+  ownServer,
   type Profile,
   peerAddressIn,
-  profileOf,
   sharesPeerUrl,
   updatedProfile,
 } from "../replica/members/profile.ts";
@@ -24,34 +20,14 @@ import { Joining } from "./start/joining.ts";
 
 const [publishMsMin, publishMsMax] = [10, 5_000];
 
-export interface OwnAddressOptions {
-  readonly env: { readonly clock: Clock; readonly net: Net };
-  readonly clusterId: string;
-  readonly nodeId: NodeId;
-  readonly dialect: Dialect | undefined;
-  /** This node's own entry in the setting `servers`. */
-  readonly address: OwnServer;
-  /** The highest feature level that this node supports (kv/DESIGN.md). */
-  readonly level: FeatureLevel;
-  /** All servers in the configuration of this node. */
-  readonly listed: readonly ListedServer[];
-  /** Returns the addresses at which the other members take a join request. */
-  readonly others: () => readonly Address[];
-  /** The server from the flag --join. Undefined without the flag. */
-  readonly join: Address | undefined;
-  readonly log: (level: "warn" | "info", line: string) => void;
-  /**
-   * Called when the cluster refuses this node with an error that does not go away, for example because the node was removed.
-   */
-  readonly failed: (error: KvraftError) => void;
-}
-
 /**
  * Keeps this node's address and name up to date in the replicated list of members, which is where peers look them up. If
  * the list disagrees with this node's configuration, asks the leader to update the list.
  */
 export class OwnAddress {
-  readonly #options: OwnAddressOptions;
+  readonly #replica: Replica;
+  /** The server from the flag --join. */
+  readonly #join: Address | undefined;
   readonly #own: Profile;
   #asking: Joining<JoinAnswer> | undefined;
   /**
@@ -65,9 +41,10 @@ export class OwnAddress {
   #wasListed = false;
   readonly #backoff = new Backoff(publishMsMin, publishMsMax);
 
-  constructor(options: OwnAddressOptions) {
-    this.#options = options;
-    this.#own = profileOf(options.address, options.level);
+  constructor(replica: Replica, join: Address | undefined) {
+    this.#replica = replica;
+    this.#join = join;
+    this.#own = ownProfile(replica.config, replica.level);
   }
 
   /**
@@ -75,12 +52,12 @@ export class OwnAddress {
    * correct the record. Called at startup, and each time the list changes.
    */
   check(members: readonly Member[]): void {
-    const { nodeId, join } = this.#options;
+    const [{ nodeId }, join] = [this.#replica.identity, this.#join];
     const known = members.find((member) => member.nodeId === nodeId);
     if (known !== undefined && !isSameProfile(known, this.#own)) this.#moved(known);
     // A node that has just joined waits for the leader to send the member list. The list may never come: the node may have
     // been removed, or all members may have new addresses. So while the list is empty, send the join request again.
-    const others = () => [...(join === undefined ? [] : [join]), ...this.#options.others()];
+    const others = () => [...(join === undefined ? [] : [join]), ...this.#replica.addresses.joinAddresses];
     if (members.length === 0 && others().length > 0) this.#ask(others);
     if (this.#own.peerUrls === undefined) this.#compareLists(members);
     else if (known?.peerUrls !== undefined) this.#compareUrls(known);
@@ -90,8 +67,9 @@ export class OwnAddress {
    * Sends new URLs of this node over the link to the leader, which is quick and needs no other port. Called several
    * times a second.
    */
-  publish({ members, raft, machine, peers }: Replica): void {
-    const { nodeId, env, level } = this.#options;
+  tick(): void {
+    const { members, raft, machine, peers, env, level } = this.#replica;
+    const { nodeId } = this.#replica.identity;
     const known = members.inForce.list.find((member) => member.nodeId === nodeId);
     if (known === undefined) return;
     if (isSameProfile({ ...known, level }, { ...this.#own, level }) || this.#hasMoved(known)) return;
@@ -114,7 +92,8 @@ export class OwnAddress {
    * first listed without it, because the others cannot know it.
    */
   #hasMoved(known: Profile): boolean {
-    if (this.#options.address.clientAddress === undefined) return placeOf(known) !== placeOf(this.#own);
+    if (ownServer(this.#replica.config).clientAddress === undefined)
+      return placeOf(known) !== placeOf(this.#own);
     return peerAddressIn(known) !== peerAddressIn(updatedProfile(known, this.#own));
   }
 
@@ -126,23 +105,23 @@ export class OwnAddress {
     const [listed, own] = [`${known.peerUrls}`, `${this.#own.peerUrls}`];
     if (listed === this.#loggedMembers) return;
     this.#loggedMembers = listed;
-    const follow = `at its next start, change ${worded(advice.peerSettings, this.#options.dialect)} to match`;
+    const follow = `at its next start, change ${worded(advice.peerSettings, this.#replica.config.dialect)} to match`;
     const update = `"etcdctl member update ${known.nodeId} --peer-urls ${own}"`;
     const way = this.#wasListed
       ? follow
       : `${follow}. Only if the cluster's URL is the old one, run ${update}`;
-    this.#options.log(
+    this.#replica.log(
       "warn",
       `The cluster lists this member at ${listed}, so its peer URL ${own} is ignored; ${way}`,
     );
   }
 
   #compareLists(members: readonly Member[]): void {
-    const listed = this.#options.listed.map(formatAddress).toSorted().join(" ");
+    const listed = this.#replica.config.servers.map(formatAddress).toSorted().join(" ");
     const found = [...new Set(members.map(({ address }) => address))].toSorted().join(" ");
     if (found === "" || listed === found || found === this.#loggedMembers) return;
     this.#loggedMembers = found;
-    this.#options.log(
+    this.#replica.log(
       "warn",
       `The configuration lists ${listed}, and the members of the cluster are ${found}: this server uses the members`,
     );
@@ -153,10 +132,10 @@ export class OwnAddress {
    * tries every known address of the other members, because they may have moved too.
    */
   #moved(known: Profile): void {
-    const { others } = this.#options;
+    const others = () => this.#replica.addresses.joinAddresses;
     if (this.#asking !== undefined || others().length === 0) return;
     if (this.#hasMoved(known))
-      this.#options.log(
+      this.#replica.log(
         "warn",
         `The cluster looks for this node at ${placeOf(known)}, and it is at ${placeOf(this.#own)} now: asking the others ` +
           "to change that",
@@ -166,7 +145,8 @@ export class OwnAddress {
 
   /** Asks the leader to store this node's address. If the cluster refuses permanently, calls the callback `failed`. */
   #ask(via: () => readonly Address[]): void {
-    const { env, clusterId, nodeId, address, level, log, failed } = this.#options;
+    const { env, identity, config, level, log, failed } = this.#replica;
+    const [{ clusterId, nodeId }, address] = [identity, ownServer(config)];
     if (this.#asking !== undefined) return;
     this.#asking = new Joining(adminCalls.join, {
       env,

@@ -53,7 +53,18 @@ export function statusReportOf({
 }
 
 function reportMember(node: Node): StatusReport {
-  const { identity, raft, driver, machine, log, store, time, members, scrub, peers } = node.replica;
+  const {
+    identity,
+    raft,
+    driver,
+    machine,
+    persister: log,
+    store,
+    time,
+    members,
+    scrub,
+    peers,
+  } = node.replica;
   const { role, term, commit, last, firstIndex } = raft.getState();
   const { turns, logWrites, logEntries, appends } = driver.meter;
   const rejoinedAt = node.rejoins.at(-1);

@@ -4,7 +4,7 @@ import { finalizeAfterMsOf, type ServerConfig } from "../config/config.ts";
 import { layoutLevel } from "../directory/flat-move.ts";
 import { isFlat } from "../directory/layout.ts";
 import { featuresAbove, firstReleaseOf } from "../kv/feature-level.ts";
-import type { Replica, ReplicaOptions } from "../replica/replica.ts";
+import type { Replica } from "../replica/replica.ts";
 
 /** The settings that came after 0.8.0. A release refuses a file with a setting that it does not know. */
 const laterSettings: readonly { name: string; since: string; isGiven(config: ServerConfig): boolean }[] = [
@@ -22,10 +22,13 @@ const laterSettings: readonly { name: string; since: string; isGiven(config: Ser
 ];
 
 /** What a member's status says about upgrades and rollbacks. */
-export function upgradeReportOf(
-  { config, level, version }: Pick<ReplicaOptions, "config" | "level" | "version">,
-  { machine, levelRaiser }: Pick<Replica, "machine" | "levelRaiser">,
-): MemberUpgradeStatus {
+export function upgradeReportOf({
+  config,
+  level,
+  version,
+  machine,
+  levelRaiser,
+}: Replica): MemberUpgradeStatus {
   const neededLevel = Math.max(machine.featureLevel, isFlat(config.dataDir) ? 1 : layoutLevel);
   const oldestVersion = firstReleaseOf(neededLevel) ?? version;
   const finalizeAfterMs = finalizeAfterMsOf(config);

@@ -87,7 +87,7 @@ export class KeyValues {
    */
   #answeredRevision = 0;
 
-  constructor(clock: Clock, service: RequestProcessor, { machine, raft }: Replica) {
+  constructor(service: RequestProcessor, { clock, machine, raft }: Replica) {
     this.#clock = clock;
     this.#service = service;
     this.#machine = machine;
@@ -307,7 +307,7 @@ export class KeyValues {
   }
 
   #read<One extends Read>(read: One): One {
-    this.#service.read(read);
+    this.#service.reads.read(read);
     return read;
   }
 

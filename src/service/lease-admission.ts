@@ -1,36 +1,28 @@
 import type { LogCommand } from "../kv/command.ts";
 import { leaseBytesMaxFor, leaseBytesOf, leaseGrowthOf } from "../kv/lease/lease-memory.ts";
-import type { StateMachine } from "../kv/state-machine.ts";
 import { Queue } from "../lib/queue.ts";
 import { roundedSize } from "../lib/text.ts";
-import type { Driver } from "../replica/driver.ts";
-import type { MemberMemory } from "../replica/member-memory.ts";
+import type { Replica } from "../replica/replica.ts";
 import type { Problem } from "./command-limits.ts";
-
-export interface LeaseAdmissionOptions {
-  readonly machine: Pick<StateMachine, "leases">;
-  readonly driver: Pick<Driver, "applied">;
-  readonly memberMemory: Pick<MemberMemory, "smallest">;
-}
 
 /**
  * Refuses new leases and leased keys, before the log, if the member with the least memory could not hold them. The end of a
  * lease cannot be refused, so its beginning is.
  */
 export class LeaseAdmission {
-  readonly #options: LeaseAdmissionOptions;
+  readonly #replica: Replica;
   /** What the proposed commands that are not applied yet may add. */
   readonly #inFlight = new Queue<{ readonly index: number; readonly bytes: number }>();
   #inFlightBytes = 0;
 
-  constructor(options: LeaseAdmissionOptions) {
-    this.#options = options;
+  constructor(replica: Replica) {
+    this.#replica = replica;
   }
 
   problemOf(command: LogCommand): Problem | undefined {
     const growth = this.#growthOf(command);
     if (growth === 0) return undefined;
-    const { machine, driver, memberMemory } = this.#options;
+    const { machine, driver, memberMemory } = this.#replica;
     while ((this.#inFlight.first?.index ?? Infinity) <= driver.applied.index)
       this.#inFlightBytes -= this.#inFlight.shift()!.bytes;
     const bytes = leaseBytesOf(machine.leases) + growth;
@@ -62,7 +54,7 @@ export class LeaseAdmission {
 
   #growthOf(command: LogCommand): number {
     return command.type === "transaction"
-      ? leaseGrowthOf(command.transaction, this.#options.machine.leases)
+      ? leaseGrowthOf(command.transaction, this.#replica.machine.leases)
       : 0;
   }
 }

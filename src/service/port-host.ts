@@ -1,6 +1,6 @@
 import type { HealthCheck, Probe } from "../api/conditions.ts";
 import type { HealthCondition } from "../api/status.ts";
-import type { Limits, LogLevel, Timings } from "../config/config.ts";
+import type { Limits, Logger, Timings } from "../config/config.ts";
 import type { EtcdSettings } from "../config/etcd-settings.ts";
 import type { HttpSettings } from "../config/http-settings.ts";
 import type { ReloadableTls } from "../env/crypto/tls.ts";
@@ -23,7 +23,7 @@ export interface PortHost<Settings> {
   readonly limits: Limits;
   readonly timings: Timings;
   readonly keySeparators: string;
-  readonly log: (level: LogLevel, line: string) => void;
+  readonly log: Logger;
   readonly build: { readonly version: string; readonly commit: string; readonly runtime: string };
   /** The entry of this server in the list of servers. */
   readonly address: OwnServer;

@@ -1,9 +1,11 @@
 import { shareMs, TimeShare } from "../env/scheduler.ts";
 import { assert } from "../lib/assert.ts";
+import type { Replica } from "../replica/replica.ts";
 import type { Read, Source } from "./caller.ts";
 import { OverdueKeys } from "./overdue-keys.ts";
 import { ReadRotation } from "./read-rotation.ts";
-import { type ReadOwner, type ReadQueueOptions, ReadTask } from "./read-task.ts";
+import { type ReadOwner, ReadTask } from "./read-task.ts";
+import type { RequestContext } from "./request-context.ts";
 import { slicedBytesMax } from "./service-limits.ts";
 
 /**
@@ -12,7 +14,8 @@ import { slicedBytesMax } from "./service-limits.ts";
  * of the turn of their own, so that they do not delay reads of single keys.
  */
 export class ReadQueue implements ReadOwner {
-  readonly options: ReadQueueOptions;
+  readonly replica: Replica;
+  readonly requests: RequestContext;
   readonly overdueKeys = new OverdueKeys();
   readonly sliceTime: TimeShare;
   readonly listTime: TimeShare;
@@ -28,9 +31,10 @@ export class ReadQueue implements ReadOwner {
   readonly #pinned = new Map<ReadTask, number>();
   #pinnedBytes = 0;
 
-  constructor(options: ReadQueueOptions) {
-    const { clock } = options;
-    this.options = options;
+  constructor(replica: Replica, requests: RequestContext) {
+    const { clock } = replica;
+    this.replica = replica;
+    this.requests = requests;
     this.sliceTime = new TimeShare(clock, shareMs.readSlice);
     this.listTime = new TimeShare(clock, shareMs.listPage);
     this.#smallTime = new TimeShare(clock, shareMs.smallReads);
@@ -87,7 +91,7 @@ export class ReadQueue implements ReadOwner {
 
   /** Removes and returns the overdue reads that have waited for longer than `waitMsOf` allows. */
   takeOverdue(waitMsOf: (read: Read) => number): Read[] {
-    const nowMs = this.options.clock.monotonicMs();
+    const nowMs = this.replica.clock.monotonicMs();
     const late = [...this.#overdue].filter((task) => nowMs - task.overdueSinceMs! > waitMsOf(task.read));
     for (const task of late) this.#overdue.delete(task);
     return late.map(({ read }) => read);
@@ -117,7 +121,7 @@ export class ReadQueue implements ReadOwner {
   fetched(task: ReadTask): void {
     if (!this.#cold.delete(task)) return;
     this.#lineUp(task);
-    this.options.driver.schedule();
+    this.replica.driver.schedule();
   }
 
   #lineUp(task: ReadTask): void {
@@ -144,7 +148,7 @@ export class ReadQueue implements ReadOwner {
     else (progress === "cold" ? this.#cold : progress === "overdue" ? this.#overdue : this.#paused).add(task);
     // Other reads may wait for the memory that this one has freed.
     const hasFreed = wasPinned && !isPinned && this.#paused.size > 0;
-    if (progress === "paused" || progress === "overdue" || hasFreed) this.options.driver.schedule();
+    if (progress === "paused" || progress === "overdue" || hasFreed) this.replica.driver.schedule();
     return task.answeredBytes;
   }
 

@@ -1,4 +1,3 @@
-import type { Clock } from "../env/clock.ts";
 import type { TimeShare } from "../env/scheduler.ts";
 import type { KeyRecord } from "../kv/key-record.ts";
 import { BranchChoice } from "../kv/pinned/branch-choice.ts";
@@ -7,18 +6,14 @@ import type { PinnedRead } from "../kv/pinned/pinned-read.ts";
 import { PinnedTransaction } from "../kv/pinned/pinned-transaction.ts";
 import { isAboutLeases } from "../kv/range-read.ts";
 import type { SliceLimits } from "../kv/scan.ts";
-import type { StateMachine } from "../kv/state-machine.ts";
 import { assert } from "../lib/assert.ts";
 import type { Bytes } from "../lib/bytes.ts";
 import { ColdRead, coldReadsMax } from "../lib/cold-read.ts";
 import { KvraftError } from "../lib/error.ts";
-import type { ClusterTime } from "../replica/cluster-time.ts";
-import type { Driver } from "../replica/driver.ts";
-import type { Freshness } from "../replica/freshness.ts";
-import type { RevisionsInUse } from "../replica/history/revisions-in-use.ts";
-import type { Authorizer } from "./access/authorizer.ts";
+import type { Replica } from "../replica/replica.ts";
 import type { KeyRead, PageRead, QueryRead, Read, ReadHead, Source, TransactionRead } from "./caller.ts";
 import type { OverdueKeys } from "./overdue-keys.ts";
+import type { RequestContext } from "./request-context.ts";
 import { listBytesMax, pageBytesMax } from "./service-limits.ts";
 
 /**
@@ -31,20 +26,10 @@ import { listBytesMax, pageBytesMax } from "./service-limits.ts";
  */
 export type ReadProgress = "done" | "paused" | "full" | "overdue" | "cold";
 
-export interface ReadQueueOptions {
-  readonly clock: Clock;
-  readonly machine: StateMachine;
-  readonly authorizer: Authorizer;
-  readonly driver: Pick<Driver, "applied" | "schedule" | "isRetired">;
-  readonly time: Pick<ClusterTime, "leaseMs">;
-  readonly freshness: Pick<Freshness, "ageMs">;
-  /** Automatic compaction keeps the revision of a page for a while, so that its client can read the next page. */
-  readonly revisionsInUse: Pick<RevisionsInUse, "note">;
-}
-
 /** The queue, as its tasks see it. */
 export interface ReadOwner {
-  readonly options: ReadQueueOptions;
+  readonly replica: Replica;
+  readonly requests: RequestContext;
   readonly overdueKeys: OverdueKeys;
   readonly sliceTime: TimeShare;
   readonly listTime: TimeShare;
@@ -83,7 +68,7 @@ export class ReadTask {
   get isLate(): boolean {
     const { read } = this;
     if (read.type === "key" || read.type === "index") return false;
-    return read.isGone === true || this.#owner.options.clock.monotonicMs() >= read.deadlineMs;
+    return read.isGone === true || this.#owner.replica.clock.monotonicMs() >= read.deadlineMs;
   }
 
   /** Runs one slice. */
@@ -114,7 +99,7 @@ export class ReadTask {
     if (read.type === "key") return this.#key(read);
     if (read.type === "transaction") return this.#transaction(read);
     if (read.type !== "index") return this.#range(read);
-    const { driver, machine } = this.#owner.options;
+    const { driver, machine } = this.#owner.replica;
     read.index(driver.applied.index, machine.revision);
     return "done";
   }
@@ -122,7 +107,7 @@ export class ReadTask {
   /** Refuses the read and returns true if it is late, or its user lacks permission. */
   #isRefused(): boolean {
     const { read } = this;
-    const { authorizer } = this.#owner.options;
+    const { authorizer } = this.#owner.requests;
     const isTransaction = read.type === "transaction";
     // Check a transaction's permissions only before its first slice, since all its slices read the same revision.
     const needsCheck = authorizer.isEnabled && !(isTransaction && this.#work !== undefined);
@@ -143,14 +128,14 @@ export class ReadTask {
     if (!(error instanceof KvraftError)) throw error;
     if (error.code === "COMPACTED") return "paused";
     // A member that is being repaired sends the client to another one.
-    this.read.refused(this.#owner.options.driver.isRetired ? "ErrWrongLeader" : "ErrLevelDB", error.message);
+    this.read.refused(this.#owner.replica.driver.isRetired ? "ErrWrongLeader" : "ErrLevelDB", error.message);
     return "done";
   }
 
   #key(read: KeyRead): ReadProgress {
     const found = this.#withoutBlocking(ReadTask.#lookUp);
     if (found === "overdue") return this.#overdue([read.key]);
-    const head = this.#headAt(this.#owner.options.machine.revision);
+    const head = this.#headAt(this.#owner.replica.machine.revision);
     if (found === undefined || found instanceof Uint8Array) {
       this.answeredBytes = found?.length ?? 0;
       read.value(found, head);
@@ -162,7 +147,7 @@ export class ReadTask {
   }
 
   static #lookUp(task: ReadTask): KeyRecord | Bytes | undefined | "overdue" {
-    const { machine } = task.#owner.options;
+    const { machine } = task.#owner.replica;
     const { key, leaseMs, wantsRecord } = task.read as KeyRead;
     if (machine.isOverdue(key, leaseMs)) return "overdue";
     return wantsRecord ? machine.getRecord(key) : machine.get(key);
@@ -170,7 +155,7 @@ export class ReadTask {
 
   #transaction(read: TransactionRead): ReadProgress {
     if (!this.#owner.hasMemoryFor(this)) return "full";
-    const { machine } = this.#owner.options;
+    const { machine } = this.#owner.replica;
     const Work = read.chosen === undefined ? PinnedTransaction : BranchChoice;
     this.#work ??= new Work(machine.pin(read.leaseMs), read.transaction);
     const work = this.#work as PinnedTransaction;
@@ -181,7 +166,7 @@ export class ReadTask {
   }
 
   #range(read: PageRead | QueryRead): ReadProgress {
-    const { machine, revisionsInUse } = this.#owner.options;
+    const { machine, history } = this.#owner.replica;
     const { revision } = read.range;
     const oldestRevision = machine.compactRevision;
     if (revision > machine.revision) {
@@ -201,7 +186,7 @@ export class ReadTask {
         : machine.revision;
     if (typeof present !== "number") return present;
     assert(present <= machine.revision, "a page shows a revision that this member has applied");
-    revisionsInUse.note(revision === 0 ? present : revision);
+    history.inUse.note(revision === 0 ? present : revision);
     return read.type === "query" ? this.#query(read, present) : this.#page(read, present);
   }
 
@@ -212,7 +197,7 @@ export class ReadTask {
   }
 
   #page(read: PageRead, present: number): ReadProgress {
-    const { machine, time } = this.#owner.options;
+    const { machine, time } = this.#owner.replica;
     const range = present === machine.revision ? read.range : { ...read.range, revision: present };
     const wantedBytes = range.bytesMax || Number.POSITIVE_INFINITY;
     const limits =
@@ -231,7 +216,7 @@ export class ReadTask {
    * wait.
    */
   #revisionWithoutOverdue({ range, leaseMs, endsAtLimit }: PageRead | QueryRead): number | ReadProgress {
-    const { machine, revisionsInUse } = this.#owner.options;
+    const { machine, history } = this.#owner.replica;
     const needsLeases = isAboutLeases(range);
     if (needsLeases && !machine.areLeasesWhole) return this.#overdue([]);
     // Usually nothing has expired. This check also ends a search for expired keys once all of them have been deleted.
@@ -245,7 +230,7 @@ export class ReadTask {
       endsAtLimit === true ? range : { ...range, limit: 0 },
     );
     const { revision } = this.#work.pin;
-    revisionsInUse.note(revision);
+    history.inUse.note(revision);
     const progress = this.#runPinned(this.#work);
     if (progress !== "done") return progress;
     if (needsLeases) return machine.revision;
@@ -267,7 +252,7 @@ export class ReadTask {
 
   #overdue(keys: readonly Bytes[]): ReadProgress {
     this.unpin();
-    this.overdueSinceMs ??= this.#owner.options.clock.monotonicMs();
+    this.overdueSinceMs ??= this.#owner.replica.clock.monotonicMs();
     this.#owner.overdueKeys.add(keys);
     return "overdue";
   }
@@ -281,13 +266,13 @@ export class ReadTask {
   /** Throws a ColdRead instead of waiting for the disk. `work` must send no answer, because that may start other work. */
   #withoutBlocking<Found>(work: (task: ReadTask) => Found): Found {
     if (this.#coldReads >= coldReadsMax) return work(this);
-    const found = this.#owner.options.machine.withoutBlocking(work, this);
+    const found = this.#owner.replica.machine.withoutBlocking(work, this);
     if (found instanceof ColdRead) throw found;
     return found;
   }
 
   #headAt(revision: number): ReadHead {
-    return { revision, ageMs: this.read.isStale ? this.#owner.options.freshness.ageMs : undefined };
+    return { revision, ageMs: this.read.isStale ? this.#owner.requests.standby().ageMs : undefined };
   }
 }
 

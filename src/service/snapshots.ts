@@ -111,12 +111,8 @@ export class Snapshots {
   #isStopped = false;
 
   /** `problemOfBackup` says why this server cannot afford a snapshot for a client now. */
-  constructor(
-    clock: Clock,
-    replica: Replica,
-    limits: Pick<Limits, "transferBytesPerSecond">,
-    problemOfBackup: () => string | undefined,
-  ) {
+  constructor(replica: Replica, problemOfBackup: () => string | undefined) {
+    const [{ clock }, { limits }] = [replica, replica.config];
     this.#clock = clock;
     this.#replica = replica;
     this.#limits = limits;
@@ -130,7 +126,11 @@ export class Snapshots {
   get heldIndex(): Index {
     let held = Number.POSITIVE_INFINITY;
     for (const { scan, peer, isEvicted } of this.#readings.values())
-      if (peer !== undefined && !isEvicted && this.#replica.log.bytes < heldLogBytesMin + 2 * scan.bytes)
+      if (
+        peer !== undefined &&
+        !isEvicted &&
+        this.#replica.persister.bytes < heldLogBytesMin + 2 * scan.bytes
+      )
         held = Math.min(held, scan.applied.index);
     return held;
   }

@@ -20,7 +20,7 @@ export class Upgrades {
 
   /** Resolves when the cluster has at least this level. Rejects with a ServiceError. */
   async finalize(level: FeatureLevel, timeoutMs: number): Promise<void> {
-    const { jobs, machine, levelRaiser, driver } = this.#replica;
+    const { scope, machine, levelRaiser, driver } = this.#replica;
     const { leaderLevel } = this;
     // Refuse here if the leader's release is too old: the call is not forwarded to it, and the client may be unable to reach
     // it.
@@ -31,9 +31,9 @@ export class Upgrades {
       );
     const refusal = levelRaiser.finalize(level);
     if (refusal !== undefined) throw new ServiceError(refusal.status, refusal.text);
-    const untilMs = jobs.clock.monotonicMs() + timeoutMs;
+    const untilMs = scope.clock.monotonicMs() + timeoutMs;
     while (machine.featureLevel < level)
-      if (!driver.isReady || jobs.clock.monotonicMs() >= untilMs || !(await jobs.sleep(pollEveryMs)))
+      if (!driver.isReady || scope.clock.monotonicMs() >= untilMs || !(await scope.sleep(pollEveryMs)))
         throw new ServiceError(
           "CommitTimeout",
           `The rise to feature level ${level} is proposed, and not committed yet`,

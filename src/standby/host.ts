@@ -1,5 +1,5 @@
 import { ServiceError } from "../api/service-error.ts";
-import type { LogLevel, ServerConfig } from "../config/config.ts";
+import type { Logger, ServerConfig } from "../config/config.ts";
 import type { Env } from "../env/env.ts";
 import type { Scope } from "../env/tasks/scope.ts";
 import { roleCommand } from "../kv/command.ts";
@@ -19,7 +19,7 @@ export interface StandbyHost {
   readonly env: Env;
   readonly config: ServerConfig;
   readonly replica: Replica;
-  readonly log: (level: LogLevel, line: string) => void;
+  readonly log: Logger;
   propose(command: Bytes): Promise<Result>;
   /** Resolves when this member has applied all entries that were committed before the call. */
   catchUp(): Promise<unknown>;

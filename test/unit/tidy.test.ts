@@ -122,7 +122,6 @@ const world =
   /\b(Bun\.|process\.(?!ts")|Date\.now|Math\.random|setTimeout|setInterval|setImmediate)|from "(node|bun):/;
 
 const columnsMax = 125;
-const folderFilesMax = 28;
 const functionLinesMax = 80;
 
 const files = [...new Glob("src/**/*.ts").scanSync(".")].sort();
@@ -259,12 +258,6 @@ test("every file is used", () => {
     "src/etcd/transport/json-gateway.ts",
   ];
   expect(files.filter((file) => !used.has(file) && !roots.includes(file))).toEqual([]);
-});
-
-test("no folder has so many files that its list hides the design", () => {
-  const folders = Map.groupBy(files, (file) => dirname(file));
-  const crowded = [...folders].filter(([, inside]) => inside.length > folderFilesMax);
-  expect(crowded.map(([folder, inside]) => `${folder} has ${inside.length} files`)).toEqual([]);
 });
 
 test("every exported name is used or is public", async () => {

@@ -1,6 +1,6 @@
 import type { BackupStatus } from "../../api/status.ts";
 import { type BackupSettings, defaultTestEveryMs } from "../../config/backup-settings.ts";
-import type { LogLevel } from "../../config/config.ts";
+import type { Logger } from "../../config/config.ts";
 import { formatDuration } from "../../config/units.ts";
 import type { Clock } from "../../env/clock.ts";
 import type { KeyFile } from "../../env/storage/backup-keys.ts";
@@ -50,7 +50,7 @@ export interface ScheduleOptions {
   readonly settings: BackupSettings;
   readonly keys: KeyFile;
   readonly record: SharedRecord;
-  readonly log: (level: LogLevel, line: string) => void;
+  readonly log: Logger;
   /** Returns this server's current membership, or undefined while the server is not a member. */
   readonly member: () => ScheduledMember | undefined;
   /** Asks the other members for their backup status. No answer is older than the call. */

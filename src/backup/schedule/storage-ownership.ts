@@ -1,5 +1,5 @@
 import type { BackupSettings } from "../../config/backup-settings.ts";
-import type { LogLevel } from "../../config/config.ts";
+import type { Logger } from "../../config/config.ts";
 import type { Clock } from "../../env/clock.ts";
 import { assert } from "../../lib/assert.ts";
 import { KvraftError } from "../../lib/error.ts";
@@ -17,7 +17,7 @@ import type { Damage, Findings } from "./storage-watch.ts";
 export interface StorageOwnershipParts {
   readonly clock: Clock;
   readonly settings: BackupSettings;
-  readonly log: (level: LogLevel, line: string) => void;
+  readonly log: Logger;
   readonly source: ChangeSource;
   readonly record: SharedRecord;
   readonly watch: BackupMemberCalls["watch"];

@@ -1,4 +1,4 @@
-import type { LogLevel, ServerConfig } from "../../config/config.ts";
+import type { Logger, LogLevel, ServerConfig } from "../../config/config.ts";
 import { reloadConfig } from "../../config/reload.ts";
 import { KvraftError } from "../../lib/error.ts";
 import type { KVServer } from "../../server/kv-server.ts";
@@ -12,7 +12,7 @@ import { readServerConfig, type ServerSource } from "./server-file.ts";
 export class ServerReload {
   readonly #context: Context;
   readonly #source: ServerSource;
-  readonly #log: (level: LogLevel, line: string) => void;
+  readonly #log: Logger;
   /** Holds the current log level. The log function reads it for each line, so that a change takes effect at once. */
   readonly #logSettings: { logLevel: LogLevel };
   #config: ServerConfig;
@@ -26,7 +26,7 @@ export class ServerReload {
     source: ServerSource,
     config: ServerConfig,
     logSettings: { logLevel: LogLevel },
-    log: (level: LogLevel, line: string) => void,
+    log: Logger,
   ) {
     this.#context = context;
     this.#source = source;

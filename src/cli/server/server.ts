@@ -1,4 +1,4 @@
-import type { LogLevel, ServerConfig } from "../../config/config.ts";
+import type { Logger, ServerConfig } from "../../config/config.ts";
 import { BunClock } from "../../env/bun-clock.ts";
 import { isReadOnlyDisk } from "../../env/error-code.ts";
 import { type Address, parseFindableAddress } from "../../lib/address.ts";
@@ -207,7 +207,7 @@ async function runServer(
  * still starting, the server is stopped after it has started. An import ends at once.
  */
 class StopRequest {
-  readonly #log: (level: LogLevel, line: string) => void;
+  readonly #log: Logger;
   readonly #reload: ServerReload | undefined;
   readonly #failed = Promise.withResolvers<KvraftError>();
   readonly #asked = new AbortController();
@@ -222,7 +222,7 @@ class StopRequest {
    * If `reload` is given, SIGHUP reloads the configuration. Otherwise SIGHUP means that the terminal has closed, and stops
    * the server.
    */
-  constructor(log: (level: LogLevel, line: string) => void, reload: ServerReload | undefined) {
+  constructor(log: Logger, reload: ServerReload | undefined) {
     this.#log = log;
     this.#reload = reload;
   }

@@ -39,7 +39,7 @@ export class ChangeSource {
 
   /** Returns the term of an applied entry, or undefined if the log no longer has it. */
   termAt(index: number): number | undefined {
-    return this.#replica.log.term(index);
+    return this.#replica.persister.term(index);
   }
 
   get revision(): number {
@@ -60,13 +60,13 @@ export class ChangeSource {
   }
 
   checkRunning(): void {
-    if (this.#replica.jobs.isClosed)
+    if (this.#replica.scope.isClosed)
       throw new KvraftError("CLOSED", "Cannot read the changes: this member has stopped");
   }
 
   /** See `ChangeFeed.stampOf`. */
   async stampOf(revision: number): Promise<number | undefined> {
-    const pause = () => sleep(this.#replica.jobs.clock, 1);
+    const pause = () => sleep(this.#replica.scope.clock, 1);
     while (!this.isReadable) await pause();
     using held = new DisposableStack();
     const feed = held.adopt(

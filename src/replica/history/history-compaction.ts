@@ -1,35 +1,18 @@
-import type { History } from "../../config/config.ts";
-import type { Clock } from "../../env/clock.ts";
 import { compactCommand } from "../../kv/command.ts";
 import type { Steps } from "../../kv/execution.ts";
 import { historyLevel } from "../../kv/feature-level.ts";
-import type { StateMachine } from "../../kv/state-machine.ts";
-import type { Dialect } from "../../lib/advice.ts";
 import { DecodeError } from "../../lib/codec.ts";
 import { patiently } from "../../lib/cold-read.ts";
 import { inDialect, KvraftError } from "../../lib/error.ts";
-import type { Raft } from "../../raft/raft.ts";
 import type { NodeId, RaftMessage } from "../../raft/types.ts";
 import type { ClusterTime } from "../cluster-time.ts";
-import type { Driver } from "../driver.ts";
+import type { MemberParts } from "../member-parts.ts";
+import type { Quota } from "../quota.ts";
 import { RevisionsInUse } from "./revisions-in-use.ts";
 
-export interface HistoryCompactionOptions {
-  readonly clock: Clock;
-  /** The limits on how many old revisions are kept. Do not cache them: they may change while the server runs. */
-  readonly history: History;
-  /**
-   * `staysExceeded` is true if disk usage has been over the quota for some time. The leader then discards old revisions
-   * early, as if the setting `history.revisions` were 0. This frees the space of deleted keys sooner. `staysFull`
-   * says the same of a disk, and has that effect unless the operator compacts the history.
-   */
-  readonly quota?: { readonly staysExceeded: boolean; readonly staysFull?: boolean };
-  readonly machine: StateMachine;
-  readonly raft: Pick<Raft, "term">;
-  readonly driver: Pick<Driver, "isReady" | "propose" | "sealUpTo" | "applied">;
-  readonly time: Pick<ClusterTime, "leaseMs" | "isRunning" | "prepare" | "nextStampMs">;
-  readonly dialect?: Dialect | undefined;
-  readonly log: (line: string) => void;
+interface Neighbours extends MemberParts {
+  readonly time: ClusterTime;
+  readonly quota: Quota;
 }
 
 /** The leader looks for old revisions to discard this many times per `History.leastMs` (one minute), that is, every 5 s. */
@@ -57,7 +40,7 @@ const newLeaderLeasts = 0.5;
 export class HistoryCompaction {
   /** The revisions that clients are reading on this node. */
   readonly inUse: RevisionsInUse;
-  readonly #options: HistoryCompactionOptions;
+  readonly #replica: Neighbours;
   /**
    * For each follower, the oldest revision that its clients are reading, and when it last reported that revision. Holds
    * only reports from the term `#heardTerm`.
@@ -77,10 +60,10 @@ export class HistoryCompaction {
    */
   #sealed = { revision: 0, atMs: Number.NEGATIVE_INFINITY };
 
-  constructor(options: HistoryCompactionOptions) {
-    this.#options = options;
-    this.inUse = new RevisionsInUse(options.clock, options.history.leastMs);
-    this.#sealed.revision = options.machine.compactRevision;
+  constructor(replica: Neighbours) {
+    this.#replica = replica;
+    this.inUse = new RevisionsInUse(replica.clock, replica.config.history.leastMs);
+    this.#sealed.revision = replica.machine.compactRevision;
   }
 
   /**
@@ -89,14 +72,14 @@ export class HistoryCompaction {
    * such field.
    */
   stamp(message: RaftMessage): void {
-    if (message.kind !== "heartbeat-reply" || this.#options.machine.featureLevel < historyLevel) return;
+    if (message.kind !== "heartbeat-reply" || this.#replica.machine.featureLevel < historyLevel) return;
     const { oldest } = this.inUse;
     if (oldest !== Number.POSITIVE_INFINITY) message.revisionInUse = oldest;
   }
 
   /** Records what a follower reports in a heartbeat reply: the oldest revision that clients are reading on that node. */
   heard(message: RaftMessage): void {
-    const { raft, clock } = this.#options;
+    const { raft, clock } = this.#replica;
     const { term } = raft;
     if (message.kind !== "heartbeat-reply" || message.term !== term) return;
     if (this.#heardTerm !== term) this.#followers.clear();
@@ -111,17 +94,17 @@ export class HistoryCompaction {
    * several times a second.
    */
   tick(): void {
-    const { clock, history, machine, raft, driver, time } = this.#options;
+    const { clock, config, machine, raft, driver, time } = this.#replica;
     if (machine.featureLevel < historyLevel) return;
     const nowMs = clock.monotonicMs();
     this.#freeSpace(nowMs);
     const waiting = this.#leading.term === raft.term ? this.#search : undefined;
     this.#search = undefined;
     // A standby compacts where its source has.
-    const isAutomatic = history.automatic !== false && machine.role.role === "primary";
+    const isAutomatic = config.history.automatic !== false && machine.role.role === "primary";
     if (!driver.isReady || (!isAutomatic && !this.#isPressed)) return;
     if (this.#leading.term !== raft.term) this.#leading = { term: raft.term, sinceMs: nowMs };
-    const isDue = waiting !== undefined || nowMs - this.#lookedAtMs >= history.leastMs / looksPerLeast;
+    const isDue = waiting !== undefined || nowMs - this.#lookedAtMs >= config.history.leastMs / looksPerLeast;
     if (!isDue || !time.isRunning) return;
     this.#lookedAtMs = nowMs;
     try {
@@ -143,8 +126,8 @@ export class HistoryCompaction {
     if (!(error instanceof KvraftError || error instanceof DecodeError)) throw error;
     if (error.message === this.#problem) return;
     this.#problem = error.message;
-    const { message } = error instanceof KvraftError ? inDialect(error, this.#options.dialect) : error;
-    this.#options.log(`Old revisions are kept, because this node cannot find their age: ${message}`);
+    const { message } = error instanceof KvraftError ? inDialect(error, this.#replica.config.dialect) : error;
+    this.#replica.log("error", `Old revisions are kept, because this node cannot find their age: ${message}`);
   }
 
   /**
@@ -153,17 +136,17 @@ export class HistoryCompaction {
    * `history.leastMs` ms.
    */
   #freeSpace(nowMs: number): void {
-    const { history, machine, driver } = this.#options;
+    const { config, machine, driver } = this.#replica;
     const revision = machine.compactRevision;
-    if (revision <= this.#sealed.revision || nowMs - this.#sealed.atMs < history.leastMs) return;
+    if (revision <= this.#sealed.revision || nowMs - this.#sealed.atMs < config.history.leastMs) return;
     this.#sealed = { revision, atMs: nowMs };
     driver.sealUpTo(driver.applied.index);
   }
 
   /** Returns the oldest revision that should stay readable. */
   *#oldestToKeep(): Steps<number> {
-    const { history, machine, time } = this.#options;
-    const { revisions, ageMs, bytes, leastMs } = history;
+    const { config, machine, time } = this.#replica;
+    const { revisions, ageMs, bytes, leastMs } = config.history;
     const nowMs = time.leaseMs;
     const unneeded = Math.max(
       machine.revision - (this.#isPressed ? 0 : revisions),
@@ -180,17 +163,19 @@ export class HistoryCompaction {
     return Math.min(wanted, Math.max(this.#oldestInUse, latest));
   }
 
+  /** Whether the leader discards old revisions early to free space, as if `history.revisions` were 0. */
   get #isPressed(): boolean {
-    const { quota, history } = this.#options;
+    const { quota, config } = this.#replica;
     return (
-      quota !== undefined &&
-      (quota.staysExceeded || (quota.staysFull === true && history.automatic !== false))
+      !config.etcd?.keepHistory &&
+      (quota.staysExceeded || (quota.staysFull && config.history.automatic !== false))
     );
   }
 
   get #oldestInUse(): number {
-    const { clock, history } = this.#options;
-    const isNewLeader = clock.monotonicMs() - this.#leading.sinceMs < newLeaderLeasts * history.leastMs;
+    const { clock, config } = this.#replica;
+    const isNewLeader =
+      clock.monotonicMs() - this.#leading.sinceMs < newLeaderLeasts * config.history.leastMs;
     return isNewLeader ? 0 : Math.min(this.inUse.oldest, ...this.#followersInUse());
   }
 
@@ -199,9 +184,9 @@ export class HistoryCompaction {
    * `history.leastMs` (one minute), because its sender may have stopped or left the cluster.
    */
   #followersInUse(): number[] {
-    const { raft, clock, history } = this.#options;
+    const { raft, clock, config } = this.#replica;
     if (this.#heardTerm !== raft.term) return [];
-    const sinceMs = clock.monotonicMs() - history.leastMs;
+    const sinceMs = clock.monotonicMs() - config.history.leastMs;
     return [...this.#followers.values()]
       .filter(({ atMs }) => atMs >= sinceMs)
       .map(({ revision }) => revision);

@@ -2,16 +2,15 @@ import type { StateMachine } from "../../kv/state-machine.ts";
 import type { Raft } from "../../raft/raft.ts";
 import type { NodeId } from "../../raft/types.ts";
 import { decodeLogMembers } from "../folder/data-folder.ts";
+import type { MemberContext } from "../member-context.ts";
 import type { PeerAddress } from "../peers/peers.ts";
-import type { MemberAddresses } from "./member-addresses.ts";
+import type { Member } from "./members.ts";
 import { type Members, noMembers, removedMax, wasRemoved } from "./members.ts";
 
-export interface KnownMembersOptions {
-  readonly nodeId: NodeId;
-  readonly dataDir: string;
-  readonly raft: Pick<Raft, "configuration">;
-  readonly machine: Pick<StateMachine, "configuration">;
-  readonly addresses: () => Pick<MemberAddresses, "addressOf" | "clientAddressOf">;
+interface Neighbours extends MemberContext {
+  readonly raft: Raft;
+  readonly machine: StateMachine;
+  readonly addresses: Record<"addressOf" | "clientAddressOf", (member: Member) => string>;
 }
 
 /**
@@ -19,7 +18,7 @@ export interface KnownMembersOptions {
  * applied state (`stored`).
  */
 export class KnownMembers {
-  readonly #options: KnownMembersOptions;
+  readonly #replica: Neighbours;
   /** The members in the last configuration entry that was applied. This configuration is committed. */
   #applied: Members = noMembers;
   /**
@@ -28,28 +27,28 @@ export class KnownMembers {
    */
   #source: PeerAddress | undefined;
 
-  constructor(options: KnownMembersOptions) {
-    this.#options = options;
+  constructor(replica: Neighbours) {
+    this.#replica = replica;
     this.#applied = this.stored;
   }
 
   /** The members in the configuration that the Raft core uses now. This configuration may not be committed yet. */
   get inForce(): Members {
     // The cast is safe: Raft returns the object that `decodeConfiguration` has made, which is a `Members`.
-    return this.#options.raft.configuration as Members;
+    return this.#replica.raft.configuration as Members;
   }
 
   /** The list of members that the state machine has stored. Throws a KvraftError when it cannot be read. */
   get stored(): Members {
-    return storedMembers(this.#options.machine, this.#options.dataDir);
+    return storedMembers(this.#replica.machine, this.#replica.config.dataDir);
   }
 
   /** The nodes that this node dials, with their addresses. */
   get others(): readonly PeerAddress[] {
-    const { nodeId, addresses } = this.#options;
+    const [{ addresses }, { nodeId }] = [this.#replica, this.#replica.identity];
     const others: PeerAddress[] = this.inForce.list
       .filter((member) => member.nodeId !== nodeId)
-      .map((member) => ({ ...member, address: addresses().addressOf(member) }));
+      .map((member) => ({ ...member, address: addresses.addressOf(member) }));
     if (this.#source !== undefined && !this.isMember(this.#source.nodeId)) others.push(this.#source);
     return others;
   }
@@ -64,7 +63,7 @@ export class KnownMembers {
    * server has applied the entry that added it, that is, until it has nearly caught up.
    */
   get hasAppliedOwnMembership(): boolean {
-    return this.#applied.list.some((member) => member.nodeId === this.#options.nodeId);
+    return this.#applied.list.some((member) => member.nodeId === this.#replica.identity.nodeId);
   }
 
   isRemoved(nodeId: string): boolean {
@@ -80,7 +79,7 @@ export class KnownMembers {
   /** Returns the `host:port` at which clients reach a member, or "" if the node is not a member. */
   addressOf(nodeId: NodeId | undefined): string {
     const member = this.inForce.list.find((each) => each.nodeId === nodeId);
-    return member === undefined ? "" : this.#options.addresses().clientAddressOf(member);
+    return member === undefined ? "" : this.#replica.addresses.clientAddressOf(member);
   }
 
   /** Called after a configuration entry was applied or a snapshot was installed. Returns the newly removed nodes. */

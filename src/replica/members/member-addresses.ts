@@ -1,35 +1,12 @@
 import { type ListedServer, peerAddressOf } from "../../config/config.ts";
-import type { Clock } from "../../env/clock.ts";
-import type { Net } from "../../env/net/net.ts";
-import type { Scope } from "../../env/tasks/scope.ts";
 import { type Address, formatAddress, parseAddress, parseFindableAddress } from "../../lib/address.ts";
 import { parsePeerUrl } from "../../lib/member-url.ts";
 import type { NodeId } from "../../raft/types.ts";
+import type { MemberParts } from "../member-parts.ts";
 import { AddressBook } from "./address-book.ts";
 import { searchMembers } from "./member-search.ts";
 import type { Member } from "./members.ts";
-import { joinAddressOf, type OwnServer, peerAddressIn } from "./profile.ts";
-
-export interface MemberAddressesOptions {
-  readonly scope: Scope;
-  readonly env: { readonly clock: Clock; readonly net: Net };
-  readonly clusterId: string;
-  readonly nodeId: NodeId;
-  /** This node's own entry in the setting `servers`. */
-  readonly address: OwnServer;
-  /** All entries of the setting `servers` in this node's configuration. */
-  readonly listed: readonly ListedServer[];
-  /** Returns the members in the configuration that Raft uses now. */
-  readonly members: () => readonly Member[];
-  /** Whether this node has an outgoing connection to the peer, and the handshake has confirmed the peer's node id. */
-  readonly isMet: (nodeId: NodeId) => boolean;
-  /** Returns the peer address (`host:port`) that a node announced when it dialled this node, or undefined. */
-  readonly announcedAddress: (nodeId: NodeId) => string | undefined;
-  /** Returns the client address (`host:port`) that a node announced when it dialled this node, or undefined. */
-  readonly announcedClientAddress?: (nodeId: NodeId) => string | undefined;
-  /** Called when the address at which this node dials a member has changed. */
-  readonly changed: () => void;
-}
+import { joinAddressOf, ownServer, peerAddressIn } from "./profile.ts";
 
 /**
  * Chooses the address at which this node dials each member. Normally this is the address in the list of members. If the
@@ -40,19 +17,23 @@ export interface MemberAddressesOptions {
  * address of a dead one.
  */
 export class MemberAddresses {
-  readonly #options: MemberAddressesOptions;
+  readonly #replica: MemberParts;
   readonly #own: string;
   readonly #book: AddressBook;
 
-  constructor(options: MemberAddressesOptions) {
-    this.#options = options;
-    this.#own = formatAddress(peerAddressOf(options.address));
-    this.#book = new AddressBook(options.env.clock);
-    searchMembers({ ...options, places: () => this.#places(), met: (id, address) => this.met(id, address) });
+  constructor(replica: MemberParts) {
+    this.#replica = replica;
+    this.#own = formatAddress(peerAddressOf(ownServer(replica.config)));
+    this.#book = new AddressBook(replica.clock);
+    searchMembers(
+      replica,
+      () => this.#places(),
+      (id, address) => this.met(id, address),
+    );
   }
 
   addressOf(member: Member): string {
-    return member.nodeId === this.#options.nodeId ? this.#own : this.#book.addressOf(member);
+    return member.nodeId === this.#replica.identity.nodeId ? this.#own : this.#book.addressOf(member);
   }
 
   /**
@@ -60,12 +41,13 @@ export class MemberAddresses {
    * list of members is updated.
    */
   clientAddressOf(member: Member): string {
-    const { nodeId, address, announcedClientAddress } = this.#options;
-    if (member.nodeId === nodeId) return address.clientAddress ?? formatAddress(address);
+    const { identity, config, accepted, boots } = this.#replica;
+    const address = ownServer(config);
+    if (member.nodeId === identity.nodeId) return address.clientAddress ?? formatAddress(address);
     const place = this.#book.addressOf(member);
     return place === peerAddressIn(member)
       ? member.address
-      : (announcedClientAddress?.(member.nodeId) ?? place);
+      : (accepted.clientAddressOf(member.nodeId, boots.admittedBoot(member.nodeId) ?? "") ?? place);
   }
 
   /**
@@ -73,13 +55,14 @@ export class MemberAddresses {
    * peer addresses, and any other their client addresses.
    */
   get joinAddresses(): readonly Address[] {
-    const { listed, members, nodeId, address } = this.#options;
-    const others = members().filter((member) => member.nodeId !== nodeId);
+    const { config, members, identity } = this.#replica;
+    const others = members.inForce.list.filter((member) => member.nodeId !== identity.nodeId);
+    const address = ownServer(config);
     const nameOf = (server: ListedServer) => formatAddress(joinAddressOf(address, server));
     const known = others.map((member) =>
       address.peerUrls === undefined ? this.clientAddressOf(member) : this.addressOf(member),
     );
-    return [...new Set([...known, ...listed.map(nameOf)])]
+    return [...new Set([...known, ...config.servers.map(nameOf)])]
       .filter((name) => name !== nameOf(address))
       .flatMap((name) => parseAddress(name) ?? []);
   }
@@ -91,9 +74,9 @@ export class MemberAddresses {
   met(nodeId: NodeId, address: string | undefined): void {
     const member = this.#find(nodeId);
     if (member === undefined || address === undefined || address === this.#own) return;
-    if (this.#options.isMet(nodeId)) return;
+    if (this.#replica.peers.isMet(nodeId)) return;
     const isAddress = parseFindableAddress(address) !== undefined;
-    if (isAddress && this.#book.found(member, address)) this.#options.changed();
+    if (isAddress && this.#book.found(member, address)) this.#changed();
   }
 
   /**
@@ -101,7 +84,7 @@ export class MemberAddresses {
    * even if nothing listens at `address`.
    */
   hasMoved(nodeId: NodeId, address: string): boolean {
-    const announced = this.#options.announcedAddress(nodeId);
+    const announced = this.announcedBy(nodeId);
     return announced !== undefined && announced !== address;
   }
 
@@ -113,14 +96,14 @@ export class MemberAddresses {
     if (found !== undefined) this.met(found, address);
     const member = this.#find(nodeId);
     if (member === undefined) return;
-    if (this.#book.missed(member, address)) return this.#options.changed();
-    const announced = this.#options.announcedAddress(nodeId);
+    if (this.#book.missed(member, address)) return this.#changed();
+    const announced = this.announcedBy(nodeId);
     if (announced !== undefined && announced !== address) this.met(nodeId, announced);
   }
 
   #find(nodeId: NodeId): Member | undefined {
-    if (nodeId === this.#options.nodeId) return undefined;
-    return this.#options.members().find((member) => member.nodeId === nodeId);
+    if (nodeId === this.#replica.identity.nodeId) return undefined;
+    return this.#replica.members.inForce.list.find((member) => member.nodeId === nodeId);
   }
 
   /**
@@ -131,17 +114,29 @@ export class MemberAddresses {
    * now.
    */
   #places(): readonly Address[] {
-    const { members, listed, nodeId, isMet } = this.#options;
-    const others = members().filter((member) => member.nodeId !== nodeId);
-    if (others.every((member) => isMet(member.nodeId))) return [];
+    const { members, config, identity, peers } = this.#replica;
+    const others = members.inForce.list.filter((member) => member.nodeId !== identity.nodeId);
+    if (others.every((member) => peers.isMet(member.nodeId))) return [];
     const dialled = new Set(others.map((member) => this.addressOf(member)));
     const names = new Set([
-      ...listed.map((server) => formatAddress(peerAddressOf(server))),
-      ...members().map(peerAddressIn),
+      ...config.servers.map((server) => formatAddress(peerAddressOf(server))),
+      ...members.inForce.list.map(peerAddressIn),
       ...others.flatMap(({ peerUrls = [] }) => peerUrls.map((url) => formatAddress(parsePeerUrl(url)!))),
     ]);
     return [...names]
       .filter((name) => name !== this.#own && !dialled.has(name))
       .flatMap((name) => parseAddress(name) ?? []);
+  }
+
+  /** Returns the `host:port` that the current process of a peer announced when it dialled this node. */
+  announcedBy(nodeId: NodeId): string | undefined {
+    const { accepted, boots } = this.#replica;
+    return accepted.addressOf(nodeId, boots.admittedBoot(nodeId) ?? "");
+  }
+
+  /** The update is deferred, because it may close the very `Peer` whose callback is running now. */
+  #changed(): void {
+    const { clock, peers, members } = this.#replica;
+    clock.soon(() => peers.update(members.others));
   }
 }

@@ -1,23 +1,9 @@
-import type { Clock } from "../../env/clock.ts";
-import type { Net } from "../../env/net/net.ts";
 import { Scope } from "../../env/tasks/scope.ts";
 import { type Address, formatAddress } from "../../lib/address.ts";
 import type { NodeId } from "../../raft/types.ts";
 import { ClientEnd } from "../../rpc/client-end.ts";
 import { type HelloReply, makeHello, noId } from "../../rpc/hello.ts";
-
-export interface MemberSearchOptions {
-  readonly scope: Scope;
-  readonly env: { readonly clock: Clock; readonly net: Net };
-  readonly clusterId: string;
-  /**
-   * Returns the addresses at which to look for members that may have moved. The list is empty while all members are
-   * connected.
-   */
-  readonly places: () => readonly Address[];
-  /** Called when a node of this cluster has answered at this address. */
-  readonly met: (nodeId: NodeId, address: string) => void;
-}
+import type { MemberContext } from "../member-context.ts";
 
 /**
  * The interval, in ms, at which this node looks for unreachable members that may have moved to a new address. Each time, it
@@ -30,9 +16,14 @@ const everyMs = 500;
  * addresses. So this node tries other addresses, such as those in its configuration file.
  *
  * It dials each address, reads the node id from the handshake, and disconnects. The handshake has the purpose `form`
- * (forming a cluster), because every server answers such a handshake with its node id.
+ * (forming a cluster), because every server answers such a handshake with its node id. `places` returns the addresses to
+ * try, and `met` is called when a node of this cluster has answered at one.
  */
-export function searchMembers({ scope, env, clusterId, places, met }: MemberSearchOptions): void {
+export function searchMembers(
+  { scope, env, identity: { clusterId } }: MemberContext,
+  places: () => readonly Address[],
+  met: (nodeId: NodeId, address: string) => void,
+): void {
   const dials = new Map<string, Scope>();
   const hello = makeHello({ clusterId, nodeId: noId, role: "peer", purpose: "form" });
   const ask = (address: Address): void => {

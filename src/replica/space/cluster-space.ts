@@ -1,25 +1,22 @@
 import type { DiskStatus } from "../../api/status.ts";
-import type { ServerConfig } from "../../config/config.ts";
-import type { Clock } from "../../env/clock.ts";
 import { advice, worded } from "../../lib/advice.ts";
 import { roundedSize } from "../../lib/text.ts";
 import { isQuorum, isVoter } from "../../raft/quorum.ts";
 import type { NodeId } from "../../raft/types.ts";
+import { method } from "../../rpc/method.ts";
 import { idleMeasureMs } from "./disk-space.ts";
 import { LogRetention, type LogRetentionParts } from "./log-retention.ts";
 import { logFullLevel, PeerDisks } from "./peer-disks.ts";
 import type { SpaceVerdict, Work } from "./space-rules.ts";
 import { hasClearlyMore } from "./standing.ts";
 
-export interface ClusterSpaceOptions {
-  readonly clock: Clock;
-  readonly config: ServerConfig;
-  readonly replica: LogRetentionParts & {
-    readonly quota: { readonly bytesMax: number; readonly usedBytes: number; readonly isReclaiming: boolean };
+interface Neighbours extends LogRetentionParts {
+  readonly quota: {
+    readonly bytesMax: number;
+    readonly usedBytes: number;
+    readonly isReclaiming: boolean;
+    readonly isNear: boolean;
   };
-  /** Sends LogFull to all other members. */
-  readonly tellFull: () => void;
-  readonly log: (level: "warn" | "info", line: string) => void;
 }
 
 const tellEveryMs = 100;
@@ -40,20 +37,20 @@ export class ClusterSpace {
   isLeftBehind = false;
   readonly peers: PeerDisks;
   readonly retention: LogRetention;
-  readonly #options: ClusterSpaceOptions;
+  readonly #replica: Neighbours;
   #toldAtMs = Number.NEGATIVE_INFINITY;
   #offeredAtMs = Number.NEGATIVE_INFINITY;
   #logged: "refusing" | "left behind" | undefined;
 
-  constructor(options: ClusterSpaceOptions) {
-    this.#options = options;
-    this.peers = new PeerDisks(options.clock, options.replica);
-    this.retention = new LogRetention(options.replica, this.peers);
+  constructor(replica: Neighbours) {
+    this.#replica = replica;
+    this.peers = new PeerDisks(replica);
+    this.retention = new LogRetention(replica, this.peers);
   }
 
   get status(): DiskStatus {
     const { refusal, isLeftBehind } = this;
-    const { status, lackedSnapshot } = this.#options.replica.space;
+    const { status, lackedSnapshot } = this.#replica.space;
     return {
       ...status,
       ...(isLeftBehind && { isLeftBehind }),
@@ -64,7 +61,7 @@ export class ClusterSpace {
 
   /** Returns why this leader refuses work that does not fit, or undefined if the client should try again. */
   refusalOf(work: Work, verdict: SpaceVerdict): string | undefined {
-    const { space, driver, quota } = this.#options.replica;
+    const { space, driver, quota } = this.#replica;
     // A member that is short of space hands over in `tick`. Any other leader just cannot take this one command.
     if (this.#mayBeLeftBehind()) return void (space.isShort || driver.transferLeadership());
     if (verdict === "soon" || (work !== "data" && quota.isReclaiming)) return undefined;
@@ -79,13 +76,13 @@ export class ClusterSpace {
   }
 
   snapshotOffered(): void {
-    if (this.#options.replica.space.isMeasured) this.#offeredAtMs = this.#options.clock.monotonicMs();
+    if (this.#replica.space.isMeasured) this.#offeredAtMs = this.#replica.clock.monotonicMs();
   }
 
   tick(): void {
-    const { space, driver } = this.#options.replica;
+    const { space, driver } = this.#replica;
     this.peers.tick();
-    if (space.isMeasured) this.retention.tick(this.#options.clock.monotonicMs());
+    if (space.isMeasured) this.retention.tick(this.#replica.clock.monotonicMs());
     const isOut = space.isShort && !driver.isRetired && this.#mayBeLeftBehind();
     // If all disks fill at once, an election may fail for good. So wait until the others have measured theirs again.
     driver.avoidsLeading = isOut && this.#mayBeLeftBehind(space.shortSinceMs! + idleMeasureMs);
@@ -96,12 +93,12 @@ export class ClusterSpace {
   }
 
   get #needsSnapshot(): boolean {
-    return this.#options.clock.monotonicMs() - this.#offeredAtMs < offerValidMs;
+    return this.#replica.clock.monotonicMs() - this.#offeredAtMs < offerValidMs;
   }
 
   /** Counts only the reports that were asked for at `sinceMs` or later. */
   #mayBeLeftBehind(sinceMs = -Infinity): boolean {
-    const { raft, identity, space, peers } = this.#options.replica;
+    const { raft, identity, space, peers } = this.#replica;
     if (!isVoter(raft.configuration, identity.nodeId) || this.#needsSnapshot) return true;
     const own = space.status;
     return isQuorum(raft.configuration, (id) => {
@@ -113,9 +110,9 @@ export class ClusterSpace {
   }
 
   get #remedy(): string {
-    const { missingBytes } = this.#options.replica.space.status;
+    const { missingBytes } = this.#replica.space.status;
     return missingBytes === undefined
-      ? worded(advice.freeDisk, this.#options.config.dialect)
+      ? worded(advice.freeDisk, this.#replica.config.dialect)
       : `another program or release has taken the reserve, so free ${roundedSize(missingBytes)} on that disk, or enlarge it`;
   }
 
@@ -125,22 +122,21 @@ export class ClusterSpace {
    * member may need its acknowledgements.
    */
   get #isRetiredLogFull(): boolean {
-    const { log, store, space, quota } = this.#options.replica;
+    const { persister, store, space, quota } = this.#replica;
     const isOverQuota = quota.bytesMax > 0 && quota.usedBytes > quota.bytesMax;
-    return isOverQuota || log.bytesAfter(store.applied.index) > space.logFreeBytes;
+    return isOverQuota || persister.bytesAfter(store.applied.index) > space.logFreeBytes;
   }
 
   #tell(): void {
-    const { clock, replica, tellFull } = this.#options;
+    const { clock, machine, accepted } = this.#replica;
     const nowMs = clock.monotonicMs();
-    if (replica.machine.featureLevel < logFullLevel || nowMs - this.#toldAtMs < tellEveryMs) return;
+    if (machine.featureLevel < logFullLevel || nowMs - this.#toldAtMs < tellEveryMs) return;
     this.#toldAtMs = nowMs;
-    tellFull();
+    accepted.tellBack(method.logFull, () => {});
   }
 
   #explain(isOwn: boolean): void {
-    const { replica, log, config } = this.#options;
-    const { members, identity } = replica;
+    const { members, identity, log, config } = this.#replica;
     const fullText = (id: NodeId): string => `The disk of the member ${members.addressOf(id)} is full`;
     this.refusal = isOwn ? `${fullText(identity.nodeId)} (${this.#ownFigures}); ${this.#remedy}` : "";
     this.retiredRefusal = "";
@@ -166,7 +162,7 @@ export class ClusterSpace {
   }
 
   get #ownFigures(): string {
-    const { scarcest: own, isWaiting } = this.#options.replica.space;
+    const { scarcest: own, isWaiting } = this.#replica.space;
     if (own === undefined) return "a write has found no space";
     if (own.lacksInodes) return "it has no free inodes";
     const free = roundedSize(own.freeBytes);

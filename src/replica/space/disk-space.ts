@@ -1,26 +1,20 @@
 import type { DiskStatus, FileSystemStatus } from "../../api/status.ts";
-import type { ServerConfig } from "../../config/config.ts";
 import type { FileSystemSpace } from "../../env/disk/file-systems.ts";
 import type { Env } from "../../env/env.ts";
 import { changesKeys } from "../../kv/command.ts";
 import type { KeyRange } from "../../kv/key-range.ts";
 import type { Entry } from "../../raft/types.ts";
 import { defaultLogOptions } from "../../raftlog/log-options.ts";
+import type { MemberParts } from "../member-parts.ts";
 import * as sizes from "./budget.ts";
-import type { MemberParts } from "./member-parts.ts";
 import type { PeerDisks } from "./peer-disks.ts";
 import { ReserveFiles } from "./reserve-file.ts";
 import { type Measurement, SpaceLedger, type SpaceVerdict, type Work } from "./space-rules.ts";
 import { heldBytesOn, shareOf } from "./standing.ts";
 import { edgeCopies, UsageGauge } from "./usage-gauge.ts";
 
-export interface DiskSpaceOptions {
-  readonly env: Env;
-  readonly config: ServerConfig;
-  readonly replica: MemberParts;
-  readonly peers: PeerDisks;
-  /** Called when the member's disk has become full. Deletes the old files that a rejoin has set aside. */
-  readonly becameFull: () => void;
+interface Neighbours extends MemberParts {
+  readonly clusterSpace: { readonly peers: PeerDisks };
 }
 
 interface FileSystem {
@@ -48,7 +42,9 @@ const commandOverheadBytes = 64;
 export class DiskSpace {
   /** Set if the last snapshot download ran out of space: the snapshot's size, and the free space when the download began. */
   lackedSnapshot: { readonly bytes: number; readonly freeBytes: number } | undefined;
-  readonly #options: DiskSpaceOptions;
+  readonly #replica: Neighbours;
+  /** Deletes the old files that a rejoin has set aside. */
+  readonly #becameFull: () => void;
   /** The file systems of the store and the log, the store's first. Empty if the OS does not report free space. */
   readonly #fileSystems: readonly FileSystem[];
   readonly #gauge: UsageGauge;
@@ -62,13 +58,14 @@ export class DiskSpace {
   #measured: { readonly atMs: number; readonly lastBatch?: number; readonly runs?: unknown } = { atMs: 0 };
 
   /** Requires the replica's store, log, state machine and driver. Blocks for the first measurement. */
-  constructor(options: DiskSpaceOptions) {
-    const { env, config, replica } = options;
-    this.#options = options;
-    this.#fileSystems = fileSystemsOf(env, config.dataDir, replica.log.bytes);
-    this.#gauge = new UsageGauge(replica, config.limits);
-    this.#reserves = new ReserveFiles(env.disk, config.dataDir, replica.log);
-    replica.log.waitsOnFullDisk = true;
+  constructor(replica: Neighbours, becameFull: () => void) {
+    this.#replica = replica;
+    this.#becameFull = becameFull;
+    const { env, config } = replica;
+    this.#fileSystems = fileSystemsOf(env, config.dataDir, replica.persister.bytes);
+    this.#gauge = new UsageGauge(replica);
+    this.#reserves = new ReserveFiles(env.disk, config.dataDir, replica.persister);
+    replica.persister.waitsOnFullDisk = true;
     this.#ledger = new SpaceLedger(this.#measurement());
     this.#obey();
   }
@@ -116,7 +113,7 @@ export class DiskSpace {
 
   /** Whether the log should keep no tail for lagging followers. */
   get wantsShortLog(): boolean {
-    return this.isTight && this.#options.replica.log.bytes > 2 * this.#segmentBytes;
+    return this.isTight && this.#replica.persister.bytes > 2 * this.#segmentBytes;
   }
 
   /** Whether a deletion may be too large for its part of the space, so that its ranges must be measured. */
@@ -134,13 +131,13 @@ export class DiskSpace {
   }
 
   get status(): DiskStatus {
-    const { log, store } = this.#options.replica;
+    const { persister, store } = this.#replica;
     const { fileBytes, pinnedBytes } = store.state.runs;
     const { isStuck, limits } = this.#ledger.state;
     const fileSystems = this.#budgets.map((budget, at) => statusOf(this.#fileSystems[at]!, budget));
     return {
       fileSystems,
-      logBytes: log.bytes,
+      logBytes: persister.bytes,
       storeBytes: fileBytes + this.#gauge.manifestBytes,
       pinnedBytes,
       ...(this.isFull && { isFull: true }),
@@ -189,13 +186,13 @@ export class DiskSpace {
   }
 
   tick(): void {
-    const { log, store } = this.#options.replica;
-    const nowMs = this.#options.env.clock.monotonicMs();
+    const { persister, store } = this.#replica;
+    const nowMs = this.#replica.clock.monotonicMs();
     const [{ atMs, lastBatch, runs }, files] = [this.#measured, store.state.runs];
-    const hasWritten = log.lastBatch !== lastBatch || files.runs !== runs || files.preparedBytes > 0;
+    const hasWritten = persister.lastBatch !== lastBatch || files.runs !== runs || files.preparedBytes > 0;
     const isUrgent = this.isShort || this.#ledger.state.wantedBytes > 0 || this.isWaiting;
     if (nowMs - atMs < idleMeasureMs && !isUrgent && (!hasWritten || this.#hasPlenty)) return;
-    this.#measured = { atMs: nowMs, lastBatch: log.lastBatch, runs: files.runs };
+    this.#measured = { atMs: nowMs, lastBatch: persister.lastBatch, runs: files.runs };
     this.#measure();
   }
 
@@ -208,37 +205,34 @@ export class DiskSpace {
   }
 
   #measure(): void {
-    const { env, replica } = this.#options;
+    const { env, persister, scope } = this.#replica;
     if (!this.isMeasured) return this.#judge();
     for (const system of this.#fileSystems) {
       if (system.isMeasuring) continue;
       system.isMeasuring = true;
-      const logBytes = replica.log.bytes;
+      const logBytes = persister.bytes;
       env.fileSystems!.measure(system.path, (space) => {
         system.isMeasuring = false;
         system.count++;
         if (space !== undefined) Object.assign(system, { space, logBytes });
-        if (!replica.jobs.isClosed) this.#judge();
+        if (!scope.isClosed) this.#judge();
       });
     }
   }
 
   #judge(): void {
-    const { replica, becameFull } = this.#options;
+    const { raft, machine, persister } = this.#replica;
     const wasFull = this.isFull;
-    this.#ledger.judge(
-      this.#measurement(),
-      !replica.raft.isLeader || replica.machine.role.role === "following",
-    );
-    if (this.isFull && !wasFull) becameFull();
+    this.#ledger.judge(this.#measurement(), !raft.isLeader || machine.role.role === "following");
+    if (this.isFull && !wasFull) this.#becameFull();
     this.#obey();
     if (this.isShort) this.#freeSpace();
-    replica.log.retry();
+    persister.retry();
   }
 
   #measurement(): Measurement {
-    const { env, replica, peers } = this.#options;
-    const { log, store, driver } = replica;
+    const { clock, persister, store, driver, raft } = this.#replica;
+    const { peers } = this.#replica.clusterSpace;
     const usage = this.#gauge.usageAt(this.#fileSystems[0]?.space.freeBytes ?? Infinity);
     let appendableBytes = Infinity;
     this.#budgets = this.#fileSystems.map((system) => {
@@ -247,12 +241,12 @@ export class DiskSpace {
       const sharedBytes = shareOf(space.freeBytes, heldBytesOn(holds, usage), peers.sharersOf(id));
       const freeBytes = Math.max(0, sharedBytes - grownBytes);
       const electionBytes = sizes.spareSegmentBytesOn(space.totalBytes) / 32;
-      appendableBytes = freeBytes + log.heldBytes - usage.unloggedBytes - electionBytes;
+      appendableBytes = freeBytes + persister.heldBytes - usage.unloggedBytes - electionBytes;
       const otherOffers = peers.offersBeside(system);
       return sizes.budgetOf({ holds, freeBytes: space.lacksInodes ? 0 : freeBytes, otherOffers }, usage);
     });
     const { applied, deletableBytes } = peers.leastOfFull;
-    this.#pending.push({ bytes: this.#newlyPendingBytes, index: replica.raft.getState().last.index });
+    this.#pending.push({ bytes: this.#newlyPendingBytes, index: raft.getState().last.index });
     this.#pending = this.#pending.filter(
       ({ bytes, index }) => bytes > 0 && index > Math.min(driver.applied.index, applied),
     );
@@ -261,20 +255,20 @@ export class DiskSpace {
     const needsFlush = store.waitsForSpace.size > 0 && store.pressure === 1;
     const isStoreBusy = store.isSealed || store.state.runs.manifest.merges.length > 0;
     return {
-      nowMs: env.clock.monotonicMs(),
+      nowMs: clock.monotonicMs(),
       budgets: this.#budgets,
-      appendableBytes: log.waitsForSpace || needsFlush ? 0 : appendableBytes,
+      appendableBytes: persister.waitsForSpace || needsFlush ? 0 : appendableBytes,
       isWaiting: this.isWaiting,
       isStoreBusy: isStoreBusy && store.waitsForSpace.size === 0,
       pendingBytes: this.#pending.reduce((sum, { bytes }) => sum + bytes, 0),
-      othersDeletableBytes: replica.raft.isLeader ? deletableBytes : Infinity,
+      othersDeletableBytes: raft.isLeader ? deletableBytes : Infinity,
     };
   }
 
   /** Whether a write has really found no space, whatever the file system reports. */
   get isWaiting(): boolean {
-    const { log, store } = this.#options.replica;
-    return log.waitsForSpace || store.waitsForSpace.has("flush") || this.#reserves.isRefused;
+    const { persister, store } = this.#replica;
+    return persister.waitsForSpace || store.waitsForSpace.has("flush") || this.#reserves.isRefused;
   }
 
   get #hasPlenty(): boolean {
@@ -283,12 +277,12 @@ export class DiskSpace {
 
   get #segmentBytes(): number {
     const offeredBytes = this.#budgets.at(-1)?.offeredBytes ?? Infinity;
-    return Math.min(this.#options.config.limits.segmentBytes, sizes.segmentBytesOn(offeredBytes));
+    return Math.min(this.#replica.config.limits.segmentBytes, sizes.segmentBytesOn(offeredBytes));
   }
 
   /** Tells the log and the store what they may use, and keeps the reserve files. */
   #obey(): void {
-    const { log, store } = this.#options.replica;
+    const { persister, store } = this.#replica;
     const [ofStore, ofLog] = [this.#budgets[0], this.#budgets.at(-1)];
     const { freeBytes = Infinity, unitBytes = 0, offeredBytes } = ofStore ?? {};
     this.#fileBytes = offeredBytes === undefined ? Infinity : sizes.fileBytesOn(offeredBytes);
@@ -299,7 +293,7 @@ export class DiskSpace {
       isTight: this.isTight,
     });
     if (ofStore === undefined || ofLog === undefined) return;
-    log.resize({
+    persister.resize({
       segmentBytesMax: this.#segmentBytes,
       // A restart rewrites the log's last batch, so a batch must fit into the reserved space.
       batchBytesMax: Math.min(defaultLogOptions.batchBytesMax, sizes.segmentBytesOn(ofLog.offeredBytes)),
@@ -311,10 +305,10 @@ export class DiskSpace {
   }
 
   #freeSpace(): void {
-    const { log, store, driver, machine } = this.#options.replica;
+    const { persister, store, driver, machine } = this.#replica;
     if (driver.isRetired || store.failure !== undefined) return;
     if (store.state.runs.pinnedBytes > 0) machine.evictFeeds();
-    const isWorthIt = log.bytesAfter(store.applied.index) > this.#segmentBytes;
+    const isWorthIt = persister.bytesAfter(store.applied.index) > this.#segmentBytes;
     if (isWorthIt && !store.isSealed) driver.sealUpTo(driver.applied.index);
   }
 }

@@ -1,7 +1,7 @@
 import { isVoter } from "../../raft/quorum.ts";
 import type { Index, NodeId } from "../../raft/types.ts";
+import type { MemberParts } from "../member-parts.ts";
 import type { DiskSpace } from "./disk-space.ts";
-import type { MemberParts } from "./member-parts.ts";
 import type { PeerDisks } from "./peer-disks.ts";
 import { hasClearlyMore } from "./standing.ts";
 
@@ -56,7 +56,7 @@ export class LogRetention {
   }
 
   tick(nowMs: number): void {
-    const { space, quota, raft, store, log, members } = this.#replica;
+    const { space, quota, raft, store, persister, members } = this.#replica;
     this.#heldIndex = this.#heldIndexIfTight = Number.POSITIVE_INFINITY;
     for (const id of this.#voters.keys()) if (!members.isMember(id)) this.#voters.delete(id);
     for (const { nodeId: id } of members.others) {
@@ -72,7 +72,7 @@ export class LogRetention {
       if (needsSnapshot || !isVoter(raft.configuration, id)) continue;
       if (space.isShort && isLagging && nowMs - voter.sinceMs >= stuckMs) voter.isAbandoned = true;
       // The log counts against the quota, so keeping it would slow all writes down to the pace of this voter.
-      if (voter.isAbandoned || quota.isNear || log.bytesAfter(voter.index) >= keptBytesMax) continue;
+      if (voter.isAbandoned || quota.isNear || persister.bytesAfter(voter.index) >= keptBytesMax) continue;
       // A voter that cannot stay in step gets only space that no write needs, however it advances.
       const isOut =
         space.isTight && disk !== undefined && (disk.isLeftBehind || hasClearlyMore(space.status, disk));

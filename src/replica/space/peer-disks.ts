@@ -1,9 +1,8 @@
 import { adminCalls } from "../../api/admin-calls.ts";
 import { type DiskStatus, type FileSystemStatus, type NodeStatus, nodeStatusOf } from "../../api/status.ts";
-import type { Clock } from "../../env/clock.ts";
 import { isVoter } from "../../raft/quorum.ts";
 import type { NodeId } from "../../raft/types.ts";
-import type { MemberParts } from "./member-parts.ts";
+import type { MemberParts } from "../member-parts.ts";
 import { cannotFreeSpace, heldBytesOn, offerBeside, type Sharer } from "./standing.ts";
 
 /** From this feature level on, members know the message LogFull, which has no body. */
@@ -31,12 +30,10 @@ export interface PeerDisk {
  * refused repeats LogFull, and all else is read from its status.
  */
 export class PeerDisks {
-  readonly #clock: Clock;
   readonly #replica: MemberParts;
   readonly #peers = new Map<NodeId, PeerDisk>();
 
-  constructor(clock: Clock, replica: MemberParts) {
-    this.#clock = clock;
+  constructor(replica: MemberParts) {
     this.#replica = replica;
   }
 
@@ -76,7 +73,7 @@ export class PeerDisks {
   }
 
   heardFull(id: NodeId): void {
-    const [peer, atMs] = [this.#peerOf(id), this.#clock.monotonicMs()];
+    const [peer, atMs] = [this.#peerOf(id), this.#replica.clock.monotonicMs()];
     peer.full = { sinceMs: peer.full?.sinceMs ?? atMs, atMs };
   }
 
@@ -101,7 +98,7 @@ export class PeerDisks {
       if (!this.#replica.members.isMember(id)) this.#peers.delete(id);
       const { full, report } = peer;
       if (full === undefined) continue;
-      const nowMs = this.#clock.monotonicMs();
+      const nowMs = this.#replica.clock.monotonicMs();
       const isDenied = report?.disk !== undefined && report.atMs > full.atMs && !holdsUpWrites(report.disk);
       if (isDenied || nowMs - full.atMs >= validMs) peer.full = undefined;
       else this.refresh(id, report === undefined || report.atMs < full.sinceMs ? 0 : pauseMsMax, nowMs);

@@ -1,12 +1,11 @@
-import type { Limits } from "../../config/config.ts";
 import type { KeyRange } from "../../kv/key-range.ts";
 import { expiryPrefix, userKey, userKeysEnd } from "../../kv/keys.ts";
 import { approximateSize } from "../../leveldb/properties.ts";
 import type { Run } from "../../leveldb/run/run.ts";
 import { deletionBytesOf, manifestBytesOf, mergeBytesOf } from "../../leveldb/space-needs.ts";
 import { KvraftError } from "../../lib/error.ts";
+import type { MemberParts } from "../member-parts.ts";
 import type { SpaceUsage } from "./budget.ts";
-import type { MemberParts } from "./member-parts.ts";
 
 /** The expiry of a key writes the key's name this many times: in a tombstone, in an event, and in the expiry index. */
 const namesPerExpiry = 3;
@@ -22,14 +21,12 @@ export class UsageGauge {
   newEdgeBytes = 0;
   #edges: { readonly bytes: number; readonly index: number }[] = [];
   readonly #replica: MemberParts;
-  readonly #limits: Pick<Limits, "segmentBytes">;
   #runs: readonly Run[] | undefined;
   #needs = { mergeBytes: 0, unbegunMergeBytes: 0, deletionBytes: 0 };
   #indexBytes: number | undefined;
 
-  constructor(replica: MemberParts, limits: Pick<Limits, "segmentBytes">) {
+  constructor(replica: MemberParts) {
     this.#replica = replica;
-    this.#limits = limits;
   }
 
   /** What the deletion of all keys would write. */
@@ -38,7 +35,7 @@ export class UsageGauge {
   }
 
   usageAt(freeBytes: number): SpaceUsage {
-    const { log, store, driver, raft, machine } = this.#replica;
+    const { persister, store, driver, raft, machine } = this.#replica;
     const { runs: files, memtableBytes, sealedBytes } = store.state;
     const { runs, pinnedBytes } = files;
     // A spill has left the memtables, so its files are no advance on their flush.
@@ -58,7 +55,7 @@ export class UsageGauge {
       this.#indexBytes ??= orZeroIfCorrupt(() => approximateSize(runs, expiryIndex));
     else this.#indexBytes = undefined;
     const { index } = driver.applied;
-    const unappliedBytes = index < log.lastIndex ? log.bytesAfter(index) : 0;
+    const unappliedBytes = index < persister.lastIndex ? persister.bytesAfter(index) : 0;
     // A member that has not admitted the names assumes that new files resemble the old ones.
     const rowBytes = Math.max(1, this.manifestBytes / 2, files.fileBytes + spilledBytes - this.manifestBytes);
     const unflushedBytes = memtableBytes + sealedBytes + unappliedBytes;
@@ -68,8 +65,8 @@ export class UsageGauge {
     );
     return {
       ...this.#needs,
-      ...{ storeBytes, pinnedBytes, preparedBytes, logBytes: log.bytes },
-      segmentBytesMax: this.#limits.segmentBytes,
+      ...{ storeBytes, pinnedBytes, preparedBytes, logBytes: persister.bytes },
+      segmentBytesMax: this.#replica.config.limits.segmentBytes,
       expiryBytes: namesPerExpiry * ((this.#indexBytes ?? 0) + machine.leases.attachedBytes),
       unloggedBytes: raft.unsyncedBytes,
       // A retired member flushes nothing.

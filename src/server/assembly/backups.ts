@@ -10,7 +10,7 @@ import { JobProcesses } from "../../backup/schedule/job-process.ts";
 import type { JobSetup } from "../../backup/schedule/job-storage.ts";
 import { statusOfReply } from "../../client/cluster/cluster-status.ts";
 import type { BackupSettings } from "../../config/backup-settings.ts";
-import type { LogLevel, ServerConfig } from "../../config/config.ts";
+import type { Logger, ServerConfig } from "../../config/config.ts";
 import { formatDuration } from "../../config/units.ts";
 import { isWithinFolder } from "../../env/disk/is-within.ts";
 import type { Env } from "../../env/env.ts";
@@ -36,7 +36,7 @@ export interface BackupOptions {
   readonly keys: KeyFile;
   /** Whether `--force-new-cluster` has found this server to be the only member, so that the cluster has kept its id. */
   readonly isForced?: boolean;
-  readonly log: (level: LogLevel, line: string) => void;
+  readonly log: Logger;
   readonly env: Pick<Env, "clock" | "random32" | "memory">;
   /** Runs the jobs that access the backup storage. The default is helper processes; only tests replace them. */
   readonly helpers?: Pick<JobProcesses, keyof JobProcesses> &

@@ -211,7 +211,7 @@ export class Monitor {
       memtables: store && store.memtableBytes + store.sealedBytes,
       block_cache: store?.cacheBytes,
       run_indexes: store?.runs.residentBytes,
-      log_cache: node?.replica.log.cachedBytes,
+      log_cache: node?.replica.persister.cachedBytes,
       watch_events: node?.service.watches.recentBytes,
       leased_keys: node?.replica.machine.leases.attachedBytes,
       connections: this.#options.ports.usage.heldBytes,

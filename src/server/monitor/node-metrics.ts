@@ -99,7 +99,10 @@ function writeNetwork(out: Exposition, { replica, clientTraffic }: Node): void {
   );
 }
 
-function writeLog(out: Exposition, { log, driver: { meter }, quota, space, store }: Replica): void {
+function writeLog(
+  out: Exposition,
+  { persister: log, driver: { meter }, quota, space, store }: Replica,
+): void {
   out.gauge("log_bytes", "The size of the Raft log on the disk.", log.bytes);
   out.gauge("log_entries", "Entries in the Raft log.", log.lastIndex + 1 - log.firstIndex);
   out.counter("log_written_entries_total", "Entries written to the Raft log.", meter.logEntries);

@@ -1,4 +1,3 @@
-import type { Clock } from "../../env/clock.ts";
 import { lateVoterProblemOf } from "../../replica/members/late-voters.ts";
 import type { Replica } from "../../replica/replica.ts";
 
@@ -9,9 +8,7 @@ const absentMsMax = 5_000;
 export class OutageDetector {
   /** Counts leader changes: it rises by 1 for each term in which this node sees a leader. */
   leaderChanges = 0;
-  readonly #clock: Clock;
   readonly #replica: Replica;
-  readonly #warn: (line: string) => void;
   #ledTerm = 0;
   /**
    * Maps each current outage to the time when it began, in monotonic ms. The key is the peer that is unreachable, or
@@ -20,10 +17,8 @@ export class OutageDetector {
    */
   readonly #absentSinceMs = new WeakMap<object, number>();
 
-  constructor(clock: Clock, replica: Replica, warn: (line: string) => void) {
-    this.#clock = clock;
+  constructor(replica: Replica) {
     this.#replica = replica;
-    this.#warn = warn;
   }
 
   /** Updates `leaderChanges`, and warns about a missing leader or unreachable members. Called several times a second. */
@@ -34,13 +29,17 @@ export class OutageDetector {
       this.leaderChanges++;
     }
     if (this.#isWarningDue(this.#replica, raft.leader === undefined))
-      this.#warn(
+      this.#replica.log(
+        "warn",
         lateVoterProblemOf(this.#replica) ||
           `This node has known no leader for ${absentMsMax} ms: check that it reaches a majority of the voters`,
       );
     for (const peer of peers.all.values())
       if (this.#isWarningDue(peer, !peer.isReachable))
-        this.#warn(`The member at ${peer.address} has been out of reach for ${absentMsMax} ms`);
+        this.#replica.log(
+          "warn",
+          `The member at ${peer.address} has been out of reach for ${absentMsMax} ms`,
+        );
   }
 
   #isWarningDue(subject: object, isAbsent: boolean): boolean {
@@ -48,7 +47,7 @@ export class OutageDetector {
       this.#absentSinceMs.delete(subject);
       return false;
     }
-    const nowMs = this.#clock.monotonicMs();
+    const nowMs = this.#replica.clock.monotonicMs();
     const sinceMs = this.#absentSinceMs.get(subject) ?? nowMs;
     const isDue = nowMs - sinceMs >= absentMsMax;
     this.#absentSinceMs.set(subject, isDue ? Number.POSITIVE_INFINITY : sinceMs);

@@ -1,21 +1,11 @@
 import { describeStall, type StallPart, thresholds } from "../../api/conditions.ts";
-import type { Clock } from "../../env/clock.ts";
-import type { DriverMeter } from "../../replica/driver-meter.ts";
+import type { Replica } from "../../replica/replica.ts";
 
 /**
  * After a stall of the event loop has ended, health probes still report it for this many ms. Otherwise no probe would see
  * the stall, because the server cannot answer during it.
  */
 const loopStallShownMs = 3_000;
-
-export interface StallDetectorOptions {
-  readonly clock: Clock;
-  readonly meter: Pick<DriverMeter, "writeBeganMs" | "storeHeldUpMs" | "commandBeganMs">;
-  /** A write that waits for disk space is no stall: no restart would help it, and the status of the disk reports it. */
-  readonly waitsForSpace?: () => boolean;
-  readonly dataDir: string;
-  readonly log: (level: "warn" | "info", line: string) => void;
-}
 
 /**
  * Detects when the event loop, the Raft log, the store or a command is held up. This class only reports that. The Raft
@@ -29,14 +19,14 @@ export class StallDetector {
   readonly counts: Record<StallPart, number> = { loop: 0, log: 0, store: 0, apply: 0 };
   /** The total time, in ms, that each part has spent in stalls (without progress). */
   readonly sumsMs: Record<StallPart, number> = { loop: 0, log: 0, store: 0, apply: 0 };
-  readonly #options: StallDetectorOptions;
+  readonly #replica: Replica;
   #checkedMs: number;
   /** When the last stall of the event loop ended. */
   #resumedMs = Number.NEGATIVE_INFINITY;
 
-  constructor(options: StallDetectorOptions) {
-    this.#options = options;
-    this.#checkedMs = options.clock.monotonicMs();
+  constructor(replica: Replica) {
+    this.#replica = replica;
+    this.#checkedMs = replica.clock.monotonicMs();
   }
 
   /**
@@ -44,7 +34,7 @@ export class StallDetector {
    * as a stall of the event loop.
    */
   tick(): void {
-    const { clock, meter } = this.#options;
+    const [{ clock }, { meter }] = [this.#replica, this.#replica.driver];
     const nowMs = clock.monotonicMs();
     const pauseMs = nowMs - this.#checkedMs;
     this.#checkedMs = nowMs;
@@ -58,13 +48,14 @@ export class StallDetector {
     // the write.
     const sinceMs =
       this.stalledMs.log > 0 ? meter.writeBeganMs : Math.max(meter.writeBeganMs, this.#resumedMs);
-    this.#update("log", this.#options.waitsForSpace?.() ? 0 : nowMs - sinceMs);
+    // A write that waits for disk space is no stall: no restart would help it, and the status of the disk reports it.
+    this.#update("log", this.#replica.persister.waitsForSpace ? 0 : nowMs - sinceMs);
     this.#update("store", meter.storeHeldUpMs);
     this.#update("apply", nowMs - meter.commandBeganMs);
   }
 
   #update(part: StallPart, measuredMs: number): void {
-    const { log, dataDir } = this.#options;
+    const { log, config } = this.#replica;
     const beforeMs = this.stalledMs[part];
     const msMin = part === "apply" ? thresholds.commandStallMs : thresholds.stallMs;
     const ms = measuredMs >= msMin ? Math.round(measuredMs) : 0;
@@ -74,7 +65,7 @@ export class StallDetector {
       log("info", `The ${part === "apply" ? "state machine" : part} works again after ${beforeMs} ms`);
     if (beforeMs > 0 || ms === 0) return;
     this.counts[part]++;
-    const disk = `check the disk of "${dataDir}"`;
+    const disk = `check the disk of "${config.dataDir}"`;
     const ofDisk = `${disk}. If there are other voters, this node does not lead until the ${part} works again`;
     const advice = {
       loop: "check whether the machine is overloaded, swaps or was suspended",

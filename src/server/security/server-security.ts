@@ -1,6 +1,6 @@
+import type { Logger } from "../../config/config.ts";
 import {
   authenticatesPeers,
-  type LogLevel,
   type SecurityConfig,
   type ServerConfig,
   type TlsConfig,
@@ -60,7 +60,7 @@ export class ServerSecurity {
   readonly #dialTls: TlsFiles | undefined;
   readonly #dialling: DiallingCertificates;
   readonly #keys: ClusterKeyFiles | undefined;
-  readonly #log: (level: LogLevel, line: string) => void;
+  readonly #log: Logger;
   /** The connections that this server has dialled, each with the id of the node that answered. */
   readonly #dialled = new Map<Link, string>();
   /** For each setting whose files fail to reload: the error message, and how many consecutive reloads gave that error. */
@@ -69,12 +69,7 @@ export class ServerSecurity {
   #warned: readonly string[] = [];
 
   /** Loads the configured certificates and keys. Throws a KvraftError (CONFIG) if a file cannot be used. */
-  constructor(
-    env: Env,
-    config: ServerConfig,
-    log: (level: LogLevel, line: string) => void,
-    readFile: ReadFile = readGivenFile,
-  ) {
+  constructor(env: Env, config: ServerConfig, log: Logger, readFile: ReadFile = readGivenFile) {
     const { tls, peerTls, clusterKey, servers, me } = config;
     const { host, name } = servers[me]!;
     const problemOf = (own: Certificate, issuers: readonly Certificate[]) =>

@@ -2,7 +2,8 @@
 
 import { ContentChecksum } from "../../backup/content-checksum.ts";
 import type { SavedRow } from "../../backup/state-row.ts";
-import { type LogLevel, peerAddressOf, type ServerConfig } from "../../config/config.ts";
+import type { Logger } from "../../config/config.ts";
+import { peerAddressOf, type ServerConfig } from "../../config/config.ts";
 import { replaceEtcdFiles } from "../../directory/etcd-swap.ts";
 import { restoreAgain } from "../../directory/inspect.ts";
 import { memberLayoutOf } from "../../directory/layout.ts";
@@ -23,8 +24,6 @@ import { whileAnswering } from "./preparing-ports.ts";
 import { rehearseStart } from "./rehearsal.ts";
 import { startProgress } from "./start-progress.ts";
 
-type Log = (level: LogLevel, line: string) => void;
-
 const saveFirst =
   "Start etcd on it, stop the programs that write, and run:\n  etcdctl snapshot save etcd.db\n" +
   "Then stop etcd, move the directory away on each machine, and run there, with the flags of that member:\n" +
@@ -33,7 +32,7 @@ const saveFirst =
 export async function importEtcdData(
   env: Env,
   config: ServerConfig,
-  log: Log,
+  log: Logger,
   signal?: AbortSignal,
 ): Promise<void> {
   const imported = await replaceEtcdFiles(env, config, {
@@ -79,7 +78,7 @@ async function importDatabase(
   env: Env,
   config: ServerConfig,
   wal: RestoredWal,
-  log: Log,
+  log: Logger,
   signal: AbortSignal | undefined,
 ): Promise<string> {
   const founders = foundersOf(wal, config);

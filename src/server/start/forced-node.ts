@@ -6,7 +6,7 @@ import { LastEventRows } from "../../backup/last-events.ts";
 import { restoreInPlace } from "../../backup/restore-in-place.ts";
 import { restoredRevision } from "../../backup/restored-state.ts";
 import { type SavedRow, savedRowOf } from "../../backup/state-row.ts";
-import type { LogLevel, ServerConfig } from "../../config/config.ts";
+import type { Logger, ServerConfig } from "../../config/config.ts";
 import { names } from "../../directory/layout.ts";
 import { deleteNodeFiles } from "../../directory/node-files.ts";
 import { prepareFolder } from "../../directory/restore.ts";
@@ -49,7 +49,7 @@ export interface Forcing {
   readonly config: ServerConfig;
   /** The highest feature level that this build supports. */
   readonly level: FeatureLevel;
-  readonly log: (level: LogLevel, line: string) => void;
+  readonly log: Logger;
   readonly progress: StartProgress;
 }
 

@@ -2,7 +2,8 @@ import { adminCalls } from "../../api/admin-calls.ts";
 import type { AdminCall } from "../../api/call.ts";
 import type { Join } from "../../api/calls/members.ts";
 import { formingMessage, type Messages } from "../../api/conditions.ts";
-import { type LogLevel, peerAddressOf, type ServerConfig } from "../../config/config.ts";
+import type { Logger } from "../../config/config.ts";
+import { peerAddressOf, type ServerConfig } from "../../config/config.ts";
 import { setForceSpent } from "../../directory/forced-swap.ts";
 import { names } from "../../directory/layout.ts";
 import { finishInterrupted, openDirectory } from "../../directory/open.ts";
@@ -61,7 +62,7 @@ export interface NodeLifecycleOptions {
   readonly config: ServerConfig;
   readonly level: FeatureLevel;
   readonly join: Address | undefined;
-  readonly log: (level: LogLevel, line: string) => void;
+  readonly log: Logger;
   readonly makeNode: (
     own: Pick<
       NodeOptions,

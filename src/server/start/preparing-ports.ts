@@ -1,4 +1,4 @@
-import type { LogLevel, ServerConfig } from "../../config/config.ts";
+import type { Logger, ServerConfig } from "../../config/config.ts";
 import type { Env } from "../../env/env.ts";
 import { openImportProbes } from "../../etcd/import-probes.ts";
 import { supportedLevel } from "../../kv/feature-level.ts";
@@ -17,7 +17,7 @@ import { type FormReply, sendFormReply } from "./formation-messages.ts";
 interface Preparing {
   readonly env: Env;
   readonly config: ServerConfig;
-  readonly log: (level: LogLevel, line: string) => void;
+  readonly log: Logger;
   readonly readFile?: ReadFile;
 }
 

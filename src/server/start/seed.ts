@@ -1,5 +1,5 @@
 import { kindOfRow } from "../../backup/state-row.ts";
-import type { LogLevel, ServerConfig } from "../../config/config.ts";
+import type { Logger, ServerConfig } from "../../config/config.ts";
 import { names } from "../../directory/layout.ts";
 import { installState } from "../../directory/restore.ts";
 import { beginSeed } from "../../directory/seed-files.ts";
@@ -45,19 +45,14 @@ export class Seed {
   readonly #env: Env;
   readonly #config: ServerConfig;
   readonly #source: StandbySource;
-  readonly #log: (level: LogLevel, line: string) => void;
+  readonly #log: Logger;
   readonly #scope: Scope;
   #spooled: SpooledFeed | undefined;
   #copiedBytes = 0;
   /** Whether the last attempt has received a part of a snapshot. */
   #hasFetched = false;
 
-  constructor(
-    env: Env,
-    config: ServerConfig,
-    source: StandbySource,
-    log: (level: LogLevel, line: string) => void,
-  ) {
+  constructor(env: Env, config: ServerConfig, source: StandbySource, log: Logger) {
     this.#env = env;
     this.#scope = new Scope(env.clock);
     this.#config = config;

@@ -1,5 +1,4 @@
 import { ServiceError } from "../../api/service-error.ts";
-import type { Clock } from "../../env/clock.ts";
 import { DiskWaits } from "../../kv/disk-waits.ts";
 import type { UsagePage, UsageRequest } from "../../kv/reports/usage-page.ts";
 import { UsageWalk } from "../../kv/reports/usage-walk.ts";
@@ -17,7 +16,6 @@ const pageMsMax = 100;
 
 /** Measures the space of keys for all clients together, in one slice for each turn of the event loop. */
 export class UsagePages {
-  readonly #clock: Clock;
   readonly #replica: Replica;
   readonly #db: KeyValues;
   readonly #authorizer: Authorizer;
@@ -25,8 +23,7 @@ export class UsagePages {
   #last: Promise<unknown> = Promise.resolve();
   #waiting = 0;
 
-  constructor(clock: Clock, replica: Replica, db: KeyValues, authorizer: Authorizer, keySeparators: string) {
-    this.#clock = clock;
+  constructor(replica: Replica, db: KeyValues, authorizer: Authorizer, keySeparators: string) {
     this.#replica = replica;
     this.#db = db;
     this.#authorizer = authorizer;
@@ -42,7 +39,7 @@ export class UsagePages {
         "Too many clients ask for the disk usage (du); try again in a moment",
       );
     this.#waiting++;
-    const untilMs = this.#clock.monotonicMs() + pageMsMax;
+    const untilMs = this.#replica.clock.monotonicMs() + pageMsMax;
     const page = this.#last.then(() =>
       this.#measure(caller, new UsageWalk(request, this.#separators), untilMs),
     );
@@ -56,7 +53,7 @@ export class UsagePages {
     const slice = (): void => walk.slice(store, this.#authorizer.rightsOf(caller.login));
     const { key, below } = walk;
     for (let slices = 1; ; slices++) {
-      await new Promise<void>((resume) => this.#clock.soon(resume));
+      await new Promise<void>((resume) => this.#replica.clock.soon(resume));
       const problem = this.#authorizer.refusalOf(caller, { type: "usage" });
       if (problem !== undefined) throw new ServiceError(problem.status, problem.text);
       const fetched = Promise.withResolvers<void>();
@@ -66,7 +63,7 @@ export class UsagePages {
         const hasMoved = !equalBytes(walk.key, key) || walk.below !== below;
         if (
           walk.isPageFull ||
-          (hasMoved && (slices >= pageSlicesMax || this.#clock.monotonicMs() >= untilMs))
+          (hasMoved && (slices >= pageSlicesMax || this.#replica.clock.monotonicMs() >= untilMs))
         )
           return { ...walk.page, diskBytes: quota.usedBytes };
       } catch (error) {

@@ -3,17 +3,17 @@ import { encodeMembers, type Members } from "../../replica/members/members.ts";
 import { afterJoint, isJoint, withProfile } from "../../replica/members/membership.ts";
 import { isSameProfile } from "../../replica/members/profile.ts";
 import { type MemberCaller, refuseAsFollower } from "./member-caller.ts";
-import type { MemberContext } from "./member-context.ts";
+import type { MembershipContext } from "./membership-context.ts";
 
 /** Proposes new configurations of the cluster to Raft. */
 export class ConfigurationChanges {
-  readonly #context: MemberContext;
+  readonly #context: MembershipContext;
   /**
    * The last member list in which `updateOwnProfile` found nothing to correct. The leader need not check this list again.
    */
   #checked: Members | undefined;
 
-  constructor(context: MemberContext) {
+  constructor(context: MembershipContext) {
     this.#context = context;
   }
 

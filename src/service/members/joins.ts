@@ -17,8 +17,8 @@ import { reservationFor, withClaim } from "../../replica/members/reservation.ts"
 import { membersMax } from "../../replica/replica-limits.ts";
 import type { ConfigurationChanges } from "./configuration-changes.ts";
 import type { MemberCaller, MemberRefusal } from "./member-caller.ts";
-import type { MemberContext } from "./member-context.ts";
 import { type MemberProgress, progressOfMembers } from "./member-progress.ts";
+import type { MembershipContext } from "./membership-context.ts";
 import type { PendingRequests } from "./pending-requests.ts";
 import type { Successions } from "./successions.ts";
 
@@ -27,13 +27,13 @@ const anyNameLevel = 6;
 
 /** Handles join requests. A new server sends one to become a learner; a member sends one to update its address or name. */
 export class Joins {
-  readonly #context: MemberContext;
+  readonly #context: MembershipContext;
   readonly #configurations: ConfigurationChanges;
   readonly #pending: PendingRequests;
   readonly #successions: Successions;
 
   constructor(
-    context: MemberContext,
+    context: MembershipContext,
     configurations: ConfigurationChanges,
     pending: PendingRequests,
     successions: Successions,
@@ -153,7 +153,7 @@ export class Joins {
     // active member has no announced address if it is the leader itself, or if it is reconnecting. In that case, use its
     // address from the list of members.
     const announced =
-      this.#context.replica.announcedAddress(member.nodeId) ??
+      this.#context.replica.addresses.announcedBy(member.nodeId) ??
       (member.active ? peerAddressIn(member) : undefined);
     const address = peerAddressIn(profile);
     if (isSameProfile(member, profile) || announced === undefined || announced === address) return undefined;

@@ -3,12 +3,12 @@ import { type Members, wasRemoved } from "../../replica/members/members.ts";
 import { titleOf } from "../../replica/members/profile.ts";
 import { noId } from "../../rpc/hello.ts";
 import type { MemberCaller } from "./member-caller.ts";
-import type { MemberContext } from "./member-context.ts";
+import type { MembershipContext } from "./membership-context.ts";
 import type { PendingRequests } from "./pending-requests.ts";
 
 /** Transfers the leadership to the node `to`. If `to` is `noId` (no node), any other voter may become the leader. */
 export function transferLeadership(
-  context: MemberContext,
+  context: MembershipContext,
   pending: PendingRequests,
   caller: MemberCaller,
   to: string,

@@ -3,7 +3,7 @@ import type { NodeId } from "../../raft/types.ts";
 import { whyNotCaughtUp } from "../../replica/members/caught-up.ts";
 import type { Member } from "../../replica/members/members.ts";
 import { type Profile, profileIn } from "../../replica/members/profile.ts";
-import type { MemberContext } from "./member-context.ts";
+import type { MembershipContext } from "./membership-context.ts";
 
 export interface MemberProgress extends Profile, ReplicationProgress {
   readonly nodeId: NodeId;
@@ -11,7 +11,7 @@ export interface MemberProgress extends Profile, ReplicationProgress {
 }
 
 /** Returns all members, in the order in which they joined. */
-export function progressOfMembers(context: MemberContext): MemberProgress[] {
+export function progressOfMembers(context: MembershipContext): MemberProgress[] {
   const { stateSentTo } = context;
   const { raft, members } = context.replica;
   const { nodeId } = context.replica.identity;
@@ -22,7 +22,7 @@ export function progressOfMembers(context: MemberContext): MemberProgress[] {
     const progress = raft.progress.get(member.nodeId);
     const match = member.nodeId === nodeId ? durable : (progress?.match ?? 0);
     const active = member.nodeId === nodeId || progress?.isHeard === true;
-    const [lag, lagBytes] = [last.index - match, context.replica.log.bytesAfter(match)];
+    const [lag, lagBytes] = [last.index - match, context.replica.persister.bytesAfter(match)];
     const known = { ...member, match, lag, lagBytes, active };
     // Report no lag for a voter whose `match` is 0: a new leader starts with 0 for every member, which is true only of a new
     // learner.

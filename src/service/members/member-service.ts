@@ -11,9 +11,9 @@ import { ConfigurationChanges } from "./configuration-changes.ts";
 import { Joins, problemOfProfile } from "./joins.ts";
 import { transferLeadership } from "./leadership-transfer.ts";
 import { type MemberCaller, refuseAsBusy, refuseAsFollower } from "./member-caller.ts";
-import type { MemberContext } from "./member-context.ts";
-import { silenceMsOf } from "./member-context.ts";
 import { progressOfMembers } from "./member-progress.ts";
+import type { MembershipContext } from "./membership-context.ts";
+import { silenceMsOf } from "./membership-context.ts";
 import { PendingRequests } from "./pending-requests.ts";
 import { Reservations } from "./reservations.ts";
 import { Successions } from "./successions.ts";
@@ -33,7 +33,7 @@ interface ConfirmingRequest {
  *                                 --> ConfigurationChanges (proposes), PendingRequests (waits for the result)
  */
 export class MemberService {
-  readonly #context: MemberContext;
+  readonly #context: MembershipContext;
   readonly #pending: PendingRequests;
   readonly #configurations: ConfigurationChanges;
   readonly #voterChanges: VoterChanges;
@@ -49,7 +49,7 @@ export class MemberService {
    */
   #readId = 0;
 
-  constructor(context: MemberContext) {
+  constructor(context: MembershipContext) {
     this.#context = context;
     this.#pending = new PendingRequests(context);
     this.#configurations = new ConfigurationChanges(context);

@@ -11,8 +11,8 @@ import { recordsOf } from "../../replica/members/members.ts";
 import { reservationOf } from "../../replica/members/reservation.ts";
 import { type AsyncCaller, Attempt } from "../attempts.ts";
 import type { MemberCaller, MemberLeader } from "./member-caller.ts";
-import type { MemberContext } from "./member-context.ts";
 import type { MemberService } from "./member-service.ts";
+import type { MembershipContext } from "./membership-context.ts";
 
 /** The pause before a call is repeated, in ms. */
 const pauseMs = 25;
@@ -22,12 +22,12 @@ const pauseMs = 25;
  * when it is done twice, so it is repeated until its outcome is known. It rejects with a ServiceError.
  */
 export class Membership {
-  readonly #context: MemberContext;
+  readonly #context: MembershipContext;
   readonly #service: MemberService;
   readonly #forwarder: MemberLeader;
   #connectedMs = new Map<NodeId, number>();
 
-  constructor(context: MemberContext, service: MemberService, forwarder: MemberLeader) {
+  constructor(context: MembershipContext, service: MemberService, forwarder: MemberLeader) {
     this.#context = context;
     this.#service = service;
     this.#forwarder = forwarder;

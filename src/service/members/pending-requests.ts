@@ -1,6 +1,6 @@
 import { memberWaitersMax } from "../service-limits.ts";
 import { type MemberCaller, refuseAsBusy } from "./member-caller.ts";
-import type { MemberContext } from "./member-context.ts";
+import type { MembershipContext } from "./membership-context.ts";
 
 /** A request to change the members or transfer the leadership. It is answered when the change or transfer is complete. */
 export interface PendingRequest {
@@ -23,10 +23,10 @@ export interface PendingRequest {
 
 /** Holds the requests to change the members or to transfer the leadership, until their outcome is known. */
 export class PendingRequests {
-  readonly #context: MemberContext;
+  readonly #context: MembershipContext;
   #pending: PendingRequest[] = [];
 
-  constructor(context: MemberContext) {
+  constructor(context: MembershipContext) {
     this.#context = context;
   }
 

@@ -8,19 +8,19 @@ import { reservationOf, staysLearner, withPeerUrls } from "../../replica/members
 import { membersMax } from "../../replica/replica-limits.ts";
 import type { ConfigurationChanges } from "./configuration-changes.ts";
 import type { MemberCaller, MemberRefusal } from "./member-caller.ts";
-import { type MemberContext, silenceMsOf } from "./member-context.ts";
 import { progressOfMembers } from "./member-progress.ts";
+import { type MembershipContext, silenceMsOf } from "./membership-context.ts";
 import type { PendingRequests } from "./pending-requests.ts";
 
 /** The leader's part of reserved members: it reserves ids, and follows the claimed learners that were added as voters. */
 export class Reservations {
-  readonly #context: MemberContext;
+  readonly #context: MembershipContext;
   readonly #configurations: ConfigurationChanges;
   readonly #pending: PendingRequests;
   /** For each learner that was added as a voter: when this leader has last heard it, or else has first seen its record. */
   #aliveMs = new Map<NodeId, number>();
 
-  constructor(context: MemberContext, configurations: ConfigurationChanges, pending: PendingRequests) {
+  constructor(context: MembershipContext, configurations: ConfigurationChanges, pending: PendingRequests) {
     this.#context = context;
     this.#configurations = configurations;
     this.#pending = pending;

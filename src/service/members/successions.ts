@@ -18,8 +18,8 @@ import {
 } from "../../replica/members/succession.ts";
 import type { ConfigurationChanges } from "./configuration-changes.ts";
 import { type MemberCaller, type MemberRefusal, refuseAsFollower } from "./member-caller.ts";
-import { type MemberContext, silenceMsOf } from "./member-context.ts";
 import { progressOfMembers } from "./member-progress.ts";
+import { type MembershipContext, silenceMsOf } from "./membership-context.ts";
 import type { PendingRequests } from "./pending-requests.ts";
 
 /**
@@ -33,7 +33,7 @@ const unusedApprovalMs = 5_000;
  * the rejoin, adds the server as a learner, and lets that learner take over the former member's role.
  */
 export class Successions {
-  readonly #context: MemberContext;
+  readonly #context: MembershipContext;
   readonly #configurations: ConfigurationChanges;
   readonly #pending: PendingRequests;
   /** For each learner that will replace a member: since when that member has been silent, and the log index at that time. */
@@ -41,7 +41,7 @@ export class Successions {
   /** Since when the member that is approved to rejoin has kept answering the leader. */
   #holderHeardMs: number | undefined;
 
-  constructor(context: MemberContext, configurations: ConfigurationChanges, pending: PendingRequests) {
+  constructor(context: MembershipContext, configurations: ConfigurationChanges, pending: PendingRequests) {
     this.#context = context;
     this.#configurations = configurations;
     this.#pending = pending;

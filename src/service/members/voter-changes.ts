@@ -5,8 +5,8 @@ import { afterJoint, type VoterChange, withVoters } from "../../replica/members/
 import { titleOf } from "../../replica/members/profile.ts";
 import type { ConfigurationChanges } from "./configuration-changes.ts";
 import { type MemberCaller, refuseAsFollower } from "./member-caller.ts";
-import type { MemberContext } from "./member-context.ts";
 import { progressOfMembers } from "./member-progress.ts";
+import type { MembershipContext } from "./membership-context.ts";
 import type { PendingRequests } from "./pending-requests.ts";
 import type { Reservations } from "./reservations.ts";
 
@@ -33,13 +33,13 @@ export interface ChangeRequest {
  * 3. ConfigurationChanges proposes the final configuration. The request is answered when that is committed.
  */
 export class VoterChanges {
-  readonly #context: MemberContext;
+  readonly #context: MembershipContext;
   readonly #configurations: ConfigurationChanges;
   readonly #pending: PendingRequests;
   readonly #reservations: Reservations;
 
   constructor(
-    context: MemberContext,
+    context: MembershipContext,
     configurations: ConfigurationChanges,
     pending: PendingRequests,
     reservations: Reservations,

@@ -1,4 +1,4 @@
-import type { Clock, Timer } from "../../env/clock.ts";
+import type { Timer } from "../../env/clock.ts";
 import { shareMs, TimeShare } from "../../env/scheduler.ts";
 import { historyLevel } from "../../kv/feature-level.ts";
 import type { HistoryListener } from "../../kv/history/event-log.ts";
@@ -7,15 +7,12 @@ import { beginsWithJump } from "../../kv/history/restored-revision.ts";
 import { clientWatchesMax, type Selection, tooManyWatchesText } from "../../kv/history/watch-messages.ts";
 import type { Status } from "../../kv/result-status.ts";
 import { haltOf, roleRefusalOf } from "../../kv/standby/refusal.ts";
-import type { StateMachine } from "../../kv/state-machine.ts";
-import type { Dialect } from "../../lib/advice.ts";
 import { assert } from "../../lib/assert.ts";
 import { type Bytes, compareBytes, copyBytes } from "../../lib/bytes.ts";
 import { ColdRead, coldReadsMax } from "../../lib/cold-read.ts";
 import { inDialect, KvraftError } from "../../lib/error.ts";
 import { LinkedList } from "../../lib/linked-list.ts";
-import type { Driver } from "../../replica/driver.ts";
-import type { RevisionsInUse } from "../../replica/history/revisions-in-use.ts";
+import type { Replica } from "../../replica/replica.ts";
 import type { Authorizer } from "../access/authorizer.ts";
 import type { AfterBarrier } from "../access/read-barrier.ts";
 import type { RefusalFacts, Source } from "../caller.ts";
@@ -37,18 +34,9 @@ import {
 } from "./watch-limits.ts";
 import { type Bucket, Watcher, type WatchSink } from "./watcher.ts";
 
-export interface WatchesOptions {
-  readonly clock: Clock;
-  readonly machine: StateMachine;
+interface Access {
   readonly authorizer: Authorizer;
-  readonly afterBarrier: (run: AfterBarrier) => void;
-  readonly driver: Pick<Driver, "schedule">;
-  /** Records the revisions that watchers still need, so that the leader does not compact them yet. */
-  readonly revisionsInUse: Pick<RevisionsInUse, "note">;
-  readonly limits: { readonly keyBytes: number };
-  readonly dialect?: Dialect | undefined;
-  /** See `Freshness.isStranded`. */
-  readonly isStranded: () => boolean;
+  afterBarrier(run: AfterBarrier): void;
 }
 
 interface SourceWatchers {
@@ -85,7 +73,8 @@ const firstChange = 2;
  *   so that they can share the next page.
  */
 export class Watches implements HistoryListener {
-  readonly #options: WatchesOptions;
+  readonly #replica: Replica;
+  readonly #access: Access;
   readonly #sources = new Map<Source, SourceWatchers>();
   readonly #index = new BucketIndex();
   readonly #recent = new RecentEvents();
@@ -119,11 +108,12 @@ export class Watches implements HistoryListener {
    */
   #checkedRevision = 0;
 
-  constructor(options: WatchesOptions) {
-    this.#options = options;
-    this.#time = new TimeShare(options.clock, shareMs.watchers);
-    this.#pages = new EventPages(options.clock, options.machine, this.#recent);
-    options.machine.listen(this);
+  constructor(replica: Replica, access: Access) {
+    this.#replica = replica;
+    this.#access = access;
+    this.#time = new TimeShare(replica.clock, shareMs.watchers);
+    this.#pages = new EventPages(replica.clock, replica.machine, this.#recent);
+    replica.machine.listen(this);
   }
 
   get count(): number {
@@ -139,7 +129,7 @@ export class Watches implements HistoryListener {
 
   /** Whether this member ends and refuses all watches, because they would get no further events here. */
   get isStranded(): boolean {
-    return this.#options.isStranded();
+    return this.#replica.freshness.isStranded;
   }
 
   /** The number of connections that have opened watches. */
@@ -161,8 +151,8 @@ export class Watches implements HistoryListener {
    */
   open(sink: WatchSink, selection: Selection, from: number): Watcher | undefined {
     const { source } = sink;
-    const { authorizer, afterBarrier } = this.#options;
-    const { machine } = this.#options;
+    const { authorizer } = this.#access;
+    const { machine } = this.#replica;
     const { revision } = machine;
     const isEmpty = from === machine.compactRevision && beginsWithJump(machine);
     const first = Math.max(isEmpty ? from + 1 : from, firstChange);
@@ -181,7 +171,7 @@ export class Watches implements HistoryListener {
     this.#count++;
     watcher.memory.resize(bytesOf(watcher));
     if (authorizer.isEnabled || authorizer.isJoining)
-      afterBarrier((isCurrent) => this.#admit(watcher, isCurrent));
+      this.#access.afterBarrier((isCurrent) => this.#admit(watcher, isCurrent));
     else this.#begin(watcher);
     return watcher;
   }
@@ -199,7 +189,7 @@ export class Watches implements HistoryListener {
 
   /** Returns true if the watch's user may read the watched range. Otherwise ends the watch with an error. */
   #keepIfPermitted(watcher: Watcher): boolean {
-    const problem = this.#options.authorizer.refusalOf(watcher.sink, {
+    const problem = this.#access.authorizer.refusalOf(watcher.sink, {
       type: "watch",
       range: watcher.selection.range,
     });
@@ -208,16 +198,16 @@ export class Watches implements HistoryListener {
   }
 
   #checkPermissions(): void {
-    this.#checkedRevision = this.#options.authorizer.revision;
+    this.#checkedRevision = this.#access.authorizer.revision;
     this.#each((watcher) => watcher.hasBegun && this.#keepIfPermitted(watcher));
   }
 
   #begin(watcher: Watcher): void {
     const { sink, revision: first } = watcher;
-    const { revision } = this.#options.machine;
+    const { revision } = this.#replica.machine;
     watcher.hasBegun = true;
     watcher.toldUpTo = Math.min(first - 1, revision);
-    if (first <= revision) this.#options.revisionsInUse.note(first - 1);
+    if (first <= revision) this.#replica.history.inUse.note(first - 1);
     if (watcher.bucket.since - first <= nearRevisionsMax) this.#enqueue(watcher);
     else {
       watcher.moveTo(this.#gathering);
@@ -230,7 +220,7 @@ export class Watches implements HistoryListener {
     const isReading = (this.#catchingUp.first ?? this.#behind.first) !== undefined;
     this.#gatherMs = isReading ? Math.min(2 * this.#gatherMs, gatherMsMax) : gatherMs;
     this.#nextGroup =
-      this.#gathering.size === 0 ? undefined : this.#options.clock.after(this.#gatherMs, this.#startGroup);
+      this.#gathering.size === 0 ? undefined : this.#replica.clock.after(this.#gatherMs, this.#startGroup);
     while (this.#gathering.first !== undefined) this.#enqueue(this.#gathering.first);
   };
 
@@ -242,7 +232,7 @@ export class Watches implements HistoryListener {
     watcher.isPaused = false;
     if (!watcher.isCaughtUp || watcher.bucket.watcherCount < crowdMin) return this.#enqueue(watcher);
     watcher.moveTo(this.#resting);
-    this.#rest ??= this.#options.clock.after(restMs, this.#endRest);
+    this.#rest ??= this.#replica.clock.after(restMs, this.#endRest);
   }
 
   /**
@@ -272,7 +262,7 @@ export class Watches implements HistoryListener {
   hasRoomAgain(source: Source): void {
     if (this.#sources.get(source)?.blocked.first === undefined) return;
     this.#drained.add(source);
-    this.#options.driver.schedule();
+    this.#replica.driver.schedule();
   }
 
   /** Closes the watches of a closed connection. */
@@ -290,12 +280,12 @@ export class Watches implements HistoryListener {
   /** Sends events to the waiting watchers for a limited time. If work is left, schedules another event loop turn. */
   turnEnds(): void {
     // If permissions have changed, recheck all watches before sending, so that no user gets events after losing access.
-    if (this.#checkedRevision !== this.#options.authorizer.revision) this.#checkPermissions();
+    if (this.#checkedRevision !== this.#access.authorizer.revision) this.#checkPermissions();
     // End all watches of a fenced cluster: it gets no more events, and clients would mistake the silence for unchanged keys.
-    if (this.#count > 0 && this.#options.machine.role.role === "fenced")
-      this.#each((watcher) => this.#end(watcher, roleRefusalOf(this.#options.machine.role)));
+    if (this.#count > 0 && this.#replica.machine.role.role === "fenced")
+      this.#each((watcher) => this.#end(watcher, roleRefusalOf(this.#replica.machine.role)));
     if (!this.#hasWork) return;
-    const { driver } = this.#options;
+    const { driver } = this.#replica;
     this.#isServing = true;
     if (this.#drained.size > 0) this.#serveDrained();
     this.#time.restart();
@@ -336,7 +326,7 @@ export class Watches implements HistoryListener {
    * - Protects revisions from automatic compaction while lagging watchers still need them.
    */
   tick(): void {
-    const { clock, machine, revisionsInUse } = this.#options;
+    const { clock, machine, history } = this.#replica;
     const { revision, compactRevision } = machine;
     // A watcher of a halted standby first gets the changes that have arrived.
     const halt = this.#halt;
@@ -348,7 +338,7 @@ export class Watches implements HistoryListener {
     this.#wasCompacted = false;
     if (isDue) {
       // Recheck the watches even if no permission has changed, because a login token may have expired.
-      if (this.#options.authorizer.isEnabled) this.#checkPermissions();
+      if (this.#access.authorizer.isEnabled) this.#checkPermissions();
       this.#pages.clearCaches();
       this.#recent.dropUpTo(this.#sweep.revision);
       this.#sweep = { number: this.#sweep.number + 1, atMs, revision };
@@ -362,7 +352,7 @@ export class Watches implements HistoryListener {
         if (watcher.toldUpTo < toldMin) this.#sendProgress(watcher);
       } else if (watcher.revision > compactRevision) oldest = Math.min(oldest, watcher.revision - 1);
     });
-    if (oldest < revision) revisionsInUse.note(oldest);
+    if (oldest < revision) history.inUse.note(oldest);
   }
 
   // ---- Methods that the state machine calls ----
@@ -388,7 +378,7 @@ export class Watches implements HistoryListener {
   replaced(oldRevision: number): void {
     this.#recent.dropUpTo(oldRevision);
     this.#each(({ bucket }) => {
-      bucket.since = this.#options.machine.revision + 1;
+      bucket.since = this.#replica.machine.revision + 1;
       this.#wake(bucket, oldRevision + 1);
     });
   }
@@ -424,14 +414,14 @@ export class Watches implements HistoryListener {
   #sendProgress(watcher: Watcher): void {
     watcher.isPageDue = true;
     if (!watcher.isIdle) return;
-    watcher.revision = Math.max(watcher.revision, this.#options.machine.revision + 1);
+    watcher.revision = Math.max(watcher.revision, this.#replica.machine.revision + 1);
     this.#enqueue(watcher);
   }
 
   #enqueue(watcher: Watcher): void {
     if (watcher.revision >= watcher.bucket.since) watcher.moveTo(this.#ready);
     else watcher.moveTo(this.#behind);
-    if (!this.#isServing) this.#options.driver.schedule();
+    if (!this.#isServing) this.#replica.driver.schedule();
   }
 
   /**
@@ -456,7 +446,7 @@ export class Watches implements HistoryListener {
     if (watcher.revision < bucket.since)
       return this.#pages.next(watcher, this.#window!.eventsOf(bucket), this.#window!.end);
     return this.#pages.next(watcher, bucket.recent, {
-      revision: this.#options.machine.revision + 1,
+      revision: this.#replica.machine.revision + 1,
       part: 0,
     });
   };
@@ -464,7 +454,7 @@ export class Watches implements HistoryListener {
   /** Runs `read`. If it would wait for the disk, the watcher is set aside until the bytes are there. */
   #read<Found>(read: (watcher: Watcher) => Found, watcher: Watcher): Found | ColdRead {
     const found =
-      watcher.coldReads < coldReadsMax ? this.#options.machine.withoutBlocking(read, watcher) : read(watcher);
+      watcher.coldReads < coldReadsMax ? this.#replica.machine.withoutBlocking(read, watcher) : read(watcher);
     if (!(found instanceof ColdRead)) {
       watcher.coldReads = 0;
       return found;
@@ -490,11 +480,11 @@ export class Watches implements HistoryListener {
     watcher.passed = step.passed;
     watcher.isCaughtUp = step.isNewest;
     watcher.isPaused = page.events.length > 0;
-    watcher.adapt(this.#options.machine.revision, step.bytes, this.#grown.size);
+    watcher.adapt(this.#replica.machine.revision, step.bytes, this.#grown.size);
     if (watcher.scale > 1) this.#grown.add(watcher);
     else this.#grown.delete(watcher);
     if (watcher.isPaused) watcher.moveTo(undefined);
-    else if (step.revision > this.#options.machine.revision) watcher.moveTo(watcher.bucket.idle);
+    else if (step.revision > this.#replica.machine.revision) watcher.moveTo(watcher.bucket.idle);
     else this.#enqueue(watcher);
     if (!watcher.isPaused && !watcher.isPageDue && !completes) return;
     watcher.toldUpTo = page.upTo;
@@ -521,7 +511,7 @@ export class Watches implements HistoryListener {
    * Then moves every watcher that needs these events from the queue `#behind` to the queue `#catchingUp`.
    */
   #readWindow(first: Watcher): void {
-    const { machine } = this.#options;
+    const { machine } = this.#replica;
     if (!this.#canServe(first.selection, first.revision))
       return this.#end(first, this.#compacted(first.revision));
     try {
@@ -547,7 +537,7 @@ export class Watches implements HistoryListener {
 
   #refusalOf(source: Source, selection: Selection, from: number): Ending | undefined {
     const { start, end } = selection.range;
-    const { machine, limits } = this.#options;
+    const { machine, config } = this.#replica;
     if (machine.featureLevel < historyLevel) {
       const { featureLevel } = machine;
       const text = `A watch needs level ${historyLevel}, and this node has level ${featureLevel}; upgrade all servers`;
@@ -560,10 +550,10 @@ export class Watches implements HistoryListener {
       return { status: "NoKeyValue", text: "The range of the watch is empty; wanted a start before its end" };
     // A watch of the single key "a" has the range ["a", "a\0"). So `end` may be one byte longer than the largest key.
     const keyBytes = Math.max(start.length, (end?.length ?? 0) - 1);
-    if (keyBytes > limits.keyBytes)
+    if (keyBytes > config.limits.keyBytes)
       return {
         status: "ErrTooLarge",
-        text: `The watched key has ${keyBytes} bytes; at most ${limits.keyBytes} are allowed`,
+        text: `The watched key has ${keyBytes} bytes; at most ${config.limits.keyBytes} are allowed`,
       };
     if (this.#sources.get(source)?.all.size === clientWatchesMax)
       return { status: "ErrBusy", text: tooManyWatchesText("client", clientWatchesMax) };
@@ -573,7 +563,7 @@ export class Watches implements HistoryListener {
   }
 
   get #halt(): Ending | undefined {
-    const cause = haltOf(this.#options.machine.role);
+    const cause = haltOf(this.#replica.machine.role);
     if (cause === undefined) return undefined;
     return {
       status: "ErrStandby",
@@ -586,14 +576,14 @@ export class Watches implements HistoryListener {
    * the keys' previous values.
    */
   #canServe({ withPrevious, mayLackPrevious }: Selection, from: number): boolean {
-    const { machine } = this.#options;
+    const { machine } = this.#replica;
     return withPrevious && mayLackPrevious !== true
       ? from > machine.compactRevision
       : machine.hasEventsOf(from);
   }
 
   #compacted(revision: number): Ending {
-    const oldestRevision = this.#options.machine.compactRevision + 1;
+    const oldestRevision = this.#replica.machine.compactRevision + 1;
     const text =
       `The events of revision ${revision} are not kept any more; the oldest revision that can be watched is ` +
       `${oldestRevision}. Read the keys again, and watch from there`;
@@ -606,7 +596,10 @@ export class Watches implements HistoryListener {
    */
   #endUnreadable(watcher: Watcher, error: unknown): void {
     if (!(error instanceof KvraftError)) throw error;
-    this.#end(watcher, { status: "ErrLevelDB", text: inDialect(error, this.#options.dialect).message });
+    this.#end(watcher, {
+      status: "ErrLevelDB",
+      text: inDialect(error, this.#replica.config.dialect).message,
+    });
   }
 
   #end(watcher: Watcher, ending: Ending): void {

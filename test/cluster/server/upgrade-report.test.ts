@@ -8,7 +8,7 @@ function newSettingsAt(featureLevel: number, lines: string): readonly string[] {
     "a.yml",
   );
   const replica = { machine: { featureLevel }, levelRaiser: { waitedMs: 0 } };
-  return upgradeReportOf({ config, level: 8, version: "0.11.0" }, replica).newSettings;
+  return upgradeReportOf({ config, level: 8, version: "0.11.0", ...replica }).newSettings;
 }
 
 test("a member names exactly the given settings that the oldest release of its level refuses", () => {

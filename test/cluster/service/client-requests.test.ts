@@ -62,29 +62,30 @@ class Scene {
     { mark: (connection) => connection.flush() },
   );
   readonly forwarder = new Forwarder({ leader: () => undefined, request: () => {} });
-  readonly service = new RequestProcessor({
-    isStranded: () => false,
-    isJoining: () => false,
-    writeRefusal: () => undefined,
-    quota: { isExceeded: false, problem: "" },
-    space: { admit: () => "now" },
-    clock: this.clock,
-    machine: new StateMachine(new MapStore(), 0),
-    driver: this.driver,
-    limits: { keyBytes: 10, valueBytes: 20, requestsInFlight: 100 },
-    expiry: { proposeIfDue() {}, commandProposed() {} },
-    time: {
-      leaseMs: 0,
-      correctedIndex: 0,
-      prepare: () => true,
-      nextStampMs: () => nowMs,
-      isAhead: (timeMs, byMs) => timeMs > nowMs + byMs,
+  readonly service = new RequestProcessor(
+    {
+      identity: {},
+      quota: { isExceeded: false, problem: "" },
+      space: { admit: () => "now" },
+      clock: this.clock,
+      machine: new StateMachine(new MapStore(), 0),
+      driver: this.driver,
+      config: { limits: { keyBytes: 10, valueBytes: 20, requestsInFlight: 100 } },
+      expiry: { proposeIfDue() {}, commandProposed() {} },
+      time: {
+        leaseMs: 0,
+        correctedIndex: 0,
+        prepare: () => true,
+        nextStampMs: () => nowMs,
+        isAhead: (timeMs, byMs) => timeMs > nowMs + byMs,
+      },
+      levelRaiser: { refusalOf: (level) => ({ status: "ErrLevel", text: `it needs level ${level}` }) },
+      freshness: { isStranded: false },
+      history: { inUse: { note: () => {} } },
     },
-    level: { refusalOf: (level) => ({ status: "ErrLevel", text: `it needs level ${level}` }) },
-    freshness: { ageMs: "unknown" },
-    revisionsInUse: { note: () => {} },
-    forwarder: this.forwarder,
-  });
+    this.forwarder,
+    () => ({ ageMs: "unknown" }),
+  );
   readonly requests = new ClientRequests({
     service: this.service,
     replies: this.replies,
@@ -152,8 +153,8 @@ test("a request whose entry was replaced does not get the result of the new entr
   const [first, second] = [scene.put("a", "1"), scene.put("b", "2")];
   await scene.run(20);
   expect(scene.driver.proposed).toBe(2);
-  scene.service.applied({ index: 1, term: 8 }, plainResult("OK", 1));
-  scene.service.applied({ index: 2, term: 7 }, plainResult("OK", 2));
+  scene.service.writes.applied({ index: 1, term: 8 }, plainResult("OK", 1));
+  scene.service.writes.applied({ index: 2, term: 7 }, plainResult("OK", 2));
   await scene.run(20);
   expect([first.status, second.status]).toEqual(["CommitTimeout", "OK"]);
 });
@@ -177,7 +178,7 @@ test("reads that were refused when the leadership was lost do not count as waiti
   const served = scene.get("a");
   await scene.run(20);
   scene.service.turnBegins();
-  scene.service.readable(scene.driver.asked);
+  scene.service.reads.readable(scene.driver.asked);
   await scene.run(20);
   expect(served.status).toBe("ErrNoKey");
 });
@@ -196,11 +197,11 @@ test("reads are answered for a few milliseconds in each turn, and none is lost",
     const reads = Array.from({ length: 100 }, () => scene.get("a"));
     await scene.run(20);
     scene.service.turnBegins();
-    scene.service.readable(scene.driver.asked);
-    expect(scene.service.unansweredCount).toBe(84);
+    scene.service.reads.readable(scene.driver.asked);
+    expect(scene.service.reads.ready.count).toBe(84);
     expect(spentMs).toBeLessThan(6);
     let turns = 0;
-    for (; scene.service.unansweredCount > 0; turns++) scene.service.turnBegins();
+    for (; scene.service.reads.ready.count > 0; turns++) scene.service.turnBegins();
     expect(turns).toBe(6);
     await scene.run(20);
     expect(new Set(reads.map(({ status }) => status))).toEqual(new Set(["ErrNoKey"]));
@@ -208,12 +209,12 @@ test("reads are answered for a few milliseconds in each turn, and none is lost",
     const more = Array.from({ length: 100 }, () => scene.get("a"));
     await scene.run(20);
     scene.service.turnBegins();
-    scene.service.readable(scene.driver.asked);
+    scene.service.reads.readable(scene.driver.asked);
     scene.service.lostLeadership();
     await scene.run(20);
     expect(more.filter(({ status }) => status === "ErrNoKey")).toHaveLength(16);
     expect(more.filter(({ status }) => status === "ErrWrongLeader")).toHaveLength(84);
-    expect(scene.service.unansweredCount).toBe(0);
+    expect(scene.service.reads.ready.count).toBe(0);
   } finally {
     StateMachine.prototype.get = get;
   }
@@ -231,7 +232,7 @@ test("a command above a limit is refused before it is proposed", async () => {
   expect(scene.driver.proposed).toBe(0);
   const inTime = scene.put("x".repeat(10), "v".repeat(20), nowMs + 50_000);
   await scene.run(20);
-  scene.service.applied({ index: 1, term: 7 }, plainResult("OK", 1));
+  scene.service.writes.applied({ index: 1, term: 7 }, plainResult("OK", 1));
   await scene.run(20);
   expect(inTime.status).toBe("OK");
 });
@@ -240,7 +241,7 @@ test("a refusal by apply reaches the client as a refusal, and not as an unknown 
   const scene = new Scene();
   const reply = scene.put("a", "1", nowMs);
   await scene.run(20);
-  scene.service.applied({ index: 1, term: 7 }, plainResult("ErrOutOfOrder", 0));
+  scene.service.writes.applied({ index: 1, term: 7 }, plainResult("ErrOutOfOrder", 0));
   await scene.run(20);
   expect(reply.status).toBe("ErrOutOfOrder");
 });

@@ -9,7 +9,7 @@ import { toUtf8 } from "../../../src/lib/bytes.ts";
 import { Driver } from "../../../src/replica/driver.ts";
 import { Expiry } from "../../../src/replica/expiry.ts";
 import { ownSource } from "../../../src/service/caller.ts";
-import { RequestProcessor } from "../../../src/service/request-processor.ts";
+import { ReadProcessor } from "../../../src/service/read-processor.ts";
 import { transactionOf } from "../../unit/kv/timed-replica.ts";
 import { World } from "../server/world.ts";
 
@@ -150,10 +150,10 @@ test("a stale query after a write ends its search for overdue keys when its othe
   await fill("other/", 1, { ttlMs: 10 });
   await world.run(20);
   using kept = spyOn(Store.prototype, "getSnapshot");
-  const { read } = RequestProcessor.prototype;
+  const { read } = ReadProcessor.prototype;
   // The second attempt begins after 500 ms. The first outlives that if it began late, as a retry on a busy server does.
   for (let lateMs = 480; lateMs < 500; lateMs += 2) {
-    using _late = spyOn(RequestProcessor.prototype, "read").mockImplementation(function (asked) {
+    using _late = spyOn(ReadProcessor.prototype, "read").mockImplementation(function (asked) {
       world.clock.after(asked.type === "query" && !asked.isStale ? lateMs : 0, () => read.call(this, asked));
     });
     const reader = db.query(me, count("conf/").query, true);

@@ -6,8 +6,8 @@ import { ByteReader, ByteWriter } from "../../../src/lib/codec.ts";
 import type { NodeId } from "../../../src/raft/types.ts";
 import { type Members, membersOf } from "../../../src/replica/members/members.ts";
 import type { MemberCaller } from "../../../src/service/members/member-caller.ts";
-import type { MemberContext } from "../../../src/service/members/member-context.ts";
 import { MemberService } from "../../../src/service/members/member-service.ts";
+import type { MembershipContext } from "../../../src/service/members/membership-context.ts";
 
 const nodeOf = (digit: number) => ({ nodeId: `${digit}`.repeat(16) as NodeId, address: `sim:700${digit}` });
 
@@ -35,7 +35,7 @@ function leaderWith(members: Members, isSettled: boolean) {
         }),
       },
     },
-  } as unknown as MemberContext);
+  } as unknown as MembershipContext);
   const caller = {
     remainingMs: 86_400_000,
     refused: (status: string) => statuses.push(status),

@@ -8,11 +8,13 @@ import { ManualClock } from "../../unit/rpc/memory-net.ts";
 
 test("a page is not read for a client that has stopped waiting, so that many clients cannot waste all work", () => {
   const [clock, replica] = [new ManualClock(), new Replica()];
-  const reads = new ReadQueue({
-    authorizer: new Authorizer(replica.machine.users),
-    ...{ clock, machine: replica.machine, driver: { applied: { index: 0, term: 0 } } },
-    ...{ time: { leaseMs: 0 }, freshness: { ageMs: 0 }, revisionsInUse: new RevisionsInUse(clock, 60_000) },
-  });
+  const reads = new ReadQueue(
+    {
+      ...{ clock, machine: replica.machine, driver: { applied: { index: 0, term: 0 } } },
+      ...{ time: { leaseMs: 0 }, history: { inUse: new RevisionsInUse(clock, 60_000) } },
+    },
+    { authorizer: new Authorizer(replica.machine.users), standby: () => ({ ageMs: 0 }) },
+  );
   const outcomes: string[] = [];
   const source = { isOpen: true, isBacklogged: () => false };
   const everything = { start: new Uint8Array(0), end: undefined };

@@ -17,7 +17,10 @@ test.each([
   };
   const store = { applied, scanDurable: () => ({ applied, read }) };
   const replica = { store, driver: { applied }, machine: { featureLevel: 6 } };
-  const snapshots = new Snapshots(clock, replica, { transferBytesPerSecond: 256 * 2 ** 20 }, () => undefined);
+  const snapshots = new Snapshots(
+    { ...replica, clock, config: { limits: { transferBytesPerSecond: 256 * 2 ** 20 } } },
+    () => undefined,
+  );
   snapshots.open({ peer: "1", answered() {} }, false, 1000);
   for (let asked = 0; nowMs < 1000; timer.run()) {
     while (asked < pieces + 4) snapshots.read({ peer: "1", answered: () => pieces++ }, 1, asked++);

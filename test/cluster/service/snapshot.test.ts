@@ -198,9 +198,7 @@ test("finished backups do not take more and more memory", () => {
     refused: () => answers.push(-1),
   };
   const snapshots = new Snapshots(
-    { monotonicMs: () => 0 } as never,
-    replica as never,
-    defaultLimits,
+    { ...replica, clock: { monotonicMs: () => 0 }, config: { limits: defaultLimits } },
     () => undefined,
   );
   const read = (token: number) => {

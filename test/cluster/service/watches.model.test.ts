@@ -48,18 +48,22 @@ class Scene {
   isScheduled = false;
   readonly changes: Change[] = [];
   readonly values = new Map<string, string | undefined>();
-  readonly watches = new Watches({
-    isStranded: () => false,
-    ...{ clock: this.clock, machine: this.node.machine, limits: { keyBytes: 1000 } },
-    driver: {
-      schedule: () => {
-        this.isScheduled = true;
+  readonly watches = new Watches(
+    {
+      freshness: { isStranded: false },
+      ...{ clock: this.clock, machine: this.node.machine, config: { limits: { keyBytes: 1000 } } },
+      driver: {
+        schedule: () => {
+          this.isScheduled = true;
+        },
       },
+      history: { inUse: { note: () => {} } },
     },
-    revisionsInUse: { note: () => {} },
-    authorizer: new Authorizer(this.node.machine.users),
-    afterBarrier: () => {},
-  });
+    {
+      authorizer: new Authorizer(this.node.machine.users),
+      afterBarrier: () => {},
+    },
+  );
 
   constructor() {
     this.apply(featureLevelCommand(2));

@@ -42,6 +42,8 @@ for (const [name, canary] of canaries)
   test(`the simulator finds ${name}`, () => {
     expect(editedTexts(canary).size).toBeGreaterThan(0);
     expect(findings.get(name)?.seeds, `within ${canary.runsMax} seeds ${errors}`).toBeGreaterThan(0);
+    // An edit that uses an outdated name fails too, but proves nothing.
+    expect(findings.get(name).found).not.toMatch(/is not (defined|a function)/);
   });
 
 test("the process with many canaries finds no fault while all of them are switched off", () => {

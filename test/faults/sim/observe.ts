@@ -17,7 +17,7 @@ import { Persister } from "../../../src/raftlog/persister.ts";
 import { Driver } from "../../../src/replica/driver.ts";
 import { isForwarded } from "../../../src/rpc/request.ts";
 import type { IndexRead, Read } from "../../../src/service/caller.ts";
-import { RequestProcessor } from "../../../src/service/request-processor.ts";
+import { ReadProcessor } from "../../../src/service/read-processor.ts";
 import { EventPages } from "../../../src/service/watch/event-pages.ts";
 import { describeMessage } from "../../unit/raft/describe.ts";
 
@@ -82,9 +82,9 @@ export interface Observer {
 }
 
 const { propose, readIndex: askIndex } = Forwarder.prototype;
-const { read: readKey } = RequestProcessor.prototype;
+const { read: readKey } = ReadProcessor.prototype;
 
-RequestProcessor.prototype.read = function (this: RequestProcessor, read: Read): void {
+ReadProcessor.prototype.read = function (this: ReadProcessor, read: Read): void {
   if (read.type === "index") observer()?.indexWanted(read);
   readKey.call(this, read);
 };

@@ -7,6 +7,7 @@ import type { Configuration, NodeId, RaftMessage } from "../../../src/raft/types
 import { ClusterTime } from "../../../src/replica/cluster-time.ts";
 import { medianOffset } from "../../../src/replica/median-offset.ts";
 import { ManualClock } from "../rpc/memory-net.ts";
+import { live } from "./live.ts";
 
 const ids = ["000000000000000a", "000000000000000b", "000000000000000c", "000000000000000d"] as NodeId[];
 const [own, b, c, d] = ids as [NodeId, NodeId, NodeId, NodeId];
@@ -43,17 +44,20 @@ class Scene {
   readonly proposed: ClockCommand[] = [];
   writeMs = 0;
   cannotAppend = false;
-  readonly time = new ClusterTime({
-    cannotAppend: () => this.cannotAppend,
-    clock: this.clock,
-    nodeId: own,
-    raft: this.raft as never,
-    machine: this.machine,
-    isReady: () => this.isReady,
-    propose: (command) => this.#propose(command),
-    electionMs,
-    writeMs: () => this.writeMs,
-  });
+  readonly time = new ClusterTime(
+    live(
+      { writeMs: () => this.writeMs },
+      {
+        clock: this.clock,
+        config: { timings: { electionMaxMs: electionMs } },
+        identity: { nodeId: own },
+        raft: this.raft,
+        machine: this.machine,
+        driver: live({ isReady: () => this.isReady }, { propose: (command) => this.#propose(command) }),
+        space: live({ cannotAppend: () => this.cannotAppend }),
+      },
+    ),
+  );
 
   #propose(command: Bytes): StartResult {
     if (this.isBusy) return { ok: false, reason: "busy", leader: undefined };

@@ -14,16 +14,19 @@ class Scene {
 
   constructor(everyEntries = 10) {
     this.check = new CorruptionCheck({
-      nodeId: n1,
-      everyEntries,
-      configuration: () => ({ incoming: [n1, n2, n3], outgoing: [], learners: [n4] }),
-      tell: (write) => {
-        const writer = new ByteWriter();
-        write(writer);
-        const reader = new ByteReader(writer.take());
-        this.told.push(`${reader.varint()} ${reader.u32()}`);
+      identity: { nodeId: n1 },
+      config: { limits: { agreementEntries: everyEntries } },
+      raft: { configuration: { incoming: [n1, n2, n3], outgoing: [], learners: [n4] } },
+      accepted: {
+        tellBack: (_, write) => {
+          const writer = new ByteWriter();
+          write(writer);
+          const reader = new ByteReader(writer.take());
+          this.told.push(`${reader.varint()} ${reader.u32()}`);
+        },
       },
-      corrupt: (error: KvraftError) => this.differences.push(error.message),
+      folder: { quarantine() {} },
+      failed: (error: KvraftError) => this.differences.push(error.message),
     });
   }
 

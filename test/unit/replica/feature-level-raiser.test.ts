@@ -8,6 +8,7 @@ import type { NodeId } from "../../../src/raft/types.ts";
 import { FeatureLevelRaiser } from "../../../src/replica/feature-level-raiser.ts";
 import type { MemberRole } from "../../../src/replica/members/member-record.ts";
 import { type Member, membersOf } from "../../../src/replica/members/members.ts";
+import { live } from "./live.ts";
 
 const [one, two, three] = ["1", "2", "3"].map((digit) => digit.repeat(16) as NodeId) as [
   NodeId,
@@ -36,7 +37,8 @@ class Leader {
     const take = (command: Bytes) => this.#start(command);
     const leader = this;
     this.level = new FeatureLevelRaiser({
-      ...{ levelMax, firstLevel: 1, nodeId: one },
+      config: { levelMax },
+      identity: { members: { list: [] } },
       raft: this.raft,
       machine: this.machine,
       driver: {
@@ -47,9 +49,10 @@ class Leader {
         propose: take,
         sealUpTo: (index) => void this.sealed.push(index),
       },
-      members: () => membersOf(this.#list, []),
-      supportedBy: (nodeId) => this.supported.get(nodeId),
-      log: (line) => void this.lines.push(line),
+      members: live({ inForce: () => membersOf(this.#list, []) }),
+      boots: { admittedBoot() {} },
+      accepted: { levelOf: (nodeId) => this.supported.get(nodeId) },
+      log: (_, line) => void this.lines.push(line),
     });
   }
 

@@ -3,6 +3,7 @@ import type { Clock } from "../../../src/env/clock.ts";
 import type { NodeId, RaftMessage } from "../../../src/raft/types.ts";
 import { Freshness } from "../../../src/replica/freshness.ts";
 import { ManualClock } from "../rpc/memory-net.ts";
+import { live } from "./live.ts";
 
 // Goal: the age of a state is never much too low. Method: each rule with numbers that the test sets.
 
@@ -20,13 +21,16 @@ class Node {
   workedAtMs: number | undefined;
   readonly freshness = new Freshness({
     clock: { monotonicMs: () => this.nowMs } as Clock,
-    isReady: () => this.isLeader,
-    appliedIndex: () => this.applied,
-    quorumAtMs: () => this.quorumAtMs,
-    workedAtMs: () => this.workedAtMs ?? this.nowMs,
-    electionMaxMs: 2_000,
-    shouldApply: () => this.shouldApply,
-    isLeftBehind: () => this.isLeftBehind,
+    config: { timings: { electionMaxMs: 2_000 } },
+    raft: { leader: "a" },
+    time: { quorumAtMs: () => this.quorumAtMs },
+    driver: live({
+      isReady: () => this.isLeader,
+      applied: () => ({ index: this.applied }),
+      workedAtMs: () => this.workedAtMs ?? this.nowMs,
+      meter: () => ({ commandBeganMs: this.shouldApply ? Infinity : 0 }),
+      avoidsLeading: () => this.isLeftBehind,
+    }),
   });
   shouldApply = true;
   isLeftBehind = false;
@@ -89,10 +93,8 @@ test("a leader that has heard no quorum yet has an unknown age, and not an endle
   let isReady = true;
   const freshness = new Freshness({
     clock: new ManualClock(),
-    isReady: () => isReady,
-    appliedIndex: () => 1,
-    quorumAtMs: () => Number.NEGATIVE_INFINITY,
-    workedAtMs: () => 0,
+    driver: live({ isReady: () => isReady }, { applied: { index: 1 }, workedAtMs: 0 }),
+    time: { quorumAtMs: () => Number.NEGATIVE_INFINITY },
   });
   expect(freshness.ageMs).toBe("unknown");
   isReady = false;

@@ -29,7 +29,7 @@ class Leader {
     const { machine } = this.replica;
     const leader = this;
     this.compaction = new HistoryCompaction({
-      ...{ clock: this.clock, history: this.history, machine, raft: { term: 3 } },
+      ...{ clock: this.clock, config: { history: this.history }, quota: {}, machine, raft: { term: 3 } },
       driver: {
         isReady: true,
         applied: { index: 7, term: 3 },
@@ -48,7 +48,7 @@ class Leader {
         prepare: () => true,
         nextStampMs: () => this.clock.monotonicMs(),
       },
-      log: (line) => this.lines.push(line),
+      log: (_, line) => this.lines.push(line),
     });
   }
 
@@ -184,7 +184,7 @@ test("followers tell the leader what their clients are reading, and members of l
   const old = new Replica();
   const { clock, history } = leader;
   const before = new HistoryCompaction({
-    ...{ clock, history, machine: old.machine, raft: { term: 3 } },
+    ...{ clock, config: { history }, quota: {}, machine: old.machine, raft: { term: 3 } },
     driver: {
       isReady: true,
       applied: { index: 7, term: 3 },

@@ -38,11 +38,9 @@ function source(logBytes: number) {
     applied: { index: 0, term: 1 },
     scanDurable: () => ({ applied: store.applied, sequence: 60, bytes: 1000 }),
   };
-  const replica = { store, machine: { featureLevel: 1 }, log: { bytes: logBytes } };
+  const replica = { store, machine: { featureLevel: 1 }, persister: { bytes: logBytes } };
   const snapshots = new Snapshots(
-    { monotonicMs: () => 0 } as never,
-    replica as never,
-    defaultLimits,
+    { ...replica, clock: { monotonicMs: () => 0 }, config: { limits: defaultLimits } },
     () => undefined,
   );
   const open = (index, peer) => {

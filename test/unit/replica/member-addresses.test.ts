@@ -4,6 +4,7 @@ import type { NodeId } from "../../../src/raft/types.ts";
 import { MemberAddresses } from "../../../src/replica/members/member-addresses.ts";
 import type { Member } from "../../../src/replica/members/members.ts";
 import { ManualClock } from "../rpc/memory-net.ts";
+import { live } from "./live.ts";
 
 const [own, one, two] = ["1", "2", "3"].map((digit) => digit.repeat(16)) as [NodeId, NodeId, NodeId];
 
@@ -33,14 +34,13 @@ class World {
         },
       },
     },
-    clusterId: "c".repeat(16),
-    nodeId: own,
-    address: { host: "a", port: 9 },
-    listed: [9, 2, 7].map((port) => ({ host: "a", port })),
-    members: () => this.members,
-    isMet: (nodeId) => this.isMet.has(nodeId),
-    announcedAddress: (nodeId) => this.said.get(nodeId),
-    changed: () => this.changes++,
+    clock: { monotonicMs: () => this.clock.monotonicMs(), soon: (run) => run() },
+    identity: { clusterId: "c".repeat(16), nodeId: own },
+    config: { me: 0, servers: [9, 2, 7].map((port) => ({ host: "a", port })) },
+    members: { inForce: live({ list: () => this.members }) },
+    peers: { isMet: (nodeId) => this.isMet.has(nodeId), update: () => this.changes++ },
+    boots: { admittedBoot() {} },
+    accepted: { addressOf: (nodeId) => this.said.get(nodeId), clientAddressOf() {} },
   });
 
   addresses(): string[] {

@@ -10,7 +10,7 @@ import { ByteReader, ByteWriter } from "../../../src/lib/codec.ts";
 import { KvraftError } from "../../../src/lib/error.ts";
 import { adminHandlersOf } from "../../../src/native/handlers.ts";
 import type { NodeId } from "../../../src/raft/types.ts";
-import { SnapshotFetch, type SnapshotFetchOptions } from "../../../src/replica/snapshot-fetch.ts";
+import { SnapshotFetch } from "../../../src/replica/snapshot-fetch.ts";
 import { method } from "../../../src/rpc/method.ts";
 import { encodeAnswerHead, encodeRefusal } from "../../../src/rpc/reply.ts";
 import { decodeRequestHead } from "../../../src/rpc/request.ts";
@@ -31,6 +31,7 @@ function fetching(write: (number: number, body: ByteWriter) => void) {
   const events: string[] = [];
   const fetch = new SnapshotFetch({
     scope: new Scope(clock),
+    config: { timings: { electionMinMs: electionMs } },
     space: { freeBytes: Infinity, lackedSnapshot: undefined },
     level: 1,
     store: {
@@ -43,16 +44,16 @@ function fetching(write: (number: number, body: ByteWriter) => void) {
       }),
     },
     driver: { applied: { index: 5, term: 1 }, beginInstall: () => true },
-    ask: askThrough((from: string, number: number) => {
+    peers: peersThrough((from: string, number: number) => {
       if (number === method.openSnapshot) asked.push(from);
       const body = new ByteWriter();
       write(number, body);
       return Promise.resolve({ ok: true, body: body.take() });
     }),
-    log: (line: string) => lines.push(line),
-    tooOld: (error: Error) => events.push(error.message),
-    installed: () => {},
-  } as unknown as SnapshotFetchOptions);
+    log: (_, line: string) => lines.push(line),
+    failed: (error: Error) => events.push(error.message),
+    snapshotInstalled: () => {},
+  });
   const offer = async (from: NodeId, ms: number): Promise<void> => {
     for (let passed = 0; passed < ms; passed += 50) {
       fetch.offered(from);
@@ -183,9 +184,10 @@ function slowFetching(pieceMs: number, pieceCount: number) {
   };
   const fetch = new SnapshotFetch({
     scope: new Scope(clock),
+    config: { timings: { electionMinMs: electionMs } },
     space: { freeBytes: Infinity, lackedSnapshot: undefined },
     level: 1,
-    silentMs: electionMs,
+
     store: {
       sequence: 50,
       beginInstall: () => ({
@@ -198,7 +200,7 @@ function slowFetching(pieceMs: number, pieceCount: number) {
       }),
     },
     driver: { applied: { index: 5, term: 1 }, beginInstall: () => true },
-    ask: askThrough(
+    peers: peersThrough(
       (from: string, number: number, write: (body: ByteWriter) => void, timeoutMs: number) =>
         new Promise((resolve) => {
           if (gone.has(from)) return resolve({ ok: false, reason: "lost", text: "it cannot be reached" });
@@ -208,9 +210,9 @@ function slowFetching(pieceMs: number, pieceCount: number) {
           clock.after(timeoutMs, () => resolve({ ok: false, reason: "lost", text: "no answer" }));
         }),
     ),
-    log: (line: string) => lines.push(line),
-    installed: () => {},
-  } as unknown as SnapshotFetchOptions);
+    log: (_, line: string) => lines.push(line),
+    snapshotInstalled: () => {},
+  });
   /** Lets time pass. The leader of each moment offers the state with every heartbeat. */
   const run = async (ms: number, leader: () => NodeId | undefined): Promise<void> => {
     for (let passed = 0; passed < ms && !isFinished; passed += 10) {
@@ -287,7 +289,10 @@ async function fetchOverLink(level: number, lostPercent: number, seed: number, d
     close() {},
   });
   const replica = { store: { applied, scanDurable }, driver: { applied }, machine: { featureLevel: level } };
-  const sender = new Snapshots(clock, replica as never, { transferBytesPerSecond: 2e7 }, () => undefined);
+  const sender = new Snapshots(
+    { ...replica, clock, config: { limits: { transferBytesPerSecond: 2e7 } } },
+    () => undefined,
+  );
   const call = (_from, number, write) =>
     new Promise((resolve) => {
       seen.underWayMax = Math.max(seen.underWayMax, ++underWay);
@@ -336,9 +341,10 @@ async function fetchOverLink(level: number, lostPercent: number, seed: number, d
   const driver = { applied: { index: 5 }, beginInstall: () => true, abandonInstall() {} };
   new SnapshotFetch({
     scope: new Scope(clock),
+    config: { timings: { electionMinMs: electionMs } },
     space: { freeBytes: Infinity, lackedSnapshot: undefined },
     level,
-    ask: askThrough(call),
+    peers: peersThrough(call),
     driver,
     store: { sequence: 50, keepHeads() {}, splitFiles() {}, beginInstall },
     log() {},
@@ -366,3 +372,7 @@ test("a transfer that asks ahead goes on after lost requests and replies", async
 test("no piece is added after the store has found no space for an earlier one", async () => {
   expect(await fetchOverLink(5, 0, 1, 10, 3)).toMatchObject({ pieces: [0, 1, 2, 3], isFinished: false });
 });
+
+function peersThrough(call) {
+  return { ask: askThrough(call) };
+}

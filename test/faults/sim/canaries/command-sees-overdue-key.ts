@@ -4,7 +4,7 @@ export const canary: Canary = {
   fault: "A command sees a key or a lease after its time, as long as no `expire` has ended it.",
   edits: [
     { file: "src/kv/expiry/overdue.ts", from: "isAnyDue && state.featureLevel >= overdueLevel", to: "false" },
-    { file: "src/service/request-processor.ts", from: "expiry.proposeIfDue();", to: "" },
+    { file: "src/service/write-processor.ts", from: "expiry.proposeIfDue();", to: "" },
   ],
   hasLeases: true,
   runsMax: 40,

@@ -5,8 +5,8 @@ export const canary: Canary = {
   edits: [
     {
       file: "src/replica/feature-level-raiser.ts",
-      from: "    const { list } = members();",
-      to: '    const list = members().list.filter(({ role }) => role !== "learner");',
+      from: "    const { list } = members.inForce;",
+      to: '    const list = members.inForce.list.filter(({ role }) => role !== "learner");',
     },
   ],
   kinds: ["upgrade", "join"],

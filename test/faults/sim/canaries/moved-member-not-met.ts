@@ -5,8 +5,8 @@ export const canary: Canary = {
   edits: [
     {
       file: "src/replica/members/member-addresses.ts",
-      from: "    if (isAddress && this.#book.found(member, address)) this.#options.changed();",
-      to: "    if (isAddress && address === member.address) this.#options.changed();",
+      from: "    if (isAddress && this.#book.found(member, address)) this.#changed();",
+      to: "    if (isAddress && address === member.address) this.#changed();",
     },
   ],
   kinds: ["swap", "move"],

@@ -4,7 +4,7 @@ export const canary: Canary = {
   fault: "A leader that supports a new command proposes it before the cluster has the level for it.",
   edits: [
     {
-      file: "src/service/request-processor.ts",
+      file: "src/service/write-processor.ts",
       from: "if (wanted > machine.featureLevel) {",
       to: "if (wanted > 9) {",
     },

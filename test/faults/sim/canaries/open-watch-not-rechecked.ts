@@ -5,7 +5,7 @@ export const canary: Canary = {
   edits: [
     {
       file: "src/service/watch/watches.ts",
-      from: "if (this.#checkedRevision !== this.#options.authorizer.revision) this.#checkPermissions();",
+      from: "if (this.#checkedRevision !== this.#access.authorizer.revision) this.#checkPermissions();",
       to: "",
     },
   ],

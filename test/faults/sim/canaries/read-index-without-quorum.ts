@@ -4,9 +4,8 @@ export const canary: Canary = {
   fault: "A leader tells a follower the index for its reads without asking a quorum whether it still leads.",
   edits: [
     {
-      file: "src/service/request-processor.ts",
-      from: `    if (this.#isFull) return read.refused("ErrBusy", busyText);
-    read.memory =`,
+      file: "src/service/read-processor.ts",
+      from: "    read.memory =",
       to: `    if (read.type === "index" && driver.isReady) return read.index(driver.applied.index);
     read.memory =`,
     },

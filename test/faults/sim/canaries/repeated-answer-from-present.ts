@@ -5,10 +5,10 @@ export const canary: Canary = {
     "The leader answers a repeated transaction from the present state, and not with the original result.",
   edits: [
     {
-      file: "src/service/request-processor.ts",
+      file: "src/service/write-processor.ts",
       from: 'if (verdict.kind === "duplicate")',
       to: `if (verdict.kind === "duplicate")
-      caller.done({ ...verdict.result, revision: this.#options.machine.revision });
+      caller.done({ ...verdict.result, revision: this.#replica.machine.revision });
     else if (false)`,
     },
   ],

@@ -5,8 +5,8 @@ export const canary: Canary = {
   edits: [
     {
       file: "src/replica/replica.ts",
-      from: 'import { KnownMembers, storedMembers } from "./members/known-members.ts";',
-      to: `import { KnownMembers, storedMembers } from "./members/known-members.ts";
+      from: 'import { KnownMembers } from "./members/known-members.ts";',
+      to: `import { KnownMembers } from "./members/known-members.ts";
 import { noMembers } from "./members/members.ts";`,
     },
     {

@@ -4,7 +4,7 @@ export const canary: Canary = {
   fault: "A transaction that its client sends again is executed again.",
   edits: [
     {
-      file: "src/service/request-processor.ts",
+      file: "src/service/write-processor.ts",
       from: 'if (verdict.kind === "duplicate")',
       to: 'if (verdict.kind === "duplicate") return false;\n    if (false)',
     },

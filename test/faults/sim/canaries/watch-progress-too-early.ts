@@ -6,7 +6,7 @@ export const canary: Canary = {
     {
       file: "src/service/watch/watches.ts",
       from: "    watcher.isProgressAsked = true;\n",
-      to: "    watcher.sink.page(this.#pages.empty(this.#options.machine.revision));\n    watcher.sink.progress();\n",
+      to: "    watcher.sink.page(this.#pages.empty(this.#replica.machine.revision));\n    watcher.sink.progress();\n",
     },
   ],
   hasWatchers: true,

@@ -42,7 +42,7 @@ export const canaries = {
   },
   "a fenced cluster answers reads": {
     ...edit(
-      "service/request-processor",
+      "service/read-processor",
       '(role.role === "following" && hasSource)',
       'role.role === "fenced" || hasSource',
     ),

@@ -15,7 +15,7 @@ function memberAs(role: "leader" | "follower") {
     },
     store: { applied, state: { runs: { fileBytes: 1000 } } },
     driver: { applied },
-    log: { bytesAfter: () => 100 },
+    persister: { bytesAfter: () => 100 },
     members: { others: [{ nodeId: "b" }], isMember: () => true },
   };
   const retention = new LogRetention(replica, { refresh() {}, all: new Map([["b", { report }]]) });

@@ -1,4 +1,4 @@
-import type { ServerConfig } from "../../config/config.ts";
+import type { Logger, ServerConfig } from "../../config/config.ts";
 import type { Clock } from "../../env/clock.ts";
 import type { Env } from "../../env/env.ts";
 import type { NodeId } from "../../raft/types.ts";
@@ -8,7 +8,7 @@ import type { Replica } from "../../replica/replica.ts";
 import type { Authorizer } from "../access/authorizer.ts";
 
 /** What the parts of `MemberService` share. */
-export interface MemberContext {
+export interface MembershipContext {
   readonly clock: Clock;
   readonly env: Pick<Env, "random32">;
   readonly config: ServerConfig;
@@ -18,10 +18,10 @@ export interface MemberContext {
   readonly profile: Profile;
   /** Returns how many bytes of a snapshot a member has fetched from this node. Undefined if it is not fetching one. */
   readonly stateSentTo: (nodeId: NodeId) => SentState | undefined;
-  readonly log: (level: "warn" | "info", line: string) => void;
+  readonly log: Logger;
 }
 
 /** A member counts as gone after it has been silent for this many ms. */
-export function silenceMsOf({ config, replica }: MemberContext): number {
+export function silenceMsOf({ config, replica }: MembershipContext): number {
   return 2 * config.timings.electionMaxMs + 2 * replica.writeMs;
 }

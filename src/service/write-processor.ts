@@ -1,0 +1,328 @@
+import { decodeCommand, type LogCommand, levelOf } from "../kv/command.ts";
+import { nobody, type SessionStamp, writeHead } from "../kv/command-head.ts";
+import type { RenewCommand } from "../kv/commands/renew.ts";
+import type { TransactionCommand } from "../kv/commands/transaction.ts";
+import { wideLevel } from "../kv/feature-level.ts";
+import type { Result } from "../kv/result.ts";
+import type { SessionVerdict } from "../kv/session-table.ts";
+import { needsPrimary, roleRefusalOf } from "../kv/standby/refusal.ts";
+import { isReadOnly } from "../kv/transaction/transaction.ts";
+import { resultForRetry } from "../kv/users/apply-check.ts";
+import { clusterLogin, type Login } from "../kv/users/login.ts";
+import { assert } from "../lib/assert.ts";
+import { type Bytes, ownedBytes } from "../lib/bytes.ts";
+import { KvraftError } from "../lib/error.ts";
+import type { EntryId } from "../raft/types.ts";
+import type { Replica } from "../replica/replica.ts";
+import { bornAheadMsMax } from "../replica/replica-limits.ts";
+import type { Caller, Proposer } from "./caller.ts";
+import { type KeyCommand, type Problem, sizeProblemOf } from "./command-limits.ts";
+import { LargeWrites } from "./large-writes.ts";
+import { LeaseAdmission } from "./lease-admission.ts";
+import { deletedRangesOf, longestNameOf, nameBytesOf, workOf } from "./needs-space.ts";
+import { RenewalBatch } from "./renewal-batch.ts";
+import { RenewalForecast } from "./renewal-forecast.ts";
+import { busyText, freeingSpace, type RequestContext, roleChanged } from "./request-context.ts";
+import { type Waiter, Waiters } from "./waiters.ts";
+
+const leaderBusyText = "The leader transfers its leadership, or too many writes wait; try again in a moment";
+
+/** Checks the commands of clients, proposes them, and answers each when its entry is applied. */
+export class WriteProcessor {
+  readonly #replica: Replica;
+  readonly #requests: RequestContext;
+  readonly #waiters = new Waiters<Proposer>();
+  readonly #forecast: RenewalForecast;
+  readonly large: LargeWrites;
+  readonly #leases: LeaseAdmission;
+  /** The renewals of leases that have arrived in this turn of the event loop, and are not proposed yet. */
+  #renewals: RenewalBatch | undefined;
+  /** The number of lease renewal requests that are not answered yet. */
+  #waitingRenewals = 0;
+  /** The last entry of this leader that makes the cluster a primary. */
+  #promotionIndex = 0;
+
+  constructor(replica: Replica, requests: RequestContext) {
+    this.#replica = replica;
+    this.#requests = requests;
+    this.#forecast = new RenewalForecast(replica.machine);
+    this.large = new LargeWrites(replica.clock, replica.driver);
+    this.#leases = new LeaseAdmission(replica);
+  }
+
+  get count(): number {
+    return this.#waiters.count + this.#waitingRenewals;
+  }
+
+  propose(caller: Caller, command: KeyCommand, bytes: Bytes, chunk: Bytes): void {
+    if (command.type !== "renew" && this.large.mustPace(caller.source, bytes.length))
+      this.#pace(caller, command, bytes, chunk);
+    else this.#write(caller, command, bytes, chunk);
+  }
+
+  #pace(caller: Caller, command: KeyCommand, bytes: Bytes, chunk: Bytes): void {
+    // A decoded command points into its bytes, so decode it again if the bytes had to be copied.
+    const owned = ownedBytes(bytes, chunk);
+    const kept = owned === bytes ? command : (decodeCommand(owned) as KeyCommand);
+    this.large.add(caller, owned.length, (paced) => this.#write(paced, kept, owned, owned));
+  }
+
+  #write(caller: Caller, command: KeyCommand, bytes: Bytes, chunk: Bytes): void {
+    const { driver, clock } = this.#replica;
+    if (!driver.isReady) {
+      const early = this.#requests.authorizer.earlyRefusalOf(caller, command);
+      if (early !== undefined) return caller.refused(early.status, early.text);
+      if (caller.mayForward && !this.#hasRoomFor(command)) return caller.refused("ErrBusy", busyText);
+      return this.#requests.forwarder.propose(caller, bytes, chunk);
+    }
+    const deadlineMs = clock.monotonicMs() + caller.remainingMs;
+    const { session } = command;
+    const { login } = caller;
+    if (this.#requests.authorizer.isEnabled && !this.#requests.authorizer.rightsOf(login).is("user"))
+      return this.#turnAway(caller, command);
+    // Check for a duplicate first: a retry of an applied command must get its original result, even if a limit would refuse
+    // the command now.
+    if (session !== undefined && this.#isDecided(caller, command, session)) return;
+    if (!this.#hasRoomFor(command)) return caller.refused("ErrBusy", busyText);
+    if (session !== undefined && this.#waiters.join(session, caller, deadlineMs, login?.principal)) return;
+    const problem =
+      this.#requests.authorizer.refusalOf(caller, command) ??
+      this.#roleProblemOf(command, login) ??
+      this.#problemOf(command, bytes.length) ??
+      this.#leases.problemOf(command) ??
+      this.#spaceProblemOf(command, bytes.length);
+    if (problem !== undefined) return caller.refused(problem.status, problem.text);
+    if (command.type === "renew") return this.#renew(caller, command);
+    // A revocation must not overtake the renewals that have arrived before it.
+    if (command.type === "transaction" && command.transaction.ifTrue[0]?.type === "revoke")
+      this.#startRenewals();
+    const index = this.start(caller, ownedBytes(bytes, chunk), session, deadlineMs, login);
+    if (index === undefined) return;
+    this.#forecast.commandProposed(index, command);
+    this.#leases.proposed(index, command);
+    if (command.type === "role" && command.record.role === "primary") this.#promotionIndex = index;
+  }
+
+  #roleProblemOf(command: LogCommand, login: Login | undefined): Problem | undefined {
+    const { machine, driver } = this.#replica;
+    if (!needsPrimary(command, login?.principal)) return undefined;
+    // Lease renewals are exempt from `writeRefusal`, because a delayed renewal could lose its lease.
+    if (machine.role.role === "primary")
+      return command.type === "renew" ? undefined : this.#requests.standby().writeRefusal;
+    // A follower may have applied the promotion before this leader, and sends writes from then on.
+    return driver.applied.index < this.#promotionIndex ? roleChanged : roleRefusalOf(machine.role);
+  }
+
+  /**
+   * Whether a transaction can be answered as a read, without a log entry. One with a session number must be logged, or the
+   * session would have a gap. One that exceeds a limit takes the write path, where the leader refuses it.
+   */
+  isRead(command: TransactionCommand, bytes: Bytes): boolean {
+    return (
+      command.session === undefined &&
+      isReadOnly(command.transaction) &&
+      this.#problemOf(command, bytes.length) === undefined
+    );
+  }
+
+  /**
+   * Refuses a command whose sender has no valid login.
+   *
+   * Exception: a retry of an applied command gets the original result, if that result contains no data. For example, an
+   * anonymous client enables authentication, and the reply is lost. Its retry has no login, but must still report success.
+   */
+  #turnAway(caller: Caller, command: LogCommand): void {
+    const earlier = command.session && this.#verdictOn(caller, command.session);
+    if (earlier instanceof KvraftError) return caller.refused("ErrBusy", earlier.message);
+    if (earlier?.kind === "duplicate" && earlier.result.payload.length === 0)
+      return caller.done(earlier.result);
+    const { status, text } = this.#requests.authorizer.refusalOf(caller, command)!;
+    caller.refused(status, text);
+  }
+
+  #renew(caller: Caller, { session, renewals }: RenewCommand): void {
+    if (session !== undefined || renewals.length !== 1)
+      return caller.refused("NoKeyValue", "Cannot renew the leases: wanted one list of ids, and no session");
+    const renewal = renewals[0]!;
+    if (this.#renewals?.hasRoomFor(renewal.ids) === false) this.#startRenewals();
+    this.#renewals ??= new RenewalBatch(this.#renewalsAnswered);
+    this.#renewals.add(caller, renewal);
+    this.#waitingRenewals++;
+    this.#replica.driver.schedule();
+  }
+
+  readonly #renewalsAnswered = (): void => {
+    this.#waitingRenewals--;
+    assert(this.#waitingRenewals >= 0, "a renewal is answered once");
+  };
+
+  #startRenewals(): void {
+    const batch = this.#renewals;
+    if (batch === undefined) return;
+    this.#renewals = undefined;
+    const { clock, time } = this.#replica;
+    const deadlineMs = clock.monotonicMs() + batch.remainingMs;
+    const index = this.start(batch, batch.command(), undefined, deadlineMs, clusterLogin, true);
+    if (index !== undefined) this.#forecast.renewalsProposed(index, batch, time.nextStampMs());
+  }
+
+  /**
+   * Writes the current lease time and the sender's identity into the header of the encoded command `owned`, and proposes the
+   * command. If keys or leases have expired, first proposes a command that deletes them. Returns the index of the entry,
+   * or undefined after a refusal.
+   */
+  start(
+    caller: Proposer,
+    owned: Bytes,
+    session: SessionStamp | undefined,
+    deadlineMs: number,
+    login: Login | undefined,
+    mayUseReserve = false,
+  ): number | undefined {
+    const { driver, expiry } = this.#replica;
+    if (!this.#replica.time.prepare()) return void caller.refused("ErrBusy", busyText);
+    expiry.proposeIfDue();
+    writeHead(owned, this.#replica.time.nextStampMs(), this.#requests.authorizer.authorOf(login));
+    const started = driver.propose(owned, mayUseReserve);
+    assert(
+      !started.ok || driver.applied.index < started.index,
+      "a request waits before its entry is applied",
+    );
+    if (started.ok) {
+      expiry.commandProposed();
+      this.#waiters.add(started.index, started.term, session, caller, deadlineMs, login?.principal);
+    } else if (started.reason === "busy") caller.refused("ErrBusy", leaderBusyText);
+    else caller.refused("ErrWrongLeader", "This node does not lead any more");
+    return started.ok ? started.index : undefined;
+  }
+
+  /**
+   * Called when the log entry `id` is applied. Answers the requests that were proposed at that log index. A request that was
+   * proposed in the entry's term gets `result`. A request from another term gets "outcome unknown", because another leader
+   * has overwritten its entry.
+   */
+  applied(id: EntryId, result: Result): void {
+    const chain = this.#waiters.take(id.index);
+    for (let waiter: Waiter<Proposer> | undefined = chain; waiter !== undefined; waiter = waiter.next) {
+      if (waiter.reply === undefined) continue;
+      if (waiter.term !== id.term)
+        waiter.reply.unknown("An entry of another leader has replaced the command in the log");
+      else if (result.status !== "ErrFenced" && result.status !== "ErrStandby") waiter.reply.done(result);
+      else waiter.reply.refused(result.status, roleRefusalOf(this.#replica.machine.role).text);
+    }
+  }
+
+  /**
+   * Replies to `caller` at once if the command was already applied, or if its session has ended or is invalid. Returns true
+   * after such a reply; the command must then not be proposed.
+   */
+  #isDecided(caller: Caller, command: LogCommand, session: SessionStamp): boolean {
+    // Reject a session whose creation time (`bornMs`) is in the future. Only the leader checks this. A follower's copy of
+    // the cluster's clock may be behind, so a follower could reject a valid session.
+    if (this.#replica.time.isAhead(session.bornMs, bornAheadMsMax)) {
+      const text = `The session ${session.name} is born in the future; open another one`;
+      caller.refused("ErrSessionEnded", text);
+      return true;
+    }
+    const verdict = this.#verdictOn(caller, session);
+    if (verdict instanceof KvraftError) caller.refused("ErrBusy", verdict.message);
+    else if (verdict.kind === "duplicate")
+      caller.done(
+        resultForRetry(
+          verdict.result,
+          command,
+          this.#requests.authorizer.rightsOf(caller.login),
+          this.#replica.machine.featureLevel,
+        ),
+      );
+    else if (verdict.kind === "refuse" && verdict.status === "ErrSessionEnded")
+      caller.refused("ErrSessionEnded", `The session ${session.name} has ended; open another one`);
+    else return false;
+    return true;
+  }
+
+  /**
+   * The result for a retry may be in a file, whose error is returned. The command was applied then, so the client must try
+   * again instead of failing. A leader with a corrupt file hands over its leadership meanwhile.
+   */
+  #verdictOn({ login }: Caller, session: SessionStamp): SessionVerdict | KvraftError {
+    try {
+      return this.#replica.machine.admit(session, login?.principal ?? nobody.principal);
+    } catch (error) {
+      if (error instanceof KvraftError) return error;
+      throw error;
+    }
+  }
+
+  /**
+   * Returns why the command must be refused: it is too large, or needs more space or a higher feature level than the
+   * cluster has. Returns undefined if it may be proposed.
+   */
+  #problemOf(command: KeyCommand, bytes: number): Problem | undefined {
+    const { machine, levelRaiser, config, quota } = this.#replica;
+    const wanted = levelOf(command);
+    if (wanted > machine.featureLevel) {
+      const problem = levelRaiser.refusalOf(wanted);
+      // For a transaction that needs `wideLevel`, answer ErrLevel at once. The client then falls back to an older form,
+      // instead of waiting for an absent member.
+      return command.type === "transaction" && wanted === wideLevel
+        ? { ...problem, status: "ErrLevel" }
+        : problem;
+    }
+    if (quota.isExceeded && workOf(command, this.#replica.time.wallMs) === "data")
+      return { status: "ErrQuota", text: quota.problem };
+    return sizeProblemOf(command, bytes, config.limits);
+  }
+
+  /** Takes the disk space for a command that is about to be proposed, or returns why there is none. */
+  #spaceProblemOf(command: KeyCommand, bytes: number): Problem | undefined {
+    const { space, time, clusterSpace } = this.#replica;
+    const work = workOf(command, time.wallMs);
+    const ranges = space.limitsDeletions ? deletedRangesOf(command) : undefined;
+    const verdict = space.admit(work, bytes, nameBytesOf(command), longestNameOf(command), ranges);
+    if (verdict === "now") return undefined;
+    const text = clusterSpace.refusalOf(work, verdict);
+    return text === undefined ? freeingSpace : { status: "ErrQuota", text };
+  }
+
+  /**
+   * Whether the limit of requests in flight admits the command. Renewals get twice the limit, so that a backlog expires no
+   * lease.
+   */
+  #hasRoomFor({ type }: KeyCommand): boolean {
+    return (
+      this.#requests.inFlightCount < (type === "renew" ? 2 : 1) * this.#replica.config.limits.requestsInFlight
+    );
+  }
+
+  /** Proposes the pending lease renewals as one command. */
+  turnBegins(): void {
+    this.#startRenewals();
+    this.large.turnBegins();
+  }
+
+  turnEnds(): void {
+    const { driver } = this.#replica;
+    if (!this.#forecast.isIdle && driver.isReady)
+      this.#forecast.advance(driver.applied.index, driver.commitIndex);
+  }
+
+  /** A proposed command may still commit, so its client gets the answer "outcome unknown". */
+  lostLeadership(): void {
+    for (const caller of this.large.takeAll()) caller.refused("ErrWrongLeader", "This node does not lead");
+    this.#renewals?.refused("ErrWrongLeader", "This node does not lead any more");
+    this.#renewals = undefined;
+    this.#forecast.lostLeadership();
+    this.#leases.lostLeadership();
+    this.#promotionIndex = 0;
+    for (const chain of this.#waiters.takeAll())
+      for (let waiter: Waiter<Proposer> | undefined = chain; waiter !== undefined; waiter = waiter.next)
+        waiter.reply?.unknown("This node lost the leadership before the outcome was known");
+  }
+
+  tick(nowMs: number): void {
+    this.large.tick(nowMs);
+    for (const caller of this.#waiters.takeExpired(nowMs))
+      caller.unknown("The command was proposed, and its outcome was not known in time");
+  }
+}
