@@ -226,10 +226,11 @@ chaos: dist/kvraft ## The built binary through kill -9, partitions, silence, ful
 programs: dist/kvraft ## Random programs on the client library, and a cluster that is killed, replaced and made anew: MINUTES=10, SEED=n
 	@$(BUN) test/faults/programs/main.ts
 
-check: $(STAMP) ## Types, lint, format, and whether the edits of canaries and mutations still match the source
+check: $(STAMP) ## Types, lint, format, unused exports, and whether the edits of canaries and mutations still match the source
 	$(BUN) check
 	$(BUN) check -p web
 	$(BIOME) check --error-on-warnings
+	$(BUN) node_modules/knip/bin/knip-bun.js
 	$(BUN) test/faults/check-edits.ts
 
 format: $(STAMP) ## Rewrite the sources in the house format

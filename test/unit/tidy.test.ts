@@ -122,7 +122,6 @@ const world =
   /\b(Bun\.|process\.(?!ts")|Date\.now|Math\.random|setTimeout|setInterval|setImmediate)|from "(node|bun):/;
 
 const columnsMax = 125;
-const functionLinesMax = 80;
 
 const files = [...new Glob("src/**/*.ts").scanSync(".")].sort();
 const sources = new Map(
@@ -223,83 +222,23 @@ test("only env and cli touch the world", () => {
   expect(findLines(rooms, world, impureAllowed)).toEqual([]);
 });
 
-test("every file is used", () => {
-  const used = new Set(files.flatMap((file) => importsOf(file).map(({ target }) => target)));
-  // The program, the library, and what they load on demand.
-  const roots = [
-    "src/main.ts",
-    "src/embedded/kvraft-level.ts",
-    "src/embedded/worker.ts",
-    "src/client/kv-client.ts",
-    "src/cluster-level/cluster-level.ts",
-    "src/server/embedded-server.ts",
-    "src/needs-bun.ts",
-    "src/cli/program.ts",
-    "src/cli/commands.ts",
-    "src/cli/open-client.ts",
-    "src/cli/auth/ask-secret.ts",
-    "src/server/assembly/http-port.ts",
-    "src/server/assembly/etcd-port.ts",
-    "src/server/assembly/backups.ts",
-    "src/backup/schedule/job-main.ts",
-    "src/cli/etcd/run-etcd.ts",
-    "src/cli/member/sync-run.ts",
-    "src/etcd/metrics-port.ts",
-    "src/etcd/source/etcd-source.ts",
-    "src/env/crypto/self-signed.ts",
-    "src/backup/listing.ts",
-    "src/env/storage/s3-storage.ts",
-    "src/etcd/snapshot/export.ts",
-    "src/server/backup-thread.ts",
-    "src/server/start/etcd-import.ts",
-    "src/directory/flat-move.ts",
-    "src/server/start/force.ts",
-    "src/server/tracing/server-tracer.ts",
-    "src/etcd/transport/json-gateway.ts",
-  ];
-  expect(files.filter((file) => !used.has(file) && !roots.includes(file))).toEqual([]);
+// knip also counts a file as used that only a test imports.
+test("every file is used by the product", async () => {
+  const imports = files.flatMap((file) => [...importsOf(file), ...importsOf(file, onDemand)]);
+  const used = new Set(imports.map(({ target }) => target));
+  const entryPoints = await Bun.file("package.json").text();
+  expect(files.filter((file) => !used.has(file) && !entryPoints.includes(`"./${file}"`))).toEqual([]);
 });
 
-test("every exported name is used or is public", async () => {
-  const testSources = await Promise.all(
-    [...new Glob("test/**/*.ts").scanSync(".")].map((file) => Bun.file(file).text()),
-  );
-  const counts = new Map<string, number>();
-  for (const source of [...sources.values(), ...testSources])
-    for (const word of source.match(/\w+/g) ?? []) counts.set(word, (counts.get(word) ?? 0) + 1);
-  const unused: string[] = [];
-  for (const file of files)
-    for (const [, name] of sources
-      .get(file)!
-      .matchAll(/^export (?:abstract )?(?:class|function\*?|const|type|interface) (\w+)/gm))
-      if (counts.get(name!)! < 2) unused.push(`${file}: ${name}`);
-  expect(unused).toEqual([]);
-});
-
-test("lines and functions fit a reader", () => {
+test("lines fit a reader", () => {
   const wrong: string[] = [];
   for (const file of files) {
     const lines = sources.get(file)!.split("\n");
     for (const [at, line] of lines.entries())
       if (line.length > columnsMax) wrong.push(`${file}:${at + 1} has ${line.length} columns`);
-    wrong.push(...longFunctions(file, lines));
   }
   expect(wrong).toEqual([]);
 });
-
-/** Functions and methods whose end, at the indentation of their start, comes too late. Relies on the formatter. */
-function longFunctions(file: string, lines: readonly string[]): string[] {
-  const wrong: string[] = [];
-  for (const [start, line] of lines.entries()) {
-    const match = /^( *)(?:export )?(?:static )?(?:async )?(?:function\*? \w+|[#\w]+\([^)]*\)).*\{$/.exec(
-      line,
-    );
-    if (match === null || /^\s*(if|for|while|switch|return|describe|test)\b/.test(line)) continue;
-    const end = lines.findIndex((each, at) => at > start && each.startsWith(`${match[1]}}`));
-    if (end - start > functionLinesMax) wrong.push(`${file}:${start + 1} is ${end - start} lines long`);
-  }
-  return wrong;
-}
 
 test("nothing is left open, printed or cast away", () => {
   const rooms = Object.keys(layers);

@@ -283,7 +283,8 @@ describe("with abstract-level", () => {
       import type { KVError, KVErrorCode } from "kvraft";
       export const codes: KVError["code"][] = ["Locked" satisfies Extract<KVErrorCode, "Locked">, "a later one"];
       export const text: string | undefined = (await client.namespace("a/").getRecord("b"))?.valueText;`;
-      const files = [project.write("types.ts", source)];
+      const transactions = readFileSync(join(import.meta.dir, "programs/transaction-types.ts"), "utf8");
+      const files = [project.write("types.ts", source), project.write("transaction-types.ts", transactions)];
       const strictness = { strict: true, exactOptionalPropertyTypes: true, skipLibCheck: false };
       const compilerOptions = {
         ...strictness,

@@ -1,24 +1,15 @@
 import { expect, test } from "bun:test";
-import {
-  type Comparison,
-  compare,
-  type FoundRange,
-  type KeyRecord,
-  type KVError,
-  operations,
-  type ScannedRecord,
-} from "kvraft";
+import { type Comparison, compare, type KeyRecord, type KVError, operations } from "kvraft";
 import { fromUtf8 } from "../../../src/lib/bytes.ts";
 import { inCluster } from "./served-state.ts";
 
-// One real state machine stands behind a fake server. The type annotations in these tests are a part of them: `make check`
-// fails when a result has another type.
+// One real state machine stands behind a fake server. test/e2e/package/programs/transaction-types.ts checks the types.
 
 function textOf(record: KeyRecord | undefined): string | undefined {
   return record && fromUtf8(record.value);
 }
 
-test("a transaction runs the operations of the branch that its conditions choose, with typed results", () =>
+test("a transaction runs the operations of the branch that its conditions choose", () =>
   inCluster(async (client) => {
     await client.put("door", "open");
     const close = () =>
@@ -29,25 +20,23 @@ test("a transaction runs the operations of the branch that its conditions choose
         .else(operations.get("door"), operations.count({ prefix: "" }));
     const first = await close();
     if (!first.isTrue) throw new Error("the conditions are true");
-    const [nothing, sum, door]: readonly [undefined, bigint, KeyRecord | undefined] = first.results;
+    const [nothing, sum, door] = first.results;
     expect([nothing, sum, textOf(door)]).toEqual([undefined, 2n, "closed"]);
     expect(door).toMatchObject({ created: 2, modified: 3, count: 2 });
     expect(first.revision).toBe(3);
 
     const second = await close();
     if (second.isTrue) throw new Error("the door is closed already");
-    const [present, count]: readonly [KeyRecord | undefined, number] = second.results;
+    const [present, count] = second.results;
     expect([textOf(present), count, second.revision]).toEqual(["closed", 2, 3]);
-    // @ts-expect-error The else branch has two operations.
     expect(second.results[2]).toBeUndefined();
   }));
 
 test("a transaction without conditions has only one type of result", () =>
   inCluster(async (client) => {
     const { isTrue, results } = await client.transaction().then(operations.delete("a"), operations.get("a"));
-    const always: true = isTrue;
-    const [existed, record]: readonly [boolean, KeyRecord | undefined] = results;
-    expect([always, existed, record]).toEqual([true, false, undefined]);
+    const [existed, record] = results;
+    expect([isTrue, existed, record]).toEqual([true, false, undefined]);
   }));
 
 test("each operation has its result", () =>
@@ -64,15 +53,7 @@ test("each operation has its result", () =>
         operations.deleteRange({ prefix: "a" }, { returnsPrevious: true }),
         operations.deleteRange({ prefix: "a" }),
       );
-    const [some, keys, before, touched, deleted, all, none]: readonly [
-      FoundRange,
-      FoundRange,
-      KeyRecord | undefined,
-      undefined,
-      KeyRecord | undefined,
-      readonly ScannedRecord[],
-      number,
-    ] = results;
+    const [some, keys, before, touched, deleted, all, none] = results;
     expect([some.records.map((record) => record.valueText), some.hasMore]).toEqual([["va1"], true]);
     expect([keys.records.map((record) => record.keyText), keys.hasMore]).toEqual([["a2", "b"], false]);
     expect(keys.records[0]).toMatchObject({ value: new Uint8Array(0), created: 0, modified: 0, count: 0 });
@@ -142,16 +123,11 @@ test("a transaction that cannot be applied is done, says why, and changes nothin
 
 test("mistakes in the parts of a transaction are TypeErrors, and nothing is sent", () =>
   inCluster(async (client, cluster) => {
-    // @ts-expect-error A text is no condition.
     expect(() => client.transaction().if("a")).toThrow('found "a", wanted a condition');
-    // @ts-expect-error A text is no operation.
     expect(() => client.transaction().then("a")).toThrow('found "a", wanted an operation, for example');
-    // @ts-expect-error A transaction without operations cannot run.
     const early = (async () => await client.transaction().if(compare.countOf("a").is(0)))();
     expect(await early.catch(String)).toContain("only after its operations were added");
-    // @ts-expect-error A number is no value.
     expect(() => compare.valueOf("a").is(1)).toThrow(TypeError);
-    // @ts-expect-error A text is no revision.
     expect(() => compare.createdOf("a").is("1")).toThrow('Cannot use "1" as created');
     expect(() => compare.leaseOf("a").is("1")).toThrow("wanted 16 hexadecimal digits");
     expect(() => operations.add("a", 2 ** 53)).toThrow("Cannot add");
