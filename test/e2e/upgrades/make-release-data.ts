@@ -31,7 +31,10 @@ try {
   await awaitSaved(saver, 1);
   const awaitBoth = (revision) => Promise.all([client, saver].map((each) => awaitSaved(each, revision)));
   const keep = (of: Cluster, name: string) =>
-    cpSync(of.dataDir(0), join(made, name), { recursive: true, filter: (path) => !path.endsWith("/LOCK") });
+    cpSync(of.dataDir(0), join(made, name), {
+      recursive: true,
+      filter: (path) => !/\/(LOCK|reserve-\w+)$/.test(path),
+    });
   await client.batch([1, 2, 3, 4, 5].map((n) => ({ type: "put", key: `key${n}`, value: `value${n}` })));
   for (const value of ["hello", "hello, world"]) await client.put("greeting", value);
   await client.put("bytes", Uint8Array.of(0, 1, 254, 255, 10));

@@ -5,7 +5,7 @@ import { clientEndsOf, makeKVClient } from "../../../src/client/kv-client.ts";
 import { kvraft } from "../binary.ts";
 import { freePorts } from "../ports.ts";
 import { cleanUp, temporaryFolder } from "../processes.ts";
-import { releases, runPrintedCommands, upgradableReleases } from "../release-data.ts";
+import { copyReleaseData, releases, runPrintedCommands, upgradableReleases } from "../release-data.ts";
 import { ServerProcess } from "../server-process.ts";
 import { until } from "../wait.ts";
 
@@ -60,7 +60,7 @@ for (const version of upgradableReleases)
     const folder = temporaryFolder();
     const [port, otherPort] = freePorts(2) as [number, number];
     const dataDir = join(folder, "old");
-    cpSync(join(releases, version, "folder"), dataDir, { recursive: true });
+    copyReleaseData(version, "folder", dataDir);
     const doctor = await kvraft(["doctor", dataDir]);
     expect([doctor.code, doctor.stderr]).toEqual([0, ""]);
     const server = serverWith(folder, port, dataDir);
@@ -87,7 +87,7 @@ for (const version of releasesFrom("0.9.0"))
     const [folder, ports] = [temporaryFolder(), freePorts(2)];
     const settings = [{}, { standby: { of: `kvraft://127.0.0.1:${ports[0]}` } }];
     const [source, standby] = ["folder", "standby-folder"].map((name, at) => {
-      cpSync(join(releases, version, name), join(folder, name), { recursive: true });
+      copyReleaseData(version, name, join(folder, name));
       return serverWith(folder, ports[at], join(folder, name), settings[at]);
     });
     const ask = (...command) => kvraft(["-e", `127.0.0.1:${ports[1]}`, "--timeout", "60s", ...command]);
