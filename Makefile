@@ -236,71 +236,27 @@ check: $(STAMP) ## Types, lint, format, unused exports, and whether the edits of
 format: $(STAMP) ## Rewrite the sources in the house format
 	$(BIOME) check --write
 
-# `make bench NAME=x` runs test/bench/x.ts. The lines below are the list that it prints.
-#bench peers: kvraft in turns with dragonboat, etcd, NATS, Redis: ONLY=kvraft,etcd, ROUNDS=5, SECONDS=3, CLIENTS=64,1
-#bench etcd: Real workloads in turns with etcd, by both clients (needs Go): ONLY=page,queue,lock,compare,paced,overwrite,mixed,put,get,shapes, AGED=1, SIZE=10, BUSY=1, THROUGH=port,library, OTHERS=binary, ROUNDS=5, SECONDS=3, WARM_UP=3, CLIENTS=64
-#bench steady: Bytes written, CPU time and p99 under steady overwrites, interleaved with etcd (needs Go and root): ONLY=steady-2k,hot, OTHERS=binary, STORES=etcd,kvraft, SIZE=1, ROUNDS=3, NODES=3
-#bench etcd-standby: The lag of a standby of etcd, forwarded beside direct writes, and its promotion (needs Go): ROUNDS=5, SECONDS=3
-#bench recovery: A force, the import from etcd, and the save and the restore of a snapshot, in turns with etcd (needs Go): GB=0.2,2, ONLY=save,force,import,restore, ROUNDS=3, OTHERS=binary
-#bench bad-input: Whether bad input on the etcd port holds up the leader for 1.5 s
-#bench neighbours: A quiet client beside a loud one, on each port and on etcd (needs Go): ONLY=lists,large,watches, THROUGH=etcd,port,library,http, ROUNDS=3, SECONDS=2
-#bench bursts: How long a get waits while the leader is flooded with requests, false peers or connections
-#bench escaping: How fast the command line prints values that are full of control characters
-#bench kubernetes: Node leases, pods and lists through kube-apiserver, in turns with etcd (needs Go, micromamba): NODES=5000, ROUNDS=5, SECONDS=20, WARM_UP=30
-#bench large: Puts of 1 MB and gets of 8 MB, and small requests beside them: ONLY=put, ROUNDS=3, SECONDS=2
-#bench growth: Puts with more keys, clients and nodes: KEYS=100000,1000000, CLIENTS=1,64, NODES=3,5, ROUNDS=3
-#bench state: A large state is loaded, sent to a new node, opened again and deleted: GB=12 (needs four times as much disk), BYTES=4096, ROUNDS=5
-#bench activity: What counting for top costs, and du: KEYS=1000000
-#bench cold: Keys in memory, while other clients read tables with 5 ms added to each read: KEYS=500000, ROUNDS=5, SECONDS=2
-#bench backup: What an encrypted continuous backup costs, and how fast it is restored: ROUNDS=3, SECONDS=15
-#bench standby: The lag of a standby, what it costs its source, a promotion and a seed: ONLY=follow,promote,seed, ROUNDS=3, SECONDS=15, GB=2, NODES=3
-#bench idle: Idle servers and whole short commands beside etcd and etcdctl (needs Go): ROUNDS=5, SECONDS=5, TICK=10
-#bench profile: The top functions and the counters of leader and follower (needs perf): ONLY=put,get,scan, SECONDS=5, TOP=20
-#bench store: The store alone and embedded, beside SQLite and LevelDB: ONLY=embedded, KEYS=1000000, ROUNDS=3, SQLITE_ROUNDS=1, JSON=1
-#bench compression: What the compression of the embedded store saves and costs: KEYS=300000, BLOCK=4096
-#bench data: Scans, transactions, the history, list, export and import: KEYS=1000000, ROUNDS=5, ONLY=scan,list
-#bench changes: history --prefix and undo on a long history: REVISIONS=1000000
-#bench deletion: One deletion of many keys, and the end of a lease with many: KEYS=1000000, LEASED=100000
-#bench leases: Many leases, and many keys that expire at once: LEASES=100000, KEYS=100000, ROUNDS=5, ONLY=expiry
-#bench watch: Idle watches, and 1000 watches of one prefix: ROUNDS=5, ONLY=idle,busy,unread, CLIENTS=10,100
-#bench scrapes: The CPU time of a scrape of /metrics
-#bench http: 64 curl loops and 100 event streams beside 64 native clients: SECONDS=20 for each of three parts
-#bench security: What TLS, users and logins cost, and how soon a revocation holds: ROUNDS=5, OPERATIONS=40000
-#bench locks: A free lock, and a lock with 64 contenders: ROUNDS=5, LOCKS=500
-#bench operations: What transfers, compaction, a lost leader, restarts cost: ONLY=kills,stops, BYTES, KILLS, PUTS, ENTRIES
-#bench console: How fast the pages of the web console load in Chromium: ROUNDS=11, SCREENSHOTS=folder
-#bench simulation: The speed of the simulator
-#bench linearizability: The speed of the checker of histories
-BENCHMARKS := $(shell sed -n 's/^\#bench \([a-z-]*\):.*/\1/p' Makefile)
-WITHOUT_BINARY := store compression escaping simulation linearizability
-# The other stores are built into this folder, outside of the project.
-export PEERS ?= ../kvraft-peers
-
-.PHONY: bench bench-list profile $(BENCHMARKS:%=bench-%)
+.PHONY: bench bench-list bench-most bench-peers profile
 # Some shells export a NAME of their own.
-BENCHMARK := $(if $(filter command line,$(origin NAME)),$(NAME))
-bench: $(if $(BENCHMARK),$(if $(filter $(BENCHMARK),$(BENCHMARKS) list),bench-$(BENCHMARK),bench-unknown),bench-most) ## One benchmark: NAME=store. NAME=list names them all. Without NAME, most of them run
+bench: bench-$(if $(filter command line,$(origin NAME)),$(NAME),most) ## One benchmark: NAME=store. NAME=list names them all. Without NAME, most of them run
 
-.PHONY: bench-most bench-unknown
-bench-list:
-	@sed -n 's/^#bench \([a-z-]*\): /\1\t/p' Makefile | awk -F'\t' '{printf "  %-16s %s\n", $$1, $$2}'
+bench-list: $(STAMP)
+	@$(BUN) test/bench/main.ts list
 
-bench-unknown:
-	@echo 'Cannot run the benchmark "$(BENCHMARK)": there is none with this name; choose one of $(BENCHMARKS)' >&2; exit 2
+bench-%: dist/kvraft
+	@$(BUN) test/bench/main.ts $*
 
 # Of the peers, only those run that are built already.
 bench-most: dist/kvraft
-	set -e; for name in simulation linearizability store peers/main data watch locks operations leases; do $(BUN) test/bench/$$name.ts; done
-
-$(patsubst %,bench-%,$(filter-out $(WITHOUT_BINARY),$(BENCHMARKS))): dist/kvraft
-$(patsubst %,bench-%,$(filter-out peers,$(BENCHMARKS))): bench-%: $(STAMP)
-	@$(BUN) test/bench/$*.ts $(if $(filter http,$*),$(SECONDS))
+	set -e; for name in simulation linearizability store peers data watch locks operations leases; do $(BUN) test/bench/main.ts $$name; done
 
 # It loads code into the servers, which only bytecode allows.
 bench-cold: dist/bytecode/kvraft
 bench-cold: export KVRAFT_BINARY = dist/bytecode/kvraft
 
-bench-peers:
+# The other stores are built into this directory, outside of the project.
+export PEERS ?= ../kvraft-peers
+bench-peers: dist/kvraft
 	@test/bench/peers/build "$(PEERS)"
 	@$(BUN) test/bench/peers/main.ts
 

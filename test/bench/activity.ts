@@ -1,4 +1,8 @@
-/** Measures the CPU time of counting a request for `kvraft top`, and that of `kvraft du` on KEYS keys. Needs Linux. */
+/**
+ * Measures the CPU time of counting a request for `kvraft top`, and that of `kvraft du` on KEYS keys. Needs Linux.
+ *
+ * @benchmark What counting for top costs, and du: KEYS=1000000
+ */
 import { readFileSync } from "node:fs";
 import { emptyBytes, toUtf8 } from "../../src/lib/bytes.ts";
 import { ActivityCounter } from "../../src/service/activity/activity-counter.ts";

@@ -1,7 +1,4 @@
-/**
- * `make bench NAME=backup` measures what an encrypted continuous backup costs, and how fast it is restored.
- * See docs/reference/benchmarks.md.
- */
+/** @benchmark What an encrypted continuous backup costs, and how fast it is restored: ROUNDS=3, SECONDS=15 */
 import { randomBytes } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { awaitSaved } from "../e2e/backups/saved.ts";

@@ -1,4 +1,8 @@
-/** Fails if a bad input on the etcd port holds up the leader for an election timeout of 1.5 s. */
+/**
+ * Fails if a bad input on the etcd port holds up the leader for an election timeout of 1.5 s.
+ *
+ * @benchmark Whether bad input on the etcd port holds up the leader for 1.5 s
+ */
 
 import { join } from "node:path";
 

@@ -1,4 +1,4 @@
-/** `make bench NAME=bursts` measures how long a get waits while the leader is flooded. See docs/reference/benchmarks.md. */
+/** @benchmark How long a get waits while the leader is flooded with requests, false peers or connections */
 import { Cluster } from "../e2e/cluster.ts";
 import { bursts } from "../e2e/flood-bytes.ts";
 import { floodOfConnections, floodOfPeers, floodOfRequests, floodOfUnreadGets } from "../e2e/floods.ts";

@@ -1,4 +1,8 @@
-/** `history --prefix` and `undo` on a long history, as whole commands. */
+/**
+ * `history --prefix` and `undo` on a long history, as whole commands.
+ *
+ * @benchmark history --prefix and undo on a long history: REVISIONS=1000000
+ */
 
 import { Cluster } from "../e2e/cluster.ts";
 import { putMany } from "../e2e/put-many.ts";

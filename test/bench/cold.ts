@@ -1,6 +1,6 @@
 /**
- * `make bench NAME=cold` measures requests to keys in memory while other clients read from a slow disk.
- * See docs/reference/benchmarks.md.
+ * @benchmark Keys in memory, while other clients read tables with 5 ms added to each read: KEYS=500000, ROUNDS=5,
+ * SECONDS=2
  */
 import { join } from "node:path";
 import { Cluster } from "../e2e/cluster.ts";

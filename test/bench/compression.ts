@@ -4,6 +4,8 @@
  *     [KEYS=300000] [BLOCK=4096] [ONLY=none,prefixes,zstd] bun test/bench/compression.ts
  *
  * Times are CPU time for one row, the best of three rounds. The worker runs in this thread, and the cache is off.
+ *
+ * @benchmark What the compression of the embedded store saves and costs: KEYS=300000, BLOCK=4096
  */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";

@@ -1,10 +1,12 @@
 /**
- * `make bench NAME=data` measures scans, transactions, the history, and the commands that list, export and import keys. Three
+ * Measures scans, transactions, the history, and the commands that list, export and import keys. Three
  * nodes of the built binary have 1,000,000 keys of 16 bytes with values of 256 bytes. Each figure is printed
  * with a figure for comparison from the same run. Figures are medians of the rounds.
  *
  * Options in the environment: KEYS [1000000], ROUNDS [5], ONLY, some of transactions, scan, list, history [all]; TMPDIR for
  * the data. `make bench NAME=data KEYS=20000 ROUNDS=1` takes less than a minute.
+ *
+ * @benchmark Scans, transactions, the history, list, export and import: KEYS=1000000, ROUNDS=5, ONLY=scan,list
  */
 import type { Cluster } from "../e2e/cluster.ts";
 import { cleanUp } from "../e2e/processes.ts";

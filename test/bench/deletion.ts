@@ -1,4 +1,8 @@
-/** One range deletion and one revocation of a lease with many keys, on three nodes: how long they take, and whether the term holds. */
+/**
+ * One range deletion and one revocation of a lease with many keys, on three nodes: how long they take, and whether the term holds.
+ *
+ * @benchmark One deletion of many keys, and the end of a lease with many: KEYS=1000000, LEASED=100000
+ */
 
 import { Cluster } from "../e2e/cluster.ts";
 import { etcd3Of } from "../e2e/etcd/clients.ts";

@@ -1,4 +1,4 @@
-/** `make bench NAME=escaping` measures how fast the command line prints values that are full of control characters. */
+/** @benchmark How fast the command line prints values that are full of control characters */
 import { LineWriter } from "../../src/cli/output/line-writer.ts";
 import { showBytes } from "../../src/cli/prompt/quoting.ts";
 import { toUtf8 } from "../../src/lib/bytes.ts";

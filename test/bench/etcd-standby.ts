@@ -3,6 +3,9 @@
  * writes to etcd as fast as it can while the lag is sampled, then to etcd and to the standby in turns, and then through
  * a promotion. Before that, etcd-standby-cost.ts measures what a standby costs etcd while it is not current.
  * ONLY=cost or ONLY=following runs one part.
+ *
+ * @benchmark The lag of a standby of etcd, forwarded beside direct writes, and its promotion (needs Go): ROUNDS=5,
+ * SECONDS=3
  */
 import { goProgram, outputOf } from "../e2e/outside/programs.ts";
 import { EtcdStandby, recordAt } from "../e2e/outside/standby/standbys.ts";

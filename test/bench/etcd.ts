@@ -2,6 +2,10 @@
  * Three members of etcd and three of kvraft get the same workloads, in turns. Both sync their logs. etcd's Go client runs
  * against both, and kvraft's own client against kvraft. Each load has one shared client. A measurement ends
  * when the watch has every event and the servers rest.
+ *
+ * @benchmark Real workloads in turns with etcd, by both clients (needs Go):
+ * ONLY=page,queue,lock,compare,paced,overwrite,mixed,put,get,shapes, AGED=1, SIZE=10, BUSY=1, THROUGH=port,library,
+ * OTHERS=binary, ROUNDS=5, SECONDS=3, WARM_UP=3, CLIENTS=64
  */
 
 import { Cluster } from "../e2e/cluster.ts";

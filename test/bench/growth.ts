@@ -1,7 +1,4 @@
-/**
- * `make bench NAME=growth` measures puts while the keys, the clients and the nodes become more.
- * See docs/reference/benchmarks.md.
- */
+/** @benchmark Puts with more keys, clients and nodes: KEYS=100000,1000000, CLIENTS=1,64, NODES=3,5, ROUNDS=3 */
 import type { Cluster } from "../e2e/cluster.ts";
 import { checked, runBenchmark } from "./benchmark.ts";
 import { fillKeys, loadClients, loadLeader, type Measured, pidsOf } from "./cluster-load.ts";

@@ -1,6 +1,8 @@
 /**
  * 64 native clients alone, and then beside 64 loops of curl and 100 event streams, on three servers. Fails if a request
  * fails, if a stream misses or repeats a change, or if there is an election.
+ *
+ * @benchmark 64 curl loops and 100 event streams beside 64 native clients: SECONDS=20 for each of three parts
  */
 import { readFileSync } from "node:fs";
 import { Cluster } from "../e2e/cluster.ts";
@@ -8,7 +10,7 @@ import { startWithHttp } from "../e2e/http-cluster.ts";
 import { until } from "../e2e/wait.ts";
 import { cpuMsOf } from "./processes.ts";
 
-const seconds = Number(process.argv[2] ?? 20);
+const seconds = Number(process.argv[2] ?? process.env["SECONDS"] ?? 20);
 const [loopCount, streamCount, clientCount, keyCount] = [64, 100, 64, 32];
 /** Each curl process makes this many requests on one connection. */
 const requestsPerCurl = 100;

@@ -1,4 +1,4 @@
-/** `make bench NAME=idle` measures idle servers and whole short commands beside etcd. See docs/reference/benchmarks.md. */
+/** @benchmark Idle servers and whole short commands beside etcd and etcdctl (needs Go): ROUNDS=5, SECONDS=5, TICK=10 */
 import { readdirSync, readFileSync } from "node:fs";
 import { binary, cleanEnvironment } from "../e2e/binary.ts";
 import { Cluster } from "../e2e/cluster.ts";

@@ -1,7 +1,4 @@
-/**
- * `make bench NAME=large` measures large values beside the disk and the loopback network.
- * See docs/reference/benchmarks.md.
- */
+/** @benchmark Puts of 1 MB and gets of 8 MB, and small requests beside them: ONLY=put, ROUNDS=3, SECONDS=2 */
 import { Cluster } from "../e2e/cluster.ts";
 import { checked, runBenchmark } from "./benchmark.ts";
 import { type ClusterLoad, fillKeys, loadLeader, pidsOf } from "./cluster-load.ts";

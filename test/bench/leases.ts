@@ -1,7 +1,9 @@
 /**
- * `make bench NAME=leases` measures leases and expiry on three nodes of the built binary. Figures are medians of the rounds.
+ * Measures leases and expiry on three nodes of the built binary. Figures are medians of the rounds.
  *
  * Options in the environment: ROUNDS [5]; LEASES [100000]; KEYS [100000]; ONLY=leases or ONLY=expiry.
+ *
+ * @benchmark Many leases, and many keys that expire at once: LEASES=100000, KEYS=100000, ROUNDS=5, ONLY=expiry
  */
 import { type KVClient, operations } from "../../src/client/kv-client.ts";
 import type { Cluster } from "../e2e/cluster.ts";

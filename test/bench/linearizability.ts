@@ -3,6 +3,8 @@
  * for the same histories with one stale read. Prints medians of rounds, in ms.
  *
  * Options in the environment: ROUNDS [9], OPERATIONS [10000], CLIENTS [10], UNKNOWN in percent [1].
+ *
+ * @benchmark The speed of the checker of histories
  */
 import { Prng } from "../../src/env/prng.ts";
 import { checkLinearizable } from "../faults/history/linearizability.ts";

@@ -1,8 +1,10 @@
 /**
- * `make bench NAME=locks` measures locks on three nodes of the built binary. Figures are medians of the rounds.
+ * Measures locks on three nodes of the built binary. Figures are medians of the rounds.
  *
  * Options in the environment: ROUNDS [5]; LOCKS [500], how often a round acquires each lock; USES [20000], how many other
  * processes have acquired the much-used lock before.
+ *
+ * @benchmark A free lock, and a lock with 64 contenders: ROUNDS=5, LOCKS=500
  */
 import type { KVClient } from "../../src/client/kv-client.ts";
 import { ClientEnd } from "../../src/rpc/client-end.ts";

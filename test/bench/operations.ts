@@ -1,5 +1,5 @@
 /**
- * `make bench NAME=operations` measures what the operation of a cluster costs its clients. Three nodes of the built binary run
+ * Measures what the operation of a cluster costs its clients. Three nodes of the built binary run
  * with the default timings. The parts are: a transfer of the state, compaction of the log, a leader that is killed or
  * stopped, a restart, the size of the data folder, and a follower that comes back. Each figure is printed with its limit,
  * and with a figure for comparison from the same run.
@@ -7,6 +7,8 @@
  * Options in the environment: ONLY, some of transfer, compaction, kills, replay, stops, folder, catch-up [all]; BYTES of
  * the state that is transferred [1 GB], ROUNDS of compaction [5], KILLS [20], STOPS [10], ENTRIES to replay [1000000],
  * PUTS over KEYS for the folder [5000000, 10000], MISSED puts of a follower [1000000]; TMPDIR for the data.
+ *
+ * @benchmark What transfers, compaction, a lost leader, restarts cost: ONLY=kills,stops, BYTES, KILLS, PUTS, ENTRIES
  */
 import { cleanUp } from "../e2e/processes.ts";
 import { measureCompaction } from "./operations-compaction.ts";

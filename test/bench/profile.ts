@@ -1,7 +1,4 @@
-/**
- * `make bench NAME=profile` shows where the leader and a follower spend their time.
- * docs/reference/benchmarks.md describes the options.
- */
+/** @benchmark The top functions and the counters of leader and follower (needs perf): ONLY=put,get,scan, SECONDS=5, TOP=20 */
 import { counterTable } from "../../src/cli/status/counter-table.ts";
 import type { NodeStatus } from "../../src/client/kv-client.ts";
 import { Cluster } from "../e2e/cluster.ts";

@@ -1,4 +1,8 @@
-/** The CPU time of a scrape, over HTTP, on a leader with data and 1000 clients. */
+/**
+ * The CPU time of a scrape, over HTTP, on a leader with data and 1000 clients.
+ *
+ * @benchmark The CPU time of a scrape of /metrics
+ */
 
 import { sampleIn } from "../cluster/server/scrape.ts";
 import { monitoredCluster } from "../e2e/monitored-cluster.ts";

@@ -3,6 +3,8 @@
  * with mutual TLS on all connections, and one with users. They take turns, so a busy machine slows all of them alike.
  *
  * Options in the environment: ROUNDS [5], OPERATIONS in each round [40000].
+ *
+ * @benchmark What TLS, users and logins cost, and how soon a revocation holds: ROUNDS=5, OPERATIONS=40000
  */
 import { readdirSync, readFileSync } from "node:fs";
 import { type KVClient, KVError } from "../../src/client/kv-client.ts";

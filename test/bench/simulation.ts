@@ -1,6 +1,8 @@
 /**
  * Measures the speed of the simulator on one core: runs of clusters of 3 to 5 nodes with 200 client operations each, from
  * fixed seeds. `bun test/bench/simulation.ts [runs]`.
+ *
+ * @benchmark The speed of the simulator
  */
 import { drawPlan } from "../faults/sim/draw-plan.ts";
 import { runPlan } from "../faults/sim/run-plan.ts";

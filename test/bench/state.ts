@@ -1,6 +1,6 @@
 /**
- * `make bench NAME=state` takes a large state through its life: load, join, restart, puts and deletion.
- * See docs/reference/benchmarks.md.
+ * @benchmark A large state is loaded, sent to a new node, opened again and deleted: GB=12 (needs four times as much disk),
+ * BYTES=4096, ROUNDS=5
  */
 import { readdirSync, readFileSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";

@@ -1,4 +1,7 @@
-/** `make bench NAME=steady` measures stores that have been in use for a while. See docs/reference/benchmarks.md. */
+/**
+ * @benchmark Bytes written, CPU time and p99 under steady overwrites, interleaved with etcd (needs Go and root):
+ * ONLY=steady-2k,hot, OTHERS=binary, STORES=etcd,kvraft, SIZE=1, ROUNDS=3, NODES=3
+ */
 import { $ } from "bun";
 import { binary } from "../e2e/binary.ts";
 import { cleanUp } from "../e2e/processes.ts";

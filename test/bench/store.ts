@@ -9,6 +9,9 @@
  *
  * A second table shows the embedded database (embedded.ts), with at most EMBEDDED_KEYS [300000]. ONLY=store or
  * ONLY=embedded prints one table. With CLOCK=processor the second table shows CPU time, for a busy machine.
+ *
+ * @benchmark The store alone and embedded, beside SQLite and LevelDB: ONLY=embedded, KEYS=1000000, ROUNDS=3,
+ * SQLITE_ROUNDS=1, JSON=1
  */
 import { cpus } from "node:os";
 import { measureEmbedded, printEmbedded } from "./embedded.ts";

@@ -1,9 +1,11 @@
 /**
- * `make bench NAME=watch` measures what idle watches cost a put, and how fast 1000 watches of one prefix get 1000 puts a second.
+ * Measures what idle watches cost a put, and how fast 1000 watches of one prefix get 1000 puts a second.
  * Three nodes of the built binary have values of 256 bytes. Figures are medians of the rounds.
  *
  * Options in the environment: ROUNDS [5]; ONLY, some of idle, busy, unread [all]; CLIENTS, the numbers of clients that share
  * the 1000 watches [10,100].
+ *
+ * @benchmark Idle watches, and 1000 watches of one prefix: ROUNDS=5, ONLY=idle,busy,unread, CLIENTS=10,100
  */
 import { join } from "node:path";
 import type { Watch } from "../../src/client/kv-client.ts";

@@ -1,7 +1,9 @@
 /**
- * `make bench NAME=peers` measures kvraft and other stores in turns.
+ * Measures kvraft and other stores in turns.
  * docs/reference/benchmarks.md describes the method and the options.
  * The tables go to stdout, and each single measurement goes to stderr.
+ *
+ * @benchmark kvraft in turns with dragonboat, etcd, NATS, Redis: ONLY=kvraft,etcd, ROUNDS=5, SECONDS=3, CLIENTS=64,1
  */
 import { temporaryFolder } from "../../e2e/processes.ts";
 import { checked, runBenchmark } from "../benchmark.ts";
