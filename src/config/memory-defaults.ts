@@ -1,4 +1,5 @@
-import { defaultLimits, type Limits, type ServerConfig } from "./config.ts";
+import type { Limits, ServerConfig } from "./config.ts";
+import { defaultLimits } from "./defaults.ts";
 import { putOverheadBytes } from "./reload.ts";
 
 const mebibyte = 1024 * 1024;

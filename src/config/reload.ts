@@ -1,19 +1,12 @@
 import type { History, Limits, SecurityConfig, ServerConfig } from "./config.ts";
+import { fieldOfSetting, type Setting, type SettingRows } from "./setting.ts";
+import { serverSettings } from "./settings.ts";
 import { formatDuration, formatSize } from "./units.ts";
 
-/**
- * The limits that a configuration reload applies at once. A limit not listed here needs a restart, because data in memory or
- * on disk already depends on its value.
- */
-export const liveLimits = [
-  "connections",
-  "requestsInFlight",
-  "logTailEntries",
-  "logTailBytes",
-  "uncommittedBytes",
-  "quotaBytes",
-  "transferBytesPerSecond",
-] as const satisfies readonly (keyof Limits)[];
+/** The limits that a reload applies at once. Data in memory or on disk already depends on the others. */
+export const liveLimits = Object.entries<Setting>(serverSettings.limits.keys).flatMap(([key, row]) =>
+  row.isLive ? (fieldOfSetting(key, row) as keyof Limits) : [],
+);
 
 export interface Reload {
   /** The configuration that the server uses from now on. */
@@ -24,21 +17,15 @@ export interface Reload {
   readonly restart: readonly string[];
 }
 
-/**
- * Merges a reloaded configuration (`file`) into the `running` one, and reports the changes. These settings can change
- * without a restart:
- *
- * - `logLevel`, `history`, and the limits listed in `liveLimits`.
- * - `tls`, `peerTls` and `clusterKey`, except for turning them on or off.
- */
+/** Merges a reloaded configuration (`file`) into the `running` one, and reports the changes. */
 export function reloadConfig(running: ServerConfig, file: ServerConfig): Reload {
   const changed: string[] = [];
   const restart: string[] = [];
   const limits: { -readonly [Key in keyof Limits]: number } = { ...running.limits };
-  for (const key of Object.keys(limits) as (keyof Limits)[]) {
-    const [from, to] = [running.limits[key], file.limits[key]];
+  for (const key of Object.keys({ ...limits, ...file.limits }) as (keyof Limits)[]) {
+    const [from, to] = [limitOf(running, key), limitOf(file, key)];
     if (from === to) continue;
-    if (!isLive(key)) restart.push(`limits.${key}`);
+    if (!liveLimits.includes(key)) restart.push(`limits.${key}`);
     else if (!holdsPut(key, to, running.limits)) restart.push(`limits.${key} (a put must fit into it)`);
     else if (key === "quotaBytes" && to > 0 && to < 2 * running.limits.segmentBytes)
       restart.push("limits.quotaBytes (two segments must fit into it)");
@@ -50,43 +37,14 @@ export function reloadConfig(running: ServerConfig, file: ServerConfig): Reload 
   const [before, after] = [historyText(running.history), historyText(file.history)];
   if (before !== after) changed.push(`history: ${before} → ${after}`);
   if (running.logLevel !== file.logLevel) changed.push(`logLevel: ${running.logLevel} → ${file.logLevel}`);
-  for (const key of [
-    "me",
-    "servers",
-    "listen",
-    "peerListen",
-    "http",
-    "etcd",
-    "dataDir",
-    "auditLog",
-    "backup",
-    "standby",
-    "timings",
-    "levelMax",
-    "upgrade",
-    "rejoin",
-    "forceNewCluster",
-    "membership",
-    "metrics",
-    "tracing",
-    "insecurePeers",
-    "bcryptCost",
-    "keySeparators",
-    "logTo",
-    "notifyWhen",
-  ] as const)
-    if (JSON.stringify(running[key]) !== JSON.stringify(file[key])) restart.push(key);
-  if (
-    JSON.stringify(running.morePeerListen) !== JSON.stringify(file.morePeerListen) &&
-    !restart.includes("peerListen")
-  )
-    restart.push("peerListen");
-  if (running.logFormat !== file.logFormat) restart.push("logFormat");
-  if (running.scrubEveryMs !== file.scrubEveryMs) restart.push("scrub");
-  if (running.slowRequestMs !== file.slowRequestMs) restart.push("slowRequest");
+  const differs = (field: string): boolean =>
+    JSON.stringify(Reflect.get(running, field)) !== JSON.stringify(Reflect.get(file, field));
+  for (const [key, row] of Object.entries<Setting>(serverSettings))
+    if (!row.isLive && key !== "limits" && (row.fields ?? [fieldOfSetting(key, row)]).some(differs))
+      restart.push(key);
   const security: SecurityConfig = {};
   for (const key of ["tls", "peerTls", "clusterKey"] as const) {
-    if (JSON.stringify(running[key]) === JSON.stringify(file[key])) continue;
+    if (!differs(key)) continue;
     // Turning TLS or the cluster key on or off needs a restart. Other changes, such as new paths, take effect at once.
     const isSwitched =
       running[key] === undefined ||
@@ -99,6 +57,10 @@ export function reloadConfig(running: ServerConfig, file: ServerConfig): Reload 
   return { config: { ...running, ...security, logLevel, history, limits }, changed, restart };
 }
 
+function limitOf({ limits }: ServerConfig, key: keyof Limits): number {
+  return limits[key] ?? Number((serverSettings.limits.keys as SettingRows)[key]?.default);
+}
+
 function modeOf({ peerTls }: SecurityConfig): string {
   return `${peerTls?.rules?.verify} ${peerTls?.dialling === undefined} ${peerTls?.selfSignedMs}`;
 }
@@ -106,10 +68,6 @@ function modeOf({ peerTls }: SecurityConfig): string {
 function historyText({ revisions, ageMs, bytes, automatic }: History): string {
   if (automatic === false) return "{automatic: false}";
   return `{revisions: ${revisions}, age: ${formatDuration(ageMs)}, bytes: ${formatSize(bytes)}}`;
-}
-
-function isLive(key: keyof Limits): boolean {
-  return (liveLimits as readonly string[]).includes(key);
 }
 
 /**

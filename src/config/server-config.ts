@@ -1,57 +1,33 @@
-import { type Address, placeOf } from "../lib/address.ts";
-import { assert } from "../lib/assert.ts";
+import { type Address, isLoopbackAddress } from "../lib/address.ts";
 import { defaultKeySeparators } from "../lib/key-separators.ts";
 import { tcpUrlsOf } from "../lib/listen-url.ts";
 import { isPeerless, isSocketUrl } from "../lib/member-url.ts";
-import { readBackup } from "./backup-settings.ts";
+import { hasScheme } from "../lib/s3-address.ts";
 import {
+  authenticatesPeers,
+  type BackupSettings,
   defaultDataDir,
-  defaultHistory,
-  defaultLimits,
-  defaultLogLevel,
-  defaultSlowRequestMs,
-  defaultTimings,
-  type History,
-  historyMax,
   type Limits,
   type ListedServer,
-  type LogFormat,
-  type LogLevel,
   peerAddressOf,
+  type SectionValues,
   type ServerConfig,
-  shortTimings,
   type Timings,
 } from "./config.ts";
-import { readEtcd } from "./etcd-settings.ts";
+import { defaultHistory, defaultLimits, defaultTimings, shortTimings } from "./defaults.ts";
 import { GivenSettings } from "./given-settings.ts";
-import { readHttp } from "./http-settings.ts";
-import { readMetrics } from "./listen-settings.ts";
-import { readMembership } from "./membership-settings.ts";
 import { defaultLimitsFor } from "./memory-defaults.ts";
 import { readOwnPlace } from "./own-place.ts";
+import { readPorts } from "./port-settings.ts";
 import { putOverheadBytes } from "./reload.ts";
-import { readForce, readRejoin, readScrub } from "./repair-settings.ts";
-import {
-  type NumberRange,
-  parseListenAddress,
-  readBoolean,
-  readDuration,
-  readItems,
-  readListen,
-  readMemberName,
-  readName,
-  readPath,
-  readPunctuation,
-  readSize,
-  readWhole,
-  readWord,
-} from "./scalars.ts";
+import { readBoolean, readMemberName, readName } from "./scalars.ts";
 import { readSecurity } from "./security-settings.ts";
 import { readServers } from "./server-list.ts";
+import { checkSection, presetsOf, readSection, type Setting } from "./setting.ts";
+import { serverSettings } from "./settings.ts";
+import { wantedBackupTarget } from "./special-readers.ts";
 import { readStandby } from "./standby-settings.ts";
-import { readTracing } from "./tracing-settings.ts";
 import { formatDuration, formatSize } from "./units.ts";
-import { readUpgrade } from "./upgrade-settings.ts";
 import { type Mapping, Problems, parseMapping } from "./yaml-mapping.ts";
 
 /**
@@ -68,151 +44,78 @@ export function parseServerConfig(
 ): { config: ServerConfig; warnings: string[] } {
   const problems = new Problems(fileName);
   const file = parseMapping(text, problems, "a mapping with the keys me and servers", given);
-  file.allowOnly(serverKeys, { loglevel: "logLevel" });
+  checkSection(file, serverSettings);
   const areForPeers = readBoolean(file.mapping("etcd"), "nativeClients", false) === true;
   const { servers, count } = readServers(file, areForPeers ? readMemberName : readName);
   const me = readOwnPlace(file, { servers, count }, given.hostName);
-  const security = readSecurity(file, servers, areForPeers);
-  const listens = readListens(file, servers?.[me ?? -1], areForPeers, security.tls !== undefined);
-  const dataDir = readPath(file, "dataDir", defaultDataDir(me ?? 0));
-  const auditLog = readPath(file, "auditLog", "none");
-  const backup = readBackup(file);
-  const timings = readTimings(file.mapping("timings"));
-  const limits = readLimits(file.mapping("limits"), listens.etcd?.requestBytes ?? 0, given.memoryBytes);
-  const history = readHistory(file.mapping("history"));
-  const logLevel = readWord<LogLevel>(file, "logLevel", ["error", "warn", "info", "debug"], defaultLogLevel, {
-    warning: "warn",
-  });
-  const logging = readLogging(file);
-  const tracing = readTracing(file, listens.etcd !== undefined || listens.http !== undefined);
-  const levelMax = readWhole(file, "levelMax", { min: 1, max: highestLevel }, highestLevel);
-  const upgrade = readUpgrade(file);
-  if (areForPeers) checkNativeClients(file, servers, levelMax);
-  const standby = readStandby(file, { ...ownAddresses(servers, me, listens), levelMax });
-  const separators = readKeySeparators(file);
-  const passwords = readBcryptCost(file);
-  const repair = { ...readRejoin(file, servers, security), ...readForce(file), ...readScrub(file) };
-  const membership = readMembership(file);
-  if (servers !== undefined) checkPeerless(file, { servers, ...listens, ...membership });
+  const presets = { ...presetsOf(serverSettings), dataDir: defaultDataDir(me ?? 0) };
+  const top = readSection(file, serverSettings, presets);
+  const { listen, peerListen = [], rejoin, rejoinsPerDay, insecurePeers, ...values } = top;
+  if (values.logTo?.join() === "stderr") delete values.logTo;
+  if (values.keySeparators === defaultKeySeparators) delete values.keySeparators;
+  const security = readSecurity(file, servers, areForPeers, insecurePeers);
+  const ports = readPorts(file, listen, peerListen, servers?.[me ?? -1], areForPeers, "tls" in security);
+  const membership = readOptional(file, "membership");
+  const sections = {
+    backup: readBackup(file.mapping("backup")),
+    standby: readStandby(file, { ...ownAddresses(servers, me, ports), levelMax: values.levelMax }),
+    timings: readTimings(file.mapping("timings")),
+    limits: readLimits(file.mapping("limits"), ports.etcd?.requestBytes ?? 0, given.memoryBytes),
+    history: { ...defaultHistory, ...readSection(file.mapping("history"), serverSettings.history.keys) },
+    upgrade: readOptional(file, "upgrade"),
+    rejoin: rejoin && { perDay: rejoinsPerDay },
+    scrubEveryMs: readOptional(file, "scrub")?.everyMs,
+    tracing: readOptional(file, "tracing"),
+    membership,
+  };
+  if (areForPeers) checkNativeClients(file, servers, values.levelMax);
+  if (servers && membership) checkPeerless(file, { servers, ...ports, membership });
+  if (rejoin && servers?.every(isLoopbackAddress) === false && !authenticatesPeers(security)) {
+    const wanted =
+      "false, or clusterKey or peerTls beside it: without them any machine could take the place of a member";
+    file.refuse("rejoin", "true", wanted);
+  }
+  checkTracing(file.mapping("tracing"), ports.etcd !== undefined || ports.http !== undefined);
   const ignored = unknownVariables(given, problems);
   problems.throwIfAny();
-  const config = complete<ServerConfig>({ me, servers, dataDir, timings, limits, history, logLevel });
-  if (auditLog !== "none") Object.assign(config, { auditLog });
-  if (backup !== undefined) Object.assign(config, { backup });
-  const held = levelMax !== undefined && levelMax < highestLevel && { levelMax };
-  return {
-    config: {
-      ...config,
-      ...listens,
-      ...security,
-      ...passwords,
-      ...separators,
-      ...logging,
-      ...tracing,
-      ...held,
-      ...upgrade,
-      ...repair,
-      ...membership,
-      ...(standby && { standby }),
-    },
-    warnings: [...ignored, ...problems.warnings, ...warningsOf(config, file)],
-  };
+  for (const [name, value] of Object.entries(sections))
+    if (value === undefined) Reflect.deleteProperty(sections, name);
+  const config = { me, servers, ...values, ...ports, ...security, ...sections } as ServerConfig;
+  return { config, warnings: [...ignored, ...problems.warnings, ...warningsOf(config, file)] };
 }
 
 /** The top-level keys of a server's configuration file. */
-export const serverKeys = [
-  "me",
-  "servers",
-  "listen",
-  "peerListen",
-  "http",
-  "etcd",
-  "tls",
-  "peerTls",
-  "clusterKey",
-  "dataDir",
-  "auditLog",
-  "backup",
-  "standby",
-  "timings",
-  "limits",
-  "history",
-  "logLevel",
-  "logFormat",
-  "slowRequest",
-  "levelMax",
-  "upgrade",
-  "rejoin",
-  "rejoinsPerDay",
-  "forceNewCluster",
-  "scrub",
-  "membership",
-  "metrics",
-  "tracing",
-  "insecurePeers",
-  "bcryptCost",
-  "logTo",
-  "notifyWhen",
-  "keySeparators",
-] as const;
+export const serverKeys = Object.keys(serverSettings);
 
-/** Reads what the server tells, and where. A setting that has its default value is omitted from the result. */
-function readLogging(
+/** Returns undefined if the section is not given, or has no values. */
+function readOptional<Name extends keyof typeof serverSettings>(
   file: Mapping,
-): Pick<ServerConfig, "logFormat" | "slowRequestMs" | "logTo" | "notifyWhen"> {
-  const logTo = readItems(file, "logTo", "stderr, stdout, or paths of files", (text) => text || undefined);
-  const notifyWhen = readWord(file, "notifyWhen", ["listening", "ready"], "listening");
-  const logFormat = readWord<LogFormat>(file, "logFormat", ["text", "json"], "text");
-  const slowRequestMs = readDuration(
-    file,
-    "slowRequest",
-    { min: 0, max: 60 * minuteMs },
-    defaultSlowRequestMs,
-  );
-  return {
-    ...(logTo && logTo.join() !== "stderr" && { logTo }),
-    ...(notifyWhen === "ready" && { notifyWhen }),
-    ...(logFormat !== "text" && { logFormat }),
-    ...(slowRequestMs !== defaultSlowRequestMs && { slowRequestMs }),
-  };
+  name: Name,
+): SectionValues<Name> | undefined {
+  const { keys = {} }: Setting = serverSettings[name];
+  const from = file.mapping(name);
+  const values = readSection(from, keys) as SectionValues<Name>;
+  const isGiven = checkSection(from, keys) || file.isInFile(name);
+  return isGiven && Object.keys(values).length > 0 ? values : undefined;
 }
 
-function isElsewhere(listen: Address | undefined, own: Address): listen is Address {
-  return listen !== undefined && placeOf(listen) !== placeOf(own);
+function readBackup(from: Mapping): BackupSettings | undefined {
+  const { keys } = serverSettings.backup;
+  const { to, ...values } = readSection(from, keys);
+  if (!from.has("to") && checkSection(from, keys)) from.refuse("to", "nothing", wantedBackupTarget);
+  if (to === undefined) return undefined;
+  for (const key of ["kmsKey", "endpoint", "region", "ca"])
+    if (key in values && !hasScheme(to))
+      from.refuse(key, "it with a folder as backup.to", "it only with an s3:// address");
+  return { to, ...values };
 }
 
-/** Reads where the server listens. `own` is its entry in `servers`, or undefined if `servers` or `me` is invalid. */
-function readListens(
-  file: Mapping,
-  own: ListedServer | undefined,
-  areForPeers: boolean,
-  hasTls: boolean,
-): Pick<ServerConfig, "listen" | "peerListen" | "morePeerListen" | "http" | "etcd" | "metrics"> {
-  const listen = readListen(file, "listen");
-  const [peerListen, ...more] =
-    readItems(file, "peerListen", 'HOST:PORT, such as 0.0.0.0:5001 or "[::]:5001"', parseListenAddress) ?? [];
-  const peerAddress = own && (areForPeers || own.peerPort !== undefined) ? peerAddressOf(own) : undefined;
-  if (peerListen !== undefined && own !== undefined && peerAddress === undefined) {
-    const wanted = "a peerPort of this server in servers, where the others find it, or no peerListen";
-    file.problems.add(file.lineOf("peerListen"), "peerListen", "it without a peerPort", wanted);
-  }
-  const taken = [areForPeers ? [] : (listen ?? own ?? []), peerListen ?? peerAddress ?? [], more].flat();
-  const http = readHttp(file, taken);
-  if (http !== undefined) taken.push(http.listen);
-  const etcd = readEtcd(file, taken, hasTls);
-  const metrics = readMetrics(
-    file,
-    [...taken, ...tcpUrlsOf(etcd?.listen), ...tcpUrlsOf(etcd?.httpListen)],
-    hasTls,
-  );
-  return {
-    ...(http && { http }),
-    ...(etcd && { etcd }),
-    ...(metrics && { metrics }),
-    ...(own && isElsewhere(listen, own) && { listen }),
-    ...(peerAddress && isElsewhere(peerListen, peerAddress) && { peerListen }),
-    ...(more.length > 0 && { morePeerListen: more }),
-  };
+function checkTracing(from: Mapping, hasTracedPort: boolean): void {
+  if (!checkSection(from, serverSettings.tracing.keys)) return;
+  const warn = (text: string): void => from.problems.warn(from.lineOf("endpoint"), text);
+  if (!from.has("endpoint")) warn("tracing is off; set tracing.endpoint to turn it on");
+  else if (!hasTracedPort)
+    warn("tracing records nothing, because native requests have no spans; set etcd.listen or http.listen");
 }
 
 function ownAddresses(
@@ -241,28 +144,14 @@ function checkPeerless(
 }
 
 /** Records the settings that contradict `etcd.nativeClients`. */
-function checkNativeClients(
-  file: Mapping,
-  servers: readonly ListedServer[] = [],
-  levelMax = highestLevel,
-): void {
+function checkNativeClients(file: Mapping, servers: readonly ListedServer[] = [], levelMax = Infinity): void {
   const refuse = (key: string, found: string, wanted: string): void =>
-    file.problems.add(file.lineOf(key), key, found, `${wanted}, because of etcd.nativeClients`);
+    file.refuse(key, found, `${wanted}, because of etcd.nativeClients`);
   if (file.has("listen")) refuse("listen", "it", "only etcd.listen and peerListen");
   if (servers.some(({ peerPort }) => peerPort))
     refuse("servers", "a peerPort", "the port for members as port");
   if (!file.mapping("membership").has("peerUrls")) refuse("membership", "no peerUrls", "them");
   if (levelMax < 6) refuse("levelMax", String(levelMax), "at least 6");
-}
-
-function readKeySeparators(file: Mapping): Pick<ServerConfig, "keySeparators"> {
-  const keySeparators = readPunctuation(file, "keySeparators");
-  return keySeparators === undefined || keySeparators === defaultKeySeparators ? {} : { keySeparators };
-}
-
-function readBcryptCost(file: Mapping): Pick<ServerConfig, "bcryptCost"> {
-  const bcryptCost = file.has("bcryptCost") ? readWhole(file, "bcryptCost", { min: 4, max: 14 }) : undefined;
-  return bcryptCost === undefined ? {} : { bcryptCost };
 }
 
 /**
@@ -282,51 +171,14 @@ function unknownVariables(given: GivenSettings, problems: Problems): string[] {
   return [`these environment variables are no settings and are ignored: ${ignored.join(", ")}`];
 }
 
-const minuteMs = 60_000;
-/** The highest allowed value of the setting `levelMax`, because a cluster's feature level is stored in 16 bits. */
-const highestLevel = 65_535;
-const mebibyte = 1024 * 1024;
-
-const timingRanges: Record<string, NumberRange> = {
-  tick: { min: 1, max: 1_000 },
-  heartbeat: { min: 1, max: minuteMs },
-  electionMin: { min: 1, max: 10 * minuteMs },
-  electionMax: { min: 1, max: 10 * minuteMs },
-  diskStall: { min: 10, max: 60 * minuteMs },
-};
-
-const sizeRanges: Record<string, NumberRange> = {
-  keyBytes: { min: 1, max: mebibyte },
-  valueBytes: { min: 1, max: 16 * mebibyte },
-  clientOutputBytes: { min: 4096, max: 1024 * mebibyte },
-  clientBytes: { min: 4096, max: 64 * 1024 * mebibyte },
-  memtableBytes: { min: 4096, max: 1024 * mebibyte },
-  segmentBytes: { min: 4096, max: 1024 * mebibyte },
-  logTailBytes: { min: 0, max: 1024 * 1024 * mebibyte },
-  // At a lower rate, the request after the largest value would time out.
-  transferBytesPerSecond: { min: 8 * mebibyte, max: 64 * 1024 * mebibyte },
-  quotaBytes: { min: 0, max: 1024 * 1024 * 1024 * mebibyte },
-  uncommittedBytes: { min: 4096, max: 1024 * mebibyte },
-};
-
-function readTimings(from: Mapping): Timings | undefined {
-  const keys = Object.keys(timingRanges);
-  from.allowOnly(keys);
-  const read = (key: string, otherwise: number) => readDuration(from, key, timingRanges[key]!, otherwise);
+function readTimings(from: Mapping): Timings {
   const isTuned = ["heartbeat", "electionMin", "electionMax"].some((key) => from.has(key));
-  const defaults = isTuned ? shortTimings : defaultTimings;
-  const timings = {
-    tickMs: read("tick", defaults.tickMs),
-    heartbeatMs: read("heartbeat", defaults.heartbeatMs),
-    electionMinMs: read("electionMin", defaults.electionMinMs),
-    electionMaxMs: read("electionMax", defaults.electionMaxMs),
-    diskStallMs: read("diskStall", defaults.diskStallMs),
-  };
+  const timings = readSection(from, serverSettings.timings.keys, isTuned ? shortTimings : defaultTimings);
   const { tickMs, heartbeatMs, electionMinMs, electionMaxMs } = timings;
   relate(from, "heartbeat", heartbeatMs, "at least", "tick", tickMs, 0);
   relate(from, "electionMin", electionMinMs, "more than", "heartbeat", heartbeatMs, 1);
   relate(from, "electionMax", electionMaxMs, "more than", "electionMin", electionMinMs, 1);
-  return isComplete<Timings>(timings) ? timings : undefined;
+  return timings;
 }
 
 /**
@@ -348,61 +200,14 @@ function relate(
   from.problems.add(line, from.pathOf(key), found, `${relation} ${boundKey} (${formatDuration(bound)})`);
 }
 
-function readHistory(from: Mapping): History | undefined {
-  from.allowOnly(["revisions", "age", "bytes", "automatic"]);
-  const history = {
-    revisions: readWhole(from, "revisions", { min: 0, max: historyMax.revisions }, defaultHistory.revisions),
-    ageMs: readDuration(from, "age", { min: 0, max: historyMax.ageMs }, defaultHistory.ageMs),
-    bytes: readSize(from, "bytes", { min: 0, max: historyMax.bytes }, defaultHistory.bytes),
-    leastMs: defaultHistory.leastMs,
-  };
-  if (!isComplete<History>(history)) return undefined;
-  return readBoolean(from, "automatic", true) === false ? { ...history, automatic: false } : history;
-}
-
 /** Unless `valueBytes` is given, it grows with `requestBytes` of the etcd port, as far as the other limits hold a put. */
 function readLimits(from: Mapping, requestBytes: number, memoryBytes: number): Limits | undefined {
-  from.allowOnly(Object.keys(defaultLimits));
-  const sizeOr = (defaults: Limits, key: keyof Limits) =>
-    readSize(from, key, sizeRanges[key]!, defaults[key]);
-  const put = {
-    keyBytes: sizeOr(defaultLimits, "keyBytes"),
-    valueBytes: sizeOr(defaultLimits, "valueBytes"),
-  };
+  const { keys } = serverSettings.limits;
+  // The defaults of some limits depend on the largest put.
+  const put: Partial<Limits> = readSection(from, keys);
   const putBytes = (put.keyBytes ?? 0) + Math.max(put.valueBytes ?? 0, requestBytes) + putOverheadBytes;
-  const defaults = defaultLimitsFor(memoryBytes, putBytes);
-  const size = (key: keyof Limits) => sizeOr(defaults, key);
-  const limits = {
-    ...put,
-    connections: readWhole(from, "connections", { min: 1, max: 1_000_000 }, defaultLimits.connections),
-    requestsInFlight: readWhole(
-      from,
-      "requestsInFlight",
-      { min: 1, max: 1_000_000 },
-      defaults.requestsInFlight,
-    ),
-    clientOutputBytes: size("clientOutputBytes"),
-    clientBytes: size("clientBytes"),
-    memtableBytes: size("memtableBytes"),
-    segmentBytes: size("segmentBytes"),
-    logTailEntries: readWhole(
-      from,
-      "logTailEntries",
-      { min: 0, max: 1_000_000_000 },
-      defaultLimits.logTailEntries,
-    ),
-    logTailBytes: size("logTailBytes"),
-    agreementEntries: readWhole(
-      from,
-      "agreementEntries",
-      { min: 0, max: 1_000_000_000 },
-      defaultLimits.agreementEntries,
-    ),
-    uncommittedBytes: size("uncommittedBytes"),
-    quotaBytes: size("quotaBytes"),
-    transferBytesPerSecond: size("transferBytesPerSecond"),
-  };
-  if (!isComplete<Limits>(limits)) return undefined;
+  const limits = readSection(from, keys, defaultLimitsFor(memoryBytes, putBytes));
+  if (Object.keys(defaultLimits).some((key) => !(key in limits))) return undefined;
   const holders = ["clientOutputBytes", "clientBytes", "segmentBytes", "uncommittedBytes"] as const;
   const room = Math.min(...holders.map((key) => limits[key])) - limits.keyBytes - putOverheadBytes;
   const valueBytes = Math.max(limits.valueBytes, from.has("valueBytes") ? 0 : Math.min(requestBytes, room));
@@ -419,15 +224,10 @@ function readLimits(from: Mapping, requestBytes: number, memoryBytes: number): L
   const quotaBytesMin = 2 * limits.segmentBytes;
   if (limits.quotaBytes > 0 && limits.quotaBytes < quotaBytesMin) {
     // Shrink the default segment size to fit a small quota. A put that exceeds this size gets a file of its own.
-    const segmentBytes = Math.max(sizeRanges["segmentBytes"]!.min, Math.floor(limits.quotaBytes / 4));
+    const segmentBytes = Math.max(keys.segmentBytes.is.min, Math.floor(limits.quotaBytes / 4));
     if (!from.has("segmentBytes")) return { ...limits, valueBytes, segmentBytes };
     const wanted = `at least ${formatSize(quotaBytesMin)} (twice segmentBytes), or 0 for no quota`;
-    from.problems.add(
-      from.lineOf("quotaBytes"),
-      from.pathOf("quotaBytes"),
-      formatSize(limits.quotaBytes),
-      wanted,
-    );
+    from.refuse("quotaBytes", formatSize(limits.quotaBytes), wanted);
   }
   return { ...limits, valueBytes };
 }
@@ -441,16 +241,4 @@ function warningsOf(config: ServerConfig, file: Mapping): string[] {
     `${file.problems.nameOf(file.lineOf("servers"))}: servers: found ${count}; wanted an odd number: ` +
       `${count} servers survive the failure of ${survived}, no more than ${count - 1} ${count === 2 ? "does" : "do"}`,
   ];
-}
-
-function isComplete<T>(
-  parts: { [Key in keyof T]: T[Key] | undefined },
-): parts is { [Key in keyof T]: T[Key] } & T {
-  return Object.values(parts).every((part) => part !== undefined);
-}
-
-/** Asserts that no value in `parts` is undefined, and narrows its type. Call only after validation has passed. */
-function complete<T>(parts: { [Key in keyof T]: T[Key] | undefined }): T {
-  assert(isComplete<T>(parts), "a configuration without problems lacks nothing");
-  return parts;
 }

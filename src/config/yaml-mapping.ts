@@ -294,6 +294,11 @@ export class Mapping {
     return undefined;
   }
 
+  /** Records a problem with `key`. */
+  refuse(key: string, found: string, wanted: string): undefined {
+    this.problems.add(this.lineOf(key), this.pathOf(key), found, wanted);
+  }
+
   pathOf(key: string): string {
     return this.path === "" ? key : `${this.path}.${key}`;
   }

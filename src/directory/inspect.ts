@@ -2,7 +2,7 @@
  * Tells what a data directory holds, and only reads. What a person has done to `member` must have the effect that it has in
  * etcd, or be refused.
  */
-import type { EtcdSettings } from "../config/etcd-settings.ts";
+import type { EtcdSettings } from "../config/config.ts";
 import type { Disk } from "../env/disk/disk.ts";
 import { etcdContentOf } from "../env/disk/etcd-folder.ts";
 import { isFile, isFolder, namesIn } from "../env/disk/path-kind.ts";

@@ -1,4 +1,4 @@
-import type { EtcdSettings } from "../config/etcd-settings.ts";
+import type { EtcdSettings } from "../config/config.ts";
 import type { Clock } from "../env/clock.ts";
 import type { Bytes } from "../lib/bytes.ts";
 import type { ConnectionUse } from "../port/connection-table.ts";

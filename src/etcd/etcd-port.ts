@@ -46,7 +46,9 @@ export class EtcdPort {
       answered: () => {},
       serveHttp2: (stream, refusal) =>
         refusal === undefined ? this.#serve(stream) : refused.tell(stream, refusal),
-      acceptNative: settings.nativeClients && ((socket, problem) => services.acceptRemote(socket, problem)),
+      acceptNative: settings.nativeClients
+        ? (socket, problem) => services.acceptRemote(socket, problem)
+        : undefined,
       // Prefer HTTP/1.1 until the member is ready: health probes offer both protocols, and HTTP/2 connections wait until
       // then.
       protocols: () => (calls.readiness.isReady ? ["h2", "http/1.1"] : ["http/1.1", "h2"]),

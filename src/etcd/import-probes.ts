@@ -1,4 +1,4 @@
-import type { MetricsSettings } from "../config/listen-settings.ts";
+import type { MetricsSettings } from "../config/config.ts";
 import type { Env } from "../env/env.ts";
 import { HttpListener, type HttpListenerOptions } from "../port/http-listener.ts";
 import type { HttpRequestHead } from "../port/request-head.ts";

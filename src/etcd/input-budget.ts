@@ -1,4 +1,5 @@
-import { defaultLimits, type Limits } from "../config/config.ts";
+import type { Limits } from "../config/config.ts";
+import { defaultLimits } from "../config/defaults.ts";
 import { defaultWindowBytes } from "../http2/frames.ts";
 import { streamWindowBytes } from "../http2/stream.ts";
 

@@ -1,6 +1,6 @@
 import { type Credential, tokenBytesMax } from "../api/calls/users.ts";
 import { ServiceError } from "../api/service-error.ts";
-import { defaultTokenTtlMs } from "../config/etcd-settings.ts";
+import { defaultTokenTtlMs } from "../config/defaults.ts";
 import type { Socket } from "../env/net/net.ts";
 import type { Login } from "../kv/users/login.ts";
 import type { ReadonlyUserTable } from "../kv/users/user-table.ts";

@@ -1,4 +1,4 @@
-import type { MetricsSettings } from "../config/listen-settings.ts";
+import type { MetricsSettings } from "../config/config.ts";
 import { HttpError } from "../port/http-error.ts";
 import { HttpListener } from "../port/http-listener.ts";
 import type { HttpRequestHead } from "../port/request-head.ts";

@@ -1,5 +1,5 @@
 import { ServiceError } from "../api/service-error.ts";
-import type { EtcdSettings } from "../config/etcd-settings.ts";
+import type { EtcdSettings } from "../config/config.ts";
 import type { Clock } from "../env/clock.ts";
 import { isDecided } from "../kv/result-status.ts";
 import type { Login } from "../kv/users/login.ts";

@@ -1,5 +1,5 @@
 import { remainingWaitMs } from "../api/upgrade.ts";
-import { finalizeAfterMsOf } from "../config/config.ts";
+import { finalizeAfterMsOf } from "../config/defaults.ts";
 import { featureLevelCommand } from "../kv/command.ts";
 import { type FeatureLevel, lastImmediateLevel } from "../kv/feature-level.ts";
 import type { Status } from "../kv/result-status.ts";

@@ -1,5 +1,5 @@
 /** Fixed limits of a replica that several files share. */
-import { defaultLimits } from "../config/config.ts";
+import { defaultLimits } from "../config/defaults.ts";
 import { frameBodyBytesMax } from "../rpc/wire-limits.ts";
 
 /**

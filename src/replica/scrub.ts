@@ -1,4 +1,4 @@
-import { defaultScrubEveryMs } from "../config/config.ts";
+import { defaultScrubEveryMs } from "../config/defaults.ts";
 import { codeOf } from "../env/error-code.ts";
 import { ColdRead } from "../lib/cold-read.ts";
 import { UnreadableFile } from "../lib/damage.ts";

@@ -4,7 +4,7 @@
  */
 
 import type { ServerConfig } from "../config/config.ts";
-import { httpConnectionsMin } from "../config/http-settings.ts";
+import { httpConnectionsMin } from "../config/connections.ts";
 import type { Env } from "../env/env.ts";
 import { openTablesMaxOf } from "../env/tables/open-tables.ts";
 import { KvraftError } from "../lib/error.ts";

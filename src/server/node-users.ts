@@ -64,7 +64,7 @@ export class NodeUsers {
       audit,
       warn: (line) => replica.log("warn", line),
       checksPeers,
-      tokenLifeMs: config.etcd?.nativeClients && config.etcd.tokenTtlMs,
+      tokenLifeMs: config.etcd?.nativeClients ? config.etcd.tokenTtlMs : undefined,
     });
     this.#mark = resetMark;
     if (audit !== undefined) machine.listenToUsers(audit.listenerFor(machine.users));

@@ -1,5 +1,5 @@
 import type { DiskStatus, MemberUpgradeStatus } from "../api/status.ts";
-import { defaultSlowRequestMs } from "../config/config.ts";
+import { defaultSlowRequestMs } from "../config/defaults.ts";
 import { Task } from "../env/tasks/scope.ts";
 import type { Address } from "../lib/address.ts";
 import { KvraftError } from "../lib/error.ts";

@@ -1,8 +1,6 @@
 import type { HealthCheck, Probe } from "../api/conditions.ts";
 import type { HealthCondition } from "../api/status.ts";
-import type { Limits, Logger, Timings } from "../config/config.ts";
-import type { EtcdSettings } from "../config/etcd-settings.ts";
-import type { HttpSettings } from "../config/http-settings.ts";
+import type { EtcdSettings, HttpSettings, Limits, Logger, Timings } from "../config/config.ts";
 import type { ReloadableTls } from "../env/crypto/tls.ts";
 import type { Env } from "../env/env.ts";
 import type { Login } from "../kv/users/login.ts";

@@ -6,7 +6,7 @@ import { clientEndsOf } from "../client/client-ends.ts";
 import { askStandby } from "../client/cluster/standby-calls.ts";
 import { hasCode, KVError } from "../client/kv-error.ts";
 import { SnapshotStream } from "../client/reads/snapshot-stream.ts";
-import type { StandbySettings } from "../config/standby-settings.ts";
+import type { StandbySettings } from "../config/config.ts";
 import type { Timer } from "../env/clock.ts";
 import type { Env } from "../env/env.ts";
 import { Scope } from "../env/tasks/scope.ts";

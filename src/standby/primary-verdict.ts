@@ -1,6 +1,6 @@
 /** Decides what a primary does about the cluster at `standby.of`: fence itself, report it, or nothing. */
 
-import type { StandbySettings } from "../config/standby-settings.ts";
+import type { StandbySettings } from "../config/config.ts";
 import { detachmentId, selfFenceId } from "../kv/standby/promotion-note.ts";
 import { isDetachedPrimary, type RoleRecord } from "../kv/standby/role-record.ts";
 import type { Trouble } from "../lib/standby-status.ts";

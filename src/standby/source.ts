@@ -1,6 +1,6 @@
 import type { FeedStart } from "../api/calls/feed.ts";
 import type { RecordPage, SideSummary } from "../api/calls/standby.ts";
-import type { StandbySettings } from "../config/standby-settings.ts";
+import type { StandbySettings } from "../config/config.ts";
 import type { Env } from "../env/env.ts";
 import type { FeatureLevel } from "../kv/feature-level.ts";
 import type { StateChange } from "../kv/history/state-change.ts";

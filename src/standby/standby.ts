@@ -2,7 +2,7 @@ import type { FeedAnswer, FeedRequest } from "../api/calls/feed.ts";
 import type { StandbyAnswer, StandbyRequest } from "../api/calls/standby.ts";
 import { ServiceError } from "../api/service-error.ts";
 import type { StandbyStatus } from "../api/status.ts";
-import type { StandbySettings } from "../config/standby-settings.ts";
+import type { StandbySettings } from "../config/config.ts";
 import type { Status } from "../kv/result-status.ts";
 import type { RoleRecord } from "../kv/standby/role-record.ts";
 import { formatAddress } from "../lib/address.ts";

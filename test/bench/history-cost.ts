@@ -5,7 +5,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { defaultHistory, defaultLimits } from "../../src/config/config.ts";
+import { defaultHistory, defaultLimits } from "../../src/config/defaults.ts";
 import { realEnv } from "../../src/env/real-env.ts";
 import { compactCommand, encodeCommand, featureLevelCommand } from "../../src/kv/command.ts";
 import { nobody } from "../../src/kv/command-head.ts";

@@ -1,4 +1,4 @@
-import { defaultTestEveryMs } from "../../config/backup-settings.ts";
+import { defaultTestEveryMs } from "../../config/defaults.ts";
 import { formatDuration } from "../../config/units.ts";
 import type { Env } from "../../env/env.ts";
 import { Backoff } from "../../env/tasks/backoff.ts";

@@ -1,6 +1,6 @@
 import type { BackupStatus } from "../../api/status.ts";
-import { type BackupSettings, defaultTestEveryMs } from "../../config/backup-settings.ts";
-import type { Logger } from "../../config/config.ts";
+import type { BackupSettings, Logger } from "../../config/config.ts";
+import { defaultTestEveryMs } from "../../config/defaults.ts";
 import { formatDuration } from "../../config/units.ts";
 import type { Clock } from "../../env/clock.ts";
 import type { KeyFile } from "../../env/storage/backup-keys.ts";

@@ -1,4 +1,4 @@
-import type { BackupSettings } from "../../config/backup-settings.ts";
+import type { BackupSettings } from "../../config/config.ts";
 import type { SpoolNeed } from "../../env/spool-folder.ts";
 import { createStorageFolder } from "../../env/storage/folder-storage.ts";
 import { openStorage } from "../../env/storage/open-storage.ts";

@@ -1,5 +1,4 @@
-import type { BackupSettings } from "../../config/backup-settings.ts";
-import type { Logger } from "../../config/config.ts";
+import type { BackupSettings, Logger } from "../../config/config.ts";
 import type { Clock } from "../../env/clock.ts";
 import { assert } from "../../lib/assert.ts";
 import { KvraftError } from "../../lib/error.ts";

@@ -1,4 +1,4 @@
-import { parseTracingEndpoint } from "../../config/tracing-settings.ts";
+import { parseTracingEndpoint } from "../../config/special-readers.ts";
 import type { GivenFlags } from "./given-flags.ts";
 
 const million = 1_000_000;

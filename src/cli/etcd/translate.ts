@@ -1,7 +1,6 @@
 import { stringify } from "yaml";
-import { historyMax } from "../../config/config.ts";
-import { etcdRanges } from "../../config/etcd-settings.ts";
 import type { NumberRange } from "../../config/scalars.ts";
+import { serverSettings } from "../../config/settings.ts";
 import { formatDuration, formatSize } from "../../config/units.ts";
 import { KvraftError } from "../../lib/error.ts";
 import { clusterSettings, listenersOf, listenTexts, memberNameOf } from "./cluster-flags.ts";
@@ -107,22 +106,27 @@ function portSettings(flags: GivenFlags, warn: Warn): object {
     requestBytes: within(
       "max-request-bytes",
       flags.whole("max-request-bytes"),
-      etcdRanges.requestBytes,
+      serverSettings.etcd.keys.requestBytes.is,
       formatSize,
     ),
     transactionOperations: within(
       "max-txn-ops",
       flags.whole("max-txn-ops"),
-      etcdRanges.transactionOperations,
+      serverSettings.etcd.keys.transactionOperations.is,
       Number,
     ),
     progressInterval: within(
       progress,
       flags.durationMs(progress),
-      etcdRanges.progressInterval,
+      serverSettings.etcd.keys.progressInterval.is,
       formatDuration,
     ),
-    tokenTtl: within(isFixed ? "auth-token" : "auth-token-ttl", ttlMs, etcdRanges.tokenTtl, formatDuration),
+    tokenTtl: within(
+      isFixed ? "auth-token" : "auth-token-ttl",
+      ttlMs,
+      serverSettings.etcd.keys.tokenTtl.is,
+      formatDuration,
+    ),
     tokenRenewal: isFixed ? false : undefined,
   };
 }
@@ -157,9 +161,15 @@ function historyOf(flags: GivenFlags): object {
     : flags.durationMs(name)! * (isByRevision ? 1e6 : 1);
   if (kept === 0) return { automatic: false };
   return {
-    revisions: isByRevision ? Math.min(kept, historyMax.revisions) : historyMax.revisions,
-    age: formatDuration(isByRevision ? historyMax.ageMs : Math.min(kept, historyMax.ageMs)),
-    bytes: formatSize(historyMax.bytes),
+    revisions: isByRevision
+      ? Math.min(kept, serverSettings.history.keys.revisions.is.max)
+      : serverSettings.history.keys.revisions.is.max,
+    age: formatDuration(
+      isByRevision
+        ? serverSettings.history.keys.age.is.max
+        : Math.min(kept, serverSettings.history.keys.age.is.max),
+    ),
+    bytes: formatSize(serverSettings.history.keys.bytes.is.max),
   };
 }
 

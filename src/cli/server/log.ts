@@ -1,4 +1,5 @@
-import { defaultLogLevel, type LogFormat, type LogLevel } from "../../config/config.ts";
+import type { LogFormat, LogLevel } from "../../config/config.ts";
+import { defaultLogLevel } from "../../config/defaults.ts";
 import type { Clock, Timer } from "../../env/clock.ts";
 import { withoutControls } from "../../lib/text.ts";
 import type { Output } from "../context.ts";

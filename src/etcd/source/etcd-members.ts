@@ -1,4 +1,4 @@
-import type { StandbySettings } from "../../config/standby-settings.ts";
+import type { StandbySettings } from "../../config/config.ts";
 import type { Clock } from "../../env/clock.ts";
 import { TlsFiles } from "../../env/crypto/tls-files.ts";
 import type { GrpcDialer } from "../../env/net/grpc.ts";

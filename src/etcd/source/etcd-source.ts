@@ -1,5 +1,5 @@
 import type { FeedStart } from "../../api/calls/feed.ts";
-import type { StandbySettings } from "../../config/standby-settings.ts";
+import type { StandbySettings } from "../../config/config.ts";
 import type { Env } from "../../env/env.ts";
 import { NodeGrpc } from "../../env/net/node-grpc.ts";
 import { type Bytes, successorOf } from "../../lib/bytes.ts";

@@ -1,5 +1,5 @@
 /** What gRPC and the JSON gateway refuse before they decode a request. */
-import type { EtcdSettings } from "../../config/etcd-settings.ts";
+import type { EtcdSettings } from "../../config/config.ts";
 import { code, type EtcdError, errors, ownError } from "../errors.ts";
 import type { MessageName } from "../wire/messages.ts";
 

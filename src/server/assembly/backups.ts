@@ -9,8 +9,7 @@ import {
 import { JobProcesses } from "../../backup/schedule/job-process.ts";
 import type { JobSetup } from "../../backup/schedule/job-storage.ts";
 import { statusOfReply } from "../../client/cluster/cluster-status.ts";
-import type { BackupSettings } from "../../config/backup-settings.ts";
-import type { Logger, ServerConfig } from "../../config/config.ts";
+import type { BackupSettings, Logger, ServerConfig } from "../../config/config.ts";
 import { formatDuration } from "../../config/units.ts";
 import { isWithinFolder } from "../../env/disk/is-within.ts";
 import type { Env } from "../../env/env.ts";

@@ -1,5 +1,4 @@
-import type { ServerConfig } from "../../config/config.ts";
-import type { EtcdSettings } from "../../config/etcd-settings.ts";
+import type { EtcdSettings, ServerConfig } from "../../config/config.ts";
 import { EtcdPort } from "../../etcd/etcd-port.ts";
 import { formatListenUrls } from "../../lib/listen-url.ts";
 import type { EtcdHost } from "../../service/port-host.ts";

@@ -1,5 +1,4 @@
-import type { ServerConfig } from "../../config/config.ts";
-import type { HttpSettings } from "../../config/http-settings.ts";
+import type { HttpSettings, ServerConfig } from "../../config/config.ts";
 import { HttpServer } from "../../http/http-server.ts";
 import { formatAddress } from "../../lib/address.ts";
 import type { HttpHost } from "../../service/port-host.ts";

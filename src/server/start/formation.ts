@@ -1,5 +1,5 @@
+import type { MembershipSettings } from "../../config/config.ts";
 import { type ListedServer, peerAddressOf, type ServerConfig } from "../../config/config.ts";
-import type { MembershipSettings } from "../../config/membership-settings.ts";
 import type { Clock } from "../../env/clock.ts";
 import type { Net } from "../../env/net/net.ts";
 import { Scope, Task } from "../../env/tasks/scope.ts";

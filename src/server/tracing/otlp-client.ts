@@ -1,6 +1,6 @@
 import { ProtobufTraceSerializer } from "@opentelemetry/otlp-transformer";
 import type { ReadableSpan } from "@opentelemetry/sdk-trace";
-import type { TracingEndpoint } from "../../config/tracing-settings.ts";
+import type { TracingEndpoint } from "../../config/special-readers.ts";
 import type { Clock } from "../../env/clock.ts";
 import type { TlsContext } from "../../env/crypto/tls.ts";
 import { TlsFiles } from "../../env/crypto/tls-files.ts";

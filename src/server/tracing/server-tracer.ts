@@ -2,7 +2,8 @@ import { type Context, ROOT_CONTEXT, SpanKind, TraceFlags, type Tracer, trace } 
 import { parseTraceParent, TraceState } from "@opentelemetry/core";
 import { resourceFromAttributes } from "@opentelemetry/resources";
 import { TracerProvider } from "@opentelemetry/sdk-trace";
-import type { TracingEndpoint, TracingSettings } from "../../config/tracing-settings.ts";
+import type { TracingSettings } from "../../config/config.ts";
+import type { TracingEndpoint } from "../../config/special-readers.ts";
 import { Prng } from "../../env/prng.ts";
 import { formatAddress } from "../../lib/address.ts";
 import { fromUtf8, toUtf8 } from "../../lib/bytes.ts";

@@ -1,6 +1,6 @@
 import type { ReadableSpan, SpanProcessor } from "@opentelemetry/sdk-trace";
 import type { LogLevel } from "../../config/config.ts";
-import type { TracingEndpoint } from "../../config/tracing-settings.ts";
+import type { TracingEndpoint } from "../../config/special-readers.ts";
 import type { Env } from "../../env/env.ts";
 import { Scope } from "../../env/tasks/scope.ts";
 import { withTimeout } from "../../env/tasks/waits.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { defaultLimits } from "../../../src/config/config.ts";
+import { defaultLimits } from "../../../src/config/defaults.ts";
 import { method } from "../../../src/rpc/method.ts";
 import { isStale } from "../../../src/rpc/request.ts";
 import type { RawReply } from "../service/raw-client.ts";

@@ -1,6 +1,6 @@
 import { expect, spyOn, test } from "bun:test";
 import { clientEndsOf, KVClient } from "../../../src/client/kv-client.ts";
-import { defaultLimits } from "../../../src/config/config.ts";
+import { defaultLimits } from "../../../src/config/defaults.ts";
 import { fromHex, toHex } from "../../../src/lib/bytes.ts";
 import { ByteReader, ByteWriter } from "../../../src/lib/codec.ts";
 import { ClientEnd } from "../../../src/rpc/client-end.ts";

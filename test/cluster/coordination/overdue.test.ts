@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { compare, operations } from "../../../src/client/kv-client.ts";
-import { defaultHistory } from "../../../src/config/config.ts";
+import { defaultHistory } from "../../../src/config/defaults.ts";
 import { transactionCommand } from "../../../src/kv/command.ts";
 import { leasesRead } from "../../../src/kv/lease/lease-read.ts";
 import { toUtf8 } from "../../../src/lib/bytes.ts";

@@ -1,6 +1,6 @@
 /** What a member writes to its disk, and how much garbage it keeps, as its metrics tell it. */
 import { expect, test } from "bun:test";
-import { defaultHistory } from "../../../src/config/config.ts";
+import { defaultHistory } from "../../../src/config/defaults.ts";
 import { metric, sumOf } from "./scrape.ts";
 import { type Machine, World } from "./world.ts";
 

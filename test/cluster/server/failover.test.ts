@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { defaultTimings } from "../../../src/config/config.ts";
+import { defaultTimings } from "../../../src/config/defaults.ts";
 import { World } from "./world.ts";
 
 // Goal: when the leader goes, one election follows, and clients do not wait for an election timeout.

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { defaultHistory } from "../../../src/config/config.ts";
+import { defaultHistory } from "../../../src/config/defaults.ts";
 import { World } from "./world.ts";
 
 test("a cluster forgets old revisions by itself, and says which one is the oldest", async () => {

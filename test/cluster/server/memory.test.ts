@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { defaultLimits } from "../../../src/config/config.ts";
+import { defaultLimits } from "../../../src/config/defaults.ts";
 import { resizedLimits } from "../../../src/config/memory-defaults.ts";
 import { World } from "./world.ts";
 

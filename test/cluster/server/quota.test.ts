@@ -1,6 +1,5 @@
 import { expect, test } from "bun:test";
-import { defaultHistory } from "../../../src/config/config.ts";
-import { defaultEtcd } from "../../../src/config/etcd-settings.ts";
+import { defaultEtcd, defaultHistory } from "../../../src/config/defaults.ts";
 import { parseServerConfig } from "../../../src/config/server-config.ts";
 import { nobody } from "../../../src/kv/command-head.ts";
 import type { TxnOperation } from "../../../src/kv/transaction/transaction.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { defaultHistory } from "../../../src/config/config.ts";
+import { defaultHistory } from "../../../src/config/defaults.ts";
 import { method } from "../../../src/rpc/method.ts";
 import { RawClient } from "../service/raw-client.ts";
 import { World } from "./world.ts";

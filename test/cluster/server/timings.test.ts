@@ -1,5 +1,6 @@
 import { expect, test } from "bun:test";
-import { defaultTimings, shortTimings, type Timings } from "../../../src/config/config.ts";
+import type { Timings } from "../../../src/config/config.ts";
+import { defaultTimings, shortTimings } from "../../../src/config/defaults.ts";
 import { type Machine, World } from "./world.ts";
 
 // Goal: the default timings ride out the pauses of ordinary machines, and nobody waits for them without need. Method:

@@ -25,5 +25,6 @@ upgrade: {finalizeAfter: 1d}`;
   expect(newSettingsAt(8, lines)).toEqual(["upgrade"]);
   for (const section of ["{}", "{endpoint: http://b:4317}"])
     expect(newSettingsAt(8, `tracing: ${section}`)).toEqual(["tracing"]);
+  expect(newSettingsAt(8, "membership: {whenRemoved: stop}")).toEqual(["membership.whenRemoved"]);
   expect(newSettingsAt(7, "backup: {to: backups}")).toEqual([]);
 });

@@ -1,12 +1,7 @@
 import { clientEndsOf } from "../../../src/client/client-ends.ts";
 import { KVClient } from "../../../src/client/kv-client.ts";
-import {
-  defaultHistory,
-  defaultLimits,
-  type Limits,
-  type ServerConfig,
-  shortTimings,
-} from "../../../src/config/config.ts";
+import type { Limits, ServerConfig } from "../../../src/config/config.ts";
+import { defaultHistory, defaultLimits, shortTimings } from "../../../src/config/defaults.ts";
 import type { Clock, Timer } from "../../../src/env/clock.ts";
 import type { Env } from "../../../src/env/env.ts";
 import type { Acceptor, ConnectFailure, Net, Socket, SocketHandler } from "../../../src/env/net/net.ts";

@@ -1,6 +1,6 @@
 import { expect, spyOn, test } from "bun:test";
 import { operations } from "../../../src/client/kv-client.ts";
-import { defaultHistory } from "../../../src/config/config.ts";
+import { defaultHistory } from "../../../src/config/defaults.ts";
 import { Store } from "../../../src/leveldb/store.ts";
 import { toUtf8 } from "../../../src/lib/bytes.ts";
 import { ColdRead } from "../../../src/lib/cold-read.ts";

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { adminCalls } from "../../../src/api/admin-calls.ts";
 import type { KVClient } from "../../../src/client/kv-client.ts";
-import { defaultLimits } from "../../../src/config/config.ts";
+import { defaultLimits } from "../../../src/config/defaults.ts";
 import { statusOf } from "../../../src/kv/result-status.ts";
 import { decodeManifest } from "../../../src/leveldb/manifest.ts";
 import { toHex } from "../../../src/lib/bytes.ts";

@@ -1,6 +1,7 @@
 import { afterEach, expect, spyOn, test } from "bun:test";
 import { clientEndsOf, KVClient, type KVError, type WatchUpdate } from "../../../src/client/kv-client.ts";
-import { defaultHistory, type Limits, type ServerConfig } from "../../../src/config/config.ts";
+import type { Limits, ServerConfig } from "../../../src/config/config.ts";
+import { defaultHistory } from "../../../src/config/defaults.ts";
 import { encodeOrder } from "../../../src/kv/history/watch-messages.ts";
 import { toUtf8 } from "../../../src/lib/bytes.ts";
 import { Raft } from "../../../src/raft/raft.ts";

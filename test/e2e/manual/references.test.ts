@@ -6,7 +6,7 @@ import { groups } from "../../../src/cli/commands.ts";
 import { etcdFlags } from "../../../src/cli/etcd/flag-table.ts";
 import { endpointsHelp, exitStatusHelp, flagRows } from "../../../src/cli/help.ts";
 import { statuses } from "../../../src/kv/result-status.ts";
-import { binary, cleanEnvironment } from "../binary.ts";
+import { everyOption, settingsReference } from "./setting-pages.ts";
 
 // Goal: the pages of docs/reference say what the code says. `make references` writes them.
 
@@ -40,34 +40,7 @@ function commands(): string[] {
 }
 
 function settings(): string[] {
-  const env = cleanEnvironment({
-    KVRAFT_ME: "0",
-    KVRAFT_SERVERS: "[{ip: 127.0.0.1, port: 5001}]",
-    KVRAFT_HTTP_LISTEN: "127.0.0.1:8001",
-    KVRAFT_ETCD_LISTEN: "127.0.0.1:2379",
-  });
-  const { stdout, stderr, exitCode } = Bun.spawnSync([binary, "config", "show", "-o", "json"], { env });
-  expect(exitCode, stderr.toString()).toBe(0);
-  const rows = stdout
-    .toString()
-    .trim()
-    .split("\n")
-    .map((line) => JSON.parse(line));
-  return [
-    "## Defaults of a server",
-    "These are the defaults of a first server at 127.0.0.1:5001. The next section says what holds when a setting is not set.",
-    table(
-      ["setting", "default"],
-      rows.map(({ setting, value, source }) => [
-        `\`${setting}\``,
-        value === null || source.startsWith("KVRAFT_") ? "not set" : `\`${value}\``,
-      ]),
-    ),
-    "## What they mean",
-    block("yaml", read("config/every-option.yml")),
-    "## A client's file",
-    block("yaml", read("config/client.yml")),
-  ];
+  return [...settingsReference(), "## A client's file", block("yaml", read("config/client.yml"))];
 }
 
 /** The declarations of what the package exports, of their bases and of their options. */
@@ -179,4 +152,9 @@ test.each([
   const page = `${[`# ${title}`, "<!-- Written by `make references`. -->", ...parts()].join("\n\n")}\n`;
   if (process.env["UPDATE"] === "1") writeFileSync(path, page);
   expect(read(path)).toBe(page);
+});
+
+test("config/every-option.yml is current; if not, run make references", () => {
+  if (process.env["UPDATE"] === "1") writeFileSync("config/every-option.yml", everyOption());
+  expect(read("config/every-option.yml")).toBe(everyOption());
 });

@@ -1,7 +1,7 @@
 import { afterAll, expect, test } from "bun:test";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { defaultHistory, defaultLimits, defaultTimings } from "../../../src/config/config.ts";
+import { defaultHistory, defaultLimits, defaultTimings } from "../../../src/config/defaults.ts";
 import { supportedLevel, testLevel } from "../../../src/kv/feature-level.ts";
 import { startKVServer } from "../../../src/server/kv-server.ts";
 import { kvraft } from "../binary.ts";

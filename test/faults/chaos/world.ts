@@ -1,4 +1,4 @@
-import { defaultEtcd } from "../../../src/config/etcd-settings.ts";
+import { defaultEtcd } from "../../../src/config/defaults.ts";
 import type { Prng } from "../../../src/env/prng.ts";
 
 /** The settings of a run that follow from its seed. */

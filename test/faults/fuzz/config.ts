@@ -23,7 +23,10 @@ const wholeFiles: readonly Bytes[] = [
   readFileSync(new URL("client.yml", folder), "utf8"),
   everyOption,
   // The file shows optional settings in comments. Here they are set.
-  everyOption.replace(/^# (?=\w+:( |$))/gm, "").replace(/^# {3}(?=\w+:)/gm, "  "),
+  everyOption
+    .replace(/^# (http|etcd|tls|peerTls|backup|standby):\n(#.*\n)*/gm, "")
+    .replace(/^# (?=\w+:( |$))/gm, "")
+    .replace(/^# {3}(?=\w+:)/gm, "  "),
 ].map(toUtf8);
 
 const words = [

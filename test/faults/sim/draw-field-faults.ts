@@ -1,4 +1,4 @@
-import { defaultHistory } from "../../../src/config/config.ts";
+import { defaultHistory } from "../../../src/config/defaults.ts";
 import type { Prng } from "../../../src/env/prng.ts";
 import { drawIncident } from "./draw-incident.ts";
 import type { Incident, IncidentKind, Plan } from "./plan.ts";

@@ -1,4 +1,4 @@
-import { defaultLimits } from "../../../src/config/config.ts";
+import { defaultLimits } from "../../../src/config/defaults.ts";
 import { Prng } from "../../../src/env/prng.ts";
 import { withFieldFaults } from "./draw-field-faults.ts";
 import { drawIncident, drawOrder } from "./draw-incident.ts";

@@ -1,4 +1,5 @@
-import { defaultTimeoutMs, shortTimings } from "../../../src/config/config.ts";
+import { defaultTimeoutMs } from "../../../src/config/config.ts";
+import { shortTimings } from "../../../src/config/defaults.ts";
 import type { Prng } from "../../../src/env/prng.ts";
 import type { Incident, Plan } from "./plan.ts";
 

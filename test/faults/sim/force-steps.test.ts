@@ -1,6 +1,6 @@
 // Goal: a force that links the store's files gives the state of one that rewrites them, whichever step a crash hits.
 import { expect, test } from "bun:test";
-import { defaultHistory, defaultLimits, shortTimings } from "../../../src/config/config.ts";
+import { defaultHistory, defaultLimits, shortTimings } from "../../../src/config/defaults.ts";
 import { StoppedNode } from "../../../src/directory/stopped-node.ts";
 import { eventPrefix, metaKey, signingKeysKey } from "../../../src/kv/keys.ts";
 import { readMeta } from "../../../src/kv/meta.ts";

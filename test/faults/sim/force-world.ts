@@ -5,7 +5,7 @@
 
 import { clientEndsOf } from "../../../src/client/client-ends.ts";
 import { KVClient } from "../../../src/client/kv-client.ts";
-import { defaultHistory, defaultLimits, shortTimings } from "../../../src/config/config.ts";
+import { defaultHistory, defaultLimits, shortTimings } from "../../../src/config/defaults.ts";
 import { StoppedNode } from "../../../src/directory/stopped-node.ts";
 import { Prng } from "../../../src/env/prng.ts";
 import { assert } from "../../../src/lib/assert.ts";

@@ -5,8 +5,7 @@
  */
 import { clientEndsOf } from "../../../src/client/client-ends.ts";
 import { KVClient } from "../../../src/client/kv-client.ts";
-import { defaultHistory, defaultLimits, shortTimings } from "../../../src/config/config.ts";
-import { defaultEtcd } from "../../../src/config/etcd-settings.ts";
+import { defaultEtcd, defaultHistory, defaultLimits, shortTimings } from "../../../src/config/defaults.ts";
 import { replaceEtcdFiles } from "../../../src/directory/etcd-swap.ts";
 // A start loads it on demand, for which virtual time does not wait.
 import "../../../src/directory/flat-move.ts";

@@ -1,5 +1,5 @@
-import { defaultLimits, type ServerConfig } from "../../../src/config/config.ts";
-import { defaultEtcd } from "../../../src/config/etcd-settings.ts";
+import type { ServerConfig } from "../../../src/config/config.ts";
+import { defaultEtcd, defaultLimits } from "../../../src/config/defaults.ts";
 import type { Env } from "../../../src/env/env.ts";
 import type { Prng } from "../../../src/env/prng.ts";
 import { supportedLevel, testLevel } from "../../../src/kv/feature-level.ts";

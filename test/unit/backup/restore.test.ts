@@ -8,12 +8,8 @@ import { join } from "node:path";
 import { BackupReader, type CheckedBackup } from "../../../src/backup/backup-reader.ts";
 import { saveStopped } from "../../../src/backup/save.ts";
 import { clientEndsOf, type KVClient, makeKVClient } from "../../../src/client/kv-client.ts";
-import {
-  defaultHistory,
-  defaultLimits,
-  defaultTimings,
-  type ServerConfig,
-} from "../../../src/config/config.ts";
+import type { ServerConfig } from "../../../src/config/config.ts";
+import { defaultHistory, defaultLimits, defaultTimings } from "../../../src/config/defaults.ts";
 import { examineDataFolder } from "../../../src/directory/examination.ts";
 import { findFolder } from "../../../src/directory/open.ts";
 import { restore } from "../../../src/directory/restore.ts";

@@ -12,7 +12,8 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { defaultLimits, defaultTimings, type ServerConfig } from "../../../src/config/config.ts";
+import type { ServerConfig } from "../../../src/config/config.ts";
+import { defaultLimits, defaultTimings } from "../../../src/config/defaults.ts";
 import { BunDisk } from "../../../src/env/disk/bun-disk.ts";
 import { SqliteTables } from "../../../src/env/tables/sqlite-tables.ts";
 import { Store } from "../../../src/leveldb/store.ts";

@@ -4,9 +4,10 @@ import { flagsOfFile } from "../../../src/cli/etcd/config-file.ts";
 import { etcdFlags } from "../../../src/cli/etcd/flag-table.ts";
 import { flagsOfArguments, flagsOfVariables, GivenFlags } from "../../../src/cli/etcd/given-flags.ts";
 import { translateFlags } from "../../../src/cli/etcd/translate.ts";
-import { historyMax } from "../../../src/config/config.ts";
 import { reloadConfig } from "../../../src/config/reload.ts";
 import { parseServerConfig } from "../../../src/config/server-config.ts";
+
+const historyMax = { revisions: 1e12, ageMs: 10 * 366 * 86_400_000, bytes: 1024 ** 4 };
 
 function translated(values, hasData = false, warnings = []) {
   const yaml = translateFlags(new GivenFlags(values), hasData, (line) => warnings.push(line));

@@ -1,12 +1,8 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import {
-  defaultHistory,
-  defaultLimits,
-  defaultTimings,
-  type ServerConfig,
-} from "../../../src/config/config.ts";
+import type { ServerConfig } from "../../../src/config/config.ts";
+import { defaultHistory, defaultLimits, defaultTimings } from "../../../src/config/defaults.ts";
 import type { Address } from "../../../src/lib/address.ts";
 import { type KVServer, startKVServer } from "../../../src/server/kv-server.ts";
 import { freePorts } from "../../e2e/ports.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { defaultLimits, defaultTimings } from "../../../src/config/config.ts";
+import { defaultLimits, defaultTimings } from "../../../src/config/defaults.ts";
 import { GivenSettings, variableOf } from "../../../src/config/given-settings.ts";
 import { parseServerConfig } from "../../../src/config/server-config.ts";
 import { KvraftError } from "../../../src/lib/error.ts";

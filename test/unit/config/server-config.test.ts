@@ -1,6 +1,6 @@
 import { describe, expect, spyOn, test } from "bun:test";
 import { Alias } from "yaml";
-import { defaultHistory, defaultLimits, defaultTimings } from "../../../src/config/config.ts";
+import { defaultHistory, defaultLimits, defaultTimings } from "../../../src/config/defaults.ts";
 import { parseServerConfig } from "../../../src/config/server-config.ts";
 import { KvraftError } from "../../../src/lib/error.ts";
 

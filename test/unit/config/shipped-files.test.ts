@@ -7,7 +7,7 @@ import {
   defaultHistory,
   defaultLimits,
   defaultTimings,
-} from "../../../src/config/config.ts";
+} from "../../../src/config/defaults.ts";
 import { parseServerConfig } from "../../../src/config/server-config.ts";
 
 const folder = join(import.meta.dir, "../../../config");
@@ -42,16 +42,19 @@ test("the file of the client names the same servers", () => {
 test("the file of every option shows each key at its default", () => {
   const text = read("every-option.yml");
   const asShipped = parseServerConfig(text, "every-option.yml").config;
-  const uncommented = text.replaceAll(/^# ( *[a-zA-Z]+:( |$))/gm, "$1");
+  // These sections are off unless they are given.
+  const usual = text.replaceAll(/^# (http|etcd|tls|peerTls|backup|standby):\n(#.*\n)*/gm, "");
+  const uncommented = usual.replaceAll(/^# ( *[a-zA-Z]+:( |$))/gm, "$1");
   const upgrade = { finalizeAfterMs: defaultFinalizeAfterMs };
   const tracing = { sampleRate: 0, serviceName: "kvraft" };
   expect(parseServerConfig(uncommented, "every-option.yml").config).toEqual({
     ...asShipped,
     upgrade,
     tracing,
+    membership: { whenRemoved: "stop" },
   });
 
-  const keys = ["me", "servers", "ip", "port", "dataDir", "timings", "limits", "logLevel", "levelMax"];
+  const keys = ["me", "servers", "dataDir", "timings", "limits", "logLevel", "levelMax"];
   keys.push("history", "revisions", "age", "bytes");
   keys.push(
     ...Object.keys(defaultTimings).map((key) => key.replace(/Ms$/, "")),

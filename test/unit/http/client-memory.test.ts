@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { defaultEtcd } from "../../../src/config/etcd-settings.ts";
+import { defaultEtcd } from "../../../src/config/defaults.ts";
 import { processUsage } from "../../../src/env/process-usage.ts";
 import { openEtcdPort } from "../../../src/server/assembly/etcd-port.ts";
 import { metric } from "../../cluster/server/scrape.ts";

@@ -1,5 +1,4 @@
-import type { Limits, ServerConfig } from "../../../src/config/config.ts";
-import type { HttpSettings } from "../../../src/config/http-settings.ts";
+import type { HttpSettings, Limits, ServerConfig } from "../../../src/config/config.ts";
 import { openHttpPort } from "../../../src/server/assembly/http-port.ts";
 import { type Machine, World } from "../../cluster/server/world.ts";
 import type { MemorySocket } from "../rpc/memory-net.ts";

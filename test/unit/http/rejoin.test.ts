@@ -1,6 +1,6 @@
 import { afterEach, expect, test } from "bun:test";
 import { clientEndsOf, KVClient } from "../../../src/client/kv-client.ts";
-import { defaultEtcd } from "../../../src/config/etcd-settings.ts";
+import { defaultEtcd } from "../../../src/config/defaults.ts";
 import { toUtf8 } from "../../../src/lib/bytes.ts";
 import { openEtcdPort } from "../../../src/server/assembly/etcd-port.ts";
 import { HttpWorld, RawHttp } from "./http-world.ts";

@@ -1,5 +1,6 @@
 import { expect, test } from "bun:test";
-import { defaultHistory, type History } from "../../../src/config/config.ts";
+import type { History } from "../../../src/config/config.ts";
+import { defaultHistory } from "../../../src/config/defaults.ts";
 import { decodeCommand, encodeCommand, featureLevelCommand } from "../../../src/kv/command.ts";
 import { nobody } from "../../../src/kv/command-head.ts";
 import type { CompactCommand } from "../../../src/kv/commands/compact.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { defaultLimits } from "../../../src/config/config.ts";
+import { defaultLimits } from "../../../src/config/defaults.ts";
 import { LogCompaction, type LogCompactionOptions } from "../../../src/replica/log-compaction.ts";
 import { Snapshots } from "../../../src/service/snapshots.ts";
 

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { shortTimings } from "../../../src/config/config.ts";
+import { shortTimings } from "../../../src/config/defaults.ts";
 import { restTicksOf, Ticker } from "../../../src/replica/ticker.ts";
 import { CostlyClock } from "./driver-bench.ts";
 

@@ -1,6 +1,6 @@
 // Goal: a standby and its promotion go on, or tell the truth, when one member or one link fails.
 import { expect, spyOn, test } from "bun:test";
-import { defaultLimits, defaultTimings } from "../../../../src/config/config.ts";
+import { defaultLimits, defaultTimings } from "../../../../src/config/defaults.ts";
 import { Reachability } from "../../../../src/standby/reachability.ts";
 import { withSites } from "./with-sites.ts";
 

@@ -1,6 +1,6 @@
 import { clientEndsOf } from "../../../../src/client/client-ends.ts";
 import { KVClient } from "../../../../src/client/kv-client.ts";
-import { defaultLimits, shortTimings } from "../../../../src/config/config.ts";
+import { defaultLimits, shortTimings } from "../../../../src/config/defaults.ts";
 import { KVServer } from "../../../../src/server/kv-server.ts";
 import { quickPasswords } from "../../../cluster/server/quick-passwords.ts";
 import { MemoryTables } from "../../../unit/leveldb/memory-tables.ts";

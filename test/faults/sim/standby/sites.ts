@@ -2,7 +2,7 @@ import { ClientCore } from "../../../../src/client/client-core.ts";
 import { clientEndsOf } from "../../../../src/client/client-ends.ts";
 import { askStandby } from "../../../../src/client/cluster/standby-calls.ts";
 import { KVError } from "../../../../src/client/kv-error.ts";
-import { defaultHistory } from "../../../../src/config/config.ts";
+import { defaultHistory } from "../../../../src/config/defaults.ts";
 import { Prng } from "../../../../src/env/prng.ts";
 import { assert } from "../../../../src/lib/assert.ts";
 import { EventLoop } from "../event-loop.ts";

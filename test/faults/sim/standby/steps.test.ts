@@ -1,7 +1,7 @@
 // Goal: each step of seeding and promotion survives a fault, and each mistake is met with its cause.
 
 import { expect, spyOn, test } from "bun:test";
-import { defaultHistory, defaultLimits } from "../../../../src/config/config.ts";
+import { defaultHistory, defaultLimits } from "../../../../src/config/defaults.ts";
 import { supportedLevel } from "../../../../src/kv/feature-level.ts";
 import { emptyBytes } from "../../../../src/lib/bytes.ts";
 import { forceNewCluster } from "../../../../src/server/start/force.ts";

@@ -2,7 +2,7 @@
  * A primary with two standbys, of which one takes over under faults. The other one has a quota that is always exceeded. Its
  * operator points it at the successor, and does what it advises.
  */
-import { defaultLimits } from "../../../../src/config/config.ts";
+import { defaultLimits } from "../../../../src/config/defaults.ts";
 import { Prng } from "../../../../src/env/prng.ts";
 import { assert } from "../../../../src/lib/assert.ts";
 import { Faults } from "./faults.ts";

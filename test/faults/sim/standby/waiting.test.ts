@@ -1,6 +1,6 @@
 // Goal: a standby that waits for a person costs its source next to nothing, and goes on when the cause is gone.
 import { expect, spyOn, test } from "bun:test";
-import { defaultLimits } from "../../../../src/config/config.ts";
+import { defaultLimits } from "../../../../src/config/defaults.ts";
 import { alarmAction, corruptAlarm } from "../../../../src/etcd/source/alarm-list.ts";
 import { toUtf8 } from "../../../../src/lib/bytes.ts";
 import { KvraftSource } from "../../../../src/standby/kvraft-source.ts";

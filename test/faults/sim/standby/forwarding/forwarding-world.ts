@@ -2,7 +2,7 @@
  * A standby follows etcd, forwards to it, and is promoted, while programs use both. The seed chooses one of the `stories`. One
  * world in four has no faults.
  */
-import { defaultEtcd } from "../../../../../src/config/etcd-settings.ts";
+import { defaultEtcd } from "../../../../../src/config/defaults.ts";
 import { Prng } from "../../../../../src/env/prng.ts";
 import { alarmAction, spaceAlarm } from "../../../../../src/etcd/source/alarm-list.ts";
 import { EtcdSource } from "../../../../../src/etcd/source/etcd-source.ts";

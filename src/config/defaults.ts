@@ -1,0 +1,35 @@
+/** Short names for the defaults of settings.ts. They are apart from config.ts, which a client loads without the table. */
+import type { History, Limits, ServerConfig, Timings } from "./config.ts";
+import { presetsOf } from "./setting.ts";
+import { serverSettings } from "./settings.ts";
+
+const { timings, limits, history, etcd, backup, scrub, upgrade, logLevel, slowRequest } = serverSettings;
+
+/** The heartbeat and the election timeouts are those of etcd. They outlast the pauses of a busy machine. */
+export const defaultTimings: Timings = presetsOf(timings.keys);
+export const defaultLimits: Limits = presetsOf(limits.keys);
+export const defaultHistory: History = { ...presetsOf(history.keys), leastMs: 60_000 };
+export const defaultEtcd = presetsOf(etcd.keys);
+export const defaultTokenTtlMs = etcd.keys.tokenTtl.default;
+export const defaultTestEveryMs = backup.keys.testEvery.default;
+export const defaultScrubEveryMs = scrub.keys.every.default;
+export const defaultFinalizeAfterMs = upgrade.keys.finalizeAfter.preset;
+export const defaultLogLevel = presetsOf({ logLevel }).logLevel;
+export const defaultSlowRequestMs = slowRequest.default;
+
+/**
+ * The default timings if the configuration sets the heartbeat or an election timeout. Releases up to 0.6.0 had these
+ * defaults, and settings that were chosen for them may conflict with `defaultTimings`.
+ */
+export const shortTimings: Timings = {
+  ...defaultTimings,
+  heartbeatMs: 50,
+  electionMinMs: 300,
+  electionMaxMs: 600,
+};
+
+/** Returns the setting `upgrade.finalizeAfter` in ms, or Infinity for `never`. */
+export function finalizeAfterMsOf({ upgrade }: Pick<ServerConfig, "upgrade">): number {
+  const { finalizeAfterMs = defaultFinalizeAfterMs } = upgrade ?? {};
+  return finalizeAfterMs === "never" ? Infinity : finalizeAfterMs;
+}
