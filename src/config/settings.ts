@@ -302,8 +302,8 @@ export const serverSettings = {
   notifyWhen: { is: word(["listening", "ready"]), default: "listening",
     about: "When systemd hears that a unit with Type=notify has started: listening, or ready to answer requests." },
   keySeparators: { is: by(readPunctuation), unset: defaultKeySeparators,
-    about: "What ends a prefix in top, du, the console and completion. A key is divided at the first of these characters that it " +
-      "contains, so /roles/system:node has only the prefix /roles/. Give all servers the same." },
+    about: "What ends a prefix in top, du, the console and completion. A key is divided at the first of these " +
+      "characters that it contains, so /roles/system:node has only the prefix /roles/. Give all servers the same." },
   tracing: { keys: tracing, since: "0.11.0",
     about: "OpenTelemetry spans for the calls on the etcd and HTTP ports (docs/monitoring.md)." },
 } satisfies SettingRows;

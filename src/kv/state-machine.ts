@@ -1,3 +1,26 @@
+/**
+ * The replicated state machine: a deterministic function of the log. Replicas that have applied the same entries hold the
+ * same keys, revision, clock and sessions, and gave the same results, which a rolling hash lets them compare. No local
+ * clock is read: each command carries its time.
+ *
+ * A command first passes the session table, which answers a retry with the first result, and then the checks of the
+ * cluster's role and the user's permissions. A short command runs at once. A long one, such as a transaction, has two
+ * phases, each of which may span many event loop iterations:
+ *
+ *     running   reads the store and collects changes. The state is unchanged, so it may be read and saved.
+ *     writing   puts the changes into the store. Readers still get the revision before, and nothing may be saved.
+ *
+ * Keys go to the store when they are applied. Sessions, the revision and the clock live in memory, and `save` adds them
+ * right before a flush. So the disk always holds a complete state, as of one log index.
+ *
+ * The invariants, which this file asserts:
+ *
+ * 1. Entries are applied in order, each once, and none begins before the previous one has ended.
+ * 2. No command lowers the revision.
+ * 3. No command runs while the leases are still being loaded.
+ * 4. A state is saved only between two revisions.
+ */
+
 import { advice } from "../lib/advice.ts";
 import { assert, unreachable } from "../lib/assert.ts";
 import { type Bytes, toUtf8 } from "../lib/bytes.ts";
@@ -100,19 +123,12 @@ const sliceSteps = 256;
 /** One slice of the loading of leases reads this many rows, which takes a few ms. */
 const loadedRowsMax = 2048;
 
-/**
- * The replicated state machine: a deterministic function of the log. Replicas that applied the same entries hold the same
- * keys, revision, clock and sessions, and gave the same results. The state machine reads no local clock: each command
- * carries its time, and this time never goes back.
- *
- * The keys of clients are written to the store when they are applied. The rest of the state (sessions, revision, clock) is
- * in memory. `save` writes that part to the store right before the store flushes to disk. The disk therefore always holds a
- * complete state, as of a single log index.
- */
 export class StateMachine {
   readonly #state: State;
   #sessions!: SessionTable;
   #applied = 0;
+  /** The revision before the entry `#applied`. */
+  #revisionBefore = 0;
   #hash = 0;
   /**
    * The long command, such as a transaction, that is partly applied. It has paused so that it does not block the event loop.
@@ -666,12 +682,16 @@ export class StateMachine {
   }
 
   #advance(index: number): void {
+    assert(index === this.#applied + 1, "an entry takes effect once");
     this.#applied = index;
+    this.#revisionBefore = this.#state.revision;
     this.#hash = mix(this.#hash, index);
   }
 
   /** Adds a command and its result to `#hash`. Replicas compare this hash to check that they agree. Returns `result`. */
   #noteResult(data: Bytes, result: Result): Result {
+    assert(this.#state.revision >= this.#revisionBefore, "no command lowers the revision");
+    assert(this.areLeasesWhole, "a command ends with all leases loaded, and all its changes written");
     const { status, revision, payload } = result;
     this.#hash = mix(mix(crc32(data, this.#hash), statusNumber(status)), revision);
     if (payload.length > 0) this.#hash = crc32(payload, this.#hash);

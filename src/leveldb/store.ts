@@ -1,16 +1,26 @@
 /**
  * An ordered map from keys to values, with LevelDB's interface. All calls are synchronous.
  *
- * The store has no write-ahead log. Its owner keeps a log (in kvraft: the Raft log). A write changes only the memory. A
- * flush makes the writes durable, together with `applied`: the last log entry whose writes are included. After a crash, the
- * owner applies the later log entries again.
+ *     put, delete --> memtable --seal--> sealed memtables --worker--> runs of table files, which MANIFEST lists
  *
- * There are two ways to flush. `seal` starts a flush in a worker thread and returns at once. An owner with an event loop
- * calls it when `isFull` is true. `flush` blocks the calling thread, possibly for seconds.
+ * Each write has a sequence number. A read searches these layers from the newest to the oldest, and takes the first version
+ * that is not newer than its own sequence number. Only the first memtable ever changes, so a snapshot or an iterator just
+ * pins the layers of its moment (read/view.ts), and the worker (compaction/compactor.ts) needs no lock.
+ *
+ * The store has no write-ahead log. Its owner keeps one, in a server the Raft log. A flush makes the writes durable,
+ * together with `applied`: the last log entry whose writes are included. After a crash, the owner applies the later entries
+ * again. An owner with an event loop calls `seal` when `isFull` is true, which returns at once, and slows down by
+ * `pressure`. `flush` blocks the calling thread, possibly for seconds.
+ *
+ * The invariants, which this file asserts:
+ *
+ * 1. Sequence numbers and `applied` never go back, also not when another store's state is installed.
+ * 2. At most two sealed memtables wait for the worker, which bounds the memory.
+ * 3. Nothing is written while an install replaces the content.
  *
  * Only the thread that opened the store may call it; a lock file keeps other processes out. After `close`, all calls throw
- * CLOSED, except `close`, `pause` and the properties (such as `sequence`). In the comments below, "Requires ..." states
- * a precondition. Violating it is a bug in the caller, and throws an AssertionError.
+ * CLOSED, except `close`, `pause` and the properties. In the comments below, "Requires ..." states a precondition.
+ * Violating it is a bug in the caller, and throws an AssertionError.
  */
 
 import type { DiskLock } from "../env/disk/disk.ts";

@@ -1,3 +1,29 @@
+/**
+ * The Raft algorithm for one node. It does no I/O and has no clock, so the same calls always give the same results. Its
+ * caller, the host, passes events in and takes work out:
+ *
+ *     tick, step, propose, readIndex --> Raft --> takeMessages, takeWrite, takeCommitted, takeReads
+ *                              wrote --^
+ *
+ * `step` first compares the terms, so the code for each kind of message sees only messages of the present term. A follower
+ * that hears no leader asks for pre-votes, and raises its term only if a quorum would elect it. A new leader appends an
+ * empty entry. Once that is committed, the leader knows all that earlier leaders have committed, and may confirm reads and
+ * change the members.
+ *
+ * One log write is in flight at a time, and all changes meanwhile form the next one. A leader sends entries while it still
+ * writes them. But a vote or an acknowledgement vouches for the disk, so it waits in the outbox until `wrote` reports its
+ * write. If the term has changed by then, the message is dropped, because another leader may have replaced the entries.
+ *
+ * This file and raft-log.ts assert the invariants:
+ *
+ * 1. The term never falls, and the log has no entry of a later term.
+ * 2. A term has at most one leader, which has voted for itself, and only appends to its log.
+ * 3. An acknowledged entry is durable.
+ * 4. A committed entry is never replaced, and committed entries are handed out without a gap.
+ *
+ * Comments cite "In Search of an Understandable Consensus Algorithm" as "paper", and Ongaro's dissertation as "thesis".
+ */
+
 import { assert, unreachable } from "../lib/assert.ts";
 import { type Bytes, emptyBytes } from "../lib/bytes.ts";
 import { Ballot, hasPriority } from "./ballot.ts";
@@ -35,12 +61,6 @@ import {
 } from "./types.ts";
 import { WriteSlot } from "./write-slot.ts";
 
-/**
- * The Raft algorithm for one node. It does no I/O and has no clock, so the same calls always give the same results. The
- * caller (the "host") feeds it ticks and messages, and stores and sends its output: see DESIGN.md.
- *
- * Comments cite "In Search of an Understandable Consensus Algorithm" as "paper", and Ongaro's dissertation as "thesis".
- */
 export class Raft {
   readonly #options: RaftOptions;
   readonly #log: RaftLog;

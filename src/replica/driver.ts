@@ -1,3 +1,24 @@
+/**
+ * Connects the Raft core to the disk, the network and the clock. Each event (a tick, a message, a request, a finished
+ * write) only schedules `#drain`, which runs once at the end of the event loop iteration:
+ *
+ *     send messages --> start a log write, if none runs --> apply committed entries --> answer reads --> send replies
+ *
+ * So the events of one iteration are one batch, and the commands that arrive during a write share the next one. Messages
+ * leave first, so that the followers write while the leader does. No request gets a promise or a closure.
+ *
+ * An entry passes four marks: it is committed, applied to the memtable, sealed with that memtable, and flushed. The log may
+ * drop only flushed entries, and a start replays all others. Applying takes only a share of each iteration, and slows down
+ * while the store is behind, so heartbeats go on whatever the commands cost.
+ *
+ * The invariants, which this file asserts:
+ *
+ * 1. Entries are applied in order, each once, and their terms never fall.
+ * 2. flushed <= sealed <= applied.
+ * 3. A memtable is sealed only between two revisions, so MANIFEST names only whole states. A long command spills instead.
+ * 4. No entry is applied while a snapshot replaces the state, and a snapshot never takes the state back.
+ */
+
 import type { Clock, Timer } from "../env/clock.ts";
 import { shareMs, TimeShare } from "../env/scheduler.ts";
 import type { Result } from "../kv/result.ts";
@@ -134,14 +155,6 @@ const pressedTickBytesMax = 512 * 1024;
 const writeRateTicks = 200;
 const fewEntriesMax = 200;
 
-/**
- * Connects the Raft core to the disk, the network and the clock. Each event (a tick, a message, a request, a finished write)
- * schedules `drain`, which runs once per turn of the event loop. `drain` sends messages, starts the next log write if none
- * is in progress, applies committed entries, and answers reads.
- *
- * So the driver handles all events of a turn as one batch. Commands that are proposed during a write go into the next write
- * together. The driver creates no promise or closure per request.
- */
 export class Driver {
   readonly meter: DriverMeter;
   /** While this is true, the node hands its leadership over, and campaigns only if nobody else leads. */
@@ -520,6 +533,8 @@ export class Driver {
    */
   #sealStore(sessionsMax = Number.POSITIVE_INFINITY): boolean {
     assert(!this.#options.machine.isWriting, "MANIFEST names only whole states");
+    assert(this.#options.store.applied.index <= this.#sealedIndex, "only sealed entries are flushed");
+    assert(this.#sealedIndex <= this.#appliedIndex, "only applied entries are sealed");
     if (!this.#options.machine.save(sessionsMax)) return false;
     this.#options.store.seal(this.applied);
     this.#sealedIndex = this.#appliedIndex;

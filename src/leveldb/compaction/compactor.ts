@@ -1,3 +1,27 @@
+/**
+ * The store's background worker, which runs in its own thread, and is the only writer of table files and MANIFEST. It
+ * flushes sealed memtables into new runs, merges runs, and builds the state that an install brings. Each call of `work`
+ * takes a few ms, so a flush can overtake a merge even in the middle of a file.
+ *
+ * Every change takes the same path, in `#install`:
+ *
+ *     write and sync new files --> sync the directory --> replace MANIFEST --> tell the store --> remove what no view pins
+ *
+ * So a crash leaves the old or the new MANIFEST with all its files, and the next start removes the others. A merge takes
+ * this path after each file, and cuts the keys that it has read off its inputs. It therefore needs little free space, and
+ * resumes after a crash. Runs are ordered by age, so a merge takes only adjacent ones, and drops tombstones only if it
+ * includes the oldest.
+ *
+ * After an error the worker stops, because the state of the disk is unknown. But work that runs out of space only loses its
+ * files, and is tried again (space-ration.ts).
+ *
+ * The invariants, which this file asserts:
+ *
+ * 1. Memtables are flushed in order, so the sequence number in MANIFEST never falls.
+ * 2. A run belongs to at most one merge, and MANIFEST names all runs of each merge.
+ * 3. The number of a new file is below the next number in MANIFEST, so no later start uses it again.
+ */
+
 import type { TableSyncs } from "../../env/tables/tables.ts";
 import type { WorkerEnv, WorkerPace, WorkerService } from "../../env/workers.ts";
 import { assert, unreachable } from "../../lib/assert.ts";
@@ -79,14 +103,6 @@ interface MergeStep {
   readonly build: RunBuild;
 }
 
-/**
- * The store's background worker, which runs in its own thread. It flushes sealed memtables into new runs, merges runs,
- * replaces MANIFEST, and removes obsolete files.
- *
- * A merge writes one file per step and then updates MANIFEST, so it needs little temporary space and resumes after a
- * crash. Flushes normally take priority, even in the middle of a step. After an error the worker stops, because the state
- * of the disk is unknown. But work that runs out of space only loses its files, and is tried again (space-ration.ts).
- */
 export class Compactor implements WorkerService {
   readonly #env: WorkerEnv;
   readonly #ration: SpaceRation;
@@ -287,6 +303,7 @@ export class Compactor implements WorkerService {
     this.#work.flushes++;
     this.#work.flushedBytes += totalFileBytes(files);
     const { sequence, applied, historyFloor } = flush;
+    assert(sequence >= this.#known.sequence, "memtables are flushed in order");
     if (applied === undefined) {
       for (const { number } of files) this.#unlisted.delete(number);
       this.#spills = unlisted;
@@ -444,6 +461,8 @@ export class Compactor implements WorkerService {
     const { runs, merges } = this.#known;
     if (range === undefined || runs.length === 0) return;
     const inputs = runs.slice(range.from, range.to);
+    const merging = merges.flatMap((each) => [...each.inputs, each.output]);
+    assert(!inputs.some(({ id }) => merging.includes(id)), "a run belongs to at most one merge");
     const output: RunState = { id: this.#nextNumber++, parts: [] };
     // `isBottom` says whether the merge includes the oldest run. This cannot change before the merge ends, because
     // flushes add only newer runs.
@@ -637,6 +656,7 @@ export class Compactor implements WorkerService {
     install?: number,
   ): void {
     if (build.outputs.length > 0) this.#env.disk.syncFolder(this.#folder);
+    for (const { file } of build.outputs) assert(file.number < this.#nextNumber, "no number is used again");
     const installed = { ...manifest, nextNumber: this.#nextNumber };
     writeManifest(this.#env.disk, this.#folder, installed);
     this.#manifest = installed;
