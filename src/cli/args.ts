@@ -6,7 +6,7 @@ import { KvraftError } from "../lib/error.ts";
 import { briefly } from "../lib/text.ts";
 import { tlsFlags, tlsOfFlags } from "./cert/tls-flags.ts";
 import type { Call, Encoding, Flag, Settings, Syntax } from "./context.ts";
-import { foreignFlags, hintForCommand } from "./manual/suggestions.ts";
+import { etcdctlFlags, foreignFlags, hintForCommand } from "./manual/suggestions.ts";
 
 /** The flags that every command takes. They may come before or after the name of the command. */
 export const globalFlags: readonly Flag[] = [
@@ -56,7 +56,8 @@ export function parseCommandLine<Command extends Syntax>(
   commands: readonly Command[],
   general = globalFlags,
 ): Parsed<Command> {
-  const { positionals, given, beforeDashes, flagProgram } = tokenizeFor(args, commands, general);
+  const { positionals, given, beforeDashes, flagProgram } =
+    tokenizeAsEtcdctl(args, commands, general) ?? tokenizeFor(args, commands, general);
   // Check for --password before any other error. Another error message could print the next word: the password.
   if (given.some(({ name }) => name === "password"))
     throw usageError(
@@ -190,6 +191,39 @@ interface GivenFlag {
   readonly raw: string;
   readonly value: string | undefined;
   readonly isInline: boolean;
+}
+
+/**
+ * Also takes etcdctl's spellings: `--endpoint`, `--rev`, and `--prefix` as a switch after the prefix. Returns undefined
+ * unless the command only reads, because a misunderstood word must change nothing.
+ */
+function tokenizeAsEtcdctl(
+  args: readonly string[],
+  commands: readonly Syntax[],
+  general: readonly Flag[],
+): ReturnType<typeof tokenize> | undefined {
+  if (!args.some((text) => /^--(prefix$|(rev|endpoint)(=|$))/.test(text))) return undefined;
+  const flags = [...general, ...["rev", "endpoint"].map((name) => ({ name, value: "", summary: "" }))];
+  const usual = tokenizeFor(args, commands, flags);
+  const command = commands.find((each) => wordsOf(each, usual.positionals) > 0);
+  const names = etcdctlFlags.get(command?.name ?? "");
+  if (command === undefined || names === undefined) return undefined;
+  const switched = tokenize(args, [...flags, ...command.flags, { name: "prefix", summary: "" }]);
+  const [prefix, ...more] = switched.positionals.splice(wordsOf(command, usual.positionals));
+  const prefixFlags = switched.given.filter(({ name }) => name === "prefix");
+  const isSwitch =
+    prefix !== undefined &&
+    more.length === 0 &&
+    prefixFlags.length === 1 &&
+    !prefixFlags[0]!.isInline &&
+    wordsOf(command, switched.positionals) > 0;
+  const { given, ...rest } = isSwitch ? switched : usual;
+  const translated = given.map((flag) =>
+    flag === prefixFlags[0]
+      ? { ...flag, value: prefix, isInline: true }
+      : { ...flag, name: names.get(flag.name) ?? flag.name },
+  );
+  return { ...rest, given: translated };
 }
 
 /** Splits the arguments again once the command is known, because its flag may take a value in another command only. */

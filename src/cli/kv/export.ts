@@ -82,6 +82,11 @@ export const exportCommand: Command = {
   run: async (context, call) => {
     const [path] = call.positionals;
     if (path === "") throw usageError('export found "", wanted the name of a file', exportCommand);
+    if (path?.endsWith("/"))
+      throw usageError(
+        `export found ${JSON.stringify(path)}, wanted the name of a file; did you mean "export --prefix ${path}"?`,
+        exportCommand,
+      );
     const revision = numberFlag(call, "revision", exportCommand);
     const range = rangeOfFlags(call, exportCommand);
     const backup = wantedBackupOf(context, call, exportCommand);

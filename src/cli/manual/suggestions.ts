@@ -49,6 +49,21 @@ export const foreignFlags: ReadonlyMap<string, string> = new Map([
   ["print-value-only", "to leave it out"],
 ]);
 
+const endpoint = ["endpoint", "endpoints"] as const;
+
+/** The commands that only read, with the flags of etcdctl that each accepts for one of its own. */
+export const etcdctlFlags: ReadonlyMap<string, ReadonlyMap<string, string>> = new Map<
+  string,
+  Map<string, string>
+>([
+  ["get", new Map([endpoint, ["rev", "revision"]])],
+  ["list", new Map([endpoint, ["rev", "revision"]])],
+  ["watch", new Map([endpoint, ["rev", "from"]])],
+  ...["history", "ttl", "status", "health", "member list", "lease list", "lease show"].map(
+    (name) => [name, new Map([endpoint])] as const,
+  ),
+]);
+
 /** Returns the end of the message about an unknown command. `group` has the commands that begin with the first word. */
 export function hintForCommand(
   words: readonly string[],

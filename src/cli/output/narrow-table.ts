@@ -19,13 +19,14 @@ export interface Column<Row> {
 
 /**
  * Formats a table with notes and a legend, for a terminal 80 characters wide. If the table is too wide, each row is split:
- * the cells of the `isLong` columns come first, and the other cells follow on a new line. Words are never split.
+ * the cells of the `isLong` columns come first, and the other cells follow on a new line. Words are never split. A pipe
+ * always gets one line for each row, because scripts read it.
  */
 export function narrowTable<Row>(
   all: readonly Column<Row>[],
   rows: readonly Row[],
   notes: readonly string[],
-  hasLegend: boolean,
+  isTerminal: boolean,
 ): string {
   const columns = all.filter(
     ({ isOptional, cell }) => !isOptional || rows.some((row) => cell(row) !== undefined),
@@ -36,13 +37,13 @@ export function narrowTable<Row>(
   ];
   let table = alignColumns(cellsOf(columns));
   const fixed = alignColumns(cellsOf(columns.filter(({ mayOverhang }) => !mayOverhang)));
-  if (fixed.split("\n").some((line) => line.length > columnsMax)) {
+  if (isTerminal && fixed.split("\n").some((line) => line.length > columnsMax)) {
     const short = alignColumns(cellsOf(columns.filter(({ isLong }) => !isLong))).split("\n");
     const long = cellsOf(columns.filter(({ isLong }) => isLong));
     table = long.map((cells, at) => `${wrap(cells.join(" "))}  ${short[at]}\n`).join("");
   }
   const meanings = columns.flatMap(({ title, meaning }) =>
-    meaning && hasLegend ? [`${title}: ${meaning}.`] : [],
+    meaning && isTerminal ? [`${title}: ${meaning}.`] : [],
   );
   const paragraphs = [
     table,

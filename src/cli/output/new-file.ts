@@ -81,7 +81,7 @@ export class NewFile implements Pick<Output, "send"> {
   }
 
   #failed(error: unknown): KvraftError {
-    const folder = dirname(this.#path);
+    const folder = dirname(this.#partPath);
     const isFolderMissing = codeOf(error) === "ENOENT" && !fs.existsSync(folder);
     const reason = isFolderMissing
       ? `there is no folder ${JSON.stringify(folder)}; make it first`

@@ -61,6 +61,17 @@ const exitCommand: Command = {
   run: async () => exitStatus.done,
 };
 
+const clearCommand: Command = {
+  ...exitCommand,
+  name: "clear",
+  aliases: [],
+  summary: "Clear the screen",
+  run: async ({ stdout }) => {
+    if (stdout.isTerminal) stdout.write("\x1b[H\x1b[2J");
+    return exitStatus.done;
+  },
+};
+
 /** The global flags allowed at the prompt. Connection flags such as --endpoints are excluded: the client already exists. */
 const promptFlags: readonly Flag[] = [
   ...globalFlags.filter(({ name }) => ["output", "hex", "base64", "help"].includes(name)),
@@ -107,7 +118,7 @@ export class ReplSession {
     this.#settings = settings;
     this.#isForPeople = isForPeople;
     this.#groups = groups;
-    this.#known = [...groups.flatMap(({ commands }) => commands), exitCommand];
+    this.#known = [...groups.flatMap(({ commands }) => commands), clearCommand, exitCommand];
     this.commands = this.#known.filter(({ isShellOnly }) => !isShellOnly);
   }
 

@@ -18,8 +18,8 @@ const columns: readonly Column<NodeStatus>[] = [
 ];
 
 /** Formats the table of `kvraft status --debug`, which shows how well each server batches its work. */
-export function counterTable(nodes: readonly NodeStatus[], hasLegend: boolean): string {
-  return narrowTable(columns, nodes, ["Counted since each server's start."], hasLegend);
+export function counterTable(nodes: readonly NodeStatus[], isTerminal: boolean): string {
+  return narrowTable(columns, nodes, ["Counted since each server's start."], isTerminal);
 }
 
 function ratio(sum: Counter, count: Counter): Column<NodeStatus>["cell"] {

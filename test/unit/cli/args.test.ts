@@ -74,8 +74,8 @@ describe("a command line", () => {
   });
 
   test.each([
-    ["get app/ --prefix", '"get --prefix app/"'],
-    ["get app/ --prefix -o json", '"get --prefix app/"'],
+    ["export app/", '"export --prefix app/"'],
+    ["put a b --endpoint h:1", "--endpoints"],
     ["del app/ --prefix", '"delete --prefix app/"'],
     ["-w json get a", "-o json"],
     ["get a -w json", "-o json"],

@@ -96,7 +96,7 @@ test("control characters are quoted at a terminal, and raw in a pipe", async () 
 });
 
 test.each(["status", "member list"])(
-  "%s fits 80 columns with long names and numbers, and only a terminal gets a legend",
+  "%s with long names has one line for each member in a pipe, and 80 columns and a legend at a terminal",
   async (line) => {
     const world = new World();
     const [address, name, many] = [
@@ -111,12 +111,14 @@ test.each(["status", "member list"])(
     ];
     world.client.memberList = [{ ...memberOf(1, "outgoing", many), match: many, address, name }];
     const { out } = await world.run(...line.split(" "));
-    expect(out.split("\n").filter((each) => each.length > 80)).toEqual([]);
-    for (const text of [address, name, `${many}`]) expect(out).toContain(text);
     world.stdout.isTerminal = true;
-    const legend = (await world.run(...line.split(" "))).out.replace(out, "");
-    expect([out.includes("LAG:"), legend.includes("LAG:")]).toEqual([false, true]);
-    expect(legend.split("\n").filter((each) => each.length > 80 || each.includes(address))).toEqual([]);
+    const shown = (await world.run(...line.split(" "))).out;
+    expect(shown.split("\n").filter((each) => each.length > 80)).toEqual([]);
+    for (const text of [address, name, `${many}`]) {
+      expect(out.split("\n")[1]).toContain(text);
+      expect(shown).toContain(text);
+    }
+    expect([out.includes("LAG:"), shown.includes("LAG:")]).toEqual([false, true]);
   },
 );
 

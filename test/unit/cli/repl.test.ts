@@ -249,3 +249,11 @@ describe("Tab", () => {
     expect(await complete("get u", client, promptCommands)).toEqual([[], "u"]);
   });
 });
+
+test("clear empties a terminal, and writes nothing into a pipe", async () => {
+  for (const isTerminal of [true, false]) {
+    const world = new World();
+    [world.input, world.stdout.isTerminal] = [[toUtf8("clear")], isTerminal];
+    expect(await world.run("repl")).toMatchObject({ status: 0, out: isTerminal ? "\x1b[H\x1b[2J" : "" });
+  }
+});
