@@ -7,18 +7,23 @@ export interface Step {
 
 /**
  * Returns all fenced `console` blocks of a Markdown text. A line that starts with `$ ` is a command,
- * and a line that starts with `> ` continues it. All other lines are its output.
+ * and a line that starts with `> ` continues it. All other lines are its output. A step that a reader does in their own way is
+ * shown as `$ # Stop the server.`, and a line `<!-- # Stop the server. => COMMAND -->` above the block gives its command.
  */
 export function consoleBlocks(markdown: string, language = "console"): Step[][] {
   const blocks: Step[][] = [];
   const lines = markdown.split("\n");
+  const hidden = new Map<string, string>();
   for (let at = 0; at < lines.length; at++) {
+    const [, shown, command] = /^<!-- (# .*?) => (.*) -->$/.exec(lines[at]) ?? [];
+    if (shown !== undefined) hidden.set(shown, command);
     if (lines[at]!.trim() !== `\`\`\`${language}`) continue;
     const block: { command: string; expected: string[]; line: number }[] = [];
     for (at++; at < lines.length && lines[at]!.trim() !== "```"; at++) {
       const line = lines[at]!;
       const last = block.at(-1);
-      if (line.startsWith("$ ")) block.push({ command: line.slice(2), expected: [], line: at + 1 });
+      if (line.startsWith("$ "))
+        block.push({ command: hidden.get(line.slice(2)) ?? line.slice(2), expected: [], line: at + 1 });
       else if (last === undefined) throw new Error(`Line ${at + 1}: a block begins with a command: $ ...`);
       else if (line.startsWith("> ") && last.expected.length === 0)
         block[block.length - 1] = { ...last, command: `${last.command}\n${line.slice(2)}` };
