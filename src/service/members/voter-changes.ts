@@ -12,6 +12,8 @@ import type { Reservations } from "./reservations.ts";
 
 /** Before a membership change, the leader waits at most this many ms to hear from the voters of the new configuration. */
 const answerMsMax = 1_000;
+/** For voters that answer but lag, it waits this long, or half the request's time, so that the refusal arrives. */
+const catchUpMsMax = 10_000;
 
 /** Tests whether a member is alive: it must have replied to this leader recently, and after the change was requested. */
 export type IsHeard = (nodeId: NodeId) => boolean;
@@ -82,16 +84,33 @@ export class VoterChanges {
   start(request: ChangeRequest): void {
     const { caller, change, isHeard, permit, deadlineMs } = request;
     const { clock } = this.#context;
-    const untilMs = Math.min(deadlineMs, clock.monotonicMs() + answerMsMax);
+    const beganMs = clock.monotonicMs();
+    const catchUpMs = Math.min(catchUpMsMax, (deadlineMs - beganMs) / 2);
+    const keepsUp = this.#keepingUpSinceNow(request);
     const settle = () => {
       const plan = planChange(this.#context.replica.members.inForce, change);
-      const isWorthWaiting =
-        plan.kind === "change" && !this.#hasEnough(plan, isHeard) && this.#mayGetEnough(plan);
-      if (isWorthWaiting && clock.monotonicMs() < untilMs) return false;
-      if (permit()) this.#change(request);
+      if (plan.kind === "change" && !this.#hasEnough(plan, keepsUp) && this.#mayGetEnough(plan)) {
+        const waitMs = this.#hasEnough(plan, isHeard) ? catchUpMs : answerMsMax;
+        if (clock.monotonicMs() < Math.min(deadlineMs, beganMs + waitMs)) return false;
+      }
+      if (permit()) this.#change(request, keepsUp);
       return true;
     };
     this.#pending.add({ caller, deadlineMs, settle, lost: () => refuseAsFollower(caller) });
+  }
+
+  /**
+   * A voter with a full or hung disk still answers heartbeats, but a joint configuration that needs it stops all writes.
+   * So a voter counts only once it has stored what was committed before the request. Learners have their own check.
+   */
+  #keepingUpSinceNow({ isHeard }: ChangeRequest): IsHeard {
+    const { raft, identity, members, clusterSpace } = this.#context.replica;
+    const { commit } = raft.getState();
+    const hasStored = (id: NodeId): boolean =>
+      (raft.progress.get(id)?.match ?? 0) >= commit &&
+      !clusterSpace.peers.all.get(id)?.report?.disk?.isLeftBehind;
+    return (id) =>
+      isHeard(id) && (id === identity.nodeId || !members.inForce.incoming.includes(id) || hasStored(id));
   }
 
   /**
@@ -114,7 +133,7 @@ export class VoterChanges {
     return this.#hasEnough(change, (id) => id === nodeId || raft.progress.get(id)?.isHeard === true);
   }
 
-  #change({ caller, change, isHeard, deadlineMs }: ChangeRequest): void {
+  #change({ caller, change, isHeard, deadlineMs }: ChangeRequest, keepsUp: IsHeard): void {
     const { members } = this.#context.replica;
     const plan = planChange(members.inForce, change);
     if (plan.kind !== "done") {
@@ -122,7 +141,7 @@ export class VoterChanges {
       // yet. Reply with ErrBusy, which lets the client retry.
       if (this.#configurations.isChanging) return this.#configurations.refuseAsChanging(caller);
       if (plan.kind === "refused") return caller.refused("ErrMembers", plan.text);
-      if (this.#mustWait(caller, plan) || !this.#begin(caller, plan, isHeard)) return;
+      if (this.#mustWait(caller, plan) || !this.#begin(caller, plan, isHeard, keepsUp)) return;
     }
     const settle = () => {
       if (this.#configurations.isChanging || planChange(members.inForce, change).kind !== "done")
@@ -156,7 +175,7 @@ export class VoterChanges {
   /**
    * Proposes the joint configuration for `change` if it is safe. Otherwise sends a refusal to `caller` and returns false.
    */
-  #begin(caller: MemberCaller, change: VoterChange, isHeard: IsHeard): boolean {
+  #begin(caller: MemberCaller, change: VoterChange, isHeard: IsHeard, keepsUp: IsHeard): boolean {
     const { members } = this.#context.replica;
     const wanted = withVoters(members.inForce, change);
     const after = afterJoint(wanted).incoming;
@@ -189,7 +208,15 @@ export class VoterChanges {
           "cluster could decide nothing; start the others first",
         { reason: "no-quorum" },
       );
-    else return this.#configurations.propose(caller, wanted);
+    else if (!this.#hasEnough(change, keepsUp)) {
+      const lagging = progress.filter(({ nodeId }) => after.includes(nodeId) && !keepsUp(nodeId));
+      caller.refused(
+        "ErrMembers",
+        `Cannot change the members: the quorum after the change needs ${lagging.map(titleOf).join(" or ")}, which ` +
+          'does not keep up with the log; "kvraft health" shows whether its disk is full or slow',
+        { reason: "no-quorum" },
+      );
+    } else return this.#configurations.propose(caller, wanted);
     return false;
   }
 }

@@ -211,3 +211,23 @@ test("a reserve file that has found no space is written again", () => {
     expect(await sizeAfterEnsure()).toBe(bytes);
   });
 });
+
+test("the cluster does not shrink onto a member that is left behind, until that has space again", () => {
+  const world = newWorld(3);
+  world.run(async (client) => {
+    await world.sleep(2000);
+    const full = world.machines.find(({ server }) => !server.isLeader);
+    const remove = world.machines.filter((machine) => machine !== full).map(({ member }) => member.nodeId);
+    fill(full, 0);
+    await until(world, () => replicaOf(full).clusterSpace.isLeftBehind);
+    for (let at = 0; at < 10; at++) await client.put(`k${at}`, "v".repeat(50_000));
+    expect(await failureOf(client.changeMembers({ remove }))).toMatchObject({
+      message: expect.stringContaining(`needs ${full.address.host}:5001, which does not keep up`),
+    });
+    await client.put("still", "works");
+    full.volumes[0].taken = { bytes: 0 };
+    await until(world, () => !replicaOf(full).space.isFull);
+    const { nodeId } = world.machines.find((machine) => machine !== full && !machine.server.isLeader).member;
+    await client.changeMembers({ remove: [nodeId] });
+  });
+});
