@@ -137,10 +137,14 @@ export class DevCluster {
 
 /**
  * Returns the environment without the KVRAFT_* variables. They would override each server's configuration file, and could
- * give all servers the same `dataDir`, for example.
+ * give all servers the same `dataDir`, for example. KVRAFT_HTTP_HOSTS stays, for the name of a container.
  */
 function withoutSettings(environment: NodeJS.ProcessEnv): Record<string, string | undefined> {
-  return Object.fromEntries(Object.entries(environment).filter(([name]) => !name.startsWith("KVRAFT_")));
+  return Object.fromEntries(
+    Object.entries(environment).filter(
+      ([name]) => !name.startsWith("KVRAFT_") || name === "KVRAFT_HTTP_HOSTS",
+    ),
+  );
 }
 
 /** Opens a server's log file for appending. Throws unless it is a regular file. */

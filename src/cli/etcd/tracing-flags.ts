@@ -17,7 +17,7 @@ export function tracingOfFlags(flags: GivenFlags, warn: (line: string) => void):
   if (rate > million)
     throw flags.wrong("distributed-tracing-sampling-rate", `0 to ${million} spans per million`);
   const target = flags.text("distributed-tracing-address") ?? "localhost:4317";
-  const endpoint = `http://${target.replace(/^(dns|passthrough):\/\/\//, "")}`;
+  const endpoint = `http://${target.replace(/^(dns|passthrough):(\/\/\/|(?=.+:))/, "")}`;
   if (parseTracingEndpoint(endpoint) === undefined) {
     // etcd starts with any address.
     warn(`Tracing is off: ${flags.wrong("distributed-tracing-address", "HOST:PORT").message}`);

@@ -1,3 +1,4 @@
+import { existsSync } from "node:fs";
 import { type Address, parseFindableAddress, placeOf } from "../../lib/address.ts";
 import { messageOf } from "../../lib/error.ts";
 import { newId } from "../../replica/folder/ids.ts";
@@ -10,7 +11,7 @@ import { isYes } from "../kv/delete.ts";
 import { stderrFor } from "../output/messages.ts";
 import { jsonLine } from "../output/output.ts";
 import { withClient } from "../with-client.ts";
-import { type MemberSyncPlan, planMemberSync, type SyncGoal } from "./sync-plan.ts";
+import { isSurplus, type MemberSyncPlan, planMemberSync, type SyncGoal } from "./sync-plan.ts";
 import { existingServers, survey } from "./sync-survey.ts";
 
 /** What the command has done, or with `--dry-run` would do. */
@@ -35,6 +36,14 @@ export async function runSync(context: Context, call: Call, command: Command): P
   // This comes before the credentials are read, because they may not exist before the first installation.
   if (existing.length === 0)
     return report(context, call, { ...nothing, warning: "no server's host name is known" });
+  // An upgrade that only adds credentials brings their files after its hook.
+  const files = [tls?.ca, tls?.cert, tls?.key, context.environment.KVRAFT_PASSWORD_FILE];
+  const isMissing = files.some((path) => path && !existsSync(path));
+  if (isMissing && !existing.some((address) => isSurplus(goal, address)))
+    return report(context, call, {
+      ...nothing,
+      warning: "the password file or a file for TLS does not exist",
+    });
   return withClient(context, call.settings, async (client) => {
     const found = await survey(client, goal, existing);
     if ("warning" in found) return report(context, call, { ...nothing, ...found });

@@ -1,6 +1,6 @@
 /** How `member sync` finds a list of members, and what it concludes if there is none. */
 import type { NodeStatus } from "../../api/status.ts";
-import type { MemberList } from "../../client/cluster/member-list.ts";
+import { isToldByLeader, type MemberList } from "../../client/cluster/member-list.ts";
 import { KVError } from "../../client/kv-error.ts";
 import { codeOf } from "../../env/error-code.ts";
 import { isNoSuchHost } from "../../env/net/dns-question.ts";
@@ -77,10 +77,12 @@ async function surveyLoggedIn(
   const list = await client.members().catch((error: unknown) => {
     if (failedOutcomeOf(error) !== "not-done") throw error;
   });
-  // A server that has just joined has no list yet.
-  if (list !== undefined && list.members.length > 0) return { list };
+  if (list !== undefined && isToldByLeader(list)) return { list };
   const silent = await possibleMembers();
-  const surplus = silent.find(({ address }) => isSurplus(goal, address));
+  // Another member's list may lack the newest voters, and a server that has just joined has no list yet.
+  const isListed = (address: string) => list?.members.some((each) => isSameAddress(each.address, address));
+  const surplus = silent.find(({ address }) => isSurplus(goal, address) && !isListed(address));
+  if (surplus === undefined && list !== undefined && list.members.length > 0) return { list };
   const server = surplus ?? silent[0];
   if (server === undefined) return unformed;
   const { address, error = "it has no list of members" } = server;
@@ -88,7 +90,7 @@ async function surveyLoggedIn(
   throw new KVError(
     "not-done",
     "Unreachable",
-    `Cannot sync the members: no member answers, and ${address} may be a voter (${error}); keep that server until ` +
-      "the cluster answers again",
+    `Cannot sync the members: no ${list ? "leader" : "member"} answers, and ${address} may be a voter (${error}); ` +
+      "keep that server until the cluster answers again",
   );
 }

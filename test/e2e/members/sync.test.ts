@@ -75,6 +75,15 @@ test("it passes if nobody answers, unless a surplus server may be a voter", asyn
   });
 });
 
+test("a password file that does not exist yet blocks only a removal", async () => {
+  const env = { KVRAFT_USER: "root", KVRAFT_PASSWORD_FILE: "absent" };
+  expect(await sync(3, patiently, env)).toMatchObject({
+    code: 0,
+    stderr: expect.stringContaining("does not exist"),
+  });
+  expect(await sync(2, patiently, env)).toMatchObject({ code: 2 });
+});
+
 test("it needs --yes in a script, and addresses", async () => {
   expect(await cli(`member sync ${addresses[0]}`)).toMatchObject({
     code: 2,
@@ -164,6 +173,8 @@ test.skipIf(!isThorough)("without a quorum, only a removal fails", async () => {
     stderr: "",
   });
   expect(await sync(1, "--timeout=10s")).toMatchObject({ code: 3 });
+  // The list of the survivor may lack a voter that was added while it was down.
+  expect(await sync(3, `--timeout=10s -e ${addresses.join()},127.0.0.4:${port}`)).toMatchObject({ code: 3 });
   expect(await sync(3, `127.0.0.4:${port} --timeout=10s`)).toMatchObject({
     code: 0,
     stderr: expect.stringContaining(`no member was reserved for 127.0.0.4:${port}`),

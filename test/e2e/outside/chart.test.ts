@@ -355,3 +355,9 @@ test.each([
 ])("the values %j are refused", async (values, reason) => {
   await expect(templateOf({ image, ...values })).rejects.toThrow(reason);
 });
+
+test("a tag with a digest gives a valid label", async () => {
+  const { all } = await renderChart({ image: { ...image, tag: `0.11.0@sha256:${"a".repeat(64)}` } });
+  const versions = all.flatMap(({ metadata }) => metadata.labels?.["app.kubernetes.io/version"] ?? []);
+  expect(new Set(versions)).toEqual(new Set(["0.11.0"]));
+});

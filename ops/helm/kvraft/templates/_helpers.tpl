@@ -42,7 +42,7 @@ app.kubernetes.io/name: {{ include "kvraft.name" . | toYaml }}
 {{- define "kvraft.podLabels" -}}
 {{ include "kvraft.label" . }}
 app.kubernetes.io/instance: {{ toYaml .Release.Name }}
-app.kubernetes.io/version: {{ .Values.image.tag | default .Chart.AppVersion | trunc 63 | trimAll "-_." | quote }}
+app.kubernetes.io/version: {{ .Values.image.tag | default .Chart.AppVersion | splitList "@" | first | trunc 63 | trimAll "-_." | quote }}
 {{- end }}
 
 {{- define "kvraft.labels" -}}
