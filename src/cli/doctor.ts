@@ -1,6 +1,6 @@
-import type { Diagnosed, Diagnosis, DoctorProgress } from "../directory/examination.ts";
 import { runInTurns } from "../env/in-turns.ts";
 import { KvraftError } from "../lib/error.ts";
+import type { Diagnosed, Diagnosis, DoctorProgress } from "../offline/examination.ts";
 import type { FolderIdentity } from "../replica/folder/identity.ts";
 import type { Command, Output } from "./context.ts";
 import { exitStatus } from "./exit-status.ts";
@@ -45,7 +45,7 @@ function folderOf(argument: string): string {
 async function examine(folder: string, stderr: Output): Promise<Diagnosis> {
   const { BunDisk } = await import("../env/disk/bun-disk.ts");
   const { SqliteTables } = await import("../env/tables/sqlite-tables.ts");
-  const { examineDataFolder } = await import("../directory/examination.ts");
+  const { examineDataFolder } = await import("../offline/examination.ts");
   const steps = examineDataFolder({ disk: new BunDisk(), tables: new SqliteTables() }, folder);
   const line = new ProgressLine(stderr);
   try {

@@ -1,7 +1,7 @@
 import type { DiskStatus } from "../api/status.ts";
-import { roleOf } from "../directory/layout.ts";
 import type { Disk } from "../env/disk/disk.ts";
 import { KvraftError } from "../lib/error.ts";
+import { roleOf } from "../offline/layout.ts";
 import type { Replica } from "../replica/replica.ts";
 
 /** Returns the status of a member's disk space. Only when that is tight, it looks for directories that could be deleted. */

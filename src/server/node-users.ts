@@ -1,5 +1,3 @@
-import { names } from "../directory/layout.ts";
-import { isFresh, type ResetMark } from "../directory/reset-mark.ts";
 import { argon2 } from "../env/crypto/passwords.ts";
 import { decodeCommand, usersCommand } from "../kv/command.ts";
 import type { Status } from "../kv/result-status.ts";
@@ -8,6 +6,8 @@ import { secretBytes, type UserChange } from "../kv/users/user-change.ts";
 import { advice, worded } from "../lib/advice.ts";
 import { ByteWriter } from "../lib/codec.ts";
 import { KvraftError } from "../lib/error.ts";
+import { names } from "../offline/layout.ts";
+import { isFresh, type ResetMark } from "../offline/reset-mark.ts";
 import type { Replica } from "../replica/replica.ts";
 import { signingKeyLifeMs } from "../service/access/access-limits.ts";
 import type { AuditLog } from "../service/access/audit-log.ts";

@@ -3,9 +3,9 @@ import { compareVersions } from "../api/upgrade.ts";
 import { finalizeAfterMsOf } from "../config/defaults.ts";
 import { fieldOfSetting, type SettingRows } from "../config/setting.ts";
 import { serverSettings } from "../config/settings.ts";
-import { layoutLevel } from "../directory/flat-move.ts";
-import { isFlat } from "../directory/layout.ts";
 import { featuresAbove, firstReleaseOf } from "../kv/feature-level.ts";
+import { layoutLevel } from "../offline/flat-move.ts";
+import { isFlat } from "../offline/layout.ts";
 import type { Replica } from "../replica/replica.ts";
 
 /** What a member's status says about upgrades and rollbacks. */

@@ -25,7 +25,7 @@ export const authResetCommand: Command = {
     if (folder === "")
       throw usageError('the data directory is "", must be a path like data/server1', authResetCommand);
     const { realEnv } = await import("../../env/real-env.ts");
-    const { writeResetMark } = await import("../../directory/reset-mark.ts");
+    const { writeResetMark } = await import("../../offline/reset-mark.ts");
     writeResetMark(realEnv(), folder);
     const advice =
       "Marked. Start this server within an hour: it will switch users off in the whole cluster.\n";

@@ -183,7 +183,7 @@ function folderOf(call: Call): string {
 async function planOf(context: Context, call: Call, dataDir: string): Promise<DevPlan> {
   const nodes = call.flags.get("nodes");
   const count = typeof nodes === "string" ? parseNodes(nodes) : undefined;
-  const { refuseOldFolders } = await import("../../directory/version-0.1/migration.ts");
+  const { refuseOldFolders } = await import("../../offline/version-0.1/migration.ts");
   const port = call.flags.get("port");
   const listen = listenHostOf(call);
   const isFree = (port: number): boolean =>

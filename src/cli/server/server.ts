@@ -179,7 +179,7 @@ async function runServer(
     void notifySystemd(starting, config, (line) => log("warn", line));
     const server = await starting.catch(async (error: unknown) => {
       if (!(error instanceof KvraftError) || error.code !== "FORMAT") throw error;
-      const { refuseOldFolders } = await import("../../directory/version-0.1/migration.ts");
+      const { refuseOldFolders } = await import("../../offline/version-0.1/migration.ts");
       refuseOldFolders([{ dataDir: config.dataDir, configPath: source.path }], config.servers.length > 1);
       throw error;
     });

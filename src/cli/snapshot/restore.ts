@@ -1,5 +1,5 @@
 import type { ServerConfig } from "../../config/config.ts";
-import type { RestoreOptions } from "../../directory/restore.ts";
+import type { RestoreOptions } from "../../offline/restore.ts";
 import type { Command, Context } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
 import { folderFlag } from "../folder-flag.ts";
@@ -67,9 +67,9 @@ export const snapshotRestoreCommand: Command = {
     const point = pointOf(call, snapshotRestoreCommand);
     checkSource(context, call, { path: configPath }, snapshotRestoreCommand);
     const given = await readConfig(context, configPath, folderFlag(call, "data-dir", snapshotRestoreCommand));
-    const { restore } = await import("../../directory/restore.ts");
+    const { restore } = await import("../../offline/restore.ts");
     const { realEnv } = await import("../../env/real-env.ts");
-    const { findFolder } = await import("../../directory/open.ts");
+    const { findFolder } = await import("../../offline/open.ts");
     const env = realEnv();
     // Check the target folder first, to fail early: verifying the backup may take minutes.
     const target = findFolder(env.disk, given.dataDir, "restore into");

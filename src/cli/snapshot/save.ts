@@ -3,7 +3,6 @@ import { judgeCluster } from "../../api/cluster-health.ts";
 import { ruleFor } from "../../api/conditions.ts";
 import type { Backup } from "../../backup/backup.ts";
 import type { SaveOptions } from "../../backup/save.ts";
-import type { EntryRange, StoppedNode } from "../../directory/stopped-node.ts";
 import { runInTurns } from "../../env/in-turns.ts";
 import { programVersion } from "../../env/program-version.ts";
 import { checkFree } from "../../env/storage/storage.ts";
@@ -11,6 +10,7 @@ import { inTemporaryFolder } from "../../env/storage/temporary-folder.ts";
 import { type Address, parseAddress } from "../../lib/address.ts";
 import { hasScheme, isKmsKey, parseS3Address, wantedKmsKey } from "../../lib/s3-address.ts";
 import { roundedSize } from "../../lib/text.ts";
+import type { EntryRange, StoppedNode } from "../../offline/stopped-node.ts";
 import { usageError } from "../args.ts";
 import type { Call, Command, Context } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
@@ -205,7 +205,7 @@ async function saveFolder(
 ): Promise<Backup> {
   const { BunDisk } = await import("../../env/disk/bun-disk.ts");
   const { SqliteTables } = await import("../../env/tables/sqlite-tables.ts");
-  const { StoppedNode } = await import("../../directory/stopped-node.ts");
+  const { StoppedNode } = await import("../../offline/stopped-node.ts");
   const { saveStopped } = await import("../../backup/save.ts");
   const { checkNewFile } = await import("../../env/tables/sqlite-backup.ts");
   checkNewFile(path);

@@ -46,7 +46,7 @@ import { newId } from "./ids.ts";
  * - `condemned`: exists only if this node's replicated state was found to differ from that of a majority
  * - `condemned-boots`: exists only if the folder is a copy, or was rolled back to an earlier state
  *
- * When one of the last two files exists, no server may use the folder. `directory/layout.ts` lists all other names.
+ * When one of the last two files exists, no server may use the folder. `offline/layout.ts` lists all other names.
  *
  * Opening fails, without changing anything, if the folder belongs to another node or its files contradict each other.
  */

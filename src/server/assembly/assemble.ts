@@ -1,7 +1,6 @@
 /** The one place that puts a server together. It loads the code of a port, of backups or of tracing only if that is set. */
 
 import type { ServerConfig } from "../../config/config.ts";
-import { isFlat } from "../../directory/layout.ts";
 import { bcrypt } from "../../env/crypto/passwords.ts";
 import { durabilityWarning } from "../../env/disk/durability.ts";
 import type { Env } from "../../env/env.ts";
@@ -11,6 +10,7 @@ import { advice, worded } from "../../lib/advice.ts";
 import { isDamage } from "../../lib/damage.ts";
 import { inDialect, KvraftError } from "../../lib/error.ts";
 import { tcpUrlsOf } from "../../lib/listen-url.ts";
+import { isFlat } from "../../offline/layout.ts";
 import { KVServer, type KVServerOptions } from "../kv-server.ts";
 import { checkDirectory, prepareDirectory } from "../start/data-directory.ts";
 import { checkSecurity } from "../start/rehearsal.ts";

@@ -1,9 +1,9 @@
 /** The way from the setting `dataDir` to the data folder. */
 import type { ServerConfig } from "../../config/config.ts";
-import { createDataFolder } from "../../directory/layout.ts";
-import { findFolder } from "../../directory/open.ts";
 import type { Disk } from "../../env/disk/disk.ts";
 import type { Env } from "../../env/env.ts";
+import { createDataFolder } from "../../offline/layout.ts";
+import { findFolder } from "../../offline/open.ts";
 import type { KVServerOptions } from "../kv-server.ts";
 import { rehearseStart } from "./rehearsal.ts";
 
@@ -16,11 +16,11 @@ export async function prepareDirectory(
 ): Promise<string> {
   const { kind, folder } = findFolder(env.disk, config.dataDir, "use", config.etcd);
   if (kind === "moving" || (folder === config.dataDir && config.etcd?.importDataDir === true)) {
-    const { moveFlatDirectory } = await import("../../directory/flat-move.ts");
+    const { moveFlatDirectory } = await import("../../offline/flat-move.ts");
     return moveFlatDirectory(env, config, log, () => rehearseStart(env, config));
   }
   if (kind === "etcd") await (await import("./etcd-import.ts")).importEtcdData(env, config, log, signal);
-  if (kind === "importing") (await import("../../directory/etcd-swap.ts")).finishImport(env.disk, config);
+  if (kind === "importing") (await import("../../offline/etcd-swap.ts")).finishImport(env.disk, config);
   if (folder !== config.dataDir) createDataFolder(env.disk, folder);
   return folder;
 }

@@ -1,17 +1,17 @@
 /** The setting `forceNewCluster`: decides whether the data folder becomes that of a new cluster of one. */
 
 import { peerAddressOf, type ServerConfig } from "../../config/config.ts";
-import { isForceSpent, settleSwap, swapNodes } from "../../directory/forced-swap.ts";
-import { deleteNodeFiles, immovablePartOf } from "../../directory/node-files.ts";
-import { finishInterrupted, openDirectory } from "../../directory/open.ts";
-import type { RejoinMark } from "../../directory/set-aside.ts";
-import { StoppedNode } from "../../directory/stopped-node.ts";
 import type { Env } from "../../env/env.ts";
 import { sleep } from "../../env/tasks/waits.ts";
 import { supportedLevel } from "../../kv/feature-level.ts";
 import { type Address, formatAddress, formatAddresses, parseAddress } from "../../lib/address.ts";
 import { isDamage } from "../../lib/damage.ts";
 import { type ErrorCode, KvraftError, problemOf } from "../../lib/error.ts";
+import { isForceSpent, settleSwap, swapNodes } from "../../offline/forced-swap.ts";
+import { deleteNodeFiles, immovablePartOf } from "../../offline/node-files.ts";
+import { finishInterrupted, openDirectory } from "../../offline/open.ts";
+import type { RejoinMark } from "../../offline/set-aside.ts";
+import { StoppedNode } from "../../offline/stopped-node.ts";
 import { quarantineOf } from "../../replica/folder/data-folder.ts";
 import {
   type FolderIdentity,

@@ -4,11 +4,6 @@ import type { Join } from "../../api/calls/members.ts";
 import { formingMessage, type Messages } from "../../api/conditions.ts";
 import type { Logger } from "../../config/config.ts";
 import { peerAddressOf, type ServerConfig } from "../../config/config.ts";
-import { setForceSpent } from "../../directory/forced-swap.ts";
-import { names } from "../../directory/layout.ts";
-import { finishInterrupted, openDirectory } from "../../directory/open.ts";
-import { endSeed, settleSeed } from "../../directory/seed-files.ts";
-import { deleteSpareFolders, type RejoinMark, removeMark, writeMark } from "../../directory/set-aside.ts";
 import type { Timer } from "../../env/clock.ts";
 import type { DiskLock } from "../../env/disk/disk.ts";
 import type { Env } from "../../env/env.ts";
@@ -25,6 +20,11 @@ import {
   NodeRemoved,
   withoutAdvice,
 } from "../../lib/error.ts";
+import { setForceSpent } from "../../offline/forced-swap.ts";
+import { names } from "../../offline/layout.ts";
+import { finishInterrupted, openDirectory } from "../../offline/open.ts";
+import { endSeed, settleSeed } from "../../offline/seed-files.ts";
+import { deleteSpareFolders, type RejoinMark, removeMark, writeMark } from "../../offline/set-aside.ts";
 import type { NodeId } from "../../raft/types.ts";
 import { type DataFolder, openDataFolder } from "../../replica/folder/data-folder.ts";
 import {

@@ -1,8 +1,5 @@
 import { kindOfRow } from "../../backup/state-row.ts";
 import type { Logger, ServerConfig } from "../../config/config.ts";
-import { names } from "../../directory/layout.ts";
-import { installState } from "../../directory/restore.ts";
-import { beginSeed } from "../../directory/seed-files.ts";
 import type { Env } from "../../env/env.ts";
 import { Backoff } from "../../env/tasks/backoff.ts";
 import { Scope } from "../../env/tasks/scope.ts";
@@ -21,6 +18,9 @@ import { type Bytes, copyBytes, equalBytes } from "../../lib/bytes.ts";
 import { ByteWriter, DecodeError } from "../../lib/codec.ts";
 import { KvraftError } from "../../lib/error.ts";
 import { roundedAge } from "../../lib/text.ts";
+import { names } from "../../offline/layout.ts";
+import { installState } from "../../offline/restore.ts";
+import { beginSeed } from "../../offline/seed-files.ts";
 import type { Origin } from "../../replica/folder/identity.ts";
 import { noId } from "../../rpc/hello.ts";
 import { openPortProblemOf, recordSizeProblemOf } from "../../standby/admission.ts";

@@ -1,10 +1,10 @@
 import { expect, test } from "bun:test";
-import { names } from "../../../src/directory/layout.ts";
-import { writeResetMark } from "../../../src/directory/reset-mark.ts";
 import { replaceFile } from "../../../src/env/disk/replace-file.ts";
 import type { Env } from "../../../src/env/env.ts";
 import { usersCommand } from "../../../src/kv/command.ts";
 import { toUtf8 } from "../../../src/lib/bytes.ts";
+import { names } from "../../../src/offline/layout.ts";
+import { writeResetMark } from "../../../src/offline/reset-mark.ts";
 import { UsersStage } from "./users-stage.ts";
 
 const path = `data/${names.authReset}`;

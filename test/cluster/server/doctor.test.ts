@@ -1,10 +1,10 @@
 import { describe, expect, test } from "bun:test";
-import { type Diagnosis, examineDataFolder } from "../../../src/directory/examination.ts";
 import type { CheckEnv } from "../../../src/leveldb/check/check-store.ts";
 import { filesOf, readManifest, writeManifest } from "../../../src/leveldb/manifest.ts";
 import { advice } from "../../../src/lib/advice.ts";
 import { concatBytes } from "../../../src/lib/bytes.ts";
 import { KvraftError } from "../../../src/lib/error.ts";
+import { type Diagnosis, examineDataFolder } from "../../../src/offline/examination.ts";
 import type { NodeId } from "../../../src/raft/types.ts";
 import { readIdentity, writeIdentity } from "../../../src/replica/folder/identity.ts";
 import { membersOf } from "../../../src/replica/members/members.ts";

@@ -1,7 +1,7 @@
 import { afterAll, expect, test } from "bun:test";
-import { prepareFolder } from "../../../src/directory/restore.ts";
 import { realEnv } from "../../../src/env/real-env.ts";
 import { supportedLevel } from "../../../src/kv/feature-level.ts";
+import { prepareFolder } from "../../../src/offline/restore.ts";
 import { backupOf } from "../../unit/backup/prepared.ts";
 import { Cluster } from "../cluster.ts";
 import { cleanUp } from "../processes.ts";

@@ -11,8 +11,8 @@ import {
   writeFileSync,
 } from "node:fs";
 import { dirname } from "node:path";
-import { writeMark } from "../../../src/directory/set-aside.ts";
 import { BunDisk } from "../../../src/env/disk/bun-disk.ts";
+import { writeMark } from "../../../src/offline/set-aside.ts";
 import { aloneIdentity, readIdentity, writeIdentity } from "../../../src/replica/folder/identity.ts";
 import { binary, cleanEnvironment, kvraft } from "../binary.ts";
 import { freePorts } from "../ports.ts";

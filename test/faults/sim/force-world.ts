@@ -6,10 +6,10 @@
 import { clientEndsOf } from "../../../src/client/client-ends.ts";
 import { KVClient } from "../../../src/client/kv-client.ts";
 import { defaultHistory, defaultLimits, shortTimings } from "../../../src/config/defaults.ts";
-import { StoppedNode } from "../../../src/directory/stopped-node.ts";
 import { Prng } from "../../../src/env/prng.ts";
 import { assert } from "../../../src/lib/assert.ts";
 import { KvraftError } from "../../../src/lib/error.ts";
+import { StoppedNode } from "../../../src/offline/stopped-node.ts";
 import { readIdentity } from "../../../src/replica/folder/identity.ts";
 import { Replica } from "../../../src/replica/replica.ts";
 import { KVServer } from "../../../src/server/kv-server.ts";

@@ -6,18 +6,18 @@
 import { clientEndsOf } from "../../../src/client/client-ends.ts";
 import { KVClient } from "../../../src/client/kv-client.ts";
 import { defaultEtcd, defaultHistory, defaultLimits, shortTimings } from "../../../src/config/defaults.ts";
-import { replaceEtcdFiles } from "../../../src/directory/etcd-swap.ts";
+import { replaceEtcdFiles } from "../../../src/offline/etcd-swap.ts";
 // A start loads it on demand, for which virtual time does not wait.
-import "../../../src/directory/flat-move.ts";
-import { swapNodes } from "../../../src/directory/forced-swap.ts";
-import { inspectDirectory } from "../../../src/directory/inspect.ts";
-import { findFolder, finishInterrupted, openDirectory } from "../../../src/directory/open.ts";
-import { prepareFolder } from "../../../src/directory/restore.ts";
-import { writeMark } from "../../../src/directory/set-aside.ts";
+import "../../../src/offline/flat-move.ts";
 import { Prng } from "../../../src/env/prng.ts";
 import { assert } from "../../../src/lib/assert.ts";
 import { toUtf8 } from "../../../src/lib/bytes.ts";
 import { KvraftError } from "../../../src/lib/error.ts";
+import { swapNodes } from "../../../src/offline/forced-swap.ts";
+import { inspectDirectory } from "../../../src/offline/inspect.ts";
+import { findFolder, finishInterrupted, openDirectory } from "../../../src/offline/open.ts";
+import { prepareFolder } from "../../../src/offline/restore.ts";
+import { writeMark } from "../../../src/offline/set-aside.ts";
 import { KVServer } from "../../../src/server/kv-server.ts";
 import { prepareDirectory } from "../../../src/server/start/data-directory.ts";
 import { backupOf } from "../../unit/backup/prepared.ts";

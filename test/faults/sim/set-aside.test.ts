@@ -1,8 +1,8 @@
 import { expect, test } from "bun:test";
-import { settleSwap, swapNodes } from "../../../src/directory/forced-swap.ts";
-import { finishSettingAside, writeMark } from "../../../src/directory/set-aside.ts";
 import type { Disk } from "../../../src/env/disk/disk.ts";
 import { Prng } from "../../../src/env/prng.ts";
+import { settleSwap, swapNodes } from "../../../src/offline/forced-swap.ts";
+import { finishSettingAside, writeMark } from "../../../src/offline/set-aside.ts";
 import { PowerCut, SimDisk } from "./sim-disk.ts";
 import { SimProcess } from "./sim-process.ts";
 import { Timeline } from "./timeline.ts";

@@ -30,23 +30,23 @@ const sites: Record<string, { readonly canary: string } | { readonly because: st
   },
   "src/backup/spooled-state.ts: this.#file.sync();": { because: "the file is temporary" },
   "src/etcd/snapshot/export.ts: file.sync();": { because: "no simulated server makes backups" },
-  "src/directory/etcd-swap.ts: disk.syncFolder(snap);": { canary: "sync-import-mark-removed" },
-  "src/directory/etcd-swap.ts: disk.syncFolder(folder);": { canary: "sync-etcd-log-removed" },
-  "src/directory/flat-move.ts: for (const folder of [dataDir, snap]) if (disk.exists(folder)) disk.syncFolder(folder);":
+  "src/offline/etcd-swap.ts: disk.syncFolder(snap);": { canary: "sync-import-mark-removed" },
+  "src/offline/etcd-swap.ts: disk.syncFolder(folder);": { canary: "sync-etcd-log-removed" },
+  "src/offline/flat-move.ts: for (const folder of [dataDir, snap]) if (disk.exists(folder)) disk.syncFolder(folder);":
     { canary: "sync-move-resumed-removed" },
-  "src/directory/flat-move.ts: disk.syncFolder(dataDir);": { canary: "sync-move-end-removed" },
-  "src/directory/node-files.ts: disk.syncFolder(folder);": { canary: "sync-removal-removed" },
-  "src/directory/node-files.ts: disk.syncFolder(to + part);": { canary: "sync-moved-to-removed" },
-  "src/directory/node-files.ts: if (disk.exists(from + part)) disk.syncFolder(from + part);": {
+  "src/offline/flat-move.ts: disk.syncFolder(dataDir);": { canary: "sync-move-end-removed" },
+  "src/offline/node-files.ts: disk.syncFolder(folder);": { canary: "sync-removal-removed" },
+  "src/offline/node-files.ts: disk.syncFolder(to + part);": { canary: "sync-moved-to-removed" },
+  "src/offline/node-files.ts: if (disk.exists(from + part)) disk.syncFolder(from + part);": {
     canary: "sync-moved-from-removed",
   },
-  "src/directory/node-files.ts: if (disk.exists(folder + part)) disk.syncFolder(folder + part);": {
+  "src/offline/node-files.ts: if (disk.exists(folder + part)) disk.syncFolder(folder + part);": {
     canary: "sync-deleted-node-removed",
   },
-  "src/directory/set-aside.ts: if (mark !== undefined) disk.syncFolder(dataDir);": {
+  "src/offline/set-aside.ts: if (mark !== undefined) disk.syncFolder(dataDir);": {
     canary: "sync-rejoin-mark-removed",
   },
-  "src/directory/forced-swap.ts: disk.syncFolder(dataDir);": { canary: "sync-swap-marks-removed" },
+  "src/offline/forced-swap.ts: disk.syncFolder(dataDir);": { canary: "sync-swap-marks-removed" },
   'src/env/disk/rename-durably.ts: disk.syncFolder(to.slice(0, to.lastIndexOf("/")));': {
     canary: "sync-rename-removed",
   },
@@ -177,5 +177,5 @@ test("each safety step has a canary", () => {
 
 test("no sync of the data directory is exempt", () => {
   const exempt = Object.keys(sites).filter((place) => "because" in sites[place]);
-  expect(exempt.filter((place) => /^src\/(directory|server)\//.test(place))).toEqual([]);
+  expect(exempt.filter((place) => /^src\/(offline|server)\//.test(place))).toEqual([]);
 });

@@ -1,10 +1,10 @@
 import type { CheckedBackup } from "../../../src/backup/backup-reader.ts";
 import type { ServerConfig } from "../../../src/config/config.ts";
-import { restore } from "../../../src/directory/restore.ts";
 import type { Disk } from "../../../src/env/disk/disk.ts";
 import type { BackupRow } from "../../../src/env/tables/sqlite-backup.ts";
 import { supportedLevel } from "../../../src/kv/feature-level.ts";
 import { toUtf8 } from "../../../src/lib/bytes.ts";
+import { restore } from "../../../src/offline/restore.ts";
 import { MemoryTables } from "../leveldb/memory-tables.ts";
 import { MemoryWorkers } from "../leveldb/memory-workers.ts";
 import { origin } from "./folders.ts";

@@ -1,8 +1,8 @@
 import { expect, test } from "bun:test";
-import { deleteSpareFolders, finishSettingAside, writeMark } from "../../../src/directory/set-aside.ts";
 import { replaceFile } from "../../../src/env/disk/replace-file.ts";
 import { Prng } from "../../../src/env/prng.ts";
 import { fromUtf8, toUtf8 } from "../../../src/lib/bytes.ts";
+import { deleteSpareFolders, finishSettingAside, writeMark } from "../../../src/offline/set-aside.ts";
 import { CrashDisk } from "../raftlog/crash-disk.ts";
 
 const own = ["identity", "boots", "log/1.log", "log/2.log", "store/MANIFEST", "store/1.run"];

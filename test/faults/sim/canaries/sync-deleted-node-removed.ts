@@ -4,7 +4,7 @@ export const canary: Canary = {
   fault: "The deleted files of an earlier node may come back after a power cut.",
   edits: [
     {
-      file: "src/directory/node-files.ts",
+      file: "src/offline/node-files.ts",
       from: "if (disk.exists(folder + part)) disk.syncFolder(folder + part);",
       to: "",
     },

@@ -4,7 +4,7 @@ export const canary: Canary = {
   fault: "A move goes on after a kill without making the last rename durable.",
   edits: [
     {
-      file: "src/directory/flat-move.ts",
+      file: "src/offline/flat-move.ts",
       from: "for (const folder of [dataDir, snap]) if (disk.exists(folder)) disk.syncFolder(folder);",
       to: "",
     },

@@ -4,7 +4,7 @@ export const canary: Canary = {
   fault: "The folder that a node's files have left is not synced.",
   edits: [
     {
-      file: "src/directory/node-files.ts",
+      file: "src/offline/node-files.ts",
       from: "if (disk.exists(from + part)) disk.syncFolder(from + part);",
       to: "",
     },

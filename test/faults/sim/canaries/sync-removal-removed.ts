@@ -2,7 +2,7 @@ import type { Canary } from "../canary.ts";
 
 export const canary: Canary = {
   fault: "What is removed beside the folder member may come back after a power cut.",
-  edits: [{ file: "src/directory/node-files.ts", from: "disk.syncFolder(folder);", to: "" }],
+  edits: [{ file: "src/offline/node-files.ts", from: "disk.syncFolder(folder);", to: "" }],
   hasLayout: true,
   isStatic: true,
   runsMax: 100,
