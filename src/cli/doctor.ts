@@ -1,7 +1,7 @@
 import { runInTurns } from "../env/in-turns.ts";
 import { KvraftError } from "../lib/error.ts";
 import type { Diagnosed, Diagnosis, DoctorProgress } from "../offline/examination.ts";
-import type { FolderIdentity } from "../replica/folder/identity.ts";
+import type { FolderIdentity } from "../replica/datadir/identity.ts";
 import type { Command, Output } from "./context.ts";
 import { exitStatus } from "./exit-status.ts";
 import { jsonLine } from "./output/output.ts";

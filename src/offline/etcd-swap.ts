@@ -11,7 +11,7 @@ import { renameDurably } from "../env/disk/rename-durably.ts";
 import type { Env } from "../env/env.ts";
 import { Store } from "../leveldb/store.ts";
 import { assert } from "../lib/assert.ts";
-import { readIdentity } from "../replica/folder/identity.ts";
+import { readIdentity } from "../replica/datadir/identity.ts";
 import { memberLayoutOf, names, writeWalNote } from "./layout.ts";
 import { removeDurably } from "./node-files.ts";
 import { lockDataFolder } from "./open.ts";

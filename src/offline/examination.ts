@@ -17,9 +17,9 @@ import { checkLog, type LogCheck, type LogSummary, ownerOfLog } from "../raftlog
 import type { LogOwner } from "../raftlog/log-options.ts";
 import { BootList } from "../replica/boots/boot-list.ts";
 import { BootMemory } from "../replica/boots/boot-memory.ts";
-import { quarantineOf, restoredEntry } from "../replica/folder/data-folder.ts";
-import { type FolderIdentity, readIdentity } from "../replica/folder/identity.ts";
-import { readRefusalNote } from "../replica/folder/refusal-note.ts";
+import { quarantineOf, restoredEntry } from "../replica/datadir/data-folder.ts";
+import { type FolderIdentity, readIdentity } from "../replica/datadir/identity.ts";
+import { readRefusalNote } from "../replica/datadir/refusal-note.ts";
 import { encodeMembers } from "../replica/members/members.ts";
 import { isFlat } from "./layout.ts";
 import { openDirectory } from "./open.ts";

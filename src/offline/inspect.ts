@@ -8,7 +8,7 @@ import { etcdContentOf } from "../env/disk/etcd-folder.ts";
 import { isFile, isFolder, namesIn } from "../env/disk/path-kind.ts";
 import { isBolt } from "../etcd/snapshot/bolt-file.ts";
 import { KvraftError } from "../lib/error.ts";
-import { type FolderIdentity, isStarted, readIdentity } from "../replica/folder/identity.ts";
+import { type FolderIdentity, isStarted, readIdentity } from "../replica/datadir/identity.ts";
 import { isSwapping } from "./forced-swap.ts";
 import { layoutBelow, type MemberLayout, memberLayoutOf, names, namesWithRole, roleOf } from "./layout.ts";
 import { readMark } from "./set-aside.ts";

@@ -10,7 +10,7 @@ import type { Disk } from "../env/disk/disk.ts";
 import { isFile } from "../env/disk/path-kind.ts";
 import { replaceFile } from "../env/disk/replace-file.ts";
 import { toUtf8 } from "../lib/bytes.ts";
-import { scratchName } from "../replica/folder/scratch.ts";
+import { scratchName } from "../replica/datadir/scratch.ts";
 
 /**
  * What a name in a data folder is. Any other name, such as that of an audit log or a key, is a person's, and stays as it is.

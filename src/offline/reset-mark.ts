@@ -10,7 +10,7 @@
 import { replaceFile } from "../env/disk/replace-file.ts";
 import type { Env } from "../env/env.ts";
 import { fromUtf8, toUtf8 } from "../lib/bytes.ts";
-import { newId } from "../replica/folder/ids.ts";
+import { newId } from "../replica/datadir/ids.ts";
 import { names } from "./layout.ts";
 import { openDirectory } from "./open.ts";
 

@@ -20,8 +20,8 @@ import { formatAddresses } from "../lib/address.ts";
 import { assert } from "../lib/assert.ts";
 import type { Bytes } from "../lib/bytes.ts";
 import type { ExaminationProgress } from "../lib/examination.ts";
-import { restoredEntry } from "../replica/folder/data-folder.ts";
-import { type Origin, unstartedIdentity, writeIdentity } from "../replica/folder/identity.ts";
+import { restoredEntry } from "../replica/datadir/data-folder.ts";
+import { type Origin, unstartedIdentity, writeIdentity } from "../replica/datadir/identity.ts";
 import { names, namesWithRole } from "./layout.ts";
 import { openDirectory } from "./open.ts";
 

@@ -4,8 +4,8 @@ import { replaceFile } from "../env/disk/replace-file.ts";
 import type { Env } from "../env/env.ts";
 import { Store } from "../leveldb/store.ts";
 import { toUtf8 } from "../lib/bytes.ts";
-import { readIdentity } from "../replica/folder/identity.ts";
-import { clearScratch, keptScratchPaths } from "../replica/folder/scratch.ts";
+import { readIdentity } from "../replica/datadir/identity.ts";
+import { clearScratch, keptScratchPaths } from "../replica/datadir/scratch.ts";
 import { names } from "./layout.ts";
 
 const markText =

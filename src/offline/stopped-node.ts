@@ -26,7 +26,7 @@ import {
   decodeLogMembers,
   followStore,
   quarantineOf,
-} from "../replica/folder/data-folder.ts";
+} from "../replica/datadir/data-folder.ts";
 import { type Members, noMembers } from "../replica/members/members.ts";
 import { inspectDirectory } from "./inspect.ts";
 import { type OpenDirectory, openDirectory } from "./open.ts";

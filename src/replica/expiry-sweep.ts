@@ -6,7 +6,7 @@ import { ColdRead } from "../lib/cold-read.ts";
 import { KvraftError } from "../lib/error.ts";
 import type { ClusterTime } from "./cluster-time.ts";
 import type { MemberParts } from "./member-parts.ts";
-import type { Quota } from "./quota.ts";
+import type { Quota } from "./space/quota.ts";
 
 interface Neighbours extends MemberParts {
   readonly time: ClusterTime;

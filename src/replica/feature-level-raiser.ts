@@ -4,7 +4,7 @@ import { featureLevelCommand } from "../kv/command.ts";
 import { type FeatureLevel, lastImmediateLevel } from "../kv/feature-level.ts";
 import type { Status } from "../kv/result-status.ts";
 import type { NodeId } from "../raft/types.ts";
-import { foundingLevel } from "./folder/data-folder.ts";
+import { foundingLevel } from "./datadir/data-folder.ts";
 import type { MemberParts } from "./member-parts.ts";
 import type { Member } from "./members/members.ts";
 import { isJoint } from "./members/membership.ts";

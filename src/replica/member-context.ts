@@ -7,8 +7,8 @@ import type { KvraftError } from "../lib/error.ts";
 import type { NodeId, RaftMessage } from "../raft/types.ts";
 import { BackgroundJobs } from "./background-jobs.ts";
 import type { InboundPeers } from "./boots/process-links.ts";
-import type { DataFolder } from "./folder/data-folder.ts";
-import type { Identity } from "./folder/identity.ts";
+import type { DataFolder } from "./datadir/data-folder.ts";
+import type { Identity } from "./datadir/identity.ts";
 
 /** The replica's interface to the incoming connections from its peers. */
 export interface AcceptedConnections extends InboundPeers {

@@ -2,7 +2,7 @@ import type { DiskFile } from "../env/disk/disk.ts";
 import { toUtf8 } from "../lib/bytes.ts";
 import { crc32 } from "../lib/checksum.ts";
 import { ByteReader, ByteWriter } from "../lib/codec.ts";
-import { createScratchFile, ignoringDiskErrors, keptScratchPaths } from "./folder/scratch.ts";
+import { createScratchFile, ignoringDiskErrors, keptScratchPaths } from "./datadir/scratch.ts";
 import type { MemberContext } from "./member-context.ts";
 
 /** A kill loses at most this much of the waited time. */

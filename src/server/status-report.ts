@@ -2,7 +2,7 @@
 import { messagesOf } from "../api/conditions.ts";
 import type { Sent } from "../api/shape.ts";
 import type { BackupStatus, HealthCondition, ServerStatus } from "../api/status.ts";
-import type { Identity } from "../replica/folder/identity.ts";
+import type { Identity } from "../replica/datadir/identity.ts";
 import type { Profile } from "../replica/members/profile.ts";
 import { type RequestSummary, summaryOf } from "../service/request-summary.ts";
 import type { Node } from "./node.ts";

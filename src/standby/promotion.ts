@@ -4,7 +4,7 @@ import { pollUntil } from "../env/tasks/waits.ts";
 import type { RoleRecord } from "../kv/standby/role-record.ts";
 import { assert } from "../lib/assert.ts";
 import type { OtherCluster, PromotionPlan } from "../lib/standby-status.ts";
-import { newId } from "../replica/folder/ids.ts";
+import { newId } from "../replica/datadir/ids.ts";
 import { problemOfClocks, problemOfSource, withdrawnAt } from "./following.ts";
 import { asDetached, asPrimary, changeRole, type StandbyHost, withoutAttempt } from "./host.ts";
 import { hasNoDeadline } from "./inherited-leases.ts";

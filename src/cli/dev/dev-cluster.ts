@@ -8,7 +8,7 @@ import { replaceFile } from "../../env/disk/replace-file.ts";
 import { runtimeArguments } from "../../env/own-program.ts";
 import { toUtf8 } from "../../lib/bytes.ts";
 import { KvraftError, messageOf } from "../../lib/error.ts";
-import { readIdentity } from "../../replica/folder/identity.ts";
+import { readIdentity } from "../../replica/datadir/identity.ts";
 import { newClusterKey } from "../cert/key.ts";
 import { type DevPlan, devConfigName, devConfigPath, devKeyPath, devServerConfig } from "./dev-plan.ts";
 import { isListening } from "./port-reservation.ts";

@@ -1,7 +1,7 @@
 import { existsSync } from "node:fs";
 import { type Address, parseFindableAddress, placeOf } from "../../lib/address.ts";
 import { messageOf } from "../../lib/error.ts";
-import { newId } from "../../replica/folder/ids.ts";
+import { newId } from "../../replica/datadir/ids.ts";
 import { titleOf } from "../../replica/members/profile.ts";
 import { usageError } from "../args.ts";
 import type { Call, Client, Command, Context } from "../context.ts";

@@ -7,7 +7,7 @@
 import type { Disk } from "../../env/disk/disk.ts";
 import { ByteReader } from "../../lib/codec.ts";
 import type { NodeId } from "../../raft/types.ts";
-import { isOfVersion01 } from "../../replica/folder/identity.ts";
+import { isOfVersion01 } from "../../replica/datadir/identity.ts";
 
 export interface OldIdentity {
   readonly nodeId: NodeId;

@@ -7,7 +7,7 @@ import { inDialect, KvraftError } from "../../lib/error.ts";
 import type { NodeId, RaftMessage } from "../../raft/types.ts";
 import type { ClusterTime } from "../cluster-time.ts";
 import type { MemberParts } from "../member-parts.ts";
-import type { Quota } from "../quota.ts";
+import type { Quota } from "../space/quota.ts";
 import { RevisionsInUse } from "./revisions-in-use.ts";
 
 interface Neighbours extends MemberParts {

@@ -4,7 +4,7 @@ import { Prng } from "../../env/prng.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import { KvraftError } from "../../lib/error.ts";
 import type { Persister } from "../../raftlog/persister.ts";
-import { createScratchFile, keptScratchPaths } from "../folder/scratch.ts";
+import { createScratchFile, keptScratchPaths } from "../datadir/scratch.ts";
 import { type Budget, reserveFileBytesOn, spareSegmentBytesOn } from "./budget.ts";
 
 /**

@@ -23,7 +23,7 @@ import { formatAddress } from "../../lib/address.ts";
 import { KvraftError } from "../../lib/error.ts";
 import { hasScheme } from "../../lib/s3-address.ts";
 import { abridged } from "../../lib/text.ts";
-import { newId } from "../../replica/folder/ids.ts";
+import { newId } from "../../replica/datadir/ids.ts";
 import { ownSource } from "../../service/caller.ts";
 import { openLocalSnapshot } from "../../service/local-snapshot.ts";
 import type { MemberServices } from "../../service/services.ts";

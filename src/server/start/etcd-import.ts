@@ -19,7 +19,7 @@ import { restoreAgain } from "../../offline/inspect.ts";
 import { memberLayoutOf } from "../../offline/layout.ts";
 import { prepareFolder } from "../../offline/restore.ts";
 import type { NodeId } from "../../raft/types.ts";
-import type { Founders } from "../../replica/folder/identity.ts";
+import type { Founders } from "../../replica/datadir/identity.ts";
 import { whileAnswering } from "./preparing-ports.ts";
 import { rehearseStart } from "./rehearsal.ts";
 import { startProgress } from "./start-progress.ts";

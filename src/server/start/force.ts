@@ -12,14 +12,14 @@ import { deleteNodeFiles, immovablePartOf } from "../../offline/node-files.ts";
 import { finishInterrupted, openDirectory } from "../../offline/open.ts";
 import type { RejoinMark } from "../../offline/set-aside.ts";
 import { StoppedNode } from "../../offline/stopped-node.ts";
-import { quarantineOf } from "../../replica/folder/data-folder.ts";
+import { quarantineOf } from "../../replica/datadir/data-folder.ts";
 import {
   type FolderIdentity,
   type Origin,
   readIdentity,
   unstartedIdentity,
   writeIdentity,
-} from "../../replica/folder/identity.ts";
+} from "../../replica/datadir/identity.ts";
 import { ownProfile, peerAddressIn, sharesPeerUrl } from "../../replica/members/profile.ts";
 import type { KVServerOptions } from "../kv-server.ts";
 import { ServerSecurity } from "../security/server-security.ts";

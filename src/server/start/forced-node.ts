@@ -26,14 +26,14 @@ import { deleteNodeFiles } from "../../offline/node-files.ts";
 import { prepareFolder } from "../../offline/restore.ts";
 import type { StoppedNode } from "../../offline/stopped-node.ts";
 import type { NodeId } from "../../raft/types.ts";
-import { openDataFolder, restoredEntry } from "../../replica/folder/data-folder.ts";
+import { openDataFolder, restoredEntry } from "../../replica/datadir/data-folder.ts";
 import {
   type Identity,
   type Origin,
   unstartedIdentity,
   writeIdentity,
-} from "../../replica/folder/identity.ts";
-import { newId } from "../../replica/folder/ids.ts";
+} from "../../replica/datadir/identity.ts";
+import { newId } from "../../replica/datadir/ids.ts";
 import { membersOf } from "../../replica/members/members.ts";
 import { ownProfile } from "../../replica/members/profile.ts";
 import type { StartProgress } from "./start-progress.ts";

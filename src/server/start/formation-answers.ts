@@ -5,7 +5,7 @@ import type { FeatureLevel } from "../../kv/feature-level.ts";
 import { formatAddress } from "../../lib/address.ts";
 import { advice, type Dialect, worded } from "../../lib/advice.ts";
 import type { NodeId } from "../../raft/types.ts";
-import type { Identity } from "../../replica/folder/identity.ts";
+import type { Identity } from "../../replica/datadir/identity.ts";
 import type { Members } from "../../replica/members/members.ts";
 import { type Profile, peerPlacesOf, titleOf } from "../../replica/members/profile.ts";
 import {

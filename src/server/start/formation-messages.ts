@@ -14,7 +14,7 @@
 import type { FeatureLevel } from "../../kv/feature-level.ts";
 import { type ByteReader, type ByteWriter, DecodeError } from "../../lib/codec.ts";
 import type { NodeId } from "../../raft/types.ts";
-import type { FormationState } from "../../replica/folder/identity.ts";
+import type { FormationState } from "../../replica/datadir/identity.ts";
 import { type Members, readMembers, writeMembers } from "../../replica/members/members.ts";
 import type { Connection } from "../../rpc/connection.ts";
 import { type Frame, frameKind } from "../../rpc/frame.ts";

@@ -11,7 +11,7 @@ import { ByteReader, DecodeError } from "../../lib/codec.ts";
 import { KvraftError } from "../../lib/error.ts";
 import { shellWord } from "../../lib/text.ts";
 import type { NodeId } from "../../raft/types.ts";
-import { aloneIdentity, type Identity, type Origin } from "../../replica/folder/identity.ts";
+import { aloneIdentity, type Identity, type Origin } from "../../replica/datadir/identity.ts";
 import { type Member, membersOf } from "../../replica/members/members.ts";
 import { type Profile, profileOf } from "../../replica/members/profile.ts";
 import { ClientEnd } from "../../rpc/client-end.ts";

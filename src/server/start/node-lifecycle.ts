@@ -26,15 +26,15 @@ import { finishInterrupted, openDirectory } from "../../offline/open.ts";
 import { endSeed, settleSeed } from "../../offline/seed-files.ts";
 import { deleteSpareFolders, type RejoinMark, removeMark, writeMark } from "../../offline/set-aside.ts";
 import type { NodeId } from "../../raft/types.ts";
-import { type DataFolder, openDataFolder } from "../../replica/folder/data-folder.ts";
+import { type DataFolder, openDataFolder } from "../../replica/datadir/data-folder.ts";
 import {
   aloneIdentity,
   type FolderIdentity,
   type Identity,
   type Origin,
   readIdentity,
-} from "../../replica/folder/identity.ts";
-import { newId } from "../../replica/folder/ids.ts";
+} from "../../replica/datadir/identity.ts";
+import { newId } from "../../replica/datadir/ids.ts";
 import type { Members } from "../../replica/members/members.ts";
 import {
   joinAddressOf,

@@ -3,7 +3,7 @@ import type { Net } from "../../env/net/net.ts";
 import { Scope, Task } from "../../env/tasks/scope.ts";
 import type { Address } from "../../lib/address.ts";
 import { ByteReader, DecodeError } from "../../lib/codec.ts";
-import type { Identity } from "../../replica/folder/identity.ts";
+import type { Identity } from "../../replica/datadir/identity.ts";
 import type { Profile } from "../../replica/members/profile.ts";
 import { ClientEnd } from "../../rpc/client-end.ts";
 import { makeHello, noId } from "../../rpc/hello.ts";

@@ -21,7 +21,7 @@ import { roundedAge } from "../../lib/text.ts";
 import { names } from "../../offline/layout.ts";
 import { installState } from "../../offline/restore.ts";
 import { beginSeed } from "../../offline/seed-files.ts";
-import type { Origin } from "../../replica/folder/identity.ts";
+import type { Origin } from "../../replica/datadir/identity.ts";
 import { noId } from "../../rpc/hello.ts";
 import { openPortProblemOf, recordSizeProblemOf } from "../../standby/admission.ts";
 import { haltedPauseMsMax } from "../../standby/leader-task.ts";

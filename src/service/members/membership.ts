@@ -5,7 +5,7 @@ import { ServiceError } from "../../api/service-error.ts";
 import { sleep } from "../../env/tasks/waits.ts";
 import { reservationLevel } from "../../kv/feature-level.ts";
 import type { NodeId } from "../../raft/types.ts";
-import { newId } from "../../replica/folder/ids.ts";
+import { newId } from "../../replica/datadir/ids.ts";
 import type { Member } from "../../replica/members/members.ts";
 import { recordsOf } from "../../replica/members/members.ts";
 import { reservationOf } from "../../replica/members/reservation.ts";

@@ -6,7 +6,7 @@ import { concatBytes } from "../../../src/lib/bytes.ts";
 import { KvraftError } from "../../../src/lib/error.ts";
 import { type Diagnosis, examineDataFolder } from "../../../src/offline/examination.ts";
 import type { NodeId } from "../../../src/raft/types.ts";
-import { readIdentity, writeIdentity } from "../../../src/replica/folder/identity.ts";
+import { readIdentity, writeIdentity } from "../../../src/replica/datadir/identity.ts";
 import { membersOf } from "../../../src/replica/members/members.ts";
 import { MemoryTables } from "../../unit/leveldb/memory-tables.ts";
 import type { CrashDisk, Fate } from "../../unit/raftlog/crash-disk.ts";

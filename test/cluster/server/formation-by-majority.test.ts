@@ -1,7 +1,7 @@
 /** Goal: a majority of empty servers forms one cluster, never beside data that it has heard of, and the rest joins. */
 import { expect, test } from "bun:test";
 import { formatAddress } from "../../../src/lib/address.ts";
-import { readIdentity, writeIdentity } from "../../../src/replica/folder/identity.ts";
+import { readIdentity, writeIdentity } from "../../../src/replica/datadir/identity.ts";
 import { whileAnswering } from "../../../src/server/start/preparing-ports.ts";
 import { CrashDisk } from "../../unit/raftlog/crash-disk.ts";
 import { World } from "./world.ts";

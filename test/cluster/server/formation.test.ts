@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { Prng } from "../../../src/env/prng.ts";
-import { readIdentity } from "../../../src/replica/folder/identity.ts";
+import { readIdentity } from "../../../src/replica/datadir/identity.ts";
 import { seeds } from "../../unit/leveldb/seed.ts";
 import { type Machine, World } from "./world.ts";
 
@@ -184,7 +184,7 @@ test("copies of one data folder are recognized, and form no cluster", async () =
   await world.run(50);
   await world.stop();
   // The file names the place. A plain copy would be refused for that, so the copy gets another place.
-  const { writeIdentity } = await import("../../../src/replica/folder/identity.ts");
+  const { writeIdentity } = await import("../../../src/replica/datadir/identity.ts");
   const other = world.machines[2]!;
   writeIdentity(other.disk, "data", { ...identityOf(world.machines[1]!)!, place: 2 });
   world.start();

@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import type { MemberStatus } from "../../../src/client/cluster/member-list.ts";
 import type { KVClient } from "../../../src/client/kv-client.ts";
-import { readIdentity } from "../../../src/replica/folder/identity.ts";
+import { readIdentity } from "../../../src/replica/datadir/identity.ts";
 import { type Machine, World } from "./world.ts";
 
 function idOf(machine: Machine): string {

@@ -5,7 +5,7 @@
 import { expect, test } from "bun:test";
 import { supportedLevel, testLevel } from "../../../src/kv/feature-level.ts";
 import type { KvraftError } from "../../../src/lib/error.ts";
-import { readIdentity } from "../../../src/replica/folder/identity.ts";
+import { readIdentity } from "../../../src/replica/datadir/identity.ts";
 import { backupOf, prepare } from "../../unit/backup/prepared.ts";
 import { tryTest } from "./test-command.ts";
 import { type Machine, World } from "./world.ts";

@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { clientEndsOf } from "../../../src/client/client-ends.ts";
 import { KVClient } from "../../../src/client/kv-client.ts";
 import type { ListedServer } from "../../../src/config/config.ts";
-import { readIdentity } from "../../../src/replica/folder/identity.ts";
+import { readIdentity } from "../../../src/replica/datadir/identity.ts";
 import { repetitions } from "../../faults/repetitions.ts";
 import { eachSeedLater } from "../../unit/leveldb/seed.ts";
 import { type Machine, World } from "./world.ts";

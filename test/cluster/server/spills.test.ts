@@ -3,7 +3,7 @@ import { stateRetention } from "../../../src/kv/history/state-retention.ts";
 import { readManifest } from "../../../src/leveldb/manifest.ts";
 import { Store } from "../../../src/leveldb/store.ts";
 import { StoppedNode } from "../../../src/offline/stopped-node.ts";
-import { keptScratchPaths } from "../../../src/replica/folder/scratch.ts";
+import { keptScratchPaths } from "../../../src/replica/datadir/scratch.ts";
 import { MemoryTables } from "../../unit/leveldb/memory-tables.ts";
 import { MemoryWorkers } from "../../unit/leveldb/memory-workers.ts";
 import { CrashDisk } from "../../unit/raftlog/crash-disk.ts";

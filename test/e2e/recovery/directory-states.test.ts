@@ -13,7 +13,7 @@ import {
 import { dirname } from "node:path";
 import { BunDisk } from "../../../src/env/disk/bun-disk.ts";
 import { writeMark } from "../../../src/offline/set-aside.ts";
-import { aloneIdentity, readIdentity, writeIdentity } from "../../../src/replica/folder/identity.ts";
+import { aloneIdentity, readIdentity, writeIdentity } from "../../../src/replica/datadir/identity.ts";
 import { binary, cleanEnvironment, kvraft } from "../binary.ts";
 import { freePorts } from "../ports.ts";
 import { cleanUp, temporaryFolder, track } from "../processes.ts";

@@ -4,7 +4,7 @@ import { type Bytes, concatBytes } from "../../../src/lib/bytes.ts";
 import { crc32 } from "../../../src/lib/checksum.ts";
 import { readU32 } from "../../../src/lib/codec.ts";
 import { KvraftError } from "../../../src/lib/error.ts";
-import { type FolderIdentity, readIdentity, writeIdentity } from "../../../src/replica/folder/identity.ts";
+import { type FolderIdentity, readIdentity, writeIdentity } from "../../../src/replica/datadir/identity.ts";
 import { MemoryDisk } from "../../unit/leveldb/memory-disk.ts";
 import { ensure, ensureEqual, type FuzzTarget, withinMemory } from "./fuzzer.ts";
 import { mutate, randomOrMutated } from "./mutate.ts";

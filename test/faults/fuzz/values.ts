@@ -15,7 +15,7 @@ import {
   type NodeId,
   type RaftMessage,
 } from "../../../src/raft/types.ts";
-import type { FolderIdentity } from "../../../src/replica/folder/identity.ts";
+import type { FolderIdentity } from "../../../src/replica/datadir/identity.ts";
 import { type Member, type Members, membersOf } from "../../../src/replica/members/members.ts";
 import { beginFrame, endFrame, type FrameKind } from "../../../src/rpc/frame.ts";
 import { type Hello, type HelloReply, timeMsMax } from "../../../src/rpc/hello.ts";

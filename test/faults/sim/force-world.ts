@@ -10,7 +10,7 @@ import { Prng } from "../../../src/env/prng.ts";
 import { assert } from "../../../src/lib/assert.ts";
 import { KvraftError } from "../../../src/lib/error.ts";
 import { StoppedNode } from "../../../src/offline/stopped-node.ts";
-import { readIdentity } from "../../../src/replica/folder/identity.ts";
+import { readIdentity } from "../../../src/replica/datadir/identity.ts";
 import { Replica } from "../../../src/replica/replica.ts";
 import { KVServer } from "../../../src/server/kv-server.ts";
 import { forceNewCluster } from "../../../src/server/start/force.ts";

@@ -1,5 +1,5 @@
 import { assert } from "../../../src/lib/assert.ts";
-import { readIdentity } from "../../../src/replica/folder/identity.ts";
+import { readIdentity } from "../../../src/replica/datadir/identity.ts";
 import { dataDir, type SimMachine } from "./sim-machine.ts";
 
 /** Checks, by the identities on the disks, that one list gives one cluster, and that each node has one machine. */

@@ -7,7 +7,7 @@ import { Prng } from "../../../src/env/prng.ts";
 import { clusterLogin } from "../../../src/kv/users/login.ts";
 import { type Address, formatAddress } from "../../../src/lib/address.ts";
 import { messageOf } from "../../../src/lib/error.ts";
-import { newId } from "../../../src/replica/folder/ids.ts";
+import { newId } from "../../../src/replica/datadir/ids.ts";
 import { ownSource } from "../../../src/service/caller.ts";
 import { wrongCommand } from "./mistakes.ts";
 import type { IncidentKind, Mistake } from "./plan.ts";

@@ -78,7 +78,7 @@ const sites: Record<string, { readonly canary: string } | { readonly because: st
     {
       canary: "sync-run-folder-removed",
     },
-  "src/replica/folder/data-folder.ts: env.disk.syncFolder(dataDir);": {
+  "src/replica/datadir/data-folder.ts: env.disk.syncFolder(dataDir);": {
     because:
       "the process must die between the rename of a file and the sync of its folder, and a power cut must follow soon; " +
       "test/faults/sim/sim.test.ts, seed 133955846442085",

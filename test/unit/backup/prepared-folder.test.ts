@@ -6,7 +6,7 @@ import { expect, test } from "bun:test";
 import { Prng } from "../../../src/env/prng.ts";
 import { emptyManifest, writeManifest } from "../../../src/leveldb/manifest.ts";
 import { KvraftError } from "../../../src/lib/error.ts";
-import { readIdentity } from "../../../src/replica/folder/identity.ts";
+import { readIdentity } from "../../../src/replica/datadir/identity.ts";
 import { type Machine, World } from "../../cluster/server/world.ts";
 import { seeds } from "../leveldb/seed.ts";
 import type { Fate } from "../raftlog/crash-disk.ts";

@@ -21,13 +21,13 @@ import { advice as pieces } from "../../../src/lib/advice.ts";
 import { toUtf8 } from "../../../src/lib/bytes.ts";
 import type { NodeId } from "../../../src/raft/types.ts";
 import { Persister } from "../../../src/raftlog/persister.ts";
-import { createBoots, DataFolder } from "../../../src/replica/folder/data-folder.ts";
+import { createBoots, DataFolder } from "../../../src/replica/datadir/data-folder.ts";
 import {
   type FolderIdentity,
   type Identity,
   unstartedIdentity,
   writeIdentity,
-} from "../../../src/replica/folder/identity.ts";
+} from "../../../src/replica/datadir/identity.ts";
 import { membersOf, noMembers } from "../../../src/replica/members/members.ts";
 import { MemoryWorkers } from "../leveldb/memory-workers.ts";
 import { World } from "./world.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { GarbageLimit } from "../../../src/replica/garbage-limit.ts";
+import { GarbageLimit } from "../../../src/replica/space/garbage-limit.ts";
 
 const mebibyte = 1024 * 1024;
 

@@ -12,7 +12,7 @@ import {
   readIdentity,
   unstartedIdentity,
   writeIdentity,
-} from "../../../src/replica/folder/identity.ts";
+} from "../../../src/replica/datadir/identity.ts";
 import { membersOf } from "../../../src/replica/members/members.ts";
 import { MemoryDisk, PowerCut } from "../leveldb/memory-disk.ts";
 

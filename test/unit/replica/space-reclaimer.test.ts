@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { SpaceReclaimer } from "../../../src/replica/space-reclaimer.ts";
+import { SpaceReclaimer } from "../../../src/replica/space/space-reclaimer.ts";
 import { ManualClock } from "../rpc/memory-net.ts";
 
 /** Returns a reclaimer's parts: a store with discarded revisions on a tight disk, which has flushed up to entry 5 of 9. */

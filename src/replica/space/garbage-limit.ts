@@ -1,4 +1,4 @@
-import type { GarbageTolerance } from "../leveldb/compaction/merge-policy.ts";
+import type { GarbageTolerance } from "../../leveldb/compaction/merge-policy.ts";
 
 export interface StoreLoad {
   /** The bytes of entries that the log has written so far. */

@@ -1,9 +1,9 @@
-import type { Limits } from "../config/config.ts";
-import { formatSize } from "../config/units.ts";
-import { fileBytesOf } from "../leveldb/properties.ts";
-import { advice, worded } from "../lib/advice.ts";
+import type { Limits } from "../../config/config.ts";
+import { formatSize } from "../../config/units.ts";
+import { fileBytesOf } from "../../leveldb/properties.ts";
+import { advice, worded } from "../../lib/advice.ts";
+import type { ClusterSpace } from "./cluster-space.ts";
 import { Defragmentation, type Done } from "./defragmentation.ts";
-import type { ClusterSpace } from "./space/cluster-space.ts";
 import { type ReclaimerParts, SpaceReclaimer } from "./space-reclaimer.ts";
 
 interface Neighbours extends ReclaimerParts {

@@ -1,4 +1,4 @@
-import { mergeBytesOf } from "../leveldb/space-needs.ts";
+import { mergeBytesOf } from "../../leveldb/space-needs.ts";
 import type { ReclaimerParts } from "./space-reclaimer.ts";
 
 /**

@@ -1,7 +1,7 @@
-import { fileBytesOf } from "../leveldb/properties.ts";
+import { fileBytesOf } from "../../leveldb/properties.ts";
+import type { MemberParts } from "../member-parts.ts";
+import type { DiskSpace } from "./disk-space.ts";
 import { GarbageLimit } from "./garbage-limit.ts";
-import type { MemberParts } from "./member-parts.ts";
-import type { DiskSpace } from "./space/disk-space.ts";
 
 export interface ReclaimerParts extends MemberParts {
   readonly space: DiskSpace;
