@@ -5,12 +5,12 @@
  *     bun commonjs.ts LIBRARY
  */
 import { cpSync, writeFileSync } from "node:fs";
-import { join, resolve } from "node:path";
+import { dirname, join, relative, resolve } from "node:path";
 import { reachedFrom } from "./reached.ts";
 
 const library = resolve(process.argv[2]!);
 const target = join(library, "commonjs");
-const entries = ["client/kv-client", "cluster-level/cluster-level"];
+const entries = ["client/kv-client", "client/level/cluster-level"];
 
 // TypeScript takes a declaration for CommonJS only below such a package.json.
 const declarations = reachedFrom(library, entries.map((entry) => `${entry}.d.ts`));
@@ -27,4 +27,7 @@ const { outputs } = await Bun.build({
   external: ["abstract-level", "yaml"],
 });
 await Bun.write(join(target, "bundle.js"), outputs[0]!);
-for (const entry of entries) writeFileSync(join(target, `${entry}.js`), `module.exports = require("../bundle.js")["${entry}"]();\n`);
+for (const entry of entries) {
+  const bundle = relative(dirname(entry), "bundle.js");
+  writeFileSync(join(target, `${entry}.js`), `module.exports = require("${bundle}")["${entry}"]();\n`);
+}

@@ -1,6 +1,6 @@
 import { expect, spyOn, test } from "bun:test";
 import { type KVClient, makeKVClient } from "../../../src/client/kv-client.ts";
-import { KvraftClusterLevel } from "../../../src/cluster-level/cluster-level.ts";
+import { KvraftClusterLevel } from "../../../src/client/level/cluster-level.ts";
 import { toUtf8 } from "../../../src/lib/bytes.ts";
 import { tokenLifeMs } from "../../../src/service/access/access-limits.ts";
 import { Logins } from "../../../src/service/access/logins.ts";

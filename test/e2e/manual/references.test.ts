@@ -48,7 +48,9 @@ function library(): string[] {
   const declarations = new Map<string, string>();
   const pattern =
     /^(?:\/\*\*(?:(?!\*\/)[\s\S])*\*\/\n)?(?:export )?(?:declare )?(?:abstract )?(?:class|interface|type|const|function) (\w+).*(?:\n[ }\])].*)*/gm;
-  const files = [...new Glob("dist/library/client/**/*.d.ts").scanSync(".")].sort();
+  const files = [...new Glob("dist/library/client/**/*.d.ts").scanSync(".")]
+    .filter((file) => !file.includes("/level/"))
+    .sort();
   for (const file of [
     ...files,
     "dist/library/kv/key-record.d.ts",

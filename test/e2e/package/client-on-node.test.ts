@@ -66,7 +66,7 @@ test("the tests of the client pass on Node.js", async () => {
 
 test("the client and the cluster Level use only the JavaScript of Node.js 20, and Bun only where they run on it", async () => {
   const folder = temporaryFolder();
-  const entrypoints = ["client/kv-client.ts", "cluster-level/cluster-level.ts"].map((path) =>
+  const entrypoints = ["client/kv-client.ts", "client/level/cluster-level.ts"].map((path) =>
     join(root, "src", path),
   );
   const config = {

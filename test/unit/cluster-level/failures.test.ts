@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { makeKVClient } from "../../../src/client/kv-client.ts";
-import { KvraftClusterLevel } from "../../../src/cluster-level/cluster-level.ts";
+import { KvraftClusterLevel } from "../../../src/client/level/cluster-level.ts";
 import { defaultHistory } from "../../../src/config/defaults.ts";
 import type { Clock } from "../../../src/env/clock.ts";
 import { World } from "../../cluster/server/world.ts";

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import type { AbstractLevel } from "abstract-level";
 import { MemoryLevel } from "memory-level";
-import { KvraftClusterLevel } from "../../../src/cluster-level/cluster-level.ts";
+import { KvraftClusterLevel } from "../../../src/client/level/cluster-level.ts";
 import { Prng } from "../../../src/env/prng.ts";
 import { World } from "../../cluster/server/world.ts";
 import { eachSeedLater } from "../leveldb/seed.ts";

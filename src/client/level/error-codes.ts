@@ -1,4 +1,4 @@
-import { KVError } from "../client/kv-error.ts";
+import { KVError } from "../kv-error.ts";
 
 /**
  * Rethrows a KVError with the matching `LEVEL_*` code, the same `outcome`, and the original as `cause`. Other errors are

@@ -1,5 +1,5 @@
-import type { KVClient, ScannedRecord, ScanOptions } from "../client/kv-client.ts";
-import type { Bytes } from "../lib/bytes.ts";
+import type { Bytes } from "../../lib/bytes.ts";
+import type { KVClient, ScannedRecord, ScanOptions } from "../kv-client.ts";
 import { type ClusterRange, contains, keyAfter } from "./key-space.ts";
 
 /**

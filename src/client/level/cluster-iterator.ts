@@ -1,5 +1,5 @@
 import { AbstractIterator } from "abstract-level";
-import type { Bytes } from "../lib/bytes.ts";
+import type { Bytes } from "../../lib/bytes.ts";
 import type { ClusterCursor } from "./cluster-cursor.ts";
 import { throwForLevel } from "./error-codes.ts";
 import type { HeldRevision } from "./held-revision.ts";

@@ -1,5 +1,5 @@
-import type { GivenRange } from "../client/arguments/given-range.ts";
-import { type Bytes, compareBytes } from "../lib/bytes.ts";
+import { type Bytes, compareBytes } from "../../lib/bytes.ts";
+import type { GivenRange } from "../arguments/given-range.ts";
 
 /** The bounds of a range as Level gives them. `gte` overrides `gt`, and `lte` overrides `lt`. */
 export type Bounds = Partial<Readonly<Record<"gt" | "gte" | "lt" | "lte", Bytes>>>;

@@ -9,9 +9,12 @@
  * @module
  */
 import { type AbstractDatabaseHooks, type AbstractDatabaseOptions, AbstractLevel } from "abstract-level";
-import { checkServers, shown } from "../client/arguments/given-options.ts";
-import { keyOf } from "../client/arguments/given-range.ts";
-import { keysPerSliceMax } from "../client/client-limits.ts";
+import { realClientEnv } from "../../env/client-env.ts";
+import type { Clock } from "../../env/clock.ts";
+import { type Bytes, copyBytes } from "../../lib/bytes.ts";
+import { checkServers, shown } from "../arguments/given-options.ts";
+import { keyOf } from "../arguments/given-range.ts";
+import { keysPerSliceMax } from "../client-limits.ts";
 import {
   type BatchChange,
   type GivenBytes,
@@ -19,11 +22,8 @@ import {
   type KVClientOptions,
   makeKVClient,
   type ReadOptions,
-} from "../client/kv-client.ts";
-import { incomplete } from "../client/writes/range-deletion.ts";
-import { realClientEnv } from "../env/client-env.ts";
-import type { Clock } from "../env/clock.ts";
-import { type Bytes, copyBytes } from "../lib/bytes.ts";
+} from "../kv-client.ts";
+import { incomplete } from "../writes/range-deletion.ts";
 import { CallOrder } from "./call-order.ts";
 import { ClusterCursor } from "./cluster-cursor.ts";
 import { ClusterIterator, type OpenCursor } from "./cluster-iterator.ts";

@@ -1,7 +1,7 @@
-import type { KVClient } from "../client/kv-client.ts";
-import { KVError } from "../client/kv-error.ts";
-import type { Clock } from "../env/clock.ts";
-import { Scope } from "../env/tasks/scope.ts";
+import type { Clock } from "../../env/clock.ts";
+import { Scope } from "../../env/tasks/scope.ts";
+import type { KVClient } from "../kv-client.ts";
+import { KVError } from "../kv-error.ts";
 
 /**
  * The interval, in ms, of the dummy reads that protect a revision from compaction. Each read protects the revision for about
