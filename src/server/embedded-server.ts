@@ -10,11 +10,11 @@
 import { configBytesMax } from "../config/config.ts";
 import { GivenSettings } from "../config/given-settings.ts";
 import { parseServerConfig } from "../config/server-config.ts";
-import { envOf } from "../embedded/open-options.ts";
 import { homeFolder, readConfigFile } from "../env/disk/read-config-file.ts";
 import { memoryLimit } from "../env/memory-limit.ts";
 import { realEnv } from "../env/real-env.ts";
 import { warn } from "../env/warn.ts";
+import { envOf } from "../leveldb/embedded/open-options.ts";
 import { assembleServer } from "./assembly/assemble.ts";
 import type { KVServer, KVServerOptions } from "./kv-server.ts";
 

@@ -70,7 +70,7 @@ test("the package has the sources that its exports need, and the command only as
     ...entries,
     "src/main.ts",
     "src/backup/schedule/job-main.ts",
-    "src/embedded/worker.ts",
+    "src/leveldb/embedded/worker.ts",
   ]);
   for (const file of reached)
     for (const [, path] of readFileSync(join(root, file), "utf8").matchAll(
@@ -215,8 +215,8 @@ describe("a server in a program, with the settings http, etcd and backup", () =>
 });
 
 test.each([
-  ["kvraft/leveldb", "embedded/embedded-level-db"],
-  ["kvraft/level", "embedded/kvraft-level"],
+  ["kvraft/leveldb", "leveldb/embedded/embedded-level-db"],
+  ["kvraft/level", "leveldb/embedded/kvraft-level"],
   ["kvraft/server", "server/embedded-server"],
 ])("on Node.js, an import from %s says that it needs Bun", async (entry, source) => {
   const names = Object.keys(await import(join(root, `src/${source}.ts`)));

@@ -1,5 +1,5 @@
 /** The log of the embedded database. A damaged log must be refused, or give the writes up to some number. */
-import { logFilesIn, writeRecord } from "../../../src/embedded/log-record.ts";
+import { logFilesIn, writeRecord } from "../../../src/leveldb/embedded/log-record.ts";
 import { ByteWriter } from "../../../src/lib/codec.ts";
 import { KvraftError } from "../../../src/lib/error.ts";
 import { entriesOf, folder, Machine } from "../../unit/embedded/machine.ts";

@@ -52,12 +52,14 @@ const sites: Record<string, { readonly canary: string } | { readonly because: st
   },
   "src/env/disk/replace-file.ts: file.sync();": { canary: "sync-replaced-file-removed" },
   "src/env/disk/replace-file.ts: disk.syncFolder(folder);": { canary: "sync-replaced-name-removed" },
-  "src/embedded/log-replay.ts: disk.syncFolder(folder);": embeddedOnly,
-  "src/embedded/log-replay.ts: log.sync();": embeddedOnly,
-  "src/embedded/logged-store.ts: this.#log.sync();": embeddedOnly,
-  "src/embedded/write-ahead-log.ts: for (const { file } of this.#prepareSync()) file.sync();": embeddedOnly,
-  "src/embedded/write-ahead-log.ts: for (const { file } of files) file.beginSync(ended);": embeddedOnly,
-  "src/embedded/write-ahead-log.ts: if (!this.#areNamesSynced) this.#env.disk.syncFolder(this.#folder);":
+  "src/leveldb/embedded/log-replay.ts: disk.syncFolder(folder);": embeddedOnly,
+  "src/leveldb/embedded/log-replay.ts: log.sync();": embeddedOnly,
+  "src/leveldb/embedded/logged-store.ts: this.#log.sync();": embeddedOnly,
+  "src/leveldb/embedded/write-ahead-log.ts: for (const { file } of this.#prepareSync()) file.sync();":
+    embeddedOnly,
+  "src/leveldb/embedded/write-ahead-log.ts: for (const { file } of files) file.beginSync(ended);":
+    embeddedOnly,
+  "src/leveldb/embedded/write-ahead-log.ts: if (!this.#areNamesSynced) this.#env.disk.syncFolder(this.#folder);":
     embeddedOnly,
   "src/leveldb/run/run-folder.ts: env.disk.syncFolder(folder);": { canary: "sync-store-at-open-removed" },
   "src/leveldb/run/run-folder.ts: disk.syncFolder(folder);": {

@@ -2,8 +2,8 @@
 
 import { afterAll, afterEach, expect, mock, spyOn, test } from "bun:test";
 import * as fs from "node:fs";
-import { LevelDB } from "../../../src/embedded/embedded-level-db.ts";
 import { BunDisk } from "../../../src/env/disk/bun-disk.ts";
+import { LevelDB } from "../../../src/leveldb/embedded/embedded-level-db.ts";
 import { UnreadableFile } from "../../../src/lib/damage.ts";
 import { cleanUp, temporaryFolder } from "../../e2e/processes.ts";
 import { entriesOf } from "./machine.ts";

@@ -6,7 +6,7 @@
  * step and each kind of crash.
  */
 import { expect, test } from "bun:test";
-import { type LevelDB, WriteBatch } from "../../../src/embedded/embedded-level-db.ts";
+import { type LevelDB, WriteBatch } from "../../../src/leveldb/embedded/embedded-level-db.ts";
 import { KvraftError } from "../../../src/lib/error.ts";
 import { eachSeedLater } from "../leveldb/seed.ts";
 import { type Crash, entriesOf, Machine } from "./machine.ts";

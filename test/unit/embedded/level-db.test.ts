@@ -1,8 +1,8 @@
 import { afterAll, expect, test } from "bun:test";
 import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { ClassicLevel } from "classic-level";
-import { LevelDB, WriteBatch } from "../../../src/embedded/embedded-level-db.ts";
-import { KvraftLevel } from "../../../src/embedded/kvraft-level.ts";
+import { LevelDB, WriteBatch } from "../../../src/leveldb/embedded/embedded-level-db.ts";
+import { KvraftLevel } from "../../../src/leveldb/embedded/kvraft-level.ts";
 import { cleanUp, temporaryFolder } from "../../e2e/processes.ts";
 import { failureOf } from "../leveldb/text-store.ts";
 import { entriesOf, Machine } from "./machine.ts";

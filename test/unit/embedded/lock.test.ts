@@ -1,7 +1,7 @@
 // Goal: an open database keeps other processes out, whatever its program does with the file LOCK.
 import { afterAll, expect, test } from "bun:test";
 import { cpSync, rmSync, symlinkSync } from "node:fs";
-import { LevelDB } from "../../../src/embedded/embedded-level-db.ts";
+import { LevelDB } from "../../../src/leveldb/embedded/embedded-level-db.ts";
 import { cleanUp, temporaryFolder } from "../../e2e/processes.ts";
 
 afterAll(cleanUp);

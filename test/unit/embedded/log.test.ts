@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
-import { LevelDB, WriteBatch } from "../../../src/embedded/embedded-level-db.ts";
-import { logFileOf, logRecordsOf, writeRecord } from "../../../src/embedded/log-record.ts";
+import { LevelDB, WriteBatch } from "../../../src/leveldb/embedded/embedded-level-db.ts";
+import { logFileOf, logRecordsOf, writeRecord } from "../../../src/leveldb/embedded/log-record.ts";
 import { toHex } from "../../../src/lib/bytes.ts";
 import { crc32 } from "../../../src/lib/checksum.ts";
 import { ByteWriter } from "../../../src/lib/codec.ts";
@@ -16,7 +16,7 @@ test("a record has the documented bytes, counts only with its salt, and is refus
   const record = { sequence: 2, synced: 1, payload: Uint8Array.of(0xab) };
   const writer = new ByteWriter();
   writeRecord(writer, record, file.salt);
-  const source = await Bun.file("src/embedded/log-record.ts").text();
+  const source = await Bun.file("src/leveldb/embedded/log-record.ts").text();
   expect(/D7 77 {3}.*/.exec(source)![0].replaceAll(" ", "").toLowerCase()).toBe(toHex(writer.view()));
   expect([...logRecordsOf(writer.view(), file)]).toEqual([record]);
   expect([...logRecordsOf(writer.view(), { ...file, salt: 43 })]).toEqual([]);

@@ -1,6 +1,6 @@
-import { LevelDB, type Options } from "../../../src/embedded/embedded-level-db.ts";
 import type { EmbeddedEnv } from "../../../src/env/embedded-env.ts";
 import { Prng } from "../../../src/env/prng.ts";
+import { LevelDB, type Options } from "../../../src/leveldb/embedded/embedded-level-db.ts";
 import type { Fate } from "../../faults/sim/plan.ts";
 import { type DiskWeather, SimDisk } from "../../faults/sim/sim-disk.ts";
 import { SimProcess } from "../../faults/sim/sim-process.ts";

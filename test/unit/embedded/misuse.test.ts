@@ -1,7 +1,7 @@
 // Goal: a mistake of a caller or an operator never loses data silently.
 import { expect, test } from "bun:test";
-import { LevelDB, WriteBatch } from "../../../src/embedded/embedded-level-db.ts";
 import { replaceFile } from "../../../src/env/disk/replace-file.ts";
+import { LevelDB, WriteBatch } from "../../../src/leveldb/embedded/embedded-level-db.ts";
 import { toUtf8 } from "../../../src/lib/bytes.ts";
 import { contentOf } from "../leveldb/folder-content.ts";
 import { failureOf } from "../leveldb/text-store.ts";

@@ -1,4 +1,4 @@
-import { WriteBatch } from "../../../src/embedded/embedded-level-db.ts";
+import { WriteBatch } from "../../../src/leveldb/embedded/embedded-level-db.ts";
 
 export type Operation = { type: "put"; key: string; value: string } | { type: "del"; key: string };
 

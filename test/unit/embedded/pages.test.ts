@@ -7,8 +7,8 @@ import { cleanUp, temporaryFolder, track } from "../../e2e/processes.ts";
 afterAll(cleanUp);
 
 const modules: Record<string, string> = {
-  "kvraft/level": resolve("src/embedded/kvraft-level.ts"),
-  "kvraft/leveldb": resolve("src/embedded/embedded-level-db.ts"),
+  "kvraft/level": resolve("src/leveldb/embedded/kvraft-level.ts"),
+  "kvraft/leveldb": resolve("src/leveldb/embedded/embedded-level-db.ts"),
   "classic-level": resolve("node_modules/classic-level"),
 };
 

@@ -2,7 +2,7 @@
 import { afterAll, expect, test } from "bun:test";
 import { ClassicLevel } from "classic-level";
 import { MemoryLevel } from "memory-level";
-import { KvraftLevel } from "../../../src/embedded/kvraft-level.ts";
+import { KvraftLevel } from "../../../src/leveldb/embedded/kvraft-level.ts";
 import { cleanUp, temporaryFolder, track } from "../../e2e/processes.ts";
 import { canMount, mountTmpfs, resizeTmpfs } from "../../e2e/tmpfs.ts";
 import { eachSeedLater } from "../leveldb/seed.ts";

@@ -1,7 +1,7 @@
 import { afterAll, expect, test } from "bun:test";
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
-import { LevelDB } from "../../../src/embedded/embedded-level-db.ts";
-import { KvraftLevel } from "../../../src/embedded/kvraft-level.ts";
+import { LevelDB } from "../../../src/leveldb/embedded/embedded-level-db.ts";
+import { KvraftLevel } from "../../../src/leveldb/embedded/kvraft-level.ts";
 import { cleanUp, temporaryFolder } from "../../e2e/processes.ts";
 import { entriesOf, folder, Machine } from "./machine.ts";
 

@@ -2,7 +2,7 @@
 import { afterAll, expect, test } from "bun:test";
 import { ClassicLevel } from "classic-level";
 import { MemoryLevel } from "memory-level";
-import { KvraftLevel } from "../../../src/embedded/kvraft-level.ts";
+import { KvraftLevel } from "../../../src/leveldb/embedded/kvraft-level.ts";
 import { atEnd, cleanUp, temporaryFolder } from "../../e2e/processes.ts";
 import { repetitions } from "../../faults/repetitions.ts";
 import { eachSeedLater } from "../leveldb/seed.ts";

@@ -3,7 +3,7 @@
  * the given number of writes. After a failed write it prints the codes of the error, and what a read then returns.
  */
 import { writeSync } from "node:fs";
-import { KvraftLevel } from "../../../src/embedded/kvraft-level.ts";
+import { KvraftLevel } from "../../../src/leveldb/embedded/kvraft-level.ts";
 import { operationsOf } from "./numbered-writes.ts";
 
 const [folder, writes, writeBufferSize] = process.argv.slice(2);

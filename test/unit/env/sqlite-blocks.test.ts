@@ -1,9 +1,9 @@
 import { constants, Database } from "bun:sqlite";
 import { afterAll, expect, test } from "bun:test";
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
-import { LevelDB } from "../../../src/embedded/embedded-level-db.ts";
 import { PageReads } from "../../../src/env/tables/page-reads.ts";
 import { SqliteBlocks, schema } from "../../../src/env/tables/sqlite-blocks.ts";
+import { LevelDB } from "../../../src/leveldb/embedded/embedded-level-db.ts";
 import { cleanUp, temporaryFolder } from "../../e2e/processes.ts";
 
 afterAll(cleanUp);

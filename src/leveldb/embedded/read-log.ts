@@ -1,5 +1,5 @@
-import type { Disk } from "../env/disk/disk.ts";
-import { type Bytes, emptyBytes } from "../lib/bytes.ts";
+import type { Disk } from "../../env/disk/disk.ts";
+import { type Bytes, emptyBytes } from "../../lib/bytes.ts";
 import { type LogFile, logRecordsOf } from "./log-record.ts";
 
 export interface LogContent {

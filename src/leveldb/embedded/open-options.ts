@@ -1,8 +1,8 @@
-import type { Clock } from "../env/clock.ts";
-import { type EmbeddedEnv, embeddedEnv } from "../env/embedded-env.ts";
-import type { StoreOptions } from "../leveldb/options.ts";
-import { wrongOption } from "../leveldb/settings.ts";
-import { KvraftError } from "../lib/error.ts";
+import type { Clock } from "../../env/clock.ts";
+import { type EmbeddedEnv, embeddedEnv } from "../../env/embedded-env.ts";
+import { KvraftError } from "../../lib/error.ts";
+import type { StoreOptions } from "../options.ts";
+import { wrongOption } from "../settings.ts";
 
 /**
  * The options of `LevelDB.open`, with the names that LevelDB and classic-level use. They may differ each time a database

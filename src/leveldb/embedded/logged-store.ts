@@ -1,8 +1,8 @@
-import type { EmbeddedEnv } from "../env/embedded-env.ts";
-import type { StoreOptions } from "../leveldb/options.ts";
-import { Store } from "../leveldb/store.ts";
-import type { WriteBatch } from "../leveldb/write-batch.ts";
-import { KvraftError } from "../lib/error.ts";
+import type { EmbeddedEnv } from "../../env/embedded-env.ts";
+import { KvraftError } from "../../lib/error.ts";
+import type { StoreOptions } from "../options.ts";
+import { Store } from "../store.ts";
+import type { WriteBatch } from "../write-batch.ts";
 import { withEmbeddedAdvice } from "./advice.ts";
 import { refuseLoneLog } from "./folder.ts";
 import { appliedOf, type CheckedLog, readCheckedLog, recover, smallLogBytesMax } from "./log-replay.ts";

@@ -1,15 +1,15 @@
 /** `kvraft/leveldb`: a durable, ordered key-value database in a folder, with LevelDB's interface. It needs Bun. */
 
-import type { Clock } from "../env/clock.ts";
-import { sleep } from "../env/tasks/waits.ts";
-import type { StoreReadOptions, StoreSnapshot } from "../leveldb/options.ts";
-import type { RepairReport } from "../leveldb/repair/repair-report.ts";
-import { repairStore } from "../leveldb/repair/repair-store.ts";
-import type { Store } from "../leveldb/store.ts";
-import { destroyFolder } from "../leveldb/store-folder.ts";
-import { WriteBatch } from "../leveldb/write-batch.ts";
-import { type Bytes, copyBytes } from "../lib/bytes.ts";
-import { KvraftError } from "../lib/error.ts";
+import type { Clock } from "../../env/clock.ts";
+import { sleep } from "../../env/tasks/waits.ts";
+import { type Bytes, copyBytes } from "../../lib/bytes.ts";
+import { KvraftError } from "../../lib/error.ts";
+import type { StoreReadOptions, StoreSnapshot } from "../options.ts";
+import type { RepairReport } from "../repair/repair-report.ts";
+import { repairStore } from "../repair/repair-store.ts";
+import type { Store } from "../store.ts";
+import { destroyFolder } from "../store-folder.ts";
+import { WriteBatch } from "../write-batch.ts";
 import { withEmbeddedAdvice } from "./advice.ts";
 import { DamagedLog } from "./damaged-log.ts";
 import { bufferOf, type Data, keyBytesOf, textOf } from "./data.ts";

@@ -1,5 +1,5 @@
-import type { Clock } from "../env/clock.ts";
-import { WriteBatch } from "../leveldb/write-batch.ts";
+import type { Clock } from "../../env/clock.ts";
+import { WriteBatch } from "../write-batch.ts";
 import { withEmbeddedAdvice } from "./advice.ts";
 import type { LoggedStore } from "./logged-store.ts";
 import { Turns } from "./turns.ts";

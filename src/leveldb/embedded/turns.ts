@@ -1,4 +1,4 @@
-import type { Clock } from "../env/clock.ts";
+import type { Clock } from "../../env/clock.ts";
 
 /** Yield to the event loop after this many keys were read or written, which takes a few ms. */
 const keysPerTurn = 1000;

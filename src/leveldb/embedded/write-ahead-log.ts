@@ -1,7 +1,7 @@
-import type { DiskFile } from "../env/disk/disk.ts";
-import type { EmbeddedEnv } from "../env/embedded-env.ts";
-import { type Bytes, emptyBytes } from "../lib/bytes.ts";
-import { ByteWriter } from "../lib/codec.ts";
+import type { DiskFile } from "../../env/disk/disk.ts";
+import type { EmbeddedEnv } from "../../env/embedded-env.ts";
+import { type Bytes, emptyBytes } from "../../lib/bytes.ts";
+import { ByteWriter } from "../../lib/codec.ts";
 import { type LogFile, logFileOf, writeRecord } from "./log-record.ts";
 
 /** A write buffer of more than this many bytes is not reused. This frees the memory of a huge batch. */

@@ -1,5 +1,5 @@
-import { advice, worded } from "../lib/advice.ts";
-import { explanationOf, KvraftError } from "../lib/error.ts";
+import { advice, worded } from "../../lib/advice.ts";
+import { explanationOf, KvraftError } from "../../lib/error.ts";
 
 const repairAdvice = "restore the folder from a copy, or call repair() to keep what can still be read";
 

@@ -24,11 +24,11 @@
  *
  *     D7 77   01 00   01 00 00 00   02 00 00 00 00 00 00 00   01 00 00 00 00 00 00 00   3B 5C BD 48   C4 75 84 DE   AB
  */
-import type { Disk } from "../env/disk/disk.ts";
-import type { Bytes } from "../lib/bytes.ts";
-import { crc32 } from "../lib/checksum.ts";
-import { ByteReader, type ByteWriter, readU32 } from "../lib/codec.ts";
-import { KvraftError } from "../lib/error.ts";
+import type { Disk } from "../../env/disk/disk.ts";
+import type { Bytes } from "../../lib/bytes.ts";
+import { crc32 } from "../../lib/checksum.ts";
+import { ByteReader, type ByteWriter, readU32 } from "../../lib/codec.ts";
+import { KvraftError } from "../../lib/error.ts";
 
 const magic = 0x77d7;
 const firstMagicByte = magic & 0xff;

@@ -1,6 +1,6 @@
-import type { MergingIterator } from "../leveldb/read/merging-iterator.ts";
-import type { ShownRow } from "../leveldb/read/shown-row.ts";
-import { KvraftError } from "../lib/error.ts";
+import { KvraftError } from "../../lib/error.ts";
+import type { MergingIterator } from "../read/merging-iterator.ts";
+import type { ShownRow } from "../read/shown-row.ts";
 import { withEmbeddedAdvice } from "./advice.ts";
 import { bufferOf, type Data, keyBytesOf, textOf } from "./data.ts";
 

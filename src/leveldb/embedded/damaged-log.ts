@@ -1,11 +1,11 @@
-import type { Disk } from "../env/disk/disk.ts";
-import { readAroundBadSectors } from "../leveldb/repair/bad-sectors.ts";
-import type { LoggedWrite } from "../leveldb/repair/rebuild.ts";
-import type { LostWrites } from "../leveldb/repair/repair-report.ts";
-import type { OwnerLog } from "../leveldb/repair/repair-store.ts";
-import { WriteBatch } from "../leveldb/write-batch.ts";
-import type { Bytes } from "../lib/bytes.ts";
-import { DecodeError } from "../lib/codec.ts";
+import type { Disk } from "../../env/disk/disk.ts";
+import type { Bytes } from "../../lib/bytes.ts";
+import { DecodeError } from "../../lib/codec.ts";
+import { readAroundBadSectors } from "../repair/bad-sectors.ts";
+import type { LoggedWrite } from "../repair/rebuild.ts";
+import type { LostWrites } from "../repair/repair-report.ts";
+import type { OwnerLog } from "../repair/repair-store.ts";
+import { WriteBatch } from "../write-batch.ts";
 import { logFilesIn } from "./log-record.ts";
 import { readLog } from "./read-log.ts";
 

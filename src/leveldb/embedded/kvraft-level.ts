@@ -1,7 +1,7 @@
 /** `kvraft/level`: an abstract-level database in a folder. It needs Bun and the package `abstract-level`. */
 import type * as Level from "abstract-level";
 import { AbstractLevel } from "abstract-level";
-import { BunClock } from "../env/bun-clock.ts";
+import { BunClock } from "../../env/bun-clock.ts";
 import {
   type Data,
   LevelDB,

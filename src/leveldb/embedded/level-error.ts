@@ -1,4 +1,4 @@
-import { type ErrorCode, KvraftError } from "../lib/error.ts";
+import { type ErrorCode, KvraftError } from "../../lib/error.ts";
 
 /** An error with one of the codes that abstract-level defines. */
 export class LevelError extends Error {

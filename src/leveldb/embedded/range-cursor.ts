@@ -1,4 +1,4 @@
-import { type Bytes, compareBytes, concatBytes, copyBytes } from "../lib/bytes.ts";
+import { type Bytes, compareBytes, concatBytes, copyBytes } from "../../lib/bytes.ts";
 import { type Data, keyBytesOf } from "./data.ts";
 import type { LevelDBIterator } from "./iterator.ts";
 

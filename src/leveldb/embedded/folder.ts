@@ -1,12 +1,12 @@
-import { refuseEtcdFolder } from "../env/disk/etcd-folder.ts";
-import type { EmbeddedEnv } from "../env/embedded-env.ts";
-import { corruption } from "../leveldb/corruption.ts";
-import { manifestName, manifestPath } from "../leveldb/folder-names.ts";
-import { refuseForeignFolder, refuseServerFolder } from "../leveldb/foreign-folder.ts";
-import { beginsAsManifest } from "../leveldb/manifest.ts";
-import { holdsRun } from "../leveldb/run/own-runs.ts";
-import { storeExists } from "../leveldb/run/run-folder.ts";
-import { KvraftError } from "../lib/error.ts";
+import { refuseEtcdFolder } from "../../env/disk/etcd-folder.ts";
+import type { EmbeddedEnv } from "../../env/embedded-env.ts";
+import { KvraftError } from "../../lib/error.ts";
+import { corruption } from "../corruption.ts";
+import { manifestName, manifestPath } from "../folder-names.ts";
+import { refuseForeignFolder, refuseServerFolder } from "../foreign-folder.ts";
+import { beginsAsManifest } from "../manifest.ts";
+import { holdsRun } from "../run/own-runs.ts";
+import { storeExists } from "../run/run-folder.ts";
 import { logFilesIn } from "./log-record.ts";
 
 /** Returns the absolute path of a folder. Throws if the folder belongs to another program or to a server of kvraft. */

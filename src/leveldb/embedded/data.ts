@@ -1,5 +1,5 @@
-import { type Bytes, copyRange, toUtf8 } from "../lib/bytes.ts";
-import { KvraftError } from "../lib/error.ts";
+import { type Bytes, copyRange, toUtf8 } from "../../lib/bytes.ts";
+import { KvraftError } from "../../lib/error.ts";
 
 /** A key or a value. A string stands for its bytes in UTF-8. */
 export type Data = string | Uint8Array;

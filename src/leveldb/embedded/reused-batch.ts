@@ -1,4 +1,4 @@
-import { WriteBatch } from "../leveldb/write-batch.ts";
+import { WriteBatch } from "../write-batch.ts";
 import { keptBufferBytesMax } from "./write-ahead-log.ts";
 
 /** Reuses one `WriteBatch` for successive writes, to avoid allocating a buffer for each. */
