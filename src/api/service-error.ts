@@ -19,3 +19,13 @@ export class ServiceError extends Error {
     this.status = status;
   }
 }
+
+export class TooManyToSort extends ServiceError {
+  constructor(sortedRowsMax: number) {
+    super(
+      "ErrTooMuch",
+      `the range has too many keys or bytes to sort them (at most ${sortedRowsMax} keys); ` +
+        "give a limit, or read in key order",
+    );
+  }
+}

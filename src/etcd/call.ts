@@ -1,5 +1,6 @@
 import type { EtcdSettings } from "../config/config.ts";
 import type { Clock } from "../env/clock.ts";
+import type { Draft, Message, MessageName } from "../etcd-format/wire/messages.ts";
 import type { Bytes } from "../lib/bytes.ts";
 import type { ConnectionUse } from "../port/connection-table.ts";
 import type { MeteredRequest } from "../service/activity/metered-request.ts";
@@ -9,7 +10,6 @@ import type { CallSpan, EtcdHost } from "../service/port-host.ts";
 import type { RequestKind } from "../service/request-meter.ts";
 import type { ClientIdentity } from "./logins.ts";
 import type { OutputBudget } from "./output-budget.ts";
-import type { Draft, Message, MessageName } from "./wire/messages.ts";
 
 /** One call of a client, by gRPC or through the JSON gateway. `Output` names the message of its responses. */
 export interface GrpcCall<Output extends MessageName = MessageName> extends AsyncCaller, MeteredRequest {

@@ -1,4 +1,5 @@
 import { Scope, Task } from "../env/tasks/scope.ts";
+import { code, type EtcdError, errors, ownError } from "../etcd-format/errors.ts";
 import { wideLevel } from "../kv/feature-level.ts";
 import { clusterLogin, type Login } from "../kv/users/login.ts";
 import { TurnBudget } from "../port/turn-budget.ts";
@@ -9,7 +10,6 @@ import { ownSource } from "../service/caller.ts";
 import type { KeyValues } from "../service/key-values.ts";
 import type { CallSpan, EtcdHost } from "../service/port-host.ts";
 import { type GrpcMethod, isLongLived } from "./call.ts";
-import { code, type EtcdError, errors, ownError } from "./errors.ts";
 import { InputBudget } from "./input-budget.ts";
 import { CallLogins } from "./logins.ts";
 import { methodsByPath } from "./methods.ts";

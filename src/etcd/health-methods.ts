@@ -1,6 +1,6 @@
 import type { Probe } from "../api/conditions.ts";
+import { code, EtcdError } from "../etcd-format/errors.ts";
 import { type GrpcCall, type GrpcMethod, grpcMethod } from "./call.ts";
-import { code, EtcdError } from "./errors.ts";
 
 const [serving, notServing, unknownService] = [1, 2, 3];
 const checkEveryMs = 500;

@@ -1,4 +1,7 @@
 import { ServiceError } from "../api/service-error.ts";
+import { errors } from "../etcd-format/errors.ts";
+import { idOf, leaseOf } from "../etcd-format/translation.ts";
+import type { Draft } from "../etcd-format/wire/messages.ts";
 import { undecidedTtlMs } from "../kv/commands/renew.ts";
 import { leaseIdAt } from "../kv/lease/lease-id.ts";
 import { leaseKeysRead } from "../kv/lease/lease-read.ts";
@@ -6,12 +9,9 @@ import { ttlMsMax } from "../kv/state-limits.ts";
 import type { Bytes } from "../lib/bytes.ts";
 import { asServer, permit } from "./admin/access.ts";
 import { type GrpcCall, type GrpcMethod, grpcMethod, type StreamReceiver } from "./call.ts";
-import { errors } from "./errors.ts";
 import { forwards } from "./forward/forwarded-call.ts";
 import { forwardQuestion, forwardWrite } from "./forward/forwarding.ts";
-import { idOf, leaseOf } from "./kv/translation.ts";
 import { always } from "./kv/txn-request.ts";
-import type { Draft } from "./wire/messages.ts";
 
 /** etcd raises a shorter time to live to this many seconds. */
 const ttlMin = 2n;

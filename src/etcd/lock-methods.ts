@@ -4,6 +4,9 @@
  */
 
 import { ServiceError } from "../api/service-error.ts";
+import { code, EtcdError, errors, isTransient } from "../etcd-format/errors.ts";
+import { keyValueOf, leaseOf, numberOf } from "../etcd-format/translation.ts";
+import type { Message } from "../etcd-format/wire/messages.ts";
 import { eventKinds } from "../kv/history/event-row.ts";
 import { type KeyRange, rangeOfKey, rangeOfPrefix } from "../kv/key-range.ts";
 import { type Query, queryOf, type SelectedRow } from "../kv/query.ts";
@@ -14,14 +17,11 @@ import { type Bytes, concatBytes, emptyBytes, toUtf8 } from "../lib/bytes.ts";
 import type { AsyncCaller } from "../service/attempts.ts";
 import { ownSource } from "../service/caller.ts";
 import { type GrpcCall, type GrpcMethod, grpcMethod } from "./call.ts";
-import { code, EtcdError, errors, isTransient } from "./errors.ts";
 import { forwards } from "./forward/forwarded-call.ts";
 import { forwardQueueWrite, type QueueWrite } from "./forward/forwarding.ts";
-import { keyValueOf, leaseOf, numberOf } from "./kv/translation.ts";
 import { always } from "./kv/txn-request.ts";
 import { grant } from "./lease-methods.ts";
 import { timeoutMsMax } from "./running-call.ts";
-import type { Message } from "./wire/messages.ts";
 
 /** A call without a lease gets one of this many seconds, which nobody renews. */
 const defaultTtl = 60n;

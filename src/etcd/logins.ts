@@ -2,11 +2,11 @@ import { type Credential, tokenBytesMax } from "../api/calls/users.ts";
 import { ServiceError } from "../api/service-error.ts";
 import { defaultTokenTtlMs } from "../config/defaults.ts";
 import type { Socket } from "../env/net/net.ts";
+import { code, errors, ownError } from "../etcd-format/errors.ts";
 import type { Login } from "../kv/users/login.ts";
 import type { ReadonlyUserTable } from "../kv/users/user-table.ts";
 import type { Admitted } from "../service/access/logins.ts";
 import type { EtcdHost } from "../service/port-host.ts";
-import { code, errors, ownError } from "./errors.ts";
 
 /** So many tokens are remembered. A forgotten one stays valid for the life that it was signed with. */
 const tokensMax = 32_768;

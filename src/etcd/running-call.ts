@@ -1,6 +1,9 @@
 import { ServiceError } from "../api/service-error.ts";
 import type { EtcdSettings } from "../config/config.ts";
 import type { Clock } from "../env/clock.ts";
+import { code, type EtcdError, errors, etcdErrorOf, isTransient, ownError } from "../etcd-format/errors.ts";
+import { encode } from "../etcd-format/wire/encode.ts";
+import type { Draft, Message, MessageName } from "../etcd-format/wire/messages.ts";
 import { isDecided } from "../kv/result-status.ts";
 import type { Login } from "../kv/users/login.ts";
 import { type Bytes, emptyBytes } from "../lib/bytes.ts";
@@ -12,12 +15,9 @@ import type { Source } from "../service/caller.ts";
 import type { KeyValues } from "../service/key-values.ts";
 import type { CallSpan, EtcdHost } from "../service/port-host.ts";
 import { type GrpcCall, type GrpcMethod, isLongLived, type StreamReceiver } from "./call.ts";
-import { code, type EtcdError, errors, etcdErrorOf, isTransient, ownError } from "./errors.ts";
 import type { ClientIdentity } from "./logins.ts";
 import type { Metadata } from "./metadata.ts";
 import type { OutputBudget } from "./output-budget.ts";
-import { encode } from "./wire/encode.ts";
-import type { Draft, Message, MessageName } from "./wire/messages.ts";
 
 /** Carries one call: a stream of HTTP/2, or a request to the JSON gateway. */
 export interface Transport {

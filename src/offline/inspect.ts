@@ -6,7 +6,7 @@ import type { EtcdSettings } from "../config/config.ts";
 import type { Disk } from "../env/disk/disk.ts";
 import { etcdContentOf } from "../env/disk/etcd-folder.ts";
 import { isFile, isFolder, namesIn } from "../env/disk/path-kind.ts";
-import { isBolt } from "../etcd/snapshot/bolt-file.ts";
+import { isBolt } from "../etcd-format/snapshot/bolt-file.ts";
 import { KvraftError } from "../lib/error.ts";
 import { type FolderIdentity, isStarted, readIdentity } from "../replica/datadir/identity.ts";
 import { isSwapping } from "./forced-swap.ts";

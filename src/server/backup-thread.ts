@@ -15,7 +15,7 @@ export function serveBackupThread(): Promise<void> {
       await saveSnapshot(path, async () => Object.assign(rows, head), options);
       return [];
     }
-    const { exportToEtcd, exportedRowBytes } = await import("../etcd/snapshot/export.ts");
+    const { exportToEtcd, exportedRowBytes } = await import("../etcd-format/snapshot/export.ts");
     const folder = path.slice(0, path.lastIndexOf("/"));
     using from = new SpooledState(folder);
     await from.fill(rows);

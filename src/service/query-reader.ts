@@ -1,4 +1,4 @@
-import { ServiceError } from "../api/service-error.ts";
+import { ServiceError, TooManyToSort } from "../api/service-error.ts";
 import { transactionCommand } from "../kv/command.ts";
 import { userKey } from "../kv/keys.ts";
 import type { Pin } from "../kv/pinned/pin.ts";
@@ -87,7 +87,7 @@ export class QueryReader {
       await this.#schedule(this);
       if (this.#isClosed) throw new ServiceError("ErrBusy", "The query was closed");
       const { rowCount = 0, bytes = 0 } = this.#cursor!.selector ?? {};
-      if (rowCount > sortedRowsMax || bytes > sortedBytesMax) throw new TooManyToSort();
+      if (rowCount > sortedRowsMax || bytes > sortedBytesMax) throw new TooManyToSort(sortedRowsMax);
       this.#memory.resize(bytes);
     }
     return this.#progress === "done";
@@ -236,15 +236,5 @@ export class QueryAttempt extends ReadAttempt<{ readonly revision: number }> imp
       ifTrue: [{ type: "query", query: this.#reader.query }],
       ifFalse: [],
     };
-  }
-}
-
-export class TooManyToSort extends ServiceError {
-  constructor() {
-    super(
-      "ErrTooMuch",
-      `the range has too many keys or bytes to sort them (at most ${sortedRowsMax} keys); ` +
-        "give a limit, or read in key order",
-    );
   }
 }

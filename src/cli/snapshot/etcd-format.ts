@@ -29,7 +29,7 @@ export async function writeEtcdFormat(
   path: string,
   backupIn: (folder: string) => Promise<{ from: string; backup: Backup }>,
 ): Promise<Backup> {
-  const { exportToEtcd } = await import("../../etcd/snapshot/export.ts");
+  const { exportToEtcd } = await import("../../etcd-format/snapshot/export.ts");
   const { checkNewFile, publishBackup } = await import("../../env/tables/sqlite-backup.ts");
   const { BackupReader } = await import("../../backup/backup-reader.ts");
   checkNewFile(path);

@@ -1,8 +1,8 @@
 import { statSync } from "node:fs";
 import { BackupReader } from "../../backup/backup-reader.ts";
 import { BunDisk } from "../../env/disk/bun-disk.ts";
-import { isBolt } from "../../etcd/snapshot/bolt-file.ts";
-import type { EtcdSnapshot } from "../../etcd/snapshot/etcd-snapshot.ts";
+import { isBolt } from "../../etcd-format/snapshot/bolt-file.ts";
+import type { EtcdSnapshot } from "../../etcd-format/snapshot/etcd-snapshot.ts";
 
 export type OpenBackup = Pick<BackupReader, "check" | "rows" | "close"> &
   Partial<Pick<EtcdSnapshot, "checkSizes">>;
@@ -10,7 +10,7 @@ export type OpenBackup = Pick<BackupReader, "check" | "rows" | "close"> &
 /** Opens a backup of kvraft or a snapshot of etcd. Throws as the constructor of `BackupReader` does. */
 export async function openBackup(path: string): Promise<OpenBackup> {
   if (!isEtcdSnapshot(path)) return new BackupReader(path);
-  const { EtcdSnapshot } = await import("../../etcd/snapshot/etcd-snapshot.ts");
+  const { EtcdSnapshot } = await import("../../etcd-format/snapshot/etcd-snapshot.ts");
   const file = new BunDisk().open(path, "read");
   const snapshot = new EtcdSnapshot(path, file);
   return {

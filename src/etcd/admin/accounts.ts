@@ -1,12 +1,12 @@
 /** What the methods about users and roles share. */
 
 import { ServiceError } from "../../api/service-error.ts";
+import { code, type EtcdError, errors, ownError } from "../../etcd-format/errors.ts";
+import type { Draft } from "../../etcd-format/wire/messages.ts";
 import { type UserRefusal, userRefusalOf } from "../../kv/users/refusals.ts";
 import { adminRole, type UserChange } from "../../kv/users/user-change.ts";
 import type { ReadonlyUserTable } from "../../kv/users/user-table.ts";
 import type { GrpcCall } from "../call.ts";
-import { code, type EtcdError, errors, ownError } from "../errors.ts";
-import type { Draft } from "../wire/messages.ts";
 import { awaitApplied, permit } from "./access.ts";
 
 /** etcd's name for the role that may do everything, and for its first user. */

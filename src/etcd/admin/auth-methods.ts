@@ -1,11 +1,11 @@
 import { passwordBytesMax } from "../../api/calls/users.ts";
 import { ServiceError } from "../../api/service-error.ts";
+import { code, errors, isTransient, ownError } from "../../etcd-format/errors.ts";
+import type { Draft, Message } from "../../etcd-format/wire/messages.ts";
 import { adminRole, nameBytesMax } from "../../kv/users/user-change.ts";
 import { messageOf } from "../../lib/error.ts";
 import { type GrpcCall, type GrpcMethod, grpcMethod } from "../call.ts";
-import { code, errors, isTransient, ownError } from "../errors.ts";
 import { logIn } from "../logins.ts";
-import type { Draft, Message } from "../wire/messages.ts";
 import { asServer } from "./access.ts";
 import { change, done, newestUsers, root, usersOf } from "./accounts.ts";
 

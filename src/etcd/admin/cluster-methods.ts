@@ -1,12 +1,12 @@
 import { ServiceError } from "../../api/service-error.ts";
+import { type EtcdError, errors } from "../../etcd-format/errors.ts";
+import type { Draft } from "../../etcd-format/wire/messages.ts";
 import { arePeerUrls } from "../../lib/member-url.ts";
 import type { Member } from "../../replica/members/members.ts";
 import type { RefusalReason } from "../../rpc/reply.ts";
 import { isListedAsLearner } from "../../service/members/listed-role.ts";
 import type { Membership } from "../../service/members/membership.ts";
 import { type GrpcCall, type GrpcMethod, grpcMethod } from "../call.ts";
-import { type EtcdError, errors } from "../errors.ts";
-import type { Draft } from "../wire/messages.ts";
 import { awaitApplied, permit } from "./access.ts";
 
 export const clusterMethods: readonly GrpcMethod[] = [

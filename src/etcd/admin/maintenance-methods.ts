@@ -1,4 +1,7 @@
 import { statusOfReply } from "../../client/cluster/cluster-status.ts";
+import { code, type EtcdError, errors, ownError } from "../../etcd-format/errors.ts";
+import { numberOf } from "../../etcd-format/translation.ts";
+import type { Draft, Message } from "../../etcd-format/wire/messages.ts";
 import { queryOf } from "../../kv/query.ts";
 import { allKeys } from "../../kv/users/permissions.ts";
 import { advice, worded } from "../../lib/advice.ts";
@@ -9,16 +12,13 @@ import { writeVarint } from "../../lib/varint.ts";
 import { isListedAsLearner } from "../../service/members/listed-role.ts";
 import type { EtcdHost } from "../../service/port-host.ts";
 import { type GrpcCall, type GrpcMethod, grpcMethod } from "../call.ts";
-import { code, type EtcdError, errors, ownError } from "../errors.ts";
 import { forwards } from "../forward/forwarded-call.ts";
 import { forwardAlarmList } from "../forward/forwarding.ts";
 import { openQuery } from "../kv/range.ts";
-import { numberOf } from "../kv/translation.ts";
-import { sendSnapshot } from "../snapshot/snapshot-method.ts";
 import { apiVersion, clusterVersion } from "../version.ts";
-import type { Draft, Message } from "../wire/messages.ts";
 import { awaitApplied, permit } from "./access.ts";
 import { findMember, memberIdOf } from "./cluster-methods.ts";
+import { sendSnapshot } from "./snapshot-method.ts";
 
 const [anyAlarm, noSpace] = [0, 1];
 const [getAlarms, deactivate] = [0, 2];

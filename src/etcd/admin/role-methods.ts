@@ -1,11 +1,11 @@
+import { code, errors, ownError } from "../../etcd-format/errors.ts";
+import { etcdPermissionOf, permissionOf, permittedRange } from "../../etcd-format/permission-forms.ts";
 import { rootRoleLevel } from "../../kv/feature-level.ts";
 import { allKeys } from "../../kv/users/permissions.ts";
 import { adminRole } from "../../kv/users/user-change.ts";
 import type { ReadonlyUserTable } from "../../kv/users/user-table.ts";
 import { type GrpcCall, type GrpcMethod, grpcMethod } from "../call.ts";
-import { code, errors, ownError } from "../errors.ts";
 import { change, done, newestUsers, root, shownRoles, storedRole } from "./accounts.ts";
-import { etcdPermissionOf, permissionOf, permittedRange } from "./permission-forms.ts";
 
 const builtIn = ownError(
   code.failedPrecondition,

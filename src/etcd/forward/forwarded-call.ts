@@ -1,12 +1,12 @@
 import { ServiceError } from "../../api/service-error.ts";
 import { withTimeout } from "../../env/tasks/waits.ts";
+import { code, EtcdError, errors, ownError } from "../../etcd-format/errors.ts";
 import { clusterLogin } from "../../kv/users/login.ts";
 import type { AsyncCaller } from "../../service/attempts.ts";
 import { ownSource } from "../../service/caller.ts";
 import type { MemberServices } from "../../service/services.ts";
 import { SourceError, stateOrFailureOf } from "../../standby/source.ts";
 import type { GrpcCall } from "../call.ts";
-import { code, EtcdError, errors, ownError } from "../errors.ts";
 import { revisionOf } from "../source/etcd-members.ts";
 import type { EtcdSource } from "../source/etcd-source.ts";
 import {

@@ -4,6 +4,9 @@
  */
 
 import { ServiceError } from "../../api/service-error.ts";
+import { code, EtcdError, errors } from "../../etcd-format/errors.ts";
+import { idOf } from "../../etcd-format/translation.ts";
+import type { Draft, Message } from "../../etcd-format/wire/messages.ts";
 import { sessionlessTransaction } from "../../kv/command.ts";
 import type { Transaction, TxnOperation } from "../../kv/transaction/transaction.ts";
 import { assert } from "../../lib/assert.ts";
@@ -11,12 +14,9 @@ import type { AsyncCaller } from "../../service/attempts.ts";
 import { sizeProblemOf } from "../../service/command-limits.ts";
 import { asServer, awaitApplied } from "../admin/access.ts";
 import type { GrpcCall } from "../call.ts";
-import { code, EtcdError, errors } from "../errors.ts";
-import { idOf } from "../kv/translation.ts";
 import { alarmAction } from "../source/alarm-list.ts";
 import { firstKey, revisionOf } from "../source/etcd-members.ts";
 import type { RemoteMethod, RemoteRequest, RemoteResponse } from "../source/member-link.ts";
-import type { Draft, Message } from "../wire/messages.ts";
 import { isOwnAlarm } from "./alarms.ts";
 import { ForwardedCall } from "./forwarded-call.ts";
 

@@ -1,13 +1,13 @@
 import { ServiceError } from "../../api/service-error.ts";
+import { code, EtcdError, errors } from "../../etcd-format/errors.ts";
+import { numberOf, queryOfRange } from "../../etcd-format/translation.ts";
 import { isReadOnly, type Transaction } from "../../kv/transaction/transaction.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import { awaitApplied } from "../admin/access.ts";
 import { type GrpcCall, type GrpcMethod, grpcMethod } from "../call.ts";
-import { code, EtcdError, errors } from "../errors.ts";
 import { forwards } from "../forward/forwarded-call.ts";
 import { forwardCompaction, forwardWrite, refuseCompacted } from "../forward/forwarding.ts";
 import { answerRange, streamRange } from "./range.ts";
-import { numberOf, queryOfRange } from "./translation.ts";
 import {
   always,
   isSerializable,

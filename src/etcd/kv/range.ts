@@ -1,3 +1,7 @@
+import { code, ownError } from "../../etcd-format/errors.ts";
+import { keyValueOf, showsLease } from "../../etcd-format/translation.ts";
+import { encode } from "../../etcd-format/wire/encode.ts";
+import type { Draft } from "../../etcd-format/wire/messages.ts";
 import { isOneKey } from "../../kv/key-range.ts";
 import { type Query, Selector } from "../../kv/query.ts";
 import { assert } from "../../lib/assert.ts";
@@ -5,12 +9,8 @@ import type { Bytes } from "../../lib/bytes.ts";
 import { ByteWriter } from "../../lib/codec.ts";
 import type { QueryReader } from "../../service/query-reader.ts";
 import type { GrpcCall } from "../call.ts";
-import { code, ownError } from "../errors.ts";
 import { tightConsumerBytes } from "../output-budget.ts";
-import { encode } from "../wire/encode.ts";
-import type { Draft } from "../wire/messages.ts";
 import { RowEncoder } from "./row-encoder.ts";
-import { keyValueOf, showsLease } from "./translation.ts";
 
 type Sizes = readonly { readonly length: number }[];
 

@@ -1,12 +1,12 @@
+import { idOf, showsLease } from "../../etcd-format/translation.ts";
+import { chunkBytes, releaseChunk, sealChunk, takeChunk } from "../../etcd-format/wire/chunk-pool.ts";
+import { encode, varintBytes } from "../../etcd-format/wire/encode.ts";
 import type { Query } from "../../kv/query.ts";
 import type { QueryRow, RowSink } from "../../kv/query-sink.ts";
 import { type Bytes, copyRange, emptyBytes } from "../../lib/bytes.ts";
 import type { ByteWriter } from "../../lib/codec.ts";
 import { writeVarint } from "../../lib/varint.ts";
 import type { OutputBudget } from "../output-budget.ts";
-import { chunkBytes, releaseChunk, sealChunk, takeChunk } from "../wire/chunk-pool.ts";
-import { encode, varintBytes } from "../wire/encode.ts";
-import { idOf, showsLease } from "./translation.ts";
 
 /** The tags of `RangeResponse.kvs`, and of the fields of a `KeyValue`. */
 const tag = { row: 0x12, key: 0x0a, created: 0x10, modified: 0x18, version: 0x20, value: 0x2a } as const;

@@ -1,5 +1,8 @@
 /** Checks etcd's transactions as etcd does, and translates them. All functions throw an EtcdError for an invalid request. */
 
+import { code, errors, ownError } from "../../etcd-format/errors.ts";
+import { keyRangeOf, leaseOf, numberOf, queryOfRange } from "../../etcd-format/translation.ts";
+import type { Message } from "../../etcd-format/wire/messages.ts";
 import { isInRange, type KeyRange, rangeOfKey } from "../../kv/key-range.ts";
 import { keyAsMapKey } from "../../kv/lease/lease-table.ts";
 import { isPlain } from "../../kv/query.ts";
@@ -7,9 +10,6 @@ import { transactionDepthMax } from "../../kv/state-limits.ts";
 import type { TxnComparison } from "../../kv/transaction/comparison.ts";
 import type { PutOperation, Transaction, TxnOperation } from "../../kv/transaction/transaction.ts";
 import { type Bytes, emptyBytes } from "../../lib/bytes.ts";
-import { code, errors, ownError } from "../errors.ts";
-import type { Message } from "../wire/messages.ts";
-import { keyRangeOf, leaseOf, numberOf, queryOfRange } from "./translation.ts";
 
 export function always(...ifTrue: TxnOperation[]): Transaction {
   return { continuesAfterFailure: false, comparisons: [], ifTrue, ifFalse: [] };

@@ -1,4 +1,6 @@
 /** Sends the response to a Txn that only reads as that to a large Range: measured first, and then at its client's pace. */
+
+import { encode } from "../../etcd-format/wire/encode.ts";
 import type { ChosenBranch } from "../../kv/pinned/branch-choice.ts";
 import type { Pin } from "../../kv/pinned/pin.ts";
 import type { Query } from "../../kv/query.ts";
@@ -6,7 +8,6 @@ import type { Transaction } from "../../kv/transaction/transaction.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import type { QueryReader } from "../../service/query-reader.ts";
 import type { GrpcCall } from "../call.ts";
-import { encode } from "../wire/encode.ts";
 import { beginResponse, nestedStart, writeRows } from "./range.ts";
 import { RowEncoder } from "./row-encoder.ts";
 

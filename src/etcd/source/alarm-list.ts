@@ -1,4 +1,4 @@
-import type { Message } from "../wire/messages.ts";
+import type { Message } from "../../etcd-format/wire/messages.ts";
 import type { MemberLink } from "./member-link.ts";
 
 export const alarmAction = { get: 0, activate: 1, deactivate: 2 } as const;

@@ -6,7 +6,7 @@
  * standby does not know, and a gRPC proxy does not forward the page. The calls in this file use the same connection as the
  * calls that depend on the version.
  */
-import { code } from "../errors.ts";
+import { code } from "../../etcd-format/errors.ts";
 import { type MemberLink, RemoteError } from "./member-link.ts";
 import { minorOf, oldestMinor } from "./remote-methods.ts";
 

@@ -3,10 +3,10 @@ import type { Clock } from "../../env/clock.ts";
 import { TlsFiles } from "../../env/crypto/tls-files.ts";
 import type { GrpcDialer } from "../../env/net/grpc.ts";
 import { Scope } from "../../env/tasks/scope.ts";
+import { errors } from "../../etcd-format/errors.ts";
+import type { Message } from "../../etcd-format/wire/messages.ts";
 import { KvraftError } from "../../lib/error.ts";
 import { otherIdentity, SourceError, tlsFailure } from "../../standby/source.ts";
-import { errors } from "../errors.ts";
-import type { Message } from "../wire/messages.ts";
 import { clusterMinorOf } from "./cluster-version.ts";
 import { answerMsMax, counted, MemberLink, RemoteError } from "./member-link.ts";
 

@@ -1,6 +1,6 @@
 /** Reads the state of etcd as a whole: revision, size, alarms and compaction. */
 
-import { code, errors } from "../errors.ts";
+import { code, errors } from "../../etcd-format/errors.ts";
 import { corruptAlarm, listAlarms, spaceAlarm } from "./alarm-list.ts";
 import { firstKey, hexOf, newestRevision } from "./etcd-members.ts";
 import { answerMsMax, counted, type MemberLink, RemoteError, responseOf } from "./member-link.ts";

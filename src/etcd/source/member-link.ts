@@ -3,13 +3,13 @@ import type { TlsContext } from "../../env/crypto/tls.ts";
 import type { GrpcChannel, GrpcDialer, GrpcEnd, GrpcExchange, GrpcMetadata } from "../../env/net/grpc.ts";
 import { singleFlight } from "../../env/tasks/single-flight.ts";
 import { withTimeout } from "../../env/tasks/waits.ts";
+import { code, errors } from "../../etcd-format/errors.ts";
+import { decode } from "../../etcd-format/wire/decode.ts";
+import { encode } from "../../etcd-format/wire/encode.ts";
+import type { Draft } from "../../etcd-format/wire/messages.ts";
 import { type Address, formatAddress } from "../../lib/address.ts";
 import { type Bytes, emptyBytes } from "../../lib/bytes.ts";
 import { DecodeError } from "../../lib/codec.ts";
-import { code, errors } from "../errors.ts";
-import { decode } from "../wire/decode.ts";
-import { encode } from "../wire/encode.ts";
-import type { Draft } from "../wire/messages.ts";
 import {
   minorOf,
   oldestMinor,

@@ -1,5 +1,5 @@
 /** Every call that a standby makes to etcd. MemberLink makes no other call, and no call that the cluster is too old for. */
-import type { Draft, Message, MessageName } from "../wire/messages.ts";
+import type { Draft, Message, MessageName } from "../../etcd-format/wire/messages.ts";
 
 /** The minor version of etcd 3.4, which is the oldest that a standby follows. */
 export const oldestMinor = 4;

@@ -1,15 +1,16 @@
 /** Turns the events of etcd into changes of a standby. */
+
+import { leaseOf } from "../../etcd-format/translation.ts";
+import { decode } from "../../etcd-format/wire/decode.ts";
+import { wireType } from "../../etcd-format/wire/layouts.ts";
+import type { Message } from "../../etcd-format/wire/messages.ts";
+import { messages } from "../../etcd-format/wire/schema.ts";
 import type { StateChange } from "../../kv/history/state-change.ts";
 import type { KeyRecord } from "../../kv/key-record.ts";
 import { keyAsMapKey } from "../../kv/lease/lease-table.ts";
 import { type Bytes, compareBytes, toUtf8 } from "../../lib/bytes.ts";
 import { crc32 } from "../../lib/checksum.ts";
 import { ByteReader, DecodeError } from "../../lib/codec.ts";
-import { leaseOf } from "../kv/translation.ts";
-import { decode } from "../wire/decode.ts";
-import { wireType } from "../wire/layouts.ts";
-import type { Message } from "../wire/messages.ts";
-import { messages } from "../wire/schema.ts";
 import { counted } from "./member-link.ts";
 
 export type KeyChange = Extract<StateChange, { readonly kind: "put" | "delete" }>;

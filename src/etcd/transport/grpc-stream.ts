@@ -1,4 +1,7 @@
 import { gunzip } from "../../env/gunzip.ts";
+import { code, EtcdError, ownError } from "../../etcd-format/errors.ts";
+import { isPooled, releaseChunk } from "../../etcd-format/wire/chunk-pool.ts";
+import { decode, TooManyFields } from "../../etcd-format/wire/decode.ts";
 import { errorCode } from "../../http2/frames.ts";
 import type { RequestHeaders } from "../../http2/header-fields.ts";
 import { encodeHeaders } from "../../http2/hpack.ts";
@@ -10,15 +13,12 @@ import type { ConnectionUse } from "../../port/connection-table.ts";
 import type { Reservation } from "../../rpc/memory/reservation.ts";
 import type { Source } from "../../service/caller.ts";
 import type { Calls } from "../calls.ts";
-import { code, EtcdError, ownError } from "../errors.ts";
 import type { Uploads } from "../input-budget.ts";
 import type { ClientIdentity } from "../logins.ts";
 import { type Metadata, metadataOf } from "../metadata.ts";
 import { methodsByPath } from "../methods.ts";
 import { Backlog, callBytesMax } from "../output-budget.ts";
 import type { RunningCall, Transport } from "../running-call.ts";
-import { isPooled, releaseChunk } from "../wire/chunk-pool.ts";
-import { decode, TooManyFields } from "../wire/decode.ts";
 import { MessageReader, prefixBytes, prefixOf } from "./message-reader.ts";
 import { fieldsMaxOf, messageBytesMax, tooManyFields } from "./request-limits.ts";
 

@@ -1,14 +1,14 @@
 import type { JsonValue } from "@bufbuild/protobuf";
 import { makeRoomForShapes } from "../../env/shapes.ts";
+import { code, EtcdError, errors, ownError } from "../../etcd-format/errors.ts";
+import { decodeJson } from "../../etcd-format/wire/json.ts";
+import type { Message, MessageName } from "../../etcd-format/wire/messages.ts";
 import { type Bytes, fromUtf8, toUtf8 } from "../../lib/bytes.ts";
 import { messageOf } from "../../lib/error.ts";
 import type { HttpResponse } from "../../port/response.ts";
 import type { GrpcMethod } from "../call.ts";
 import type { Calls } from "../calls.ts";
-import { code, EtcdError, errors, ownError } from "../errors.ts";
 import { timeoutMsMax } from "../running-call.ts";
-import { decodeJson } from "../wire/json.ts";
-import type { Message, MessageName } from "../wire/messages.ts";
 import { JsonTransport } from "./json-transport.ts";
 import { errorResponse, type PlainRequest } from "./plain-request.ts";
 import { fieldsMaxOf, messageBytesMax, tooManyFields } from "./request-limits.ts";

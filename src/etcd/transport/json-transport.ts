@@ -1,3 +1,6 @@
+import type { EtcdError } from "../../etcd-format/errors.ts";
+import { releaseChunk } from "../../etcd-format/wire/chunk-pool.ts";
+import { JsonParts } from "../../etcd-format/wire/json-parts.ts";
 import { type Bytes, emptyBytes, toUtf8 } from "../../lib/bytes.ts";
 import { Queue } from "../../lib/queue.ts";
 import type { ConnectionUse } from "../../port/connection-table.ts";
@@ -6,13 +9,10 @@ import type { Reservation } from "../../rpc/memory/reservation.ts";
 import type { Source } from "../../service/caller.ts";
 import type { GrpcMethod } from "../call.ts";
 import type { Calls } from "../calls.ts";
-import type { EtcdError } from "../errors.ts";
 import type { ClientIdentity } from "../logins.ts";
 import { type Metadata, metadataOf } from "../metadata.ts";
 import { Backlog, type Consumer, callBytesMax } from "../output-budget.ts";
 import type { RunningCall, Transport } from "../running-call.ts";
-import { releaseChunk } from "../wire/chunk-pool.ts";
-import { JsonParts } from "../wire/json-parts.ts";
 import type { PlainRequest } from "./plain-request.ts";
 
 /** A single answer is translated in pieces of about this many characters, one in a turn of the event loop. */

@@ -1,7 +1,7 @@
+import { code, EtcdError } from "../../etcd-format/errors.ts";
 import { readBigEndian } from "../../http2/frames.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import { ByteQueue } from "../../port/byte-queue.ts";
-import { code, EtcdError } from "../errors.ts";
 
 /** Each message has a flag for compression and a length before it. */
 export const prefixBytes = 5;

@@ -1,8 +1,8 @@
+import type { EtcdError } from "../../etcd-format/errors.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import type { ConnectionUse } from "../../port/connection-table.ts";
 import { type HttpResponse, jsonResponse } from "../../port/response.ts";
 import type { Reservation } from "../../rpc/memory/reservation.ts";
-import type { EtcdError } from "../errors.ts";
 import type { ClientIdentity } from "../logins.ts";
 
 /** A request of HTTP/1.1 or HTTP/2. */

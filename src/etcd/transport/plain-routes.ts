@@ -1,7 +1,7 @@
+import { code, ownError } from "../../etcd-format/errors.ts";
 import { HttpError } from "../../port/http-error.ts";
 import { type HttpResponse, jsonResponse } from "../../port/response.ts";
 import type { Calls } from "../calls.ts";
-import { code, ownError } from "../errors.ts";
 import { methodsByRoute } from "../methods.ts";
 import { apiVersion, clusterVersion } from "../version.ts";
 import { errorResponse, type PlainRequest } from "./plain-request.ts";

@@ -1,5 +1,6 @@
 import type { Clock } from "../../env/clock.ts";
 import { sleep } from "../../env/tasks/waits.ts";
+import { code, ownError } from "../../etcd-format/errors.ts";
 import { encodeHeaders } from "../../http2/hpack.ts";
 import { Http2Session } from "../../http2/session.ts";
 import type { Http2Stream, StreamHandler } from "../../http2/stream.ts";
@@ -7,7 +8,6 @@ import { toUtf8 } from "../../lib/bytes.ts";
 import { ByteWriter } from "../../lib/codec.ts";
 import type { HttpError } from "../../port/http-error.ts";
 import type { SocketStream } from "../../port/socket-stream.ts";
-import { code, ownError } from "../errors.ts";
 import { errorBlockOf } from "./grpc-stream.ts";
 
 const toldMax = 20;

@@ -1,7 +1,7 @@
 /** What gRPC and the JSON gateway refuse before they decode a request. */
 import type { EtcdSettings } from "../../config/config.ts";
-import { code, type EtcdError, errors, ownError } from "../errors.ts";
-import type { MessageName } from "../wire/messages.ts";
+import { code, type EtcdError, errors, ownError } from "../../etcd-format/errors.ts";
+import type { MessageName } from "../../etcd-format/wire/messages.ts";
 
 /** This much more than `etcd.requestBytes` is read, so that a request just above the limit gets etcd's own error. */
 const slackBytes = 512 * 1024;

@@ -1,3 +1,6 @@
+import { keyValueOf } from "../../etcd-format/translation.ts";
+import { encode, encodePooled } from "../../etcd-format/wire/encode.ts";
+import type { Draft, Message } from "../../etcd-format/wire/messages.ts";
 import type { EventPage, PageEvent } from "../../kv/history/watch-messages.ts";
 import type { Status } from "../../kv/result-status.ts";
 import type { Login } from "../../kv/users/login.ts";
@@ -6,9 +9,6 @@ import type { Reservation } from "../../rpc/memory/reservation.ts";
 import type { Source } from "../../service/caller.ts";
 import type { Watcher, WatchSink } from "../../service/watch/watcher.ts";
 import type { GrpcCall } from "../call.ts";
-import { keyValueOf } from "../kv/translation.ts";
-import { encode, encodePooled } from "../wire/encode.ts";
-import type { Draft, Message } from "../wire/messages.ts";
 
 /** The stream to which a watch belongs. */
 export interface WatchResponder {

@@ -1,14 +1,14 @@
 import { ServiceError } from "../../api/service-error.ts";
 import type { Timer } from "../../env/clock.ts";
 import { Scope } from "../../env/tasks/scope.ts";
+import { code, errors, ownError } from "../../etcd-format/errors.ts";
+import { keyRangeOf, numberOf } from "../../etcd-format/translation.ts";
+import type { Message } from "../../etcd-format/wire/messages.ts";
 import type { EventKind } from "../../kv/history/event-row.ts";
 import type { Status } from "../../kv/result-status.ts";
 import { compareBytes, emptyBytes } from "../../lib/bytes.ts";
 import { type GrpcCall, type GrpcMethod, grpcMethod, type StreamReceiver } from "../call.ts";
-import { code, errors, ownError } from "../errors.ts";
 import { forwards } from "../forward/forwarded-call.ts";
-import { keyRangeOf, numberOf } from "../kv/translation.ts";
-import type { Message } from "../wire/messages.ts";
 import { EtcdWatch, type WatchResponder } from "./etcd-watch.ts";
 
 export const watchMethod: GrpcMethod = grpcMethod({

@@ -4,8 +4,8 @@ import { readFileSync } from "node:fs";
 import { Client, credentials, Metadata } from "@grpc/grpc-js";
 import { Etcd3 } from "etcd3";
 import { methodsByPath } from "../../../src/etcd/methods.ts";
-import { decode } from "../../../src/etcd/wire/decode.ts";
-import { encode } from "../../../src/etcd/wire/encode.ts";
+import { decode } from "../../../src/etcd-format/wire/decode.ts";
+import { encode } from "../../../src/etcd-format/wire/encode.ts";
 import { until } from "../wait.ts";
 
 /** Each client has a connection of its own. */

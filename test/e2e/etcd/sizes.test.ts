@@ -2,7 +2,7 @@ import { afterAll, expect, test } from "bun:test";
 import { randomBytes } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { connect } from "node:http2";
-import { encode } from "../../../src/etcd/wire/encode.ts";
+import { encode } from "../../../src/etcd-format/wire/encode.ts";
 import { isThorough } from "../../faults/repetitions.ts";
 import { credit, dataOf, framed } from "../../unit/http2/frames.ts";
 import { Cluster } from "../cluster.ts";

@@ -1,7 +1,7 @@
 import { afterAll, afterEach, expect, test } from "bun:test";
 import { connect } from "node:net";
 import { status } from "@grpc/grpc-js";
-import { encode } from "../../../src/etcd/wire/encode.ts";
+import { encode } from "../../../src/etcd-format/wire/encode.ts";
 import { sampleIn } from "../../cluster/server/scrape.ts";
 import { repetitions } from "../../faults/repetitions.ts";
 import { DATA, frame, framed, greeting, HEADERS, RESET, requestBlock, u32 } from "../../unit/http2/frames.ts";

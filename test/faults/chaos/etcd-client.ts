@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import { Client, connectivityState, credentials, status } from "@grpc/grpc-js";
-import { decode } from "../../../src/etcd/wire/decode.ts";
-import { encode } from "../../../src/etcd/wire/encode.ts";
+import { decode } from "../../../src/etcd-format/wire/decode.ts";
+import { encode } from "../../../src/etcd-format/wire/encode.ts";
 
 /** An etcd client cannot tell whether a request that has ended with one of these codes took effect. */
 export const unknownCodes = [status.UNAVAILABLE, status.DEADLINE_EXCEEDED, status.CANCELLED];

@@ -1,7 +1,7 @@
 import { type Client, type ClientDuplexStream, Metadata, type ServiceError } from "@grpc/grpc-js";
 import type { Prng } from "../../../src/env/prng.ts";
-import { decode } from "../../../src/etcd/wire/decode.ts";
-import { encode } from "../../../src/etcd/wire/encode.ts";
+import { decode } from "../../../src/etcd-format/wire/decode.ts";
+import { encode } from "../../../src/etcd-format/wire/encode.ts";
 import { fromUtf8 } from "../../../src/lib/bytes.ts";
 import { until } from "../../e2e/wait.ts";
 import type { Versions } from "../history/versions.ts";

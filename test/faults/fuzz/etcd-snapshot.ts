@@ -1,7 +1,7 @@
 /** A real snapshot of etcd with changed bytes and a correct checksum. It is read, or refused with a KvraftError. */
 import { createHash } from "node:crypto";
 import { readFileSync } from "node:fs";
-import { EtcdSnapshot } from "../../../src/etcd/snapshot/etcd-snapshot.ts";
+import { EtcdSnapshot } from "../../../src/etcd-format/snapshot/etcd-snapshot.ts";
 import { KvraftError } from "../../../src/lib/error.ts";
 import { ensure, type FuzzTarget } from "./fuzzer.ts";
 

@@ -29,7 +29,7 @@ const sites: Record<string, { readonly canary: string } | { readonly because: st
     because: "it only spreads the work of the last sync",
   },
   "src/backup/spooled-state.ts: this.#file.sync();": { because: "the file is temporary" },
-  "src/etcd/snapshot/export.ts: file.sync();": { because: "no simulated server makes backups" },
+  "src/etcd-format/snapshot/export.ts: file.sync();": { because: "no simulated server makes backups" },
   "src/offline/etcd-swap.ts: disk.syncFolder(snap);": { canary: "sync-import-mark-removed" },
   "src/offline/etcd-swap.ts: disk.syncFolder(folder);": { canary: "sync-etcd-log-removed" },
   "src/offline/flat-move.ts: for (const folder of [dataDir, snap]) if (disk.exists(folder)) disk.syncFolder(folder);":

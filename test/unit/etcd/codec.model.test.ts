@@ -1,10 +1,10 @@
 import { expect, test } from "bun:test";
 import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
 import { Prng } from "../../../src/env/prng.ts";
-import { decode } from "../../../src/etcd/wire/decode.ts";
-import { encode } from "../../../src/etcd/wire/encode.ts";
-import { descriptorOf } from "../../../src/etcd/wire/json.ts";
-import { messages } from "../../../src/etcd/wire/schema.ts";
+import { decode } from "../../../src/etcd-format/wire/decode.ts";
+import { encode } from "../../../src/etcd-format/wire/encode.ts";
+import { descriptorOf } from "../../../src/etcd-format/wire/json.ts";
+import { messages } from "../../../src/etcd-format/wire/schema.ts";
 import { DecodeError } from "../../../src/lib/codec.ts";
 import { repetitions } from "../../faults/repetitions.ts";
 import { randomValue } from "./random-message.ts";

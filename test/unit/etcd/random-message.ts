@@ -1,4 +1,4 @@
-import { enums, messages } from "../../../src/etcd/wire/schema.ts";
+import { enums, messages } from "../../../src/etcd-format/wire/schema.ts";
 
 const integers = [0n, 1n, 2n, 5n, 1000n, 2n ** 31n, 2n ** 32n, 2n ** 53n, 2n ** 63n - 1n];
 

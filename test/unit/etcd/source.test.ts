@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import { mergeUsers } from "../../../src/etcd/source/etcd-users.ts";
 import { LeaseList } from "../../../src/etcd/source/lease-list.ts";
 import { digestOf, putsOfDigest, revisionsIn, splitResponse } from "../../../src/etcd/source/revisions.ts";
-import { encode } from "../../../src/etcd/wire/encode.ts";
+import { encode } from "../../../src/etcd-format/wire/encode.ts";
 import { DecodeError } from "../../../src/lib/codec.ts";
 
 const put = (modRevision, key, fields = {}) => ({

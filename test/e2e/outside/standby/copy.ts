@@ -2,7 +2,7 @@ import { expect } from "bun:test";
 import { NodeGrpc } from "../../../../src/env/net/node-grpc.ts";
 import { realEnv } from "../../../../src/env/real-env.ts";
 import { EtcdSource } from "../../../../src/etcd/source/etcd-source.ts";
-import { decode } from "../../../../src/etcd/wire/decode.ts";
+import { decode } from "../../../../src/etcd-format/wire/decode.ts";
 import { decodeUserRow } from "../../../../src/kv/users/user-rows.ts";
 import { textOf } from "../../etcd/clients.ts";
 import { temporaryFolder } from "../../processes.ts";

@@ -1,7 +1,7 @@
 import type { Clock } from "../../../../../src/env/clock.ts";
 import type { Passwords } from "../../../../../src/env/crypto/passwords.ts";
-import type { BoltWriter } from "../../../../../src/etcd/snapshot/bolt-writer.ts";
-import { encode } from "../../../../../src/etcd/wire/encode.ts";
+import type { BoltWriter } from "../../../../../src/etcd-format/snapshot/bolt-writer.ts";
+import { encode } from "../../../../../src/etcd-format/wire/encode.ts";
 import { toUtf8 } from "../../../../../src/lib/bytes.ts";
 import { login } from "../site.ts";
 

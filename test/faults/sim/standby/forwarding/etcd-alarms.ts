@@ -1,5 +1,5 @@
-import { code, EtcdError, errors } from "../../../../../src/etcd/errors.ts";
 import { alarmAction, corruptAlarm, spaceAlarm } from "../../../../../src/etcd/source/alarm-list.ts";
+import { code, EtcdError, errors } from "../../../../../src/etcd-format/errors.ts";
 
 /** The id of etcd's one member. */
 export const etcdMemberId = 1n;

@@ -1,12 +1,13 @@
 /** etcd as one server that loses nothing in a crash. test/e2e/outside/standby checks the same behaviour with the real one. */
-import { code, EtcdError, errors } from "../../../../../src/etcd/errors.ts";
-import { leaseOf } from "../../../../../src/etcd/kv/translation.ts";
+
 import { methodsByPath } from "../../../../../src/etcd/methods.ts";
-import { BoltWriter } from "../../../../../src/etcd/snapshot/bolt-writer.ts";
 import { alarmAction, corruptAlarm, spaceAlarm } from "../../../../../src/etcd/source/alarm-list.ts";
 import { recordOf } from "../../../../../src/etcd/source/revisions.ts";
-import { decode } from "../../../../../src/etcd/wire/decode.ts";
-import { encode } from "../../../../../src/etcd/wire/encode.ts";
+import { code, EtcdError, errors } from "../../../../../src/etcd-format/errors.ts";
+import { BoltWriter } from "../../../../../src/etcd-format/snapshot/bolt-writer.ts";
+import { leaseOf } from "../../../../../src/etcd-format/translation.ts";
+import { decode } from "../../../../../src/etcd-format/wire/decode.ts";
+import { encode } from "../../../../../src/etcd-format/wire/encode.ts";
 import { compareBytes, fromUtf8 } from "../../../../../src/lib/bytes.ts";
 import { SimProcess } from "../../sim-process.ts";
 import type { Sites } from "../sites.ts";

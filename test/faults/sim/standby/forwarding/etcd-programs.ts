@@ -1,5 +1,5 @@
-import { errors } from "../../../../../src/etcd/errors.ts";
 import { MemberLink, RemoteError } from "../../../../../src/etcd/source/member-link.ts";
+import { errors } from "../../../../../src/etcd-format/errors.ts";
 import { assert } from "../../../../../src/lib/assert.ts";
 import { fromUtf8, toUtf8 } from "../../../../../src/lib/bytes.ts";
 import { checkLinearizable } from "../../../history/linearizability.ts";

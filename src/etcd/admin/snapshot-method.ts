@@ -1,14 +1,14 @@
 import { ServiceError } from "../../api/service-error.ts";
 import { saveInThread } from "../../backup/download.ts";
 import { Sha256 } from "../../env/crypto/sha-256.ts";
+import { code, ownError } from "../../etcd-format/errors.ts";
+import { encodePooled } from "../../etcd-format/wire/encode.ts";
 import { fromHex } from "../../lib/bytes.ts";
 import { KvraftError } from "../../lib/error.ts";
 import { openLocalSnapshot } from "../../service/local-snapshot.ts";
-import { permit } from "../admin/access.ts";
 import type { GrpcCall } from "../call.ts";
-import { code, ownError } from "../errors.ts";
 import { clusterVersion } from "../version.ts";
-import { encodePooled } from "../wire/encode.ts";
+import { permit } from "./access.ts";
 
 /**
  * Sends a backup and then its SHA-256. etcdctl wants those 32 bytes after a multiple of 512. Without a quorum it sends this

@@ -1,9 +1,9 @@
 /** Translates between etcd's form of a permission and kvraft's. */
-import { type KeyRange, rangeOfKey } from "../../kv/key-range.ts";
-import type { Permission } from "../../kv/users/user-change.ts";
-import { type Bytes, compareBytes, emptyBytes, equalBytes } from "../../lib/bytes.ts";
-import { keyRangeOf } from "../kv/translation.ts";
-import type { Draft, Message } from "../wire/messages.ts";
+import { type KeyRange, rangeOfKey } from "../kv/key-range.ts";
+import type { Permission } from "../kv/users/user-change.ts";
+import { type Bytes, compareBytes, emptyBytes, equalBytes } from "../lib/bytes.ts";
+import { keyRangeOf } from "./translation.ts";
+import type { Draft, Message } from "./wire/messages.ts";
 
 const accesses = ["read", "write", "readwrite"] as const;
 const zero = Uint8Array.of(0);

@@ -1,10 +1,10 @@
 /** Translates between etcd's forms of keys, ranges, leases and queries, and kvraft's. */
-import { type KeyRange, rangeOfKey } from "../../kv/key-range.ts";
-import type { KeyRecord } from "../../kv/key-record.ts";
-import { type Query, queryOf } from "../../kv/query.ts";
-import type { Bytes } from "../../lib/bytes.ts";
-import { errors } from "../errors.ts";
-import type { Draft, Message } from "../wire/messages.ts";
+import { type KeyRange, rangeOfKey } from "../kv/key-range.ts";
+import type { KeyRecord } from "../kv/key-record.ts";
+import { type Query, queryOf } from "../kv/query.ts";
+import type { Bytes } from "../lib/bytes.ts";
+import { errors } from "./errors.ts";
+import type { Draft, Message } from "./wire/messages.ts";
 
 /** Without an end, the range is one key. The end "\0" is open. */
 export function keyRangeOf({ key, rangeEnd }: { readonly key: Bytes; readonly rangeEnd: Bytes }): KeyRange {

@@ -1,4 +1,4 @@
-import { ServiceError } from "../api/service-error.ts";
+import { ServiceError, TooManyToSort } from "../api/service-error.ts";
 import type { Status } from "../kv/result-status.ts";
 import {
   attachedBytesMax,
@@ -7,7 +7,6 @@ import {
   scannedKeysMax,
   wideLeaseKeysMax,
 } from "../kv/state-limits.ts";
-import { TooManyToSort } from "../service/query-reader.ts";
 
 /** The status codes of gRPC. */
 export const code = {

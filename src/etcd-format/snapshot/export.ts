@@ -13,7 +13,7 @@ import { decodeUserRow, type UserRow } from "../../kv/users/user-rows.ts";
 import { type Bytes, emptyBytes, fromHex, toHex, toUtf8 } from "../../lib/bytes.ts";
 import { KvraftError } from "../../lib/error.ts";
 import type { ExaminationProgress } from "../../lib/examination.ts";
-import { idOf, keyValueOf } from "../kv/translation.ts";
+import { idOf, keyValueOf } from "../translation.ts";
 import { encode } from "../wire/encode.ts";
 import { hashOfBolt } from "./bolt-file.ts";
 import { BoltWriter } from "./bolt-writer.ts";

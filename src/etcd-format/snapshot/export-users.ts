@@ -1,7 +1,7 @@
 import { adminRole, isBcrypt } from "../../kv/users/user-change.ts";
 import type { UserRow } from "../../kv/users/user-rows.ts";
 import { compareBytes, toUtf8 } from "../../lib/bytes.ts";
-import { etcdPermissionOf } from "../admin/permission-forms.ts";
+import { etcdPermissionOf } from "../permission-forms.ts";
 import { encode } from "../wire/encode.ts";
 import type { BoltWriter } from "./bolt-writer.ts";
 
