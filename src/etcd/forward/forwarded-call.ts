@@ -5,10 +5,8 @@ import { clusterLogin } from "../../kv/users/login.ts";
 import type { AsyncCaller } from "../../service/attempts.ts";
 import { ownSource } from "../../service/caller.ts";
 import type { MemberServices } from "../../service/services.ts";
-import { SourceError, stateOrFailureOf } from "../../standby/source.ts";
-import type { GrpcCall } from "../call.ts";
-import { revisionOf } from "../source/etcd-members.ts";
-import type { EtcdSource } from "../source/etcd-source.ts";
+import { revisionOf } from "../../standby/etcd/etcd-members.ts";
+import type { EtcdSource } from "../../standby/etcd/etcd-source.ts";
 import {
   answerMsMax,
   type MemberLink,
@@ -16,7 +14,9 @@ import {
   type RemoteMethod,
   type RemoteRequest,
   type RemoteResponse,
-} from "../source/member-link.ts";
+} from "../../standby/etcd/member-link.ts";
+import { SourceError, stateOrFailureOf } from "../../standby/source.ts";
+import type { GrpcCall } from "../call.ts";
 import { foreignAlarmsOf } from "./alarms.ts";
 import { followsEtcd, hasHalted, isTooOld, tooOldText, usersAreOnText } from "./preconditions.ts";
 

@@ -1,10 +1,10 @@
 import { isStandbyLagging, thresholds } from "../../api/conditions.ts";
 import type { EtcdHost, ForwardingReport, SourceAlarm } from "../../service/port-host.ts";
 import type { MemberServices } from "../../service/services.ts";
+import { clusterMinorOf } from "../../standby/etcd/cluster-version.ts";
+import type { EtcdSource } from "../../standby/etcd/etcd-source.ts";
+import { type EtcdState, stateOf } from "../../standby/etcd/etcd-state.ts";
 import { SourceError } from "../../standby/source.ts";
-import { clusterMinorOf } from "../source/cluster-version.ts";
-import type { EtcdSource } from "../source/etcd-source.ts";
-import { type EtcdState, stateOf } from "../source/etcd-state.ts";
 import { foreignAlarmsOf } from "./alarms.ts";
 import { forwards } from "./forwarded-call.ts";
 import { followsEtcd, hasHalted, isTooOld, tooOldText, usersAreOnText } from "./preconditions.ts";

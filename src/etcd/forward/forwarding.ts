@@ -12,11 +12,11 @@ import type { Transaction, TxnOperation } from "../../kv/transaction/transaction
 import { assert } from "../../lib/assert.ts";
 import type { AsyncCaller } from "../../service/attempts.ts";
 import { sizeProblemOf } from "../../service/command-limits.ts";
+import { alarmAction } from "../../standby/etcd/alarm-list.ts";
+import { firstKey, revisionOf } from "../../standby/etcd/etcd-members.ts";
+import type { RemoteMethod, RemoteRequest, RemoteResponse } from "../../standby/etcd/member-link.ts";
 import { asServer, awaitApplied } from "../admin/access.ts";
 import type { GrpcCall } from "../call.ts";
-import { alarmAction } from "../source/alarm-list.ts";
-import { firstKey, revisionOf } from "../source/etcd-members.ts";
-import type { RemoteMethod, RemoteRequest, RemoteResponse } from "../source/member-link.ts";
 import { isOwnAlarm } from "./alarms.ts";
 import { ForwardedCall } from "./forwarded-call.ts";
 

@@ -1,6 +1,6 @@
 /** When a standby can forward to its source. */
 import type { RoleRecord } from "../../kv/standby/role-record.ts";
-import type { MemberLink } from "../source/member-link.ts";
+import type { MemberLink } from "../../standby/etcd/member-link.ts";
 
 const moveAtPromotion = "Remove standby.forward, and let the clients use etcd until the promotion";
 export const usersAreOnText =

@@ -66,7 +66,7 @@ async function startParts(
   const metricsPort = metrics && (await import("../../etcd/metrics-port.ts"));
   const tracer = tracing?.endpoint && (await import("../tracing/server-tracer.ts"));
   const backups = backup && (await import("./backups.ts"));
-  const source = config.standby?.kind === "etcd" && (await import("../../etcd/source/etcd-source.ts"));
+  const source = config.standby?.kind === "etcd" && (await import("../../standby/etcd/etcd-source.ts"));
   const own: typeof options = {
     ...(source && { openSource: (...given) => new source.EtcdSource(...given, config.dataDir) }),
     ...options,

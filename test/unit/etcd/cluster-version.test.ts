@@ -1,12 +1,12 @@
 import { expect, test } from "bun:test";
 import { BunClock } from "../../../src/env/bun-clock.ts";
-import { clusterMinorOf } from "../../../src/etcd/source/cluster-version.ts";
-import { usersStateOf } from "../../../src/etcd/source/etcd-users.ts";
-import { MemberLink } from "../../../src/etcd/source/member-link.ts";
-import { remoteMethods } from "../../../src/etcd/source/remote-methods.ts";
 import { code } from "../../../src/etcd-format/errors.ts";
 import { decode } from "../../../src/etcd-format/wire/decode.ts";
 import { encode } from "../../../src/etcd-format/wire/encode.ts";
+import { clusterMinorOf } from "../../../src/standby/etcd/cluster-version.ts";
+import { usersStateOf } from "../../../src/standby/etcd/etcd-users.ts";
+import { MemberLink } from "../../../src/standby/etcd/member-link.ts";
+import { remoteMethods } from "../../../src/standby/etcd/remote-methods.ts";
 
 /** A link to a member with this status, in a cluster for which `target` is the valid target of a downgrade. */
 function linkTo(etcd) {

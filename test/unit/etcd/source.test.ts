@@ -1,9 +1,9 @@
 import { expect, test } from "bun:test";
-import { mergeUsers } from "../../../src/etcd/source/etcd-users.ts";
-import { LeaseList } from "../../../src/etcd/source/lease-list.ts";
-import { digestOf, putsOfDigest, revisionsIn, splitResponse } from "../../../src/etcd/source/revisions.ts";
 import { encode } from "../../../src/etcd-format/wire/encode.ts";
 import { DecodeError } from "../../../src/lib/codec.ts";
+import { mergeUsers } from "../../../src/standby/etcd/etcd-users.ts";
+import { LeaseList } from "../../../src/standby/etcd/lease-list.ts";
+import { digestOf, putsOfDigest, revisionsIn, splitResponse } from "../../../src/standby/etcd/revisions.ts";
 
 const put = (modRevision, key, fields = {}) => ({
   kv: { key, modRevision, createRevision: 2, version: 1, ...fields },

@@ -1,9 +1,9 @@
 import { expect } from "bun:test";
 import { NodeGrpc } from "../../../../src/env/net/node-grpc.ts";
 import { realEnv } from "../../../../src/env/real-env.ts";
-import { EtcdSource } from "../../../../src/etcd/source/etcd-source.ts";
 import { decode } from "../../../../src/etcd-format/wire/decode.ts";
 import { decodeUserRow } from "../../../../src/kv/users/user-rows.ts";
+import { EtcdSource } from "../../../../src/standby/etcd/etcd-source.ts";
 import { textOf } from "../../etcd/clients.ts";
 import { temporaryFolder } from "../../processes.ts";
 import { until } from "../../wait.ts";

@@ -118,7 +118,7 @@ export const canaries = {
   },
   "a promotion does not wait for etcd's last leases": {
     ...edit(
-      "etcd/source/surveys",
+      "standby/etcd/surveys",
       "table && this.leases.read(link, hasNewFence, used)",
       "hasNewFence ? undefined : table && this.leases.read(link, false, used)",
     ),

@@ -1,8 +1,8 @@
 // Goal: a standby that waits for a person costs its source next to nothing, and goes on when the cause is gone.
 import { expect, spyOn, test } from "bun:test";
 import { defaultLimits } from "../../../../src/config/defaults.ts";
-import { alarmAction, corruptAlarm } from "../../../../src/etcd/source/alarm-list.ts";
 import { toUtf8 } from "../../../../src/lib/bytes.ts";
+import { alarmAction, corruptAlarm } from "../../../../src/standby/etcd/alarm-list.ts";
 import { KvraftSource } from "../../../../src/standby/kvraft-source.ts";
 import { EtcdModel } from "./forwarding/etcd-model.ts";
 import { addStandby } from "./forwarding/forwarding-world.ts";

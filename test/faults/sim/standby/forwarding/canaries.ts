@@ -8,14 +8,14 @@ const sendsClientsAway = /^a member that cannot forward sends its clients elsewh
 export const canaries = {
   "the fence does not begin with NOSPACE": {
     ...edit(
-      "etcd/source/etcd-fence",
+      "standby/etcd/etcd-fence",
       "await setAlarm(link, alarmAction.activate, spaceAlarm, attempt);",
       ";",
     ),
     ...inStory(6, /^only one cluster takes writes/),
   },
   "a fence that has fallen is not renewed": {
-    ...edit("etcd/source/etcd-fence", "if (!hasFallen) return false;", "return false;"),
+    ...edit("standby/etcd/etcd-fence", "if (!hasFallen) return false;", "return false;"),
     ...inStory(46, /^a fence that has fallen is renewed/),
   },
   "a fence that an operator has disarmed is raised again": {
@@ -59,7 +59,7 @@ export const canaries = {
     ...inStory(7, sendsClientsAway),
   },
   "keys do not wait for a check of the users": {
-    ...edit("etcd/source/users-check", "tellsRevocations(state) ? state.revision :", "false ? 0 :"),
+    ...edit("standby/etcd/users-check", "tellsRevocations(state) ? state.revision :", "false ? 0 :"),
     ...inStory(9, /^no right outlives its revocation/, 9),
   },
   "a leader that cannot reach etcd keeps leading": {

@@ -1,5 +1,5 @@
-import { alarmAction, corruptAlarm, spaceAlarm } from "../../../../../src/etcd/source/alarm-list.ts";
 import { code, EtcdError, errors } from "../../../../../src/etcd-format/errors.ts";
+import { alarmAction, corruptAlarm, spaceAlarm } from "../../../../../src/standby/etcd/alarm-list.ts";
 
 /** The id of etcd's one member. */
 export const etcdMemberId = 1n;

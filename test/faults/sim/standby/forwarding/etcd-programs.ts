@@ -1,7 +1,7 @@
-import { MemberLink, RemoteError } from "../../../../../src/etcd/source/member-link.ts";
 import { errors } from "../../../../../src/etcd-format/errors.ts";
 import { assert } from "../../../../../src/lib/assert.ts";
 import { fromUtf8, toUtf8 } from "../../../../../src/lib/bytes.ts";
+import { MemberLink, RemoteError } from "../../../../../src/standby/etcd/member-link.ts";
 import { checkLinearizable } from "../../../history/linearizability.ts";
 import type { Operation, Outcome } from "../../../history/operation.ts";
 import { GrpcConnection } from "../../grpc-connection.ts";

@@ -1,8 +1,8 @@
 // Goal: a member that forwards hides the alarms of its own promotion, repeats no write, and knows when it cannot serve.
 
 import { expect, test } from "bun:test";
-import { alarmAction, corruptAlarm } from "../../../../../src/etcd/source/alarm-list.ts";
 import { toUtf8 } from "../../../../../src/lib/bytes.ts";
+import { alarmAction, corruptAlarm } from "../../../../../src/standby/etcd/alarm-list.ts";
 import { Sites } from "../sites.ts";
 import { EtcdModel } from "./etcd-model.ts";
 import { EtcdPrograms } from "./etcd-programs.ts";

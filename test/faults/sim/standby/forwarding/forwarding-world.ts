@@ -4,13 +4,13 @@
  */
 import { defaultEtcd } from "../../../../../src/config/defaults.ts";
 import { Prng } from "../../../../../src/env/prng.ts";
-import { alarmAction, spaceAlarm } from "../../../../../src/etcd/source/alarm-list.ts";
-import { EtcdSource } from "../../../../../src/etcd/source/etcd-source.ts";
 import { unknownTtlMs } from "../../../../../src/kv/lease/lease-rows.ts";
 import { assert } from "../../../../../src/lib/assert.ts";
 import { emptyBytes } from "../../../../../src/lib/bytes.ts";
 import { openEtcdPort } from "../../../../../src/server/assembly/etcd-port.ts";
 import { KVServer } from "../../../../../src/server/kv-server.ts";
+import { alarmAction, spaceAlarm } from "../../../../../src/standby/etcd/alarm-list.ts";
+import { EtcdSource } from "../../../../../src/standby/etcd/etcd-source.ts";
 import { Faults } from "../faults.ts";
 import type { Site } from "../site.ts";
 import { Sites } from "../sites.ts";

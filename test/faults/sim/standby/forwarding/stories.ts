@@ -1,7 +1,8 @@
 /** What may happen to etcd in a world, besides the usual faults. */
-import { alarmAction, spaceAlarm } from "../../../../../src/etcd/source/alarm-list.ts";
+
 import { assert } from "../../../../../src/lib/assert.ts";
 import { toUtf8 } from "../../../../../src/lib/bytes.ts";
+import { alarmAction, spaceAlarm } from "../../../../../src/standby/etcd/alarm-list.ts";
 import type { Machine, Site } from "../site.ts";
 import type { Sites } from "../sites.ts";
 import { etcdMemberId } from "./etcd-alarms.ts";

@@ -1,7 +1,7 @@
 import type { FeedStart } from "../../api/calls/feed.ts";
 import type { StateChange } from "../../kv/history/state-change.ts";
 import type { UserRow } from "../../kv/users/user-rows.ts";
-import { type FeedReader, SourceError } from "../../standby/source.ts";
+import { type FeedReader, SourceError } from "../source.ts";
 import {
   mergeUsers,
   metaOf,

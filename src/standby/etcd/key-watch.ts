@@ -1,7 +1,7 @@
 import type { Bytes } from "../../lib/bytes.ts";
 import { DecodeError } from "../../lib/codec.ts";
 import { KvraftError } from "../../lib/error.ts";
-import { divergence, SourceError } from "../../standby/source.ts";
+import { divergence, SourceError } from "../source.ts";
 import { ResponseQueue } from "./catch-up/response-queue.ts";
 import { isFarBehind } from "./catch-up/watch-cost.ts";
 import { type EtcdMembers, firstKey, hexOf, revisionOf } from "./etcd-members.ts";

@@ -11,7 +11,7 @@ import {
   type SourceSnapshot,
   type SourceState,
   type StandbySource,
-} from "../../standby/source.ts";
+} from "../source.ts";
 import { RevisionStreams } from "./catch-up/catch-up.ts";
 import { EtcdFeed, type FeedOwner } from "./etcd-feed.ts";
 import { EtcdFence } from "./etcd-fence.ts";

@@ -1,6 +1,6 @@
 import { code } from "../../etcd-format/errors.ts";
 import { idOf, leaseOf } from "../../etcd-format/translation.ts";
-import { type OldEtcd, SourceError, type SourceState } from "../../standby/source.ts";
+import { type OldEtcd, SourceError, type SourceState } from "../source.ts";
 import { alarmAction, corruptAlarm, spaceAlarm } from "./alarm-list.ts";
 import { clusterMinorOf } from "./cluster-version.ts";
 import { type EtcdMembers, newestRevision } from "./etcd-members.ts";

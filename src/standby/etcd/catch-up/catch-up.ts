@@ -1,5 +1,5 @@
 import { Scope } from "../../../env/tasks/scope.ts";
-import { SourceError } from "../../../standby/source.ts";
+import { SourceError } from "../../source.ts";
 import type { EtcdMembers } from "../etcd-members.ts";
 import { compactRevisionOf, type EtcdState, isCompacted, stateOf } from "../etcd-state.ts";
 import { compactedBeyond, KeyWatch, type RevisionStream } from "../key-watch.ts";

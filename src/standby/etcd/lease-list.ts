@@ -1,7 +1,7 @@
 import { idOf, leaseOf } from "../../etcd-format/translation.ts";
 import type { StateChange } from "../../kv/history/state-change.ts";
 import { ttlMsMax } from "../../kv/state-limits.ts";
-import { SourceError } from "../../standby/source.ts";
+import { SourceError } from "../source.ts";
 import { counted, type MemberLink } from "./member-link.ts";
 
 /** The number of concurrent requests for the TTLs of leases. */

@@ -6,7 +6,7 @@ import { Scope } from "../../env/tasks/scope.ts";
 import { errors } from "../../etcd-format/errors.ts";
 import type { Message } from "../../etcd-format/wire/messages.ts";
 import { KvraftError } from "../../lib/error.ts";
-import { otherIdentity, SourceError, tlsFailure } from "../../standby/source.ts";
+import { otherIdentity, SourceError, tlsFailure } from "../source.ts";
 import { clusterMinorOf } from "./cluster-version.ts";
 import { answerMsMax, counted, MemberLink, RemoteError } from "./member-link.ts";
 

@@ -1,5 +1,5 @@
 import type { StateChange } from "../../kv/history/state-change.ts";
-import { type FeedReader, SourceError } from "../../standby/source.ts";
+import { type FeedReader, SourceError } from "../source.ts";
 import { type EtcdMembers, newestRevision } from "./etcd-members.ts";
 import { compactRevisionOf, type EtcdState, stateOf } from "./etcd-state.ts";
 import { LeaseList } from "./lease-list.ts";

@@ -11,7 +11,7 @@ import {
   SourceError,
   type SourceFeed,
   type SourceMoment,
-} from "../../standby/source.ts";
+} from "../source.ts";
 import type { RevisionStreams } from "./catch-up/catch-up.ts";
 import { newestRevision } from "./etcd-members.ts";
 import type { EtcdState } from "./etcd-state.ts";

@@ -8,7 +8,7 @@ import { EtcdSnapshot } from "../../etcd-format/snapshot/etcd-snapshot.ts";
 import { DecodeError } from "../../lib/codec.ts";
 import { KvraftError } from "../../lib/error.ts";
 import type { ExaminationProgress } from "../../lib/examination.ts";
-import { SourceError, type SourceSnapshot, type StandbySource } from "../../standby/source.ts";
+import { SourceError, type SourceSnapshot, type StandbySource } from "../source.ts";
 import type { EtcdMembers } from "./etcd-members.ts";
 import { type EtcdState, stateOf } from "./etcd-state.ts";
 import { metaOf, namesText, type SnapshotUsers, usersStamp } from "./etcd-users.ts";

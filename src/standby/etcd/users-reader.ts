@@ -1,5 +1,5 @@
 import { pollUntil } from "../../env/tasks/waits.ts";
-import { LastingHalt, SourceError } from "../../standby/source.ts";
+import { LastingHalt, SourceError } from "../source.ts";
 import type { EtcdMembers } from "./etcd-members.ts";
 import { type SnapshotUsers, stampedStateOf, type UsersState, usersStateOf } from "./etcd-users.ts";
 import { answerMsMax, type MemberLink } from "./member-link.ts";

@@ -1,6 +1,6 @@
 import type { FeedStart } from "../../api/calls/feed.ts";
 import type { StateChange } from "../../kv/history/state-change.ts";
-import { divergence } from "../../standby/source.ts";
+import { divergence } from "../source.ts";
 import type { RevisionStreams, StreamStart } from "./catch-up/catch-up.ts";
 import type { EtcdMembers } from "./etcd-members.ts";
 import { type EtcdState, isCompacted, stateOf } from "./etcd-state.ts";
