@@ -86,7 +86,7 @@ dist/.commit: FORCE
 	@mkdir -p dist
 	@echo '$(COMMIT) $(AOT)' | cmp -s - $@ || echo '$(COMMIT) $(AOT)' > $@
 
-dist/console: $(STAMP) $(wildcard web/*.* web/*/* src/json/kubernetes/* src/api/*.ts)
+dist/console: $(STAMP) $(wildcard web/*.* web/*/* src/protocols/json/kubernetes/* src/api/*.ts)
 	ops/package/build.sh console
 
 dist/notices: $(CODE) dist/console ops/package/notices.ts

@@ -2,7 +2,7 @@
  * Shows bytes as text. The console holds each key as escaped text: `\\` is a backslash, and `\xff` is one byte. Invisible
  * characters are escaped, so that they cannot disguise a key as another one.
  */
-import { kubernetesTitleOf } from "../src/json/kubernetes/stored-object.ts";
+import { kubernetesTitleOf } from "../src/protocols/json/kubernetes/stored-object.ts";
 
 export type Bytes = Uint8Array<ArrayBuffer>;
 

@@ -5,7 +5,7 @@
  */
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { description, license, version } from "../../package.json";
-import { apiVersion } from "../../src/etcd/version.ts";
+import { apiVersion } from "../../src/protocols/etcd/version.ts";
 
 const [work, user, ...architectures] = process.argv.slice(2);
 const created = new Date(1000 * Number(process.env["SOURCE_DATE_EPOCH"])).toISOString();

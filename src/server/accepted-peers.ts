@@ -1,6 +1,6 @@
 import type { FeatureLevel } from "../kv/feature-level.ts";
 import type { ByteWriter } from "../lib/codec.ts";
-import type { ConnectionInfo } from "../native/connection-info.ts";
+import type { ConnectionInfo } from "../protocols/native/connection-info.ts";
 import type { NodeId, RaftMessage } from "../raft/types.ts";
 import type { AcceptedConnections } from "../replica/member-context.ts";
 import { encodeMessage, purposeOf, raftMethods } from "../replica/peers/raft-messages.ts";

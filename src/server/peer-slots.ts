@@ -1,4 +1,4 @@
-import type { ConnectionInfo } from "../native/connection-info.ts";
+import type { ConnectionInfo } from "../protocols/native/connection-info.ts";
 import type { NodeId } from "../raft/types.ts";
 import type { Connection } from "../rpc/connection.ts";
 import type { HelloPurpose } from "../rpc/hello.ts";

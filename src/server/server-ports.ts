@@ -8,7 +8,7 @@ import { type Address, formatAddress } from "../lib/address.ts";
 import { KvraftError } from "../lib/error.ts";
 import { formatListenUrls } from "../lib/listen-url.ts";
 import { isPeerless } from "../lib/member-url.ts";
-import type { ConnectionInfo } from "../native/connection-info.ts";
+import type { ConnectionInfo } from "../protocols/native/connection-info.ts";
 import type { Connection } from "../rpc/connection.ts";
 import type { HelloRole } from "../rpc/hello.ts";
 import { Listener, type ListenerOptions, type ListenerOwner } from "../rpc/listener.ts";

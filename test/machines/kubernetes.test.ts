@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { version } from "../../package.json";
-import { apiVersion } from "../../src/etcd/version.ts";
+import { apiVersion } from "../../src/protocols/etcd/version.ts";
 import { buildArtifacts, installHelm, manualBlocks, packChart } from "../e2e/outside/artifacts.ts";
 import { condaPrograms } from "../e2e/outside/programs.ts";
 import { cleanUp } from "../e2e/processes.ts";

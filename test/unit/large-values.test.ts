@@ -1,8 +1,8 @@
 import { expect, spyOn, test } from "bun:test";
 import { Prng } from "../../src/env/prng.ts";
-import { MessageReader, prefixOf } from "../../src/etcd/transport/message-reader.ts";
 import { BoltWriter } from "../../src/etcd-format/snapshot/bolt-writer.ts";
 import { Arena, ChunkPool } from "../../src/leveldb/memtable/arena.ts";
+import { MessageReader, prefixOf } from "../../src/protocols/etcd/transport/message-reader.ts";
 import { defaultLogOptions } from "../../src/raftlog/log-options.ts";
 import { LogWriter } from "../../src/raftlog/log-writer.ts";
 import { ByteLink } from "../../src/rpc/byte-link.ts";

@@ -1,6 +1,6 @@
 import { structuredPatch } from "diff";
-import { fieldTreeText } from "../../src/json/kubernetes/field-tree.ts";
-import { isKubernetesSecret, kubernetesTreeOf } from "../../src/json/kubernetes/stored-object.ts";
+import { fieldTreeText } from "../../src/protocols/json/kubernetes/field-tree.ts";
+import { isKubernetesSecret, kubernetesTreeOf } from "../../src/protocols/json/kubernetes/stored-object.ts";
 import { type Bytes, hexDump, indentedJson, plainTextOf } from "../byte-text.ts";
 
 /** More would make the page slow. */

@@ -1,6 +1,6 @@
 import { useMemo, useState } from "preact/hooks";
-import { fieldTreeText } from "../../src/json/kubernetes/field-tree.ts";
-import { isKubernetesSecret, kubernetesTreeOf } from "../../src/json/kubernetes/stored-object.ts";
+import { fieldTreeText } from "../../src/protocols/json/kubernetes/field-tree.ts";
+import { isKubernetesSecret, kubernetesTreeOf } from "../../src/protocols/json/kubernetes/stored-object.ts";
 import { type Bytes, hexDump, indentedJson, plainTextOf } from "../byte-text.ts";
 import { Button, Choice } from "../parts/controls.tsx";
 import { download } from "../parts/download.ts";

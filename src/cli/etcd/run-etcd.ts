@@ -1,6 +1,6 @@
 import { existsSync } from "node:fs";
-import { apiVersion } from "../../etcd/version.ts";
 import { holdsData } from "../../offline/layout.ts";
+import { apiVersion } from "../../protocols/etcd/version.ts";
 import type { Context } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
 import { runWithLog } from "../server/server.ts";

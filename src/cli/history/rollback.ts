@@ -5,10 +5,10 @@ import {
   rollbackSteps,
   stepsBetween,
 } from "../../client/writes/rollback.ts";
-import { rollbackJson } from "../../json/rollback.ts";
 import type { KeyRange } from "../../kv/key-range.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import { withoutControls } from "../../lib/text.ts";
+import { rollbackJson } from "../../protocols/json/rollback.ts";
 import { usageError } from "../args.ts";
 import type { Call, Client, Command, Context } from "../context.ts";
 import { prefixFlag, rangeOptions } from "../kv/range-flags.ts";

@@ -1,8 +1,8 @@
 import { hasCode } from "../../client/kv-error.ts";
 import { planUndo, undoSteps } from "../../client/writes/undo.ts";
-import { undoJson } from "../../json/rollback.ts";
 import { rangeWithin } from "../../kv/key-range.ts";
 import { abridged } from "../../lib/text.ts";
+import { undoJson } from "../../protocols/json/rollback.ts";
 import { usageError } from "../args.ts";
 import type { Command } from "../context.ts";
 import { bytesFlag, prefixFlag, rangeOptions, wholeNumber } from "../kv/range-flags.ts";

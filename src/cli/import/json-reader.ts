@@ -1,9 +1,9 @@
 /** Reads JSON: lines of records, arrays of records, etcd's answer to a get, and objects with a member for each key. */
 import { jsonValuesMax, measureJson } from "../../client/request-size.ts";
-import { compactJson, endOfBlanks, endOfValue, memberOf } from "../../json/value-bytes.ts";
 import { type Bytes, fromUtf8, fromUtf8Strict } from "../../lib/bytes.ts";
 import { messageOf } from "../../lib/error.ts";
 import { abridged } from "../../lib/text.ts";
+import { compactJson, endOfBlanks, endOfValue, memberOf } from "../../protocols/json/value-bytes.ts";
 import { readLines } from "../input.ts";
 import { JsonWindow } from "./json-window.ts";
 import { leafEntries, needsMapping, openJson } from "./nested.ts";

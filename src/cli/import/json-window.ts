@@ -1,6 +1,6 @@
-import { endOfBlanks, endOfValue } from "../../json/value-bytes.ts";
 import { type Bytes, emptyBytes } from "../../lib/bytes.ts";
 import { GrowingBytes } from "../../lib/growing-bytes.ts";
+import { endOfBlanks, endOfValue } from "../../protocols/json/value-bytes.ts";
 import { inputBytesMax } from "../input.ts";
 import { DamagedLine } from "./reading.ts";
 

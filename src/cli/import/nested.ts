@@ -1,7 +1,8 @@
 /** Makes a key of each leaf of a document, for `import --nested`. A list is a leaf, so that it is always replaced whole. */
-import { endOfValue } from "../../json/value-bytes.ts";
+
 import { type Bytes, fromUtf8, fromUtf8Strict } from "../../lib/bytes.ts";
 import { abridged } from "../../lib/text.ts";
+import { endOfValue } from "../../protocols/json/value-bytes.ts";
 import { isTypedLeaf } from "../kv/nested-formats.ts";
 import { jsonText } from "../output/output.ts";
 import { DamagedLine, type ImportEntry, type Reading } from "./reading.ts";

@@ -1,10 +1,10 @@
 /** A record is one key with named fields: a JSON object, an item of a YAML list, or a row of a table. */
 import { isLeaseId } from "../../client/arguments/given-lifetime.ts";
 import { RequestSize } from "../../client/request-size.ts";
-import { decodeField, type FieldForm, formOf, formsOf } from "../../json/byte-fields.ts";
 import { ttlMsMax, ttlMsMin } from "../../kv/state-limits.ts";
 import { fromBase64 } from "../../lib/base64.ts";
 import { type Bytes, emptyBytes } from "../../lib/bytes.ts";
+import { decodeField, type FieldForm, formOf, formsOf } from "../../protocols/json/byte-fields.ts";
 import { durationWithUnit } from "../kv/lifetime-flags.ts";
 import { damaged, type ImportedPut, type Reading } from "./reading.ts";
 import { timeOf } from "./time.ts";

@@ -1,7 +1,7 @@
 import { isUtf8 } from "../../env/is-utf8.ts";
-import { type FieldTree, fieldTreeText } from "../../json/kubernetes/field-tree.ts";
-import { kubernetesTreeOf } from "../../json/kubernetes/stored-object.ts";
 import { type Bytes, fromUtf8, toHex } from "../../lib/bytes.ts";
+import { type FieldTree, fieldTreeText } from "../../protocols/json/kubernetes/field-tree.ts";
+import { kubernetesTreeOf } from "../../protocols/json/kubernetes/stored-object.ts";
 import type { Call } from "../context.ts";
 
 /** Returns undefined without --decode, and for a value that is not from Kubernetes. */

@@ -1,6 +1,7 @@
 /** The formats of `export --nested`, in which each folder of keys is a mapping. Its keys are neighbours, so both stream. */
-import { compactJson } from "../../json/value-bytes.ts";
+
 import { equalBytes, fromUtf8Strict, toUtf8 } from "../../lib/bytes.ts";
+import { compactJson } from "../../protocols/json/value-bytes.ts";
 import { jsonText } from "../output/output.ts";
 import { type ExportFormat, exportFormats, yamlSafe, yamlString, yamlValue } from "./export-formats.ts";
 

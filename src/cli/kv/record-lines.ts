@@ -1,7 +1,7 @@
 import type { KeyRecord } from "../../client/kv-client.ts";
-import { recordJson } from "../../json/records.ts";
 import type { ChangeOrigin } from "../../kv/history/origin.ts";
 import { type Bytes, toUtf8 } from "../../lib/bytes.ts";
+import { recordJson } from "../../protocols/json/records.ts";
 import type { Flag, Settings } from "../context.ts";
 import type { LineWriter } from "../output/line-writer.ts";
 import { encodeText, jsonField, jsonText } from "../output/output.ts";

@@ -1,4 +1,4 @@
-import { lifetimeFields } from "../../json/records.ts";
+import { lifetimeFields } from "../../protocols/json/records.ts";
 import type { Command } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
 import { keyNotFound } from "../output/messages.ts";

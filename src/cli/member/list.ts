@@ -1,6 +1,6 @@
 import { type NodeStatus, versionOf } from "../../api/status.ts";
 import type { MemberList, MemberStatus } from "../../client/cluster/member-list.ts";
-import { memberListJson } from "../../json/records.ts";
+import { memberListJson } from "../../protocols/json/records.ts";
 import type { Command } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
 import { type Column, narrowTable } from "../output/narrow-table.ts";

@@ -1,9 +1,9 @@
 import { RequestSize } from "../../client/request-size.ts";
-import { digitsWanted } from "../../json/byte-fields.ts";
 import { fromBase64 } from "../../lib/base64.ts";
 import { type Bytes, fromHex, fromUtf8, toHex } from "../../lib/bytes.ts";
 import { KvraftError } from "../../lib/error.ts";
 import { abridged, withoutControls } from "../../lib/text.ts";
+import { digitsWanted } from "../../protocols/json/byte-fields.ts";
 import { bytesOfArgument } from "../argument-bytes.ts";
 import type { Context, Encoding, Settings } from "../context.ts";
 
@@ -59,7 +59,7 @@ export function encodeText(bytes: Bytes, encoding: "hex" | "base64"): string {
   return encoding === "hex" ? toHex(bytes) : toBase64(bytes);
 }
 
-export { jsonField } from "../../json/records.ts";
+export { jsonField } from "../../protocols/json/records.ts";
 
 /** Returns the object as JSON, without any character that could control a terminal. */
 export function jsonText(object: unknown): string {

@@ -12,8 +12,8 @@
  * Example: `put "a b" 'c"d' "\x00\n"` is the four words `put`, `a b`, `c"d` and the bytes 00 0A.
  */
 import { isUtf8 } from "node:buffer";
-import { endOfValue, opens } from "../../json/value-bytes.ts";
 import { type Bytes, fromUtf8, toHex, toUtf8 } from "../../lib/bytes.ts";
+import { endOfValue, opens } from "../../protocols/json/value-bytes.ts";
 
 /** The words of a line, or the reason why it cannot be split. */
 export type Split =

@@ -1,8 +1,8 @@
-import { LineError } from "../../json/transaction-source.ts";
 import { type Bytes, emptyBytes, fromUtf8 } from "../../lib/bytes.ts";
 import { KvraftError } from "../../lib/error.ts";
 import { fenceAtStart } from "../../lib/saved-text.ts";
 import { shellWord } from "../../lib/text.ts";
+import { LineError } from "../../protocols/json/transaction-source.ts";
 import { usageError } from "../args.ts";
 import type { Call, Client, Command, CommandGroup, Context, Settings } from "../context.ts";
 import { exitStatus, reportedCodeOf } from "../exit-status.ts";

@@ -1,7 +1,7 @@
 import type { Space, Usage } from "../../client/kv-client.ts";
-import { usageJson } from "../../json/reports.ts";
 import { spaceOf, usageDepthMax } from "../../kv/reports/usage-page.ts";
 import { roundedSize } from "../../lib/text.ts";
+import { usageJson } from "../../protocols/json/reports.ts";
 import { usageError } from "../args.ts";
 import type { Command, Encoding } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";

@@ -1,5 +1,5 @@
-import { activityJson } from "../../json/reports.ts";
 import { messageOf } from "../../lib/error.ts";
+import { activityJson } from "../../protocols/json/reports.ts";
 import { printableQuote } from "../../rpc/printable.ts";
 import { usageError } from "../args.ts";
 import type { Command, Output } from "../context.ts";

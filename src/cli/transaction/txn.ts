@@ -1,8 +1,8 @@
 import { NewTransaction } from "../../client/writes/transaction-builder.ts";
-import { resultJson } from "../../json/transaction-result.ts";
-import { endOfBlanks, eraseComments } from "../../json/value-bytes.ts";
 import type { Transaction } from "../../kv/transaction/transaction.ts";
 import { KvraftError } from "../../lib/error.ts";
+import { resultJson } from "../../protocols/json/transaction-result.ts";
+import { endOfBlanks, eraseComments } from "../../protocols/json/value-bytes.ts";
 import { usageError } from "../args.ts";
 import type { Call, Command, Context } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
@@ -82,6 +82,6 @@ async function readTransaction(context: Context, { positionals, settings }: Call
   if (text[endOfBlanks(text, 0)] !== 0x7b)
     return parseText(text, settings, path, (warning) => tellWarning(context, warning));
   eraseComments(text);
-  const { parseTransaction } = await import("../../json/transaction.ts");
+  const { parseTransaction } = await import("../../protocols/json/transaction.ts");
   return parseTransaction(text, path);
 }

@@ -1,8 +1,8 @@
 import type { Watch, WatchEvent, WatchOptions } from "../../client/kv-client.ts";
 import { BunClock } from "../../env/bun-clock.ts";
-import { eventJson } from "../../json/records.ts";
 import { eventKinds } from "../../kv/history/event-row.ts";
 import { compareBytes } from "../../lib/bytes.ts";
+import { eventJson } from "../../protocols/json/records.ts";
 import { usageError } from "../args.ts";
 import type { Call, Command, Context, Settings } from "../context.ts";
 import { exitStatus, Interruption } from "../exit-status.ts";

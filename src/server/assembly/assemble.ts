@@ -63,7 +63,7 @@ async function startParts(
   // All code is loaded first, so that the server cannot stop between the starts of its parts.
   const httpPort = http && (await import("./http-port.ts"));
   const etcdPort = etcd && (await import("./etcd-port.ts"));
-  const metricsPort = metrics && (await import("../../etcd/metrics-port.ts"));
+  const metricsPort = metrics && (await import("../../protocols/etcd/metrics-port.ts"));
   const tracer = tracing?.endpoint && (await import("../tracing/server-tracer.ts"));
   const backups = backup && (await import("./backups.ts"));
   const source = config.standby?.kind === "etcd" && (await import("../../standby/etcd/etcd-source.ts"));

@@ -1,6 +1,6 @@
 import type { EtcdSettings, ServerConfig } from "../../config/config.ts";
-import { EtcdPort } from "../../etcd/etcd-port.ts";
 import { formatListenUrls } from "../../lib/listen-url.ts";
+import { EtcdPort } from "../../protocols/etcd/etcd-port.ts";
 import type { EtcdHost } from "../../service/port-host.ts";
 import type { KVServer } from "../kv-server.ts";
 import { portHostOf } from "./port-host-of.ts";

@@ -1,6 +1,6 @@
 import type { HttpSettings, ServerConfig } from "../../config/config.ts";
-import { HttpServer } from "../../http/http-server.ts";
 import { formatAddress } from "../../lib/address.ts";
+import { HttpServer } from "../../protocols/http/http-server.ts";
 import type { HttpHost } from "../../service/port-host.ts";
 import type { KVServer } from "../kv-server.ts";
 import { portHostOf } from "./port-host-of.ts";

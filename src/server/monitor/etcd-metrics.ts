@@ -1,7 +1,7 @@
 /** The metrics that alerts, dashboards and operators use, under etcd's names. The manual has the differences. */
 
 import type { ProcessUsage } from "../../env/process-usage.ts";
-import { apiVersion, clusterVersion } from "../../etcd/version.ts";
+import { apiVersion, clusterVersion } from "../../protocols/etcd/version.ts";
 import type { Replica } from "../../replica/replica.ts";
 import { type CallCounts, grpcCodeNames } from "../../service/call-counts.ts";
 import { isListedAsLearner } from "../../service/members/listed-role.ts";

@@ -1,6 +1,6 @@
 import { adminCalls } from "../../api/admin-calls.ts";
 import { statusNumber } from "../../kv/result-status.ts";
-import type { ConnectionInfo } from "../../native/connection-info.ts";
+import type { ConnectionInfo } from "../../protocols/native/connection-info.ts";
 import type { Connection } from "../../rpc/connection.ts";
 import { type Frame, frameKind } from "../../rpc/frame.ts";
 import { encodeRefusal } from "../../rpc/reply.ts";

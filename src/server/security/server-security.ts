@@ -12,7 +12,7 @@ import type { Env } from "../../env/env.ts";
 import type { Scope } from "../../env/tasks/scope.ts";
 import { advice, type Dialect, worded } from "../../lib/advice.ts";
 import { KvraftError } from "../../lib/error.ts";
-import type { ConnectionInfo } from "../../native/connection-info.ts";
+import type { ConnectionInfo } from "../../protocols/native/connection-info.ts";
 import type { Member } from "../../replica/members/members.ts";
 import type { Profile } from "../../replica/members/profile.ts";
 import type { Connection } from "../../rpc/connection.ts";

@@ -1,8 +1,8 @@
 import type { Logger, ServerConfig } from "../../config/config.ts";
 import type { Env } from "../../env/env.ts";
-import { openImportProbes } from "../../etcd/import-probes.ts";
 import { supportedLevel } from "../../kv/feature-level.ts";
 import { DecodeError } from "../../lib/codec.ts";
+import { openImportProbes } from "../../protocols/etcd/import-probes.ts";
 import type { NodeId } from "../../raft/types.ts";
 import { frameKind } from "../../rpc/frame.ts";
 import { noId } from "../../rpc/hello.ts";

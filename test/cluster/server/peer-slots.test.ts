@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import type { ConnectionInfo } from "../../../src/native/connection-info.ts";
+import type { ConnectionInfo } from "../../../src/protocols/native/connection-info.ts";
 import type { NodeId } from "../../../src/raft/types.ts";
 import type { Connection } from "../../../src/rpc/connection.ts";
 import type { HelloPurpose } from "../../../src/rpc/hello.ts";

@@ -5,7 +5,7 @@ import type { KVError } from "../../../src/client/kv-error.ts";
 import type { ConnectFailure, Net, Socket, SocketHandler } from "../../../src/env/net/net.ts";
 import { AssertionError } from "../../../src/lib/assert.ts";
 import { KvraftError } from "../../../src/lib/error.ts";
-import { Forwarder } from "../../../src/native/forwarder.ts";
+import { Forwarder } from "../../../src/protocols/native/forwarder.ts";
 import type { NodeId } from "../../../src/raft/types.ts";
 import { method } from "../../../src/rpc/method.ts";
 import type { CallResult } from "../../../src/rpc/pending-calls.ts";

@@ -3,7 +3,7 @@ import { Prng } from "../../../src/env/prng.ts";
 import { queryOf } from "../../../src/kv/query.ts";
 import { copyOfRow } from "../../../src/kv/query-sink.ts";
 import { fromUtf8, toUtf8 } from "../../../src/lib/bytes.ts";
-import { Forwarder } from "../../../src/native/forwarder.ts";
+import { Forwarder } from "../../../src/protocols/native/forwarder.ts";
 import { ownSource } from "../../../src/service/caller.ts";
 import { World } from "../server/world.ts";
 

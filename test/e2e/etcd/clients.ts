@@ -3,9 +3,9 @@
 import { readFileSync } from "node:fs";
 import { Client, credentials, Metadata } from "@grpc/grpc-js";
 import { Etcd3 } from "etcd3";
-import { methodsByPath } from "../../../src/etcd/methods.ts";
 import { decode } from "../../../src/etcd-format/wire/decode.ts";
 import { encode } from "../../../src/etcd-format/wire/encode.ts";
+import { methodsByPath } from "../../../src/protocols/etcd/methods.ts";
 import { until } from "../wait.ts";
 
 /** Each client has a connection of its own. */

@@ -1,7 +1,7 @@
 import { connect } from "node:net";
-import { methodsByPath } from "../../../src/etcd/methods.ts";
 import { decode } from "../../../src/etcd-format/wire/decode.ts";
 import { encode } from "../../../src/etcd-format/wire/encode.ts";
+import { methodsByPath } from "../../../src/protocols/etcd/methods.ts";
 import {
   DATA,
   dataOf,

@@ -1,10 +1,11 @@
 /** The head of an HTTP request, its parameters and its credentials. Each is parsed, or refused with a status below 500. */
-import { parseParameters } from "../../../src/http/api/parameters.ts";
-import { findRoute } from "../../../src/http/api/routes.ts";
-import { parseAuthorization } from "../../../src/http/authorization.ts";
+
 import { toUtf8 } from "../../../src/lib/bytes.ts";
-import { HttpError } from "../../../src/port/http-error.ts";
-import { parseRequestHead } from "../../../src/port/request-head.ts";
+import { parseParameters } from "../../../src/protocols/http/api/parameters.ts";
+import { findRoute } from "../../../src/protocols/http/api/routes.ts";
+import { parseAuthorization } from "../../../src/protocols/http/authorization.ts";
+import { HttpError } from "../../../src/protocols/http1/http-error.ts";
+import { parseRequestHead } from "../../../src/protocols/http1/request-head.ts";
 import { ensure, type FuzzTarget } from "./fuzzer.ts";
 import { randomOrMutated } from "./mutate.ts";
 

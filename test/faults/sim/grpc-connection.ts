@@ -1,10 +1,11 @@
 /** A client of gRPC on the simulated network. Its windows are small, it can stop reading, and it checks flow control. */
-import { methodsByPath } from "../../../src/etcd/methods.ts";
+
 import { decode } from "../../../src/etcd-format/wire/decode.ts";
 import { encode } from "../../../src/etcd-format/wire/encode.ts";
-import { defaultWindowBytes, frameFlag, frameType, settingId } from "../../../src/http2/frames.ts";
-import { encodeHeaders, HpackDecoder } from "../../../src/http2/hpack.ts";
 import { assert } from "../../../src/lib/assert.ts";
+import { methodsByPath } from "../../../src/protocols/etcd/methods.ts";
+import { defaultWindowBytes, frameFlag, frameType, settingId } from "../../../src/protocols/http2/frames.ts";
+import { encodeHeaders, HpackDecoder } from "../../../src/protocols/http2/hpack.ts";
 
 const cancel = 8;
 const paths = new Map(

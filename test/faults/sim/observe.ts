@@ -2,7 +2,7 @@ import type { Result } from "../../../src/kv/result.ts";
 import { StateMachine } from "../../../src/kv/state-machine.ts";
 import { assert } from "../../../src/lib/assert.ts";
 import type { Bytes } from "../../../src/lib/bytes.ts";
-import { Forwarder } from "../../../src/native/forwarder.ts";
+import { Forwarder } from "../../../src/protocols/native/forwarder.ts";
 import { Raft } from "../../../src/raft/raft.ts";
 import type {
   Configuration,

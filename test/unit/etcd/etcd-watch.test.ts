@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { EtcdWatch } from "../../../src/etcd/watch/etcd-watch.ts";
+import { EtcdWatch } from "../../../src/protocols/etcd/watch/etcd-watch.ts";
 
 test("a watch gets no progress while its member is behind its start", () => {
   const db = { appliedRevision: 0 };

@@ -1,7 +1,7 @@
 import { beforeAll, describe, expect, test } from "bun:test";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { routes } from "../../../src/http/api/routes.ts";
+import { routes } from "../../../src/protocols/http/api/routes.ts";
 import { until } from "../../e2e/wait.ts";
 import { HttpWorld } from "./http-world.ts";
 

@@ -1,5 +1,5 @@
 import { afterAll, expect, test } from "bun:test";
-import { routes } from "../../../src/http/api/routes.ts";
+import { routes } from "../../../src/protocols/http/api/routes.ts";
 import { HttpWorld } from "./http-world.ts";
 
 // Goal: each route answers as docs/reference/http.md says. All requests go to a follower.

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { ConnectionTable } from "../../../src/port/connection-table.ts";
+import { ConnectionTable } from "../../../src/protocols/http1/connection-table.ts";
 
 /** Adds connections with this use until one is refused. Returns their number and the problem. */
 function fill(table, use) {

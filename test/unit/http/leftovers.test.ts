@@ -2,9 +2,9 @@ import { expect, test } from "bun:test";
 import { mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { type Bytes, toUtf8 } from "../../../src/lib/bytes.ts";
-import { Exchange } from "../../../src/port/exchange.ts";
-import { SocketStream } from "../../../src/port/socket-stream.ts";
-import { TurnBudget } from "../../../src/port/turn-budget.ts";
+import { Exchange } from "../../../src/protocols/http1/exchange.ts";
+import { SocketStream } from "../../../src/protocols/http1/socket-stream.ts";
+import { TurnBudget } from "../../../src/protocols/http1/turn-budget.ts";
 import { Account } from "../../../src/rpc/memory/ledger.ts";
 
 // Goal: the memory of a response is counted exactly as long as it is used, and a backup leaves no file behind.

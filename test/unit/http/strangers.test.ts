@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
-import { parseRequestHead } from "../../../src/port/request-head.ts";
-import { TurnBudget } from "../../../src/port/turn-budget.ts";
+import { parseRequestHead } from "../../../src/protocols/http1/request-head.ts";
+import { TurnBudget } from "../../../src/protocols/http1/turn-budget.ts";
 import { HttpWorld } from "./http-world.ts";
 
 // Goal: wrong, slow and many clients get a clear end, and cost neither unbounded memory nor the health checks.

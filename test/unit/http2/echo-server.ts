@@ -1,6 +1,6 @@
-import { encodeHeaders } from "../../../src/http2/hpack.ts";
-import { Http2Session } from "../../../src/http2/session.ts";
 import { ByteWriter } from "../../../src/lib/codec.ts";
+import { encodeHeaders } from "../../../src/protocols/http2/hpack.ts";
+import { Http2Session } from "../../../src/protocols/http2/session.ts";
 import { parseFrames } from "./frames.ts";
 
 /** A session that sends each request's body back. */

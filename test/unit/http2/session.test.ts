@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
-import { errorBlockOf } from "../../../src/etcd/transport/grpc-stream.ts";
-import { encodeHeaders, HpackDecoder } from "../../../src/http2/hpack.ts";
-import { streamsMax } from "../../../src/http2/session.ts";
+import { errorBlockOf } from "../../../src/protocols/etcd/transport/grpc-stream.ts";
+import { encodeHeaders, HpackDecoder } from "../../../src/protocols/http2/hpack.ts";
+import { streamsMax } from "../../../src/protocols/http2/session.ts";
 import { EchoServer } from "./echo-server.ts";
 import {
   CONTINUATION,

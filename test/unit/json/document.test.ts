@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { Prng } from "../../../src/env/prng.ts";
-import { JsonNumber, readDocument } from "../../../src/json/document.ts";
+import { JsonNumber, readDocument } from "../../../src/protocols/json/document.ts";
 
 const seed = Number(process.env["SEED"] ?? 1);
 const parts = [

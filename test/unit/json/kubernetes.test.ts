@@ -1,8 +1,8 @@
 import { expect, test } from "bun:test";
 import { BinaryWriter } from "@bufbuild/protobuf/wire";
 import { parse } from "yaml";
-import { fieldTreeText } from "../../../src/json/kubernetes/field-tree.ts";
-import { kubernetesTitleOf, kubernetesTreeOf } from "../../../src/json/kubernetes/stored-object.ts";
+import { fieldTreeText } from "../../../src/protocols/json/kubernetes/field-tree.ts";
+import { kubernetesTitleOf, kubernetesTreeOf } from "../../../src/protocols/json/kubernetes/stored-object.ts";
 import { World } from "../cli/world.ts";
 import { storedValues } from "./kubernetes-values.ts";
 

@@ -8,7 +8,7 @@ import { Scope } from "../../../src/env/tasks/scope.ts";
 import { statusNumber } from "../../../src/kv/result-status.ts";
 import { ByteReader, ByteWriter } from "../../../src/lib/codec.ts";
 import { KvraftError } from "../../../src/lib/error.ts";
-import { adminHandlersOf } from "../../../src/native/handlers.ts";
+import { adminHandlersOf } from "../../../src/protocols/native/handlers.ts";
 import type { NodeId } from "../../../src/raft/types.ts";
 import { SnapshotFetch } from "../../../src/replica/snapshot-fetch.ts";
 import { method } from "../../../src/rpc/method.ts";

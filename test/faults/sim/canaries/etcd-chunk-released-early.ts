@@ -4,7 +4,7 @@ export const canary: Canary = {
   fault: "A pooled buffer goes back to the pool before its bytes are sent.",
   edits: [
     {
-      file: "src/etcd/transport/grpc-stream.ts",
+      file: "src/protocols/etcd/transport/grpc-stream.ts",
       from: "if (!isPooled(part)) return;",
       to: "releaseChunk(part);\nif (!isPooled(part)) return;",
     },

@@ -4,7 +4,7 @@ export const canary: Canary = {
   fault: "A keep-alive is confirmed before its renewal is committed.",
   edits: [
     {
-      file: "src/etcd/lease-methods.ts",
+      file: "src/protocols/etcd/lease-methods.ts",
       from: ": call.db.renew(call, leaseOf(ID), true);",
       to: ": Promise.race([call.db.renew(call, leaseOf(ID), true), { revision: 1, ttlMs: 2000 }]);",
     },

@@ -4,7 +4,7 @@ export const canary: Canary = {
   fault: "A request for progress is answered although a watch of the stream is behind.",
   edits: [
     {
-      file: "src/etcd/watch/watch-stream.ts",
+      file: "src/protocols/etcd/watch/watch-stream.ts",
       from: "if (!watch.isSynced) return;",
       to: "if (!watch.hasBegun) return;",
     },

@@ -4,7 +4,7 @@ export const canary: Canary = {
   fault: "Every Range is answered from the state of its member.",
   edits: [
     {
-      file: "src/etcd/kv/range.ts",
+      file: "src/protocols/etcd/kv/range.ts",
       from: "call.db.get(call, key, isStale)",
       to: "call.db.get(call, key, true)",
     },

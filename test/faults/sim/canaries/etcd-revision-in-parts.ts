@@ -4,7 +4,7 @@ export const canary: Canary = {
   fault: "A watch without fragments gets a revision in several responses.",
   edits: [
     {
-      file: "src/etcd/watch/etcd-watch.ts",
+      file: "src/protocols/etcd/watch/etcd-watch.ts",
       from: "if (isWhole || this.request.fragment)",
       to: "if (isWhole || !this.request.fragment)",
     },

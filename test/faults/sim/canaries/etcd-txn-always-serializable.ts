@@ -4,7 +4,7 @@ export const canary: Canary = {
   fault: "Every Txn of ranges is answered from the state of its member.",
   edits: [
     {
-      file: "src/etcd/kv/txn-request.ts",
+      file: "src/protocols/etcd/kv/txn-request.ts",
       from: "requestRange?.serializable === true",
       to: "requestRange !== undefined",
     },

@@ -4,7 +4,7 @@ export const canary: Canary = {
   fault: "A watch begins after the revision that its client names.",
   edits: [
     {
-      file: "src/etcd/watch/watch-stream.ts",
+      file: "src/protocols/etcd/watch/watch-stream.ts",
       from: ": numberOf(startRevision)",
       to: ": numberOf(startRevision) + 1",
     },

@@ -4,7 +4,7 @@ export const canary: Canary = {
   fault: "A member that does not lead passes on a request that another member has already passed on.",
   edits: [
     {
-      file: "src/native/client-requests.ts",
+      file: "src/protocols/native/client-requests.ts",
       from: "    return (this.options & mayForward) !== 0;",
       to: "    return (this.options & (mayForward | isForwarded)) !== 0;",
     },

@@ -4,7 +4,7 @@ export const canary: Canary = {
   fault: "A forwarded command loses its user, and runs with the rights of the server.",
   edits: [
     {
-      file: "src/native/forwarder.ts",
+      file: "src/protocols/native/forwarder.ts",
       from: "super(forwarder, caller.remainingMs, caller.login);",
       to: "super(forwarder, caller.remainingMs, clusterLogin);",
     },

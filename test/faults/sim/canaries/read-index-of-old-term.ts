@@ -5,7 +5,7 @@ export const canary: Canary = {
     "After a change of the leader, a follower answers reads with the read index that the old leader gave.",
   edits: [
     {
-      file: "src/native/forwarder.ts",
+      file: "src/protocols/native/forwarder.ts",
       from: "this.#send(leader, new IndexCall(this, onResult, skipsSource));",
       to: `if (this.old !== undefined && this.old.leader !== leader) return onResult(this.old.index, "");
     this.#send(leader, new IndexCall(this, (index, text) => {

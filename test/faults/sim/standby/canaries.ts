@@ -93,19 +93,23 @@ export const canaries = {
     noticed: /^an old primary comes back fenced/,
   },
   "a forwarded write is repeated after an unknown outcome": {
-    ...edit("etcd/forward/forwarded-call", "throw this.#unknown(error);", "this.#leave(link, error);"),
+    ...edit(
+      "protocols/etcd/forward/forwarded-call",
+      "throw this.#unknown(error);",
+      "this.#leave(link, error);",
+    ),
     source: "etcd",
     seed: 142,
     noticed: /^a write is applied once|^the history is linearizable/,
   },
   "a forwarded write is answered before the member has it": {
-    ...edit("etcd/forward/forwarded-call", "await this.#reach(revisionOf(response), had);", ""),
+    ...edit("protocols/etcd/forward/forwarded-call", "await this.#reach(revisionOf(response), had);", ""),
     source: "etcd",
     seed: 1,
     noticed: /^a member has the writes that it has acknowledged/,
   },
   "a write that meets the fence fails": {
-    ...edit("etcd/forward/forwarded-call", "error.code === code.dataLoss", "false"),
+    ...edit("protocols/etcd/forward/forwarded-call", "error.code === code.dataLoss", "false"),
     source: "etcd",
     seed: 10,
     noticed: /^a client of the standby sees no error/,

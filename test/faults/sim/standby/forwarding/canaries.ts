@@ -47,15 +47,19 @@ export const canaries = {
     ...inStory(7, /^the lease of a dead holder ends/),
   },
   "a halted member is ready": {
-    ...edit("etcd/forward/preconditions", 'trouble !== undefined && trouble.kind !== "unreachable"', "false"),
+    ...edit(
+      "protocols/etcd/forward/preconditions",
+      'trouble !== undefined && trouble.kind !== "unreachable"',
+      "false",
+    ),
     ...inStory(28, /^a halted member is not ready/),
   },
   "a member that cannot reach etcd is ready": {
-    ...edit("etcd/forward/forwarding-health", "this.#hasProbeFailed = true;", ""),
+    ...edit("protocols/etcd/forward/forwarding-health", "this.#hasProbeFailed = true;", ""),
     ...inStory(13, sendsClientsAway),
   },
   "a member that cannot forward keeps its watches open": {
-    ...edit("etcd/readiness", "for (const run of this.#atRefusal) run();", ""),
+    ...edit("protocols/etcd/readiness", "for (const run of this.#atRefusal) run();", ""),
     ...inStory(7, sendsClientsAway),
   },
   "keys do not wait for a check of the users": {

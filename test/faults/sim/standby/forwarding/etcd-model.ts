@@ -1,12 +1,12 @@
 /** etcd as one server that loses nothing in a crash. test/e2e/outside/standby checks the same behaviour with the real one. */
 
-import { methodsByPath } from "../../../../../src/etcd/methods.ts";
 import { code, EtcdError, errors } from "../../../../../src/etcd-format/errors.ts";
 import { BoltWriter } from "../../../../../src/etcd-format/snapshot/bolt-writer.ts";
 import { leaseOf } from "../../../../../src/etcd-format/translation.ts";
 import { decode } from "../../../../../src/etcd-format/wire/decode.ts";
 import { encode } from "../../../../../src/etcd-format/wire/encode.ts";
 import { compareBytes, fromUtf8 } from "../../../../../src/lib/bytes.ts";
+import { methodsByPath } from "../../../../../src/protocols/etcd/methods.ts";
 import { alarmAction, corruptAlarm, spaceAlarm } from "../../../../../src/standby/etcd/alarm-list.ts";
 import { recordOf } from "../../../../../src/standby/etcd/revisions.ts";
 import { SimProcess } from "../../sim-process.ts";

@@ -1,0 +1,175 @@
+import { Scope, Task } from "../../env/tasks/scope.ts";
+import { code, type EtcdError, errors, ownError } from "../../etcd-format/errors.ts";
+import { wideLevel } from "../../kv/feature-level.ts";
+import { clusterLogin, type Login } from "../../kv/users/login.ts";
+import { RateLimitedLog } from "../../rpc/rate-limited-log.ts";
+import { Traffic } from "../../rpc/traffic.ts";
+import { CallCounts } from "../../service/call-counts.ts";
+import { ownSource } from "../../service/caller.ts";
+import type { KeyValues } from "../../service/key-values.ts";
+import type { CallSpan, EtcdHost } from "../../service/port-host.ts";
+import { TurnBudget } from "../http1/turn-budget.ts";
+import { type GrpcMethod, isLongLived } from "./call.ts";
+import { InputBudget } from "./input-budget.ts";
+import { CallLogins } from "./logins.ts";
+import { methodsByPath } from "./methods.ts";
+import { OutputBudget } from "./output-budget.ts";
+import { Readiness } from "./readiness.ts";
+import { type CallOwner, RunningCall, type Transport } from "./running-call.ts";
+
+/** Open streams that ask for a leader end when the member has had none for this many election timeouts. */
+const leaderlessTimeouts = 2;
+const levelMsMax = 5_000;
+
+/**
+ * Begins the calls of all connections. Ends those that need a leader when there is none, and all when their node is gone.
+ */
+export class Calls implements CallOwner {
+  readonly host: EtcdHost;
+  readonly budget: OutputBudget;
+  readonly inputBudget: InputBudget;
+  readonly readiness: Readiness;
+  readonly turns: TurnBudget;
+  ids = { clusterId: 0n, memberId: 0n };
+  traffic = new Traffic();
+  /** The id of the node to which `ids` and `traffic` belong. It changes when the server rejoins. */
+  #nodeId = "";
+  readonly #logins: CallLogins;
+  readonly #bugs: RateLimitedLog;
+  readonly #open = new Set<RunningCall>();
+  readonly #counts = new Map<GrpcMethod, CallCounts>();
+  readonly #scope: Scope;
+  readonly #leaderCheck: Task;
+
+  constructor(host: EtcdHost) {
+    this.host = host;
+    this.#scope = new Scope(host.env.clock);
+    this.#leaderCheck = new Task(this.#scope, () => this.#checkLeader());
+    this.turns = new TurnBudget(host.env.clock);
+    this.#logins = new CallLogins(host);
+    this.inputBudget = new InputBudget(host.limits);
+    this.budget = new OutputBudget(this.#scope, host.limits);
+    this.readiness = new Readiness(this.#scope, host);
+    this.#bugs = new RateLimitedLog(host.env.clock, (line) => host.log("error", line));
+    for (const method of methodsByPath.values()) {
+      const type = "answer" in method ? "unary" : "stream" in method ? "server_stream" : "bidi_stream";
+      this.#counts.set(method, new CallCounts(method.name, type));
+    }
+    host.monitor.etcdCalls = [...this.#counts.values()];
+    host.services.atChange(() => {
+      for (const call of this.#open) call.fail(errors.stopped);
+    });
+  }
+
+  get count(): number {
+    return this.#open.size;
+  }
+
+  /** Returns undefined if the call is refused. The transport has the error then. */
+  begin(method: GrpcMethod, transport: Transport): RunningCall | undefined {
+    const { member } = this.host.services;
+    const { needsLeader } = transport.metadata;
+    this.#counts.get(method)!.started++;
+    if (member === undefined || (this.#scope.isClosed && isLongLived(method)))
+      return this.#refuse(method, transport, errors.stopped);
+    if (needsLeader && this.isLeaderless(1)) return this.#refuse(method, transport, errors.noLeader);
+    const problem = transport.use(method.use ?? (isLongLived(method) ? "stream" : "call"));
+    if (problem !== undefined) return this.#refuse(method, transport, ownError(code.unavailable, problem));
+    if (this.#nodeId !== member.nodeId) {
+      this.#nodeId = member.nodeId;
+      this.traffic = member.etcdTraffic;
+      this.ids = { clusterId: BigInt(`0x${member.clusterId}`), memberId: BigInt(`0x${member.nodeId}`) };
+    }
+    const call = new RunningCall(this, member.db, method, transport, this.#spanOf(transport));
+    this.#open.add(call);
+    if (needsLeader && isLongLived(method)) this.#leaderCheck.start(this.host.timings.electionMaxMs);
+    return call;
+  }
+
+  loginOf(
+    method: GrpcMethod,
+    {
+      db,
+      client,
+      transport: {
+        metadata: { token },
+      },
+    }: RunningCall,
+  ): Login | undefined | Promise<Login | undefined> {
+    if (method.isPublic === true && (token === undefined || method.checksToken !== true)) return undefined;
+    if (db.featureLevel >= wideLevel) return this.#logins.loginOf(token, client);
+    return this.#awaitLevel(db).then(() => this.#logins.loginOf(token, client));
+  }
+
+  bug(error: unknown): EtcdError {
+    this.#bugs.tell(`Cannot answer a call of etcd's API: ${error instanceof Error ? error.stack : error}`);
+    return ownError(code.internal, "this is a bug; the log of the server has the details");
+  }
+
+  ended(call: RunningCall, status: number): void {
+    this.#open.delete(call);
+    if (call.span !== undefined) {
+      call.span.login = call.login;
+      call.span.endGrpc(call.method.name, status);
+    }
+    this.#count(call.method, status, this.host.env.clock.monotonicMs() - call.arrivedMs);
+  }
+
+  /** Ends the long-lived calls so that their clients resume them elsewhere. The others go on. */
+  stop(): void {
+    this.#scope.close();
+    this.endLongLived();
+  }
+
+  endLongLived(): void {
+    for (const call of this.#open) if (isLongLived(call.method)) call.fail(errors.stopped);
+  }
+
+  /**
+   * Catches up, since a member that has just started may not know the cluster's feature level. Throws if that is too low for
+   * etcd's API.
+   */
+  async #awaitLevel(db: KeyValues): Promise<void> {
+    await db.catchUp({ source: ownSource, login: clusterLogin, timeoutMs: levelMsMax, isGone: false });
+    if (db.featureLevel >= wideLevel) return;
+    const text = `etcd's API needs feature level ${wideLevel}, and the cluster has ${db.featureLevel}`;
+    throw ownError(code.unavailable, `${text}; upgrade all members, and check the setting levelMax`);
+  }
+
+  #count(method: GrpcMethod, status: number, ms: number): void {
+    this.host.monitor.portAnswered("etcd", status);
+    const { handled, durations } = this.#counts.get(method)!;
+    handled[status]!++;
+    // Do not time calls that may wait, such as for a lock: they would fire etcd's alert on slow calls.
+    if (method.mayWait !== true) durations.add(ms);
+  }
+
+  #refuse(method: GrpcMethod, transport: Transport, error: EtcdError): undefined {
+    this.#count(method, error.code, 0);
+    this.#spanOf(transport)?.endGrpc(method.name, error.code);
+    transport.end(error);
+  }
+
+  #spanOf({ metadata }: Transport): CallSpan | undefined {
+    return this.host.monitor.tracer?.begin(metadata.traceparent, metadata.tracestate);
+  }
+
+  /**
+   * Whether this member has had no contact with a leader for `timeouts` election timeouts. kvraft forgets a crashed leader
+   * at once, but etcd only after a timeout. Counting from the last contact lets a watch resume during an election.
+   */
+  isLeaderless(timeouts: number): boolean {
+    const { services, timings } = this.host;
+    return (
+      services.member?.db.knowsLeader !== true &&
+      (services.ageMs ?? Infinity) >= timeouts * timings.electionMaxMs
+    );
+  }
+
+  #checkLeader(): number | undefined {
+    if (this.isLeaderless(leaderlessTimeouts))
+      for (const call of this.#open)
+        if (call.transport.metadata.needsLeader && isLongLived(call.method)) call.fail(errors.noLeader);
+    return this.#open.size === 0 ? undefined : this.host.timings.electionMaxMs;
+  }
+}

@@ -1,0 +1,116 @@
+import { pollUntil } from "../../env/tasks/waits.ts";
+import type { EtcdHost } from "../../service/port-host.ts";
+import type { Exchange } from "../http1/exchange.ts";
+import { HttpListener } from "../http1/http-listener.ts";
+import type { HttpRequestHead } from "../http1/request-head.ts";
+import type { SocketStream } from "../http1/socket-stream.ts";
+import { Calls } from "./calls.ts";
+import { Http2Connection } from "./transport/http2-connection.ts";
+import type { PlainRequest } from "./transport/plain-request.ts";
+import { answerPlain } from "./transport/plain-routes.ts";
+import { RefusedConnections } from "./transport/refused-connections.ts";
+
+/** At a stop, the calls under way get this many ms. */
+const drainMsMax = 2_000;
+/** A client without calls gets this many ms to confirm that it sends no more. */
+const goAwayMsMax = 200;
+const drainCheckMs = 5;
+
+/** The port on which a server speaks etcd's API. The constructor throws the same errors as `Net.listen`. */
+export class EtcdPort {
+  readonly #calls: Calls;
+  readonly #listener: HttpListener;
+  readonly #connections = new Set<Http2Connection>();
+
+  constructor(host: EtcdHost) {
+    const { env, settings, tls, limits, services, monitor, log } = host;
+    // When the node is replaced, send GOAWAY before the calls fail, so that no client retries on the same connection.
+    services.atChange(() => this.#goAway());
+    const calls = new Calls(host);
+    this.#calls = calls;
+    calls.readiness.atRefusal(() => {
+      this.#goAway();
+      calls.endLongLived();
+    });
+    const refused = new RefusedConnections(env.clock);
+    this.#listener = new HttpListener({
+      env,
+      urls: settings.listen,
+      httpOnlyUrls: settings.httpListen,
+      tls,
+      turns: calls.turns,
+      share: services.shareOf("etcd"),
+      bytesMax: limits.clientBytes,
+      ledger: services.ledger,
+      answer: (head, exchange) => answerPlain(calls, plainRequestOf(head, exchange)),
+      answered: () => {},
+      serveHttp2: (stream, refusal) =>
+        refusal === undefined ? this.#serve(stream) : refused.tell(stream, refusal),
+      acceptNative: settings.nativeClients
+        ? (socket, problem) => services.acceptRemote(socket, problem)
+        : undefined,
+      // Prefer HTTP/1.1 until the member is ready: health probes offer both protocols, and HTTP/2 connections wait until
+      // then.
+      protocols: () => (calls.readiness.isReady ? ["h2", "http/1.1"] : ["http/1.1", "h2"]),
+      log,
+    });
+    calls.readiness.start();
+    monitor.portOpened("etcd", this.#listener);
+  }
+
+  get readiness(): Calls["readiness"] {
+    return this.#calls.readiness;
+  }
+
+  get port(): number {
+    return this.#listener.port;
+  }
+
+  /** Sends the clients to other members, and finishes their calls. The member must still be running. */
+  async drain(): Promise<void> {
+    const { clock } = this.#calls.host.env;
+    const startMs = clock.monotonicMs();
+    this.#listener.stopAccepting();
+    this.#goAway();
+    this.#calls.stop();
+    const isOpen = ({ session }: Http2Connection): boolean =>
+      clock.monotonicMs() - startMs < goAwayMsMax || session.streamCount > 0;
+    const isDrained = (): boolean => this.#calls.count === 0 && !this.#connections.values().some(isOpen);
+    await pollUntil(clock, isDrained, drainCheckMs, drainMsMax);
+  }
+
+  async close(): Promise<void> {
+    this.#calls.stop();
+    for (const connection of this.#connections) connection.close();
+    await this.#listener.close();
+  }
+
+  #goAway(): void {
+    for (const { session } of this.#connections) session.goAway();
+  }
+
+  async #serve(stream: SocketStream): Promise<void> {
+    if (!(await this.#calls.readiness.wait(stream.signal))) return;
+    const connection = new Http2Connection(this.#calls, stream);
+    this.#connections.add(connection);
+    await connection.run(this.#calls.turns).finally(() => this.#connections.delete(connection));
+  }
+}
+
+function plainRequestOf({ method, path, query, headers }: HttpRequestHead, exchange: Exchange): PlainRequest {
+  return {
+    method,
+    path,
+    query,
+    client: exchange.socket,
+    signal: exchange.signal,
+    header: (name) => headers.get(name),
+    readBody: (bytesMax) => exchange.readBody(bytesMax),
+    use: (use) => exchange.use(use),
+    reserveForCall: () => {
+      // Release the body's memory reservation: from now on, the call accounts for the decoded request.
+      exchange.memory.resize(0);
+      return exchange.memory.reserve();
+    },
+  };
+}

@@ -1,0 +1,97 @@
+import { type Credential, tokenBytesMax } from "../../api/calls/users.ts";
+import { ServiceError } from "../../api/service-error.ts";
+import { defaultTokenTtlMs } from "../../config/defaults.ts";
+import type { Socket } from "../../env/net/net.ts";
+import { code, errors, ownError } from "../../etcd-format/errors.ts";
+import type { Login } from "../../kv/users/login.ts";
+import type { ReadonlyUserTable } from "../../kv/users/user-table.ts";
+import type { Admitted } from "../../service/access/logins.ts";
+import type { EtcdHost } from "../../service/port-host.ts";
+
+/** So many tokens are remembered. A forgotten one stays valid for the life that it was signed with. */
+const tokensMax = 32_768;
+
+export type ClientIdentity = Pick<Socket, "remote" | "certificate" | "isEncrypted">;
+
+interface SeenToken {
+  /** The token's login, with its expiry removed, so that a call can outlive the token with which it began. */
+  readonly login: Login;
+  /** Until when the token is valid, even if it is not used again. */
+  untilMs: number;
+}
+
+/** Finds the user of a call: that of its token, or else that of its connection's certificate. Use keeps a token valid. */
+export class CallLogins {
+  readonly #host: EtcdHost;
+  /** The least recently used token is the first. */
+  readonly #byToken = new Map<string, SeenToken>();
+  readonly #byCertificate = new WeakMap<ClientIdentity, Login>();
+  #epoch: ReadonlyUserTable["tokenEpoch"] | undefined;
+
+  constructor(host: EtcdHost) {
+    this.#host = host;
+  }
+
+  /**
+   * Returns a call's login: at once if it is cached, and otherwise as a promise, which rejects with an EtcdError or a
+   * ServiceError.
+   */
+  loginOf(token: string | undefined, client: ClientIdentity): Login | undefined | Promise<Login | undefined> {
+    const { services } = this.#host;
+    if (token === undefined && (client.certificate?.loginName === undefined || !services.usersAreOn))
+      return undefined;
+    const known = token === undefined ? this.#byCertificate.get(client) : this.#use(token);
+    return known !== undefined && services.isValid(known) ? known : this.#ask(token, client);
+  }
+
+  #use(token: string): Login | undefined {
+    const { authorizer, users } = this.#host.services.parts;
+    if (this.#epoch !== users.tokenEpoch) this.#byToken.clear();
+    this.#epoch = users.tokenEpoch;
+    const seen = this.#byToken.get(token);
+    const renewedMs = this.#renewedMs;
+    if (seen === undefined || seen.untilMs === renewedMs) return seen?.login;
+    this.#byToken.delete(token);
+    if (authorizer.wallMs >= seen.untilMs) return undefined;
+    seen.untilMs = renewedMs ?? seen.untilMs;
+    this.#byToken.set(token, seen);
+    return seen.login;
+  }
+
+  /** When a token that is used now ends. Undefined if use does not prolong it. */
+  get #renewedMs(): number | undefined {
+    const { tokenRenewal = true, tokenTtlMs = defaultTokenTtlMs } = this.#host.settings;
+    return tokenRenewal ? this.#host.services.parts.authorizer.wallMs + tokenTtlMs : undefined;
+  }
+
+  async #ask(token: string | undefined, client: ClientIdentity): Promise<Login | undefined> {
+    const credential: Credential =
+      token === undefined ? { type: "certificate" } : { type: "token", token: token.slice(0, tokenBytesMax) };
+    const admitted = await logIn(this.#host, credential, client).catch((error: unknown) => {
+      if (!(error instanceof ServiceError) || error.status !== "ErrUnauthenticated") throw error;
+      throw token === undefined ? errors.permissionDenied : errors.invalidToken;
+    });
+    if (admitted.login === undefined) return undefined;
+    const login = { ...admitted.login, expiresMs: undefined };
+    if (token === undefined) this.#byCertificate.set(client, login);
+    else this.#byToken.set(token, { login, untilMs: this.#renewedMs ?? admitted.login.expiresMs ?? 0 });
+    if (this.#byToken.size > tokensMax) this.#byToken.delete(this.#byToken.keys().next().value!);
+    return login;
+  }
+}
+
+/** Checks a credential, with the throttling and the audit log of all ports. Rejects with a ServiceError or an EtcdError. */
+export function logIn(
+  { services, settings }: EtcdHost,
+  credential: Credential,
+  { remote, certificate }: ClientIdentity,
+): Promise<Admitted> {
+  const origin = { remote, certificateName: certificate?.loginName, tokenLifeMs: settings.tokenTtlMs };
+  return new Promise((resolve, reject) =>
+    services.logIn(credential, origin, (verdict) => {
+      if (!("status" in verdict)) resolve(verdict);
+      else if ("isThrottled" in verdict) reject(ownError(code.resourceExhausted, verdict.text));
+      else reject(new ServiceError(verdict.status, verdict.text));
+    }),
+  );
+}

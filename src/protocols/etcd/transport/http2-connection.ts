@@ -1,0 +1,208 @@
+import { assert } from "../../../lib/assert.ts";
+import type { Bytes } from "../../../lib/bytes.ts";
+import { ByteWriter } from "../../../lib/codec.ts";
+import type { Reservation } from "../../../rpc/memory/reservation.ts";
+import type { ConnectionUse } from "../../http1/connection-table.ts";
+import { receiveMsMax } from "../../http1/http-limits.ts";
+import type { SocketStream } from "../../http1/socket-stream.ts";
+import type { TurnBudget } from "../../http1/turn-budget.ts";
+import { errorCode } from "../../http2/frames.ts";
+import type { RequestHeaders } from "../../http2/header-fields.ts";
+import { Http2Session, type SessionHandler } from "../../http2/session.ts";
+import type { Http2Stream, StreamHandler } from "../../http2/stream.ts";
+import type { Calls } from "../calls.ts";
+import { Uploads } from "../input-budget.ts";
+import type { ClientIdentity } from "../logins.ts";
+import { type Consumer, tightConsumerBytes } from "../output-budget.ts";
+import { type GrpcConnection, GrpcStream } from "./grpc-stream.ts";
+import { PlainStream } from "./plain-stream.ts";
+
+const writeBytesMax = 256 * 1024;
+/** A connection gets so many writes in one turn of the event loop. */
+const writesMax = 2;
+/** Nothing is read from a client that has not taken this many bytes of acknowledgements. */
+const controlBytesMax = 64 * 1024;
+/** All connections build their writes here. */
+const output = new ByteWriter();
+
+/** Connects a socket, its HTTP/2 session and its calls. It counts their memory, and holds them back for a slow client. */
+export class Http2Connection implements SessionHandler, GrpcConnection, Consumer {
+  readonly calls: Calls;
+  readonly client: ClientIdentity;
+  readonly remote: string;
+  readonly session: Http2Session;
+  readonly memory: Reservation;
+  /** The unsent bytes, and the reservations of the streams. */
+  readonly streamMemory: Reservation;
+  isOpen = true;
+  readonly #socket: SocketStream;
+  #uploads: Uploads | undefined;
+  #unsentBytes = 0;
+  /**
+   * The unsent bytes of single-response calls. They are counted apart, so that an unread streaming call cannot block those
+   * calls.
+   */
+  #answerBytes = 0;
+  #isWaiting = false;
+  #isFlushDue = false;
+
+  constructor(calls: Calls, socket: SocketStream) {
+    this.calls = calls;
+    this.client = socket.socket;
+    this.remote = socket.socket.remote;
+    this.#socket = socket;
+    this.memory = socket.memory;
+    this.streamMemory = socket.memory.reserve();
+    this.session = new Http2Session(this, calls.inputBudget.windowBytes);
+    socket.onSent = () => this.hasOutput();
+  }
+
+  get uploads(): Uploads {
+    this.#uploads ??= new Uploads(this.calls.inputBudget);
+    return this.#uploads;
+  }
+
+  /** Feeds the session until the connection ends. May reject with ClientGone. */
+  async run(turns: TurnBudget): Promise<void> {
+    const { session, calls } = this;
+    const socket = this.#socket;
+    const { clock } = calls.host.env;
+    const greetingMs = clock.monotonicMs() + receiveMsMax;
+    const receive = (): unknown => socket.input.take(session.receive(socket.input.view, clock.monotonicMs()));
+    socket.onData = (bytes, nowMs) =>
+      session.controlBytes < controlBytesMax && turns.mayRun() ? this.#receiveNow(bytes, nowMs) : 0;
+    calls.budget.consumers.add(this);
+    try {
+      while (!session.isOver) {
+        // After its greeting, a client may be silent for ever.
+        if (socket.input.length === 0)
+          await socket.more(session.isGreeted ? Number.POSITIVE_INFINITY : greetingMs);
+        await turns.run(receive);
+        this.#restIfDone();
+        if (session.controlBytes < controlBytesMax) continue;
+        await socket.sent(0);
+        this.#write();
+      }
+    } finally {
+      this.close();
+      // The listener logs a failure here as a bug, and the server goes on.
+      assert(this.streamMemory.bytes === 0, "the streams of a closed connection have released their memory");
+    }
+  }
+
+  /** Feeds received bytes to the HTTP/2 session directly, outside of the loop in `run`. An error still ends `run`. */
+  #receiveNow(bytes: Bytes, nowMs: number): number {
+    try {
+      const taken = this.session.receive(bytes, nowMs);
+      if (this.session.isOver) this.close();
+      this.#restIfDone();
+      return taken;
+    } catch (error) {
+      this.#socket.refuse(error as Error);
+      return bytes.length;
+    }
+  }
+
+  /** Cancels all calls, and sends GOAWAY. The listener then closes the socket in order. */
+  close(): void {
+    if (!this.isOpen) return;
+    this.isOpen = false;
+    this.session.close();
+    // A client that has closed the connection would answer further bytes with a reset.
+    if (!this.#socket.signal.aborted) this.#write();
+    this.#socket.problem = this.session.problem;
+    this.#socket.ended();
+    this.calls.budget.leave(this);
+    this.calls.host.services.member?.db.left(this);
+  }
+
+  opened(stream: Http2Stream, headers: RequestHeaders): StreamHandler | undefined {
+    this.use("request");
+    if (!headers.get("content-type")?.startsWith("application/grpc"))
+      return new PlainStream(this, stream, headers);
+    if (this.calls.readiness.isReady) return new GrpcStream(this, stream, headers);
+    // Refuse the stream while the member is not ready, as during a repair. gRPC retries a refused call elsewhere, even a
+    // write.
+    return void stream.reset(errorCode.refusedStream);
+  }
+
+  use(use: ConnectionUse): string | undefined {
+    return this.#socket.use(use);
+  }
+
+  hasOutput(): void {
+    if (!this.#isFlushDue) this.calls.host.env.clock.soon(this.#flush);
+    this.#isFlushDue = true;
+  }
+
+  isBacklogged(): boolean {
+    const hasTooMany = this.#answerBytes > this.calls.host.limits.clientOutputBytes;
+    this.#isWaiting ||= hasTooMany;
+    return hasTooMany || this.lacksMemory();
+  }
+
+  lacksMemory(): boolean {
+    const lacksMemory = this.calls.budget.mustWait(this, this.#unsentBytes);
+    this.#isWaiting ||= lacksMemory;
+    return lacksMemory;
+  }
+
+  /** Counts bytes that were written to a stream. Negative when they are sent. */
+  queue(bytes: number, isAnswer: boolean): void {
+    this.#unsentBytes += bytes;
+    if (isAnswer) this.#answerBytes += bytes;
+    this.streamMemory.resize(this.#unsentBytes);
+    this.calls.budget.add(bytes);
+    if (bytes > 0 || !this.#isWaiting) return;
+    const hasFewAnswers =
+      isAnswer && fellTo(this.calls.host.limits.clientOutputBytes, this.#answerBytes, bytes);
+    if (hasFewAnswers || fellTo(tightConsumerBytes, this.#unsentBytes, bytes)) this.resume();
+  }
+
+  resume(): void {
+    this.#isWaiting = false;
+    this.calls.host.services.member?.db.hasRoomAgain(this);
+    for (const { handler } of this.session.streams) if (handler instanceof GrpcStream) handler.resume();
+  }
+
+  cutOffStalled(): void {
+    const { budget } = this.calls;
+    if (this.#unsentBytes === 0) return;
+    for (const stream of this.session.streams) {
+      const { handler } = stream;
+      if (!(handler instanceof GrpcStream) || !handler.isStalled()) continue;
+      // Close the whole connection, or its next answers would fill the memory again. A stalled watch is only reset: it
+      // resumes without loss.
+      if (handler.isAnswer && budget.isTight) return this.#socket.terminate({ text: budget.problem });
+      stream.reset(errorCode.internal);
+    }
+  }
+
+  readonly #flush = (): void => {
+    for (let count = 0; count < writesMax && this.#canWrite; count++) this.#write();
+    this.#isFlushDue = false;
+    this.#restIfDone();
+    if (this.#canWrite) this.hasOutput();
+    else if (this.session.isOver) this.close();
+  };
+
+  #restIfDone(): void {
+    const { session } = this;
+    if (session.streamCount === 0 && !session.hasOutput && this.#socket.unsentBytes === 0)
+      this.#socket.rest();
+  }
+
+  get #canWrite(): boolean {
+    return this.isOpen && this.session.hasOutput && this.#socket.unsentBytes === 0;
+  }
+
+  #write(): void {
+    output.clear();
+    this.session.produce(output, writeBytesMax);
+    if (output.length > 0) this.#socket.writeNow(output.view());
+  }
+}
+
+function fellTo(limit: number, bytes: number, change: number): boolean {
+  return bytes <= limit && bytes - change > limit;
+}

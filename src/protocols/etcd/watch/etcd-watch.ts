@@ -1,0 +1,173 @@
+import { keyValueOf } from "../../../etcd-format/translation.ts";
+import { encode, encodePooled } from "../../../etcd-format/wire/encode.ts";
+import type { Draft, Message } from "../../../etcd-format/wire/messages.ts";
+import type { EventPage, PageEvent } from "../../../kv/history/watch-messages.ts";
+import type { Status } from "../../../kv/result-status.ts";
+import type { Login } from "../../../kv/users/login.ts";
+import { type Bytes, emptyBytes } from "../../../lib/bytes.ts";
+import type { Reservation } from "../../../rpc/memory/reservation.ts";
+import type { Source } from "../../../service/caller.ts";
+import type { Watcher, WatchSink } from "../../../service/watch/watcher.ts";
+import type { GrpcCall } from "../call.ts";
+
+/** The stream to which a watch belongs. */
+export interface WatchResponder {
+  readonly call: GrpcCall<"WatchResponse">;
+  began(watch: EtcdWatch): void;
+  /** Called after each page. */
+  moved(): void;
+  failed(watch: EtcdWatch, status: Status, text: string): void;
+}
+
+/** Encoded events. Unless `isWhole`, their last revision has more. */
+interface Batch {
+  readonly part: Bytes;
+  readonly revision: number;
+  readonly isWhole: boolean;
+}
+
+/** Watches with the same selection get the same page, which is encoded once. */
+const encodedPages = new WeakMap<EventPage, readonly Batch[]>();
+/** Most clients of gRPC take messages of up to 4 MiB, and one event may have 3. */
+const batchBytes = 512 * 1024;
+
+/** Turns the pages of one watcher into responses. Unless it allows fragments, a response ends where a revision ends. */
+export class EtcdWatch implements WatchSink {
+  readonly id: bigint;
+  readonly request: Message<"WatchCreateRequest">;
+  readonly source: Source;
+  readonly login: Login | undefined;
+  /** The watch never waits for `Watches.resume`, because the gRPC stream has its own flow control. */
+  readonly neverPauses = true;
+  watcher: Watcher | undefined;
+  hasBegun = false;
+  /** Whether no event was sent since this was last set. */
+  isQuiet = true;
+  readonly #owner: WatchResponder;
+  readonly #from: number;
+  #upTo = 0;
+  /** Whether the client has got a part of a revision as a fragment, or `#unsent` has one. */
+  #isInRevision = false;
+  #openRevision = 0;
+  readonly #unsent: Bytes[] = [];
+  readonly #unsentMemory: Reservation;
+
+  constructor(owner: WatchResponder, id: bigint, request: Message<"WatchCreateRequest">, from: number) {
+    const { source, login } = owner.call;
+    this.#owner = owner;
+    this.id = id;
+    this.request = request;
+    this.#from = from;
+    this.source = source;
+    this.login = login;
+    this.#unsentMemory = source.memory.reserve();
+  }
+
+  /**
+   * Whether the client has all events up to this member's applied revision, so that progress may be reported. False before
+   * the watch's start revision: a client resumes from the reported revision, and would get unwanted events.
+   */
+  get isSynced(): boolean {
+    const applied = this.#owner.call.db.appliedRevision;
+    if (this.#isInRevision || applied < this.#from - 1) return false;
+    return this.watcher?.isIdle === true || this.#upTo >= applied;
+  }
+
+  page(page: EventPage): void {
+    this.#upTo = page.upTo;
+    if (!this.hasBegun) {
+      this.hasBegun = true;
+      return this.#owner.began(this);
+    }
+    const { call } = this.#owner;
+    call.host.services.counter?.sentEvents(call, page.events);
+    if (page.events.length > 0 || this.#isInRevision) this.#send(this.#withoutCompacted(page));
+    this.#owner.moved();
+  }
+
+  progress(): void {}
+
+  ended(status: Status, text: string): void {
+    this.#owner.failed(this, status, text);
+  }
+
+  close(): void {
+    if (this.watcher !== undefined) this.#owner.call.db.watches.close(this.watcher);
+    this.watcher = undefined;
+    this.#takeUnsent();
+  }
+
+  /** A watch from the compacted revision gets no previous values for it, even if this member still has them in its cache. */
+  #withoutCompacted(page: EventPage): EventPage {
+    const first = page.events[0]?.revision;
+    if (first === undefined || first > this.#owner.call.db.compactRevision) return page;
+    if (BigInt(first) !== this.request.startRevision) return page;
+    const bare = (event: PageEvent) => (event.revision === first ? { ...event, previous: undefined } : event);
+    return { ...page, events: page.events.map(bare) };
+  }
+
+  #send(page: EventPage): void {
+    const isShared = this.watcher?.bucket.watcherCount !== 1;
+    const batches = encodedPages.get(page) ?? batchesOf(page, isShared ? encode : encodePooled);
+    if (isShared) encodedPages.set(page, batches);
+    this.isQuiet = false;
+    const next = page.events[0]?.revision ?? page.upTo + 1;
+    if (this.#isInRevision && next > this.#openRevision)
+      this.#respond({ part: emptyBytes, revision: this.#openRevision, isWhole: true });
+    for (const batch of batches) if (this.watcher !== undefined) this.#respond(batch);
+  }
+
+  #respond({ part, revision, isWhole }: Batch): void {
+    const { call } = this.#owner;
+    this.#isInRevision = !isWhole;
+    this.#openRevision = revision;
+    if (isWhole || this.request.fragment)
+      return call.send({ header: call.header(revision), watchId: this.id, fragment: !isWhole }, [
+        ...this.#takeUnsent(),
+        part,
+      ]);
+    this.#unsent.push(part);
+    this.#unsentMemory.resize(this.#unsentMemory.bytes + part.length);
+    const bytesMax = call.host.limits.clientBytes / 2;
+    if (this.#unsentMemory.bytes > bytesMax)
+      this.ended(
+        "ErrTooLarge",
+        `revision ${revision} has more than ${bytesMax} bytes; allow fragments, or raise limits.clientBytes`,
+      );
+  }
+
+  #takeUnsent(): Bytes[] {
+    this.#unsentMemory.resize(0);
+    return this.#unsent.splice(0);
+  }
+}
+
+function batchesOf({ events, upTo }: EventPage, encodeBatch: typeof encode): Batch[] {
+  const batches: Batch[] = [];
+  let [start, bytes, revisionBytes] = [0, 0, 0];
+  for (const [at, { key, revision, record, previous }] of events.entries()) {
+    const eventBytes = 2 * key.length + (record?.value.length ?? 0) + (previous?.value.length ?? 0);
+    bytes += eventBytes;
+    revisionBytes = eventBytes + (events[at - 1]?.revision === revision ? revisionBytes : 0);
+    const next = events[at + 1]?.revision;
+    const isLastWhole = revision <= upTo && (next === undefined || next > upTo);
+    // A revision is divided only if it is large by itself.
+    const isFull = bytes >= batchBytes && (next !== revision || revisionBytes >= batchBytes);
+    if (next !== undefined && !isLastWhole && !isFull) continue;
+    const part = encodeBatch("WatchResponse", { events: events.slice(start, at + 1).map(eventOf) });
+    batches.push({
+      part,
+      revision: isLastWhole ? upTo : revision,
+      isWhole: revision <= upTo && next !== revision,
+    });
+    [start, bytes] = [at + 1, 0];
+  }
+  return batches;
+}
+
+function eventOf({ key, revision, record, previous }: PageEvent): Draft<"Event"> {
+  const prevKv = previous && keyValueOf(key, previous);
+  return record === undefined
+    ? { type: 1, kv: { key, modRevision: revision }, prevKv }
+    : { kv: keyValueOf(key, record), prevKv };
+}

@@ -1,0 +1,90 @@
+import type { RevisionChanges } from "../../../client/kv-client.ts";
+import { presentRevisionOf } from "../../../client/reads/present-revision.ts";
+import { applySteps, previewSteps } from "../../../client/writes/rollback.ts";
+import { planUndo, undoSteps } from "../../../client/writes/undo.ts";
+import { rangeOfPrefix } from "../../../kv/key-range.ts";
+import { emptyBytes } from "../../../lib/bytes.ts";
+import { badRequest } from "../../http1/http-error.ts";
+import { jsonResponse } from "../../http1/response.ts";
+import { jsonField, originJson } from "../../json/records.ts";
+import { undoJson } from "../../json/rollback.ts";
+import { atRevision } from "./key-routes.ts";
+import { ListPage } from "./list-page.ts";
+import type { Route } from "./route.ts";
+
+const listedKeysMax = 20;
+
+export const changeRoutes: readonly Route[] = [
+  {
+    method: "GET",
+    path: "/v1/changes",
+    name: "changes",
+    kind: "range",
+    summary: "List the revisions that have changed keys with a prefix, the newest first",
+    query: ["prefix", "since", "limit", "revision", "stale", "encoding"],
+    responses: { 200: "Changes" },
+    async answer(call) {
+      const { prefix = emptyBytes, since = 0, revision } = call.given;
+      const page = new ListPage<RevisionChanges>(call);
+      const options = {
+        prefix,
+        since,
+        ...atRevision(revision),
+        limit: page.rowsMax + 1,
+        maxKeys: listedKeysMax,
+      };
+      for await (const changes of call.client.changes({ ...options, signal: call.exchange.signal }))
+        if (
+          !page.add(
+            changes,
+            changes.keys.reduce((sum, { key }) => sum + 3 * key.length + 100, 0),
+          )
+        )
+          break;
+      return page.response(() => ({
+        changes: page.rows.map(({ revision, counts, keys, ...origin }) => ({
+          revision,
+          ...originJson(origin),
+          counts,
+          keys: keys.map(({ type, key }) => ({ type, ...jsonField("key", key) })),
+        })),
+      }));
+    },
+  },
+  {
+    method: "POST",
+    path: "/v1/undo",
+    name: "undo",
+    kind: "transaction",
+    summary: "Take back the changes of one revision, or show what that would change",
+    query: ["revision", "prefix", "previewed", "dryRun", "encoding"],
+    required: {
+      revision: {
+        description: "The revision that is taken back.",
+        schema: { type: "integer", minimum: 1, maximum: 10 ** 15 },
+      },
+    },
+    responses: { 200: "Undo" },
+    async answer({
+      client,
+      host,
+      exchange,
+      given: { revision, prefix = emptyBytes, previewed, dryRun = false },
+    }) {
+      if (revision === undefined)
+        throw badRequest("revision is missing; GET /v1/changes lists the revisions");
+      const { start, end } = rangeOfPrefix(prefix);
+      const range = { start, ...(end && { end }) };
+      const plan = await planUndo(client, {
+        range,
+        revisions: [revision],
+        revision: await presentRevisionOf(client, { ...range, ...atRevision(previewed) }),
+        signal: exchange.signal,
+        onGrowth: (bytes) => exchange.hold(bytes),
+      });
+      const steps = undoSteps(client, plan, host.env.clock.wallMs());
+      const summary = await (dryRun ? previewSteps(steps) : applySteps(client, steps, "undo again"));
+      return jsonResponse(undoJson(plan, summary, dryRun));
+    },
+  },
+];

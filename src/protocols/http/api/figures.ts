@@ -1,0 +1,34 @@
+import type { AdminReply } from "../../../api/call-reply.ts";
+import type { HttpHost } from "../../../service/port-host.ts";
+import type { RequestSummary } from "../../../service/request-summary.ts";
+
+/**
+ * Sums the request statistics of all reachable members. This node's own statistics would not show the cluster's load,
+ * because a follower may get few requests.
+ */
+export async function figuresOfCluster({
+  services,
+  monitor,
+}: HttpHost): Promise<RequestSummary & { members: number }> {
+  const own = monitor.summary();
+  const all = [own, ...(await services.askPeersForStatus()).flatMap(({ result }) => figuresIn(result) ?? [])];
+  const sum = (pick: (figures: Partial<RequestSummary>) => unknown) =>
+    all.map(pick).reduce<number>((total, count) => total + (typeof count === "number" ? count : 0), 0);
+  const counts = own.latency.counts.map((_, bucket) => sum(({ latency }) => latency?.counts?.[bucket]));
+  return {
+    members: all.length,
+    reads: sum(({ reads }) => reads),
+    writes: sum(({ writes }) => writes),
+    refusals: sum(({ refusals }) => refusals),
+    latency: { boundsMs: own.latency.boundsMs, counts },
+  };
+}
+
+/** Extracts the request statistics from a peer's status reply, without validating them. Peers before 0.5.0 send none. */
+function figuresIn(reply: AdminReply<string>): Partial<RequestSummary> | undefined {
+  try {
+    return reply.kind === "answer" ? { ...JSON.parse(reply.payload).requests } : undefined;
+  } catch {
+    return undefined;
+  }
+}

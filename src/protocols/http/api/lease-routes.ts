@@ -1,0 +1,79 @@
+import type { ListedLease } from "../../../client/kv-client.ts";
+import { badRequest, HttpError } from "../../http1/http-error.ts";
+import { jsonResponse } from "../../http1/response.ts";
+import { jsonField } from "../../json/records.ts";
+import { largeJsonResponse } from "./large-json.ts";
+import { ListPage } from "./list-page.ts";
+import { leaseTtl } from "./parameters.ts";
+import type { Route } from "./route.ts";
+
+export const leaseRoutes: readonly Route[] = [
+  {
+    method: "GET",
+    path: "/v1/leases",
+    name: "listLeases",
+    isCoordination: true,
+    summary: "List the leases in the order of their ids",
+    query: ["limit"],
+    responses: { 200: "Leases" },
+    answer: async (call) => {
+      const page = new ListPage<ListedLease>(call);
+      for await (const lease of call.client.leases.list()) if (!page.add(lease, 0)) break;
+      return page.response(() => ({ leases: page.rows }));
+    },
+  },
+  {
+    method: "POST",
+    path: "/v1/leases",
+    name: "grantLease",
+    isCoordination: true,
+    summary: "Make a lease",
+    query: ["ttl"],
+    required: { ttl: leaseTtl },
+    responses: { 201: "Lease" },
+    answer: async ({ client, host, metered, given: { ttl: ttlMs } }) => {
+      if (typeof ttlMs !== "number") throw badRequest("a lease needs a time to live, such as ?ttl=30s");
+      host.services.counter?.askedForLease(metered);
+      return jsonResponse({ id: await client.leases.grant({ ttlMs }), ttlMs }, 201);
+    },
+  },
+  {
+    method: "GET",
+    path: "/v1/leases/{id}",
+    name: "showLease",
+    isCoordination: true,
+    summary: "Show a lease with its keys",
+    responses: { 200: "Lease" },
+    answer: async (call) => {
+      const lease = (await call.client.leases.show(call.given.id!)) ?? noLease();
+      return largeJsonResponse(call, () => ({
+        ...lease,
+        keys: lease.keys.map((key) => jsonField("key", key)),
+      }));
+    },
+  },
+  {
+    method: "DELETE",
+    path: "/v1/leases/{id}",
+    name: "revokeLease",
+    isCoordination: true,
+    summary: "End a lease, and delete its keys",
+    responses: { 200: "Done" },
+    answer: async ({ client, given }) =>
+      jsonResponse({ ok: (await client.leases.revoke(given.id!)) || noLease() }),
+  },
+  {
+    method: "POST",
+    path: "/v1/leases/{id}/renew",
+    name: "renewLease",
+    isCoordination: true,
+    summary: "Start the time to live of a lease again",
+    responses: { 200: "Lease" },
+    answer: async ({ client, given: { id } }) =>
+      jsonResponse({ id, ttlMs: (await client.leases.renew(id!)) ?? noLease() }),
+  },
+];
+
+function noLease(): never {
+  throw new HttpError(404, "ErrNoLease", "The lease has expired, was revoked, or never existed", "done");
+}

@@ -1,0 +1,151 @@
+import { rangeOf } from "../../../client/arguments/given-range.ts";
+import type { KeyVersion, ScannedRecord } from "../../../client/kv-client.ts";
+import { FolderScan } from "../../../client/reads/folder-scan.ts";
+import { presentRevisionOf } from "../../../client/reads/present-revision.ts";
+import type { ChangeOrigin } from "../../../kv/history/origin.ts";
+import type { KeyRange } from "../../../kv/key-range.ts";
+import { type Bytes, compareBytes, emptyBytes, successorOf, toHex } from "../../../lib/bytes.ts";
+import { folderAtDepth, nextFolderOf } from "../../../lib/key-separators.ts";
+import { badRequest } from "../../http1/http-error.ts";
+import { type HttpResponse, jsonResponse } from "../../http1/response.ts";
+import { jsonField, originJson, recordJson, versionJson } from "../../json/records.ts";
+import { atRevision } from "./key-routes.ts";
+import { ListPage } from "./list-page.ts";
+import type { GivenParameters } from "./parameters.ts";
+import { pathPrefixOf } from "./path-prefix.ts";
+import type { ApiCall, Route } from "./route.ts";
+
+export const listRoutes: readonly Route[] = [
+  {
+    method: "GET",
+    path: "/v1/kv",
+    name: "list",
+    kind: "range",
+    summary: "List keys in order, one page at a time, or count them",
+    query: [
+      "prefix",
+      "start",
+      "end",
+      "after",
+      "limit",
+      "keys",
+      "separator",
+      "separators",
+      "reverse",
+      "count",
+      "revision",
+      "stale",
+      "encoding",
+    ],
+    responses: { 200: "RecordList" },
+    answer: (call) => (call.given.count ? count(call) : list(call)),
+  },
+  {
+    method: "GET",
+    path: "/v1/history/{key}",
+    name: "history",
+    kind: "range",
+    summary: "List the versions of a key, the newest first",
+    query: ["limit", "revision", "stale", "encoding"],
+    responses: { 200: "History" },
+    answer: history,
+  },
+];
+
+async function list(call: ApiCall): Promise<HttpResponse> {
+  const { given } = call;
+  const path = `${pathPrefixOf(call)}/v1/kv`;
+  const page = new ListPage<ScannedRecord | Bytes>(call);
+  const { revision, rest } = await readRange(call, page);
+  const nextQuery = rest && queryOf({ ...given, revision, ...boundsOf(rest) });
+  const records = page.rows.filter((row): row is ScannedRecord => !(row instanceof Uint8Array));
+  const folders = page.rows.filter((row) => row instanceof Uint8Array);
+  return page.response(
+    () => ({
+      revision,
+      records: records.map((row) => (given.keys ? jsonField("key", row.key) : recordJson(row.key, row))),
+      folders: (given.separator ?? given.separators) && folders.map((key) => jsonField("key", key)),
+      next: nextQuery && path + nextQuery,
+      nextQuery,
+    }),
+    { "Kvraft-Revision": `${revision}` },
+  );
+}
+
+async function count({ client, given }: ApiCall): Promise<HttpResponse> {
+  const other = (["limit", "keys", "separator", "separators", "reverse"] as const).find(
+    (name) => given[name],
+  );
+  if (other !== undefined) throw badRequest(`count and ${other} do not go together; leave one of them out`);
+  const range = boundsOf(wantedRange(given));
+  const revision = await presentRevisionOf(client, { ...range, ...atRevision(given.revision) });
+  const json = { revision, count: await client.count({ ...range, revision }), records: [], more: false };
+  return jsonResponse(json, 200, { "Kvraft-Revision": `${revision}` });
+}
+
+function wantedRange({ prefix = emptyBytes, start = emptyBytes, end, after }: GivenParameters): KeyRange {
+  const first = after !== undefined && compareBytes(after, start) >= 0 ? successorOf(after) : start;
+  return rangeOf({ prefix, ...boundsOf({ start: first, end }) });
+}
+
+function boundsOf({ start, end }: KeyRange): { readonly start: Bytes; readonly end?: Bytes } {
+  return end === undefined ? { start } : { start, end };
+}
+
+/**
+ * Fills `page` with the keys of the requested range, all read at the same revision. In the result, `rest` is the part of
+ * the range that did not fit into the page.
+ */
+async function readRange(
+  { client, given }: ApiCall,
+  page: ListPage<ScannedRecord | Bytes>,
+): Promise<{ revision: number; rest?: KeyRange }> {
+  const options = {
+    ...boundsOf(wantedRange(given)),
+    ...atRevision(given.revision),
+    limit: page.rowsMax + 1,
+    keysOnly: given.keys === true,
+    reverse: given.reverse === true,
+  };
+  const scan = new FolderScan(client, options, folderRuleOf(given));
+  for await (const { record, folder, rest } of scan)
+    if (!page.add(folder ?? record, record.key.length + record.value.length))
+      return { revision: scan.revision!, rest };
+  return { revision: scan.revision! };
+}
+
+function folderRuleOf(given: GivenParameters): ((key: Bytes) => Bytes | undefined) | undefined {
+  const { prefix = emptyBytes, separator, separators } = given;
+  if (separator && separators)
+    throw badRequest("separator and separators do not go together; leave one of them out");
+  if ((separator ?? separators)?.length === 0)
+    throw badRequest("separator is empty; give one such as /, or leave it out");
+  if (separator !== undefined) return (key) => folderAtDepth(key, prefix.length, separator, 1);
+  return separators && ((key) => nextFolderOf(key, prefix.length, separators));
+}
+
+function queryOf({ after: _, ...given }: GivenParameters): string {
+  const pairs = Object.entries({ ...given, encoding: "hex" }).map(
+    ([name, value]) => `${name}=${value instanceof Uint8Array ? toHex(value) : value}`,
+  );
+  return `?${pairs.join("&")}`;
+}
+
+async function history(call: ApiCall): Promise<HttpResponse> {
+  const { client, given, host, turns } = call;
+  const key = given.key!;
+  const page = new ListPage<{ version: KeyVersion; origin: ChangeOrigin }>(call);
+  for await (const version of client.versions(key, {
+    ...atRevision(given.revision),
+    limit: page.rowsMax + 1,
+  })) {
+    const origin = await turns.run(() => host.services.originOf(version.revision));
+    if (!page.add({ version, origin }, key.length + version.value.length)) break;
+  }
+  return page.response(() => ({
+    versions: page.rows.map(({ version, origin }) => ({
+      ...versionJson(key, version),
+      ...originJson(origin),
+    })),
+  }));
+}

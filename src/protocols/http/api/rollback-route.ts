@@ -1,0 +1,39 @@
+import { applySteps, planRollback, previewSteps, rollbackSteps } from "../../../client/writes/rollback.ts";
+import { rangeOfPrefix } from "../../../kv/key-range.ts";
+import { emptyBytes } from "../../../lib/bytes.ts";
+import { badRequest } from "../../http1/http-error.ts";
+import { jsonResponse } from "../../http1/response.ts";
+import { rollbackJson } from "../../json/rollback.ts";
+import { parameters } from "./parameters.ts";
+import type { Route } from "./route.ts";
+
+export const rollbackRoute: Route = {
+  method: "POST",
+  path: "/v1/rollback",
+  name: "rollback",
+  kind: "transaction",
+  summary: "Put the keys with a prefix back as they were, or show what that would change",
+  query: ["prefix", "to", "previewed", "dryRun", "all", "encoding"],
+  required: { to: { description: parameters.to.description, schema: parameters.to.schema } },
+  responses: { 200: "Rollback" },
+  async answer({
+    client,
+    host,
+    exchange,
+    given: { prefix = emptyBytes, to, previewed, dryRun = false, all },
+  }) {
+    if (to === undefined) throw badRequest("to is missing; give a revision, or a duration such as 10m");
+    if (prefix.length === 0 && all !== true)
+      throw badRequest("prefix is empty or missing; give one, or add all=1 to roll back all keys");
+    if (previewed !== undefined && !("revision" in to && to.revision <= previewed))
+      throw badRequest("previewed needs the revision in the field to of the same preview");
+    const { start, end } = rangeOfPrefix(prefix);
+    const present = await planRollback(client, { start, ...(end && { end }) }, to);
+    const plan = { ...present, revision: previewed ?? present.revision, signal: exchange.signal };
+    const steps = rollbackSteps(client, plan, host.env.clock.wallMs());
+    const summary = await (dryRun
+      ? previewSteps(steps)
+      : applySteps(client, steps, `roll back to revision ${plan.to} again`));
+    return jsonResponse(rollbackJson(plan, summary, dryRun));
+  },
+};

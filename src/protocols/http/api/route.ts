@@ -1,0 +1,56 @@
+import type { KVClient } from "../../../client/kv-client.ts";
+import type { Bytes } from "../../../lib/bytes.ts";
+import type { MeteredRequest } from "../../../service/activity/metered-request.ts";
+import type { HttpHost } from "../../../service/port-host.ts";
+import type { Exchange } from "../../http1/exchange.ts";
+import type { HttpResponse } from "../../http1/response.ts";
+import type { TurnBudget } from "../../http1/turn-budget.ts";
+import type { ConnectionShare, RequestGuard } from "../request-guard.ts";
+import type { GivenParameters, ParameterName } from "./parameters.ts";
+import type { SchemaName } from "./schemas.ts";
+
+/** A request whose parameters are checked and whose body has arrived. */
+export interface ApiCall {
+  readonly host: HttpHost;
+  readonly given: GivenParameters;
+  readonly headers: ReadonlyMap<string, string>;
+  readonly body: Bytes;
+  readonly exchange: Exchange;
+  readonly guard: RequestGuard;
+  readonly turns: TurnBudget;
+  readonly metered: MeteredRequest;
+  /** A KVClient connected to this server, logged in as the request's user. It is opened on first access. */
+  readonly client: KVClient;
+}
+
+/** One operation of the API. The router and the OpenAPI document both come from the list of routes. */
+export interface Route {
+  readonly method: "GET" | "PUT" | "POST" | "DELETE";
+  /** The URL path, with parameters in braces: `/v1/kv/{key}`. Only `{key}` and `{name}` may be empty or contain slashes. */
+  readonly path: string;
+  /** The OpenAPI `operationId`, which client generators use as the method name. */
+  readonly name: string;
+  readonly summary: string;
+  readonly query?: readonly ParameterName[];
+  /** The parameters of `query` that this route needs, each as the OpenAPI document describes it here. */
+  readonly required?: {
+    readonly [Name in ParameterName]?: { readonly description: string; readonly schema: object };
+  };
+  readonly headers?: readonly ("If-Match" | "If-None-Match" | "Last-Event-ID")[];
+  readonly body?: SchemaName | "application/octet-stream";
+  /** Maps each non-error HTTP status to the schema name or media type of its body, or to "" if it has no body. */
+  readonly responses: Readonly<Record<number, SchemaName | `${string}/${string}` | "">>;
+  /** Whether the route needs no login, and changes nothing. */
+  readonly isPublic?: true;
+  /**
+   * The kind of work that a request to this route counts as. Each kind may use only a share of the HTTP connections
+   * (`connectionShares`). Default: "requests".
+   */
+  readonly counts?: ConnectionShare;
+  /** The label under which the metrics count this route's requests. Only routes that read or write keys have one. */
+  readonly kind?: "get" | "range" | "put" | "delete" | "transaction";
+  /** Whether it is a call for leases or locks, which `top` counts although the route has no `kind`. */
+  readonly isCoordination?: true;
+  /** Handles a request to this route. Fails with an HttpError or a KVError. */
+  readonly answer: (call: ApiCall) => HttpResponse | Promise<HttpResponse>;
+}

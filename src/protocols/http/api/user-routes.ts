@@ -1,0 +1,171 @@
+import type { Static, TObject } from "@sinclair/typebox";
+import { makeRoomForShapes } from "../../../env/shapes.ts";
+import { type Bytes, fromUtf8Strict } from "../../../lib/bytes.ts";
+import { KvraftError } from "../../../lib/error.ts";
+import { badRequest, HttpError } from "../../http1/http-error.ts";
+import { jsonResponse } from "../../http1/response.ts";
+import { decodeField, formOf, formsOf } from "../../json/byte-fields.ts";
+import { isJsonObject } from "../../json/document.ts";
+import { roleJson } from "../../json/records.ts";
+import { check } from "../../json/schema.ts";
+import { passwordOf, unauthenticated, usersUnknown } from "../authorization.ts";
+import type { ApiCall, Route } from "./route.ts";
+import { schemas } from "./schemas.ts";
+
+export const userRoutes: readonly Route[] = [
+  {
+    method: "GET",
+    path: "/v1/auth",
+    name: "whoAmI",
+    summary:
+      "Show whether users are on, whose credentials the request has, and whether this port takes writes",
+    responses: { 200: "Auth" },
+    isPublic: true,
+    counts: "nothing",
+    answer: async ({ guard, host, headers, exchange }) => {
+      const visitor = await guard.identify(headers, exchange).catch((error: unknown) => {
+        if (!(error instanceof HttpError && error.status === 401)) throw error;
+      });
+      const user = visitor?.name || undefined;
+      return jsonResponse({ usersOn: host.services.usersAreOn, user, writesAllowed: guard.allowsWrites });
+    },
+  },
+  {
+    method: "POST",
+    path: "/v1/login",
+    name: "login",
+    summary: "Exchange a password for a token, which every member accepts",
+    body: "Login",
+    responses: { 200: "Token" },
+    isPublic: true,
+    counts: "nothing",
+    answer: async (call) => {
+      const { user, password } = await bodyOf(call, schemas.Login);
+      const { token, lifeMs, isUnsure } = await call.guard.logIn(passwordOf(user, password), call.exchange);
+      if (isUnsure) throw usersUnknown();
+      if (token === "")
+        throw unauthenticated("There is no such user. Users are off, so requests need no token");
+      return jsonResponse({ token, lifeMs });
+    },
+  },
+  {
+    method: "GET",
+    path: "/v1/users",
+    name: "listUsers",
+    summary: "List the users with their roles",
+    responses: { 200: "Users" },
+    answer: async ({ client }) => jsonResponse({ users: await client.users.list() }),
+  },
+  {
+    method: "GET",
+    path: "/v1/roles",
+    name: "listRoles",
+    summary: "List the roles with their permissions",
+    responses: { 200: "Roles" },
+    answer: async ({ client }) =>
+      jsonResponse({ roles: (await client.roles.list()).map((role) => roleJson(role)) }),
+  },
+  change(
+    { method: "POST", path: "/v1/users", name: "addUser", summary: "Add a user", body: "NewUser" },
+    async (call) => {
+      const { name, password } = await bodyOf(call, schemas.NewUser);
+      await call.client.users.add(name, password ?? null);
+    },
+  ),
+  change(
+    { method: "DELETE", path: "/v1/users/{user}", name: "deleteUser", summary: "Delete a user" },
+    ({ client, given }) => client.users.delete(given.user!),
+  ),
+  change(
+    {
+      method: "PUT",
+      path: "/v1/users/{user}/password",
+      name: "setPassword",
+      summary: "Replace a password",
+      body: "Password",
+    },
+    async (call) =>
+      call.client.users.setPassword(call.given.user!, (await bodyOf(call, schemas.Password)).password),
+  ),
+  change(
+    { method: "POST", path: "/v1/roles", name: "addRole", summary: "Add a role", body: "NewRole" },
+    async (call) => call.client.roles.add((await bodyOf(call, schemas.NewRole)).name),
+  ),
+  change(
+    { method: "DELETE", path: "/v1/roles/{role}", name: "deleteRole", summary: "Delete a role" },
+    ({ client, given }) => client.roles.delete(given.role!),
+  ),
+  ...(["grant", "revoke"] as const).flatMap((verb) => [
+    change(
+      {
+        method: verb === "grant" ? "PUT" : "DELETE",
+        path: "/v1/users/{user}/roles/{role}",
+        name: `${verb}Role`,
+        summary: verb === "grant" ? "Give a role to a user" : "Take a role from a user",
+      },
+      ({ client, given }) => client.users[verb](given.user!, given.role!),
+    ),
+    change(
+      {
+        method: "POST",
+        path: `/v1/roles/{role}/${verb}`,
+        name: `${verb}Permission`,
+        summary:
+          verb === "grant" ? "Let a role use a key, a prefix or a range" : "Take a permission from a role",
+        body: "Permission",
+      },
+      async (call) => {
+        const { access, ...fields } = await bodyOf(call, schemas.Permission);
+        await call.client.roles[verb](
+          call.given.role!,
+          access,
+          asBadRequest(() => boundsOf(fields)),
+        );
+      },
+    ),
+  ]),
+];
+
+/** Makes a route that changes users or roles. The client library's TypeError for invalid input becomes status 400. */
+function change(route: Omit<Route, "responses" | "answer">, run: (call: ApiCall) => Promise<void>): Route {
+  const answer = async (call: ApiCall) => {
+    await run(call).catch((error: unknown) => {
+      throw error instanceof TypeError ? new HttpError(400, "BadRequest", error.message) : error;
+    });
+    return jsonResponse({ ok: true });
+  };
+  return { ...route, responses: { 200: "Done" }, answer };
+}
+
+async function bodyOf<Schema extends TObject>(
+  { body, turns }: ApiCall,
+  schema: Schema,
+): Promise<Static<Schema>> {
+  const parse = (): unknown => {
+    makeRoomForShapes(body);
+    return JSON.parse(fromUtf8Strict(body) ?? "");
+  };
+  // The message of JSON.parse would quote the body, which may have a password.
+  const json = await turns.run(parse).catch(() => undefined);
+  if (!isJsonObject(json))
+    throw badRequest(`the body must be a JSON object with a string in ${schema.required!.join(" and ")}`);
+  asBadRequest(() => check(schema, json, "the body"));
+  return json as Static<Schema>;
+}
+
+function asBadRequest<Result>(read: () => Result): Result {
+  try {
+    return read();
+  } catch (error) {
+    throw error instanceof KvraftError ? badRequest(error.message) : error;
+  }
+}
+
+function boundsOf(fields: Readonly<Record<string, string>>): Record<string, Bytes> {
+  const bounds: Record<string, Bytes> = {};
+  for (const name of ["key", "prefix", "start", "end"]) {
+    const form = formOf(formsOf(name), fields);
+    if (form !== undefined) bounds[name] = decodeField(fields[form.name]!, form.encoding, name);
+  }
+  return bounds;
+}

@@ -1,0 +1,122 @@
+import type { Credential } from "../../api/calls/users.ts";
+import { withTimeout } from "../../env/tasks/waits.ts";
+import type { Login } from "../../kv/users/login.ts";
+import type { Admitted } from "../../service/access/logins.ts";
+import type { HttpHost } from "../../service/port-host.ts";
+import type { Exchange } from "../http1/exchange.ts";
+import { HttpError } from "../http1/http-error.ts";
+import type { HttpRequestHead } from "../http1/request-head.ts";
+import { busy } from "./api-errors.ts";
+import { bodyShareMax, callMsMax, connectionShares } from "./api-limits.ts";
+import { parseAuthorization, unauthenticated, usersUnknown } from "./authorization.ts";
+import { checkHost, checkOrigin, isLoopback } from "./browser-guard.ts";
+
+/**
+ * A kind of HTTP work, such as "event streams". `connectionShares` limits how much of each kind may run at once. The kind
+ * "nothing" is for work that counts against no limit.
+ */
+export type ConnectionShare = keyof typeof connectionShares | "nothing";
+
+/** Decides whether an HTTP request may run, by checking its origin, its credentials and the concurrency limits. */
+export class RequestGuard {
+  readonly #host: HttpHost;
+  readonly #isOpenForWrites: boolean;
+  readonly #underWay = new Map<ConnectionShare, number>();
+  /**
+   * The total size of the bodies of pending requests. A body stays in memory until the cluster answers its request, even if
+   * the client disconnects earlier.
+   */
+  #bodyBytes = 0;
+
+  constructor(host: HttpHost) {
+    this.#host = host;
+    this.#isOpenForWrites = host.settings.allowWrites || isLoopback(host.settings.listen.host);
+  }
+
+  get allowsWrites(): boolean {
+    return this.#isOpenForWrites || this.#host.services.usersAreOn;
+  }
+
+  /**
+   * Checks a request's origin and credentials, and returns its login or rejects with an HttpError. Roles are checked later.
+   */
+  async admit(head: HttpRequestHead, exchange: Exchange, isPublic: boolean): Promise<Login | undefined> {
+    const { services, settings, address, tls } = this.#host;
+    const isApi = head.path.startsWith("/v1/");
+    if (isApi) checkOrigin(head, settings.hosts);
+    // Serve metrics without a login while the server has no replica to check it. They reveal no data, and alerts need them.
+    if (head.path === "/metrics" && services.member === undefined) return undefined;
+    const visitor = isPublic ? undefined : await this.identify(head.headers, exchange);
+    const login = visitor?.login;
+    // Check the Host header to stop DNS rebinding (a web page that reaches this server through the attacker's own domain).
+    // With authentication or TLS the check is not needed, because the attacker has no password or certificate.
+    if (isApi && !services.usersAreOn && tls === undefined)
+      checkHost(head, [address.host, settings.listen.host, ...settings.hosts]);
+    if (isPublic) return undefined;
+    if (login === undefined && services.usersAreOn) {
+      if (hasCredentials(head, exchange)) throw usersUnknown();
+      const text =
+        "The cluster serves only its users; send a password (curl -u NAME), or a token from /v1/login";
+      services.auditRefusal(exchange.socket.remote, text);
+      throw unauthenticated(text);
+    }
+    if (head.method === "GET" || head.method === "HEAD" || this.allowsWrites) return login;
+    if (visitor?.isUnsure) throw usersUnknown();
+    const problem = "users are off, and other machines can reach this HTTP port";
+    const advice = 'turn users on with "kvraft auth enable", or set http.allowWrites to true';
+    throw new HttpError(403, "WritesOff", `Cannot write: ${problem}; ${advice}`);
+  }
+
+  /** Checks the credentials of a request. Returns undefined if it has none. Rejects with an HttpError. */
+  async identify(headers: HttpRequestHead["headers"], exchange: Exchange): Promise<Admitted | undefined> {
+    const header = headers.get("authorization");
+    if (header !== undefined) return this.logIn(parseAuthorization(header), exchange);
+    return exchange.socket.certificate && this.logIn({ type: "certificate" }, exchange);
+  }
+
+  async logIn(credential: Credential, { socket }: Exchange): Promise<Admitted> {
+    // The number of concurrent password checks is limited. Logins with a token or a certificate do not count against that
+    // limit, so they still work during a flood of password logins.
+    const release = this.reserve(credential.type === "password" ? "checks of passwords" : "nothing");
+    const { promise, resolve, reject } = Promise.withResolvers<Admitted>();
+    this.#host.services.logIn(
+      credential,
+      { remote: socket.remote, certificateName: socket.certificate?.loginName },
+      (verdict) => {
+        if ("login" in verdict) resolve(verdict);
+        else if (verdict.status === "ErrUnauthenticated") reject(unauthenticated(verdict.text));
+        else reject(new HttpError(503, verdict.status, verdict.text, "not-done"));
+      },
+    );
+    const admitted = await withTimeout(this.#host.env.clock, callMsMax, promise).finally(release);
+    if (admitted === undefined) throw busy("the login takes too long");
+    return admitted;
+  }
+
+  /**
+   * Counts a request as running. Returns a function to call when the request ends. Throws an HttpError in two cases:
+   *
+   * - Too many requests of this `kind` are running.
+   * - The request has a body, and the bodies of the running requests already take too much memory.
+   */
+  reserve(kind: ConnectionShare, bodyBytes = 0): () => void {
+    const count = this.#underWay.get(kind) ?? 0;
+    if (
+      kind !== "nothing" &&
+      count >= Math.max(1, Math.floor(this.#host.services.connectionsMax * connectionShares[kind]))
+    )
+      throw busy(`the limit of ${kind} at the same time is ${count}`);
+    if (bodyBytes > 0 && this.#bodyBytes > this.#host.limits.clientBytes * bodyShareMax)
+      throw busy(`requests with ${this.#bodyBytes} bytes wait for the cluster`);
+    this.#bodyBytes += bodyBytes;
+    this.#underWay.set(kind, count + 1);
+    return () => {
+      this.#bodyBytes -= bodyBytes;
+      this.#underWay.set(kind, this.#underWay.get(kind)! - 1);
+    };
+  }
+}
+
+export function hasCredentials({ headers }: HttpRequestHead, { socket }: Exchange): boolean {
+  return headers.has("authorization") || socket.certificate !== undefined;
+}

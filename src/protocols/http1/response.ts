@@ -1,0 +1,66 @@
+import type { Bytes } from "../../lib/bytes.ts";
+
+export type HeaderFields = Readonly<Record<string, string>>;
+
+export interface HttpResponse {
+  readonly status: number;
+  /** Header values are sent unescaped, so they must not come from a request or from stored data. */
+  readonly headers: HeaderFields;
+  readonly body: string | Bytes | BodyStream;
+}
+
+/**
+ * A function that streams a response body by calling `write`. `write` resolves when the client is ready for more, and
+ * rejects after a disconnect. If the `BodyStream` itself rejects, the connection is aborted, so that the client can tell
+ * that the body is incomplete.
+ */
+export type BodyStream = (write: (bytes: Bytes) => Promise<void>) => Promise<void>;
+
+export function jsonResponse(json: unknown, status = 200, headers: HeaderFields = {}): HttpResponse {
+  return {
+    status,
+    headers: { "Content-Type": "application/json", ...headers },
+    body: `${JSON.stringify(json)}\n`,
+  };
+}
+
+export const reasonPhrases: Readonly<Record<number, string>> = {
+  200: "OK",
+  201: "Created",
+  304: "Not Modified",
+  400: "Bad Request",
+  401: "Unauthorized",
+  403: "Forbidden",
+  404: "Not Found",
+  405: "Method Not Allowed",
+  409: "Conflict",
+  410: "Gone",
+  412: "Precondition Failed",
+  413: "Content Too Large",
+  414: "URI Too Long",
+  421: "Misdirected Request",
+  429: "Too Many Requests",
+  431: "Request Header Fields Too Large",
+  499: "Client Closed Request",
+  500: "Internal Server Error",
+  501: "Not Implemented",
+  503: "Service Unavailable",
+  504: "Gateway Timeout",
+  507: "Insufficient Storage",
+};
+
+/** Default headers that stop a browser from caching a response, executing it, or exposing it to another site. */
+const safeDefaults = Object.entries({
+  "Cache-Control": "no-store",
+  "X-Content-Type-Options": "nosniff",
+  "Content-Security-Policy": "default-src 'none'; sandbox",
+  "Cross-Origin-Resource-Policy": "same-origin",
+});
+
+/** Formats the status line and headers. `framing` holds preformatted header lines, such as Content-Length, with CRLFs. */
+export function responseHead({ status, headers }: HttpResponse, framing: string, nowMs: number): string {
+  let head = `HTTP/1.1 ${status} ${reasonPhrases[status]}\r\nDate: ${new Date(nowMs).toUTCString()}\r\n`;
+  for (const [name, value] of Object.entries(headers)) head += `${name}: ${value}\r\n`;
+  for (const [name, value] of safeDefaults) if (!(name in headers)) head += `${name}: ${value}\r\n`;
+  return `${head}${framing}\r\n`;
+}

@@ -1,0 +1,94 @@
+/** The JSON form of records, which the command line and the HTTP API share. */
+
+import type { MemberList } from "../../client/cluster/member-list.ts";
+import type { KeyVersion } from "../../client/reads/scanned-record.ts";
+import type { Role, RolePermission } from "../../client/users/user-list.ts";
+import type { WatchEvent } from "../../client/watch/watch-event.ts";
+import { isUtf8 } from "../../env/is-utf8.ts";
+import type { ChangeOrigin } from "../../kv/history/origin.ts";
+import type { KeyRecord } from "../../kv/key-record.ts";
+import { type Bytes, type Encoding, fromUtf8, toHex } from "../../lib/bytes.ts";
+
+/**
+ * Encodes bytes as one JSON field. For the name `value`, the field is `value` (text), `valueHex` or `valueBase64`,
+ * depending on `encoding`. Bytes that are not valid UTF-8 fall back from text to base64.
+ */
+export function jsonField(name: string, bytes: Bytes, encoding: Encoding = "bytes"): Record<string, string> {
+  if (encoding === "hex") return { [`${name}Hex`]: toHex(bytes) };
+  // Validate with `isUtf8`. `fromUtf8Strict` is much slower, because it catches an exception for every binary value.
+  const isText = encoding === "bytes" && isUtf8(bytes);
+  return isText ? { [name]: fromUtf8(bytes) } : { [`${name}Base64`]: bytes.toBase64() };
+}
+
+/** Returns the JSON object for a key, its value and its metadata. `kvraft import` reads this form. */
+export function recordJson(key: Bytes, record: KeyRecord, encoding?: Encoding): Record<string, unknown> {
+  const { value, created, modified, count } = record;
+  return {
+    ...jsonField("key", key, encoding),
+    ...jsonField("value", value, encoding),
+    created,
+    modified,
+    count,
+    ...lifetimeFields(record),
+  };
+}
+
+/** Returns the JSON fields `lease` and `expires` for a record. Omits each one that the record does not have. */
+export function lifetimeFields({ lease, expires }: KeyRecord): Record<string, string> {
+  return {
+    ...(lease !== undefined && { lease }),
+    ...(expires !== undefined && { expires: new Date(expires).toISOString() }),
+  };
+}
+
+export function originJson({ timeMs, user }: ChangeOrigin): { time?: string; user?: string } {
+  return {
+    ...(timeMs !== undefined && { time: new Date(timeMs).toISOString() }),
+    ...(user !== undefined && { user }),
+  };
+}
+
+export function versionJson(key: Bytes, version: KeyVersion, encoding?: Encoding): object {
+  const { isDeleted, revision } = version;
+  const fields = isDeleted
+    ? jsonField("key", key, encoding)
+    : recordJson(key, { ...version, modified: revision }, encoding);
+  return { ...fields, type: isDeleted ? "delete" : "put", revision, ...originJson(version) };
+}
+
+export function eventJson(event: WatchEvent, encoding?: Encoding): object {
+  const { type, revision, key, record, previous } = event;
+  const fields = record === undefined ? jsonField("key", key, encoding) : recordJson(key, record, encoding);
+  return {
+    ...fields,
+    type,
+    revision,
+    previous: previous && recordJson(key, previous, encoding),
+    ...originJson(event),
+  };
+}
+
+export function roleJson({ name, permissions }: Role, encoding?: Encoding): object {
+  const fieldsOf = ({ access, ...keys }: RolePermission) =>
+    Object.assign({ access }, ...Object.entries(keys).map(([field, key]) => jsonField(field, key, encoding)));
+  return { name, permissions: permissions.map(fieldsOf) };
+}
+
+/** Returns the list of members for JSON. Unknown values of a member, such as its lag, are left out. */
+export function memberListJson({
+  clusterId,
+  leader,
+  leaderId,
+  members,
+  removed,
+  reserved,
+}: MemberList): object {
+  return {
+    clusterId,
+    leader: leader === "" ? null : leader,
+    leaderId: leaderId === "" ? null : leaderId,
+    removed,
+    ...(reserved && { reserved }),
+    members: members.map(({ isActive, ...member }) => ({ ...member, active: isActive })),
+  };
+}

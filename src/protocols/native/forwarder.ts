@@ -1,0 +1,326 @@
+import type { AdminCall } from "../../api/call.ts";
+import { adminReplyOf, type Failure, replyOf } from "../../api/call-reply.ts";
+import { decodeKeyRecord } from "../../kv/key-record.ts";
+import { encodeRangeRead } from "../../kv/range-read.ts";
+import { clusterLogin, type Login } from "../../kv/users/login.ts";
+import { AssertionError } from "../../lib/assert.ts";
+import { type Bytes, copyBytes, ownedBytes } from "../../lib/bytes.ts";
+import { type ByteReader, ByteWriter, DecodeError } from "../../lib/codec.ts";
+import { messageOf } from "../../lib/error.ts";
+import type { NodeId } from "../../raft/types.ts";
+import { method } from "../../rpc/method.ts";
+import type { CallResult, PendingCall } from "../../rpc/pending-calls.ts";
+import { encodeRequestHead, isForwarded, withLife } from "../../rpc/request.ts";
+import { silentLeaderMs } from "../../rpc/wire-limits.ts";
+import type { Caller, KeyRead, PageRead, Read, ReadHead } from "../../service/caller.ts";
+import type { Forwarding, OnIndex } from "../../service/forwarding.ts";
+import type { MemberCaller, MemberLeader } from "../../service/members/member-caller.ts";
+
+export interface ForwarderOptions {
+  /** Returns the id of the leader. Undefined when this node knows no leader, or when it leads itself. */
+  readonly leader: () => NodeId | undefined;
+  /** Sends a request to the node `to`, over the connection for large messages (purpose `bulk`). */
+  readonly request: (to: NodeId, call: PendingCall) => void;
+}
+
+/**
+ * Forwards requests of clients to the leader, and passes the answers back. A request makes at most one such hop: if the
+ * receiver is no longer the leader, it refuses the request instead of forwarding it again.
+ */
+export class Forwarder implements Forwarding, MemberLeader {
+  readonly #options: ForwarderOptions;
+  #count = 0;
+
+  constructor(options: ForwarderOptions) {
+    this.#options = options;
+  }
+
+  /** The number of forwarded requests that the leader has not answered yet. */
+  get count(): number {
+    return this.#count;
+  }
+
+  get knowsLeader(): boolean {
+    return this.#options.leader() !== undefined;
+  }
+
+  /**
+   * Forwards a command to the leader. Refuses it with ErrWrongLeader if `caller.mayForward` is false or no leader is known.
+   * `command` is the encoded command, a view into the receive buffer `chunk`.
+   */
+  propose(caller: Caller, command: Bytes, chunk: Bytes): void {
+    const leader = caller.mayForward ? this.#options.leader() : undefined;
+    if (leader === undefined) return caller.refused("ErrWrongLeader", "This node does not lead");
+    const call = new CommandCall(this, caller, command);
+    this.#send(leader, call);
+    // If the call was not sent yet (`offset` is negative), it waits for a connection to the leader. `command` is a view into
+    // `chunk`, so it would keep that whole buffer in memory during the wait. To avoid this, copy the command if it is much
+    // smaller than the buffer.
+    if (call.offset < 0) call.bytes = ownedBytes(command, chunk);
+  }
+
+  /**
+   * Forwards `read` to the leader. Called when this node lags too far behind to answer the read itself.
+   *
+   * A read of type "index" is refused instead. It is a ReadIndex request from a follower that mistakes this node for the
+   * leader.
+   */
+  read(read: Read): void {
+    if (read.type === "transaction" || read.type === "query") {
+      const { bytes } = read;
+      return this.propose(read, bytes, bytes);
+    }
+    if (read.type === "index") return read.refused("ErrWrongLeader", "This node is behind");
+    const leader = this.#options.leader();
+    if (leader === undefined)
+      return read.refused("ErrWrongLeader", "This node is behind, and knows no leader");
+    this.#send(leader, read.type === "page" ? new PageCall(this, read) : new KeyCall(this, read));
+  }
+
+  /** Asks the leader which log index this node must have applied before it answers a read. */
+  readIndex(onResult: OnIndex, skipsSource: boolean): void {
+    const leader = this.#options.leader();
+    if (leader === undefined) return onResult(undefined, "No leader is known");
+    this.#send(leader, new IndexCall(this, onResult, skipsSource));
+  }
+
+  /** Forwards a call to the leader, and passes the reply unchanged to `onResult`. The leader must be known. */
+  relay(number: number, body: Bytes, caller: RelayedCaller, onResult: (result: CallResult) => void): void {
+    this.#send(this.#options.leader()!, new RelayedCall(this, number, copyBytes(body), caller, onResult));
+  }
+
+  askLeader<Request>(caller: MemberCaller, call: AdminCall<Request, void>, request: Request): void {
+    if (!this.knowsLeader) return caller.refused("ErrWrongLeader", "No leader is known");
+    const body = new ByteWriter();
+    call.request.write(body, request);
+    this.relay(call.id, body.view(), caller, (result) => {
+      const reply = replyOf(result, unread);
+      if (reply.kind === "answer") caller.answered();
+      else passFailure(caller, reply);
+    });
+  }
+
+  /** Decrements `count`. Called when a forwarded request has received its reply or has failed. */
+  ended(): void {
+    this.#count--;
+  }
+
+  #send(leader: NodeId, call: PendingCall): void {
+    this.#count++;
+    this.#options.request(leader, call);
+  }
+}
+
+/** A forwarded request that waits for its reply. */
+abstract class ForwardedCall implements PendingCall {
+  abstract readonly method: number;
+  readonly timeoutMs: number;
+  startedAt = 0;
+  deadlineAt = 0;
+  offset = -1;
+  readonly #forwarder: Forwarder;
+  /** The login of the original client. The leader checks the forwarded request against this user's permissions. */
+  readonly #login: Login | undefined;
+
+  constructor(forwarder: Forwarder, timeoutMs: number, login: Login | undefined) {
+    this.#login = login;
+    this.#forwarder = forwarder;
+    this.timeoutMs = Math.max(1, timeoutMs);
+  }
+
+  get connectMs(): number {
+    return this.timeoutMs;
+  }
+
+  write(body: ByteWriter): void {
+    encodeRequestHead(body, this.timeoutMs, isForwarded, this.#login?.principal, this.#login?.userGeneration);
+    this.writeArguments(body);
+  }
+
+  resolve(result: CallResult): void {
+    this.#forwarder.ended();
+    try {
+      this.answered(result);
+    } catch (error) {
+      if (!(error instanceof DecodeError)) throw error;
+      const text = `its reply cannot be read: ${error.message}`;
+      this.answered({ ok: false, reason: "lost", wasSent: true, text });
+    }
+  }
+
+  /**
+   * Called when the request to the leader could not be encoded. Treats the error like a connection that failed before
+   * anything was sent. Exception: an AssertionError means a bug, so it is rethrown and ends the process.
+   */
+  reject(error: unknown): void {
+    if (error instanceof AssertionError) throw error;
+    const text = `the request could not be sent: ${messageOf(error)}`;
+    this.resolve({ ok: false, reason: "lost", wasSent: false, text });
+  }
+
+  protected abstract writeArguments(body: ByteWriter): void;
+  protected abstract answered(result: CallResult): void;
+}
+
+type RelayedCaller = Pick<Caller, "remainingMs" | "login">;
+
+/** A decoder that returns an answer's payload undecoded, for the receiver to read. */
+const unread = { read: (payload: ByteReader): ByteReader => payload };
+
+function textOf({ code, text }: Failure): string {
+  return code === "Unreachable" ? `The leader did not answer: ${text}` : text;
+}
+
+function passFailure(caller: Pick<Caller, "refused" | "unknown">, failure: Failure): void {
+  const { code, mayBeProposed, timeMs: leaseMs, oldestRevision, reason } = failure;
+  const status = code === "Unreachable" ? "ErrWrongLeader" : code;
+  if (mayBeProposed) caller.unknown(textOf(failure));
+  else caller.refused(status, textOf(failure), { leaseMs, oldestRevision, reason });
+}
+
+class CommandCall extends ForwardedCall {
+  readonly method = method.propose;
+  bytes: Bytes;
+  readonly #caller: Caller;
+
+  constructor(forwarder: Forwarder, caller: Caller, bytes: Bytes) {
+    super(forwarder, caller.remainingMs, caller.login);
+    this.#caller = caller;
+    this.bytes = bytes;
+  }
+
+  protected writeArguments(body: ByteWriter): void {
+    body.raw(this.bytes);
+  }
+
+  protected answered(result: CallResult): void {
+    const reply = replyOf(result, unread);
+    if (reply.kind === "failure") return passFailure(this.#caller, reply);
+    const { status, revision } = reply;
+    this.#caller.done({
+      status,
+      revision,
+      payload: reply.status === "OK" ? reply.payload.rest() : reply.rest,
+    });
+  }
+}
+
+/** A forwarded read. */
+abstract class ReadCall<Forwarded extends KeyRead | PageRead> extends ForwardedCall {
+  protected readonly read: Forwarded;
+
+  constructor(forwarder: Forwarder, read: Forwarded) {
+    super(forwarder, read.remainingMs, read.login);
+    this.read = read;
+  }
+
+  protected answered(result: CallResult): void {
+    const reply = replyOf(result, unread);
+    if (reply.kind === "answer")
+      return this.found(reply.status === "OK" ? reply.payload : undefined, { revision: reply.revision });
+    // If a retry cannot help, pass the leader's refusal on. Otherwise send ErrWrongLeader, so that the client retries.
+    // A retry can help after NoKeyValue: this leader could not decode the read, but the next leader may run a newer release.
+    if (!reply.retryable && reply.code !== "NoKeyValue") passFailure(this.read, reply);
+    else this.read.refused("ErrWrongLeader", textOf(reply));
+  }
+
+  /** Relays the leader's answer to the client that sent the read. A key that does not exist has no payload. */
+  protected abstract found(payload: ByteReader | undefined, head: ReadHead): void;
+}
+
+class KeyCall extends ReadCall<KeyRead> {
+  readonly method = method.get;
+
+  protected writeArguments(body: ByteWriter): void {
+    body.u8(this.read.wantsRecord ? withLife : 0);
+    body.bytes(this.read.key);
+  }
+
+  protected found(payload: ByteReader | undefined, head: ReadHead): void {
+    const { read } = this;
+    if (payload === undefined) read.value(undefined, head);
+    else if (read.wantsRecord) read.record(decodeKeyRecord(payload), head);
+    else read.value(payload.bytes(), head);
+  }
+}
+
+class PageCall extends ReadCall<PageRead> {
+  readonly method = method.range;
+
+  protected writeArguments(body: ByteWriter): void {
+    encodeRangeRead(body, this.read.range);
+  }
+
+  protected found(payload: ByteReader | undefined, head: ReadHead): void {
+    if (payload === undefined) throw new DecodeError("it has no page");
+    this.read.page(head, (answer) => answer.raw(payload.rest()));
+  }
+}
+
+class IndexCall extends ForwardedCall {
+  readonly method = method.readIndex;
+  readonly #onResult: OnIndex;
+  readonly #skipsSource: boolean;
+
+  constructor(forwarder: Forwarder, onResult: OnIndex, skipsSource: boolean) {
+    super(forwarder, indexMsMax, clusterLogin);
+    this.#onResult = onResult;
+    this.#skipsSource = skipsSource;
+  }
+
+  protected writeArguments(body: ByteWriter): void {
+    if (this.#skipsSource) body.u8(1);
+  }
+
+  protected answered(result: CallResult): void {
+    const reply = adminReplyOf(result, unread);
+    if (reply.kind === "failure")
+      return this.#onResult(
+        undefined,
+        textOf(reply),
+        0,
+        reply.code === "Unreachable" ? undefined : reply.code,
+      );
+    const { payload } = reply;
+    this.#onResult(payload.varint(), "", payload.remaining > 0 ? payload.varint() : 0);
+  }
+}
+
+/** An administrative call. It may have many seconds, and must not spend them on a leader that has been replaced. */
+class RelayedCall extends ForwardedCall {
+  readonly method: number;
+  readonly silentMs = silentLeaderMs;
+  readonly #body: Bytes;
+  readonly #onResult: (result: CallResult) => void;
+
+  constructor(
+    forwarder: Forwarder,
+    number: number,
+    body: Bytes,
+    { remainingMs, login }: RelayedCaller,
+    onResult: (result: CallResult) => void,
+  ) {
+    super(forwarder, remainingMs, login);
+    this.method = number;
+    this.#body = body;
+    this.#onResult = onResult;
+  }
+
+  override get connectMs(): number {
+    return Math.min(this.timeoutMs, silentLeaderMs);
+  }
+
+  protected writeArguments(body: ByteWriter): void {
+    body.raw(this.#body);
+  }
+
+  protected answered(result: CallResult): void {
+    this.#onResult(result);
+  }
+}
+
+/**
+ * The timeout of a `readIndex` request to the leader, in ms. To answer, the leader needs only one round trip to a quorum. If
+ * the answer takes longer than this, the leader has probably changed.
+ */
+const indexMsMax = 1_000;

@@ -1,0 +1,62 @@
+import { clusterLogin } from "../../kv/users/login.ts";
+import { isStale } from "../../rpc/request.ts";
+import type { MemberServices } from "../../service/services.ts";
+import { type AdminHandlers, waitingCallBytes } from "./dispatch.ts";
+
+/** Connects each administrative call (api/calls) to its service. */
+export function adminHandlersOf(services: MemberServices, statusJson: () => string): AdminHandlers {
+  const { status, members, snapshots, logins, standby } = services;
+  return {
+    isLeader: (_, caller) => caller.answered({ isLeader: status.isLeading, leader: status.leaderAddress }),
+    status(wantsLoad, caller) {
+      const load = wantsLoad && caller.login === clusterLogin && services.meter.activity.report();
+      caller.answered(load ? JSON.stringify({ load }) : statusJson());
+    },
+    formCluster: (_, caller) => caller.answered(statusJson()),
+    scrub(_, caller) {
+      services.scrub.begin("asked");
+      caller.answered(statusJson());
+    },
+    revisionBefore(ageMs, caller) {
+      const [revision, oldestRevision] = [status.revisionBefore(ageMs), status.compactRevision];
+      if (revision !== undefined) return caller.answered(revision);
+      const text = `The history is not that long; its oldest revision is ${oldestRevision}`;
+      caller.refused("ErrCompacted", text, { oldestRevision });
+    },
+    activity: (_, caller) => caller.answerLater(services.activity.json()),
+    usage: (request, caller) => caller.answerLater(services.usage.page(caller, request)),
+    finalizeUpgrade: (level, caller) =>
+      caller.answerLater(services.upgrades.finalize(level, caller.remainingMs)),
+
+    members: (_, caller) => caller.answered(JSON.stringify(members.list())),
+    changeMembers: (change, caller) => members.change(caller, change),
+    transferLeader: (to, caller) => members.transferLeadership(caller, to),
+    join: (join, caller) => members.join(caller, join),
+    approval: (asker, caller) => members.approve(caller, asker, asker.rejoin!),
+
+    openSnapshot: (isFresh, caller) => snapshots.open(caller, isFresh, caller.remainingMs),
+    readSnapshot: ({ token, number, scale }, caller) => snapshots.read(caller, token, number, scale),
+
+    login(credential, caller) {
+      const { remote, context, memory } = caller.source;
+      const reservation = memory.reserve(waitingCallBytes);
+      logins.login(credential, { remote, certificateName: context!.certificateName }, (verdict) => {
+        reservation.release();
+        if ("status" in verdict) return caller.failed(verdict);
+        context!.login = verdict.login;
+        caller.answered(verdict);
+      });
+    },
+    hashPassword: (password, caller) =>
+      logins.hash(caller, password, (hash) =>
+        typeof hash === "string" ? caller.answered(hash) : caller.failed(hash),
+      ),
+    users: (_, caller) =>
+      logins.view(caller, (caller.options & isStale) !== 0, (view) =>
+        "status" in view ? caller.failed(view) : caller.answered(JSON.stringify(view)),
+      ),
+
+    standby: (request, caller) => caller.answerLater(standby.ask(request)),
+    feed: (request, caller) => caller.answerLater(standby.feed(request)),
+  };
+}
