@@ -1,5 +1,5 @@
+import { type Address, parseAddress } from "../address/address.ts";
 import { type DecidedStatus, isDecided, type Status, statusOf } from "../kv/result-status.ts";
-import { type Address, parseAddress } from "../lib/address.ts";
 import type { Bytes } from "../lib/bytes.ts";
 import { ByteReader, DecodeError } from "../lib/codec.ts";
 import type { CallFailure, CallResult, FailureReason } from "../rpc/pending-calls.ts";

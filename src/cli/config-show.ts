@@ -1,6 +1,6 @@
+import { formatAddress } from "../address/address.ts";
 import { GivenSettings, type UsedSetting } from "../config/given-settings.ts";
 import { formatDuration } from "../config/units.ts";
-import { formatAddress } from "../lib/address.ts";
 import { toUtf8 } from "../lib/bytes.ts";
 import { looksLikeKey } from "../lib/text.ts";
 import type { Command, Context, Settings } from "./context.ts";

@@ -1,7 +1,7 @@
+import type { Address } from "../address/address.ts";
 import type { SnapshotSource } from "../backup/save.ts";
 import type { KVClient, KVClientOptions, SnapshotOptions } from "../client/kv-client.ts";
 import type { ClientTlsConfig } from "../config/config.ts";
-import type { Address } from "../lib/address.ts";
 import type { Bytes, Encoding } from "../lib/bytes.ts";
 import type { InterruptStatus } from "./exit-status.ts";
 

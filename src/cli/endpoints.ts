@@ -1,3 +1,4 @@
+import { type Address, formatAddress, parseAddress, splitServers } from "../address/address.ts";
 import {
   type ClientConfig,
   type ClientTlsConfig,
@@ -5,7 +6,6 @@ import {
   defaultTimeoutMs,
 } from "../config/config.ts";
 import { GivenSettings, misspeltClientVariables } from "../config/given-settings.ts";
-import { type Address, formatAddress, parseAddress, splitServers } from "../lib/address.ts";
 import { fromUtf8Strict } from "../lib/bytes.ts";
 import { KvraftError } from "../lib/error.ts";
 import { savedText } from "../lib/saved-text.ts";

@@ -1,5 +1,5 @@
+import { formatAddress } from "../address/address.ts";
 import { defaultTimeoutMs } from "../config/config.ts";
-import { formatAddress } from "../lib/address.ts";
 import { loginOptions } from "./auth/login-options.ts";
 import type { Client, Context, Settings } from "./context.ts";
 import { checkTlsForPassword, resolveEndpoints } from "./endpoints.ts";

@@ -1,9 +1,9 @@
 /** The parts that all calls of one client share: its connections, its search for the leader, and its queues. */
 
 import { nanoid } from "nanoid";
+import type { Address } from "../address/address.ts";
 import { defaultTimeoutMs } from "../config/config.ts";
 import { realClientEnv } from "../env/client-env.ts";
-import type { Address } from "../lib/address.ts";
 import type { ByteReader } from "../lib/codec.ts";
 import type { ClientEnd, ClientEndOptions } from "../rpc/client-end.ts";
 import { withCredentials } from "../rpc/dial-credentials.ts";

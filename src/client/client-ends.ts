@@ -1,6 +1,6 @@
+import type { Address } from "../address/address.ts";
 import { realClientEnv } from "../env/client-env.ts";
 import { supportedLevel } from "../kv/feature-level.ts";
-import type { Address } from "../lib/address.ts";
 import { ClientEnd, type ClientEndEnv, type ClientEndOptions } from "../rpc/client-end.ts";
 import { withCredentials } from "../rpc/dial-credentials.ts";
 import { makeHello, noId } from "../rpc/hello.ts";

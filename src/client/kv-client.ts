@@ -12,12 +12,12 @@
  * @module
  */
 
+import { type Address, parseAddress } from "../address/address.ts";
 import { adminCalls } from "../api/admin-calls.ts";
 import type { NodeStatus } from "../api/status.ts";
 import { judgeUpgrade, type UpgradeStatus } from "../api/upgrade.ts";
 import type { ListedLease } from "../kv/lease/lease-read.ts";
 import type { LoadRates } from "../kv/reports/activity-report.ts";
-import { type Address, parseAddress } from "../lib/address.ts";
 import { ClientEnd } from "../rpc/client-end.ts";
 import { noId } from "../rpc/hello.ts";
 import { method } from "../rpc/method.ts";
@@ -92,11 +92,11 @@ import type {
   ThenResult,
 } from "./writes/transaction-builder.ts";
 
+export type { Address } from "../address/address.ts";
 export type { BackupStatus, HealthCondition, SeenStandby, StandbyStatus } from "../api/status.ts";
 export type { UpgradeMember, UpgradeStatus } from "../api/upgrade.ts";
 export type { CountedMember, RequestSender, SlowFacts } from "../kv/reports/activity-report.ts";
 export type { Access } from "../kv/users/user-change.ts";
-export type { Address } from "../lib/address.ts";
 export { type ErrorCode, KvraftError } from "../lib/error.ts";
 export type {
   ClusterRole,

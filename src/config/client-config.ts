@@ -1,4 +1,4 @@
-import type { Address } from "../lib/address.ts";
+import type { Address } from "../address/address.ts";
 import { assert } from "../lib/assert.ts";
 import { type ClientConfig, defaultTimeoutMs, type ListedServer, timeoutRangeMs } from "./config.ts";
 import { GivenSettings } from "./given-settings.ts";

@@ -1,4 +1,4 @@
-import type { Address } from "../lib/address.ts";
+import type { Address } from "../address/address.ts";
 import type { Dialect } from "../lib/advice.ts";
 import type { SourceKind } from "../lib/standby-status.ts";
 import type { TlsRules } from "../lib/tls-rules.ts";

@@ -1,6 +1,6 @@
 /** The ports of a server, none of which may overlap another. */
-import { type Address, formatAddress, isAnyHost, placeOf } from "../lib/address.ts";
-import { formatListenUrl, type ListenUrl, tcpUrlsOf } from "../lib/listen-url.ts";
+import { type Address, formatAddress, isAnyHost, placeOf } from "../address/address.ts";
+import { formatListenUrl, type ListenUrl, tcpUrlsOf } from "../address/listen-url.ts";
 import {
   type EtcdSettings,
   type HttpSettings,

@@ -1,6 +1,6 @@
 import { isScalar, isSeq } from "yaml";
-import { type Address, canonicalHost, isAnyHost, isHost, isPort, parseAddress } from "../lib/address.ts";
-import { isMemberName, isServerName } from "../lib/server-name.ts";
+import { type Address, canonicalHost, isAnyHost, isHost, isPort, parseAddress } from "../address/address.ts";
+import { isMemberName, isServerName } from "../address/server-name.ts";
 import { abridged } from "../lib/text.ts";
 import { formatDuration, formatSize, parseDuration, parseSize } from "./units.ts";
 import type { Located, Mapping } from "./yaml-mapping.ts";

@@ -1,8 +1,8 @@
-import { type Address, isLoopbackAddress } from "../lib/address.ts";
+import { type Address, isLoopbackAddress } from "../address/address.ts";
+import { tcpUrlsOf } from "../address/listen-url.ts";
+import { isPeerless, isSocketUrl } from "../address/member-url.ts";
+import { hasScheme } from "../address/s3-address.ts";
 import { defaultKeySeparators } from "../lib/key-separators.ts";
-import { tcpUrlsOf } from "../lib/listen-url.ts";
-import { isPeerless, isSocketUrl } from "../lib/member-url.ts";
-import { hasScheme } from "../lib/s3-address.ts";
 import {
   authenticatesPeers,
   type BackupSettings,

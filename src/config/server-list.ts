@@ -1,5 +1,5 @@
 import { Pair, Scalar, YAMLMap } from "yaml";
-import { formatAddress, parseAddress, placeOf, splitServers } from "../lib/address.ts";
+import { formatAddress, parseAddress, placeOf, splitServers } from "../address/address.ts";
 import { type ListedServer, peerAddressOf, serversMax } from "./config.ts";
 import { readHost, readName, readPort } from "./scalars.ts";
 import { type Located, type Mapping, show } from "./yaml-mapping.ts";

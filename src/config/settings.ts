@@ -4,9 +4,10 @@
  * reload rule, and its place in the reference and in every-option.yml. Relations between settings are checked by the code of
  * their section.
  */
+
+import { isClientUrl, isSocketUrl, parsePeerUrl } from "../address/member-url.ts";
+import { isEndpoint, isKmsKey, isRegion, wantedEndpoint, wantedKmsKey, wantedRegion } from "../address/s3-address.ts";
 import { defaultKeySeparators } from "../lib/key-separators.ts";
-import { isClientUrl, isSocketUrl, parsePeerUrl } from "../lib/member-url.ts";
-import { isEndpoint, isKmsKey, isRegion, wantedEndpoint, wantedKmsKey, wantedRegion } from "../lib/s3-address.ts";
 import { httpConnectionsMin, unlimitedConnections } from "./connections.ts";
 import { readListen, readPunctuation } from "./scalars.ts";
 import { type SettingRows, settingReaders } from "./setting.ts";

@@ -1,8 +1,8 @@
 /** The readers that only one or two rows of settings.ts use. */
-import { type Address, canonicalHost, isHost, isServerUrl } from "../lib/address.ts";
-import { type ListenUrl, parseListenUrl } from "../lib/listen-url.ts";
-import { memberUrlsMax } from "../lib/member-url.ts";
-import { hasScheme, parseS3Address, shownAddress, wantedS3Address } from "../lib/s3-address.ts";
+import { type Address, canonicalHost, isHost, isServerUrl } from "../address/address.ts";
+import { type ListenUrl, parseListenUrl } from "../address/listen-url.ts";
+import { memberUrlsMax } from "../address/member-url.ts";
+import { hasScheme, parseS3Address, shownAddress, wantedS3Address } from "../address/s3-address.ts";
 import { looksLikeKey } from "../lib/text.ts";
 import { cipherSuites } from "../lib/tls-rules.ts";
 import { parseListenAddress, pathIn, readDuration } from "./scalars.ts";

@@ -5,7 +5,7 @@ import {
   isLoopbackAddress,
   parseFindableAddress,
   placeOf,
-} from "../lib/address.ts";
+} from "../address/address.ts";
 import type { StandbySettings } from "./config.ts";
 import { readBoolean } from "./scalars.ts";
 import { checkSection, readSection } from "./setting.ts";

@@ -7,6 +7,7 @@
  * `prepared` afterwards.
  */
 
+import { formatAddresses } from "../address/address.ts";
 import type { CheckedBackup } from "../backup/backup-reader.ts";
 import { restoredRevision, restoredState } from "../backup/restored-state.ts";
 import type { SavedRow } from "../backup/state-row.ts";
@@ -16,7 +17,6 @@ import { allowFilesOf, checkFeatureLevel, supportedLevel } from "../kv/feature-l
 import { stateRetention } from "../kv/history/state-retention.ts";
 import type { InstallHooks } from "../leveldb/install/install.ts";
 import { Store } from "../leveldb/store.ts";
-import { formatAddresses } from "../lib/address.ts";
 import { assert } from "../lib/assert.ts";
 import type { Bytes } from "../lib/bytes.ts";
 import type { ExaminationProgress } from "../lib/examination.ts";

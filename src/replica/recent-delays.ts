@@ -1,4 +1,4 @@
-import { type DelayName, type Delays, delaySentence, longDelaysOf } from "../lib/findings.ts";
+import { type DelayName, type Delays, delaySentence, longDelaysOf } from "../api/delays.ts";
 import type { Histogram } from "../lib/histogram.ts";
 import type { MemberParts } from "./member-parts.ts";
 

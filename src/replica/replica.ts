@@ -1,10 +1,10 @@
+import { parseFindableAddress } from "../address/address.ts";
 import type { Prng } from "../env/prng.ts";
 import { pollUntil } from "../env/tasks/waits.ts";
 import { approvalLevel } from "../kv/feature-level.ts";
 import { stateRetention } from "../kv/history/state-retention.ts";
 import { StateMachine } from "../kv/state-machine.ts";
 import { Store } from "../leveldb/store.ts";
-import { parseFindableAddress } from "../lib/address.ts";
 import { advice, etcdLines, joined } from "../lib/advice.ts";
 import { DecodeError } from "../lib/codec.ts";
 import { isDamage, UnreadableFile } from "../lib/damage.ts";

@@ -1,7 +1,7 @@
+import { type Address, formatAddress } from "../address/address.ts";
 import type { Clock, Timer } from "../env/clock.ts";
 import { newPromise } from "../env/new-promise.ts";
 import { Backoff } from "../env/tasks/backoff.ts";
-import { type Address, formatAddress } from "../lib/address.ts";
 import { assert } from "../lib/assert.ts";
 import type { ByteWriter } from "../lib/codec.ts";
 import { KvraftError } from "../lib/error.ts";

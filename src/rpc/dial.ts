@@ -1,7 +1,7 @@
+import { type Address, formatAddress } from "../address/address.ts";
 import type { Clock, Timer } from "../env/clock.ts";
 import type { ConnectFailure, Socket, SocketHandler } from "../env/net/net.ts";
 import { Scope } from "../env/tasks/scope.ts";
-import { type Address, formatAddress } from "../lib/address.ts";
 import { assert } from "../lib/assert.ts";
 import { type Bytes, emptyBytes, fromUtf8 } from "../lib/bytes.ts";
 import { ByteWriter, DecodeError } from "../lib/codec.ts";

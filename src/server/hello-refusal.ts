@@ -1,4 +1,4 @@
-import { parseFindableAddress } from "../lib/address.ts";
+import { parseFindableAddress } from "../address/address.ts";
 import type { NodeId } from "../raft/types.ts";
 import type { Replica } from "../replica/replica.ts";
 import { type Hello, noId } from "../rpc/hello.ts";

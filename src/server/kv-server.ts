@@ -1,4 +1,5 @@
 import packageJson from "kvraft/package.json" with { type: "json" };
+import type { Address } from "../address/address.ts";
 import type { Limits, Logger, SecurityConfig, ServerConfig } from "../config/config.ts";
 import { allClientBytesFor } from "../config/memory-defaults.ts";
 import { liveLimits } from "../config/reload.ts";
@@ -10,7 +11,6 @@ import { Scope } from "../env/tasks/scope.ts";
 import { pollUntil, withTimeout } from "../env/tasks/waits.ts";
 import type { FeatureLevel } from "../kv/feature-level.ts";
 import { supportedLevel } from "../kv/feature-level.ts";
-import type { Address } from "../lib/address.ts";
 import { inDialect, type KvraftError } from "../lib/error.ts";
 import { readResetMark } from "../offline/reset-mark.ts";
 import { type OwnServer, ownServer } from "../replica/members/profile.ts";

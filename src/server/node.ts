@@ -1,7 +1,7 @@
+import type { Address } from "../address/address.ts";
 import type { DiskStatus, MemberUpgradeStatus } from "../api/status.ts";
 import { defaultSlowRequestMs } from "../config/defaults.ts";
 import { Task } from "../env/tasks/scope.ts";
-import type { Address } from "../lib/address.ts";
 import { KvraftError } from "../lib/error.ts";
 import { defaultKeySeparators } from "../lib/key-separators.ts";
 import { Forwarder } from "../protocols/native/forwarder.ts";

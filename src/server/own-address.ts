@@ -1,8 +1,8 @@
+import { type Address, formatAddress } from "../address/address.ts";
 import { adminCalls } from "../api/admin-calls.ts";
 import type { JoinAnswer } from "../api/calls/members.ts";
 import { Backoff } from "../env/tasks/backoff.ts";
 import { wideLevel } from "../kv/feature-level.ts";
-import { type Address, formatAddress } from "../lib/address.ts";
 import { advice, worded } from "../lib/advice.ts";
 import { KvraftError } from "../lib/error.ts";
 import type { Member } from "../replica/members/members.ts";

@@ -1,13 +1,13 @@
+import { type Address, formatAddress } from "../address/address.ts";
+import { formatListenUrls } from "../address/listen-url.ts";
+import { isPeerless } from "../address/member-url.ts";
 import { peerAddressOf, type ServerConfig } from "../config/config.ts";
 import { unlimitedConnections } from "../config/connections.ts";
 import { allClientBytesFor } from "../config/memory-defaults.ts";
 import type { Env } from "../env/env.ts";
 import type { Acceptor, Socket, SocketHandler } from "../env/net/net.ts";
 import { shareMs } from "../env/scheduler.ts";
-import { type Address, formatAddress } from "../lib/address.ts";
 import { KvraftError } from "../lib/error.ts";
-import { formatListenUrls } from "../lib/listen-url.ts";
-import { isPeerless } from "../lib/member-url.ts";
 import type { ConnectionInfo } from "../protocols/native/connection-info.ts";
 import type { Connection } from "../rpc/connection.ts";
 import type { HelloRole } from "../rpc/hello.ts";

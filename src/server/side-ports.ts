@@ -1,5 +1,5 @@
+import type { ListenUrl } from "../address/listen-url.ts";
 import type { ServerConfig } from "../config/config.ts";
-import type { ListenUrl } from "../lib/listen-url.ts";
 
 /**
  * A port for a protocol other than the native one: HTTP, etcd's API or metrics. `KVServer` reserves file descriptors for the

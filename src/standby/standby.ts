@@ -1,3 +1,4 @@
+import { formatAddress } from "../address/address.ts";
 import type { FeedAnswer, FeedRequest } from "../api/calls/feed.ts";
 import type { StandbyAnswer, StandbyRequest } from "../api/calls/standby.ts";
 import { ServiceError } from "../api/service-error.ts";
@@ -5,7 +6,6 @@ import type { StandbyStatus } from "../api/status.ts";
 import type { StandbySettings } from "../config/config.ts";
 import type { Status } from "../kv/result-status.ts";
 import type { RoleRecord } from "../kv/standby/role-record.ts";
-import { formatAddress } from "../lib/address.ts";
 import { unreachable } from "../lib/assert.ts";
 import type { OtherCluster } from "../lib/standby-status.ts";
 import { startOfText } from "../lib/text.ts";

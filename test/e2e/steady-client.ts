@@ -4,8 +4,9 @@
  * for the applied entries, with -1 for a node that does not answer. Its arguments are the addresses of the nodes. It
  * ends when its stdin closes.
  */
+
+import { parseAddress } from "../../src/address/address.ts";
 import { clientEndsOf, KVError, makeKVClient } from "../../src/client/kv-client.ts";
-import { parseAddress } from "../../src/lib/address.ts";
 
 const addresses = process.argv.slice(2).map((text) => parseAddress(text)!);
 const client = makeKVClient(clientEndsOf(addresses));

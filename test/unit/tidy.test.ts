@@ -2,121 +2,80 @@ import { expect, test } from "bun:test";
 import { dirname, join, normalize } from "node:path";
 import { Glob } from "bun";
 
-// The design as a test: which room may use which, which rooms hold nothing of the outside world, and that what
+// The design as a test: which module may use which, which modules hold nothing of the outside world, and that what
 // nobody reads is not kept. Goal: a wrong arrow is a red test with file and line, not a matter of taste.
 
 /** The layout of CONTRIBUTING.md. Imports point down. */
 const rows = [
   ["cli"],
   ["server"],
-  ["directory"],
-  ["native", "http", "etcd"],
-  ["service", "port", "http2", "json", "backup", "cluster-level"],
-  ["standby"],
+  ["protocols/native", "protocols/http", "protocols/etcd"],
+  ["protocols/http1", "protocols/http2", "protocols/json"],
+  ["service", "standby/etcd", "offline"],
+  ["standby", "etcd-format"],
+  ["backup", "client/level"],
   ["client", "replica"],
   ["api"],
-  ["kv", "embedded"],
+  ["kv", "leveldb/embedded"],
   ["rpc", "leveldb", "raftlog"],
   ["raft", "env", "config"],
+  ["address"],
   ["lib"],
 ];
 
-/** A room may import itself and the rooms listed here; nothing else. */
-const layers: Record<string, readonly string[]> = {
-  lib: [],
-  env: ["lib"],
-  raft: ["lib"],
-  rpc: ["lib", "env"],
-  raftlog: ["lib", "env", "raft"],
-  leveldb: ["lib", "env"],
-  embedded: ["lib", "env", "leveldb"],
-  kv: ["lib", "leveldb"],
-  config: ["lib"],
-  api: ["lib", "rpc", "kv"],
-  replica: ["api", "lib", "env", "raft", "raftlog", "leveldb", "kv", "rpc", "config"],
-  standby: ["api", "lib", "env", "raft", "rpc", "kv", "config", "replica", "client"],
-  service: ["api", "lib", "env", "raft", "rpc", "kv", "config", "replica", "standby"],
-  native: ["api", "lib", "env", "raft", "leveldb", "kv", "rpc", "replica", "service", "standby"],
-  http2: ["lib"],
-  port: ["api", "lib", "env", "rpc", "client"],
-  etcd: [
-    "api",
-    "backup",
-    "lib",
-    "env",
-    "rpc",
-    "kv",
-    "config",
-    "client",
-    "replica",
-    "service",
-    "port",
-    "http2",
-    "standby",
-  ],
-  directory: ["lib", "env", "raft", "raftlog", "leveldb", "kv", "config", "replica", "backup", "etcd"],
-  server: [
-    "api",
-    "standby",
-    "directory",
-    "backup",
-    "etcd",
-    "lib",
-    "env",
-    "raft",
-    "raftlog",
-    "leveldb",
-    "kv",
-    "rpc",
-    "config",
-    "embedded",
-    "replica",
-    "service",
-    "native",
-    "http",
-    "etcd",
-    "port",
-    "backup",
-    "client",
-  ],
-  client: ["api", "lib", "env", "rpc", "kv", "config"],
-  "cluster-level": ["lib", "env", "client"],
-  backup: ["api", "lib", "env", "raft", "raftlog", "leveldb", "kv", "config", "replica"],
-  json: ["api", "lib", "env", "kv", "config", "client"],
-  http: ["api", "backup", "lib", "env", "rpc", "kv", "config", "client", "service", "port", "json"],
-  cli: [
-    "api",
-    "json",
-    "etcd",
-    "lib",
-    "env",
-    "rpc",
-    "kv",
-    "config",
-    "replica",
-    "server",
-    "directory",
-    "client",
-    "backup",
-  ],
+/** A module may import itself and the modules listed here; nothing else. */
+const allowedImports = {
+  lib: "",
+  address: "lib",
+  raft: "lib",
+  env: "lib address",
+  config: "lib address",
+  rpc: "lib address env",
+  leveldb: "lib env",
+  raftlog: "lib raft env",
+  kv: "lib leveldb",
+  "leveldb/embedded": "lib env leveldb",
+  api: "lib address rpc kv",
+  client: "lib address env config rpc kv api",
+  replica: "lib address raft env config rpc leveldb raftlog kv api",
+  backup: "lib env config leveldb kv api replica",
+  "client/level": "lib env client",
+  standby: "lib address raft env config rpc kv api client replica",
+  "etcd-format": "lib env rpc kv api backup",
+  service: "lib address raft env config rpc kv api replica standby",
+  "standby/etcd": "lib address env config kv api backup standby etcd-format",
+  offline: "lib address raft env config leveldb raftlog kv replica backup etcd-format",
+  "protocols/http1": "lib address env rpc client",
+  "protocols/http2": "lib",
+  "protocols/json": "lib env config kv client",
+  "protocols/native": "lib raft env rpc kv api replica service",
+  "protocols/http": "lib address env config kv api client backup service protocols/http1 protocols/json",
+  "protocols/etcd":
+    "lib address env config rpc kv api client replica backup standby etcd-format service standby/etcd protocols/http1 protocols/http2",
+  server:
+    "lib address raft env config rpc leveldb kv leveldb/embedded api client replica backup standby etcd-format service standby/etcd offline protocols/native protocols/http protocols/etcd",
+  cli: "lib address env config rpc kv api client replica backup etcd-format offline protocols/json protocols/etcd server",
 };
+const layers = Object.fromEntries(
+  Object.entries(allowedImports).map(([name, list]) => [name, list.split(" ").filter(Boolean)]),
+);
 
-/** From these rooms only types may be imported by the ones named. */
+/** From these modules only types may be imported by the ones named. */
 const typesOnly: Record<string, readonly string[]> = {
   raftlog: ["raft"],
-  port: ["client"],
-  etcd: ["replica"],
-  native: ["replica", "raft"],
+  "protocols/http1": ["client"],
+  "protocols/etcd": ["replica"],
+  "protocols/native": ["replica", "raft"],
 };
 
-/** The rooms that a simulator runs unchanged: the same calls give the same answers. */
-const pure = ["lib", "raft", "kv", "leveldb", "http2"];
+/** The modules that a simulator runs unchanged: the same calls give the same answers. */
+const pure = ["lib", "raft", "kv", "leveldb", "address", "protocols/http2"];
 const impure =
   /\b(Date\.now|new Date\b|Math\.random|performance\.|setTimeout|setInterval|setImmediate|queueMicrotask|crypto\.|process\.|async |await |Promise\b|Bun\.)|from "(node|bun):/;
 /** The one exception: the checksum is Bun's native one. */
 const impureAllowed = new Set(["src/lib/checksum.ts"]);
 
-/** Rooms that may touch the world: everything else goes through env. */
+/** Modules that may touch the world: everything else goes through env. */
 const worldly = ["env", "cli"];
 const world =
   /\b(Bun\.|process\.(?!ts")|Date\.now|Math\.random|setTimeout|setInterval|setImmediate)|from "(node|bun):/;
@@ -134,8 +93,10 @@ interface Import {
   readonly line: number;
 }
 
-function roomOf(file: string): string {
+function moduleOf(file: string): string {
   const parts = file.split("/");
+  const nested = `${parts[1]}/${parts[2]}`;
+  if (nested in layers || parts[1] === "protocols") return nested;
   return parts.length > 2 ? parts[1]! : "main";
 }
 
@@ -160,24 +121,24 @@ function codeLines(file: string): string[] {
   return withoutBlocks.split("\n").map((line) => line.replace(/(^|\s)\/\/.*$/, ""));
 }
 
-function findLines(rooms: readonly string[], pattern: RegExp, allowed = new Set<string>()): string[] {
+function findLines(modules: readonly string[], pattern: RegExp, allowed = new Set<string>()): string[] {
   const found: string[] = [];
   for (const file of files) {
-    if (!rooms.includes(roomOf(file)) || allowed.has(file)) continue;
+    if (!modules.includes(moduleOf(file)) || allowed.has(file)) continue;
     for (const [at, line] of codeLines(file).entries())
       if (pattern.test(line)) found.push(`${file}:${at + 1}: ${line.trim()}`);
   }
   return found;
 }
 
-test("every room is known", () => {
-  const rooms = new Set(files.map(roomOf));
-  rooms.delete("main");
-  expect([...rooms].filter((room) => layers[room] === undefined)).toEqual([]);
+test("every module is known", () => {
+  const modules = new Set(files.map(moduleOf));
+  modules.delete("main");
+  expect([...modules].filter((module) => layers[module] === undefined)).toEqual([]);
 });
 
-test("a room may import only rooms of lower rows", () => {
-  const rowOf = (room: string) => rows.findIndex((row) => row.includes(room));
+test("a module may import only modules of lower rows", () => {
+  const rowOf = (module: string) => rows.findIndex((row) => row.includes(module));
   const wrong = Object.entries(layers).flatMap(([from, allowed]) =>
     allowed.filter((to) => rowOf(from) < 0 || rowOf(to) <= rowOf(from)).map((to) => `${from} -> ${to}`),
   );
@@ -187,10 +148,10 @@ test("a room may import only rooms of lower rows", () => {
 test("imports follow the layers", () => {
   const wrong: string[] = [];
   for (const file of files) {
-    const from = roomOf(file);
+    const from = moduleOf(file);
     if (from === "main") continue;
     for (const { target, isTypeOnly, line } of [...importsOf(file), ...importsOf(file, onDemand)]) {
-      const to = roomOf(target);
+      const to = moduleOf(target);
       if (from !== to && !layers[from]?.includes(to)) wrong.push(`${file}:${line} imports ${target}`);
       if (typesOnly[from]?.includes(to) && !isTypeOnly)
         wrong.push(`${file}:${line} imports more than types from ${target}`);
@@ -213,13 +174,13 @@ test("no two files import each other in a circle", () => {
   expect(circles).toEqual([]);
 });
 
-test("the pure rooms hold no clock, chance, disk, timer or promise", () => {
+test("the pure modules hold no clock, chance, disk, timer or promise", () => {
   expect(findLines(pure, impure, impureAllowed)).toEqual([]);
 });
 
 test("only env and cli touch the world", () => {
-  const rooms = Object.keys(layers).filter((room) => !worldly.includes(room));
-  expect(findLines(rooms, world, impureAllowed)).toEqual([]);
+  const modules = Object.keys(layers).filter((module) => !worldly.includes(module));
+  expect(findLines(modules, world, impureAllowed)).toEqual([]);
 });
 
 // knip also counts a file as used that only a test imports.
@@ -241,26 +202,28 @@ test("lines fit a reader", () => {
 });
 
 test("nothing is left open, printed or cast away", () => {
-  const rooms = Object.keys(layers);
-  expect(findLines(rooms, /\bFIXME\b|\bXXX\b|\bTODO\b/)).toEqual([]);
+  const modules = Object.keys(layers);
+  expect(findLines(modules, /\bFIXME\b|\bXXX\b|\bTODO\b/)).toEqual([]);
   expect(
     findLines(
-      rooms.filter((room) => room !== "cli"),
+      modules.filter((module) => module !== "cli"),
       /\bconsole\./,
     ),
   ).toEqual([]);
-  expect(findLines(rooms, /\bas (any|unknown as)\b|@ts-(ignore|expect-error)|^export default /)).toEqual([]);
+  expect(findLines(modules, /\bas (any|unknown as)\b|@ts-(ignore|expect-error)|^export default /)).toEqual(
+    [],
+  );
 });
 
-test("every room says why it is as it is", async () => {
+test("every module says why it is as it is", async () => {
   const missing: string[] = [];
-  for (const room of Object.keys(layers))
-    if (!(await Bun.file(`src/${room}/DESIGN.md`).exists())) missing.push(`src/${room}/DESIGN.md`);
+  for (const module of Object.keys(layers))
+    if (!(await Bun.file(`src/${module}/DESIGN.md`).exists())) missing.push(`src/${module}/DESIGN.md`);
   expect(missing).toEqual([]);
 });
 
 test("no port names the replica, its driver or Raft", () => {
-  const ports = files.filter((file) => ["native", "http", "etcd"].includes(roomOf(file)));
+  const ports = files.filter((file) => file.startsWith("src/protocols/"));
   expect(ports.filter((file) => /\/(replica|driver|raft)\.ts"/.test(sources.get(file)))).toEqual([]);
 });
 

@@ -34,8 +34,8 @@
  * the peer URLs of a member; the three lists before it are then empty.
  */
 
+import { areClientUrls, arePeerUrls, memberUrlsMax } from "../../address/member-url.ts";
 import { type ByteReader, type ByteWriter, DecodeError } from "../../lib/codec.ts";
-import { areClientUrls, arePeerUrls, memberUrlsMax } from "../../lib/member-url.ts";
 import { noId } from "../../rpc/hello.ts";
 import { method } from "../../rpc/method.ts";
 import { declareCall } from "../call.ts";

@@ -1,6 +1,6 @@
 import { isIP } from "node:net";
-import { isAnyHost, isHost, withoutFinalDot } from "../../lib/address.ts";
-import { isServerName } from "../../lib/server-name.ts";
+import { isAnyHost, isHost, withoutFinalDot } from "../../address/address.ts";
+import { isServerName } from "../../address/server-name.ts";
 import { usageError } from "../args.ts";
 import type { Command } from "../context.ts";
 import { CertFolder, daysFlag, dirFlag, peerFlag } from "./cert-folder.ts";

@@ -1,6 +1,6 @@
+import { type Address, formatAddress, isIp } from "../../address/address.ts";
 import { configBytesMax, serversMax } from "../../config/config.ts";
 import { parseServerConfig } from "../../config/server-config.ts";
-import { type Address, formatAddress, isIp } from "../../lib/address.ts";
 import { KvraftError } from "../../lib/error.ts";
 import type { StartingServer } from "../../offline/version-0.1/migration.ts";
 import type { Context } from "../context.ts";

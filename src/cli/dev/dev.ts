@@ -1,8 +1,8 @@
 import { resolve } from "node:path";
+import { formatAddress, isAnyHost, isHost, isLoopbackAddress } from "../../address/address.ts";
 import { leaderOf } from "../../api/cluster-health.ts";
 import { defaultTimeoutMs } from "../../config/config.ts";
 import type { DiskLock } from "../../env/disk/disk.ts";
-import { formatAddress, isAnyHost, isHost, isLoopbackAddress } from "../../lib/address.ts";
 import { KvraftError } from "../../lib/error.ts";
 import { usageError } from "../args.ts";
 import { loginOptions } from "../auth/login-options.ts";

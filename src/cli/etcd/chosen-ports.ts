@@ -1,5 +1,5 @@
+import { parseListenUrl } from "../../address/listen-url.ts";
 import { BunNet } from "../../env/net/bun-net.ts";
-import { parseListenUrl } from "../../lib/listen-url.ts";
 import { boundHost } from "./cluster-flags.ts";
 import { GivenFlags } from "./given-flags.ts";
 

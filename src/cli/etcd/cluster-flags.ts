@@ -1,10 +1,10 @@
 /** Translates the flags that say who the members are, and where they listen. */
 
+import { type Address, formatAddress, isAnyHost, isIp, placeOf } from "../../address/address.ts";
+import { formatListenUrl, type ListenUrl, parseListenUrl } from "../../address/listen-url.ts";
+import { isSocketUrl, peerlessAddress } from "../../address/member-url.ts";
+import { isMemberName } from "../../address/server-name.ts";
 import { hasDualStack } from "../../env/net/bun-acceptor.ts";
-import { type Address, formatAddress, isAnyHost, isIp, placeOf } from "../../lib/address.ts";
-import { formatListenUrl, type ListenUrl, parseListenUrl } from "../../lib/listen-url.ts";
-import { isSocketUrl, peerlessAddress } from "../../lib/member-url.ts";
-import { isMemberName } from "../../lib/server-name.ts";
 import type { GivenFlags } from "./given-flags.ts";
 
 type PeerUrl = ListenUrl & Address;

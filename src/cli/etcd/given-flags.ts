@@ -1,7 +1,7 @@
+import { type ListenUrl, parseListenUrl } from "../../address/listen-url.ts";
 import { suggest } from "../../config/suggest.ts";
 import { addAgain } from "../../lib/advice.ts";
 import { KvraftError } from "../../lib/error.ts";
-import { type ListenUrl, parseListenUrl } from "../../lib/listen-url.ts";
 import { abridged } from "../../lib/text.ts";
 import { etcdFlags } from "./flag-table.ts";
 

@@ -1,6 +1,7 @@
 /** Translates the flags for TLS and for tokens. */
+
+import { formatListenUrls, type ListenUrl } from "../../address/listen-url.ts";
 import { formatDuration } from "../../config/units.ts";
-import { formatListenUrls, type ListenUrl } from "../../lib/listen-url.ts";
 import { cipherSuites } from "../../lib/tls-rules.ts";
 import type { EtcdListeners } from "./cluster-flags.ts";
 import { type GivenFlags, goDurationMs } from "./given-flags.ts";

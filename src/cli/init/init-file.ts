@@ -1,5 +1,5 @@
 import { stringify } from "yaml";
-import { type Address, formatAddress } from "../../lib/address.ts";
+import { type Address, formatAddress } from "../../address/address.ts";
 import type { Me } from "./init-questions.ts";
 
 export interface Answers {

@@ -1,6 +1,6 @@
+import { type Address, parseAddress, parseFindableAddress, placeOf } from "../../address/address.ts";
 import { serversMax } from "../../config/config.ts";
 import { byHostName, placesOfHost } from "../../config/own-place.ts";
-import { type Address, parseAddress, parseFindableAddress, placeOf } from "../../lib/address.ts";
 
 /** A question that `kvraft init` asks. The user can also give the answer on the command line, with `flag`. */
 export interface Question<Answer> {

@@ -1,10 +1,10 @@
 import { existsSync, statSync } from "node:fs";
 import { hostname } from "node:os";
 import { dirname, resolve } from "node:path";
+import { type Address, formatAddress, parseAddress } from "../../address/address.ts";
 import { defaultDataDir } from "../../config/config.ts";
 import { GivenSettings } from "../../config/given-settings.ts";
 import { parseServerConfig } from "../../config/server-config.ts";
-import { type Address, formatAddress, parseAddress } from "../../lib/address.ts";
 import { toUtf8 } from "../../lib/bytes.ts";
 import { shellPath, shellWord } from "../../lib/text.ts";
 import { usageError } from "../args.ts";

@@ -1,7 +1,7 @@
+import { formatAddress, parseAddress, placeOf } from "../../address/address.ts";
+import { isMemberName } from "../../address/server-name.ts";
 import type { MemberList, MemberStatus, RemovedNode } from "../../client/cluster/member-list.ts";
-import { formatAddress, parseAddress, placeOf } from "../../lib/address.ts";
 import { KvraftError } from "../../lib/error.ts";
-import { isMemberName } from "../../lib/server-name.ts";
 import { shellWord } from "../../lib/text.ts";
 import { titleOf } from "../../replica/members/profile.ts";
 import { usageError } from "../args.ts";

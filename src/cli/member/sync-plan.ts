@@ -1,5 +1,5 @@
+import { type Address, formatAddress, parseAddress, placeOf } from "../../address/address.ts";
 import type { MemberList, MemberStatus } from "../../client/cluster/member-list.ts";
-import { type Address, formatAddress, parseAddress, placeOf } from "../../lib/address.ts";
 import { KvraftError } from "../../lib/error.ts";
 import { titleOf } from "../../replica/members/profile.ts";
 

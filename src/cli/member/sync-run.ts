@@ -1,5 +1,5 @@
 import { existsSync } from "node:fs";
-import { type Address, parseFindableAddress, placeOf } from "../../lib/address.ts";
+import { type Address, parseFindableAddress, placeOf } from "../../address/address.ts";
 import { messageOf } from "../../lib/error.ts";
 import { newId } from "../../replica/datadir/ids.ts";
 import { titleOf } from "../../replica/members/profile.ts";

@@ -1,11 +1,12 @@
 /** How `member sync` finds a list of members, and what it concludes if there is none. */
+
+import { type Address, formatAddress, isIp } from "../../address/address.ts";
 import type { NodeStatus } from "../../api/status.ts";
 import { isToldByLeader, type MemberList } from "../../client/cluster/member-list.ts";
 import { KVError } from "../../client/kv-error.ts";
 import { codeOf } from "../../env/error-code.ts";
 import { isNoSuchHost } from "../../env/net/dns-question.ts";
 import { lookUpAddresses } from "../../env/net/resolver.ts";
-import { type Address, formatAddress, isIp } from "../../lib/address.ts";
 import type { Client } from "../context.ts";
 import { failedOutcomeOf, reportedCodeOf } from "../exit-status.ts";
 import { isSameAddress, isSurplus, type SyncGoal } from "./sync-plan.ts";

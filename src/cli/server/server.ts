@@ -1,7 +1,7 @@
+import { type Address, parseFindableAddress } from "../../address/address.ts";
 import type { Logger, ServerConfig } from "../../config/config.ts";
 import { BunClock } from "../../env/bun-clock.ts";
 import { isReadOnlyDisk } from "../../env/error-code.ts";
-import { type Address, parseFindableAddress } from "../../lib/address.ts";
 import { KvraftError, messageOf } from "../../lib/error.ts";
 import type { KVServer } from "../../server/kv-server.ts";
 import { usageError } from "../args.ts";

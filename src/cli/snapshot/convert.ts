@@ -1,6 +1,6 @@
 import { dirname } from "node:path";
+import { hasScheme } from "../../address/s3-address.ts";
 import { KvraftError } from "../../lib/error.ts";
-import { hasScheme } from "../../lib/s3-address.ts";
 import { usageError } from "../args.ts";
 import type { Command } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";

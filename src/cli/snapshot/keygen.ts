@@ -1,9 +1,9 @@
 import { writeFileSync } from "node:fs";
 import { dirname } from "node:path";
+import { hasScheme } from "../../address/s3-address.ts";
 import { BunDisk } from "../../env/disk/bun-disk.ts";
 import { codeOf } from "../../env/error-code.ts";
 import { KvraftError, messageOf } from "../../lib/error.ts";
-import { hasScheme } from "../../lib/s3-address.ts";
 import { usageError } from "../args.ts";
 import type { Command } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";

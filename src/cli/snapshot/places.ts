@@ -1,13 +1,13 @@
 /** Where the snapshot commands find backups: in files, in folders and at `s3://` addresses. */
 import { statSync } from "node:fs";
 import { basename, dirname } from "node:path";
+import { hasScheme, parseS3Address, type S3Service } from "../../address/s3-address.ts";
 import { parseBackupName } from "../../backup/backup-name.ts";
 import { type Chain, chainsOf, describeMoment, endOfChain, furthestOf } from "../../backup/chain/chains.ts";
 import { chainPrefix, incrementEnding } from "../../backup/chain/increment-name.ts";
 import type { ListedBackup } from "../../backup/listing.ts";
 import type { BackupStorage } from "../../env/storage/storage.ts";
 import { KvraftError } from "../../lib/error.ts";
-import { hasScheme, parseS3Address, type S3Service } from "../../lib/s3-address.ts";
 import { shellWord } from "../../lib/text.ts";
 import { usageError } from "../args.ts";
 import type { Call, Context, Flag, Syntax } from "../context.ts";

@@ -1,4 +1,6 @@
 import { basename, dirname } from "node:path";
+import { type Address, parseAddress } from "../../address/address.ts";
+import { hasScheme, isKmsKey, parseS3Address, wantedKmsKey } from "../../address/s3-address.ts";
 import { judgeCluster } from "../../api/cluster-health.ts";
 import { ruleFor } from "../../api/conditions.ts";
 import type { Backup } from "../../backup/backup.ts";
@@ -7,8 +9,6 @@ import { runInTurns } from "../../env/in-turns.ts";
 import { programVersion } from "../../env/program-version.ts";
 import { checkFree } from "../../env/storage/storage.ts";
 import { inTemporaryFolder } from "../../env/storage/temporary-folder.ts";
-import { type Address, parseAddress } from "../../lib/address.ts";
-import { hasScheme, isKmsKey, parseS3Address, wantedKmsKey } from "../../lib/s3-address.ts";
 import { roundedSize } from "../../lib/text.ts";
 import type { EntryRange, StoppedNode } from "../../offline/stopped-node.ts";
 import { usageError } from "../args.ts";

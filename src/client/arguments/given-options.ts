@@ -1,6 +1,6 @@
 /** Validates the arguments for creating a client, so that a mistake throws at once and not in some later call. */
 
-import { type Address, formatAddress, parseAddress, splitServers } from "../../lib/address.ts";
+import { type Address, formatAddress, parseAddress, splitServers } from "../../address/address.ts";
 import { startOfText } from "../../lib/text.ts";
 import { ClientEnd } from "../../rpc/client-end.ts";
 

@@ -1,3 +1,4 @@
+import { formatAddress } from "../../address/address.ts";
 import { adminCalls } from "../../api/admin-calls.ts";
 import { askOnce } from "../../api/call.ts";
 import { isDenial } from "../../api/call-reply.ts";
@@ -13,7 +14,6 @@ import {
   type SlowFacts,
   withOtherPrefixes,
 } from "../../kv/reports/activity-report.ts";
-import { formatAddress } from "../../lib/address.ts";
 import { emptyBytes, fromHex, fromUtf8 } from "../../lib/bytes.ts";
 import type { ClientCore } from "../client-core.ts";
 import { KVError } from "../kv-error.ts";

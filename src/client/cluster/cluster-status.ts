@@ -1,10 +1,10 @@
+import { formatAddress } from "../../address/address.ts";
 import { type AdminCall, askOnce } from "../../api/call.ts";
 import { type AdminReply, isDenial } from "../../api/call-reply.ts";
 import { conditionsOf } from "../../api/conditions.ts";
+import { withFindings } from "../../api/delays.ts";
 import { type NodeStatus, nodeStatusOf } from "../../api/status.ts";
-import { formatAddress } from "../../lib/address.ts";
 import { messageOf } from "../../lib/error.ts";
-import { withFindings } from "../../lib/findings.ts";
 import type { ClientEnd } from "../../rpc/client-end.ts";
 import { printable } from "../../rpc/printable.ts";
 import type { ClientCore } from "../client-core.ts";

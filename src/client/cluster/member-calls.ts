@@ -1,7 +1,7 @@
+import { type Address, formatAddress, parseAddress } from "../../address/address.ts";
 import { adminCalls } from "../../api/admin-calls.ts";
 import type { AdminCall } from "../../api/call.ts";
 import type { ChangeMembers, NamedMember, PeerUrlChange } from "../../api/calls/members.ts";
-import { type Address, formatAddress, parseAddress } from "../../lib/address.ts";
 import type { ClientEnd } from "../../rpc/client-end.ts";
 import { noId } from "../../rpc/hello.ts";
 import { silentLeaderMs } from "../../rpc/wire-limits.ts";

@@ -1,5 +1,5 @@
+import { formatAddress } from "../../address/address.ts";
 import type { Failure } from "../../api/call-reply.ts";
-import { formatAddress } from "../../lib/address.ts";
 import type { ClientEnd } from "../../rpc/client-end.ts";
 
 /** Maps each server's connection to the most recent failure of a request on it. */

@@ -1,6 +1,6 @@
+import type { Address } from "../../address/address.ts";
 import { type Failure, type Reply, replyOf } from "../../api/call-reply.ts";
 import type { Clock, Timer } from "../../env/clock.ts";
-import type { Address } from "../../lib/address.ts";
 import type { ByteReader, ByteWriter } from "../../lib/codec.ts";
 import { messageOf } from "../../lib/error.ts";
 import type { ClientEnd } from "../../rpc/client-end.ts";

@@ -1,6 +1,6 @@
+import { type Address, formatAddress, parseAddress } from "../../address/address.ts";
 import type { Failure } from "../../api/call-reply.ts";
 import { backoffMs } from "../../env/tasks/backoff.ts";
-import { type Address, formatAddress, parseAddress } from "../../lib/address.ts";
 import type { ClientEnd } from "../../rpc/client-end.ts";
 import { lastMomentMs } from "../client-limits.ts";
 import { reportFailures } from "./failure-report.ts";

@@ -1,9 +1,9 @@
+import { type Address, formatAddress } from "../../address/address.ts";
 import { adminCalls } from "../../api/admin-calls.ts";
 import { type AdminCall, askOnce } from "../../api/call.ts";
 import { pieceScaleMax, type SnapshotHead, type SnapshotPiece } from "../../api/calls/snapshots.ts";
 import type { Clock } from "../../env/clock.ts";
 import { sleep } from "../../env/tasks/waits.ts";
-import { type Address, formatAddress } from "../../lib/address.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import { crc32 } from "../../lib/checksum.ts";
 import type { ClientEnd } from "../../rpc/client-end.ts";

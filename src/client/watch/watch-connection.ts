@@ -1,7 +1,7 @@
+import { type Address, formatAddress } from "../../address/address.ts";
 import { type Failure, isDenial, replyOf } from "../../api/call-reply.ts";
 import type { Clock, Timer } from "../../env/clock.ts";
 import { encodeOrder, noticeType, ordersMax, type WatchOrder } from "../../kv/history/watch-messages.ts";
-import { type Address, formatAddress } from "../../lib/address.ts";
 import { type ByteReader, ByteWriter, DecodeError } from "../../lib/codec.ts";
 import type { ClientEnd } from "../../rpc/client-end.ts";
 import { method } from "../../rpc/method.ts";

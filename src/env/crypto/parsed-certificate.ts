@@ -1,5 +1,5 @@
 import type { X509Certificate } from "node:crypto";
-import { canonicalHost, isIp, withoutFinalDot } from "../../lib/address.ts";
+import { canonicalHost, isIp, withoutFinalDot } from "../../address/address.ts";
 import type { Certificate, TlsContext } from "./tls.ts";
 
 /** The object identifiers of the extended key usages (RFC 5280, section 4.2.1.12). */

@@ -1,5 +1,5 @@
 import type { SocketHandler as RawHandler, Socket as RawSocket } from "bun";
-import { isIp, withoutFinalDot } from "../../lib/address.ts";
+import { isIp, withoutFinalDot } from "../../address/address.ts";
 import { type Bytes, concatBytes, emptyBytes } from "../../lib/bytes.ts";
 import { ParsedCertificate } from "../crypto/parsed-certificate.ts";
 import { revocationProblemOf } from "../crypto/presented-chain.ts";

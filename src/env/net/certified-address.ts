@@ -1,4 +1,4 @@
-import { canonicalHost, isIp } from "../../lib/address.ts";
+import { canonicalHost, isIp } from "../../address/address.ts";
 import { BunClock } from "../bun-clock.ts";
 import type { Certificate } from "../crypto/tls.ts";
 import { withTimeout } from "../tasks/waits.ts";

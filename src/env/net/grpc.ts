@@ -1,4 +1,4 @@
-import type { Address } from "../../lib/address.ts";
+import type { Address } from "../../address/address.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import type { TlsContext } from "../crypto/tls.ts";
 

@@ -1,4 +1,4 @@
-import { withoutFinalDot } from "../../lib/address.ts";
+import { withoutFinalDot } from "../../address/address.ts";
 import type { Clock, Timer } from "../clock.ts";
 import { dnsCodeOf } from "./dns-question.ts";
 import { type Lookup, lookUpAddresses } from "./resolver.ts";

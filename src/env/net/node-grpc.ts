@@ -1,6 +1,6 @@
 import type { ClientHttp2Session, ClientHttp2Stream, IncomingHttpHeaders } from "node:http2";
 import type { Socket as NodeSocket } from "node:net";
-import { type Address, formatAddress, isIp, withoutFinalDot } from "../../lib/address.ts";
+import { type Address, formatAddress, isIp, withoutFinalDot } from "../../address/address.ts";
 import { type Bytes, concatBytes, emptyBytes } from "../../lib/bytes.ts";
 import { messageOf } from "../../lib/error.ts";
 import type { Clock } from "../clock.ts";

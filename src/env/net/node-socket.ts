@@ -1,5 +1,5 @@
 import type { Socket as RawSocket } from "node:net";
-import { formatAddress, isIp, withoutFinalDot } from "../../lib/address.ts";
+import { formatAddress, isIp, withoutFinalDot } from "../../address/address.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import { ParsedCertificate } from "../crypto/parsed-certificate.ts";
 import type { HandshakeFailure, TlsContext } from "../crypto/tls.ts";

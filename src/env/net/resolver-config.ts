@@ -1,4 +1,4 @@
-import { isIp, withoutFinalDot } from "../../lib/address.ts";
+import { isIp, withoutFinalDot } from "../../address/address.ts";
 
 /** The settings of resolv.conf(5) that decide how a name is looked up. */
 export interface ResolverConfig {

@@ -1,4 +1,4 @@
-import { withoutFinalDot } from "../../lib/address.ts";
+import { withoutFinalDot } from "../../address/address.ts";
 import { BunClock } from "../bun-clock.ts";
 import { newPromise } from "../new-promise.ts";
 import { nodeFs, nodeOs } from "../node-modules.ts";

@@ -1,5 +1,5 @@
 import type { Socket as NodeSocket } from "node:net";
-import { isIp } from "../../lib/address.ts";
+import { isIp } from "../../address/address.ts";
 import type { Clock } from "../clock.ts";
 import { codeOf } from "../error-code.ts";
 import { nodeNet } from "../node-modules.ts";

@@ -1,11 +1,11 @@
-import { KvraftError } from "../../lib/error.ts";
 import {
   hasScheme,
   parseS3Address,
   type S3Service,
   shownAddress,
   wantedS3Address,
-} from "../../lib/s3-address.ts";
+} from "../../address/s3-address.ts";
+import { KvraftError } from "../../lib/error.ts";
 import { type BackupKeys, noKeys } from "./backup-keys.ts";
 import { EncryptedStorage } from "./encrypted-storage.ts";
 import { FolderStorage } from "./folder-storage.ts";

@@ -1,6 +1,5 @@
 /** Decides which S3 server is asked, and where the credentials come from. Nothing here uses the network. */
-import { isIp } from "../../lib/address.ts";
-import { KvraftError } from "../../lib/error.ts";
+import { isIp } from "../../address/address.ts";
 import {
   isEndpoint,
   isRegion,
@@ -8,7 +7,8 @@ import {
   shownAddress,
   wantedEndpoint,
   wantedRegion,
-} from "../../lib/s3-address.ts";
+} from "../../address/s3-address.ts";
+import { KvraftError } from "../../lib/error.ts";
 import { type AwsProfile, awsProfileOf, type Variables } from "./aws-profile.ts";
 
 export interface S3Keys {

@@ -1,7 +1,7 @@
 import { AwsV4Signer } from "aws4fetch";
+import { isRegion } from "../../address/s3-address.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import { messageOf } from "../../lib/error.ts";
-import { isRegion } from "../../lib/s3-address.ts";
 import { abridged } from "../../lib/text.ts";
 import { backoffMs } from "../tasks/backoff.ts";
 import { AwsFailure, AwsHttp, type AwsResponse } from "./aws-http.ts";

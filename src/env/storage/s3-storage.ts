@@ -1,7 +1,7 @@
 import { appendFileSync } from "node:fs";
+import type { S3Address } from "../../address/s3-address.ts";
 import { type Bytes, concatBytes, emptyBytes } from "../../lib/bytes.ts";
 import { KvraftError, messageOf } from "../../lib/error.ts";
-import type { S3Address } from "../../lib/s3-address.ts";
 import { codeOf } from "../error-code.ts";
 import { AwsFailure } from "./aws-http.ts";
 import { type FileParts, type NewFileParts, PartReader, partsOf } from "./file-parts.ts";

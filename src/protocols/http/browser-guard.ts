@@ -1,5 +1,5 @@
 /** Stops a malicious web page from reaching a private kvraft server through its visitor's browser. */
-import { isLoopbackAddress, withoutFinalDot } from "../../lib/address.ts";
+import { isLoopbackAddress, withoutFinalDot } from "../../address/address.ts";
 import { HttpError, quoted } from "../http1/http-error.ts";
 import type { HttpRequestHead } from "../http1/request-head.ts";
 

@@ -1,11 +1,11 @@
+import { placeOf } from "../../address/address.ts";
+import type { ListenUrl } from "../../address/listen-url.ts";
 import type { Clock } from "../../env/clock.ts";
 import { problemOfTrust, type ReloadableTls } from "../../env/crypto/tls.ts";
 import type { Env } from "../../env/env.ts";
 import type { Acceptor, Socket, SocketHandler } from "../../env/net/net.ts";
 import { Scope } from "../../env/tasks/scope.ts";
 import { withTimeout } from "../../env/tasks/waits.ts";
-import { placeOf } from "../../lib/address.ts";
-import type { ListenUrl } from "../../lib/listen-url.ts";
 import { Account, type Ledger } from "../../rpc/memory/ledger.ts";
 import type { BudgetedPort, PortShare } from "../../rpc/port-share.ts";
 import { RateLimitedLog } from "../../rpc/rate-limited-log.ts";

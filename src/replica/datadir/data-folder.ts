@@ -1,3 +1,4 @@
+import { formatAddresses } from "../../address/address.ts";
 import type { ServerConfig } from "../../config/config.ts";
 import type { Disk } from "../../env/disk/disk.ts";
 import { replaceFile } from "../../env/disk/replace-file.ts";
@@ -9,7 +10,6 @@ import { manifestPath } from "../../leveldb/folder-names.ts";
 import { type Applied, readManifest } from "../../leveldb/manifest.ts";
 import { removeStoreLeftovers } from "../../leveldb/run/run-folder.ts";
 import type { Store } from "../../leveldb/store.ts";
-import { formatAddresses } from "../../lib/address.ts";
 import { advice, joined } from "../../lib/advice.ts";
 import { assert } from "../../lib/assert.ts";
 import { type Bytes, equalBytes, fromUtf8, toUtf8 } from "../../lib/bytes.ts";

@@ -1,6 +1,6 @@
+import { type Address, formatAddress, parseAddress, parseFindableAddress } from "../../address/address.ts";
+import { parsePeerUrl } from "../../address/member-url.ts";
 import { type ListedServer, peerAddressOf } from "../../config/config.ts";
-import { type Address, formatAddress, parseAddress, parseFindableAddress } from "../../lib/address.ts";
-import { parsePeerUrl } from "../../lib/member-url.ts";
 import type { NodeId } from "../../raft/types.ts";
 import type { MemberParts } from "../member-parts.ts";
 import { AddressBook } from "./address-book.ts";

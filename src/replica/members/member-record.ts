@@ -15,8 +15,10 @@
  * Example, a voter: 1D 01 08 0011223344556677 02 0E "127.0.0.1:5001" 04 01 00.
  */
 
+import { isServerUrl, parseAddress } from "../../address/address.ts";
+import { areClientUrls, arePeerUrls } from "../../address/member-url.ts";
+import { isMemberName } from "../../address/server-name.ts";
 import type { FeatureLevel } from "../../kv/feature-level.ts";
-import { isServerUrl, parseAddress } from "../../lib/address.ts";
 import {
   type Bytes,
   concatBytes,
@@ -27,8 +29,6 @@ import {
   toUtf8,
 } from "../../lib/bytes.ts";
 import { ByteReader, ByteWriter, DecodeError } from "../../lib/codec.ts";
-import { areClientUrls, arePeerUrls } from "../../lib/member-url.ts";
-import { isMemberName } from "../../lib/server-name.ts";
 import type { NodeId } from "../../raft/types.ts";
 import type { Profile } from "./profile.ts";
 

@@ -1,5 +1,5 @@
+import { type Address, formatAddress } from "../../address/address.ts";
 import { Scope } from "../../env/tasks/scope.ts";
-import { type Address, formatAddress } from "../../lib/address.ts";
 import type { NodeId } from "../../raft/types.ts";
 import { ClientEnd } from "../../rpc/client-end.ts";
 import { type HelloReply, makeHello, noId } from "../../rpc/hello.ts";

@@ -1,5 +1,3 @@
-import { type ListedServer, peerAddressOf, type ServerConfig } from "../../config/config.ts";
-import type { FeatureLevel } from "../../kv/feature-level.ts";
 import {
   type Address,
   formatAddress,
@@ -8,9 +6,11 @@ import {
   isServerUrl,
   parseAddress,
   placeOf,
-} from "../../lib/address.ts";
-import { tcpUrlsOf } from "../../lib/listen-url.ts";
-import { isPeerless, parsePeerUrl } from "../../lib/member-url.ts";
+} from "../../address/address.ts";
+import { tcpUrlsOf } from "../../address/listen-url.ts";
+import { isPeerless, parsePeerUrl } from "../../address/member-url.ts";
+import { type ListedServer, peerAddressOf, type ServerConfig } from "../../config/config.ts";
+import type { FeatureLevel } from "../../kv/feature-level.ts";
 
 /** The addresses, supported feature level and name that a node publishes in the list of members. */
 export interface Profile {

@@ -1,8 +1,8 @@
 /** The changes of the members by which an id is reserved for a peer URL, and later claimed by a server. */
 
+import { formatAddress } from "../../address/address.ts";
+import { parsePeerUrl } from "../../address/member-url.ts";
 import type { PeerUrlChange } from "../../api/calls/members.ts";
-import { formatAddress } from "../../lib/address.ts";
-import { parsePeerUrl } from "../../lib/member-url.ts";
 import type { NodeId } from "../../raft/types.ts";
 import { type Member, type Members, withLists } from "./members.ts";
 import { type Profile, sharesPeerUrl, updatedProfile } from "./profile.ts";

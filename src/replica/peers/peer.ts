@@ -1,7 +1,7 @@
+import { type Address, formatAddress, parseAddress } from "../../address/address.ts";
 import type { Clock } from "../../env/clock.ts";
 import type { Net } from "../../env/net/net.ts";
 import type { FeatureLevel } from "../../kv/feature-level.ts";
-import { type Address, formatAddress, parseAddress } from "../../lib/address.ts";
 import { assert } from "../../lib/assert.ts";
 import type { ByteWriter } from "../../lib/codec.ts";
 import { Histogram } from "../../lib/histogram.ts";

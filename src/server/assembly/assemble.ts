@@ -1,5 +1,6 @@
 /** The one place that puts a server together. It loads the code of a port, of backups or of tracing only if that is set. */
 
+import { tcpUrlsOf } from "../../address/listen-url.ts";
 import type { ServerConfig } from "../../config/config.ts";
 import { bcrypt } from "../../env/crypto/passwords.ts";
 import { durabilityWarning } from "../../env/disk/durability.ts";
@@ -9,7 +10,6 @@ import type { KeyFile } from "../../env/storage/backup-keys.ts";
 import { advice, worded } from "../../lib/advice.ts";
 import { isDamage } from "../../lib/damage.ts";
 import { inDialect, KvraftError } from "../../lib/error.ts";
-import { tcpUrlsOf } from "../../lib/listen-url.ts";
 import { isFlat } from "../../offline/layout.ts";
 import { KVServer, type KVServerOptions } from "../kv-server.ts";
 import { checkDirectory, prepareDirectory } from "../start/data-directory.ts";

@@ -1,3 +1,5 @@
+import { formatAddress } from "../../address/address.ts";
+import { hasScheme } from "../../address/s3-address.ts";
 import type { DatedSnapshot } from "../../backup/schedule/backup-job.ts";
 import { BackupMember, type BackupMemberParts } from "../../backup/schedule/backup-member.ts";
 import { SharedRecord } from "../../backup/schedule/backup-record.ts";
@@ -19,9 +21,7 @@ import { type KeyFile, noKeys, readKeyFile } from "../../env/storage/backup-keys
 import { withTimeout } from "../../env/tasks/waits.ts";
 import { backupRecordLevel } from "../../kv/feature-level.ts";
 import { clusterLogin } from "../../kv/users/login.ts";
-import { formatAddress } from "../../lib/address.ts";
 import { KvraftError } from "../../lib/error.ts";
-import { hasScheme } from "../../lib/s3-address.ts";
 import { abridged } from "../../lib/text.ts";
 import { newId } from "../../replica/datadir/ids.ts";
 import { ownSource } from "../../service/caller.ts";

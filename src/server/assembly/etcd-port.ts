@@ -1,5 +1,5 @@
+import { formatListenUrls } from "../../address/listen-url.ts";
 import type { EtcdSettings, ServerConfig } from "../../config/config.ts";
-import { formatListenUrls } from "../../lib/listen-url.ts";
 import { EtcdPort } from "../../protocols/etcd/etcd-port.ts";
 import type { EtcdHost } from "../../service/port-host.ts";
 import type { KVServer } from "../kv-server.ts";

@@ -1,5 +1,5 @@
+import { formatAddress } from "../../address/address.ts";
 import type { HttpSettings, ServerConfig } from "../../config/config.ts";
-import { formatAddress } from "../../lib/address.ts";
 import { HttpServer } from "../../protocols/http/http-server.ts";
 import type { HttpHost } from "../../service/port-host.ts";
 import type { KVServer } from "../kv-server.ts";

@@ -1,5 +1,5 @@
+import { parseAddress } from "../../address/address.ts";
 import { type Certificate, isNamed } from "../../env/crypto/tls.ts";
-import { parseAddress } from "../../lib/address.ts";
 import type { Profile } from "../../replica/members/profile.ts";
 import { printable } from "../../rpc/printable.ts";
 

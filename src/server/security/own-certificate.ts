@@ -1,6 +1,7 @@
 /** Checks a server's own certificate and its chain, so that the operator hears of a fault before others refuse it. */
+
+import { isHost } from "../../address/address.ts";
 import { type Certificate, isNamed } from "../../env/crypto/tls.ts";
-import { isHost } from "../../lib/address.ts";
 import { printable } from "../../rpc/printable.ts";
 
 export function problemOfOwn(

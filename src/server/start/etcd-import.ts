@@ -1,5 +1,8 @@
 /** Checks and reads what `etcdutl snapshot restore` has left in a directory. */
 
+import { formatAddress, formatAddresses, parseAddress } from "../../address/address.ts";
+import { isPeerless, isSocketUrl } from "../../address/member-url.ts";
+import { isMemberName } from "../../address/server-name.ts";
 import { ContentChecksum } from "../../backup/content-checksum.ts";
 import type { SavedRow } from "../../backup/state-row.ts";
 import type { Logger } from "../../config/config.ts";
@@ -9,11 +12,8 @@ import type { Env } from "../../env/env.ts";
 import { runInTurns } from "../../env/in-turns.ts";
 import { EtcdSnapshot } from "../../etcd-format/snapshot/etcd-snapshot.ts";
 import { type RestoredWal, readRestoredWal } from "../../etcd-format/snapshot/restored-wal.ts";
-import { formatAddress, formatAddresses, parseAddress } from "../../lib/address.ts";
 import { DecodeError } from "../../lib/codec.ts";
 import { KvraftError } from "../../lib/error.ts";
-import { isPeerless, isSocketUrl } from "../../lib/member-url.ts";
-import { isMemberName } from "../../lib/server-name.ts";
 import { replaceEtcdFiles } from "../../offline/etcd-swap.ts";
 import { restoreAgain } from "../../offline/inspect.ts";
 import { memberLayoutOf } from "../../offline/layout.ts";

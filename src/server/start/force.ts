@@ -1,10 +1,10 @@
 /** The setting `forceNewCluster`: decides whether the data folder becomes that of a new cluster of one. */
 
+import { type Address, formatAddress, formatAddresses, parseAddress } from "../../address/address.ts";
 import { peerAddressOf, type ServerConfig } from "../../config/config.ts";
 import type { Env } from "../../env/env.ts";
 import { sleep } from "../../env/tasks/waits.ts";
 import { supportedLevel } from "../../kv/feature-level.ts";
-import { type Address, formatAddress, formatAddresses, parseAddress } from "../../lib/address.ts";
 import { isDamage } from "../../lib/damage.ts";
 import { type ErrorCode, KvraftError, problemOf } from "../../lib/error.ts";
 import { isForceSpent, settleSwap, swapNodes } from "../../offline/forced-swap.ts";

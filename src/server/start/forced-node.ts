@@ -1,5 +1,6 @@
 /** Builds the data folder of a new cluster of one from a stopped node, as a save and a restore would. */
 
+import { formatAddresses } from "../../address/address.ts";
 import type { CheckedBackup } from "../../backup/backup-reader.ts";
 import { ContentChecksum } from "../../backup/content-checksum.ts";
 import { LastEventRows } from "../../backup/last-events.ts";
@@ -16,7 +17,6 @@ import { readMeta } from "../../kv/meta.ts";
 import { checkTables, linkStore } from "../../leveldb/linked-copy.ts";
 import { storeExists } from "../../leveldb/run/run-folder.ts";
 import { Store } from "../../leveldb/store.ts";
-import { formatAddresses } from "../../lib/address.ts";
 import { compareBytes, emptyBytes } from "../../lib/bytes.ts";
 import { isDamage } from "../../lib/damage.ts";
 import { KvraftError } from "../../lib/error.ts";

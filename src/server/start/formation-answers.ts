@@ -1,8 +1,8 @@
 /** What servers compare before they form a cluster, and the words for a difference. */
 
+import { formatAddress } from "../../address/address.ts";
 import type { ListedServer } from "../../config/config.ts";
 import type { FeatureLevel } from "../../kv/feature-level.ts";
-import { formatAddress } from "../../lib/address.ts";
 import { advice, type Dialect, worded } from "../../lib/advice.ts";
 import type { NodeId } from "../../raft/types.ts";
 import type { Identity } from "../../replica/datadir/identity.ts";

@@ -1,10 +1,10 @@
+import { formatAddress } from "../../address/address.ts";
 import type { MembershipSettings } from "../../config/config.ts";
 import { type ListedServer, peerAddressOf, type ServerConfig } from "../../config/config.ts";
 import type { Clock } from "../../env/clock.ts";
 import type { Net } from "../../env/net/net.ts";
 import { Scope, Task } from "../../env/tasks/scope.ts";
 import type { FeatureLevel } from "../../kv/feature-level.ts";
-import { formatAddress } from "../../lib/address.ts";
 import { addAgain, advice, type Dialect, joined, worded } from "../../lib/advice.ts";
 import { assert } from "../../lib/assert.ts";
 import { ByteReader, DecodeError } from "../../lib/codec.ts";

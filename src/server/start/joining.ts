@@ -1,10 +1,10 @@
+import { type Address, formatAddress, parseAddress } from "../../address/address.ts";
 import { type AdminCall, askOnce } from "../../api/call.ts";
 import type { Failure } from "../../api/call-reply.ts";
 import type { Join, Rejoin } from "../../api/calls/members.ts";
 import type { Clock } from "../../env/clock.ts";
 import { Scope, Task } from "../../env/tasks/scope.ts";
 import type { FeatureLevel } from "../../kv/feature-level.ts";
-import { type Address, formatAddress, parseAddress } from "../../lib/address.ts";
 import { etcdLines } from "../../lib/advice.ts";
 import { KvraftError, NodeRemoved } from "../../lib/error.ts";
 import type { NodeId } from "../../raft/types.ts";

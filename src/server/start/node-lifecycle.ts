@@ -1,3 +1,4 @@
+import { type Address, parseAddress, placeOf } from "../../address/address.ts";
 import { adminCalls } from "../../api/admin-calls.ts";
 import type { AdminCall } from "../../api/call.ts";
 import type { Join } from "../../api/calls/members.ts";
@@ -8,7 +9,6 @@ import type { Timer } from "../../env/clock.ts";
 import type { DiskLock } from "../../env/disk/disk.ts";
 import type { Env } from "../../env/env.ts";
 import { type FeatureLevel, reservationLevel } from "../../kv/feature-level.ts";
-import { type Address, parseAddress, placeOf } from "../../lib/address.ts";
 import { advice } from "../../lib/advice.ts";
 import { assert } from "../../lib/assert.ts";
 import { isDamage } from "../../lib/damage.ts";

@@ -1,5 +1,5 @@
+import type { Address } from "../../address/address.ts";
 import type { Env } from "../../env/env.ts";
-import type { Address } from "../../lib/address.ts";
 import { type HelloReply, makeHello, noId } from "../../rpc/hello.ts";
 import { connectAll } from "../../rpc/try-connect.ts";
 

@@ -1,10 +1,10 @@
+import type { ListenUrl } from "../../address/listen-url.ts";
+import { isPeerless } from "../../address/member-url.ts";
 import { peerAddressOf, type ServerConfig } from "../../config/config.ts";
 import { appendTo } from "../../env/disk/appended-file.ts";
 import { isWithinFolder } from "../../env/disk/is-within.ts";
 import type { Env } from "../../env/env.ts";
 import { assert } from "../../lib/assert.ts";
-import type { ListenUrl } from "../../lib/listen-url.ts";
-import { isPeerless } from "../../lib/member-url.ts";
 import { memberLayoutOf } from "../../offline/layout.ts";
 import { checkDescriptors, descriptorsOf } from "../descriptors.ts";
 import type { KVServerOptions } from "../kv-server.ts";

@@ -1,7 +1,7 @@
+import type { Address } from "../../address/address.ts";
 import type { Clock } from "../../env/clock.ts";
 import type { Net } from "../../env/net/net.ts";
 import { Scope, Task } from "../../env/tasks/scope.ts";
-import type { Address } from "../../lib/address.ts";
 import { ByteReader, DecodeError } from "../../lib/codec.ts";
 import type { Identity } from "../../replica/datadir/identity.ts";
 import type { Profile } from "../../replica/members/profile.ts";

@@ -1,3 +1,4 @@
+import { formatAddresses } from "../../address/address.ts";
 import { kindOfRow } from "../../backup/state-row.ts";
 import type { Logger, ServerConfig } from "../../config/config.ts";
 import type { Env } from "../../env/env.ts";
@@ -13,7 +14,6 @@ import { noBackupRecord } from "../../kv/stored-backup-record.ts";
 import { decodeUserRow } from "../../kv/users/user-rows.ts";
 import { decodeRows, writeRow } from "../../leveldb/install/row-chunk.ts";
 import { decodeRecord, encodeRecord } from "../../leveldb/record.ts";
-import { formatAddresses } from "../../lib/address.ts";
 import { type Bytes, copyBytes, equalBytes } from "../../lib/bytes.ts";
 import { ByteWriter, DecodeError } from "../../lib/codec.ts";
 import { KvraftError } from "../../lib/error.ts";

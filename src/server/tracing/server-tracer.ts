@@ -2,12 +2,12 @@ import { type Context, ROOT_CONTEXT, SpanKind, TraceFlags, type Tracer, trace } 
 import { parseTraceParent, TraceState } from "@opentelemetry/core";
 import { resourceFromAttributes } from "@opentelemetry/resources";
 import { TracerProvider } from "@opentelemetry/sdk-trace";
+import { formatAddress } from "../../address/address.ts";
+import { formatListenUrl } from "../../address/listen-url.ts";
 import type { TracingSettings } from "../../config/config.ts";
 import type { TracingEndpoint } from "../../config/special-readers.ts";
 import { Prng } from "../../env/prng.ts";
-import { formatAddress } from "../../lib/address.ts";
 import { fromUtf8, toUtf8 } from "../../lib/bytes.ts";
-import { formatListenUrl } from "../../lib/listen-url.ts";
 import type { CallSpan, PortHost, PortTracer } from "../../service/port-host.ts";
 import type { Services } from "../../service/services.ts";
 import { ServerSpan } from "./server-span.ts";

@@ -1,10 +1,10 @@
 import type { ReadableSpan, SpanProcessor } from "@opentelemetry/sdk-trace";
+import { formatListenUrl } from "../../address/listen-url.ts";
 import type { LogLevel } from "../../config/config.ts";
 import type { TracingEndpoint } from "../../config/special-readers.ts";
 import type { Env } from "../../env/env.ts";
 import { Scope } from "../../env/tasks/scope.ts";
 import { withTimeout } from "../../env/tasks/waits.ts";
-import { formatListenUrl } from "../../lib/listen-url.ts";
 import { abridged } from "../../lib/text.ts";
 import { OtlpClient, type SpanLoss } from "./otlp-client.ts";
 

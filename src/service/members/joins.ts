@@ -1,8 +1,8 @@
+import { isServerUrl, parseAddress, parseFindableAddress } from "../../address/address.ts";
+import { isMemberName, isServerName } from "../../address/server-name.ts";
 import type { Join, JoinAnswer } from "../../api/calls/members.ts";
-import { isServerUrl, parseAddress, parseFindableAddress } from "../../lib/address.ts";
 import { advice, worded } from "../../lib/advice.ts";
 import { DecodeError } from "../../lib/codec.ts";
-import { isMemberName, isServerName } from "../../lib/server-name.ts";
 import type { NodeId } from "../../raft/types.ts";
 import { type Members, wasRemoved } from "../../replica/members/members.ts";
 import { withLearner, withProfile } from "../../replica/members/membership.ts";

@@ -1,6 +1,6 @@
+import { isPeerless } from "../../address/member-url.ts";
 import type { PeerUrlChange } from "../../api/calls/members.ts";
 import { reservationLevel } from "../../kv/feature-level.ts";
-import { isPeerless } from "../../lib/member-url.ts";
 import type { NodeId } from "../../raft/types.ts";
 import { type Member, recordsOf, wasRemoved } from "../../replica/members/members.ts";
 import { sharesPeerUrl } from "../../replica/members/profile.ts";

@@ -1,3 +1,4 @@
+import { type Address, formatAddress } from "../../address/address.ts";
 import type { Clock } from "../../env/clock.ts";
 import type { TlsContext } from "../../env/crypto/tls.ts";
 import type { GrpcChannel, GrpcDialer, GrpcEnd, GrpcExchange, GrpcMetadata } from "../../env/net/grpc.ts";
@@ -7,7 +8,6 @@ import { code, errors } from "../../etcd-format/errors.ts";
 import { decode } from "../../etcd-format/wire/decode.ts";
 import { encode } from "../../etcd-format/wire/encode.ts";
 import type { Draft } from "../../etcd-format/wire/messages.ts";
-import { type Address, formatAddress } from "../../lib/address.ts";
 import { type Bytes, emptyBytes } from "../../lib/bytes.ts";
 import { DecodeError } from "../../lib/codec.ts";
 import {

@@ -3,10 +3,10 @@
  * shared or swapped.
  */
 import { expect, test } from "bun:test";
+import type { Address } from "../../../src/address/address.ts";
 import { clientEndsOf } from "../../../src/client/client-ends.ts";
 import type { MemberStatus } from "../../../src/client/cluster/member-list.ts";
 import { KVClient } from "../../../src/client/kv-client.ts";
-import type { Address } from "../../../src/lib/address.ts";
 import { readIdentity } from "../../../src/replica/datadir/identity.ts";
 import { CrashDisk } from "../../unit/raftlog/crash-disk.ts";
 import { type Machine, World } from "./world.ts";

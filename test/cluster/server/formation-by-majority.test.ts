@@ -1,6 +1,6 @@
 /** Goal: a majority of empty servers forms one cluster, never beside data that it has heard of, and the rest joins. */
 import { expect, test } from "bun:test";
-import { formatAddress } from "../../../src/lib/address.ts";
+import { formatAddress } from "../../../src/address/address.ts";
 import { readIdentity, writeIdentity } from "../../../src/replica/datadir/identity.ts";
 import { whileAnswering } from "../../../src/server/start/preparing-ports.ts";
 import { CrashDisk } from "../../unit/raftlog/crash-disk.ts";

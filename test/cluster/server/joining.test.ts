@@ -1,8 +1,8 @@
 import { expect, test } from "bun:test";
+import { type Address, formatAddress } from "../../../src/address/address.ts";
 import { adminCalls } from "../../../src/api/admin-calls.ts";
 import { Prng } from "../../../src/env/prng.ts";
 import { statusNumber } from "../../../src/kv/result-status.ts";
-import { type Address, formatAddress } from "../../../src/lib/address.ts";
 import type { NodeId } from "../../../src/raft/types.ts";
 import type { Connection } from "../../../src/rpc/connection.ts";
 import { type Frame, frameKind } from "../../../src/rpc/frame.ts";

@@ -1,3 +1,4 @@
+import type { Address } from "../../../src/address/address.ts";
 import { clientEndsOf } from "../../../src/client/client-ends.ts";
 import { KVClient } from "../../../src/client/kv-client.ts";
 import type { Limits, ServerConfig } from "../../../src/config/config.ts";
@@ -8,7 +9,6 @@ import type { Acceptor, ConnectFailure, Net, Socket, SocketHandler } from "../..
 import { Prng } from "../../../src/env/prng.ts";
 import type { ProcessUsage } from "../../../src/env/process-usage.ts";
 import { supportedLevel } from "../../../src/kv/feature-level.ts";
-import type { Address } from "../../../src/lib/address.ts";
 import type { KvraftError } from "../../../src/lib/error.ts";
 import { KVServer } from "../../../src/server/kv-server.ts";
 import { MemoryTables } from "../../unit/leveldb/memory-tables.ts";

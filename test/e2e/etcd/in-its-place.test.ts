@@ -1,10 +1,10 @@
 import { afterAll, expect, test } from "bun:test";
 import { cpSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { connect } from "node:tls";
+import { parseAddress } from "../../../src/address/address.ts";
 import { adminCalls } from "../../../src/api/admin-calls.ts";
 import { makeAuthority } from "../../../src/env/crypto/authority.ts";
 import { realEnv } from "../../../src/env/real-env.ts";
-import { parseAddress } from "../../../src/lib/address.ts";
 import { ClientEnd } from "../../../src/rpc/client-end.ts";
 import { makeHello, noId } from "../../../src/rpc/hello.ts";
 import { method } from "../../../src/rpc/method.ts";

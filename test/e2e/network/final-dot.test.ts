@@ -1,8 +1,8 @@
 import { afterAll, expect, test } from "bun:test";
 import { writeFileSync } from "node:fs";
+import { parseAddress } from "../../../src/address/address.ts";
 import { hostsOf } from "../../../src/env/net/resolver.ts";
 import { namesToAsk, parseResolverConfig } from "../../../src/env/net/resolver-config.ts";
-import { parseAddress } from "../../../src/lib/address.ts";
 import { checkHost } from "../../../src/protocols/http/browser-guard.ts";
 import { kvraft } from "../binary.ts";
 import { Cluster } from "../cluster.ts";

@@ -1,7 +1,7 @@
 /** Members under `kvraft etcd`, and what a test of recovery does with them. */
 import { expect } from "bun:test";
+import { parseAddress } from "../../../src/address/address.ts";
 import { clientEndsOf, makeKVClient } from "../../../src/client/kv-client.ts";
-import { parseAddress } from "../../../src/lib/address.ts";
 
 export const directoryOf = ({ cwd, name }) => `${cwd}/${name}.etcd`;
 

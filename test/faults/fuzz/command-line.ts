@@ -2,6 +2,7 @@
 
 import { appendFileSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { formatAddress, isHost, parseAddress } from "../../../src/address/address.ts";
 import { parseCommandLine } from "../../../src/cli/args.ts";
 import { commands, groups } from "../../../src/cli/commands.ts";
 import { parseEndpointList } from "../../../src/cli/endpoints.ts";
@@ -13,7 +14,6 @@ import { KVError } from "../../../src/client/kv-error.ts";
 import { suggest } from "../../../src/config/suggest.ts";
 import { formatDuration, formatSize, parseDuration, parseSize } from "../../../src/config/units.ts";
 import type { Prng } from "../../../src/env/prng.ts";
-import { formatAddress, isHost, parseAddress } from "../../../src/lib/address.ts";
 import { type Bytes, concatBytes, equalBytes, fromUtf8, toHex, toUtf8 } from "../../../src/lib/bytes.ts";
 import { KvraftError } from "../../../src/lib/error.ts";
 import { World } from "../../unit/cli/world.ts";

@@ -4,13 +4,13 @@
  * aliases, anchors and levels.
  */
 import { readFileSync } from "node:fs";
+import { formatAddress, parseAddress } from "../../../src/address/address.ts";
 import { configText } from "../../../src/cli/endpoints.ts";
 import { parseClientConfig } from "../../../src/config/client-config.ts";
 import { peerAddressOf } from "../../../src/config/config.ts";
 import { GivenSettings } from "../../../src/config/given-settings.ts";
 import { parseServerConfig } from "../../../src/config/server-config.ts";
 import type { Prng } from "../../../src/env/prng.ts";
-import { formatAddress, parseAddress } from "../../../src/lib/address.ts";
 import { type Bytes, fromUtf8, toUtf8 } from "../../../src/lib/bytes.ts";
 import { KvraftError } from "../../../src/lib/error.ts";
 import { bytesTarget, ensure, ensureEqual } from "./fuzzer.ts";

@@ -1,4 +1,4 @@
-import type { Address } from "../../../src/lib/address.ts";
+import type { Address } from "../../../src/address/address.ts";
 import { unreachable } from "../../../src/lib/assert.ts";
 import type { Bytes } from "../../../src/lib/bytes.ts";
 import { rot } from "./bit-rot.ts";

@@ -1,9 +1,9 @@
+import type { Address } from "../../../src/address/address.ts";
 import type { LoginOptions } from "../../../src/client/client-options.ts";
 import type { Prng } from "../../../src/env/prng.ts";
 import { renewCommand } from "../../../src/kv/command.ts";
 import { statusOf } from "../../../src/kv/result-status.ts";
 import type { TxnOperation } from "../../../src/kv/transaction/transaction.ts";
-import type { Address } from "../../../src/lib/address.ts";
 import { assert } from "../../../src/lib/assert.ts";
 import { type Bytes, toUtf8 } from "../../../src/lib/bytes.ts";
 import { ByteReader, type ByteWriter } from "../../../src/lib/codec.ts";

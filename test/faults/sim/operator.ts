@@ -1,3 +1,4 @@
+import { type Address, formatAddress } from "../../../src/address/address.ts";
 import { ServiceError } from "../../../src/api/service-error.ts";
 import { clientEndsOf } from "../../../src/client/client-ends.ts";
 import type { LoginOptions } from "../../../src/client/client-options.ts";
@@ -5,7 +6,6 @@ import type { MemberStatus } from "../../../src/client/cluster/member-list.ts";
 import { KVClient, KVError, type MemberChange } from "../../../src/client/kv-client.ts";
 import { Prng } from "../../../src/env/prng.ts";
 import { clusterLogin } from "../../../src/kv/users/login.ts";
-import { type Address, formatAddress } from "../../../src/lib/address.ts";
 import { messageOf } from "../../../src/lib/error.ts";
 import { newId } from "../../../src/replica/datadir/ids.ts";
 import { ownSource } from "../../../src/service/caller.ts";

@@ -1,8 +1,8 @@
+import type { Address } from "../../../src/address/address.ts";
 import { clientEndsOf } from "../../../src/client/client-ends.ts";
 import type { LoginOptions } from "../../../src/client/client-options.ts";
 import { KVClient, KVError } from "../../../src/client/kv-client.ts";
 import type { Prng } from "../../../src/env/prng.ts";
-import type { Address } from "../../../src/lib/address.ts";
 import type { Operation } from "../history/operation.ts";
 import type { ClientPlan } from "./plan.ts";
 import type { SimNet } from "./sim-net.ts";

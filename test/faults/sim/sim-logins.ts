@@ -1,8 +1,8 @@
+import type { Address } from "../../../src/address/address.ts";
 import { newClientEnd } from "../../../src/client/client-ends.ts";
 import type { LoginOptions } from "../../../src/client/client-options.ts";
 import { ConnectionLogin } from "../../../src/client/users/connection-login.ts";
 import { Credentials } from "../../../src/client/users/credentials.ts";
-import type { Address } from "../../../src/lib/address.ts";
 import type { ClientEnd, ClientEndEnv } from "../../../src/rpc/client-end.ts";
 
 /** The administrator of a world with users. */

@@ -1,9 +1,9 @@
+import { type Address, formatAddresses } from "../../../src/address/address.ts";
 import type { ServerConfig } from "../../../src/config/config.ts";
 import { defaultEtcd, defaultLimits } from "../../../src/config/defaults.ts";
 import type { Env } from "../../../src/env/env.ts";
 import type { Prng } from "../../../src/env/prng.ts";
 import { supportedLevel, testLevel } from "../../../src/kv/feature-level.ts";
-import { type Address, formatAddresses } from "../../../src/lib/address.ts";
 import { assert } from "../../../src/lib/assert.ts";
 import type { Bytes } from "../../../src/lib/bytes.ts";
 import { KvraftError } from "../../../src/lib/error.ts";

@@ -1,3 +1,4 @@
+import { formatAddress } from "../../../src/address/address.ts";
 import type { MemberChange } from "../../../src/client/kv-client.ts";
 import { Prng } from "../../../src/env/prng.ts";
 import {
@@ -9,7 +10,6 @@ import {
 } from "../../../src/kv/feature-level.ts";
 import type { Result } from "../../../src/kv/result.ts";
 import type { StateMachine } from "../../../src/kv/state-machine.ts";
-import { formatAddress } from "../../../src/lib/address.ts";
 import { assert } from "../../../src/lib/assert.ts";
 import type { Bytes } from "../../../src/lib/bytes.ts";
 import type { KvraftError } from "../../../src/lib/error.ts";

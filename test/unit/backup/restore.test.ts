@@ -5,6 +5,7 @@
 import { afterAll, expect, test } from "bun:test";
 import { existsSync, mkdirSync, readdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import type { Address } from "../../../src/address/address.ts";
 import { BackupReader, type CheckedBackup } from "../../../src/backup/backup-reader.ts";
 import { saveStopped } from "../../../src/backup/save.ts";
 import { clientEndsOf, type KVClient, makeKVClient } from "../../../src/client/kv-client.ts";
@@ -16,7 +17,6 @@ import { realEnv } from "../../../src/env/real-env.ts";
 import { SqliteTables } from "../../../src/env/tables/sqlite-tables.ts";
 import { localPrefix } from "../../../src/kv/keys.ts";
 import { Store } from "../../../src/leveldb/store.ts";
-import type { Address } from "../../../src/lib/address.ts";
 import { examineDataFolder } from "../../../src/offline/examination.ts";
 import { findFolder } from "../../../src/offline/open.ts";
 import { restore } from "../../../src/offline/restore.ts";

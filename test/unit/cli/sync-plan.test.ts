@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
+import { parseAddress } from "../../../src/address/address.ts";
 import { planMemberSync } from "../../../src/cli/member/sync-plan.ts";
-import { parseAddress } from "../../../src/lib/address.ts";
 
 const member = (host: string, role = "voter", more = {}) => ({
   nodeId: `${host} ${role}`,

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
+import { formatAddress } from "../../../src/address/address.ts";
 import { clientEndsOf, KVClient, type KVRecord } from "../../../src/client/kv-client.ts";
-import { formatAddress } from "../../../src/lib/address.ts";
 import { World as Cluster } from "../../cluster/server/world.ts";
 import { World as Shell } from "./world.ts";
 

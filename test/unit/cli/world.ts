@@ -1,3 +1,4 @@
+import { type Address, formatAddress } from "../../../src/address/address.ts";
 import { judgeUpgrade } from "../../../src/api/upgrade.ts";
 import type { SnapshotSource } from "../../../src/backup/save.ts";
 import { runCommandLine } from "../../../src/cli/commands.ts";
@@ -24,7 +25,6 @@ import type {
 import { failureOf, KVError } from "../../../src/client/kv-error.ts";
 import { CompoundWrites } from "../../../src/client/writes/compound-writes.ts";
 import { NewTransaction } from "../../../src/client/writes/transaction-builder.ts";
-import { type Address, formatAddress } from "../../../src/lib/address.ts";
 import { type Bytes, concatBytes, fromUtf8, toHex, toUtf8 } from "../../../src/lib/bytes.ts";
 import { planChange } from "../../../src/replica/members/change-plan.ts";
 import { type Member, membersOf, type RemovedMember } from "../../../src/replica/members/members.ts";

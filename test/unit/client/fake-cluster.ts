@@ -1,3 +1,4 @@
+import { formatAddress } from "../../../src/address/address.ts";
 import { clientEndsOf } from "../../../src/client/client-ends.ts";
 import { KVClient } from "../../../src/client/kv-client.ts";
 import type { Clock } from "../../../src/env/clock.ts";
@@ -5,7 +6,6 @@ import { Prng } from "../../../src/env/prng.ts";
 import { decodeCommand, type LogCommand } from "../../../src/kv/command.ts";
 import type { Result } from "../../../src/kv/result.ts";
 import { isRetryable, type Status, statusNumber } from "../../../src/kv/result-status.ts";
-import { formatAddress } from "../../../src/lib/address.ts";
 import { fromUtf8 } from "../../../src/lib/bytes.ts";
 import type { ByteReader, ByteWriter } from "../../../src/lib/codec.ts";
 import type { Connection } from "../../../src/rpc/connection.ts";

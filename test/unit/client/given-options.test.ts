@@ -1,4 +1,5 @@
 import { expect, test } from "bun:test";
+import { type Address, formatAddress } from "../../../src/address/address.ts";
 import {
   ClientEnd,
   clientEndsOf,
@@ -7,7 +8,6 @@ import {
   makeKVClient,
   tryConnect,
 } from "../../../src/client/kv-client.ts";
-import { type Address, formatAddress } from "../../../src/lib/address.ts";
 
 // The arguments for a client are checked when the program passes them. Later, a wrong argument would look like a
 // deadline that has passed, or like another failure.

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "bun:test";
+import type { Address } from "../../../src/address/address.ts";
 import { LeaderSearch } from "../../../src/client/leader/leader-search.ts";
-import type { Address } from "../../../src/lib/address.ts";
 import type { ClientEnd } from "../../../src/rpc/client-end.ts";
 import { noId } from "../../../src/rpc/hello.ts";
 

@@ -1,9 +1,9 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import type { Address } from "../../../src/address/address.ts";
 import type { ServerConfig } from "../../../src/config/config.ts";
 import { defaultHistory, defaultLimits, defaultTimings } from "../../../src/config/defaults.ts";
-import type { Address } from "../../../src/lib/address.ts";
 import { type KVServer, startKVServer } from "../../../src/server/kv-server.ts";
 import { freePorts } from "../../e2e/ports.ts";
 

@@ -5,7 +5,7 @@ import {
   parseAddress,
   parseFindableAddress,
   placeOf,
-} from "../../../src/lib/address.ts";
+} from "../../../src/address/address.ts";
 
 test("an address is a host and a port, IPv6 in brackets", () => {
   const good: [string, string, number][] = [

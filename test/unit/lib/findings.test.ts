@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { type Delays, withFindings } from "../../../src/lib/findings.ts";
+import { type Delays, withFindings } from "../../../src/api/delays.ts";
 
 const ofFirst = (...nodes: (Delays & { findings?: string[] })[]) => withFindings(nodes)[0]!.findings;
 

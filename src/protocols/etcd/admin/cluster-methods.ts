@@ -1,7 +1,7 @@
+import { arePeerUrls } from "../../../address/member-url.ts";
 import { ServiceError } from "../../../api/service-error.ts";
 import { type EtcdError, errors } from "../../../etcd-format/errors.ts";
 import type { Draft } from "../../../etcd-format/wire/messages.ts";
-import { arePeerUrls } from "../../../lib/member-url.ts";
 import type { Member } from "../../../replica/members/members.ts";
 import type { RefusalReason } from "../../../rpc/reply.ts";
 import { isListedAsLearner } from "../../../service/members/listed-role.ts";

@@ -1,7 +1,7 @@
+import { withFindings } from "../../../api/delays.ts";
 import { saveInThread } from "../../../backup/download.ts";
 import { statusOfReply } from "../../../client/cluster/cluster-status.ts";
 import { KvraftError } from "../../../lib/error.ts";
-import { withFindings } from "../../../lib/findings.ts";
 import { HttpError } from "../../http1/http-error.ts";
 import { type HttpResponse, jsonResponse } from "../../http1/response.ts";
 import { memberListJson } from "../../json/records.ts";

@@ -1,4 +1,4 @@
-import { toUtf8 } from "./bytes.ts";
+import { toUtf8 } from "../lib/bytes.ts";
 
 /**
  * Returns whether the text is a valid server name: 1 to 63 lowercase letters, digits, `-`, `_` and `.`, starting with a
