@@ -11,32 +11,13 @@ SOURCES := $(CODE) dist/console dist/notices
 # A test process ends too soon to gain from the last tier of the JIT, and has no spare core for the collector. Test files share
 # the code that is loaded and compiled already. The servers of test/e2e run without these variables.
 TEST := BUN_JSC_useFTLJIT=0 BUN_JSC_numberOfGCMarkers=1 $(BUN) test --no-isolate
-# These tests only compute, and no real clock limits them. So they can use the CPU time that other tests leave over.
-SEARCHES := test/faults/sim/ \
-	$(patsubst %,test/%.test.ts,cluster/backup/continuous.model cluster/backup/invariants.model faults/history/linearizability unit/kv/pinned-reads unit/leveldb/crash unit/raft/random-cluster unit/raftlog/compaction-crash)
-# Only the searches run beside these: they take much memory or CPU time, or use the default ports.
-IN_TURN := $(patsubst %,test/e2e/%.test.ts,client/bursts network/client-memory ops/dev ops/laptops cli/large-inputs manual/readme)
-# These install and run programs of others and of earlier releases, so `make test-all` leaves them out.
+# The path or suffix of a test says how it runs; see CONTRIBUTING.md.
 OUTSIDE := test/e2e/outside/
-# The longest ones begin first, so that none of them runs alone at the end.
-LONG_OUTSIDE := $(patsubst %,$(OUTSIDE)%.test.ts,upgrades/rollback-chaos statefulset deployments kubernetes-storage standby/control-plane package)
-# These run alone, after the others: they wait for threads and helpers of low priority, which a busy neighbour starves.
-ALONE_OUTSIDE := $(patsubst %,$(OUTSIDE)%.test.ts,backup-drill upgrades/upgrade-from-release)
-CHOSEN_OUTSIDE = $(sort $(shell find $(OUTSIDE) -path '$(OUTSIDE)$(ONLY)*' -name '*.test.ts'))
-ORDERED_OUTSIDE = $(filter $(CHOSEN_OUTSIDE),$(LONG_OUTSIDE)) $(filter-out $(LONG_OUTSIDE) $(ALONE_OUTSIDE),$(CHOSEN_OUTSIDE))
-# How many of them run at a time. test/e2e/ports.ts has ports for four.
-LANES ?= 2
-# These emulate whole machines, which takes too long for `make test-all` and for CI.
 MACHINES := test/machines/
-# These run in virtual time, but compute too long for `make test`: the random tests against a model, and the slowest other files.
-LONG := %.model.test.ts \
-	$(patsubst %,test/cluster/%.test.ts,backup/continuous backup/long-run backup/trust calls/matrix coordination/large-revisions coordination/overdue) \
-	$(patsubst %,test/cluster/server/%.test.ts,damage formation-by-majority peer-ports quota rejoin rejoin-guards stale-reads timings) \
-	$(patsubst %,test/cluster/service/%.test.ts,activity cold-reads long-reads snapshot) \
-	$(patsubst %,test/unit/%.test.ts,kv/bounded-work kv/read-costs kv/wide raft/leader-exit replica/expiry replica/membership) \
-	$(patsubst %,test/unit/leveldb/%.test.ts,check-store install-crash space)
+SEARCHES := test/faults/sim/ $(shell find test -name '*.search.test.ts')
+SERIAL := $(filter-out $(OUTSIDE)%,$(sort $(shell find test/e2e -name '*.serial.test.ts')))
 # What `make test` runs. The simulator changes classes of the product, so its worlds get a process of their own.
-VIRTUAL_TIME = $(filter-out $(SEARCHES) $(LONG),$(or $(shell $(BUN) test/virtual-time.ts),$(error Cannot list the tests in virtual time)))
+VIRTUAL_TIME = $(or $(shell $(BUN) test/virtual-time.ts),$(error Cannot list the tests in virtual time))
 FEW_WORLDS := test/faults/sim/few-worlds.test.ts
 SMOKE := test/e2e/smoke.test.ts
 
@@ -146,7 +127,7 @@ NOT_UNIT := test/e2e/ test/faults/chaos/ test/faults/programs/ $(SEARCHES) $(MAC
 UNIT = $(TEST) --timeout 120000 --parallel=2 test $(patsubst %,--path-ignore-patterns='%**',$(NOT_UNIT)) \
 	$(call WITHOUT,$(VIRTUAL_TIME))
 E2E = $(TEST) --timeout 120000 --parallel=2 test/e2e test/faults/chaos test/faults/programs $(call WITHOUT,$(SMOKE)) \
-	$(addprefix --path-ignore-patterns=,$(IN_TURN) '$(OUTSIDE)**') && $(TEST) --timeout 120000 $(IN_TURN)
+	$(addprefix --path-ignore-patterns=,$(SERIAL) '$(OUTSIDE)**') && $(TEST) --timeout 120000 $(SERIAL)
 SEARCH = $(TEST) --timeout 3600000 --parallel=2 $(SEARCHES) $(call WITHOUT,$(FEW_WORLDS))
 WHEN_IDLE = $(shell chrt --idle 0 true 2>/dev/null && echo chrt --idle 0 || echo nice -n 19)
 
@@ -168,12 +149,7 @@ references: build ## Write the pages of docs/reference from the code
 
 .PHONY: test-outside
 test-outside: build ## kvraft with Kubernetes, etcd, Patroni, nginx, S3 and its earlier releases, installed below node_modules (needs Debian, Go, Python, micromamba): ONLY=nginx, LANES=2
-ifeq ($(word 2,$(CHOSEN_OUTSIDE)),)
-	$(TEST) --timeout 600000 $(OUTSIDE)$(ONLY)
-else
-	@run() { lanes=$$1; shift; for file; do echo "./$$file"; done | $(OUTSIDE)run-files $$lanes env $(TEST) --timeout 600000; }; \
-	  run $(LANES) $(ORDERED_OUTSIDE); status=$$?; run 1 $(filter $(CHOSEN_OUTSIDE),$(ALONE_OUTSIDE)) && exit $$status
-endif
+	@$(OUTSIDE)run-files '$(OUTSIDE)$(ONLY)' $(or $(LANES),2) env $(TEST) --timeout 600000
 
 .PHONY: test-machines
 test-machines: dist/kvraft dist/program/main.js dist/targets/linux-arm64/kvraft ## systemd, packages, power cuts, memory limits, kubeadm, Helm and arm64, under QEMU (needs root, Debian on x64, Go, micromamba): ONLY=units

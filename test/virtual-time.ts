@@ -36,6 +36,8 @@ export function usesRealWorld(file: string, read: (file: string) => string): boo
 }
 
 if (import.meta.main) {
-  const files = [...new Bun.Glob("test/{unit,cluster}/**/*.test.ts").scanSync()].sort();
+  const files = [...new Bun.Glob("test/{unit,cluster}/**/*.test.ts").scanSync()]
+    .filter((file) => !/\.(model|long|search)\.test/.test(file))
+    .sort();
   for (const file of files) if (!usesRealWorld(file, (path) => readFileSync(path, "utf8"))) console.log(file);
 }

@@ -17,7 +17,7 @@ import { until } from "../wait.ts";
 import { linkAsEtcd, planMembers, startLogged } from "./as-etcd.ts";
 import { failureOf, GrpcClient, textOf } from "./clients.ts";
 
-// Goal: the binary under the name etcd does what etcd's flags say. outside/deployments.test.ts has the real deployments.
+// Goal: the binary under the name etcd does what etcd's flags say. outside/deployments.long.test.ts has the real deployments.
 
 afterAll(cleanUp);
 

@@ -10,7 +10,7 @@ import { outputOf, run } from "./programs.ts";
 import { programOf, released } from "./release-programs.ts";
 
 // Goal: the Helm chart renders valid objects, which can be upgraded and rolled back. Its pods run in image.test.ts,
-// statefulset.test.ts and test/machines/kubernetes.test.ts.
+// statefulset.long.test.ts and test/machines/kubernetes.test.ts.
 
 afterAll(cleanUp);
 

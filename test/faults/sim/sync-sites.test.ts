@@ -92,7 +92,7 @@ const sites: Record<string, { readonly canary: string } | { readonly because: st
     canary: "sync-log-folder-removed",
   },
   "src/raftlog/segment-files.ts: syncFolderBeside(this.#disk, folder, done);": {
-    because: "a power cut must follow two removals; test/unit/raftlog/compaction-crash.test.ts",
+    because: "a power cut must follow two removals; test/unit/raftlog/compaction-crash.search.test.ts",
   },
   "src/raftlog/leftovers.ts: disk.syncFolder(folder);": {
     because:
@@ -101,7 +101,7 @@ const sites: Record<string, { readonly canary: string } | { readonly because: st
   },
   "src/raftlog/segment-files.ts: if (paths.length > 0) this.#disk.syncFolder(folder);": {
     because:
-      "a replaced segment that comes back is removed again; test/unit/raftlog/compaction-crash.test.ts tests the segments that " +
+      "a replaced segment that comes back is removed again; test/unit/raftlog/compaction-crash.search.test.ts tests the segments that " +
       "compaction removes",
   },
   "src/raftlog/segment-appender.ts: this.#file.writeDurably(offset, bytes, done);": {

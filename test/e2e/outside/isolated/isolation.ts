@@ -33,5 +33,5 @@ export const canIsolate = Bun.which("unshare") !== null && Bun.spawnSync(isolate
 
 export function assertIsolated(): void {
   if (!existsSync(mark))
-    throw new Error("Cannot run this file alone: it would change the machine; run deployments.test.ts");
+    throw new Error("Cannot run this file alone: it would change the machine; run deployments.long.test.ts");
 }
