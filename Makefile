@@ -42,7 +42,7 @@ MACHINE_CODE := --aot
 BYTECODE := --bytecode --sourcemap
 OWN_CODE := $(if $(filter 1,$(AOT)),$(MACHINE_CODE),$(BYTECODE))
 
-# Keeps class and function names (--minify alone would not), and reads no .env and no bunfig.toml of the folder it runs in.
+# Keeps class and function names (--minify alone would not), and reads no .env and no bunfig.toml of the directory it runs in.
 # With --splitting, the binary loads only the code of its command. Source maps have a hash in their name, so those of earlier
 # builds would pile up. The compiler's remarks are shown only if it fails.
 COMPILE = echo 'Compiling $@'; rm -f $(@D)/*.js.map; \
@@ -95,7 +95,7 @@ PREFIX_FLAWS = $(strip $(foreach char," ' ` \ $$ % & |,$(findstring $(char),$(PR
 # Builds only when there is no binary: `sudo make install` must not run npm as root. Never strip the binary: that
 # removes the program and leaves only its runtime.
 install: $(if $(wildcard dist/kvraft),,dist/kvraft) ## Install the built binary and the systemd unit: PREFIX=/usr/local, DESTDIR
-	$(if $(PREFIX_FLAWS),$(error Cannot install kvraft: PREFIX has $(PREFIX_FLAWS) in it; choose another folder))
+	$(if $(PREFIX_FLAWS),$(error Cannot install kvraft: PREFIX has $(PREFIX_FLAWS) in it; choose another directory))
 	@case "$(PREFIX)" in /*) ;; *) echo 'Cannot install kvraft: PREFIX must be an absolute path' >&2; exit 2 ;; esac
 	umask 022; mkdir -p "$(DESTDIR)$(PREFIX)/bin" "$(DESTDIR)$(PREFIX)/lib/systemd/system"
 	@# Copy and rename, so that a command that starts meanwhile finds a whole binary.
@@ -108,7 +108,7 @@ install: $(if $(wildcard dist/kvraft),,dist/kvraft) ## Install the built binary 
 uninstall: ## Remove what `make install` has installed; configuration and data stay
 	rm -f "$(DESTDIR)$(PREFIX)/bin/kvraft" "$(DESTDIR)$(PREFIX)/lib/systemd/system/kvraft.service"
 
-release: dist/program/main.js ## Archives, image, packages, chart and SBOMs, reproducibly, in dist/release (needs Debian, Go): TARGETS=linux-x64,darwin-arm64, ROOTS=folder
+release: dist/program/main.js ## Archives, image, packages, chart and SBOMs, reproducibly, in dist/release (needs Debian, Go): TARGETS=linux-x64,darwin-arm64, ROOTS=directory
 	@ops/release/release.sh
 
 COMMA := ,

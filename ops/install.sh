@@ -2,10 +2,10 @@
 # Installs kvraft from a release, after it has verified the archive.
 set -eu
 
-usage='Usage: install.sh [--prefix FOLDER] [--sha256 SUM] RELEASE
+usage='Usage: install.sh [--prefix DIR] [--sha256 SUM] RELEASE
 
-RELEASE is the https address or the folder that has the archives and SHA256SUMS, or one of these archives.
-  --prefix FOLDER  install FOLDER/bin/kvraft, and on Linux the systemd unit below FOLDER/lib (default: /usr/local)
+RELEASE is the https address or the directory that has the archives and SHA256SUMS, or one of these archives.
+  --prefix DIR  install DIR/bin/kvraft, and on Linux the systemd unit below DIR/lib (default: /usr/local)
   --sha256 SUM     the checksum of the file SHA256SUMS, or of the given archive, from a source that you trust'
 
 fail() {
@@ -16,7 +16,7 @@ fail() {
 fetch() {
   case $release in
     https://*) curl --fail --silent --show-error --location --proto '=https' --output "$work/$1" "$release/$1" ;;
-    *://*) fail "$release is no https address and no folder" 2 ;;
+    *://*) fail "$release is no https address and no directory" 2 ;;
     *) cp "$release/$1" "$work/$1" ;;
   esac || fail "$release/$1 cannot be read"
 }
@@ -98,7 +98,7 @@ main() {
   trusted_sum=$(echo "$trusted_sum" | tr 'A-F' 'a-f')
   # systemd needs an absolute path, and gives some characters a meaning of their own.
   case $prefix in /*) ;; *) prefix=$PWD/$prefix ;; esac
-  case $prefix in *[\"\'\\\$%\&\|]*) fail "the prefix $prefix has one of \" ' \\ \$ % & |; choose another folder" 2 ;; esac
+  case $prefix in *[\"\'\\\$%\&\|]*) fail "the prefix $prefix has one of \" ' \\ \$ % & |; choose another directory" 2 ;; esac
   case $(sed -n '/^flags/{p;q;}' /proc/cpuinfo 2> /dev/null) in
     '' | *sse4_2*) ;;
     *) fail 'the processor lacks SSE4.2; give a virtual machine the CPU type host or x86-64-v2' ;;

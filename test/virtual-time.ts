@@ -13,7 +13,7 @@ const realWorld = new RegExp(
     /"node:(child_process|dgram|http2?|net|timers|tls|worker_threads)\b/,
     /\/(real-env|client-env|embedded-env|bun-clock|bun-workers|bun-net|node-grpc|live-bytes)\.ts"/,
     // These parts of the product use real timers or threads, whatever environment a test gives them.
-    /\/src\/(cli\/|leveldb\/embedded\/kvraft-level|env\/storage\/folder-storage|server\/embedded-server)/,
+    /\/src\/(cli\/|leveldb\/embedded\/kvraft-level|env\/storage\/directory-storage|server\/embedded-server)/,
   ]
     .map(({ source }) => source)
     .join("|"),

@@ -411,8 +411,8 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} has replaced a lost or damaged data directory."
-          description: "Its log says why. Check the disk, and delete the folder set-aside."
+          summary: "{{ $labels.instance }} has replaced a lost or corrupt data directory."
+          description: "Its log says why. Check the disk, and delete the directory set-aside."
           runbook: "docs/reference/members.md#how-a-server-rejoins"
 
       - alert: KvraftDamaged
@@ -420,7 +420,7 @@ groups:
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} has a damaged file."
+          summary: "{{ $labels.instance }} has a corrupt file."
           description: "Replace the member, or turn on the setting rejoin."
           runbook: "docs/monitoring.md#a-member-stays-behind"
 

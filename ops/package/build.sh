@@ -23,7 +23,7 @@ installs_dependencies() {
   case $(cd -P "${INIT_CWD:-.}" && pwd)/ in "$root"/*) ;; *) return 1 ;; esac
 }
 
-# Installs the development dependencies into the present folder. The flags overrule those of an npm that runs this script.
+# Installs the development dependencies into the present directory. The flags overrule those of an npm that runs this script.
 install_tools() {
   if command -v npm > /dev/null; then
     npm ci --prefix . --global=false --dry-run=false --include=dev --include=optional --ignore-scripts --no-audit --no-fund --loglevel=error
@@ -60,7 +60,7 @@ parts='console notices library program'
 case ${1:-} in
   console | notices | library | program) parts=$1 ;;
   prepare)
-    # npm passes -g on to the install that prepares its clone, and would end with a link to that deleted folder.
+    # npm passes -g on to the install that prepares its clone, and would end with a link to that deleted directory.
     [ -z "${_PACOTE_NO_PREPARE_:-}" ] || ! is_global ||
       fail 'npm cannot install it from git with -g; run npm pack in a clone, and give that file to npm install -g'
     if [ "${npm_config_ignore_scripts:-}" = true ] || installs_dependencies; then exit; fi
@@ -71,7 +71,7 @@ esac
 
 check_processor 'Cannot build kvraft' || exit 1
 { mkdir -p "$root/dist" && built=$(mktemp -d "$root/dist/.new.XXXXXX"); } ||
-  fail "$root cannot be written; run the command once as the owner of that folder"
+  fail "$root cannot be written; run the command once as the owner of that directory"
 copy=''
 trap 'rm -rf "$built" "$copy"' EXIT
 trap 'exit 1' HUP INT TERM

@@ -1,4 +1,4 @@
-# Functions for the scripts of this folder. The argument of least_bun and find_bun is the absolute path of the package.
+# Functions for the scripts of this directory. The argument of least_bun and find_bun is the absolute path of the package.
 
 # Bun would end with "Illegal instruction". The argument begins the message.
 check_processor() {
@@ -15,11 +15,11 @@ least_bun() {
 # Prints the path of a Bun that starts and is new enough: the one that came with the package, or else that of the PATH.
 find_bun() (
   least=$(least_bun "$1")
-  folder=$1/
-  while [ -n "$folder" ]; do
-    folder=${folder%/*}
+  directory=$1/
+  while [ -n "$directory" ]; do
+    directory=${directory%/*}
     # If the package "bun" is installed too, its script has moved the program out of @oven.
-    for bun in "$folder"/node_modules/@oven/bun-*/bin/bun "$folder/node_modules/bun/bin/bun.exe"; do
+    for bun in "$directory"/node_modules/@oven/bun-*/bin/bun "$directory/node_modules/bun/bin/bun.exe"; do
       if [ -x "$bun" ] && is_at_least "$bun" "$least"; then echo "$bun" && exit; fi
     done
   done

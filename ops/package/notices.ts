@@ -1,4 +1,4 @@
-/** Collects the licences of all code of others that the build bundles. As a program, it writes them into the given folder. */
+/** Collects the licences of all code of others that the build bundles. As a program, it writes them into the given directory. */
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 
@@ -18,8 +18,8 @@ interface BundledPackage {
 /** Returns the packages that these files import, directly or not. Throws if a package has no licence. */
 export async function bundledPackages(entrypoints: string[]): Promise<BundledPackage[]> {
   const { metafile } = await Bun.build({ entrypoints, target: "bun", splitting: true, metafile: true, external: ["*.txt"] });
-  const folders = Object.keys(metafile!.inputs).flatMap((path) => /.*node_modules\/(@[^/]+\/)?[^/]+/.exec(path)?.[0] ?? []);
-  return [...new Set(folders)].sort().map((folder) => packageIn(resolve(folder)));
+  const directories = Object.keys(metafile!.inputs).flatMap((path) => /.*node_modules\/(@[^/]+\/)?[^/]+/.exec(path)?.[0] ?? []);
+  return [...new Set(directories)].sort().map((directory) => packageIn(resolve(directory)));
 }
 
 export async function noticesOf(entrypoints: string[]): Promise<string> {
@@ -28,19 +28,19 @@ export async function noticesOf(entrypoints: string[]): Promise<string> {
   return Array.from(byText, ([text, all]) => section(all.map(titleOf).join("\n"), text)).join("");
 }
 
-function packageIn(folder: string): BundledPackage {
-  const { name, version, license } = JSON.parse(readFileSync(join(folder, "package.json"), "utf8"));
-  const files = readdirSync(folder).filter((file) => /^(licen[cs]e|notice|copying|copyrightnotice)/i.test(file));
-  const texts = files.sort().map((file) => readFileSync(join(folder, file), "utf8"));
-  if (texts.length === 0) texts.push(...headersIn(folder, license));
+function packageIn(directory: string): BundledPackage {
+  const { name, version, license } = JSON.parse(readFileSync(join(directory, "package.json"), "utf8"));
+  const files = readdirSync(directory).filter((file) => /^(licen[cs]e|notice|copying|copyrightnotice)/i.test(file));
+  const texts = files.sort().map((file) => readFileSync(join(directory, file), "utf8"));
+  if (texts.length === 0) texts.push(...headersIn(directory, license));
   if (texts.length === 0)
-    throw new Error(`Cannot bundle ${name}: it has no licence in ${folder}; use a package that has one`);
+    throw new Error(`Cannot bundle ${name}: it has no licence in ${directory}; use a package that has one`);
   return { name, version, license, text: texts.join("\n") };
 }
 
 /** Some packages have their licence only at the head of their source files, which for Apache's is just a reference. */
-function headersIn(folder: string, license = ""): string[] {
-  const sources = [...new Bun.Glob("**/*.js").scanSync(folder)].sort().map((file) => readFileSync(join(folder, file), "utf8"));
+function headersIn(directory: string, license = ""): string[] {
+  const sources = [...new Bun.Glob("**/*.js").scanSync(directory)].sort().map((file) => readFileSync(join(directory, file), "utf8"));
   const headers = new Set(sources.flatMap((text) => /^\/\/ Copyright.*\n(\/\/.*\n)+/m.exec(text)?.[0].replace(/^\/\/ ?/gm, "") ?? []));
   const apache = join(root, "node_modules/reflect-metadata/LICENSE");
   return headers.size > 0 && license.includes("Apache-2.0") ? [...headers, readFileSync(apache, "utf8")] : [...headers];

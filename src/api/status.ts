@@ -34,7 +34,7 @@ const followerFields = {
 export interface FollowerStatus extends Shape<typeof followerFields> {}
 
 const counterFields = {
-  /** The number of event loop turns in which the server has run its Raft core. */
+  /** The number of event loop iterations in which the server has run its Raft core. */
   turns: numberField,
   /** How many synced writes the server has made to its Raft log, and how many entries they contained in total. */
   logWrites: numberField,
@@ -61,7 +61,7 @@ const reservedFields = {
 export interface ReservedMember extends Shape<typeof reservedFields> {}
 
 const backupFields = {
-  /** The folder or the `s3://` address to which this server writes. */
+  /** The directory or the `s3://` address to which this server writes. */
   to: withDefault(textField, ""),
   everyMs: withDefault(numberField, 0),
   /** The name of the cluster's last good backup, whichever member made it. Absent while the server knows none. */
@@ -305,7 +305,7 @@ const statusFields = {
   /** While such a check runs: how many bytes it has checked, and of how many. */
   scrubbedBytes: numberField,
   scrubBytes: numberField,
-  /** Present if the last check has found damage. `problems` names it. */
+  /** Present if the last check has found corruption. `problems` names it. */
   isDamaged: flagField,
   counters: record<NodeCounters>(counterFields),
   /** All that is wrong with the member, as it judges itself. For a server before 0.10.0, the client derives them. */

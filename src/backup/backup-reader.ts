@@ -4,12 +4,12 @@ import { type Lifetime, withLifetime } from "../kv/key-record.ts";
 import { commandTimeMsMax } from "../kv/state-limits.ts";
 import { type Bytes, compareBytes } from "../lib/bytes.ts";
 import type { ExaminationProgress } from "../lib/examination.ts";
-import { type Backup, backupOf, damagedBackup, fieldsOf } from "./backup.ts";
+import { type Backup, backupOf, corruptBackup, fieldsOf } from "./backup.ts";
 import { ContentChecksum } from "./content-checksum.ts";
 import { otherPrefixes, type SavedRow, userByte } from "./state-row.ts";
 import { fromOldFields, isOldBackup, toOldFields } from "./version-0.1/backup-fields.ts";
 
-/** A backup that was read completely and is not damaged. */
+/** A backup that was read completely and is not corrupt. */
 export interface CheckedBackup extends Backup {
   /** The SHA-256 of the content, as 64 hexadecimal digits. */
   readonly checksum: string;
@@ -89,9 +89,9 @@ export class BackupReader {
     }
   }
 
-  /** Yields the clients' keys in the order of their last changes. It sorts them in `folder`. */
-  keysByRevision(folder: string): Generator<BackupRow> {
-    return this.#checked(this.#file.rowsByRevision(folder));
+  /** Yields the clients' keys in the order of their last changes. It sorts them in `directory`. */
+  keysByRevision(directory: string): Generator<BackupRow> {
+    return this.#checked(this.#file.rowsByRevision(directory));
   }
 
   *#userRows(): Generator<BackupRow> {
@@ -131,7 +131,7 @@ export class BackupReader {
   }
 
   #damaged(why: string): Error {
-    return damagedBackup(this.#file.path, why);
+    return corruptBackup(this.#file.path, why);
   }
 }
 

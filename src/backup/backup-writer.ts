@@ -50,7 +50,7 @@ export class BackupWriter {
 
   /**
    * Completes the file and returns the backup's metadata. Reads the feature level, the revision and the lease clock from the
-   * state machine's metadata row, which was one of the rows passed to `add`. Throws CORRUPTION if that row is damaged, or if
+   * state machine's metadata row, which was one of the rows passed to `add`. Throws CORRUPTION if that row is corrupt, or if
    * the backup has clients' keys but no such row.
    */
   finish(origin: BackupOrigin, writer?: Writer): Backup {

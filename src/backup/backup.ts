@@ -72,16 +72,16 @@ export function backupOf(path: string, fields: ReadonlyMap<string, unknown>): Ba
       `Cannot read the backup "${path}": it has format ${format}, 1 to ${lifetimesFormat} are known; ` +
         "use the build that wrote it",
     );
-  if (typeof format !== "number") throw damagedBackup(path, "it says nothing of a format");
+  if (typeof format !== "number") throw corruptBackup(path, "it says nothing of a format");
   const text = (name: (typeof textNames)[number]): string => {
     const value = fields.get(name);
     if (typeof value === "string") return value;
-    throw damagedBackup(path, `its ${name} is ${shown(value)}, wanted a text`);
+    throw corruptBackup(path, `its ${name} is ${shown(value)}, wanted a text`);
   };
   const number = (name: keyof Backup): number => {
     const value = fields.get(name);
     if (typeof value === "number" && Number.isSafeInteger(value) && value >= 0) return value;
-    throw damagedBackup(path, `its ${name} is ${shown(value)}, wanted a whole number`);
+    throw corruptBackup(path, `its ${name} is ${shown(value)}, wanted a whole number`);
   };
   return {
     clusterId: text("clusterId"),
@@ -98,10 +98,10 @@ export function backupOf(path: string, fields: ReadonlyMap<string, unknown>): Ba
   };
 }
 
-export function damagedBackup(path: string, why: string): KvraftError {
+export function corruptBackup(path: string, why: string): KvraftError {
   return new KvraftError(
     "CORRUPTION",
-    `Cannot use the backup "${path}": ${why}; it is damaged, use another one`,
+    `Cannot use the backup "${path}": ${why}; it is corrupt, use another one`,
   );
 }
 

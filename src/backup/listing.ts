@@ -1,5 +1,5 @@
 import { BunDisk } from "../env/disk/bun-disk.ts";
-import { refuseEtcdFolder } from "../env/disk/etcd-folder.ts";
+import { refuseEtcdDirectory } from "../env/disk/etcd-directory.ts";
 import { ArchivedFile, type BackupStorage, KeyMissing, type StoredFile } from "../env/storage/storage.ts";
 import { KvraftError } from "../lib/error.ts";
 import {
@@ -40,7 +40,7 @@ export interface BackupListing {
 export async function listBackups(storage: BackupStorage, downloads: boolean): Promise<BackupListing> {
   const { files, abridged } = await listChains(storage);
   const found: ListedBackup[] = [];
-  const mayRead = downloads || storage.folder !== undefined;
+  const mayRead = downloads || storage.directory !== undefined;
   for (const { name, bytes } of files) {
     if (!name.endsWith(".kvraft")) continue;
     try {
@@ -52,8 +52,8 @@ export async function listBackups(storage: BackupStorage, downloads: boolean): P
       else throw error;
     }
   }
-  if (found.length === 0 && storage.folder !== undefined)
-    refuseEtcdFolder(new BunDisk(), storage.folder, "find backups in");
+  if (found.length === 0 && storage.directory !== undefined)
+    refuseEtcdDirectory(new BunDisk(), storage.directory, "find backups in");
   const unknown = { clusterId: "", timeMs: 0, revision: 0 };
   const byAge = found.map(({ origin = unknown }) => origin).sort((a, b) => a.timeMs - b.timeMs);
   const clusters = [...new Set(byAge.map(clusterKeyOf))];

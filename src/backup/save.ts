@@ -69,7 +69,7 @@ export async function saveSnapshot(
   }
 }
 
-/** Writes a backup from the data folder of a stopped node. */
+/** Writes a backup from the data directory of a stopped node. */
 export async function saveStopped(path: string, node: StoppedState, options: SaveOptions): Promise<Backup> {
   const { createdAt, version, progress } = options;
   const writer = new BackupWriter(path);

@@ -30,12 +30,12 @@ export class SpooledState implements Disposable {
   #bytes = 0;
   #fileBytes = 0;
 
-  /** The caller removes `folder` afterwards. */
-  constructor(folder: string) {
+  /** The caller removes `directory` afterwards. */
+  constructor(directory: string) {
     using opened = new DisposableStack();
-    this.#file = opened.adopt(new BunDisk().open(`${folder}/rows`, "create"), (file) => file.close());
+    this.#file = opened.adopt(new BunDisk().open(`${directory}/rows`, "create"), (file) => file.close());
     this.#output = writingBehind(this.#file);
-    this.#places = opened.adopt(new ScratchMap(folder), (places) => places.close());
+    this.#places = opened.adopt(new ScratchMap(directory), (places) => places.close());
     this.#opened = opened.move();
   }
 

@@ -45,7 +45,7 @@ export const otherPrefixes: ReadonlySet<number | undefined> = new Set([
 ]);
 export const userByte = userKey(emptyBytes)[0]!;
 
-/** Decodes a row. The returned value shares memory with `record`. Throws DecodeError when the row is damaged. */
+/** Decodes a row. The returned value shares memory with `record`. Throws DecodeError when the row is corrupt. */
 export function stateRowOf({ key, sequence, record }: LiveRow): StateRow {
   const stored = decodeRecord(record);
   const { value, created, count } = stored;

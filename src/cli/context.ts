@@ -24,7 +24,7 @@ export interface Context {
   /** Receives errors, notes and progress. */
   readonly stderr: Output;
   readonly environment: Environment;
-  /** The user's home folder, used to locate the default configuration file and the command history. */
+  /** The user's home directory, used to locate the default configuration file and the command history. */
   readonly homeDir: string;
   /**
    * Returns the content of a file, or undefined when the file does not exist. Throws a KvraftError when the file cannot

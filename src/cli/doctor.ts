@@ -1,7 +1,7 @@
-import { runInTurns } from "../env/in-turns.ts";
+import { runInSlices } from "../env/in-slices.ts";
 import { KvraftError } from "../lib/error.ts";
 import type { Diagnosed, Diagnosis, DoctorProgress } from "../offline/examination.ts";
-import type { FolderIdentity } from "../replica/datadir/identity.ts";
+import type { DirectoryIdentity } from "../replica/datadir/identity.ts";
 import type { Command, Output } from "./context.ts";
 import { exitStatus } from "./exit-status.ts";
 import { jsonLine } from "./output/output.ts";
@@ -19,37 +19,37 @@ export const doctorCommand: Command = {
     "Prints a summary. For each problem, prints the file, what was found, what was wanted, and what to do.",
     "",
     "Exit status:",
-    "  0  the folder is whole",
-    "  1  the folder is damaged",
+    "  0  the directory is whole",
+    "  1  the directory is corrupt",
     "  2  the directory is in use, or is not a data directory",
   ].join("\n"),
   examples: ["kvraft doctor data/server1", "kvraft doctor -o json data/server1"],
   run: async (context, call) => {
-    const folder = folderOf(call.positionals[0]!);
-    const diagnosis = await examine(folder, context.stderr);
+    const directory = directoryOf(call.positionals[0]!);
+    const diagnosis = await examine(directory, context.stderr);
     context.stdout.write(
-      call.settings.format === "json" ? diagnosisJson(diagnosis) : diagnosisText(folder, diagnosis),
+      call.settings.format === "json" ? diagnosisJson(diagnosis) : diagnosisText(directory, diagnosis),
     );
     return diagnosis.ok ? exitStatus.done : exitStatus.negative;
   },
 };
 
-/** Returns the folder argument without trailing slashes, so that printed file paths contain no "//". Throws if empty. */
-function folderOf(argument: string): string {
+/** Returns the directory argument without trailing slashes, so that printed file paths contain no "//". Throws if empty. */
+function directoryOf(argument: string): string {
   if (argument === "")
     throw new KvraftError("USAGE", 'Cannot check "": wanted the path of a data directory, like data/server1');
   return argument.replace(/(?<=.)\/+$/, "");
 }
 
-/** Checks a data folder for damage. Shows a progress line if stderr is a terminal. */
-async function examine(folder: string, stderr: Output): Promise<Diagnosis> {
+/** Checks a data directory for corruption. Shows a progress line if stderr is a terminal. */
+async function examine(directory: string, stderr: Output): Promise<Diagnosis> {
   const { BunDisk } = await import("../env/disk/bun-disk.ts");
   const { SqliteTables } = await import("../env/tables/sqlite-tables.ts");
-  const { examineDataFolder } = await import("../offline/examination.ts");
-  const steps = examineDataFolder({ disk: new BunDisk(), tables: new SqliteTables() }, folder);
+  const { examineDataDirectory } = await import("../offline/examination.ts");
+  const steps = examineDataDirectory({ disk: new BunDisk(), tables: new SqliteTables() }, directory);
   const line = new ProgressLine(stderr);
   try {
-    return await runInTurns(steps, (progress) => line.show(() => progressText(progress)));
+    return await runInSlices(steps, (progress) => line.show(() => progressText(progress)));
   } finally {
     line.clear();
   }
@@ -65,11 +65,11 @@ function diagnosisJson({ identity, log, store, ...rest }: Diagnosis): string {
 }
 
 /** Returns the diagnosis as text for people. */
-function diagnosisText(folder: string, diagnosis: Diagnosis): string {
+function diagnosisText(directory: string, diagnosis: Diagnosis): string {
   const { findings, notes, ok } = diagnosis;
   const result = ok
-    ? `"${folder}" is whole`
-    : `${count(findings.length, "finding")} in "${folder}"; nothing was changed`;
+    ? `"${directory}" is whole`
+    : `${count(findings.length, "finding")} in "${directory}"; nothing was changed`;
   return [
     ...summaryOf(diagnosis),
     ...notes.map((note) => `note: ${note}`),
@@ -83,7 +83,7 @@ function summaryOf({ identity, log, store }: Diagnosis): string[] {
   const lines: string[] = [];
   if (identity !== undefined) lines.push(`identity: ${identityText(identity)}`);
   if (log !== undefined) {
-    // Print the last term and index: operators compare them between data folders to find the most up-to-date Raft log.
+    // Print the last term and index: operators compare them between data directories to find the most up-to-date Raft log.
     const { firstIndex, lastIndex, lastTerm, segments, bytes } = log;
     const entries =
       lastIndex < firstIndex ? `no entries after ${lastIndex}` : `entries ${firstIndex} to ${lastIndex}`;
@@ -99,7 +99,7 @@ function summaryOf({ identity, log, store }: Diagnosis): string[] {
   return lines;
 }
 
-function identityText({ nodeId, state, clusterId, place, members }: FolderIdentity): string {
+function identityText({ nodeId, state, clusterId, place, members }: DirectoryIdentity): string {
   switch (state) {
     case "restoring":
     case "prepared":

@@ -147,16 +147,16 @@ async function readConfigFile(
       `Cannot read the configuration ${JSON.stringify(settings.configPath)}: there is no such file`,
     );
   }
-  const userFolder = context.environment.XDG_CONFIG_HOME || `${context.homeDir}/.config`;
-  // Refuse a configuration folder whose path is not valid UTF-8 (the runtime has put U+FFFD into it). Otherwise kvraft
+  const userDirectory = context.environment.XDG_CONFIG_HOME || `${context.homeDir}/.config`;
+  // Refuse a configuration directory whose path is not valid UTF-8 (the runtime has put U+FFFD into it). Otherwise kvraft
   // would miss the configuration file, and silently use the default servers.
-  if (userFolder.includes("\ufffd"))
+  if (userDirectory.includes("\ufffd"))
     throw new KvraftError(
       "USAGE",
-      `Cannot look for a configuration below ${JSON.stringify(userFolder)}: XDG_CONFIG_HOME or HOME is not valid UTF-8 ` +
+      `Cannot look for a configuration below ${JSON.stringify(userDirectory)}: XDG_CONFIG_HOME or HOME is not valid UTF-8 ` +
         "text; correct the variable, or name the servers with --endpoints",
     );
-  for (const path of ["kvraft.client.yml", `${userFolder}/kvraft/client.yml`]) {
+  for (const path of ["kvraft.client.yml", `${userDirectory}/kvraft/client.yml`]) {
     const config = await readOne(context, path, record);
     if (config !== undefined) return { path, config };
   }

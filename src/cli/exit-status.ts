@@ -6,8 +6,8 @@ import { KvraftError } from "../lib/error.ts";
  * | status | meaning |
  * | --- | --- |
  * | 0 | The command is done, or a server stopped because it was asked to. |
- * | 1 | A negative answer (missing key, false condition, no leader, damage found), or an internal failure. |
- * | 2 | An argument, configuration, file, data folder or port cannot be used, or a change of the members was refused. |
+ * | 1 | A negative answer (missing key, false condition, no leader, corruption found), or an internal failure. |
+ * | 2 | An argument, configuration, file, data directory or port cannot be used, or a change of the members was refused. |
  * | 3 | No server accepted the request, and nothing was changed. Or a server cannot start yet (address, disk). |
  * | 4 | The server refused the request. |
  * | 5 | The outcome is unknown: the request may have been carried out, or may still be. Or its answer is lost. |

@@ -1,4 +1,4 @@
-import { homeFolder } from "../env/disk/read-config-file.ts";
+import { homeDirectory } from "../env/disk/read-config-file.ts";
 import {
   givenFileChunks,
   openGivenFile,
@@ -23,7 +23,7 @@ export function processContext({ exitsSoon = false } = {}): Omit<Context, "stdou
   return {
     stdin: processStdin(),
     environment: { ...Object.fromEntries(own), XDG_CONFIG_HOME, XDG_STATE_HOME, VISUAL, EDITOR },
-    homeDir: homeFolder(),
+    homeDir: homeDirectory(),
     readFile: async (path, bytesMax, pipeWaitMs) =>
       pipeWaitMs === undefined ? readGivenFile(path, bytesMax) : readGivenValue(path, bytesMax, pipeWaitMs),
     openFile: (path) => {

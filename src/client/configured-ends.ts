@@ -1,7 +1,7 @@
 import { parseClientConfig } from "../config/client-config.ts";
 import { configBytesMax } from "../config/config.ts";
 import { GivenSettings } from "../config/given-settings.ts";
-import { homeFolder, readConfigFile } from "../env/disk/read-config-file.ts";
+import { homeDirectory, readConfigFile } from "../env/disk/read-config-file.ts";
 import type { ClientEnd } from "../rpc/client-end.ts";
 import { clientEndsOf, configuredTimeouts, envWith } from "./client-ends.ts";
 
@@ -12,7 +12,7 @@ import { clientEndsOf, configuredTimeouts, envWith } from "./client-ends.ts";
  */
 export function getClientEnds(path: string): ClientEnd[] {
   const text = readConfigFile(path, configBytesMax);
-  const given = new GivenSettings({}, new Map(), "", homeFolder());
+  const given = new GivenSettings({}, new Map(), "", homeDirectory());
   const { servers, clusterId, timeoutMs, tls } = parseClientConfig(text, path, given);
   const ends = clientEndsOf(servers, envWith(tls), clusterId);
   for (const end of ends) configuredTimeouts.set(end, timeoutMs);

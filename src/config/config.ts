@@ -163,7 +163,7 @@ export const timeoutRangeMs = { min: 1, max: 3_600_000 } as const;
 export const serversMax = 15;
 
 /**
- * Returns the default data folder, relative to the current folder. For the first server (`me` is 0) it is
+ * Returns the default data directory, relative to the current directory. For the first server (`me` is 0) it is
  * `data/server1`.
  */
 export function defaultDataDir(me: number): string {

@@ -46,7 +46,7 @@ const passedVariables: readonly string[] = ["KEY", "FENCE", "LEASE", "TYPE", "RE
 export class GivenSettings {
   /** The name of this machine, for `me: hostname`. */
   readonly hostName: string;
-  /** The home folder, for paths such as `~/data`. Empty if it is not known. */
+  /** The home directory, for paths such as `~/data`. Empty if it is not known. */
   readonly homeDir: string;
   /** The memory that the server may use, from which some defaults follow. */
   readonly memoryBytes: number;

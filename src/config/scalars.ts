@@ -108,12 +108,13 @@ export function readClusterId(from: Mapping, key: string): string | undefined {
 
 export function readPath(from: Mapping, key: string, otherwise: string): string | undefined {
   const wanted = String(from.get(key)?.scalar).startsWith("~")
-    ? "a full path, because ~ stands only for the home folder of this process, as in ~/data (./~ is a folder of that name)"
+    ? "a full path, because ~ stands only for the home directory of this process, as in ~/data (./~ is a directory " +
+      "of that name)"
     : "a path as text";
   return readScalar(from, key, wanted, otherwise, (located) => pathIn(from, located));
 }
 
-/** Returns the path that a value names, with the home folder for a leading `~/`. Undefined if it is no path. */
+/** Returns the path that a value names, with the home directory for a leading `~/`. Undefined if it is no path. */
 export function pathIn(from: Mapping, { scalar, shown, line, key }: Located): string | undefined {
   if (typeof scalar !== "string" || scalar.trim() === "" || scalar.includes("\0")) return undefined;
   // Warn about an unexpanded variable. It is no error, because an existing data directory may really have this name.
@@ -122,7 +123,7 @@ export function pathIn(from: Mapping, { scalar, shown, line, key }: Located): st
     from.problems.warn(
       line,
       `${key}: ${shown} is used as it is written, because kvraft expands no variables such as ${abridged(variable)}; ` +
-        "write the full path, or ~/ for the home folder, and move what is there already",
+        "write the full path, or ~/ for the home directory, and move what is there already",
     );
   if (!scalar.startsWith("~")) return scalar;
   return /^~(\/|$)/.test(scalar) && from.homeDir !== "" ? from.homeDir + scalar.slice(1) : undefined;

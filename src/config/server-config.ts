@@ -106,7 +106,7 @@ function readBackup(from: Mapping): BackupSettings | undefined {
   if (to === undefined) return undefined;
   for (const key of ["kmsKey", "endpoint", "region", "ca"])
     if (key in values && !hasScheme(to))
-      from.refuse(key, "it with a folder as backup.to", "it only with an s3:// address");
+      from.refuse(key, "it with a directory as backup.to", "it only with an s3:// address");
   return { to, ...values };
 }
 

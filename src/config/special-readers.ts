@@ -66,7 +66,7 @@ export function readTestInterval(from: Mapping, key: string): number | undefined
   return readDuration(from, key, { min: 1_000, max: 366 * dayMs }, 0);
 }
 
-export const wantedBackupTarget = `a folder, or ${wantedS3Address}`;
+export const wantedBackupTarget = `a directory, or ${wantedS3Address}`;
 
 export function readBackupTarget(from: Mapping, key: string): string | undefined {
   const located = from.get(key)!;

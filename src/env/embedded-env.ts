@@ -3,13 +3,13 @@ import { fileURLToPath } from "node:url";
 import { KvraftError } from "../lib/error.ts";
 import { BunClock } from "./bun-clock.ts";
 import { BunWorkers } from "./bun-workers.ts";
-import { ClaimingDisk } from "./disk/folder-claim.ts";
+import { ClaimingDisk } from "./disk/directory-claim.ts";
 import type { Env } from "./env.ts";
 import { SqliteTables } from "./tables/sqlite-tables.ts";
 
 /** The system services that the store needs when it is embedded as a library in another program. */
 export interface EmbeddedEnv extends Pick<Env, "clock" | "disk" | "tables" | "workers" | "random32"> {
-  /** Returns a path that names the same file even after the program has changed its current folder. */
+  /** Returns a path that names the same file even after the program has changed its current directory. */
   absolute(path: string): string;
 }
 

@@ -20,13 +20,13 @@ export interface Env {
   readonly workers: Workers;
   /** The maximum number of file descriptors that this process may open. Undefined if unknown. */
   readonly descriptorsMax?: number | undefined;
-  /** Removes the unfinished backups that a killed server of this data folder has left. */
+  /** Removes the unfinished backups that a killed server of this data directory has left. */
   readonly clearSpool?: (dataDir: string) => void;
   /** Returns how many more file descriptors this process may open now. Undefined if unknown. */
   readonly freeDescriptors?: () => number | undefined;
   /** These three report resource use. Most simulations omit them. */
   readonly usage?: () => ProcessUsage;
-  readonly freeDiskBytes?: (folder: string) => number | undefined;
+  readonly freeDiskBytes?: (directory: string) => number | undefined;
   readonly fileSystems?: FileSystems;
   /** The present memory limit of this process, and what it and its helpers hold that the kernel cannot reclaim. */
   readonly memory?: { limitBytes(): number; usedBytes(): number };

@@ -38,34 +38,34 @@ export function currentMemoryLimit(): number {
  * Returns a function that reads the lowest memory limit of a process's cgroup and of those above it, or Infinity. A slice of
  * systemd or a pod often has the limit, and the cgroup of the process has none. See cgroups(7).
  */
-export function cgroupLimitReader(processFolder: string): () => number {
-  let folders: string[] | undefined;
+export function cgroupLimitReader(processDirectory: string): () => number {
+  let directories: string[] | undefined;
   let isV1 = false;
   const find = (): string[] => {
-    const groups = textOf(processFolder, "cgroup");
+    const groups = textOf(processDirectory, "cgroup");
     const pathInV1 = /^\d+:[^:]*\bmemory\b[^:]*:(.*)/m.exec(groups)?.[1];
     const path = pathInV1 ?? /^0::(.*)/m.exec(groups)?.[1];
     if (path === undefined) return [];
     isV1 = pathInV1 !== undefined;
     const kind = isV1 ? / - cgroup .*\bmemory\b/ : / - cgroup2 /;
-    return textOf(processFolder, "mountinfo")
+    return textOf(processDirectory, "mountinfo")
       .split("\n")
-      .flatMap((mount) => (kind.test(mount) ? foldersDownTo(path, mount) : []));
+      .flatMap((mount) => (kind.test(mount) ? directoriesDownTo(path, mount) : []));
   };
   return () => {
-    folders ??= find();
-    const limits = folders.flatMap((folder) =>
+    directories ??= find();
+    const limits = directories.flatMap((directory) =>
       isV1
-        ? [/^hierarchical_memory_limit (\d+)/m.exec(textOf(folder, "memory.stat"))?.[1]]
+        ? [/^hierarchical_memory_limit (\d+)/m.exec(textOf(directory, "memory.stat"))?.[1]]
         : // Above memory.high, the kernel slows a process so much that it loses its elections.
-          [textOf(folder, "memory.max"), textOf(folder, "memory.high")],
+          [textOf(directory, "memory.max"), textOf(directory, "memory.high")],
     );
     return Math.min(...limits.map((text) => Number(text) || Infinity));
   };
 }
 
 /** `mount` is a line of mountinfo. In a container, it shows only a part of the tree of cgroups. */
-function foldersDownTo(path: string, mount: string): string[] {
+function directoriesDownTo(path: string, mount: string): string[] {
   const [root = "", point = ""] = mount
     .split(" ")
     .slice(3, 5)
@@ -74,9 +74,9 @@ function foldersDownTo(path: string, mount: string): string[] {
   return names[0] === ".." ? [] : [point, ...names.map((_, at) => join(point, ...names.slice(0, at + 1)))];
 }
 
-function textOf(folder: string, name: string): string {
+function textOf(directory: string, name: string): string {
   try {
-    return readFileSync(join(folder, name), "utf8");
+    return readFileSync(join(directory, name), "utf8");
   } catch (error) {
     if (hasNoDescriptor(error)) throw error;
     return "";

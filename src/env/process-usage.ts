@@ -63,13 +63,13 @@ export function freeDescriptors(): number | undefined {
 }
 
 function openDescriptors(): number {
-  // Since Linux 6.2, the size of this folder is the number of open descriptors. If it is 0, list the folder (slower).
+  // Since Linux 6.2, the size of this directory is the number of open descriptors. If it is 0, list the directory (slower).
   return statSync("/proc/self/fd").size || readdirSync("/proc/self/fd").length;
 }
 
-/** Returns the free bytes of the file system that holds `folder`. The call may block while that file system hangs. */
-export function freeDiskBytes(folder: string): number | undefined {
-  const system = unlessItFails(() => statfsSync(folder));
+/** Returns the free bytes of the file system that holds `directory`. The call may block while that file system hangs. */
+export function freeDiskBytes(directory: string): number | undefined {
+  const system = unlessItFails(() => statfsSync(directory));
   return system && freeBytesOf(system);
 }
 

@@ -9,7 +9,7 @@ import { currentMemoryLimit } from "./memory-limit.ts";
 import { BunNet } from "./net/bun-net.ts";
 import { isBuilt } from "./own-program.ts";
 import { anonymousBytes, freeDescriptors, freeDiskBytes, processUsage } from "./process-usage.ts";
-import { clearSpool } from "./spool-folder.ts";
+import { clearSpool } from "./spool-directory.ts";
 import { SqliteTables } from "./tables/sqlite-tables.ts";
 
 /** The file that a worker runs: the built program, or `main.ts` when kvraft runs from source. */

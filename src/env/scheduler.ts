@@ -1,8 +1,8 @@
 import type { Clock } from "./clock.ts";
 
 /**
- * How long each kind of work may run in one turn of the event loop, in ms. The rest waits for the next turn, so that no kind
- * delays heartbeats or the other kinds. A step that has begun runs to its end.
+ * How long each kind of work may run in one iteration of the event loop, in ms. The rest waits for the next iteration, so
+ * that no kind delays heartbeats or the other kinds. A step that has begun runs to its end.
  */
 export const shareMs = {
   /** Reading from the clients of the native protocol. */
@@ -36,15 +36,15 @@ export const shareMs = {
 export class TimeShare {
   readonly #clock: Clock;
   readonly #ms: number;
-  readonly #nextTurn: (() => void) | undefined;
+  readonly #nextIteration: (() => void) | undefined;
   #hasBegun = false;
   #untilMs = 0;
 
-  /** With `nextTurn`, a share that has begun resets itself in the next turn, and then calls that function. */
-  constructor(clock: Clock, ms: number, nextTurn?: () => void) {
+  /** With `nextIteration`, a share that has begun resets itself in the next iteration, and then calls that function. */
+  constructor(clock: Clock, ms: number, nextIteration?: () => void) {
     this.#clock = clock;
     this.#ms = ms;
-    this.#nextTurn = nextTurn;
+    this.#nextIteration = nextIteration;
   }
 
   /** Starts the time, unless it runs already. */
@@ -52,7 +52,7 @@ export class TimeShare {
     if (this.#hasBegun) return;
     this.#hasBegun = true;
     this.#untilMs = this.#clock.monotonicMs() + this.#ms;
-    if (this.#nextTurn !== undefined) this.#clock.soon(this.#renew);
+    if (this.#nextIteration !== undefined) this.#clock.soon(this.#renew);
   }
 
   reset(): void {
@@ -74,6 +74,6 @@ export class TimeShare {
 
   readonly #renew = (): void => {
     this.reset();
-    this.#nextTurn!();
+    this.#nextIteration!();
   };
 }

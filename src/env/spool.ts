@@ -8,7 +8,7 @@ import type { Bytes } from "../lib/bytes.ts";
 import { type ErrorCode, KvraftError, messageOf } from "../lib/error.ts";
 import { freeDiskBytes } from "./process-usage.ts";
 import { workerProgram } from "./real-env.ts";
-import { chooseSpool, type SpoolNeed } from "./spool-folder.ts";
+import { chooseSpool, type SpoolNeed } from "./spool-directory.ts";
 
 export interface SpooledRows extends AsyncIterable<Bytes> {
   /** The number of rows in all chunks. It is known after the last chunk. */
@@ -37,12 +37,12 @@ export async function spool(
   source: SpooledRows,
   signal: AbortSignal,
 ): Promise<SpooledFile> {
-  let folder: string | undefined;
-  // Remove the temporary folder when the process exits. A stopping server does not wait for the thread. Without this
-  // handler, the folder would be left behind with a copy of the data in it.
+  let directory: string | undefined;
+  // Remove the temporary directory when the process exits. A stopping server does not wait for the thread. Without this
+  // handler, the directory would be left behind with a copy of the data in it.
   const removeAtExit = () => {
     try {
-      if (folder !== undefined) rmSync(folder, { recursive: true, force: true });
+      if (directory !== undefined) rmSync(directory, { recursive: true, force: true });
     } catch {
       // Ignore the error, so that it does not change the server's exit status.
     }
@@ -50,14 +50,14 @@ export async function spool(
   process.once("exit", removeAtExit);
   try {
     const { parent, prefix } = await chooseSpool(need, "download");
-    folder = await mkdtemp(`${parent}/${prefix}`);
-    const warnings = await feedThread(`${folder}/backup`, head, source, signal);
-    const file = await open(`${folder}/backup`);
+    directory = await mkdtemp(`${parent}/${prefix}`);
+    const warnings = await feedThread(`${directory}/backup`, head, source, signal);
+    const file = await open(`${directory}/backup`);
     const { size } = await file.stat();
     const chunks = file.createReadStream({ highWaterMark: 256 * 1024 });
     return { bytes: size, chunks, warnings, close: () => chunks.destroy() };
   } finally {
-    if (folder !== undefined) await rm(folder, { recursive: true, force: true });
+    if (directory !== undefined) await rm(directory, { recursive: true, force: true });
     process.off("exit", removeAtExit);
   }
 }
@@ -91,11 +91,11 @@ async function feedThread(
 }
 
 /**
- * Returns a function that throws if more bytes would leave less than half of the space that `folder` has free now. The data
- * folder may be on the same disk, and a server stops when it cannot write its log.
+ * Returns a function that throws if more bytes would leave less than half of the space that `directory` has free now. The
+ * data directory may be on the same disk, and a server stops when it cannot write its log.
  */
-export function roomCheckOf(folder: string): (moreBytes: number) => void {
-  const freeBytes = () => freeDiskBytes(folder) ?? Number.POSITIVE_INFINITY;
+export function roomCheckOf(directory: string): (moreBytes: number) => void {
+  const freeBytes = () => freeDiskBytes(directory) ?? Number.POSITIVE_INFINITY;
   const bytesAtStart = freeBytes();
   let takenBytes = 0;
   return (moreBytes) => {
@@ -103,7 +103,7 @@ export function roomCheckOf(folder: string): (moreBytes: number) => void {
     takenBytes += moreBytes;
     if (Math.min(bytesAtStart - takenBytes, freeBytes() - moreBytes) >= bytesAtStart / 2) return;
     throw new Error(
-      `it needs more than half of the ${bytesAtStart} bytes that are free in ${JSON.stringify(folder)}`,
+      `it needs more than half of the ${bytesAtStart} bytes that are free in ${JSON.stringify(directory)}`,
     );
   };
 }

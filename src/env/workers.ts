@@ -33,7 +33,7 @@ export type MakeWorkerService = (env: WorkerEnv, send: (message: unknown) => voi
 /** Starts background threads. Every thread runs the same kind of WorkerService. */
 export interface Workers {
   /**
-   * Starts a worker. `receive` gets each message of the worker, in a separate turn of the event loop or during
+   * Starts a worker. `receive` gets each message of the worker, in a separate iteration of the event loop or during
    * `wait`.
    */
   start(receive: (message: unknown) => void): WorkerThread;

@@ -1,9 +1,9 @@
 /**
- * A boot is one start of a server's process. It has a random id, and a number: 1 for the first start with a data folder, 2
- * for the second, and so on.
+ * A boot is one start of a server's process. It has a random id, and a number: 1 for the first start with a data directory,
+ * 2 for the second, and so on.
  *
  * For each member, the replicated state contains the last boot that a leader has accepted. A leader uses it to detect and
- * reject a server whose data folder is a copy or was rolled back.
+ * reject a server whose data directory is a copy or was rolled back.
  *
  * The store contains all boots under one key, in the format below. The command `boots` contains new boots in the same
  * format.
@@ -16,8 +16,8 @@ import type { Bytes } from "../lib/bytes.ts";
 import { ByteReader, ByteWriter } from "../lib/codec.ts";
 
 /**
- * One start of a server's process (a boot). `number` is 1 for the first start with a data folder, 2 for the second, and so
- * on. `id` is random.
+ * One start of a server's process (a boot). `number` is 1 for the first start with a data directory, 2 for the second, and
+ * so on. `id` is random.
  */
 export interface BootRow {
   readonly number: number;

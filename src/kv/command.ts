@@ -2,7 +2,7 @@
  * A command: the content of a log entry, which every replica applies in log order.
  *
  *     command := head, session (command-head.ts), body
- *     body    := depends on the command's type: see the folder `commands`
+ *     body    := depends on the command's type: see the directory `commands`
  *
  * The first example puts "a" = "bc" at time 0, without a session. The second sets the wall clock to 300 at time 1:
  *

@@ -14,7 +14,7 @@ export const stepBytes = 4096;
 /** Work that yields about once for each key, so that its caller can pause it. */
 export type Steps<Outcome> = Generator<undefined, Outcome, undefined>;
 
-/** A command that writes more keys than this does so over several turns of the event loop. See `Execution.isLarge`. */
+/** A command that writes more keys than this does so over several iterations of the event loop. See `Execution.isLarge`. */
 export const writtenAtOnceMax = 8192;
 /** The same holds for this many bytes of deleted keys, which the memtable gets up to three times. */
 const deletedAtOnceBytesMax = 2 * 1024 * 1024;
@@ -24,8 +24,8 @@ export function isLargeWrite(keys: number, deletedBytes: number): boolean {
 }
 
 /**
- * Applies a long-running command in steps, over one or several turns of the event loop. Each step looks at one key of the
- * store. Only `finish` changes the replicated state.
+ * Applies a long-running command in steps, over one or several iterations of the event loop. Each step looks at one key of
+ * the store. Only `finish` changes the replicated state.
  */
 export interface Execution {
   /** Runs one step. Returns whether that was the last one. */

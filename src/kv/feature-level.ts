@@ -24,7 +24,7 @@ export const wideLevel = 5;
 /** From this level on, the files of the store may have heads, which older builds cannot read. */
 const headsLevel = 5;
 
-/** From this level on, every member that may lead knows the approvals to set a data folder aside. */
+/** From this level on, every member that may lead knows the approvals to set a data directory aside. */
 export const approvalLevel = 5;
 
 /** From this feature level on, a session keeps the branches of a transaction whose result it has dropped. */

@@ -93,7 +93,9 @@ export const leasesMax = 500_000;
 export const readerLeasesMax = leasesMax / 2;
 /** At most this many keys may be attached to one lease, so that a single command can delete them all when the lease ends. */
 export const leaseKeysMax = visitedKeysMax;
-/** `leaseKeysMax` and `leaseKeyBytesMax` from level 5 on, where a lease can end over several turns of the event loop. */
+/**
+ * `leaseKeysMax` and `leaseKeyBytesMax` from level 5 on, where a lease can end over several iterations of the event loop.
+ */
 export const wideLeaseKeysMax = 100_000;
 export const wideLeaseKeyBytesMax = 32 * 1024 * 1024;
 /** The estimated bookkeeping memory, in bytes, for each key that is attached to a lease. */

@@ -98,7 +98,7 @@ type LongCommand = Extract<
   { readonly type: "transaction" | "renew" | "expire" | "role" | "follow" }
 >;
 
-/** A command that is being applied in steps, possibly over several turns of the event loop. */
+/** A command that is being applied in steps, possibly over several iterations of the event loop. */
 interface Running {
   readonly index: number;
   readonly data: Bytes;
@@ -156,7 +156,7 @@ export class StateMachine {
 
   /**
    * Reads the state from the store. `applied` is the index of the last log entry that was applied to this state. Throws a
-   * KvraftError: LEVEL if the state's feature level is above `supported`, CORRUPTION or FORMAT if the state is damaged.
+   * KvraftError: LEVEL if the state's feature level is above `supported`, CORRUPTION or FORMAT if the state is corrupt.
    */
   constructor(store: StateStore, applied: number, supported = supportedLevel) {
     this.#state = emptyState(store, supported);

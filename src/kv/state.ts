@@ -52,7 +52,7 @@ export interface State {
   wallOffsetMs: number;
   /**
    * For each node id, the node's latest boot (process start) that a leader has written to the log. Members use it to detect
-   * a rolled-back data folder. See admitted-boots.ts.
+   * a rolled-back data directory. See admitted-boots.ts.
    */
   boots: Map<string, BootRow>;
   /** Grows by 1 at each update of `boots`. A caller can remember the number to notice later updates. */

@@ -4,7 +4,7 @@ import type { Tables } from "../env/tables/tables.ts";
 import type { ExaminationProgress } from "../lib/examination.ts";
 import { checkBlocks } from "./check/scrub-table.ts";
 import { estimateSpace, totalFileBytes } from "./compaction/space-estimate.ts";
-import { runPath } from "./folder-names.ts";
+import { runPath } from "./directory-names.ts";
 import { type Applied, filesOf, readManifest, writeManifest } from "./manifest.ts";
 import type { FileSample } from "./run/key-sample.ts";
 import { Table } from "./run/table.ts";
@@ -15,14 +15,14 @@ import { Table } from "./run/table.ts";
  */
 export function* checkTables(
   { disk, tables }: { readonly disk: Disk; readonly tables: Tables },
-  folder: string,
+  directory: string,
 ): Generator<ExaminationProgress, number> {
-  const manifest = readManifest(disk, folder);
+  const manifest = readManifest(disk, directory);
   const samples = new Map<number, FileSample>();
   const total = totalFileBytes(filesOf(manifest));
   let done = 0;
   for (const file of filesOf(manifest)) {
-    const table = new Table(tables, folder, file, undefined);
+    const table = new Table(tables, directory, file, undefined);
     try {
       const { sample, sequenceMin, sequenceMax } = table.footer;
       samples.set(file.number, { ...sample, sequenceMin, sequenceMax });

@@ -30,7 +30,7 @@
  * 0.5.0 also format 5, which no server writes. A server writes format 6 only from feature level 5 on, and 7 from level 7 on.
  *
  * Magic, format, length and checksum have the same place in every format. So a program can tell a file of a newer format
- * from a damaged file. Example: a new store without runs (next number 1, everything else 0):
+ * from a corrupt file. Example: a new store without runs (next number 1, everything else 0):
  *
  *     6B 76 72 61 66 74 4D 46  03 00  09 00 00 00  CB 12 5A 9D  01 00 00 00 00 00 00 00 00
  */
@@ -39,9 +39,9 @@ import { replaceFile } from "../env/disk/replace-file.ts";
 import type { Bytes } from "../lib/bytes.ts";
 import { crc32 } from "../lib/checksum.ts";
 import { ByteReader, ByteWriter, DecodeError } from "../lib/codec.ts";
-import { damagedFile } from "../lib/damage.ts";
+import { corruptFile } from "../lib/corrupt-file.ts";
 import { KvraftError } from "../lib/error.ts";
-import { manifestName, manifestPath } from "./folder-names.ts";
+import { manifestName, manifestPath } from "./directory-names.ts";
 import type { AgingBytes } from "./run/aging.ts";
 
 /** The last entry of the Raft log whose effects the store contains; {0, 0} for none. */
@@ -152,11 +152,11 @@ const checksumOffset = 14;
 const headerBytes = 18;
 
 /**
- * Reads the MANIFEST of a folder. Throws NOT_FOUND if there is none, CORRUPTION if it is damaged, and FORMAT if it has
+ * Reads the MANIFEST of a directory. Throws NOT_FOUND if there is none, CORRUPTION if it is corrupt, and FORMAT if it has
  * another format.
  */
-export function readManifest(disk: Disk, folder: string): Manifest {
-  const path = manifestPath(folder);
+export function readManifest(disk: Disk, directory: string): Manifest {
+  const path = manifestPath(directory);
   const bytes = disk.read(path);
   if (bytes === undefined)
     throw new KvraftError("NOT_FOUND", { action: `read "${path}"`, problem: "there is no such file" });
@@ -164,16 +164,16 @@ export function readManifest(disk: Disk, folder: string): Manifest {
     return decodeManifest(bytes, path);
   } catch (error) {
     if (!(error instanceof DecodeError)) throw error;
-    throw damagedFile(`read "${path}"`, error.message, error);
+    throw corruptFile(`read "${path}"`, error.message, error);
   }
 }
 
 /**
- * Replaces the MANIFEST. The new MANIFEST is durable when the call returns. If the call throws, the folder contains
+ * Replaces the MANIFEST. The new MANIFEST is durable when the call returns. If the call throws, the directory contains
  * either the old or the new MANIFEST.
  */
-export function writeManifest(disk: Disk, folder: string, manifest: Manifest): void {
-  replaceFile(disk, folder, manifestName, encodeManifest(manifest));
+export function writeManifest(disk: Disk, directory: string, manifest: Manifest): void {
+  replaceFile(disk, directory, manifestName, encodeManifest(manifest));
 }
 
 export function encodeManifest(manifest: Manifest): Bytes {
@@ -243,7 +243,7 @@ function encodeAging(writer: ByteWriter, aging: readonly AgingBytes[]): void {
 }
 
 /**
- * Decodes a MANIFEST. Throws DecodeError if it is damaged, and a KvraftError with the code FORMAT if it is a valid file
+ * Decodes a MANIFEST. Throws DecodeError if it is corrupt, and a KvraftError with the code FORMAT if it is a valid file
  * of another format. `path` is only for the error message.
  */
 export function decodeManifest(bytes: Bytes, path: string): Manifest {

@@ -10,7 +10,7 @@ export interface StoreOptions {
   /** If true, `open` throws EXISTS when the store already exists. Default: false. */
   readonly errorIfExists?: boolean;
   /**
-   * Whether `open` reads and checks every row, so that it finds damage at once. If false, a damaged block is detected
+   * Whether `open` reads and checks every row, so that it finds corruption at once. If false, a corrupt block is detected
    * only when it is read. Default: false.
    */
   readonly paranoidChecks?: boolean | undefined;
@@ -81,14 +81,14 @@ export interface StoreOptions {
   readonly autoFlush?: boolean;
   /**
    * Lets the caller check that its write-ahead log continues from `sequence`, the number of the store's last durable write.
-   * Throw to abort `open`. Called after `open` locks the folder, and before it removes leftover files.
+   * Throw to abort `open`. Called after `open` locks the directory, and before it removes leftover files.
    */
   readonly checkLog?: (sequence: number) => void;
   /** Called each time the flush of a memtable is durable. The store's `applied` is already updated at that time. */
   readonly flushed?: () => void;
   /**
-   * Called when any read of the open store meets damage (see `isDamage`). The read throws the error that it returns.
-   * Damage that the worker meets goes to `failed`.
+   * Called when any read of the open store meets corruption (see `isCorruption`). The read throws the error that it returns.
+   * Corruption that the worker meets goes to `failed`.
    */
   readonly damaged?: (error: KvraftError) => KvraftError;
   /** Called with each message for the operator, which is one line. `isRoutine` marks the report of a merge. */

@@ -7,7 +7,7 @@
 import { type Bytes, compareBytes, fromUtf8Strict, toHex } from "../lib/bytes.ts";
 import type { CompactorWork } from "./compaction/compactor-messages.ts";
 import type { Run } from "./run/run.ts";
-import type { RunFolder } from "./run/run-folder.ts";
+import type { RunDirectory } from "./run/run-directory.ts";
 import type { Table } from "./run/table.ts";
 
 /** Number of levels in LevelDB. This store has no levels, but its properties report this many for compatibility. */
@@ -21,7 +21,7 @@ export interface StoreRange {
 }
 
 export interface StoreState {
-  readonly runs: RunFolder;
+  readonly runs: RunDirectory;
   readonly memtableBytes: number;
   readonly sealedBytes: number;
   readonly sealedCount: number;

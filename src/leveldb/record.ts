@@ -188,7 +188,7 @@ export function isCompleteAt(bytes: Bytes, offset: number): boolean {
 
 /**
  * Returns the value of an encoded record as a view of `bytes`, or undefined for a tombstone. Throws DecodeError if the
- * header of the record is damaged.
+ * header of the record is corrupt.
  */
 export function valueOfRecord(bytes: Bytes): Bytes | undefined {
   return valueBetween(bytes, 0, bytes.length);
@@ -197,7 +197,7 @@ export function valueOfRecord(bytes: Bytes): Bytes | undefined {
 /**
  * Returns a view of the value in an encoded record, which is at [start, end) of `bytes`; undefined for a tombstone.
  * Allocates only the view, so that scans cause little garbage collection. Throws DecodeError if the header of the record
- * is damaged.
+ * is corrupt.
  */
 export function valueBetween(bytes: Bytes, start: number, end: number): Bytes | undefined {
   const flags = checkedFlags(bytes, start, end);
@@ -210,7 +210,7 @@ export function valueBetween(bytes: Bytes, start: number, end: number): Bytes | 
 /**
  * Decodes the record at [start, end) of `bytes`, and copies its fields `created`, `count` and `isComplete` into `life`.
  * `created` and `count` are 0 for a tombstone. Returns the offset after them. Throws DecodeError if the header of the
- * record is damaged.
+ * record is corrupt.
  */
 export function readLife(bytes: Bytes, start: number, end: number, life: MutableLife): number {
   const flags = checkedFlags(bytes, start, end);
@@ -250,7 +250,7 @@ interface StoredPlace extends MutableLife {
 
 /**
  * Decodes the record at [start, end) of `bytes` into the output object `place`. The value is not copied: `place` gets only
- * its offsets in `bytes`. Throws DecodeError if the header of the record is damaged.
+ * its offsets in `bytes`. Throws DecodeError if the header of the record is corrupt.
  */
 export function readStored(bytes: Bytes, start: number, end: number, place: StoredPlace): void {
   let at = readLife(bytes, start, end, place);

@@ -28,7 +28,7 @@ import type { ColdReads, TableSyncs } from "../env/tables/tables.ts";
 import { assert } from "../lib/assert.ts";
 import { type Bytes, compareBytes, copyBytes } from "../lib/bytes.ts";
 import { ColdRead } from "../lib/cold-read.ts";
-import { isDamage } from "../lib/damage.ts";
+import { isCorruption } from "../lib/corrupt-file.ts";
 import { KvraftError } from "../lib/error.ts";
 import type { FileScrub } from "../lib/file-scrub.ts";
 import {
@@ -67,10 +67,10 @@ import { View } from "./read/view.ts";
 import type { KeyHead, Lifetime, StoreRecord, WholeHead } from "./record.ts";
 import { checkReadable, isVersioned, type Retention } from "./retention.ts";
 import { BlockCache } from "./run/block-cache.ts";
-import { RunFolder, type StoreEnv } from "./run/run-folder.ts";
+import { RunDirectory, type StoreEnv } from "./run/run-directory.ts";
 import type { Table } from "./run/table.ts";
 import { type StoreSettings, settingsOf } from "./settings.ts";
-import { destroyFolder, openFolder } from "./store-folder.ts";
+import { destroyDirectory, openStoreDirectory } from "./store-directory.ts";
 import type { WriteBatch } from "./write-batch.ts";
 
 const survey = { showsDeletions: true, readsHeads: true };
@@ -112,29 +112,35 @@ export class Store {
   #isClosed = false;
 
   /**
-   * Opens the store in `folder` and locks the folder. When this call returns, everything that the store contains is durable.
+   * Opens the store in `directory` and locks the directory. When this call returns, everything that the store contains is
+   * durable.
    *
    * Throws NOT_FOUND if the store does not exist and `createIfMissing` is false, EXISTS if it exists and `errorIfExists` is
-   * true, LOCKED if it is already open, CORRUPTION if a file is missing or found to be damaged, FORMAT if a file has an
+   * true, LOCKED if it is already open, CORRUPTION if a file is missing or found to be corrupted, FORMAT if a file has an
    * unknown format or belongs to Google's LevelDB, and INVALID_ARGUMENT for a wrong option. After an error the store in the
-   * folder is unchanged.
+   * directory is unchanged.
    */
-  static open(env: StoreEnv, folder: string, options: StoreOptions = {}): Store {
+  static open(env: StoreEnv, directory: string, options: StoreOptions = {}): Store {
     const settings = settingsOf(options);
-    return openFolder(env, folder, options, (lock) => new Store(env, folder, lock, options, settings));
+    return openStoreDirectory(
+      env,
+      directory,
+      options,
+      (lock) => new Store(env, directory, lock, options, settings),
+    );
   }
 
   /**
-   * Removes all files of the store in `folder`, and keeps the folder and other files. Does nothing if the folder is
-   * empty or missing. Throws LOCKED if the store is open, and FORMAT for a folder of Google's LevelDB.
+   * Removes all files of the store in `directory`, and keeps the directory and other files. Does nothing if the directory is
+   * empty or missing. Throws LOCKED if the store is open, and FORMAT for a directory of Google's LevelDB.
    */
-  static destroy(env: StoreEnv, folder: string): void {
-    destroyFolder(env, folder);
+  static destroy(env: StoreEnv, directory: string): void {
+    destroyDirectory(env, directory);
   }
 
   private constructor(
     env: StoreEnv,
-    folder: string,
+    directory: string,
     lock: DiskLock,
     options: StoreOptions,
     settings: StoreSettings,
@@ -156,9 +162,9 @@ export class Store {
     const report = options.report ?? (() => {});
     this.#compactor = new CompactorThread(
       env,
-      (unneeded) => RunFolder.open(env, folder, cache, report, unneeded),
+      (unneeded) => RunDirectory.open(env, directory, cache, report, unneeded),
       {
-        folder,
+        directory,
         report,
         ...forWorker,
         versioned,
@@ -266,7 +272,7 @@ export class Store {
 
   /**
    * Returns the newest value of `key`, or undefined if the key does not exist. The caller may keep the value and must
-   * not change its bytes. Throws CORRUPTION if a file that the read needs is damaged, and IO_ERROR if it cannot be
+   * not change its bytes. Throws CORRUPTION if a file that the read needs is corrupt, and IO_ERROR if it cannot be
    * read; both errors name the file. `options` can select an older state; see `StoreReadOptions` for its errors.
    */
   get(key: Bytes, options?: StoreReadOptions): Bytes | undefined {
@@ -337,7 +343,7 @@ export class Store {
     } catch (error) {
       if (error instanceof ColdRead) return error;
       // `read` itself may find that rows with sound checksums contradict each other.
-      if (isDamage(error)) this.#compactor.runs.onDamage?.(error);
+      if (isCorruption(error)) this.#compactor.runs.onDamage?.(error);
       throw error;
     } finally {
       this.#cold.mayWait = mayWait;
@@ -687,7 +693,7 @@ export class Store {
    * Closes the store, its iterators and its scans, and releases its snapshots. A second call does nothing.
    * With `autoFlush`, the store flushes first, and closes even if the flush throws.
    * Without `autoFlush`, writes that are not durable are lost.
-   * Unlocks the folder. But if the disk hangs and the worker does not stop, the lock stays until this process ends.
+   * Unlocks the directory. But if the disk hangs and the worker does not stop, the lock stays until this process ends.
    */
   close(): void {
     if (this.#isClosed) return;
@@ -781,8 +787,13 @@ export class Store {
   }
 
   #afterScan({ runs }: View, tombstones: number): void {
-    const { layout, runs: folder } = this.#compactor;
-    if (layout.splits !== true || this.#isClosed || runs !== folder.runs || folder.manifest.merges.length > 0)
+    const { layout, runs: directory } = this.#compactor;
+    if (
+      layout.splits !== true ||
+      this.#isClosed ||
+      runs !== directory.runs ||
+      directory.manifest.merges.length > 0
+    )
       return;
     if (this.#hiddenRows?.runs !== runs) this.#hiddenRows = new HiddenRows(runs, this.#memtableBytesMin);
     this.#hiddenRows.afterScan(tombstones, this.#memtable.bytes + this.#sealedBytes);

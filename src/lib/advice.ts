@@ -31,35 +31,38 @@ export const addAgain =
 
 /** The advice to wipe another server's data directory, whose layout this server does not know. */
 const wipeOther = "empty its --data-dir";
-const wipe = { ...joined(wipeOther), etcd: 'remove the folder "member" from its --data-dir' };
+const wipe = { ...joined(wipeOther), etcd: 'remove the directory "member" from its --data-dir' };
 const compact = 'delete keys and run "etcdctl compact" and "etcdctl defrag", or raise --quota-backend-bytes';
 const peerTls = "give all members https peer URLs with --peer-cert-file and --peer-key-file";
 
 export const advice = {
-  /** Never advise a copy of the folder: it lacks votes and entries that the node has confirmed to other members. */
+  /** Never advise a copy of the directory: it lacks votes and entries that the node has confirmed to other members. */
   replaceNode: either(
     "replace this node: empty its data directory, start the server with --join, then run kvraft member replace",
     "replace this member: ",
     wipe,
     `, ${addAgain}`,
   ),
-  joinAgain: (folder: string): Advice =>
-    either(`empty "${folder}" and start it with --join`, wipe, `, ${addAgain}`),
-  /** The advice for a member whose data directory was reverted. `folder` is undefined if that member is another server. */
-  replaceSetBack: (nodeId: string, folder: string | undefined): Advice =>
+  joinAgain: (directory: string): Advice =>
+    either(`empty "${directory}" and start it with --join`, wipe, `, ${addAgain}`),
+  /**
+   * The advice for a member whose data directory was reverted. `directory` is undefined if that member is another server.
+   */
+  replaceSetBack: (nodeId: string, directory: string | undefined): Advice =>
     either(
-      `empty ${folder === undefined ? "the folder that was refused, on its own machine" : `"${folder}"`}, start the ` +
+      `empty ${directory === undefined ? "the directory that was refused, on its own machine" : `"${directory}"`}, ` +
+        "start the " +
         `server with --join HOST:PORT of a member, and run "kvraft member replace ${nodeId}=NEWID"`,
       `replace member ${nodeId}: `,
-      folder === undefined ? wipeOther : wipe,
+      directory === undefined ? wipeOther : wipe,
       `, ${addAgain}`,
     ),
   startEmpty: either("start with an empty folder", `${wipeOther}, ${addAgain}`),
   joinEmpty: either("empty its data directory and start it with --join", `${wipeOther}, ${addAgain}`),
   joinNew: either('start it with --join and run "kvraft member add"', 'run "etcdctl member add"'),
-  comeBackEmpty: either("as a new member: empty the folder", "as a new member: ", wipe),
-  emptyCopy: either("stop this server and empty the folder", `stop this server and ${wipeOther}`),
-  emptyAll: either("empty the folders of all servers", `for each server ${wipeOther}`),
+  comeBackEmpty: either("as a new member: empty the directory", "as a new member: ", wipe),
+  emptyCopy: either("stop this server and empty the directory", `stop this server and ${wipeOther}`),
+  emptyAll: either("empty the directories of all servers", `for each server ${wipeOther}`),
   removeGone: either(
     'remove those that are gone with "kvraft member remove"',
     'remove those that are gone with "etcdctl member remove"',
@@ -73,7 +76,8 @@ export const advice = {
   sameList: either("give all servers the same list", "give all servers the same --initial-cluster"),
   otherPlace: (given: number, own: number): Advice =>
     either(
-      `"me" is ${given}; choose another dataDir, or set "me" to ${own}; if the folder is a copy of that server's, empty it`,
+      `"me" is ${given}; choose another dataDir, or set "me" to ${own}; if the directory is a copy of that ` +
+        "server's, empty it",
       `this server has place ${given}; give the --name and --initial-cluster of its first start, or `,
       wipe,
     ),
@@ -81,8 +85,8 @@ export const advice = {
     "membership.peerUrls and the address at which it listens",
     "--initial-advertise-peer-urls, --listen-peer-urls and --initial-cluster",
   ),
-  otherFolder: either("choose another dataDir", "choose another --data-dir"),
-  ownFolder: either("give each node its own dataDir", "give each member its own --data-dir"),
+  otherDirectory: either("choose another dataDir", "choose another --data-dir"),
+  ownDirectory: either("give each node its own dataDir", "give each member its own --data-dir"),
   authenticatePeers: either(
     "set clusterKey or peerTls on all servers",
     `${peerTls}, and --peer-trusted-ca-file`,

@@ -13,7 +13,7 @@ export class ColdRead {
     this.bytes = bytes;
   }
 
-  /** Calls `resume` when the bytes have come, or their read has failed. Call this in the turn of the throw. */
+  /** Calls `resume` when the bytes have come, or their read has failed. Call this in the iteration of the throw. */
   whenFetched(resume: () => void): void {
     this.#waiting.push(resume);
   }

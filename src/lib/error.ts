@@ -43,7 +43,7 @@ export type ErrorCode =
 export interface Explanation {
   readonly action?: string;
   readonly problem: string;
-  /** What exactly is wrong in a damaged file. */
+  /** What exactly is wrong in a corrupt file. */
   readonly damage?: string;
   /** If it begins with a capital letter, it is a sentence of its own. */
   readonly advice?: string | Advice | undefined;
@@ -106,14 +106,14 @@ export function withoutAdvice(error: KvraftError): string {
  * A data directory whose files are intact, but which its member can no longer use: it was reverted or is incomplete, or its
  * node was removed.
  */
-export class LostFolder extends KvraftError {
+export class LostDirectory extends KvraftError {
   constructor(message: string | Explanation) {
     super("IDENTITY", message);
   }
 }
 
 /** The cluster has committed the removal of this server's node, so it no longer needs the node's data. */
-export class NodeRemoved extends LostFolder {}
+export class NodeRemoved extends LostDirectory {}
 
 /** Returns a message without its leading `Cannot ACTION: `, for a message that names an action of its own. */
 export function withoutAction(message: string): string {

@@ -9,11 +9,11 @@ export interface Finding {
   readonly code: ErrorCode;
   readonly file: string;
   readonly offset?: number;
-  /** The number of the damaged block in the file. */
+  /** The number of the corrupt block in the file. */
   readonly block?: number;
-  /** For a range of damaged blocks, the number of the last one. The range starts at `block`. */
+  /** For a range of corrupt blocks, the number of the last one. The range starts at `block`. */
   readonly lastBlock?: number;
-  /** The key of the damaged record in printable form: quoted text, or hexadecimal with the prefix `0x`. */
+  /** The key of the corrupt record in printable form: quoted text, or hexadecimal with the prefix `0x`. */
   readonly key?: string;
   readonly found: string;
   readonly wanted: string;

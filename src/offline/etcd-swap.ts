@@ -1,12 +1,12 @@
 /**
- * Puts a data folder in the place of the files that `etcdutl snapshot restore` has left. An import counts once etcd's file
- * `db` has another name. Until then etcd may run in the directory, so each start imports anew. `member` and `wal` may be
- * mounts, so they keep their names.
+ * Puts a data directory in the place of the files that `etcdutl snapshot restore` has left. An import counts once etcd's
+ * file `db` has another name. Until then etcd may run in the directory, so each start imports anew. `member` and `wal` may
+ * be mounts, so they keep their names.
  */
 import type { ServerConfig } from "../config/config.ts";
 import type { Disk } from "../env/disk/disk.ts";
-import { isEtcdLogFile } from "../env/disk/etcd-folder.ts";
-import { isFile, isFolder } from "../env/disk/path-kind.ts";
+import { isEtcdLogFile } from "../env/disk/etcd-directory.ts";
+import { isDirectory, isFile } from "../env/disk/path-kind.ts";
 import { renameDurably } from "../env/disk/rename-durably.ts";
 import type { Env } from "../env/env.ts";
 import { Store } from "../leveldb/store.ts";
@@ -14,7 +14,7 @@ import { assert } from "../lib/assert.ts";
 import { readIdentity } from "../replica/datadir/identity.ts";
 import { memberLayoutOf, names, writeWalNote } from "./layout.ts";
 import { removeDurably } from "./node-files.ts";
-import { lockDataFolder } from "./open.ts";
+import { lockDataDirectory } from "./open.ts";
 
 type SwapEnv = Pick<Env, "disk" | "tables" | "workers">;
 type SwapConfig = Pick<ServerConfig, "dataDir" | "etcd">;
@@ -22,8 +22,8 @@ type SwapConfig = Pick<ServerConfig, "dataDir" | "etcd">;
 export interface EtcdImport<Result> {
   /** Throws unless etcd's files are those of a restore that nobody has used. */
   check(): void;
-  /** Makes `folder` a prepared data folder. */
-  fill(folder: string): Promise<Result>;
+  /** Makes `directory` a prepared data directory. */
+  fill(directory: string): Promise<Result>;
 }
 
 /** After an error of `check` or `fill`, etcd's files are as they were. */
@@ -36,7 +36,7 @@ export async function replaceEtcdFiles<Result>(
   const { db, newDb, importMark } = memberLayoutOf(config.dataDir);
   check();
   disk.createFolder(newDb, "private");
-  using _lock = lockDataFolder(disk, newDb);
+  using _lock = lockDataDirectory(disk, newDb);
   let result: Result;
   try {
     // Another process may have finished the import before this one got the lock.
@@ -62,12 +62,12 @@ export function finishImport(disk: Disk, { dataDir, etcd }: SwapConfig): void {
   const { snap, wal, db, newDb, importMark, imported } = memberLayoutOf(dataDir);
   assert(!isFile(disk, db), "etcd cannot start once its log is being removed");
   disk.syncFolder(snap);
-  if (!isFolder(disk, db)) renameDurably(disk, newDb, db);
+  if (!isDirectory(disk, db)) renameDurably(disk, newDb, db);
   writeWalNote(disk, wal);
   // These files hold only the list of members, and the WAL would add 64 MB of zeros to each copy of `member`.
-  for (const folder of [etcd?.walDir ?? wal, snap].filter((each) => disk.exists(each))) {
-    for (const name of disk.list(folder)) if (isEtcdLogFile(name)) disk.remove(`${folder}/${name}`);
-    disk.syncFolder(folder);
+  for (const directory of [etcd?.walDir ?? wal, snap].filter((each) => disk.exists(each))) {
+    for (const name of disk.list(directory)) if (isEtcdLogFile(name)) disk.remove(`${directory}/${name}`);
+    disk.syncFolder(directory);
   }
   renameDurably(disk, importMark, imported);
 }
@@ -78,7 +78,7 @@ function removeEarlierImport(env: SwapEnv, dataDir: string): void {
   const { importMark, imported } = memberLayoutOf(dataDir);
   if (disk.exists(importMark)) renameDurably(disk, importMark, imported);
   if (disk.exists(`${dataDir}/${names.identity}`)) {
-    using _lock = lockDataFolder(disk, dataDir);
+    using _lock = lockDataDirectory(disk, dataDir);
     Store.destroy(env, `${dataDir}/${names.store}`);
     removeDurably(disk, dataDir, [names.store, names.lock]);
   }

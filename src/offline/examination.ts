@@ -1,6 +1,6 @@
 /**
- * Checks the data folder of a server that does not run: its identity, its Raft log and its store, and whether these
- * belong together. The check holds the lock of the folder and changes nothing.
+ * Checks the data directory of a server that does not run: its identity, its Raft log and its store, and whether these
+ * belong together. The check holds the lock of the directory and changes nothing.
  */
 
 import {
@@ -17,15 +17,15 @@ import { checkLog, type LogCheck, type LogSummary, ownerOfLog } from "../raftlog
 import type { LogOwner } from "../raftlog/log-options.ts";
 import { BootList } from "../replica/boots/boot-list.ts";
 import { BootMemory } from "../replica/boots/boot-memory.ts";
-import { quarantineOf, restoredEntry } from "../replica/datadir/data-folder.ts";
-import { type FolderIdentity, readIdentity } from "../replica/datadir/identity.ts";
+import { quarantineOf, restoredEntry } from "../replica/datadir/data-directory.ts";
+import { type DirectoryIdentity, readIdentity } from "../replica/datadir/identity.ts";
 import { readRefusalNote } from "../replica/datadir/refusal-note.ts";
 import { encodeMembers } from "../replica/members/members.ts";
 import { isFlat } from "./layout.ts";
 import { openDirectory } from "./open.ts";
-import { setAsideFolderOf } from "./set-aside.ts";
+import { setAsideDirectoryOf } from "./set-aside.ts";
 
-/** A problem in the data folder, with advice for the operator. */
+/** A problem in the data directory, with advice for the operator. */
 export interface Diagnosed extends Finding {
   readonly advice: string;
 }
@@ -34,12 +34,12 @@ export interface Diagnosis {
   /** Whether the check found no problem. */
   readonly ok: boolean;
   readonly findings: readonly Diagnosed[];
-  /** Findings that do not indicate damage, for example unfinished merges of the store. */
+  /** Findings that do not indicate corruption, for example unfinished merges of the store. */
   readonly notes: readonly string[];
   /**
    * The summaries of the file `identity`, the log and the store. Each is undefined when the part is absent or unreadable.
    */
-  readonly identity: FolderIdentity | undefined;
+  readonly identity: DirectoryIdentity | undefined;
   readonly log: LogSummary | undefined;
   readonly store: StoreSummary | undefined;
 }
@@ -49,25 +49,25 @@ export interface DoctorProgress extends ExaminationProgress {
 }
 
 /**
- * Checks a data folder. The generator yields its progress after each piece of work, and returns the result. The result lists
- * the damage that was found. Throws a KvraftError with NOT_FOUND when the folder is not a data folder, and with LOCKED while
- * another process uses the folder.
+ * Checks a data directory. The generator yields its progress after each piece of work, and returns the result. The result
+ * lists the corruption that was found. Throws a KvraftError with NOT_FOUND when the directory is not a data directory, and
+ * with LOCKED while another process uses the directory.
  */
-export function* examineDataFolder(env: CheckEnv, directory: string): Generator<DoctorProgress, Diagnosis> {
-  using opened = openDirectory(env.disk, directory, "check");
-  const { folder, objection } = opened.state;
-  const examination = new Examination(env, folder);
+export function* examineDataDirectory(env: CheckEnv, root: string): Generator<DoctorProgress, Diagnosis> {
+  using opened = openDirectory(env.disk, root, "check");
+  const { directory, objection } = opened.state;
+  const examination = new Examination(env, directory);
   examination.readIdentity();
   examination.readQuarantine();
   examination.checkBoots();
   for (const progress of examination.checkLog()) yield { part: "log", ...progress };
   for (const progress of examination.checkStore()) yield { part: "store", ...progress };
   opened.confirm();
-  const diagnosis = examination.conclude(isFlat(folder) ? "kvraft" : "etcd");
+  const diagnosis = examination.conclude(isFlat(directory) ? "kvraft" : "etcd");
   if (objection === undefined) return diagnosis;
   const finding: Diagnosed = {
     code: "FORMAT",
-    file: directory,
+    file: root,
     found: objection.problem,
     wanted: "a directory on which a server starts",
     advice: objection.advice,
@@ -77,10 +77,10 @@ export function* examineDataFolder(env: CheckEnv, directory: string): Generator<
 
 class Examination {
   readonly #env: CheckEnv;
-  readonly #folder: string;
+  readonly #directory: string;
   readonly #findings: Finding[] = [];
   readonly #notes: string[] = [];
-  #identity: FolderIdentity | undefined;
+  #identity: DirectoryIdentity | undefined;
   /**
    * The Raft log must reach at least the batch with this number, or it has lost data. A batch is one write to the log. The
    * number comes from the file `admitted`, which records a batch that is known to be synced.
@@ -89,29 +89,39 @@ class Examination {
   #log: LogCheck | undefined;
   #store: StoreCheck | undefined;
 
-  constructor(env: CheckEnv, folder: string) {
+  constructor(env: CheckEnv, directory: string) {
     this.#env = env;
-    this.#folder = folder;
+    this.#directory = directory;
   }
 
   readQuarantine(): void {
-    const quarantine = quarantineOf(this.#env.disk, this.#folder);
+    const quarantine = quarantineOf(this.#env.disk, this.#directory);
     if (quarantine?.what === "state")
-      this.#find("CORRUPTION", `${this.#folder}/condemned`, quarantine.why, "the state that a majority has");
+      this.#find(
+        "CORRUPTION",
+        `${this.#directory}/condemned`,
+        quarantine.why,
+        "the state that a majority has",
+      );
     else if (quarantine !== undefined)
-      this.#find("IDENTITY", `${this.#folder}/condemned-boots`, quarantine.why, "the folder that ran last");
-    const refusals = readRefusalNote(this.#env.disk, this.#folder);
+      this.#find(
+        "IDENTITY",
+        `${this.#directory}/condemned-boots`,
+        quarantine.why,
+        "the directory that ran last",
+      );
+    const refusals = readRefusalNote(this.#env.disk, this.#directory);
     if (refusals !== "" && quarantine === undefined)
       this.#notes.push(`when this server ran last: ${refusals}`);
-    const aside = setAsideFolderOf(this.#env.disk, this.#folder);
+    const aside = setAsideDirectoryOf(this.#env.disk, this.#directory);
     if (aside !== undefined)
       this.#notes.push(`a rejoin has set the files of an earlier node aside, in "${aside}"`);
   }
 
   readIdentity(): void {
-    const file = `${this.#folder}/identity`;
+    const file = `${this.#directory}/identity`;
     try {
-      this.#identity = readIdentity(this.#env.disk, this.#folder);
+      this.#identity = readIdentity(this.#env.disk, this.#directory);
       if (this.#identity !== undefined) this.#checkMembers(file, this.#identity);
       else
         this.#find(
@@ -137,12 +147,12 @@ class Examination {
     const { disk } = this.#env;
     if (this.#identity?.state !== "formed" && this.#identity?.state !== "joined") return;
     for (const [name, wanted, check] of [
-      ["boots", "a list of all starts", () => BootList.check(disk, this.#folder)],
+      ["boots", "a list of all starts", () => BootList.check(disk, this.#directory)],
       [
         "admitted",
         "a slot that is whole",
         () => {
-          this.#batchMin = BootMemory.check(disk, this.#folder).logBatch;
+          this.#batchMin = BootMemory.check(disk, this.#directory).logBatch;
         },
       ],
     ] as const)
@@ -150,55 +160,55 @@ class Examination {
         check();
       } catch (error) {
         if (!(error instanceof KvraftError)) throw error;
-        this.#find(error.code, `${this.#folder}/${name}`, problemOf(error), wanted);
+        this.#find(error.code, `${this.#directory}/${name}`, problemOf(error), wanted);
       }
   }
 
   *checkLog(): Generator<ExaminationProgress> {
     const { disk } = this.#env;
-    const folder = `${this.#folder}/log`;
-    const owner: LogOwner | undefined = this.#identity ?? ownerOfLog(disk, folder);
+    const directory = `${this.#directory}/log`;
+    const owner: LogOwner | undefined = this.#identity ?? ownerOfLog(disk, directory);
     if (owner === undefined) {
-      const segment = disk.list(folder).find((name) => name.endsWith(".log"));
+      const segment = disk.list(directory).find((name) => name.endsWith(".log"));
       if (segment === undefined) return;
       this.#find(
         "CORRUPTION",
-        `${folder}/${segment}`,
+        `${directory}/${segment}`,
         "no header that names its node",
         "a segment of this node",
       );
       return;
     }
-    this.#log = yield* checkLog(disk, folder, owner);
+    this.#log = yield* checkLog(disk, directory, owner);
     this.#findings.push(...this.#log.findings);
     this.#noteLog(this.#log);
-    this.#checkEnd(folder, this.#log);
-    if (this.#identity !== undefined) this.#checkBeginning(folder, this.#identity, this.#log);
+    this.#checkEnd(directory, this.#log);
+    if (this.#identity !== undefined) this.#checkBeginning(directory, this.#identity, this.#log);
   }
 
   /**
    * Reports corruption if the Raft log is too short. The log must reach batch `#batchMin`, because that batch is known to
-   * have been synced. (A batch is one write to the log.) Does nothing if the log has other damage, because its real end is
-   * then unknown.
+   * have been synced. (A batch is one write to the log.) Does nothing if the log has other corruption, because its real end
+   * is then unknown.
    */
-  #checkEnd(folder: string, { findings, log }: LogCheck): void {
+  #checkEnd(directory: string, { findings, log }: LogCheck): void {
     const lastBatch = log?.lastBatch ?? 0;
     if (findings.length > 0 || lastBatch >= this.#batchMin) return;
     const found = lastBatch === 0 ? "no batch" : `its end after batch ${lastBatch}`;
-    const wanted = `batch ${this.#batchMin}, which "${this.#folder}/admitted" says was written and synced`;
-    this.#find("CORRUPTION", folder, found, wanted);
+    const wanted = `batch ${this.#batchMin}, which "${this.#directory}/admitted" says was written and synced`;
+    this.#find("CORRUPTION", directory, found, wanted);
   }
 
   *checkStore(): Generator<ExaminationProgress> {
-    const folder = `${this.#folder}/store`;
-    this.#store = yield* checkStore(this.#env, folder);
+    const directory = `${this.#directory}/store`;
+    this.#store = yield* checkStore(this.#env, directory);
     this.#findings.push(...this.#store.findings);
     this.#noteFiles(this.#store);
     const { store, findings } = this.#store;
     if (this.#identity !== undefined && findings.length === 0)
-      this.#checkPrepared(folder, this.#identity, store);
+      this.#checkPrepared(directory, this.#identity, store);
     if (store !== undefined) {
-      this.#checkApplied(folder, store);
+      this.#checkApplied(directory, store);
       if (store.merges > 0)
         this.#notes.push(
           `${count(store.merges, "merge")} of runs under way: the next start goes on with them`,
@@ -210,7 +220,7 @@ class Examination {
     else if (this.#log?.log !== undefined && this.#log.log.firstIndex > 1)
       this.#find(
         "CORRUPTION",
-        folder,
+        directory,
         "no store",
         `the state up to entry ${this.#log.log.firstIndex - 1}, which the log does not have any more`,
       );
@@ -232,13 +242,13 @@ class Examination {
     };
   }
 
-  #checkMembers(file: string, { state, place, nodeId, members }: FolderIdentity): void {
+  #checkMembers(file: string, { state, place, nodeId, members }: DirectoryIdentity): void {
     if (state === "restoring")
       this.#find(
         "IDENTITY",
         file,
         "an unfinished restore",
-        "a folder that was prepared: run kvraft snapshot restore again",
+        "a directory that was prepared: run kvraft snapshot restore again",
       );
     if ((state !== "forming" && state !== "formed") || members.list[place]?.nodeId === nodeId) return;
     const there = members.list[place]?.nodeId ?? "none";
@@ -251,12 +261,16 @@ class Examination {
    * - A server that has formed a cluster must have a log. The log's first entry must list the same members as `identity`.
    * - While a server is still forming the cluster, its log may be missing or empty.
    */
-  #checkBeginning(folder: string, identity: FolderIdentity, { log, firstEntry, findings }: LogCheck): void {
+  #checkBeginning(
+    directory: string,
+    identity: DirectoryIdentity,
+    { log, firstEntry, findings }: LogCheck,
+  ): void {
     if (identity.state !== "forming" && identity.state !== "formed" && identity.state !== "joined") {
       if (log !== undefined)
         this.#find(
           "IDENTITY",
-          folder,
+          directory,
           "a log, although the identity names no cluster",
           "the identity of its node",
         );
@@ -264,7 +278,7 @@ class Examination {
     }
     if (log === undefined) {
       if (identity.state === "formed" && findings.length === 0)
-        this.#find("CORRUPTION", folder, "no log", `the log of a member of cluster ${identity.clusterId}`);
+        this.#find("CORRUPTION", directory, "no log", `the log of a member of cluster ${identity.clusterId}`);
       return;
     }
     // The log's first entry must list the same members as the identity file. Skip this check in two cases:
@@ -277,33 +291,37 @@ class Examination {
       log.firstIndex === firstIndex &&
       firstEntry?.kind === "config" &&
       equalBytes(firstEntry.data, encodeMembers(identity.members));
-    // If the first entry could not be read and `findings` already lists damage in the log, do not report it twice.
+    // If the first entry could not be read and `findings` already lists corruption in the log, do not report it twice.
     if (isSame || isForming || (firstEntry === undefined && findings.length > 0)) return;
     const found = firstEntry === undefined ? "a log without entries" : "another first entry";
     this.#find(
       "CORRUPTION",
-      folder,
+      directory,
       found,
       "the entry that formed the cluster, with the members of the identity",
     );
   }
 
-  /** If the folder was restored from a backup, checks that its store exists and began with the backup's data. */
-  #checkPrepared(folder: string, { state, origin }: FolderIdentity, store: StoreSummary | undefined): void {
+  /** If the directory was restored from a backup, checks that its store exists and began with the backup's data. */
+  #checkPrepared(
+    directory: string,
+    { state, origin }: DirectoryIdentity,
+    store: StoreSummary | undefined,
+  ): void {
     if (origin === undefined || state === "restoring") return;
     if (store === undefined)
-      this.#find("CORRUPTION", folder, "no store", "the state of the backup that it was prepared from");
+      this.#find("CORRUPTION", directory, "no store", "the state of the backup that it was prepared from");
     else if (store.logStart.index < restoredEntry.index)
       this.#find(
         "CORRUPTION",
-        folder,
+        directory,
         "a store that began empty",
         "the state of the backup that it was prepared from",
       );
   }
 
   /** Checks that the log has the last entry that the store has applied. */
-  #checkApplied(folder: string, store: StoreSummary): void {
+  #checkApplied(directory: string, store: StoreSummary): void {
     const { applied } = store;
     const term = this.#log?.termOf(applied.index);
     const { logStart } = store;
@@ -320,17 +338,17 @@ class Examination {
       return;
     }
     // Check that the Raft log contains the last entry that the store has applied.
-    // If the entry is not found because the log is missing or damaged, add no second error: `checkLog` reports the cause.
+    // If the entry is not found because the log is missing or corrupt, add no second error: `checkLog` reports the cause.
     if (this.#log?.log === undefined || term === applied.term) return;
     if (term === undefined && this.#log.findings.length > 0) return;
     const { lastIndex } = this.#log.log;
     this.#find(
       "CORRUPTION",
-      `${this.#folder}/log`,
+      `${this.#directory}/log`,
       term === undefined
         ? `no entry ${applied.index}: it ends at entry ${lastIndex}`
         : `entry ${applied.index} of term ${term}`,
-      `entry ${applied.index} of term ${applied.term}, which "${folder}/MANIFEST" says was applied`,
+      `entry ${applied.index} of term ${applied.term}, which "${directory}/MANIFEST" says was applied`,
     );
   }
 
@@ -365,7 +383,7 @@ function adviceOn(code: ErrorCode): string | Advice {
       return "use the version of kvraft that wrote it";
     case "IDENTITY":
       return joined(
-        "use the folder as a whole, as the node wrote it; if parts of it are lost, ",
+        "use the directory as a whole, as the node wrote it; if parts of it are lost, ",
         advice.replaceNode,
       );
     case "IO_ERROR":

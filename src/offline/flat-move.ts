@@ -11,32 +11,32 @@ import { replaceFile } from "../env/disk/replace-file.ts";
 import type { Env } from "../env/env.ts";
 import { assert } from "../lib/assert.ts";
 import { toUtf8 } from "../lib/bytes.ts";
-import { isDamage } from "../lib/damage.ts";
+import { isCorruption } from "../lib/corrupt-file.ts";
 import { KvraftError } from "../lib/error.ts";
-import { checkDataFolder } from "../replica/datadir/data-folder.ts";
+import { checkDataDirectory } from "../replica/datadir/data-directory.ts";
 import { readIdentity } from "../replica/datadir/identity.ts";
 import { clearScratch } from "../replica/datadir/scratch.ts";
 import type { Member } from "../replica/members/members.ts";
 import { profileOf, sharesPeerUrl, titleOf } from "../replica/members/profile.ts";
 import { layoutBelow, memberLayoutOf, names, namesWithRole, roleOf, writeWalNote } from "./layout.ts";
 import { immovablePartOf, moveNodeFiles, removeDurably } from "./node-files.ts";
-import { finishInterrupted, lockDataFolder } from "./open.ts";
+import { finishInterrupted, lockDataDirectory } from "./open.ts";
 import { StoppedNode } from "./stopped-node.ts";
 
 /** The first feature level whose builds know the layout. */
 export const layoutLevel = 7;
 const noteText =
-  "This file holds no data: kvraft keeps the data of this member beside it. etcd needs a folder of this name, so the\n" +
+  "This file holds no data: kvraft keeps the data of this member beside it. etcd needs a directory of this name, so the\n" +
   "file keeps it from starting here.\n";
 
 /**
- * Moves the directory, or finishes its move, unless it must stay flat. Returns the data folder. `rehearse` throws if the
+ * Moves the directory, or finishes its move, unless it must stay flat. Returns the data directory. `rehearse` throws if the
  * server could not start afterwards.
  */
 export function moveFlatDirectory(env: Env, config: ServerConfig, log: Logger, rehearse: () => void): string {
   const [{ disk }, { dataDir }] = [env, config];
   const { member, db, moveMark } = memberLayoutOf(dataDir);
-  using _lock = lockDataFolder(disk, dataDir);
+  using _lock = lockDataDirectory(disk, dataDir);
   if (!disk.exists(moveMark)) {
     finishInterrupted(disk, dataDir);
     if (!disk.exists(member)) {
@@ -65,7 +65,7 @@ function reasonNotToMove(disk: Disk, config: ServerConfig): string | undefined {
   const part = immovablePartOf(disk, dataDir);
   if (part !== undefined) return `"${part}" is a mount or a link`;
   try {
-    checkDataFolder(disk, config);
+    checkDataDirectory(disk, config);
     return undefined;
   } catch (error) {
     // Do not move a directory with an error. The start that follows reports the error, or repairs it.
@@ -77,7 +77,7 @@ function reasonNotToMove(disk: Disk, config: ServerConfig): string | undefined {
 function move(disk: Disk, dataDir: string): void {
   const { member, snap, db, newDb, newMember, moveMark } = memberLayoutOf(dataDir);
   // A killed process may have left its last rename unsynced.
-  for (const folder of [dataDir, snap]) if (disk.exists(folder)) disk.syncFolder(folder);
+  for (const directory of [dataDir, snap]) if (disk.exists(directory)) disk.syncFolder(directory);
   if (isFile(disk, member)) renameDurably(disk, member, moveMark);
   if (!disk.exists(member)) {
     // Put a file into `member` before it gets its name, or a copy of the empty directory would start as an empty database.
@@ -125,13 +125,13 @@ function checkNotWiped(env: Env, config: ServerConfig): void {
   });
 }
 
-function membersIn(env: Env, folder: string): readonly Member[] {
+function membersIn(env: Env, directory: string): readonly Member[] {
   try {
-    const state = readIdentity(env.disk, folder)?.state;
+    const state = readIdentity(env.disk, directory)?.state;
     if (state !== "formed" && state !== "joined") return [];
     using node = StoppedNode.openLocked({
       env,
-      folder,
+      directory,
       action: "use",
       withUncommitted: true,
       report: () => {},
@@ -139,8 +139,8 @@ function membersIn(env: Env, folder: string): readonly Member[] {
     const { list, reserved } = node.readMembers();
     return [...list, ...reserved];
   } catch (error) {
-    // The start reports damage, or repairs it.
-    if (isDamage(error)) return [];
+    // The start reports corruption, or repairs it.
+    if (isCorruption(error)) return [];
     throw error;
   }
 }

@@ -1,7 +1,7 @@
 /**
- * What `forceNewCluster` keeps in a data folder:
+ * What `forceNewCluster` keeps in a data directory:
  *
- * - `force-new`: a folder in which the new node is built. Without one of the next two marks, it counts for nothing.
+ * - `force-new`: a directory in which the new node is built. Without one of the next two marks, it counts for nothing.
  * - `force-leaving`: the new node is durable, and the files of the old one are being moved to `before-force-ID`.
  * - `force-arriving`: the files of the new node are being moved to their place.
  * - `force-spent`: the last start had the setting, so this one must not obey it.
@@ -14,7 +14,7 @@ import { emptyBytes, fromUtf8, toUtf8 } from "../lib/bytes.ts";
 import { names } from "./layout.ts";
 import { deleteNodeFiles, moveNodeFiles } from "./node-files.ts";
 
-/** Puts the node in `force-new` in the place of the present one. Returns the folder that has the old files. */
+/** Puts the node in `force-new` in the place of the present one. Returns the directory that has the old files. */
 export function swapNodes(disk: Disk, dataDir: string, newClusterId: string): string {
   assert(!isSwapping(disk, dataDir), "one swap ends before the next begins");
   assert(

@@ -4,11 +4,11 @@
  */
 import type { EtcdSettings } from "../config/config.ts";
 import type { Disk } from "../env/disk/disk.ts";
-import { etcdContentOf } from "../env/disk/etcd-folder.ts";
-import { isFile, isFolder, namesIn } from "../env/disk/path-kind.ts";
+import { etcdContentOf } from "../env/disk/etcd-directory.ts";
+import { isDirectory, isFile, namesIn } from "../env/disk/path-kind.ts";
 import { isBolt } from "../etcd-format/snapshot/bolt-file.ts";
 import { KvraftError } from "../lib/error.ts";
-import { type FolderIdentity, isStarted, readIdentity } from "../replica/datadir/identity.ts";
+import { type DirectoryIdentity, isStarted, readIdentity } from "../replica/datadir/identity.ts";
 import { isSwapping } from "./forced-swap.ts";
 import { layoutBelow, type MemberLayout, memberLayoutOf, names, namesWithRole, roleOf } from "./layout.ts";
 import { readMark } from "./set-aside.ts";
@@ -20,20 +20,20 @@ export interface Objection {
   readonly advice: string;
 }
 
-/** What a data folder holds. */
-export type FolderContent =
+/** What a data directory holds. */
+export type DirectoryContent =
   | { readonly kind: "empty" }
   /** A crash has interrupted a quorum recovery or a rejoin, so the node's files are split between two directories. */
   | { readonly kind: "swapping" }
   | { readonly kind: "setting aside"; readonly target: string }
   /** `waiting`: a server has started, and belongs to no cluster yet. */
-  | { readonly kind: "restoring" | "prepared" | "waiting" | "member"; readonly identity: FolderIdentity }
+  | { readonly kind: "restoring" | "prepared" | "waiting" | "member"; readonly identity: DirectoryIdentity }
   | { readonly kind: "version 0.1"; readonly identity: OldIdentity; readonly error: KvraftError }
   /** Without `error`, there is a log or a store, but no identity. */
   | { readonly kind: "unreadable"; readonly error?: KvraftError };
 
 export type DirectoryState = (
-  | FolderContent
+  | DirectoryContent
   /** Data of etcd, which a start with `importDataDir` may import. */
   | { readonly kind: "etcd" }
   /** A crash has interrupted the move to etcd's layout, or an import. */
@@ -41,8 +41,8 @@ export type DirectoryState = (
   /** The directory belongs to another program, holds only part of a member, or holds two databases. */
   | ({ readonly kind: "refused" } & Objection)
 ) & {
-  /** The data folder, or where it will be. */
-  readonly folder: string;
+  /** The data directory, or where it will be. */
+  readonly directory: string;
   /**
    * Set if the content matches `kind`, but other files suggest that the operator meant the server to start on different
    * data.
@@ -55,52 +55,55 @@ export type EtcdLayoutSettings = Pick<EtcdSettings, "importDataDir" | "walDir">;
 export const restoreAgain =
   'Move the directory away, and run "etcdutl snapshot restore FILE --data-dir DIR" with the flags of this member';
 
-export function inspectDirectory(disk: Disk, directory: string, etcd?: EtcdLayoutSettings): DirectoryState {
-  const layout = memberLayoutOf(directory);
+export function inspectDirectory(disk: Disk, root: string, etcd?: EtcdLayoutSettings): DirectoryState {
+  const layout = memberLayoutOf(root);
   const { member, db, moveMark, walNote } = layout;
-  if (isImportUnfinished(disk, layout)) return { kind: "importing", folder: db };
-  const [hasFlat, isMoving] = [hasFlatState(disk, directory), disk.exists(moveMark)];
-  if (isMoving && !isFile(disk, db) && !(hasFlat && disk.exists(db))) return { kind: "moving", folder: db };
+  if (isImportUnfinished(disk, layout)) return { kind: "importing", directory: db };
+  const [hasFlat, isMoving] = [hasFlatState(disk, root), disk.exists(moveMark)];
+  if (isMoving && !isFile(disk, db) && !(hasFlat && disk.exists(db)))
+    return { kind: "moving", directory: db };
   const imports = etcd?.importDataDir === true;
-  const usesMember = imports || isMoving || isFolder(disk, db);
-  if (hasFlat && !(usesMember && isFolder(disk, member)))
-    return { ...contentOf(disk, directory), folder: directory };
-  if (isMoving || (hasFlat && !(isFile(disk, db) && isOfEarlierImport(disk, directory))))
+  const usesMember = imports || isMoving || isDirectory(disk, db);
+  if (hasFlat && !(usesMember && isDirectory(disk, member)))
+    return { ...contentOf(disk, root), directory: root };
+  if (isMoving || (hasFlat && !(isFile(disk, db) && isOfEarlierImport(disk, root))))
     return {
       kind: "refused",
-      folder: directory,
-      problem: 'it holds data of kvraft beside the folder "member"',
-      advice: "To go on with that data, move the folder away. To use the folder, move all else away",
+      directory: root,
+      problem: 'it holds data of kvraft beside the directory "member"',
+      advice: "To go on with that data, move the directory away. To use the directory, move all else away",
     };
-  if (isFolder(disk, db)) return inspectMember(disk, member);
-  if (imports && disk.exists(db)) return { kind: "etcd", folder: db };
-  const folder = imports ? db : directory;
-  if (isFile(disk, member)) return { kind: "empty", folder, objection: onlyNote };
+  if (isDirectory(disk, db)) return inspectMember(disk, member);
+  if (imports && disk.exists(db)) return { kind: "etcd", directory: db };
+  const directory = imports ? db : root;
+  if (isFile(disk, member)) return { kind: "empty", directory, objection: onlyNote };
   const expectsMember = (imports || disk.exists(walNote)) && disk.exists(member);
   const objection =
-    (expectsMember ? remainsOf(disk, layout) : etcdContentOf(disk, directory)) ??
+    (expectsMember ? remainsOf(disk, layout) : etcdContentOf(disk, root)) ??
     (imports ? strayWalOf(disk, etcd.walDir) : undefined);
-  return objection === undefined ? { kind: "empty", folder } : { kind: "refused", folder, ...objection };
+  return objection === undefined
+    ? { kind: "empty", directory }
+    : { kind: "refused", directory, ...objection };
 }
 
-/** For a folder `member`, or a copy of one, that has a data folder. */
+/** For a directory `member`, or a copy of one, that has a data directory. */
 export function inspectMember(disk: Disk, member: string): DirectoryState {
   const layout = layoutBelow(member);
-  if (isImportUnfinished(disk, layout)) return { kind: "importing", folder: layout.db };
-  return { ...contentOf(disk, layout.db), folder: layout.db, objection: objectionTo(disk, layout) };
+  if (isImportUnfinished(disk, layout)) return { kind: "importing", directory: layout.db };
+  return { ...contentOf(disk, layout.db), directory: layout.db, objection: objectionTo(disk, layout) };
 }
 
-function contentOf(disk: Disk, folder: string): FolderContent {
-  if (isSwapping(disk, folder)) return { kind: "swapping" };
-  const mark = readMark(disk, folder);
-  if (mark?.stage === "moving") return { kind: "setting aside", target: `${folder}/${mark.folder}` };
+function contentOf(disk: Disk, directory: string): DirectoryContent {
+  if (isSwapping(disk, directory)) return { kind: "swapping" };
+  const mark = readMark(disk, directory);
+  if (mark?.stage === "moving") return { kind: "setting aside", target: `${directory}/${mark.folder}` };
   try {
-    const identity = readIdentity(disk, folder);
+    const identity = readIdentity(disk, directory);
     if (identity !== undefined) return { kind: kinds[identity.state], identity };
-    return { kind: hasLogOrStore(disk, folder) ? "unreadable" : "empty" };
+    return { kind: hasLogOrStore(disk, directory) ? "unreadable" : "empty" };
   } catch (error) {
     if (!(error instanceof KvraftError)) throw error;
-    const identity = error.code === "FORMAT" ? readOldIdentity(disk, folder) : undefined;
+    const identity = error.code === "FORMAT" ? readOldIdentity(disk, directory) : undefined;
     return identity === undefined ? { kind: "unreadable", error } : { kind: "version 0.1", identity, error };
   }
 }
@@ -122,24 +125,23 @@ function isImportUnfinished(disk: Disk, { importMark, db }: MemberLayout): boole
   return disk.exists(importMark) && !isFile(disk, db);
 }
 
-function hasFlatState(disk: Disk, directory: string): boolean {
+function hasFlatState(disk: Disk, root: string): boolean {
   return (
-    [names.identity, names.rejoin, ...namesWithRole("swap")].some((name) =>
-      disk.exists(`${directory}/${name}`),
-    ) || hasLogOrStore(disk, directory)
+    [names.identity, names.rejoin, ...namesWithRole("swap")].some((name) => disk.exists(`${root}/${name}`)) ||
+    hasLogOrStore(disk, root)
   );
 }
 
-function hasLogOrStore(disk: Disk, folder: string): boolean {
+function hasLogOrStore(disk: Disk, directory: string): boolean {
   const isData = (name: string): boolean => /^(\d+-\d+\.log|\d+\.run|MANIFEST)$/.test(name);
   return namesWithRole("part").some(
-    (part) => !isFile(disk, `${folder}/${part}`) && disk.list(`${folder}/${part}`).some(isData),
+    (part) => !isFile(disk, `${directory}/${part}`) && disk.list(`${directory}/${part}`).some(isData),
   );
 }
 
 /** Whether the directory holds an unfinished import by 0.7.0, which wrote its files beside `member`. */
-function isOfEarlierImport(disk: Disk, directory: string): boolean {
-  const identity = readIdentity(disk, directory);
+function isOfEarlierImport(disk: Disk, root: string): boolean {
+  const identity = readIdentity(disk, root);
   return identity !== undefined && !isStarted(identity) && identity.origin?.founders !== undefined;
 }
 
@@ -154,10 +156,10 @@ function objectionTo(disk: Disk, { member, db, wal }: MemberLayout): Objection |
       problem: `"${foreign}" is a file of etcd among the data of kvraft, and copying it there has restored nothing`,
       advice: `${restoreAgain}. To go on with the present data instead, remove that file`,
     };
-  if (isFolder(disk, wal) || !disk.exists(`${db}/${names.identity}`)) return undefined;
+  if (isDirectory(disk, wal) || !disk.exists(`${db}/${names.identity}`)) return undefined;
   return {
     problem: `"${wal}" is missing, but the data and the log of the member are still in "${db}"`,
-    advice: `To wipe the member, remove all of "${member}". To go on with its data, create the missing folder`,
+    advice: `To wipe the member, remove all of "${member}". To go on with its data, create the missing directory`,
   };
 }
 
@@ -191,19 +193,20 @@ function strayWalOf(disk: Disk, walDir: string | undefined): Objection | undefin
   };
 }
 
-function walFileIn(disk: Disk, folder: string): string | undefined {
-  const name = disk.list(folder).find((each) => each.endsWith(".wal"));
-  return name && `${folder}/${name}`;
+function walFileIn(disk: Disk, directory: string): string | undefined {
+  const name = disk.list(directory).find((each) => each.endsWith(".wal"));
+  return name && `${directory}/${name}`;
 }
 
 /**
- * Returns the first file below `folder`. Skips `lost+found`, because `member` and `wal` may be newly mounted file systems.
+ * Returns the first file below `directory`. Skips `lost+found`, because `member` and `wal` may be newly mounted file
+ * systems.
  */
-function firstFileIn(disk: Disk, folder: string): string | undefined {
-  for (const name of namesIn(disk, folder)) {
+function firstFileIn(disk: Disk, directory: string): string | undefined {
+  for (const name of namesIn(disk, directory)) {
     if (name === names.lostAndFound) continue;
-    const path = `${folder}/${name}`;
-    const found = isFolder(disk, path) ? firstFileIn(disk, path) : path;
+    const path = `${directory}/${name}`;
+    const found = isDirectory(disk, path) ? firstFileIn(disk, path) : path;
     if (found !== undefined) return found;
   }
   return undefined;

@@ -1,10 +1,10 @@
 /**
  * The names in a data directory. In etcd's layout, people and tools take `member` for the member, so all data lies there:
  *
- *     member/snap/db/       the data folder. etcd needs a file of this name, so it cannot start here
- *     member/wal/README     tools look for this folder, and some archivers drop an empty one
+ *     member/snap/db/       the data directory. etcd needs a file of this name, so it cannot start here
+ *     member/wal/README     tools look for this directory, and some archivers drop an empty one
  *
- * A directory that is itself the data folder is called flat.
+ * A directory that is itself the data directory is called flat.
  */
 import type { Disk } from "../env/disk/disk.ts";
 import { isFile } from "../env/disk/path-kind.ts";
@@ -13,13 +13,14 @@ import { toUtf8 } from "../lib/bytes.ts";
 import { scratchName } from "../replica/datadir/scratch.ts";
 
 /**
- * What a name in a data folder is. Any other name, such as that of an audit log or a key, is a person's, and stays as it is.
+ * What a name in a data directory is. Any other name, such as that of an audit log or a key, is a person's, and stays as it
+ * is.
  *
- * - `node`: a small file of the node. `replica/folder` reads and writes it.
- * - `part`: a folder of the node.
+ * - `node`: a small file of the node. `replica/directory` reads and writes it.
+ * - `part`: a directory of the node.
  * - `mark`: a note for the next start, which stays when the node is replaced.
  * - `swap`: exists only while a forced node is built and takes the place of the old one.
- * - `old node`: a folder with the files of an earlier node, for a person to delete.
+ * - `old node`: a directory with the files of an earlier node, for a person to delete.
  * - `no data`: says nothing about the content.
  */
 export type NameRole = "node" | "part" | "mark" | "swap" | "old node" | "no data";
@@ -71,9 +72,9 @@ export interface MemberLayout {
   readonly wal: string;
   readonly walNote: string;
   readonly db: string;
-  /** An import or a move fills this folder, which then becomes `db`. */
+  /** An import or a move fills this directory, which then becomes `db`. */
   readonly newDb: string;
-  /** A move makes this folder, which then becomes `member`. */
+  /** A move makes this directory, which then becomes `member`. */
   readonly newMember: string;
   /** The text file `member` of a flat directory has this name while the directory is being moved to etcd's layout. */
   readonly moveMark: string;
@@ -108,23 +109,23 @@ export function layoutBelow(member: string): MemberLayout {
   };
 }
 
-export function isFlat(dataFolder: string): boolean {
-  return !dataFolder.endsWith(dbPath);
+export function isFlat(dataDirectory: string): boolean {
+  return !dataDirectory.endsWith(dbPath);
 }
 
-/** A server that has only waited for its cluster has a data folder, but no log and no store. */
+/** A server that has only waited for its cluster has a data directory, but no log and no store. */
 export function holdsData(disk: Pick<Disk, "exists">, directory: string): boolean {
   const { db, newDb } = memberLayoutOf(directory);
-  const hasNode = (folder: string): boolean =>
-    namesWithRole("part").some((part) => disk.exists(`${folder}/${part}`));
+  const hasNode = (directory: string): boolean =>
+    namesWithRole("part").some((part) => disk.exists(`${directory}/${part}`));
   return [directory, db, newDb].some(hasNode) || isFile(disk, db);
 }
 
-/** Creates a data folder if it is missing. In etcd's layout, a crash never leaves it without `wal`. */
-export function createDataFolder(disk: Disk, folder: string): void {
-  const wal = isFlat(folder) ? undefined : memberLayoutOf(folder.slice(0, -dbPath.length)).wal;
+/** Creates a data directory if it is missing. In etcd's layout, a crash never leaves it without `wal`. */
+export function createDataDirectory(disk: Disk, directory: string): void {
+  const wal = isFlat(directory) ? undefined : memberLayoutOf(directory.slice(0, -dbPath.length)).wal;
   if (wal !== undefined) disk.createFolder(wal, "private");
-  disk.createFolder(folder, "private");
+  disk.createFolder(directory, "private");
   if (wal !== undefined) writeWalNote(disk, wal);
 }
 

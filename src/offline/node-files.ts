@@ -1,15 +1,15 @@
-/** Moves and deletes the files of a data folder that make up its node. */
+/** Moves and deletes the files of a data directory that make up its node. */
 
 import type { Disk } from "../env/disk/disk.ts";
-import { isFolder } from "../env/disk/path-kind.ts";
+import { isDirectory } from "../env/disk/path-kind.ts";
 import { namesWithRole, roleOf } from "./layout.ts";
 
 const parts = [...namesWithRole("part").map((name) => `/${name}`), ""];
 
 /** Returns the path of `log` or `store`, if it keeps `moveNodeFiles` from working. */
-export function immovablePartOf(disk: Disk, folder: string): string | undefined {
-  const name = namesWithRole("part").find((each) => disk.isMountOrLink?.(folder, each));
-  return name && `${folder}/${name}`;
+export function immovablePartOf(disk: Disk, directory: string): string | undefined {
+  const name = namesWithRole("part").find((each) => disk.isMountOrLink?.(directory, each));
+  return name && `${directory}/${name}`;
 }
 
 /** Moves the store, the log and the chosen small files, durably. After a crash, a second call moves the rest. */
@@ -28,19 +28,21 @@ export function moveNodeFiles(
   }
 }
 
-/** Durably deletes all files of a folder that holds only a node's. */
-export function deleteNodeFiles(disk: Disk, folder: string): void {
+/** Durably deletes all files of a directory that holds only a node's. */
+export function deleteNodeFiles(disk: Disk, directory: string): void {
   for (const part of parts) {
-    for (const name of disk.list(folder + part)) disk.remove(`${folder}${part}/${name}`);
+    for (const name of disk.list(directory + part)) disk.remove(`${directory}${part}/${name}`);
     // Sync even an empty directory: a process that was killed here may have left its removals unsynced.
-    if (disk.exists(folder + part)) disk.syncFolder(folder + part);
+    if (disk.exists(directory + part)) disk.syncFolder(directory + part);
   }
 }
 
-/** Durably removes files, and folders that hold no file. It syncs also if they are gone: a killed process may not have. */
-export function removeDurably(disk: Disk, folder: string, names: readonly string[]): void {
-  for (const path of names.map((name) => `${folder}/${name}`))
-    if (isFolder(disk, path)) disk.removeFolder?.(path);
+/**
+ * Durably removes files, and directories that hold no file. It syncs also if they are gone: a killed process may not have.
+ */
+export function removeDurably(disk: Disk, directory: string, names: readonly string[]): void {
+  for (const path of names.map((name) => `${directory}/${name}`))
+    if (isDirectory(disk, path)) disk.removeFolder?.(path);
     else disk.remove(path);
-  disk.syncFolder(folder);
+  disk.syncFolder(directory);
 }

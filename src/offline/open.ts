@@ -1,14 +1,14 @@
-/** The one way into a data directory: find the data folder, refuse what the purpose cannot use, and lock. */
+/** The one way into a data directory: find the data directory, refuse what the purpose cannot use, and lock. */
 import type { Disk, DiskLock } from "../env/disk/disk.ts";
-import { refuseEtcdFolder } from "../env/disk/etcd-folder.ts";
-import { isFolder, namesIn } from "../env/disk/path-kind.ts";
+import { refuseEtcdDirectory } from "../env/disk/etcd-directory.ts";
+import { isDirectory, namesIn } from "../env/disk/path-kind.ts";
 import { advice, joined } from "../lib/advice.ts";
 import { assert, unreachable } from "../lib/assert.ts";
 import { type ErrorCode, type Explanation, KvraftError } from "../lib/error.ts";
 import { isSwapping, settleSwap } from "./forced-swap.ts";
 import { type DirectoryState, type EtcdLayoutSettings, inspectDirectory, inspectMember } from "./inspect.ts";
-import { createDataFolder, layoutBelow, names, roleOf } from "./layout.ts";
-import { finishSettingAside, type RejoinMark, setAsideFolderOf } from "./set-aside.ts";
+import { createDataDirectory, layoutBelow, names, roleOf } from "./layout.ts";
+import { finishSettingAside, type RejoinMark, setAsideDirectoryOf } from "./set-aside.ts";
 
 /** Why a data directory is opened. The value is also the verb in error messages, as in "Cannot back up". */
 export type Purpose = "use" | "check" | "back up" | "restore into" | "mark";
@@ -24,8 +24,8 @@ export interface OpenDirectory extends DiskLock, Disposable {
 
 const whenLocked: Record<Purpose, Omit<Explanation, "action">> = {
   use: {
-    problem: "the folder is locked by another process",
-    advice: joined("stop it, or ", advice.otherFolder),
+    problem: "the directory is locked by another process",
+    advice: joined("stop it, or ", advice.otherDirectory),
   },
   check: {
     problem: "another process uses it",
@@ -35,22 +35,22 @@ const whenLocked: Record<Purpose, Omit<Explanation, "action">> = {
     problem: "a server uses it",
     advice: "stop that server, or back up the running cluster without --data-dir",
   },
-  "restore into": { problem: "another process uses the folder", advice: "stop the server first" },
+  "restore into": { problem: "another process uses the directory", advice: "stop the server first" },
   mark: { problem: "its server is running", advice: "stop that server first" },
 };
 
 /**
  * Returns the state of a directory, or throws the KvraftError that says why it does not serve the purpose. Changes nothing.
- * Except for a server, `path` may also be the folder `member`.
+ * Except for a server, `path` may also be the directory `member`.
  */
-export function findFolder(
+export function findDirectory(
   disk: Disk,
   path: string,
   purpose: Purpose,
   etcd?: EtcdLayoutSettings,
 ): DirectoryState {
   const isMember =
-    purpose !== "use" && isFolder(disk, layoutBelow(path).db) && !disk.exists(`${path}/${names.identity}`);
+    purpose !== "use" && isDirectory(disk, layoutBelow(path).db) && !disk.exists(`${path}/${names.identity}`);
   const state = isMember ? inspectMember(disk, path) : inspectDirectory(disk, path, etcd);
   const refusal = refusalOf(disk, state, purpose);
   if (refusal === undefined) return state;
@@ -58,25 +58,27 @@ export function findFolder(
   throw new KvraftError(refusal.code, { action: `${purpose} "${path}"`, ...refusal });
 }
 
-/** Like `findFolder`, and locks the data folder. A server and a restore create it. A check and a backup write nothing. */
+/**
+ * Like `findDirectory`, and locks the data directory. A server and a restore create it. A check and a backup write nothing.
+ */
 export function openDirectory(disk: Disk, path: string, purpose: Purpose): OpenDirectory {
-  const { folder } = findFolder(disk, path, purpose);
+  const { directory } = findDirectory(disk, path, purpose);
   // A server must be given the resolved directory: only the step before its start may import data or change the layout.
-  if (purpose === "use" && folder !== path) refuseEtcdFolder(disk, path, purpose);
-  if (purpose === "use" || purpose === "restore into") createDataFolder(disk, folder);
+  if (purpose === "use" && directory !== path) refuseEtcdDirectory(disk, path, purpose);
+  if (purpose === "use" || purpose === "restore into") createDataDirectory(disk, directory);
   // A new LOCK would belong to this user, and could keep the server's user out.
-  const isUnlocked = (): boolean => !namesIn(disk, folder).includes(names.lock);
+  const isUnlocked = (): boolean => !namesIn(disk, directory).includes(names.lock);
   const lock =
     (purpose === "check" || purpose === "back up") && isUnlocked()
       ? undefined
-      : lockDataFolder(disk, folder, purpose);
+      : lockDataDirectory(disk, directory, purpose);
   const release = (): void => lock?.release();
   try {
-    // Another process may have changed the folder before this one got the lock.
-    const state = findFolder(disk, path, purpose);
-    if (state.folder !== folder) throw lockedError(folder, purpose);
+    // Another process may have changed the directory before this one got the lock.
+    const state = findDirectory(disk, path, purpose);
+    if (state.directory !== directory) throw lockedError(directory, purpose);
     const confirm = (): void => {
-      if (lock === undefined && !isUnlocked()) throw lockedError(folder, purpose);
+      if (lock === undefined && !isUnlocked()) throw lockedError(directory, purpose);
     };
     return { state, confirm, release, [Symbol.dispose]: release };
   } catch (error) {
@@ -86,22 +88,26 @@ export function openDirectory(disk: Disk, path: string, purpose: Purpose): OpenD
 }
 
 /** Locks the directory without checking its content. For steps that change the layout, which do their own checks. */
-export function lockDataFolder(disk: Disk, folder: string, purpose: Purpose = "use"): DiskLock & Disposable {
-  const lock = disk.lock(`${folder}/${names.lock}`);
-  if (lock === undefined) throw lockedError(folder, purpose);
+export function lockDataDirectory(
+  disk: Disk,
+  directory: string,
+  purpose: Purpose = "use",
+): DiskLock & Disposable {
+  const lock = disk.lock(`${directory}/${names.lock}`);
+  if (lock === undefined) throw lockedError(directory, purpose);
   return { release: () => lock.release(), [Symbol.dispose]: () => lock.release() };
 }
 
-/** Finishes what a crash has interrupted in a data folder that a server has locked. Returns the mark of a rejoin. */
-export function finishInterrupted(disk: Disk, folder: string): RejoinMark | undefined {
-  settleSwap(disk, folder);
-  const mark = finishSettingAside(disk, folder);
-  assert(!isSwapping(disk, folder) && mark?.stage !== "moving", "a folder has the files of one node");
+/** Finishes what a crash has interrupted in a data directory that a server has locked. Returns the mark of a rejoin. */
+export function finishInterrupted(disk: Disk, directory: string): RejoinMark | undefined {
+  settleSwap(disk, directory);
+  const mark = finishSettingAside(disk, directory);
+  assert(!isSwapping(disk, directory) && mark?.stage !== "moving", "a directory has the files of one node");
   return mark;
 }
 
-function lockedError(folder: string, purpose: Purpose): KvraftError {
-  const action = `${purpose === "use" ? "open" : purpose} "${folder}"`;
+function lockedError(directory: string, purpose: Purpose): KvraftError {
+  const action = `${purpose === "use" ? "open" : purpose} "${directory}"`;
   return new KvraftError("LOCKED", { action, ...whenLocked[purpose] });
 }
 
@@ -124,7 +130,7 @@ function refusalOf(disk: Disk, state: DirectoryState, purpose: Purpose): Refusal
       return undefined;
     case "moving":
     case "importing":
-      return interrupted(`moved the data to "${state.folder}"`);
+      return interrupted(`moved the data to "${state.directory}"`);
     case "swapping":
       return interrupted("forced a new cluster");
     case "setting aside":
@@ -168,17 +174,17 @@ const refusals: Record<Purpose, (disk: Disk, state: DirectoryState) => Refusal> 
         advice: `use that backup (checksum ${origin.checksum})`,
       };
     const problem = "its server is part of no cluster yet, and has no data";
-    return { code: "IDENTITY", problem, advice: setAsideAdvice(disk, state.folder) };
+    return { code: "IDENTITY", problem, advice: setAsideAdvice(disk, state.directory) };
   },
   "restore into": (disk, state) => {
     if (state.kind === "version 0.1") return state.error;
     if (isReplaceable(disk, state)) return undefined;
     return {
       code: "EXISTS",
-      problem: "the folder is not empty",
+      problem: "the directory is not empty",
       advice:
         "move what is there away, or name another one by --data-dir. One server of a cluster that lives is never " +
-        "restored: empty its folder and start it with --join",
+        "restored: empty its directory and start it with --join",
     };
   },
   mark: (disk, state) => {
@@ -192,34 +198,34 @@ function noNode(disk: Disk, state: DirectoryState): Refusal {
   const lacks = state.kind === "empty" ? "no identity, no Raft log and no store" : "no identity";
   return {
     code: "NOT_FOUND",
-    problem: disk.exists(state.folder)
+    problem: disk.exists(state.directory)
       ? `it is no node's data directory: it holds ${lacks}`
-      : "there is no such folder",
+      : "there is no such directory",
     advice:
-      setAsideAdvice(disk, state.folder) ??
-      "name the dataDir of a server's configuration, or one of the folders serverN that kvraft dev keeps below its own",
+      setAsideAdvice(disk, state.directory) ??
+      "name the dataDir of a server's configuration, or one of the directories serverN that kvraft dev keeps below its own",
   };
 }
 
-function setAsideAdvice(disk: Disk, folder: string): string | undefined {
-  const aside = setAsideFolderOf(disk, folder);
+function setAsideAdvice(disk: Disk, directory: string): string | undefined {
+  const aside = setAsideDirectoryOf(disk, directory);
   return aside && `a rejoin has set its earlier data aside, so name "${aside}"`;
 }
 
 /** Whether a restore destroys nothing that a server has stored, and nothing of a person's. */
 function isReplaceable(disk: Disk, state: DirectoryState): boolean {
-  const { folder } = state;
-  if (disk.list(`${folder}/${names.log}`).length > 0) return false;
+  const { directory } = state;
+  if (disk.list(`${directory}/${names.log}`).length > 0) return false;
   if (state.kind === "restoring") return true;
   // An earlier restore may be replaced, but not the result of an import or a quorum recovery, which lists founders.
   if (state.kind === "prepared") return state.identity.origin?.founders === undefined;
-  const found = namesIn(disk, folder);
+  const found = namesIn(disk, directory);
   if (state.kind === "empty")
     return found.every((name) => roleOf(name) === "no data" || name === `${names.identity}.new`);
   if (state.kind !== "waiting" || state.identity.state !== "alone" || state.identity.origin !== undefined)
     return false;
   // Accept empty directories `log` and `store`, which remain after a rejoin has set their files aside.
   return found.every((name) =>
-    roleOf(name) === "part" ? disk.list(`${folder}/${name}`).length === 0 : roleOf(name) !== undefined,
+    roleOf(name) === "part" ? disk.list(`${directory}/${name}`).length === 0 : roleOf(name) !== undefined,
   );
 }

@@ -1,5 +1,5 @@
 /**
- * The file `auth-reset` in a data folder. If a node finds this file at startup, it proposes a command that disables
+ * The file `auth-reset` in a data directory. If a node finds this file at startup, it proposes a command that disables
  * authentication. The file's content is:
  *
  *     mark := id (16 hexadecimal digits), " ", the time of writing in ms since 1970, "\n"
@@ -27,24 +27,24 @@ export interface ResetMark {
 
 /**
  * Writes the file `auth-reset`, which makes the server propose to disable authentication at its next start. Throws NOT_FOUND
- * if `directory` has no data folder, and LOCKED if its server is running.
+ * if `directory` has no data directory, and LOCKED if its server is running.
  */
-export function writeResetMark(env: Env, directory: string): void {
-  using opened = openDirectory(env.disk, directory, "mark");
+export function writeResetMark(env: Env, root: string): void {
+  using opened = openDirectory(env.disk, root, "mark");
   replaceFile(
     env.disk,
-    opened.state.folder,
+    opened.state.directory,
     names.authReset,
     toUtf8(`${newId(env)} ${env.clock.wallMs()}\n`),
   );
 }
 
 /**
- * Reads the file `auth-reset`, if it exists. For a damaged file, returns a `writtenMs` of -Infinity, so that `isFresh`
+ * Reads the file `auth-reset`, if it exists. For a corrupt file, returns a `writtenMs` of -Infinity, so that `isFresh`
  * treats the file as too old.
  */
-export function readResetMark({ disk }: Env, folder: string): ResetMark | undefined {
-  const path = `${folder}/${names.authReset}`;
+export function readResetMark({ disk }: Env, directory: string): ResetMark | undefined {
+  const path = `${directory}/${names.authReset}`;
   const content = disk.exists(path) ? disk.read(path) : undefined;
   if (content === undefined) return undefined;
   const [, id = "", time] = /^([0-9a-f]{16}) (\d{1,16})\n$/.exec(fromUtf8(content)) ?? [];

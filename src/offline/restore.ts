@@ -1,9 +1,9 @@
 /**
- * Restores a backup into the data folder of one server, before the first start of the server. Afterwards the folder
+ * Restores a backup into the data directory of one server, before the first start of the server. Afterwards the directory
  * contains a store with the state of the backup, and the addresses of the servers that will form the new cluster.
  *
- * The folder has no node id and belongs to no cluster yet. The servers form the cluster when all of them have started
- * (server/start/formation.ts). The identity file of the folder contains the state `restoring` during the restore, and
+ * The directory has no node id and belongs to no cluster yet. The servers form the cluster when all of them have started
+ * (server/start/formation.ts). The identity file of the directory contains the state `restoring` during the restore, and
  * `prepared` afterwards.
  */
 
@@ -20,7 +20,7 @@ import { Store } from "../leveldb/store.ts";
 import { assert } from "../lib/assert.ts";
 import type { Bytes } from "../lib/bytes.ts";
 import type { ExaminationProgress } from "../lib/examination.ts";
-import { restoredEntry } from "../replica/datadir/data-folder.ts";
+import { restoredEntry } from "../replica/datadir/data-directory.ts";
 import { type Origin, unstartedIdentity, writeIdentity } from "../replica/datadir/identity.ts";
 import { names, namesWithRole } from "./layout.ts";
 import { openDirectory } from "./open.ts";
@@ -29,7 +29,7 @@ type RestoreEnv = Pick<Env, "disk" | "tables" | "workers">;
 
 export interface RestoreOptions {
   readonly env: RestoreEnv;
-  /** The configuration of the server. Its `dataDir` is the folder to prepare. */
+  /** The configuration of the server. Its `dataDir` is the directory to prepare. */
   readonly config: ServerConfig;
   readonly progress: (progress: ExaminationProgress) => void;
   /** Backups with a higher feature level than this are refused. Only tests set it. Default: `supportedLevel`. */
@@ -40,7 +40,7 @@ export interface RestoreOptions {
 const waitingBytesMax = 16 * 1024 * 1024;
 
 /**
- * Writes a verified backup into the folder, in place of an earlier one on which no server has started. When all is
+ * Writes a verified backup into the directory, in place of an earlier one on which no server has started. When all is
  * durable, returns the revision at which the new cluster starts. Throws LEVEL if the backup needs a newer build.
  */
 export async function restore(
@@ -53,11 +53,11 @@ export async function restore(
   checkFeatureLevel("the backup", checked.level, options.level ?? supportedLevel);
   const revision = restoredRevision(checked);
   using opened = openDirectory(env.disk, config.dataDir, "restore into");
-  const dataDir = opened.state.folder;
+  const dataDir = opened.state.directory;
   // The marks were meant for the earlier content. The first write of the identity makes their removal durable.
   for (const name of namesWithRole("mark")) env.disk.remove(`${dataDir}/${name}`);
   const origin = { checksum: checked.checksum, servers: formatAddresses(servers), level: checked.level };
-  await prepareFolder(
+  await restoreIntoDirectory(
     checked,
     rows,
     { revision, place: me, origin },
@@ -74,15 +74,18 @@ interface Preparation {
   readonly lateChecksum?: () => string;
 }
 
-/** Replaces the store and the identity of a folder that the caller has locked. */
-export async function prepareFolder(
+/** Replaces the store and the identity of a directory that the caller has locked. */
+export async function restoreIntoDirectory(
   checked: CheckedBackup,
   rows: Iterable<SavedRow>,
   { revision, place, origin, lateChecksum }: Preparation,
   options: RestoreOptions,
 ): Promise<void> {
   const [{ env }, { dataDir }] = [options, options.config];
-  assert(env.disk.list(`${dataDir}/${names.log}`).length === 0, "a folder with a log is never prepared anew");
+  assert(
+    env.disk.list(`${dataDir}/${names.log}`).length === 0,
+    "a directory with a log is never prepared anew",
+  );
   writeIdentity(env.disk, dataDir, unstartedIdentity("restoring", place, origin));
   Store.destroy(env, `${dataDir}/store`);
   await installState(`${dataDir}/store`, restoredState(checked, rows, revision), revision, checked, options);
@@ -92,7 +95,7 @@ export async function prepareFolder(
 
 /** Makes a store with these rows, for a cluster that is yet to be formed. */
 export async function installState(
-  folder: string,
+  directory: string,
   chunks: Iterable<Bytes> | AsyncIterable<Bytes>,
   revision: number,
   { bytes, level }: Pick<CheckedBackup, "bytes" | "level">,
@@ -101,7 +104,7 @@ export async function installState(
   const outcome = Promise.withResolvers<void>();
   // The store's worker may reject this promise before it is awaited. An unhandled rejection would crash the process.
   outcome.promise.catch(() => {});
-  const store = Store.open(env, folder, {
+  const store = Store.open(env, directory, {
     ...stateRetention,
     createIfMissing: true,
     failed: outcome.reject,

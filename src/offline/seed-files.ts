@@ -1,4 +1,6 @@
-/** The files of a standby's seed in a data folder. While the mark exists, the store counts only if the identity says so. */
+/**
+ * The files of a standby's seed in a data directory. While the mark exists, the store counts only if the identity says so.
+ */
 import type { Disk } from "../env/disk/disk.ts";
 import { replaceFile } from "../env/disk/replace-file.ts";
 import type { Env } from "../env/env.ts";
@@ -11,7 +13,7 @@ import { names } from "./layout.ts";
 const markText =
   "This server is copying the source of its standby. If that is interrupted, it begins again.\n";
 
-/** Returns the folder for temporary files. */
+/** Returns the directory for temporary files. */
 export function beginSeed(env: Env, dataDir: string): string {
   settleSeed(env, dataDir);
   replaceFile(env.disk, dataDir, names.seeding, toUtf8(markText));
@@ -27,7 +29,7 @@ export function endSeed(disk: Disk, dataDir: string): void {
   disk.remove(`${dataDir}/${names.seeding}`);
 }
 
-/** Removes what an interrupted seed has left. The identity must be durable, as it is in an open `DataFolder`. */
+/** Removes what an interrupted seed has left. The identity must be durable, as it is in an open `DataDirectory`. */
 export function settleSeed(env: Env, dataDir: string): void {
   const { disk } = env;
   clearScratch(disk, dataDir, Object.values(keptScratchPaths));

@@ -1,15 +1,15 @@
 /**
- * Moves the files of a lost member into a folder inside its data folder, which itself may be a mount point. The file
+ * Moves the files of a lost member into a directory inside its data directory, which itself may be a mount point. The file
  * `rejoin` says how far this has got, so that a start after a crash goes on:
  *
  *     {"stage": "…", "why": "…", "oldId": "…", "clusterId": "…", "folder": "…", "isSpare": true}
  *     crc32 CHECKSUM-OF-THE-FIRST-LINE
  *
- * - `retired`: the store is damaged. The node still votes.
- * - `unusable`: the log is damaged. No node runs on the folder.
+ * - `retired`: the store is corrupt. The node still votes.
+ * - `unusable`: the log is corrupt. No node runs on the directory.
  * - `clearing`: the approval is there, and an earlier content of `folder` is being deleted.
  * - `moving`: the files are being moved into `folder`.
- * - `empty`: the data folder is empty, and its new node has not joined yet.
+ * - `empty`: the data directory is empty, and its new node has not joined yet.
  */
 import type { Disk } from "../env/disk/disk.ts";
 import { replaceFile } from "../env/disk/replace-file.ts";
@@ -25,7 +25,7 @@ export interface RejoinMark {
   /** The ids of the lost member and of its cluster. All zeros while they are unknown. */
   readonly oldId: string;
   readonly clusterId: string;
-  /** From `clearing` on. A learner's files have a folder of their own, so that they never replace those of a voter. */
+  /** From `clearing` on. A learner's files have a directory of their own, so that they never replace those of a voter. */
   readonly folder?: typeof names.setAside | typeof names.setAsideLearner;
   /** Whether all other voters have the data in the set-aside files, so that these may be deleted to free space. */
   readonly isSpare?: boolean;
@@ -33,7 +33,7 @@ export interface RejoinMark {
 
 const spareName = "spare";
 
-/** A damaged mark counts as none. The folder is then judged by its other files, and a half-moved one is damaged. */
+/** A corrupt mark counts as none. The directory is then judged by its other files, and a half-moved one is corrupt. */
 export function readMark(disk: Disk, dataDir: string): RejoinMark | undefined {
   const bytes = disk.read(`${dataDir}/${names.rejoin}`);
   const [text = "", checksum] = fromUtf8(bytes ?? emptyBytes).split("\n");
@@ -59,7 +59,7 @@ export function finishSettingAside(disk: Disk, dataDir: string): RejoinMark | un
   // A killed process may have left the marker unsynced. If a power cut reverted it, the moved files would be deleted.
   if (mark !== undefined) disk.syncFolder(dataDir);
   if (mark?.stage !== "clearing" && mark?.stage !== "moving") return mark;
-  assert(mark.folder !== undefined, "a mark names its folder from the approval on");
+  assert(mark.folder !== undefined, "a mark names its directory from the approval on");
   const target = `${dataDir}/${mark.folder}`;
   if (mark.stage === "clearing") {
     deleteNodeFiles(disk, target);
@@ -72,15 +72,15 @@ export function finishSettingAside(disk: Disk, dataDir: string): RejoinMark | un
   return done;
 }
 
-/** Returns the folder that has the files of an earlier node, if there is one. */
-export function setAsideFolderOf(disk: Disk, dataDir: string): string | undefined {
+/** Returns the directory that has the files of an earlier node, if there is one. */
+export function setAsideDirectoryOf(disk: Disk, dataDir: string): string | undefined {
   return [names.setAside, names.setAsideLearner]
     .map((name) => `${dataDir}/${name}`)
     .find((path) => disk.exists(`${path}/${names.identity}`));
 }
 
-/** Deletes the folders whose content all other voters held when they were set aside. Returns their paths. */
-export function deleteSpareFolders(disk: Disk, dataDir: string): string[] {
+/** Deletes the directories whose content all other voters held when they were set aside. Returns their paths. */
+export function deleteSpareDirectories(disk: Disk, dataDir: string): string[] {
   const paths = [names.setAsideLearner, names.setAside]
     .map((name) => `${dataDir}/${name}`)
     .filter((path) => disk.exists(`${path}/${spareName}`));

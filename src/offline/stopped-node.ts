@@ -1,6 +1,6 @@
 /**
  * Reads the state of a stopped node: its store, plus the log entries not yet applied to the store. Both are opened as at
- * a normal startup, except that all writes stay in memory, so the data folder does not change.
+ * a normal startup, except that all writes stay in memory, so the data directory does not change.
  */
 
 import type { Backup } from "../backup/backup.ts";
@@ -26,7 +26,7 @@ import {
   decodeLogMembers,
   followStore,
   quarantineOf,
-} from "../replica/datadir/data-folder.ts";
+} from "../replica/datadir/data-directory.ts";
 import { type Members, noMembers } from "../replica/members/members.ts";
 import { inspectDirectory } from "./inspect.ts";
 import { type OpenDirectory, openDirectory } from "./open.ts";
@@ -35,8 +35,8 @@ import { OldStateMachine } from "./version-0.1/old-state-machine.ts";
 export interface StoppedNodeOptions {
   readonly env: Pick<Env, "disk" | "tables">;
   /** The directory with the node's files. `open` also accepts a data directory in etcd's layout. */
-  readonly folder: string;
-  /** What an error says cannot be done with the folder. Default: "back up". */
+  readonly directory: string;
+  /** What an error says cannot be done with the directory. Default: "back up". */
   readonly action?: string;
   /** The highest feature level that the build supports. Only tests have another one than `supportedLevel`. */
   readonly level?: FeatureLevel;
@@ -46,7 +46,7 @@ export interface StoppedNodeOptions {
   readonly report: (line: string) => void;
 }
 
-type HeldFolder = Pick<OpenDirectory, "state" | "confirm" | "release">;
+type HeldDirectory = Pick<OpenDirectory, "state" | "confirm" | "release">;
 
 /** A range of log entries. Both ends are included. */
 export interface EntryRange {
@@ -69,10 +69,10 @@ export class StoppedNode {
    * they are not replayed (see the option `withUncommitted`).
    */
   readonly uncommitted: EntryRange | undefined;
-  /** Warnings that this data folder may have lost writes or hold a wrong state. If there are any, prefer another node. */
+  /** Warnings that this data directory may have lost writes or hold a wrong state. If there are any, prefer another node. */
   readonly warnings: readonly string[];
   readonly #options: StoppedNodeOptions;
-  readonly #opened: HeldFolder;
+  readonly #opened: HeldDirectory;
   readonly #log: Persister;
   readonly #store: Store;
   readonly #machine: Replay;
@@ -81,49 +81,49 @@ export class StoppedNode {
   #index: number;
 
   /**
-   * Opens the data folder of a stopped node. After an error nothing stays open. Throws:
+   * Opens the data directory of a stopped node. After an error nothing stays open. Throws:
    *
-   * - NOT_FOUND when the folder is not the data folder of a node
+   * - NOT_FOUND when the directory is not the data directory of a node
    * - IDENTITY when the node belongs to no cluster yet
-   * - LOCKED when a server uses the folder
-   * - CORRUPTION or FORMAT when a start of the node would fail too, for example because a file is damaged
+   * - LOCKED when a server uses the directory
+   * - CORRUPTION or FORMAT when a start of the node would fail too, for example because a file is corrupt
    */
   static open(options: StoppedNodeOptions): StoppedNode {
     using onFailure = new DisposableStack();
-    const opened = onFailure.use(openDirectory(options.env.disk, options.folder, "back up"));
-    const { folder } = opened.state;
-    const node = new StoppedNode({ ...options, folder }, opened);
+    const opened = onFailure.use(openDirectory(options.env.disk, options.directory, "back up"));
+    const { directory } = opened.state;
+    const node = new StoppedNode({ ...options, directory }, opened);
     onFailure.move();
     if (node.#log.lastIndex > 0) return node;
     node.close();
     throw new KvraftError("IDENTITY", {
-      action: `back up "${folder}"`,
+      action: `back up "${directory}"`,
       problem:
         "its log and its store are empty: they were lost, or its server has joined and got no data yet",
-      advice: "use another node's folder",
+      advice: "use another node's directory",
     });
   }
 
-  /** Opens the data folder of a member, whose lock the caller holds. */
+  /** Opens the data directory of a member, whose lock the caller holds. */
   static openLocked(options: StoppedNodeOptions): StoppedNode {
-    const state = inspectDirectory(options.env.disk, options.folder);
+    const state = inspectDirectory(options.env.disk, options.directory);
     return new StoppedNode(options, { state, confirm: () => {}, release: () => {} });
   }
 
-  private constructor(options: StoppedNodeOptions, opened: HeldFolder) {
+  private constructor(options: StoppedNodeOptions, opened: HeldDirectory) {
     const { state } = opened;
     assert(state.kind === "member" || state.kind === "version 0.1", "only a member has a state");
     const { identity, objection } = state;
-    const { env, folder, report, action = "back up" } = options;
+    const { env, directory, report, action = "back up" } = options;
     this.#options = options;
     this.clusterId = identity.clusterId;
     this.#opened = opened;
     const disk = new OverlayDisk(env.disk);
     const workers = { start: () => assert(false, "a store that nobody writes to needs no worker") as never };
-    this.#log = Persister.open(disk, `${folder}/log`, identity, { segmentBytesMax }, report);
+    this.#log = Persister.open(disk, `${directory}/log`, identity, { segmentBytesMax }, report);
     try {
       const storeEnv = { disk, tables: env.tables, workers };
-      this.#store = Store.open(storeEnv, `${folder}/store`, {
+      this.#store = Store.open(storeEnv, `${directory}/store`, {
         ...stateRetention,
         createIfMissing: true,
         report,
@@ -138,8 +138,8 @@ export class StoppedNode {
       if (problem !== undefined)
         throw new KvraftError(
           "CORRUPTION",
-          `Cannot ${action} "${folder}": ${problem}; ` +
-            "use another node's folder (kvraft doctor says what is wrong with this one)",
+          `Cannot ${action} "${directory}": ${problem}; ` +
+            "use another node's directory (kvraft doctor says what is wrong with this one)",
         );
       const { index } = this.#store.applied;
       this.#index = index;
@@ -153,7 +153,7 @@ export class StoppedNode {
       this.#target = options.withUncommitted ? lastIndex : Math.min(known, lastIndex);
       const refused =
         objection === undefined ? [] : [`no server starts on this directory: ${objection.problem}`];
-      this.warnings = [...refused, ...warningsAbout(env.disk, folder, this.#log.lastBatch)];
+      this.warnings = [...refused, ...warningsAbout(env.disk, directory, this.#log.lastBatch)];
     } catch (error) {
       this.#store.close();
       this.#log.close();
@@ -202,7 +202,7 @@ export class StoppedNode {
       newest = entries.findLast(({ kind }) => kind === "config")?.data ?? newest;
       next += entries.length;
     }
-    return newest === undefined ? noMembers : decodeLogMembers(newest, this.#options.folder);
+    return newest === undefined ? noMembers : decodeLogMembers(newest, this.#options.directory);
   }
 
   /** Returns the state's feature level, revision, lease time and standby role. Call `replay` first. */
@@ -306,22 +306,24 @@ function replayOf(machine: StateMachine, paused: () => void = () => {}): Replay 
 }
 
 /**
- * Returns a warning for each sign that the folder has lost acknowledged writes or holds incorrect data. A server would
- * refuse to start on such a folder. But a backup continues with these warnings, because this folder may be the last copy of
- * the data.
+ * Returns a warning for each sign that the directory has lost acknowledged writes or holds incorrect data. A server would
+ * refuse to start on such a directory. But a backup continues with these warnings, because this directory may be the last
+ * copy of the data.
  */
-function warningsAbout(disk: Disk, folder: string, lastBatch: number): string[] {
+function warningsAbout(disk: Disk, directory: string, lastBatch: number): string[] {
   const warnings: string[] = [];
-  const quarantine = quarantineOf(disk, folder);
+  const quarantine = quarantineOf(disk, directory);
   if (quarantine !== undefined) {
     const what =
       quarantine.what === "state" ? "its state is wrong" : "it lacks writes that were acknowledged";
-    warnings.push(`"${folder}" was given up, because ${what}: use another node's folder if there is one`);
-  }
-  if (lastBatch < logBatchOf(disk, folder))
     warnings.push(
-      `the log in "${folder}" was longer: its newest files are missing, or were set back, and acknowledged writes with ` +
-        "them; put the files back, or use another node's folder if there is one",
+      `"${directory}" was given up, because ${what}: use another node's directory if there is one`,
+    );
+  }
+  if (lastBatch < logBatchOf(disk, directory))
+    warnings.push(
+      `the log in "${directory}" was longer: its newest files are missing, or were set back, and acknowledged writes with ` +
+        "them; put the files back, or use another node's directory if there is one",
     );
   return warnings;
 }
@@ -330,9 +332,9 @@ function warningsAbout(disk: Disk, folder: string, lastBatch: number): string[] 
  * Returns the number of a batch (one write to the Raft log) that is known to have been synced, or 0 if none is known. The
  * server saves this number outside the log. So if the log ends before that batch, log files were lost.
  */
-function logBatchOf(disk: Disk, folder: string): number {
+function logBatchOf(disk: Disk, directory: string): number {
   try {
-    return BootMemory.check(disk, folder).logBatch;
+    return BootMemory.check(disk, directory).logBatch;
   } catch (error) {
     if (error instanceof KvraftError) return 0;
     throw error;

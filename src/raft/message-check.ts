@@ -30,11 +30,11 @@ export interface Receiver {
 
 /**
  * The advice in the error message when two servers have committed different entries at the same index. This happens only if
- * a data folder has lost acknowledged entries, and no member has noticed the loss.
+ * a data directory has lost acknowledged entries, and no member has noticed the loss.
  */
 const twoHistories =
-  "then the cluster has two histories, each with writes that the other one lacks: stop all servers, keep every folder, " +
-  'save the better history with "kvraft snapshot save FILE --data-dir FOLDER", and restore it into empty folders';
+  "then the cluster has two histories, each with writes that the other one lacks: stop all servers, keep every directory, " +
+  'save the better history with "kvraft snapshot save FILE --data-dir DIR", and restore it into empty directories';
 
 /**
  * The largest amount by which one message may raise this node's term. Without a limit, a forged message could raise the term

@@ -15,12 +15,12 @@ import { formatError } from "./segment.ts";
 
 /**
  * Iterates over the batches (checksummed writes) in one log file. Buffers `chunkBytes` or one batch, whichever is larger.
- * Safe on damaged files: it trusts a length only after the header's checksum matched, and never reads past `limit`.
+ * Safe on corrupt files: it trusts a length only after the header's checksum matched, and never reads past `limit`.
  */
 export class BatchReader {
   /**
    * The header at `offset`, or undefined when there is no valid header. A header can be valid although the payload
-   * after it is damaged.
+   * after it is corrupt.
    */
   header: BatchHeader | undefined;
   /** The payload of the current batch. It stays valid after later calls of `next`. */

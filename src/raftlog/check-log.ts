@@ -1,6 +1,6 @@
 /**
- * Checks a Raft log for `kvraft doctor`, and changes nothing. A starting server uses the same rules to detect damage
- * (recovery.ts). The server stops at the first damage, but this check continues.
+ * Checks a Raft log for `kvraft doctor`, and changes nothing. A starting server uses the same rules to detect corruption
+ * (recovery.ts). The server stops at the first corruption, but this check continues.
  */
 import type { Disk, DiskFile } from "../env/disk/disk.ts";
 import { DecodeError } from "../lib/codec.ts";
@@ -41,7 +41,7 @@ export interface LogCheck {
   readonly torn: TornWrite | undefined;
   /** Unfinished or superseded log files. The node deletes them at its next startup. */
   readonly leftovers: readonly string[];
-  /** The paths of files in the log's folder that are not log files. */
+  /** The paths of files in the log's directory that are not log files. */
   readonly strangers: readonly string[];
   /** The readable part of the log. Undefined when no file of the log can be read. */
   readonly log: LogSummary | undefined;
@@ -51,11 +51,13 @@ export interface LogCheck {
   termOf(index: Index): Term | undefined;
 }
 
-/** Returns the cluster id and node id of the log in `folder`, or undefined when no file of the log has a readable header. */
-export function ownerOfLog(disk: Disk, folder: string): LogOwner | undefined {
-  for (const name of disk.list(folder)) {
+/**
+ * Returns the cluster id and node id of the log in `directory`, or undefined when no file of the log has a readable header.
+ */
+export function ownerOfLog(disk: Disk, directory: string): LogOwner | undefined {
+  for (const name of disk.list(directory)) {
     if (!name.endsWith(".log")) continue;
-    const owner = reading(disk, `${folder}/${name}`, (file) =>
+    const owner = reading(disk, `${directory}/${name}`, (file) =>
       ownerOfSegment(file.read(0, segmentHeaderBytes)),
     );
     if (owner !== undefined) return owner;
@@ -64,16 +66,16 @@ export function ownerOfLog(disk: Disk, folder: string): LogOwner | undefined {
 }
 
 /**
- * Checks every byte of the Raft log in `folder`, yielding the progress before each segment file. Reports damage in the
- * result's `findings` instead of throwing.
+ * Checks every byte of the Raft log in `directory`, yielding the progress before each segment file. Reports corruption in
+ * the result's `findings` instead of throwing.
  */
 export function* checkLog(
   disk: Disk,
-  folder: string,
+  directory: string,
   owner: LogOwner,
 ): Generator<ExaminationProgress, LogCheck> {
   const check = new Check(disk, owner);
-  check.headers(folder);
+  check.headers(directory);
   let done = 0;
   for (const bytes of check.segments()) {
     yield { done, total: check.bytes };
@@ -102,7 +104,7 @@ class Check {
   readonly #strangers: string[] = [];
   #chain: readonly StoredSegment[] = [];
   readonly #withoutHeader: SegmentWithoutHeader[] = [];
-  /** One `LogMap` for each undamaged stretch of the log, oldest first. */
+  /** One `LogMap` for each intact stretch of the log, oldest first. */
   readonly #maps: LogMap[] = [];
   #hardState: HardState = { term: 0, vote: undefined, commit: 0 };
   #torn: TornWrite | undefined;
@@ -116,17 +118,17 @@ class Check {
     this.#seed = batchSeed(owner);
   }
 
-  headers(folder: string): void {
+  headers(directory: string): void {
     const segments: StoredSegment[] = [];
-    for (const name of this.#disk.list(folder)) {
-      const path = `${folder}/${name}`;
+    for (const name of this.#disk.list(directory)) {
+      const path = `${directory}/${name}`;
       if (belongsToSpare(name)) continue;
       if (isUnfinishedName(name)) this.#leftovers.push(path);
       else if (!name.endsWith(".log")) this.#strangers.push(path);
       else
         this.#guard(
           path,
-          () => segments.push(readSegment(this.#disk, folder, name, this.#owner)),
+          () => segments.push(readSegment(this.#disk, directory, name, this.#owner)),
           (error) => this.#noteWithoutHeader(path, name, error),
         );
     }
@@ -147,7 +149,8 @@ class Check {
       if (at === this.#chain.length - 1 && !this.#isBroken(segment, undefined)) this.#torn = scan.torn;
     }
     for (const { path, firstBatch, isOurs } of this.#withoutHeader)
-      if (isOurs) this.#guard(path, () => this.#afterDamage(path, segmentHeaderBytes, firstBatch, undefined));
+      if (isOurs)
+        this.#guard(path, () => this.#afterCorruption(path, segmentHeaderBytes, firstBatch, undefined));
     this.#readFirstEntry();
   }
 
@@ -184,7 +187,7 @@ class Check {
 
   /**
    * Checks one segment file. `scan` holds the state gathered from the earlier segments. Returns the `LogScan` to use for the
-   * next segment. That is `scan` itself, or a new one if this segment was damaged.
+   * next segment. That is `scan` itself, or a new one if this segment was corrupt.
    */
   #segment(scan: LogScan, segment: StoredSegment, next: StoredSegment | undefined): LogScan {
     let current = scan;
@@ -201,7 +204,7 @@ class Check {
         else if (error instanceof LogError) {
           const numberMin =
             scan.last?.path === segment.path ? scan.last.number + 1 : segment.header.firstBatch;
-          this.#afterDamage(segment.path, error.place.offset + 1, numberMin, next);
+          this.#afterCorruption(segment.path, error.place.offset + 1, numberMin, next);
         }
       },
     );
@@ -213,10 +216,10 @@ class Check {
   }
 
   /**
-   * Resumes the check after damaged bytes: finds the next valid batch at or after `from`, and examines all batches that
+   * Resumes the check after corrupt bytes: finds the next valid batch at or after `from`, and examines all batches that
    * follow it.
    */
-  #afterDamage(path: string, from: number, numberMin: number, next: StoredSegment | undefined): void {
+  #afterCorruption(path: string, from: number, numberMin: number, next: StoredSegment | undefined): void {
     reading(this.#disk, path, (file) => {
       const limit = file.size();
       const lastNumber = next?.header.afterBatch ?? Number.MAX_SAFE_INTEGER;

@@ -10,33 +10,33 @@ import { belongsToSpare } from "./spare-segment.ts";
  */
 export function removeLogLeftovers(
   disk: Disk,
-  folder: string,
+  directory: string,
   owner: LogOwner,
   report: (line: string) => void,
 ): void {
   const obsoletePaths: string[] = [];
-  chainOf(readSegments(disk, folder, owner), obsoletePaths);
-  removeFiles(disk, folder, obsoletePaths, report);
+  chainOf(readSegments(disk, directory, owner), obsoletePaths);
+  removeFiles(disk, directory, obsoletePaths, report);
 }
 
-/** Deletes the `*.log.tmp` files in `folder`, and the superseded segment files listed in `obsoletePaths`. */
+/** Deletes the `*.log.tmp` files in `directory`, and the superseded segment files listed in `obsoletePaths`. */
 export function removeFiles(
   disk: Disk,
-  folder: string,
+  directory: string,
   obsoletePaths: readonly string[],
   report: (line: string) => void,
 ): void {
-  for (const name of disk.list(folder)) {
+  for (const name of disk.list(directory)) {
     if (!isUnfinishedName(name) || belongsToSpare(name)) continue;
-    disk.remove(`${folder}/${name}`);
+    disk.remove(`${directory}/${name}`);
     report(
-      `Removed "${folder}/${name}": a segment that was never finished, so nothing in it was acknowledged`,
+      `Removed "${directory}/${name}": a segment that was never finished, so nothing in it was acknowledged`,
     );
   }
   if (obsoletePaths.length === 0) return;
-  // Sync the folder first. The files in `obsoletePaths` were superseded by a new segment, whose name may not be durable yet.
-  // Without the sync, a power cut could lose both the old files and the new one.
-  disk.syncFolder(folder);
+  // Sync the directory first. The files in `obsoletePaths` were superseded by a new segment, whose name may not be durable
+  // yet. Without the sync, a power cut could lose both the old files and the new one.
+  disk.syncFolder(directory);
   // The deletions need no sync: if a power cut brings the files back, the next startup deletes them again.
   for (const path of obsoletePaths) disk.remove(path);
 }

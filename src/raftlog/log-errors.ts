@@ -1,7 +1,7 @@
 import { advice, joined } from "../lib/advice.ts";
 import { type ErrorCode, type Explanation, explanationOf, KvraftError } from "../lib/error.ts";
 
-/** Where a log file is damaged or unusable, with what was expected and found there. `kvraft doctor` prints this. */
+/** Where a log file is corrupt or unusable, with what was expected and found there. `kvraft doctor` prints this. */
 interface LogPlace {
   readonly path: string;
   readonly offset: number;
@@ -9,7 +9,7 @@ interface LogPlace {
   readonly found: string;
 }
 
-/** Thrown when the Raft log is damaged, has an unknown format, or belongs to another node. */
+/** Thrown when the Raft log is corrupt, has an unknown format, or belongs to another node. */
 export class LogError extends KvraftError {
   readonly place: LogPlace;
 
@@ -32,7 +32,7 @@ export class UnwrittenBatch extends KvraftError {
 }
 
 /** Returns the error for a log that has lost synced writes: it ends at batch `lastBatch`, but once reached `batchMin`. */
-export function setBackError(folder: string, batchMin: number, lastBatch: number): LogError {
+export function setBackError(directory: string, batchMin: number, lastBatch: number): LogError {
   const wanted = `batch ${batchMin}, which was written and synced`;
   const found = lastBatch === 0 ? "no batch" : `its end after batch ${lastBatch}`;
   return new LogError(
@@ -40,24 +40,24 @@ export function setBackError(folder: string, batchMin: number, lastBatch: number
     {
       action: "use the Raft log",
       problem:
-        `"${folder}" was set back to an earlier state, or has lost its end: wanted ${wanted}, found ${found}. The node ` +
+        `"${directory}" was set back to an earlier state, or has lost its end: wanted ${wanted}, found ${found}. The node ` +
         "would forget writes that it acknowledged. Nothing was changed",
       advice: joined("put the newest files back, or ", advice.replaceNode),
     },
-    { path: folder, offset: 0, wanted, found },
+    { path: directory, offset: 0, wanted, found },
   );
 }
 
 /**
- * Returns the error for a damaged log. kvraft never truncates or repairs such a log by itself, because the unreadable part
+ * Returns the error for a corrupt log. kvraft never truncates or repairs such a log by itself, because the unreadable part
  * may hold acknowledged entries.
  */
-export function damageError(path: string, offset: number, expected: string, found: string): LogError {
+export function corruptionError(path: string, offset: number, expected: string, found: string): LogError {
   return new LogError(
     "CORRUPTION",
     {
       action: "read the Raft log",
-      problem: `"${path}" is damaged at byte ${offset}: expected ${expected}, found ${found}; nothing was changed`,
+      problem: `"${path}" is corrupt at byte ${offset}: expected ${expected}, found ${found}; nothing was changed`,
       advice: advice.replaceNode,
     },
     { path, offset, wanted: expected, found },

@@ -1,5 +1,5 @@
 import type { Disk, DiskFile } from "../env/disk/disk.ts";
-import { syncFolderBeside } from "../env/disk/sync-folder-beside.ts";
+import { syncDirectoryBeside } from "../env/disk/sync-directory-beside.ts";
 import { lacksDescriptor } from "../env/error-code.ts";
 import { assert } from "../lib/assert.ts";
 import type { Bytes } from "../lib/bytes.ts";
@@ -57,7 +57,7 @@ const fileOverheadBytes = 8192;
  * Appends batches (checksummed writes) to the log. Each batch goes into the newest segment file or starts a new one.
  *
  * The writer creates a new segment under a temporary name, with its header and first batch in one synced write. Then
- * it renames the file and syncs the folder. So a segment with its final name always has a complete header and a
+ * it renames the file and syncs the directory. So a segment with its final name always has a complete header and a
  * complete first batch.
  *
  * A batch that finds no space fails with an `UnwrittenBatch`. The error may stem from a sync, so a segment in which a write
@@ -67,7 +67,7 @@ const fileOverheadBytes = 8192;
 export class LogWriter {
   readonly written: LogWritten = { entries: 0, zeros: 0 };
   readonly #disk: Disk;
-  readonly #folder: string;
+  readonly #directory: string;
   readonly #owner: LogOwner;
   readonly #options: LogOptions;
   readonly #spare: SpareSegment;
@@ -91,14 +91,14 @@ export class LogWriter {
   /** `failed` is called if the background preallocation of a segment (writing zeros) fails, unless for lack of space. */
   constructor(
     disk: Disk,
-    folder: string,
+    directory: string,
     owner: LogOwner,
     options: LogOptions,
     spare: SpareSegment,
     failed: (error: Error) => void,
   ) {
     this.#disk = disk;
-    this.#folder = folder;
+    this.#directory = directory;
     this.#owner = owner;
     this.#options = options;
     this.#spare = spare;
@@ -200,7 +200,7 @@ export class LogWriter {
     } finally {
       file?.close();
     }
-    this.#disk.syncFolder(this.#folder);
+    this.#disk.syncFolder(this.#directory);
     return this.#appendTo(header, newFile, bytes.length);
   }
 
@@ -316,7 +316,7 @@ export class LogWriter {
       }
       done(undefined, place);
     };
-    syncFolderBeside(this.#disk, this.#folder, synced);
+    syncDirectoryBeside(this.#disk, this.#directory, synced);
   }
 
   /** Makes a segment file with a durable name the one to which later batches are appended. */
@@ -335,6 +335,6 @@ export class LogWriter {
   }
 
   #pathOf(header: SegmentHeader): string {
-    return `${this.#folder}/${segmentName(header.firstIndex, header.firstBatch)}`;
+    return `${this.#directory}/${segmentName(header.firstIndex, header.firstBatch)}`;
   }
 }

@@ -61,13 +61,13 @@ const noState: HardState = { term: 0, vote: undefined, commit: 0 };
  * The Raft log on disk: term, vote, commit index and entries, as a sequence of batches. DESIGN.md explains the
  * decisions. The files batch.ts, records.ts and segment.ts define the bytes.
  *
- * Only one save may be in progress. The caller must hold the lock of the data folder.
+ * Only one save may be in progress. The caller must hold the lock of the data directory.
  */
 export class Persister implements LogView {
   /** Whether a save that finds no space waits for `retry`. Otherwise a full disk is a failure. */
   waitsOnFullDisk = false;
   readonly spare: SpareSegment;
-  readonly #folder: string;
+  readonly #directory: string;
   /** The writer shares this object, so it sees what `resize` changes. */
   readonly #options: LogOptions;
   readonly #map: LogMap;
@@ -91,44 +91,44 @@ export class Persister implements LogView {
   #lastBatch = 0;
 
   /**
-   * Opens the log in a folder. A missing or empty folder becomes an empty log. Everything in the opened log is durable,
-   * even if an earlier process wrote it and did not sync it. `report` receives a message for each torn write or unfinished
-   * file that was discarded.
+   * Opens the log in a directory. A missing or empty directory becomes an empty log. Everything in the opened log is
+   * durable, even if an earlier process wrote it and did not sync it. `report` receives a message for each torn write or
+   * unfinished file that was discarded.
    *
    * Throws CORRUPTION, FORMAT or IDENTITY before it changes anything on the disk. Throws IO_ERROR or NO_SPACE when the disk
    * fails.
    */
   static open(
     disk: Disk,
-    folder: string,
+    directory: string,
     owner: LogOwner,
     options: Partial<LogOptions>,
     report: (line: string) => void,
   ): Persister {
-    disk.createFolder(folder);
-    const recovered = recoverLog(disk, folder, owner);
+    disk.createFolder(directory);
+    const recovered = recoverLog(disk, directory, owner);
     const [lastBatch, batchMin] = [recovered?.last.number ?? 0, options.batchMin ?? 0];
-    if (lastBatch < batchMin) throw setBackError(folder, batchMin, lastBatch);
+    if (lastBatch < batchMin) throw setBackError(directory, batchMin, lastBatch);
     if (recovered?.torn !== undefined) report(describeCut(recovered.torn));
     // First remove old files: on a full disk, the next write may need their space.
-    removeFiles(disk, folder, recovered?.obsoletePaths ?? [], report);
-    return new Persister(disk, folder, owner, { ...defaultLogOptions, ...options }, recovered);
+    removeFiles(disk, directory, recovered?.obsoletePaths ?? [], report);
+    return new Persister(disk, directory, owner, { ...defaultLogOptions, ...options }, recovered);
   }
 
   private constructor(
     disk: Disk,
-    folder: string,
+    directory: string,
     owner: LogOwner,
     options: LogOptions,
     recovered: RecoveredLog | undefined,
   ) {
-    this.#folder = folder;
+    this.#directory = directory;
     this.#options = options;
     this.#map = recovered?.map ?? new LogMap();
     this.#tail = new EntryTail(options.tailBytesMax);
     this.#files = new SegmentFiles(disk, batchSeed(owner), options.openSegmentsMax);
-    this.spare = new SpareSegment(disk, folder);
-    this.#writer = new LogWriter(disk, folder, owner, options, this.spare, (error) => this.#fail(error));
+    this.spare = new SpareSegment(disk, directory);
+    this.#writer = new LogWriter(disk, directory, owner, options, this.spare, (error) => this.#fail(error));
     this.#hardState = recovered?.hardState ?? noState;
     this.#hardStateWritten = this.#hardState;
     if (recovered === undefined) this.#beginLog();
@@ -195,7 +195,7 @@ export class Persister implements LogView {
 
   /**
    * Returns consecutive entries from index `from` up to, but excluding, `limit`. Stops before their data exceeds `bytesMax`
-   * bytes, but returns the first entry whatever its size. Throws CORRUPTION if an entry read from disk is damaged.
+   * bytes, but returns the first entry whatever its size. Throws CORRUPTION if an entry read from disk is corrupt.
    */
   slice(from: Index, limit: Index, bytesMax: number): Entry[] {
     assert(from >= this.firstIndex, "entries that were dropped from the log are not asked for");
@@ -292,7 +292,7 @@ export class Persister implements LogView {
 
   /**
    * Discards all entries, and restarts the log after the entry `start`. Blocks the event loop until the change is synced, so
-   * use it only while a node opens its data folder.
+   * use it only while a node opens its data directory.
    */
   restartSync(start: EntryId): void {
     assert(!this.#isClosed && this.#failure === undefined, "a log is not written after it ended");
@@ -321,7 +321,7 @@ export class Persister implements LogView {
     if (this.#isRemoving) return true;
     this.#isRemoving = true;
     this.#droppedPath ??= this.#map.dropFirst().path;
-    this.#files.beginRemove(this.#folder, this.#droppedPath, (error) => {
+    this.#files.beginRemove(this.#directory, this.#droppedPath, (error) => {
       this.#isRemoving = false;
       if (lacksDescriptor(error)) return;
       this.#droppedPath = undefined;
@@ -387,7 +387,7 @@ export class Persister implements LogView {
 
   #remove(segments: readonly StoredSegment[]): void {
     this.#files.remove(
-      this.#folder,
+      this.#directory,
       segments.map(({ path }) => path),
     );
   }

@@ -1,14 +1,14 @@
 /**
  * Reads a log from its segment files. Uses these rules to tell apart the normal end of the log, an interrupted last write,
- * and damage:
+ * and corruption:
  *
  * 1. A segment gets its final name only after its header and first batch were synced (log-writer.ts). So a bad header or a
- *    bad first batch is always damage.
+ *    bad first batch is always corruption.
  * 2. The header of each segment says after which batch the segment continues the log. If that is batch 5, all bytes after
- *    batch 5 in the older segments are ignored. A missing or bad batch up to batch 5 is damage.
+ *    batch 5 in the older segments are ignored. A missing or bad batch up to batch 5 is corruption.
  * 3. In the last segment, the log ends normally if only zeros follow the last valid batch. Any other bytes are an
- *    interrupted write, unless the header of a later batch follows them. Then they are damage, because batch n is written
- *    only after batch n - 1 was synced.
+ *    interrupted write, unless the header of a later batch follows them. Then they are corruption, because batch n is
+ *    written only after batch n - 1 was synced.
  *
  * This file changes nothing on the disk.
  */
@@ -20,7 +20,7 @@ import { DecodeError } from "../lib/codec.ts";
 import type { HardState, Index } from "../raft/types.ts";
 import { batchHeaderBytes, batchSeed } from "./batch.ts";
 import { BatchReader, endOfContent, findBatch } from "./batch-reader.ts";
-import { damageError } from "./log-errors.ts";
+import { corruptionError } from "./log-errors.ts";
 import { LogMap } from "./log-map.ts";
 import type { LogOwner } from "./log-options.ts";
 import { RecordReader } from "./records.ts";
@@ -74,12 +74,12 @@ export interface RecoveredLog {
 }
 
 /**
- * Reads the log in a folder. Returns undefined when the folder has no log. Throws CORRUPTION for damage, FORMAT for
- * another format, and IDENTITY for the log of another node.
+ * Reads the log in a directory. Returns undefined when the directory has no log. Throws CORRUPTION for corruption, FORMAT
+ * for another format, and IDENTITY for the log of another node.
  */
-export function recoverLog(disk: Disk, folder: string, owner: LogOwner): RecoveredLog | undefined {
+export function recoverLog(disk: Disk, directory: string, owner: LogOwner): RecoveredLog | undefined {
   const obsoletePaths: string[] = [];
-  const segments = chainOf(readSegments(disk, folder, owner), obsoletePaths);
+  const segments = chainOf(readSegments(disk, directory, owner), obsoletePaths);
   if (segments.length === 0) return undefined;
   const scan = new LogScan(disk, batchSeed(owner));
   for (let at = 0; at < segments.length; at++) scan.segment(segments[at]!, segments[at + 1]);
@@ -87,19 +87,19 @@ export function recoverLog(disk: Disk, folder: string, owner: LogOwner): Recover
   return { map: scan.map, hardState: scan.hardState, last: scan.last, torn: scan.torn, obsoletePaths };
 }
 
-/** Returns the segments (files of the log) in a folder, the oldest first. */
-export function readSegments(disk: Disk, folder: string, owner: LogOwner): StoredSegment[] {
+/** Returns the segments (files of the log) in a directory, the oldest first. */
+export function readSegments(disk: Disk, directory: string, owner: LogOwner): StoredSegment[] {
   const segments: StoredSegment[] = [];
-  for (const name of disk.list(folder))
-    if (name.endsWith(".log")) segments.push(readSegment(disk, folder, name, owner));
+  for (const name of disk.list(directory))
+    if (name.endsWith(".log")) segments.push(readSegment(disk, directory, name, owner));
   return segments.sort((a, b) => a.header.firstBatch - b.header.firstBatch);
 }
 
 /** Reads the header of the segment file `name`. Throws CORRUPTION if `name` is not a valid segment file name. */
-export function readSegment(disk: Disk, folder: string, name: string, owner: LogOwner): StoredSegment {
-  const path = `${folder}/${name}`;
+export function readSegment(disk: Disk, directory: string, name: string, owner: LogOwner): StoredSegment {
+  const path = `${directory}/${name}`;
   if (firstBatchOfName(name) === undefined)
-    throw damageError(path, 0, "segments only in this folder", "another name");
+    throw corruptionError(path, 0, "segments only in this directory", "another name");
   const file = disk.open(path, "read");
   try {
     const header = decodeSegmentHeader(file.read(0, segmentHeaderBytes), path, name, owner);
@@ -184,28 +184,28 @@ export class LogScan {
     const { afterBatch, link, firstIndex, previousTerm, hardState } = segment.header;
     const state = this.hardState;
     if (afterBatch !== this.#number || link !== this.#link)
-      throw damageError(
+      throw corruptionError(
         segment.path,
         0,
         `a segment that follows batch ${this.#number} with link ${this.#link}`,
         `one that follows batch ${afterBatch} with link ${link}`,
       );
     if (firstIndex > this.map.lastIndex + 1)
-      throw damageError(
+      throw corruptionError(
         segment.path,
         0,
         `entry ${this.map.lastIndex + 1} or an earlier one`,
         `entry ${firstIndex}`,
       );
     if (firstIndex >= this.map.firstIndex && this.map.term(firstIndex - 1) !== previousTerm)
-      throw damageError(
+      throw corruptionError(
         segment.path,
         0,
         `term ${this.map.term(firstIndex - 1)} before entry ${firstIndex}`,
         `term ${previousTerm}`,
       );
     if (hardState.term !== state.term || hardState.vote !== state.vote || hardState.commit !== state.commit)
-      throw damageError(segment.path, 0, "the hard state of the segment before", "another one");
+      throw corruptionError(segment.path, 0, "the hard state of the segment before", "another one");
   }
 
   /** Reads the next batch, and checks that its number is `number`. Returns false if no complete batch follows. */
@@ -214,7 +214,7 @@ export class LogScan {
     const header = reader.header;
     if (header === undefined) return false;
     if (header.number !== number || header.link !== this.#link)
-      throw damageError(
+      throw corruptionError(
         segment.path,
         reader.offset,
         `batch ${number} after link ${this.#link}`,
@@ -252,14 +252,14 @@ export class LogScan {
       }
     } catch (error) {
       if (error instanceof DecodeError)
-        throw damageError(segment.path, offset, "the records of a batch", error.message);
+        throw corruptionError(segment.path, offset, "the records of a batch", error.message);
       throw error;
     }
   }
 
   /**
    * Called when `reader` finds no valid batch at its offset, to find out why. If the log simply ends there, does nothing. If
-   * the last write was interrupted, sets `torn`. If the log is damaged, throws.
+   * the last write was interrupted, sets `torn`. If the log is corrupt, throws.
    */
   #checkEnd(
     segment: StoredSegment,
@@ -271,9 +271,9 @@ export class LogScan {
     const { path, fileBytes } = segment;
     const offset = reader.offset;
     if (next !== undefined)
-      throw damageError(path, offset, `batch ${number}, which "${next.path}" follows`, reader.problem);
+      throw corruptionError(path, offset, `batch ${number}, which "${next.path}" follows`, reader.problem);
     if (number === segment.header.firstBatch)
-      throw damageError(
+      throw corruptionError(
         path,
         offset,
         `batch ${number}, which was synced before the file got its name`,
@@ -283,7 +283,7 @@ export class LogScan {
     if (end === offset) return;
     const later = findBatch(file, offset + 1, fileBytes, this.#seed, number);
     if (later !== undefined)
-      throw damageError(
+      throw corruptionError(
         path,
         offset,
         `batch ${number}, because batch ${later.number} stands at byte ${later.offset}`,

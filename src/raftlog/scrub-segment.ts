@@ -2,7 +2,7 @@ import type { Disk } from "../env/disk/disk.ts";
 import { scrubStepBytes } from "../lib/file-scrub.ts";
 import { batchSeed } from "./batch.ts";
 import { BatchReader } from "./batch-reader.ts";
-import { damageError } from "./log-errors.ts";
+import { corruptionError } from "./log-errors.ts";
 import type { LogOwner } from "./log-options.ts";
 import { decodeSegmentHeader, segmentHeaderBytes } from "./segment.ts";
 import type { StoredSegment } from "./stored-segment.ts";
@@ -27,7 +27,7 @@ export function* scrubSegment(disk: Disk, owner: LogOwner, segment: StoredSegmen
       yield reader.offset - counted;
       counted = reader.offset;
     }
-    if (reader.offset < contentBytes) throw damageError(path, reader.offset, "a batch", reader.problem);
+    if (reader.offset < contentBytes) throw corruptionError(path, reader.offset, "a batch", reader.problem);
   } finally {
     file.close();
   }

@@ -1,9 +1,9 @@
 import type { Disk, DiskFile } from "../env/disk/disk.ts";
-import { syncFolderBeside } from "../env/disk/sync-folder-beside.ts";
+import { syncDirectoryBeside } from "../env/disk/sync-directory-beside.ts";
 import { DecodeError } from "../lib/codec.ts";
 import type { Entry, Index } from "../raft/types.ts";
 import { BatchReader } from "./batch-reader.ts";
-import { damageError } from "./log-errors.ts";
+import { corruptionError } from "./log-errors.ts";
 import { RecordReader } from "./records.ts";
 import type { StoredSegment } from "./stored-segment.ts";
 
@@ -44,7 +44,7 @@ export class SegmentFiles {
     let next = from;
     while (next < limit) {
       if (!reader.next())
-        throw damageError(segment.path, reader.offset, `a batch with entry ${next}`, reader.problem);
+        throw corruptionError(segment.path, reader.offset, `a batch with entry ${next}`, reader.problem);
       try {
         const records = new RecordReader(reader.payload);
         while (next < limit && records.next()) {
@@ -58,32 +58,32 @@ export class SegmentFiles {
         }
       } catch (error) {
         if (!(error instanceof DecodeError)) throw error;
-        throw damageError(segment.path, reader.offset, "the records of a batch", error.message);
+        throw corruptionError(segment.path, reader.offset, "the records of a batch", error.message);
       }
     }
     return left;
   }
 
   /**
-   * Deletes segment files and syncs the folder.
+   * Deletes segment files and syncs the directory.
    *
    * A crash during the call may leave any subset of the files. If an older segment remains and a newer one is gone, the log
    * has a gap. So log compaction must pass one file per call, oldest first. Several files may be passed together only if
    * they are no longer part of the log, because a new segment has replaced them.
    */
-  remove(folder: string, paths: readonly string[]): void {
+  remove(directory: string, paths: readonly string[]): void {
     for (const path of paths) this.#unlink(path, "now");
-    if (paths.length > 0) this.#disk.syncFolder(folder);
+    if (paths.length > 0) this.#disk.syncFolder(directory);
   }
 
   /** Like `remove` for one file, but waits for the disk beside the event loop. `done` may run before this returns. */
-  beginRemove(folder: string, path: string, done: (error?: Error) => void): void {
+  beginRemove(directory: string, path: string, done: (error?: Error) => void): void {
     try {
       this.#unlink(path, "soon");
     } catch (error) {
       return done(error as Error);
     }
-    syncFolderBeside(this.#disk, folder, done);
+    syncDirectoryBeside(this.#disk, directory, done);
   }
 
   #unlink(path: string, freeing: "now" | "soon"): void {
@@ -99,7 +99,7 @@ export class SegmentFiles {
 
   #open(path: string): DiskFile {
     if (!this.#files.has(path) && !this.#disk.exists(path))
-      throw damageError(path, 0, "a segment", "no file");
+      throw corruptionError(path, 0, "a segment", "no file");
     const file = this.#files.get(path) ?? this.#disk.open(path, "read");
     this.#files.delete(path);
     this.#files.set(path, file);

@@ -21,7 +21,7 @@
  *
  * The file name is `<firstIndex>-<firstBatch>.log`, with 20 digits for each number. Segments are ordered by their batch
  * numbers. Within a segment, entry indexes only increase, because a batch that replaces existing entries starts a new
- * segment. The header is padded to a full memory page, so that writing a batch never rewrites the header and cannot damage
+ * segment. The header is padded to a full memory page, so that writing a batch never rewrites the header and cannot corrupt
  * it.
  *
  * A new log starts with batch 1 and entry 1. When a snapshot replaces the log, the next segment has afterBatch 0, and
@@ -38,7 +38,7 @@ import { type Bytes, emptyBytes } from "../lib/bytes.ts";
 import { crc32 } from "../lib/checksum.ts";
 import { ByteReader, ByteWriter, DecodeError, readU32 } from "../lib/codec.ts";
 import type { HardState, Index, NodeId, Term } from "../raft/types.ts";
-import { damageError, LogError } from "./log-errors.ts";
+import { corruptionError, LogError } from "./log-errors.ts";
 import type { LogOwner } from "./log-options.ts";
 
 export const segmentHeaderBytes = 4096;
@@ -114,7 +114,7 @@ export function encodeSegmentHeader(header: SegmentHeader, owner: LogOwner): Byt
 }
 
 /**
- * Decodes the header of a segment. Throws a LogError if the header is damaged, has an unknown format, or does not
+ * Decodes the header of a segment. Throws a LogError if the header is corrupt, has an unknown format, or does not
  * belong to this file name and this owner.
  */
 export function decodeSegmentHeader(
@@ -125,26 +125,27 @@ export function decodeSegmentHeader(
 ): SegmentHeader {
   const whole = bytes.length >= segmentHeaderBytes ? bytes.subarray(0, segmentHeaderBytes) : emptyBytes;
   if (whole.length === 0)
-    throw damageError(
+    throw corruptionError(
       path,
       0,
       `a segment header of ${segmentHeaderBytes} bytes`,
       `a file of ${bytes.length} bytes`,
     );
   if (readU32(whole, 0) !== magicNumber)
-    throw damageError(path, 0, "the first bytes of a segment", "other bytes");
+    throw corruptionError(path, 0, "the first bytes of a segment", "other bytes");
   const reader = new ByteReader(whole, 4);
   checkFormat(path, reader.u16(), reader.u16());
   if (crc32(whole.subarray(0, checkedBytes)) !== readU32(whole, checkedBytes))
-    throw damageError(path, 0, "a segment header", "one whose checksum is wrong");
+    throw corruptionError(path, 0, "a segment header", "one whose checksum is wrong");
   checkOwner(path, "cluster", reader.id(), owner.clusterId);
   checkOwner(path, "node", reader.id(), owner.nodeId);
   try {
     const header = readFields(reader);
     const wanted = segmentName(header.firstIndex, header.firstBatch);
-    if (wanted !== name) throw damageError(path, 0, `the segment of this name`, `the header of "${wanted}"`);
+    if (wanted !== name)
+      throw corruptionError(path, 0, `the segment of this name`, `the header of "${wanted}"`);
     if (header.afterBatch >= header.firstBatch || header.firstIndex < 1)
-      throw damageError(
+      throw corruptionError(
         path,
         0,
         "a segment after an older batch",
@@ -152,12 +153,12 @@ export function decodeSegmentHeader(
       );
     return header;
   } catch (error) {
-    if (error instanceof DecodeError) throw damageError(path, 0, "a segment header", error.message);
+    if (error instanceof DecodeError) throw corruptionError(path, 0, "a segment header", error.message);
     throw error;
   }
 }
 
-/** Returns the cluster id and node id in a segment header, or undefined if the header is incomplete or damaged. */
+/** Returns the cluster id and node id in a segment header, or undefined if the header is incomplete or corrupt. */
 export function ownerOfSegment(bytes: Bytes): LogOwner | undefined {
   if (bytes.length < segmentHeaderBytes || readU32(bytes, 0) !== magicNumber) return undefined;
   if (crc32(bytes.subarray(0, checkedBytes)) !== readU32(bytes, checkedBytes)) return undefined;
@@ -203,7 +204,7 @@ function checkOwner(path: string, what: string, found: string, wanted: string): 
     {
       action: "use the Raft log",
       problem: `"${path}" belongs to ${what} ${found}, this ${what} is ${wanted}; nothing was changed`,
-      advice: advice.ownFolder,
+      advice: advice.ownDirectory,
     },
     { path, offset: 0, wanted: `a segment of ${what} ${wanted}`, found: `one of ${what} ${found}` },
   );

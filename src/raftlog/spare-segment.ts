@@ -24,13 +24,13 @@ export class SpareSegment {
   /** Whether the writer is using the file under its old name. */
   isTaken = false;
   readonly #disk: Disk;
-  readonly #folder: string;
+  readonly #directory: string;
   readonly #path: string;
 
-  constructor(disk: Disk, folder: string) {
+  constructor(disk: Disk, directory: string) {
     this.#disk = disk;
-    this.#folder = folder;
-    this.#path = `${folder}/${spareName}`;
+    this.#directory = directory;
+    this.#path = `${directory}/${spareName}`;
     if (!disk.exists(this.#path)) return;
     // A crash may have interrupted its first write.
     if (disk.read(this.#path)?.length !== 0) disk.remove(this.#path);
@@ -43,7 +43,7 @@ export class SpareSegment {
     try {
       const allocatedBytes = this.#disk.allocate?.(this.#path, bytes);
       this.bytes = allocatedBytes ?? 0;
-      for (const path of paddingNames.map((name) => `${this.#folder}/${name}`))
+      for (const path of paddingNames.map((name) => `${this.#directory}/${name}`))
         if (this.bytes > 0 && !this.#disk.exists(path)) this.#disk.open(path, "create").close();
       return allocatedBytes === undefined || allocatedBytes >= bytes;
     } catch (error) {

@@ -89,11 +89,11 @@ export class CorruptionCheck {
   }
 
   /**
-   * Called when this node's state hash differs from the majority's. Stops the node, and marks its data folder as unusable.
-   * Without the mark, the node could restart with the corrupt state, and even become the leader.
+   * Called when this node's state hash differs from the majority's. Stops the node, and marks its data directory as
+   * unusable. Without the mark, the node could restart with the corrupt state, and even become the leader.
    */
   #quarantine(error: KvraftError): void {
-    this.#replica.folder.quarantine("state", error.message);
+    this.#replica.directory.quarantine("state", error.message);
     this.#replica.failed(error);
   }
 

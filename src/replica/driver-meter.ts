@@ -47,7 +47,7 @@ export class DriverMeter {
   readonly logSync = Histogram.withDoublingTwin(1, 14);
   /** Commit latency on the leader: the time from the start of a log write until its entries are committed. */
   readonly commit = new Histogram();
-  /** The time spent applying entries, per turn of the event loop. */
+  /** The time spent applying entries, per iteration of the event loop. */
   readonly apply = new Histogram();
   /** Event loop lag, measured as how late the timer of each Raft tick fires. */
   readonly loopDelay = new Histogram();

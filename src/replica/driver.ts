@@ -26,7 +26,7 @@ import type { StateMachine } from "../kv/state-machine.ts";
 import type { Store } from "../leveldb/store.ts";
 import { assert } from "../lib/assert.ts";
 import type { Bytes } from "../lib/bytes.ts";
-import { isDamage } from "../lib/damage.ts";
+import { isCorruption } from "../lib/corrupt-file.ts";
 import { KvraftError, messageOf } from "../lib/error.ts";
 import type { InvalidMessage } from "../raft/message-check.ts";
 import type { Raft } from "../raft/raft.ts";
@@ -48,8 +48,8 @@ import type { LogCompaction } from "./log-compaction.ts";
 import { Ticker } from "./ticker.ts";
 
 /**
- * The replica, as the driver sees it. `turnBegins` and `turnEnds` may call back into the driver, for example to propose
- * commands.
+ * The replica, as the driver sees it. `iterationBegins` and `iterationEnds` may call back into the driver, for example to
+ * propose commands.
  */
 export interface DriverOwner {
   /** Sends a message now. Returns false when that is not possible. */
@@ -67,17 +67,17 @@ export interface DriverOwner {
   /** Called when this node has lost the leadership. Its pending proposals and reads may never get a result. */
   lostLeadership(): void;
   /**
-   * Called at the start of the driver's work in each turn of the event loop. Commands proposed from this callback are
-   * still processed in the same turn.
+   * Called at the start of the driver's work in each iteration of the event loop. Commands proposed from this callback are
+   * still processed in the same iteration.
    */
-  turnBegins(): void;
-  /** Whether `turnBegins` has work to do within this many ms. */
+  iterationBegins(): void;
+  /** Whether `iterationBegins` has work to do within this many ms. */
   isDueWithin(ms: number): boolean;
-  /** Called after the last `send` of this turn of the event loop. The owner should flush its connections now. */
+  /** Called after the last `send` of this iteration of the event loop. The owner should flush its connections now. */
   messagesSent(): void;
-  /** The driver has finished its work in this turn of the event loop. The replies to clients may be sent now. */
-  turnEnds(): void;
-  /** Applying an entry has met damage in the store. Returns whether the node goes on: see `Driver.retire`. */
+  /** The driver has finished its work in this iteration of the event loop. The replies to clients may be sent now. */
+  iterationEnds(): void;
+  /** Applying an entry has met corruption in the store. Returns whether the node goes on: see `Driver.retire`. */
   damaged(error: KvraftError): boolean;
   /** The driver has stopped because of this error. */
   failed(error: KvraftError): void;
@@ -86,8 +86,11 @@ export interface DriverOwner {
 /** Gets the result of each applied command. That is the key-value service, in which the proposers wait. */
 export type Results = Pick<DriverOwner, "applied">;
 
-/** The service that answers requests. Its `turnBegins` is called before that of `DriverOwner`, and its `turnEnds` after. */
-export interface Answerer extends Pick<DriverOwner, "turnBegins" | "turnEnds"> {
+/**
+ * The service that answers requests. Its `iterationBegins` is called before that of `DriverOwner`, and its `iterationEnds`
+ * after.
+ */
+export interface Answerer extends Pick<DriverOwner, "iterationBegins" | "iterationEnds"> {
   /**
    * Called when the reads that were registered with `readIndex(context)` may be answered: the log is now applied up to their
    * read index.
@@ -119,7 +122,7 @@ export interface DriverOptions {
 
 /**
  * The driver applies entries in batches of at most this many bytes. Between batches, it checks whether it has used up its
- * time for this turn of the event loop (`shareMs.apply`).
+ * time for this iteration of the event loop (`shareMs.apply`).
  */
 const applySliceBytesMax = 128 * 1024;
 /**
@@ -337,7 +340,7 @@ export class Driver {
     return true;
   }
 
-  /** Resumes applying entries after `beginInstall`, when the snapshot turned out to be damaged. The state is unchanged. */
+  /** Resumes applying entries after `beginInstall`, when the snapshot turned out to be corrupted. The state is unchanged. */
   abandonInstall(): void {
     this.#isInstalling = false;
     this.schedule();
@@ -379,8 +382,8 @@ export class Driver {
   }
 
   /**
-   * Schedules one call of `#drain`, which does the driver's work. The call happens after all input of this event loop turn
-   * has been handled.
+   * Schedules one call of `#drain`, which does the driver's work. The call happens after all input of this event loop
+   * iteration has been handled.
    */
   schedule(): void {
     if (this.#isScheduled || this.#isStopped) return;
@@ -437,8 +440,8 @@ export class Driver {
     this.#hasDrained = true;
     if (this.#isStopped) return;
     this.#guard(() => {
-      this.#answerer.turnBegins();
-      this.#owner.turnBegins();
+      this.#answerer.iterationBegins();
+      this.#owner.iterationBegins();
       this.#checkRole();
       this.#checkConfiguration();
       this.#sendMessages();
@@ -448,8 +451,8 @@ export class Driver {
       if (!this.#applyCommitted()) this.schedule();
       if (this.#appliedIndex !== appliedIndex) this.meter.applyEnded(this.#appliedIndex - appliedIndex);
       this.#answerReads();
-      this.#owner.turnEnds();
-      this.#answerer.turnEnds();
+      this.#owner.iterationEnds();
+      this.#answerer.iterationEnds();
       if (!this.#isIdle) this.#ticker.wake();
     });
   };
@@ -627,19 +630,19 @@ export class Driver {
 
   /**
    * Applies committed entries for about `shareMs.apply`, and starts a memtable flush when one is due. Returns false if
-   * work remains for the next turn of the event loop.
+   * work remains for the next iteration of the event loop.
    */
   #applyCommitted(): boolean {
     if (this.#isRetired) return true;
     try {
-      return this.#applyForTurn();
+      return this.#applyForIteration();
     } catch (error) {
-      if (isDamage(error) && this.#owner.damaged(error)) return true;
+      if (isCorruption(error) && this.#owner.damaged(error)) return true;
       throw error;
     }
   }
 
-  #applyForTurn(): boolean {
+  #applyForIteration(): boolean {
     if (this.#options.machine.isLoading && !this.#isInstalling) {
       this.#options.machine.continueLoading();
       return false;

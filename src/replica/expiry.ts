@@ -80,7 +80,7 @@ export class Expiry {
    * If a lease or key has expired, proposes an `expire` command, unless one is already pending. Called each time the Raft
    * driver runs.
    */
-  turnBegins(): void {
+  iterationBegins(): void {
     const { machine, time } = this.#replica;
     const isEmpty = machine.leases.size === 0 && machine.firstExpiryMs === Number.POSITIVE_INFINITY;
     // Check `time.isRunning` before calling `time.prepare()`, to avoid an endless loop. While the clock that expires leases
@@ -134,7 +134,7 @@ export class Expiry {
     if (this.#pending.length === 0) this.#propose(Math.min(passedMs * backlogCountPerMs, countMax));
   }
 
-  /** Whether a lease or key expires within this many ms. Call it on a leader, after `turnBegins`. */
+  /** Whether a lease or key expires within this many ms. Call it on a leader, after `iterationBegins`. */
   isDueWithin(ms: number): boolean {
     return this.#delayMs > -ms;
   }

@@ -4,7 +4,7 @@ import { featureLevelCommand } from "../kv/command.ts";
 import { type FeatureLevel, lastImmediateLevel } from "../kv/feature-level.ts";
 import type { Status } from "../kv/result-status.ts";
 import type { NodeId } from "../raft/types.ts";
-import { foundingLevel } from "./datadir/data-folder.ts";
+import { foundingLevel } from "./datadir/data-directory.ts";
 import type { MemberParts } from "./member-parts.ts";
 import type { Member } from "./members/members.ts";
 import { isJoint } from "./members/membership.ts";
@@ -188,8 +188,8 @@ export class FeatureLevelRaiser {
     this.#told = machine.featureLevel;
     log("info", `The cluster has level ${machine.featureLevel} now: older servers cannot join it any more`);
     // Flush the store, so that the new feature level is on disk. An older kvraft release then sees the level, and refuses to
-    // start on this data folder. The cluster's initial level (`foundingLevel`) needs no flush, because the first log entries
-    // already contain it.
+    // start on this data directory. The cluster's initial level (`foundingLevel`) needs no flush, because the first log
+    // entries already contain it.
     if (machine.featureLevel > foundingLevel(identity)) driver.sealUpTo(driver.applied.index);
   }
 }

@@ -1,7 +1,7 @@
 import type { Prng } from "../env/prng.ts";
 import { isVoter } from "../raft/quorum.ts";
 import { Raft } from "../raft/raft.ts";
-import { decodeLogMembers } from "./datadir/data-folder.ts";
+import { decodeLogMembers } from "./datadir/data-directory.ts";
 import type { MemberParts } from "./member-parts.ts";
 import { storedMembers } from "./members/known-members.ts";
 import { windowBytesMax } from "./replica-limits.ts";

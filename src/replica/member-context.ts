@@ -7,7 +7,7 @@ import type { KvraftError } from "../lib/error.ts";
 import type { NodeId, RaftMessage } from "../raft/types.ts";
 import { BackgroundJobs } from "./background-jobs.ts";
 import type { InboundPeers } from "./boots/process-links.ts";
-import type { DataFolder } from "./datadir/data-folder.ts";
+import type { DataDirectory } from "./datadir/data-directory.ts";
 import type { Identity } from "./datadir/identity.ts";
 
 /** The replica's interface to the incoming connections from its peers. */
@@ -46,7 +46,7 @@ export class MemberContext {
   /** Closing this scope stops the member. The store's worker continues to merge. */
   readonly scope: BackgroundJobs;
   readonly identity: Identity;
-  readonly folder: DataFolder;
+  readonly directory: DataDirectory;
   /** The version of kvraft that this server runs, and the highest feature level that it supports. */
   readonly version: string;
   readonly level: FeatureLevel;
@@ -61,7 +61,7 @@ export class MemberContext {
     this.log = given.log;
     this.scope = new BackgroundJobs(this.clock);
     this.identity = given.identity;
-    this.folder = given.folder;
+    this.directory = given.directory;
     this.version = given.version;
     this.level = given.level;
     this.accepted = given.accepted;

@@ -7,7 +7,7 @@ import { StateMachine } from "../kv/state-machine.ts";
 import { Store } from "../leveldb/store.ts";
 import { advice, etcdLines, joined } from "../lib/advice.ts";
 import { DecodeError } from "../lib/codec.ts";
-import { isDamage, UnreadableFile } from "../lib/damage.ts";
+import { isCorruption, UnreadableFile } from "../lib/corrupt-file.ts";
 import { inDialect, isNoSpace, KvraftError, messageOf, NodeRemoved, withoutAdvice } from "../lib/error.ts";
 import { roundedSize } from "../lib/text.ts";
 import type { InvalidMessage } from "../raft/message-check.ts";
@@ -22,7 +22,7 @@ import { MemberBoots } from "./boots/member-boots.ts";
 import { ProcessLinks } from "./boots/process-links.ts";
 import { ClusterTime } from "./cluster-time.ts";
 import { CorruptionCheck } from "./corruption-check.ts";
-import { checkApplied, followStore } from "./datadir/data-folder.ts";
+import { checkApplied, followStore } from "./datadir/data-directory.ts";
 import { writeRefusalNote } from "./datadir/refusal-note.ts";
 import { WorkNote } from "./datadir/work-note.ts";
 import { Driver, type DriverOwner } from "./driver.ts";
@@ -71,11 +71,11 @@ const removedLingerMs = 500;
  * A node that keeps running with a corrupt file logs that, and gives up the leadership, at most once in this many ms. The
  * other members may be corrupt too.
  */
-const damageEveryMs = 60_000;
+const corruptionEveryMs = 60_000;
 
 export interface ReplicaOptions extends Omit<MemberContext, "clock" | "scope"> {
   readonly prng: Prng;
-  /** Called once, soon after the node has retired because its store is damaged. See `Replica.metDamage`. */
+  /** Called once, soon after the node has retired because its store is corrupt. See `Replica.metCorruption`. */
   readonly retired: (error: KvraftError) => void;
   /** Called when the disk has become full, so that files which nobody needs should be deleted. */
   readonly becameFull: () => void;
@@ -123,23 +123,24 @@ export class Replica extends MemberContext {
   readonly #snapshotFetch: SnapshotFetch;
   readonly #corruptionCheck: CorruptionCheck;
   #isRemoved = false;
-  #toldDamageAtMs = Number.NEGATIVE_INFINITY;
+  #toldCorruptionAtMs = Number.NEGATIVE_INFINITY;
 
   /**
-   * Opens the store and the log. Throws a KvraftError when they are damaged, or do not belong together. After such an
-   * error the caller must close `folder`, which closes the log.
+   * Opens the store and the log. Throws a KvraftError when they are corrupt, or do not belong together. After such an
+   * error the caller must close `directory`, which closes the log.
    */
   constructor(options: ReplicaOptions) {
     super(options);
     this.#options = options;
-    const { env, config, identity, folder, scope } = this;
+    const { env, config, identity, directory, scope } = this;
     this.clusterSpace = new ClusterSpace(this);
     // Corruption ends a start. Only a member that runs can handle it.
     const inStore = { damaged: (error: KvraftError) => error, failed: this.failed };
     // Open the store before the Raft log. Opening the log writes to disk, and two things must happen before that:
-    // - The store takes its own lock. No other process can then write here, even if the data folder's lock file was deleted.
+    // - The store takes its own lock. No other process can then write here, even if the data directory's lock file was
+    //   deleted.
     // - The store deletes its leftover files. On a full disk, that makes room for the log.
-    this.store = Store.open(env, folder.storeFolder, {
+    this.store = Store.open(env, directory.storeDirectory, {
       ...stateRetention,
       createIfMissing: true,
       waitsOnFullDisk: true,
@@ -150,7 +151,7 @@ export class Replica extends MemberContext {
       failed: (error) => inStore.failed(error),
     });
     try {
-      this.persister = folder.openLog(identity, this.store.applied);
+      this.persister = directory.openLog(identity, this.store.applied);
       this.#workNote = scope.add(new WorkNote(env.disk, config.dataDir));
       this.#reportUnfinished(this.#workNote.takeLeftover());
       followStore(this.persister, this.store);
@@ -182,9 +183,9 @@ export class Replica extends MemberContext {
       this.store.close();
       throw error;
     }
-    inStore.damaged = (error) => this.#readMetDamage(error);
+    inStore.damaged = (error) => this.#readMetCorruption(error);
     inStore.failed = (error) => {
-      if (!isDamage(error) || !this.metDamage(error)) this.failed(error);
+      if (!isCorruption(error) || !this.metCorruption(error)) this.failed(error);
     };
     this.raft.reportArrived(identity.nodeId);
     if (this.members.isRemoved(identity.nodeId)) this.#wasRemoved("its own log says so");
@@ -228,7 +229,7 @@ export class Replica extends MemberContext {
   message(from: NodeId, bootId: string, frame: Frame, side: "accepted" | "dialled"): void {
     if (frame.method === method.boots) return this.boots.heard(from, bootId, frame.reader());
     // Members compare hashes of their state to detect corruption. A forged hash could make this node mark its own data
-    // folder as corrupt. Anyone can connect to this node and claim to be a member, so accept a hash only on a connection
+    // directory as corrupt. Anyone can connect to this node and claim to be a member, so accept a hash only on a connection
     // that this node has opened.
     if (frame.method === method.stateHash && side === "accepted")
       throw new DecodeError("a state hash is accepted only on a connection that this node has opened");
@@ -286,7 +287,7 @@ export class Replica extends MemberContext {
    * Handles corruption that leaves Raft able to run. If a rejoin can repair the node, it stops using its store (retires),
    * and this returns true. Otherwise it keeps running, preferably as a follower, and only reads of the corrupt block fail.
    */
-  metDamage(error: KvraftError): boolean {
+  metCorruption(error: KvraftError): boolean {
     const { config, env, retired, log } = this.#options;
     if (this.driver.isRetired) return true;
     this.scrub.damage ??= error;
@@ -295,8 +296,8 @@ export class Replica extends MemberContext {
     if (config.rejoin !== undefined && hasApprovals) {
       this.driver.retire();
       env.clock.soon(() => retired(error));
-    } else if (env.clock.monotonicMs() - this.#toldDamageAtMs >= damageEveryMs) {
-      this.#toldDamageAtMs = env.clock.monotonicMs();
+    } else if (env.clock.monotonicMs() - this.#toldCorruptionAtMs >= corruptionEveryMs) {
+      this.#toldCorruptionAtMs = env.clock.monotonicMs();
       log("error", inDialect(error, config.dialect).message);
       this.driver.transferLeadership();
     }
@@ -307,10 +308,10 @@ export class Replica extends MemberContext {
    * Handles corruption that a read has found. Returns an error that names this member, since it may reach a client or a
    * peer.
    */
-  #readMetDamage(error: KvraftError): KvraftError {
+  #readMetCorruption(error: KvraftError): KvraftError {
     const { config, level } = this.#options;
-    const member = `The member ${ownProfile(config, level).address} has a damaged file`;
-    const text = this.metDamage(error)
+    const member = `The member ${ownProfile(config, level).address} has a corrupt file`;
+    const text = this.metCorruption(error)
       ? `${member}, and repairs itself: ${withoutAdvice(error)}`
       : `${member}: ${inDialect(error, config.dialect).message}`;
     const cause = { cause: error };
@@ -407,14 +408,14 @@ export class Replica extends MemberContext {
       reached: (index) => this.#corruptionCheck.applied(index, this.machine.hash),
       snapshotOffered: (from) => this.#snapshotOffered(from),
       lostLeadership: () => this.scope.lostLeadership(),
-      turnBegins: () => this.expiry.turnBegins(),
+      iterationBegins: () => this.expiry.iterationBegins(),
       isDueWithin: (ms) => this.driver.isReady && this.expiry.isDueWithin(ms),
       messagesSent: () => this.peers.flush(),
-      turnEnds: () => {
+      iterationEnds: () => {
         this.boots.turn();
         if (!this.scope.isClosed) this.#noteWork();
       },
-      damaged: (error) => this.metDamage(error),
+      damaged: (error) => this.metCorruption(error),
       failed: (error) => this.failed(error),
     };
   }
@@ -440,15 +441,15 @@ export class Replica extends MemberContext {
   };
 
   #makeBoots(): MemberBoots {
-    const { env, config, folder, log, failed, accepted } = this.#options;
-    folder.failed = (error) => failed(new KvraftError("IO_ERROR", messageOf(error)));
+    const { env, config, directory, log, failed, accepted } = this.#options;
+    directory.failed = (error) => failed(new KvraftError("IO_ERROR", messageOf(error)));
     return new MemberBoots({
       scope: this.scope,
       clock: env.clock,
       nodeId: this.identity.nodeId,
       dataDir: config.dataDir,
       dialect: config.dialect,
-      folder,
+      directory,
       log,
       failed,
       raft: this.raft,

@@ -1,14 +1,14 @@
 import { defaultScrubEveryMs } from "../config/defaults.ts";
 import { codeOf } from "../env/error-code.ts";
 import { ColdRead } from "../lib/cold-read.ts";
-import { UnreadableFile } from "../lib/damage.ts";
+import { UnreadableFile } from "../lib/corrupt-file.ts";
 import { explanationOf, KvraftError, withoutAdvice } from "../lib/error.ts";
 import type { ExaminationProgress } from "../lib/examination.ts";
 import type { FileScrub } from "../lib/file-scrub.ts";
 import type { MemberParts } from "./member-parts.ts";
 
 interface Neighbours extends MemberParts {
-  readonly metDamage: (error: KvraftError) => void;
+  readonly metCorruption: (error: KvraftError) => void;
 }
 
 interface Pass {
@@ -29,10 +29,10 @@ interface Pass {
 const pausesMs = { due: 8, asked: 1 };
 /** The first pass begins within this time, so that a server that is restarted every night is checked too. */
 const firstMsMax = 3_600_000;
-/** A pass that has failed for another reason than damage is tried again after this time. */
+/** A pass that has failed for another reason than corruption is tried again after this time. */
 const retryMs = 60_000;
 
-/** Reads all files of a running node in small steps, to find damage while the other members still have sound copies. */
+/** Reads all files of a running node in small steps, to find corruption while the other members still have sound copies. */
 export class Scrub {
   /** The number of complete passes. */
   passes = 0;
@@ -77,8 +77,12 @@ export class Scrub {
    */
   begin(why: keyof typeof pausesMs): void {
     this.stop();
-    const { env, folder, identity, persister, store } = this.#replica;
-    const files = [folder.scrub(), ...persister.scrubs(env.disk, identity), ...store.scrubs(env)].reverse();
+    const { env, directory, identity, persister, store } = this.#replica;
+    const files = [
+      directory.scrub(),
+      ...persister.scrubs(env.disk, identity),
+      ...store.scrubs(env),
+    ].reverse();
     const total = files.reduce((sum, { bytes }) => sum + bytes, 0);
     this.#pass = { files, total, pauseMs: pausesMs[why], doneBytes: 0, partBytes: 0, damage: undefined };
     this.#later(this.#pass);
@@ -123,12 +127,15 @@ export class Scrub {
     }
     const damage = new KvraftError(
       "CORRUPTION",
-      { problem: `The scrub has found damage: ${withoutAdvice(error)}`, advice: explanationOf(error).advice },
+      {
+        problem: `The scrub has found corruption: ${withoutAdvice(error)}`,
+        advice: explanationOf(error).advice,
+      },
       {
         cause: error,
       },
     );
-    this.#replica.metDamage(damage);
+    this.#replica.metCorruption(damage);
     this.damage = pass.damage ??= damage;
   }
 
@@ -139,6 +146,6 @@ export class Scrub {
     this.passes++;
     this.#endedMs = scope.clock.monotonicMs();
     this.#dueMs = this.#endedMs + this.#everyMs;
-    if (damage === undefined) log("info", `the scrub has checked ${total} bytes, and found no damage`);
+    if (damage === undefined) log("info", `the scrub has checked ${total} bytes, and found no corruption`);
   }
 }

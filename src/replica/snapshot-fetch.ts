@@ -62,7 +62,7 @@ export class SnapshotFetch {
 
   /**
    * Called when a leader offers a snapshot, which it does repeatedly until this node has one. Starts a transfer if none is
-   * running. After a failed transfer, offers from the same node are ignored for a while, so that a damaged snapshot is not
+   * running. After a failed transfer, offers from the same node are ignored for a while, so that a corrupt snapshot is not
    * fetched in a tight loop.
    *
    * An offer from a new leader aborts a running transfer only if the current sender is unresponsive. Otherwise every

@@ -61,7 +61,7 @@ export class UpgradeWait {
   }
 
   #load(): number {
-    const [{ disk }, { boots }] = [this.#replica.env, this.#replica.folder];
+    const [{ disk }, { boots }] = [this.#replica.env, this.#replica.directory];
     const bytes = disk.read(this.#path);
     if (bytes?.length !== recordBytes) return 0;
     const reader = new ByteReader(bytes);
@@ -72,7 +72,7 @@ export class UpgradeWait {
   }
 
   #save(): void {
-    const [{ disk }, { boots }] = [this.#replica.env, this.#replica.folder];
+    const [{ disk }, { boots }] = [this.#replica.env, this.#replica.directory];
     const body = new ByteWriter(recordBytes);
     body.u32(boots.boot.number);
     body.id(boots.boot.id);

@@ -5,7 +5,7 @@ import { type Bytes, emptyBytes } from "../lib/bytes.ts";
 import { ByteWriter } from "../lib/codec.ts";
 import type { Account } from "./memory/ledger.ts";
 import { Reservation } from "./memory/reservation.ts";
-import type { ReadTurns } from "./read-turns.ts";
+import type { ReadBudget } from "./read-budget.ts";
 import type { Traffic } from "./traffic.ts";
 import {
   backlogBytesMax,
@@ -44,7 +44,7 @@ export interface LinkOwner {
    * Called with received bytes. The implementation may keep them without copying. One message may arrive over several calls.
    *
    * The implementation must process all bytes, unless `ByteLink.mayReadOn` returns false. It returns the unprocessed bytes,
-   * and the link passes them to `read` again in a later turn of the event loop.
+   * and the link passes them to `read` again in a later iteration of the event loop.
    */
   read(bytes: Bytes): Bytes;
   /** The bytes of memory that the owner uses for a message that has only partly arrived. */
@@ -83,12 +83,12 @@ export interface LinkOptions {
 /**
  * Wraps a socket with output buffering, backpressure and graceful close, for any request-reply protocol.
  *
- * Output: call `begin`, write a message to the returned writer, and call `end`. Call `flush` once per event loop turn to
- * send the messages. The link keeps what the socket cannot take yet, and sends it later.
+ * Output: call `begin`, write a message to the returned writer, and call `end`. Call `flush` once per event loop iteration
+ * to send the messages. The link keeps what the socket cannot take yet, and sends it later.
  *
  * Input: the link passes received bytes to its `LinkOwner`, which calls `requestArrived` for each request. To throttle
- * input, call `countIn` with a `ReadTurns` (a read budget per event loop turn). The link then stays within that budget, and
- * stops reading while too many requests are unanswered.
+ * input, call `countIn` with a `ReadBudget` (a read budget per event loop iteration). The link then stays within that
+ * budget, and stops reading while too many requests are unanswered.
  */
 export class ByteLink implements SocketHandler {
   /** Optional counters for metrics. The link adds the bytes that it sends and receives to them. */
@@ -137,8 +137,8 @@ export class ByteLink implements SocketHandler {
   /** Undefined until `countIn` is called. */
   #account: Account | undefined = undefined;
 
-  /** Limits how much input the connection reads per turn of the event loop. If undefined, there is no limit. */
-  #turns: ReadTurns | undefined = undefined;
+  /** Limits how much input the connection reads per iteration of the event loop. If undefined, there is no limit. */
+  #turns: ReadBudget | undefined = undefined;
   /**
    * The unprocessed part of a received chunk, if `LinkOwner.read` has stopped in the middle of the chunk. These bytes were
    * already counted against the read limit (`#turns`).
@@ -147,7 +147,7 @@ export class ByteLink implements SocketHandler {
   /** Received chunks that wait to be processed. A partly processed chunk (`#rest`) is finished before these. */
   #unread: Bytes[] = [];
   #unreadBytes = 0;
-  /** Whether this connection waits in the queue of `#turns`, to read more input in a later turn of the event loop. */
+  /** Whether this connection waits in the queue of `#turns`, to read more input in a later iteration of the event loop. */
   #isQueued = false;
   /** Whether reading is suspended, because too many requests are unanswered or the other side does not read its replies. */
   #isHeldBack = false;
@@ -290,9 +290,9 @@ export class ByteLink implements SocketHandler {
 
   /**
    * Makes this connection share two limits with other connections. `account` limits their total memory. `turns` limits
-   * how much input they process in one turn of the event loop.
+   * how much input they process in one iteration of the event loop.
    */
-  countIn(account: Account, turns?: ReadTurns): void {
+  countIn(account: Account, turns?: ReadBudget): void {
     this.#account = account;
     this.#turns = turns;
     account.add(this);
@@ -320,8 +320,8 @@ export class ByteLink implements SocketHandler {
   // ---- Reading input, with backpressure ----
 
   /**
-   * Whether this connection may process more input in this turn of the event loop. The parser (`LinkOwner.read`) should ask
-   * every few messages. If the result is false, the parser should stop and return the remaining bytes.
+   * Whether this connection may process more input in this iteration of the event loop. The parser (`LinkOwner.read`) should
+   * ask every few messages. If the result is false, the parser should stop and return the remaining bytes.
    */
   mayReadOn(): boolean {
     const turns = this.#turns;
@@ -357,7 +357,7 @@ export class ByteLink implements SocketHandler {
     this.#wait();
   }
 
-  /** Processes the input that was buffered while the event loop or this connection was too busy. `ReadTurns` calls this. */
+  /** Processes the input that was buffered while the event loop or this connection was too busy. `ReadBudget` calls this. */
   readMore(): void {
     this.#isQueued = false;
     if (this.#rest.length > 0 && this.isOpen) this.#read(this.#rest);
@@ -385,7 +385,7 @@ export class ByteLink implements SocketHandler {
   }
 
   /**
-   * Stops processing input for now. Processing resumes in a later turn of the event loop, or when earlier requests are
+   * Stops processing input for now. Processing resumes in a later iteration of the event loop, or when earlier requests are
    * answered. If the input buffer is full, also pauses the socket.
    */
   #wait(): void {
@@ -428,7 +428,7 @@ export class ByteLink implements SocketHandler {
     this.flush();
   }
 
-  /** Closes the connection at once, and discards unsent output. Calls `LinkOwner.closed` in a later event loop turn. */
+  /** Closes the connection at once, and discards unsent output. Calls `LinkOwner.closed` in a later event loop iteration. */
   terminate(closing: Closing): void {
     if (this.#state === "gone") return;
     this.#release();

@@ -73,7 +73,7 @@ export type DialFailure = Extract<DialOutcome<unknown>, { ok: false }>;
 
 /**
  * A client's connection to one address. It reconnects automatically. Each call gets a result: the reply, or the reason why
- * there is none. All calls of one turn of the event loop are sent in one write.
+ * there is none. All calls of one iteration of the event loop are sent in one write.
  *
  * While a call waits for its reply, the ClientEnd periodically checks for a sign of life from the server, such as a reply.
  * With `keepConnected`, it also checks when idle. If it finds none, it sends a ping. If the pings get no answer, the
@@ -301,7 +301,7 @@ export class ClientEnd {
 
   /**
    * Like `call()`, but passes the result to the callback `call.resolve`. A failure may be reported synchronously, so the
-   * callback must postpone any retry to a later turn of the event loop, to avoid endless recursion.
+   * callback must postpone any retry to a later iteration of the event loop, to avoid endless recursion.
    */
   request(call: PendingCall): void {
     call.offset = -1;

@@ -365,5 +365,7 @@ export class Connection<Context = unknown> implements LinkOwner {
   }
 }
 
-/** A connection handles this many frames, and then checks whether it may keep reading in this turn of the event loop. */
+/**
+ * A connection handles this many frames, and then checks whether it may keep reading in this iteration of the event loop.
+ */
 const framesPerCheck = 16;

@@ -37,8 +37,8 @@ export type DialOutcome<Context> =
 
 /**
  * Connects to an address and sends the hello, the first message on a connection. Calls `done` once with the outcome, in a
- * later turn of the event loop and at most `timeoutMs` after this call. After `cancel`, `done` is not called any more. When
- * the dial succeeds, `owner` gets the events of the connection from then on.
+ * later iteration of the event loop and at most `timeoutMs` after this call. After `cancel`, `done` is not called any more.
+ * When the dial succeeds, `owner` gets the events of the connection from then on.
  */
 export function dial<Context>(
   env: { readonly net: SecuredDialer; readonly clock: Clock },

@@ -282,7 +282,7 @@ export function capacityFor(arrived: number, total: number): number {
 }
 
 /**
- * Returns the seed for a frame's CRC. It is derived from the length, so that the CRC also detects a damaged length field.
+ * Returns the seed for a frame's CRC. It is derived from the length, so that the CRC also detects a corrupt length field.
  */
 function crcSeed(length: number): number {
   return (length ^ 0x4652_564b) >>> 0;

@@ -37,7 +37,7 @@
  *     03   10     30 31 32 33 34 35 36 37 38 39 61 62 63 64 65 66    04   07     61 3A 31 20 62 3A 32
  *     tag  bytes  "0123456789abcdef"                                 tag  bytes  "a:1 b:2"
  *
- * Example: the field with tag 6 for the third start of a data folder, with term 5 and last log index 200: 06 0C 03
+ * Example: the field with tag 6 for the third start of a data directory, with term 5 and last log index 200: 06 0C 03
  * 0123456789ABCDEF 05 C8 01.
  */
 
@@ -67,9 +67,9 @@ export type HelloRole = "peer" | "client";
  */
 export type HelloPurpose = "control" | "bulk" | "client" | "form" | "join" | "locate";
 
-/** A boot: one start of a node's process. The node's data folder contains a list of all its boots. */
+/** A boot: one start of a node's process. The node's data directory contains a list of all its boots. */
 export interface Boot {
-  /** Counts the starts with this data folder: 1 for the first start, 2 for the second, and so on. */
+  /** Counts the starts with this data directory: 1 for the first start, 2 for the second, and so on. */
   readonly number: number;
   /** 16 random hexadecimal digits. The process generates a new id each time it starts. */
   readonly id: string;
@@ -77,7 +77,7 @@ export interface Boot {
 
 /**
  * Identifies one start of a member's process, with the term and last log index that it found on disk. Other members use
- * it to detect a copied or rolled-back data folder.
+ * it to detect a copied or rolled-back data directory.
  */
 export interface ProcessStart {
   readonly boot: Boot;
@@ -111,8 +111,8 @@ export interface Hello {
   readonly level?: number;
   /**
    * Identifies this start of the sender's process, and gives the term and last log index that the process found on disk when
-   * it started. The receiver uses them to detect that the sender runs on an outdated data folder. Undefined for clients, and
-   * before the cluster is formed.
+   * it started. The receiver uses them to detect that the sender runs on an outdated data directory. Undefined for clients,
+   * and before the cluster is formed.
    */
   readonly start?: ProcessStart;
   /** A log index that the sender has applied, and at which it was a member. Sent after a restart, from 0.11.0 on. */
@@ -136,10 +136,10 @@ export interface Hello {
  * - `busy`      there are too many connections
  * - `state`     this node cannot serve the purpose of the connection now
  * - `removed`   the sender was removed from the cluster
- * - `boot`      the sender's data folder is a copy, or was rolled back: this node has seen the sender in a newer state
- *               than the folder holds
+ * - `boot`      the sender's data directory is a copy, or was rolled back: this node has seen the sender in a newer state
+ *               than the directory holds
  * - `condemned` the same reason as `boot`, but from a leader that has committed an entry in its term. The sender then marks
- *               its data folder, so that no server ever starts on it again
+ *               its data directory, so that no server ever starts on it again
  * - `level`     the sender does not support the level of the cluster, because its build is too old
  * - `credentials` the sender lacks the TLS, the certificate or the cluster key that this port demands
  * - `unknown`   a code from a newer version of kvraft
@@ -186,8 +186,8 @@ export interface HelloReply {
   readonly servers: string;
   /**
    * Identifies this start of the server's process. Also holds the term and the last log index that the process found on disk
-   * when it started. Other members use this information to detect a copied or rolled-back data folder. Undefined before the
-   * cluster is formed.
+   * when it started. Other members use this information to detect a copied or rolled-back data directory. Undefined before
+   * the cluster is formed.
    */
   readonly start?: ProcessStart;
 }

@@ -22,7 +22,7 @@ import { KeepAlive } from "./keep-alive.ts";
 import { Account, type Ledger } from "./memory/ledger.ts";
 import { PortGuard, type PortSecurity } from "./port-guard.ts";
 import { RateLimitedLog } from "./rate-limited-log.ts";
-import { type ReadTurnOptions, ReadTurns } from "./read-turns.ts";
+import { ReadBudget, type ReadBudgetOptions } from "./read-budget.ts";
 import {
   clientBytesMax,
   clientConnectionsMax,
@@ -89,13 +89,13 @@ export interface ListenerOptions {
   /** Called after each new connection. */
   readonly accepted?: () => void;
   readonly outputBytesMax?: number;
-  /** Limits how much input from clients is processed per turn of the event loop. Default: no limit. */
-  readonly clientTurn?: ReadTurnOptions;
+  /** Limits how much input from clients is processed per iteration of the event loop. Default: no limit. */
+  readonly clientShare?: ReadBudgetOptions;
   /**
-   * Limits how much input the listener reads from peers in one turn of the event loop. Peers need a limit too, because a
-   * client could otherwise escape the limit for clients by claiming to be a peer.
+   * Limits how much input the listener reads from peers in one iteration of the event loop. Peers need a limit too, because
+   * a client could otherwise escape the limit for clients by claiming to be a peer.
    */
-  readonly peerTurn?: ReadTurnOptions;
+  readonly peerShare?: ReadBudgetOptions;
   /** The maximum number of bytes of memory for all clients of this port. */
   readonly clientBytesMax?: number;
   /**
@@ -136,8 +136,8 @@ export class Listener<Context = unknown> {
   readonly #keepAlive: KeepAlive<Context>;
   readonly #clientAccount: Account;
   readonly #memberAccount: Account;
-  readonly #clientTurns: ReadTurns | undefined;
-  readonly #peerTurns: ReadTurns | undefined;
+  readonly #clientBudget: ReadBudget | undefined;
+  readonly #peerBudget: ReadBudget | undefined;
   readonly #scope: Scope;
   /**
    * The number of garbage collections that the listener still has to trigger. After connections have freed a lot of memory,
@@ -174,9 +174,9 @@ export class Listener<Context = unknown> {
       options.collect?.();
       return --this.#collections > 0 ? collectAfterMs : undefined;
     });
-    const { clientTurn, peerTurn } = options;
-    this.#clientTurns = clientTurn && new ReadTurns(env.clock, clientTurn);
-    this.#peerTurns = peerTurn && new ReadTurns(env.clock, peerTurn);
+    const { clientShare, peerShare } = options;
+    this.#clientBudget = clientShare && new ReadBudget(env.clock, clientShare);
+    this.#peerBudget = peerShare && new ReadBudget(env.clock, peerShare);
     const collect = () => this.#collectSoon();
     this.#clientAccount = new Account(
       "clients",
@@ -386,7 +386,7 @@ export class Listener<Context = unknown> {
     const isClient = hello.role === "client";
     connection.link.countIn(
       isMember ? this.#memberAccount : this.#clientAccount,
-      isClient ? this.#clientTurns : this.#peerTurns,
+      isClient ? this.#clientBudget : this.#peerBudget,
     );
     this.#accepted[hello.role].add(connection);
   }

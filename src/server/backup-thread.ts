@@ -16,15 +16,15 @@ export function serveBackupThread(): Promise<void> {
       return [];
     }
     const { exportToEtcd, exportedRowBytes } = await import("../etcd-format/snapshot/export.ts");
-    const folder = path.slice(0, path.lastIndexOf("/"));
-    using from = new SpooledState(folder);
+    const directory = path.slice(0, path.lastIndexOf("/"));
+    using from = new SpooledState(directory);
     await from.fill(rows);
     const { bytes, keys } = from.backup;
     await proceed(bytes + keys * exportedRowBytes);
     using steps = exportToEtcd({
       from,
       to: path,
-      folder,
+      directory,
       nowMs: now.getTime(),
       lastEvents: from.lastEvents(),
       accepted: ["empty key"],

@@ -23,7 +23,7 @@ const clientsMin = 4;
 const othersMin = 2;
 /**
  * The number of file descriptors reserved for the process itself: standard streams, the event loop, locks, listeners, the
- * segments and folders of the log, the worker of the store, files that are being written or synced, and DNS lookups.
+ * segments and directories of the log, the worker of the store, files that are being written or synced, and DNS lookups.
  */
 const processDescriptors = 56;
 /**

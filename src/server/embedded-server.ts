@@ -10,7 +10,7 @@
 import { configBytesMax } from "../config/config.ts";
 import { GivenSettings } from "../config/given-settings.ts";
 import { parseServerConfig } from "../config/server-config.ts";
-import { homeFolder, readConfigFile } from "../env/disk/read-config-file.ts";
+import { homeDirectory, readConfigFile } from "../env/disk/read-config-file.ts";
 import { memoryLimit } from "../env/memory-limit.ts";
 import { realEnv } from "../env/real-env.ts";
 import { warn } from "../env/warn.ts";
@@ -37,7 +37,7 @@ export async function startKVServer(
     readonly [Part in (typeof optionalParts)[number]]?: boolean;
   } = {},
 ): Promise<KVServer> {
-  const given = new GivenSettings({}, new Map(), "", homeFolder(), memoryLimit());
+  const given = new GivenSettings({}, new Map(), "", homeDirectory(), memoryLimit());
   const { config, warnings } = parseServerConfig(readConfigFile(path, configBytesMax), path, given);
   const obeyed = { ...config };
   for (const part of optionalParts) {

@@ -26,7 +26,7 @@ export class GarbagePacer {
   }
 
   /** Requests a garbage collection if one is due. Call this after sending the replies, so that it does not delay them. */
-  turnEnded(): void {
+  iterationEnded(): void {
     let bytes = 0;
     for (const { sentBytes, receivedBytes } of this.#traffics) bytes += sentBytes + receivedBytes;
     if (bytes < this.#dueBytes) return this.#checkGrowth();

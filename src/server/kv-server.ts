@@ -44,24 +44,24 @@ export interface KVServerOptions {
   readonly openSource?: OpenSource;
 }
 
-/** Milliseconds between two checks whether the data folder was removed or replaced. */
-const watchFolderEveryMs = 1_000;
+/** Milliseconds between two checks whether the data directory was removed or replaced. */
+const watchDirectoryEveryMs = 1_000;
 /** At a stop, the flush waits at most this many ms for the native connections to close. A silent one needs much longer. */
 const disconnectMsMax = 200;
 /** A stop waits at most this many ms for the writes that are under way, because the disk may hang. */
 const lastWritesMsMax = 1_000;
 
 /**
- * Starts a server: locks its data folder, listens, and forms or joins a cluster if it belongs to none yet. Resolves when
+ * Starts a server: locks its data directory, listens, and forms or joins a cluster if it belongs to none yet. Resolves when
  * the server listens. On failure, closes all files and ports and throws a KvraftError; a new file `identity` may remain in
- * the folder.
+ * the directory.
  */
 export async function startKVServer(config: ServerConfig, options: KVServerOptions = {}): Promise<KVServer> {
   return KVServer.start(config, options);
 }
 
 /**
- * One server process. `ConnectionRouter` handles its connections, `NodeLifecycle` its data folder and its node, and this
+ * One server process. `ConnectionRouter` handles its connections, `NodeLifecycle` its data directory and its node, and this
  * class its start and end. `stop` begins a requested shutdown, and `#fail` begins one after a fault. Both call
  * `#disconnect` and `#end`, and then `stopped` resolves.
  */
@@ -165,7 +165,7 @@ export class KVServer {
     try {
       this.#lifecycle.begin();
       this.#ports.checkPeerPort();
-      this.#scope.every(watchFolderEveryMs, () => this.#watchFolder());
+      this.#scope.every(watchDirectoryEveryMs, () => this.#watchDirectory());
       const { version } = packageJson;
       this.monitor = new Monitor({
         env,
@@ -312,8 +312,8 @@ export class KVServer {
     }
   }
 
-  /** Measures disk space and memory, judges the health, and looks whether the data folder was removed or replaced. */
-  #watchFolder(): void {
+  /** Measures disk space and memory, judges the health, and looks whether the data directory was removed or replaced. */
+  #watchDirectory(): void {
     this.monitor.measureDisk();
     if (this.#memory.measure()) this.#applyLimits();
     this.monitor.health.conditions();
@@ -332,7 +332,7 @@ export class KVServer {
     this.#lifecycle.close(false);
   }
 
-  /** Stops the server after a fatal error. Nothing more is written to the data folder. */
+  /** Stops the server after a fatal error. Nothing more is written to the data directory. */
   #fail(error: KvraftError, isRepairedLater = false): void {
     if (this.#router.ignoresFrames) return;
     this.#isStopping = true;
@@ -341,7 +341,7 @@ export class KVServer {
     if (isRepairedLater)
       this.#log(
         "warn",
-        "Leave the folder as it is: with rejoin, this server repairs it after its next start",
+        "Leave the directory as it is: with rejoin, this server repairs it after its next start",
       );
     this.#lifecycle.stop();
     this.#node?.stop();
@@ -353,7 +353,9 @@ export class KVServer {
     this.#log("error", inDialect(error, this.#config.dialect).message);
   }
 
-  /** Flushes the applied state to disk and closes the store. Returns an error if the flush fails or the folder is gone. */
+  /**
+   * Flushes the applied state to disk and closes the store. Returns an error if the flush fails or the directory is gone.
+   */
   #closeStore(): KvraftError | undefined {
     try {
       const gone = this.#lifecycle.whyGone;

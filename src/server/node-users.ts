@@ -18,7 +18,7 @@ import type { RequestProcessor } from "../service/request-processor.ts";
 
 export interface NodeUsersOptions {
   readonly audit?: AuditLog | undefined;
-  /** The content of the file `auth-reset`, if the data folder has one. */
+  /** The content of the file `auth-reset`, if the data directory has one. */
   readonly resetMark: ResetMark | undefined;
 }
 
@@ -125,7 +125,7 @@ export class NodeUsers {
   #reset(mark: ResetMark): void {
     if (!isFresh(mark, this.#replica.env.clock.wallMs()))
       return this.#dropMark(
-        'The reset of the users is ignored: its mark is damaged or over an hour old; run "kvraft auth reset" again',
+        'The reset of the users is ignored: its mark is corrupt or over an hour old; run "kvraft auth reset" again',
       );
     this.#propose({ type: "reset", id: mark.id }, (status) => {
       if (status === "OK")

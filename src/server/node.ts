@@ -82,7 +82,7 @@ export class Node implements Answerer {
   readonly #garbage: GarbagePacer;
   readonly #ownAddress: OwnAddress;
 
-  /** Throws a KvraftError if the Raft log or the store is damaged, or if they are inconsistent with each other. */
+  /** Throws a KvraftError if the Raft log or the store is corrupt, or if they are inconsistent with each other. */
   constructor(options: NodeOptions) {
     this.#options = options;
     const replica = new Replica({
@@ -109,7 +109,7 @@ export class Node implements Answerer {
     this.native = scope.add(
       new NativeRequests({
         clock,
-        scheduleTurn: () => driver.schedule(),
+        scheduleIteration: () => driver.schedule(),
         service: this.service,
         forwarder,
         services: this.services,
@@ -145,18 +145,18 @@ export class Node implements Answerer {
     if (!this.services.members.readable(context)) this.service.reads.readable(context);
   }
 
-  turnBegins(): void {
-    this.native.turnBegins();
-    this.service.turnBegins();
+  iterationBegins(): void {
+    this.native.iterationBegins();
+    this.service.iterationBegins();
   }
 
-  turnEnds(): void {
-    this.service.turnEnds();
+  iterationEnds(): void {
+    this.service.iterationEnds();
     this.services.members.turn();
-    this.services.standby.turnEnds();
-    this.native.turnEnds();
-    this.requestMeter.turnEnded();
-    this.#garbage.turnEnded();
+    this.services.standby.iterationEnds();
+    this.native.iterationEnds();
+    this.requestMeter.iterationEnded();
+    this.#garbage.iterationEnded();
   }
 
   /** Stops the node and answers the waiting requests. The store stays open, and the caller must close it. */

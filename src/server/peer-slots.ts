@@ -9,7 +9,7 @@ export interface SlotApplicant {
   readonly nodeId: NodeId;
   readonly purpose: HelloPurpose;
   /**
-   * Whether the connecting process has passed the check for a copied or rolled-back data folder
+   * Whether the connecting process has passed the check for a copied or rolled-back data directory
    * (replica/boots/admission.ts). The check runs over its first connections, so the answer changes while they are open.
    */
   readonly isAdmitted: () => boolean;
@@ -55,7 +55,7 @@ export class PeerSlots {
     this.#byGroup.set(group, connections);
     this.#groups.set(connection, group);
     connections.set(connection, applicant);
-    // A copy of a member's folder has the member's node id. It is counted apart, so that it cannot evict the member.
+    // A copy of a member's directory has the member's node id. It is counted apart, so that it cannot evict the member.
     const alike = [...connections].filter(([, other]) => other.isAdmitted() === isAdmitted());
     for (const [oldest] of alike.slice(
       0,

@@ -6,7 +6,7 @@
  */
 export const connectionsOfOneKindMax = 3;
 /**
- * The connection limit for a peer that has not yet passed the check for a copied or rolled-back data folder. The limit
+ * The connection limit for a peer that has not yet passed the check for a copied or rolled-back data directory. The limit
  * applies separately to `control` connections (small messages) and `bulk` connections (large messages).
  */
 export const unadmittedConnectionsMax = 2;
@@ -24,12 +24,12 @@ export const unknownPeerConnectionsMin = 16;
 export const formConnectionsMax = 16;
 
 /**
- * The bytes that a server may read from clients in one turn of the event loop. The rest
- * waits for later turns, so that a flood of requests cannot delay heartbeats.
+ * The bytes that a server may read from clients in one iteration of the event loop. The rest
+ * waits for later iterations, so that a flood of requests cannot delay heartbeats.
  */
-export const clientTurnBytesMax = 8 * 1024 * 1024;
+export const clientShareBytesMax = 8 * 1024 * 1024;
 /**
- * The bytes that a server may read from peers in one turn of the event loop. Without
+ * The bytes that a server may read from peers in one iteration of the event loop. Without
  * this limit, a client could avoid the limits for clients by claiming to be a peer.
  */
-export const peerTurnBytesMax = 8 * 1024 * 1024;
+export const peerShareBytesMax = 8 * 1024 * 1024;

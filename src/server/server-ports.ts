@@ -27,7 +27,7 @@ import {
   unknownPeersMaxOf,
 } from "./descriptors.ts";
 import type { ServerSecurity } from "./security/server-security.ts";
-import { clientTurnBytesMax, peerTurnBytesMax } from "./server-limits.ts";
+import { clientShareBytesMax, peerShareBytesMax } from "./server-limits.ts";
 import { sidePortsOf } from "./side-ports.ts";
 
 /** Without a setting, a port takes one connection for this many bytes of the memory that the process may use. */
@@ -147,7 +147,7 @@ export class ServerPorts implements BudgetedPort {
     throw new KvraftError(
       "CONFIG",
       `Cannot start with a Unix socket as the peer URL: the cluster has ${memberCount()} members, which talk only TCP; ` +
-        "give an http:// or https:// URL, or start a copy of the folder with --force-new-cluster",
+        "give an http:// or https:// URL, or start a copy of the directory with --force-new-cluster",
     );
   }
 
@@ -246,8 +246,8 @@ export class ServerPorts implements BudgetedPort {
       outputBytesMax: limits.clientOutputBytes,
       clientBytesMax: limits.clientBytes,
       ledger: this.ledger,
-      clientTurn: { ms: shareMs.clientInput, bytesMax: clientTurnBytesMax, openRequestsMax },
-      peerTurn: { ms: shareMs.peerInput, bytesMax: peerTurnBytesMax },
+      clientShare: { ms: shareMs.clientInput, bytesMax: clientShareBytesMax, openRequestsMax },
+      peerShare: { ms: shareMs.peerInput, bytesMax: peerShareBytesMax },
       ...(env.collect && { collect: env.collect }),
     };
     const listener = new Listener<ConnectionInfo>(env, options, this.#owner);

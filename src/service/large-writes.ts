@@ -69,7 +69,7 @@ export class LargeWrites {
     this.#advance(caller.source, lane);
   }
 
-  turnBegins(): void {
+  iterationBegins(): void {
     if (this.#lanes.size > 0) for (const [source, lane] of this.#lanes) this.#advance(source, lane);
   }
 

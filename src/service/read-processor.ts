@@ -40,14 +40,14 @@ export class ReadProcessor {
   readonly #requests: RequestContext;
   readonly #writes: WriteProcessor;
   /**
-   * Reads that wait until a quorum has confirmed that this node leads. The reads of one turn of the event loop form a batch.
-   * The key is the number of the batch.
+   * Reads that wait until a quorum has confirmed that this node leads. The reads of one iteration of the event loop form a
+   * batch. The key is the number of the batch.
    */
   readonly #unconfirmed = new Map<
     number,
     Pick<Behind, "reads" | "index"> & { readonly hasSource: boolean }
   >();
-  /** Reads whose ReadIndex round has not started yet. `turnBegins` starts one round for all of them. */
+  /** Reads whose ReadIndex round has not started yet. `iterationBegins` starts one round for all of them. */
   #newReads: Read[] = [];
   /** Reads that wait until this node has applied more of the log, sorted by the index that they wait for. */
   #behind: Behind[] = [];
@@ -108,9 +108,9 @@ export class ReadProcessor {
   }
 
   /** Answers the reads that earlier iterations have left over, and starts one ReadIndex round for all new reads. */
-  turnBegins(): void {
+  iterationBegins(): void {
     this.#endOverdue();
-    this.ready.turnBegins();
+    this.ready.iterationBegins();
     if (this.ready.count > 0) this.#answerReads();
     if (this.#newReads.length === 0) return;
     const { driver, clock } = this.#replica;
@@ -228,7 +228,7 @@ export class ReadProcessor {
   }
 
   /** Answers the reads whose read index is now applied. */
-  turnEnds(): void {
+  iterationEnds(): void {
     const { applied } = this.#replica.driver;
     if (
       this.ready.hasOverdue &&
@@ -376,7 +376,7 @@ export class ReadProcessor {
     return reads;
   }
 
-  /** Answers reads until this turn of the event loop has no time left for them. The next turn answers the rest. */
+  /** Answers reads until this iteration of the event loop has no time left for them. The next iteration answers the rest. */
   #answerReads(): void {
     this.ready.answer();
     if (this.ready.count > 0) this.#replica.driver.schedule();

@@ -11,7 +11,7 @@ import { slicedBytesMax } from "./service-limits.ts";
 /**
  * Holds every read from the moment at which the state is recent enough for it until it is answered. A task is in exactly one
  * place: in line for a slice, or set aside as its last `ReadProgress` says. Ranges and transactions have a line and a share
- * of the turn of their own, so that they do not delay reads of single keys.
+ * of the iteration of their own, so that they do not delay reads of single keys.
  */
 export class ReadQueue implements ReadOwner {
   readonly replica: Replica;
@@ -58,14 +58,14 @@ export class ReadQueue implements ReadOwner {
     for (const read of reads) this.#lineUp(new ReadTask(this, read));
   }
 
-  turnBegins(): void {
+  iterationBegins(): void {
     this.#smallTime.reset();
     this.#longTime.reset();
     if (this.#pinned.size > 0) this.#unpinAbandoned();
     if (this.#paused.size > 0) this.#resume(this.#paused);
   }
 
-  /** Answers reads until none is left or this turn of the event loop has no time left for them. */
+  /** Answers reads until none is left or this iteration of the event loop has no time left for them. */
   answer(): void {
     this.#smallTime.begin();
     if (this.#small.count > 0) this.#small.answer(this.#smallTime.hasTime);

@@ -19,7 +19,7 @@ import { listBytesMax, pageBytesMax } from "./service-limits.ts";
 /**
  * Where a read stands after a slice.
  * - `done`: it is answered or refused.
- * - `paused`: it goes on in the next turn.
+ * - `paused`: it goes on in the next iteration.
  * - `full`: the unfinished results of other reads take too much memory.
  * - `overdue`: it would show an overdue key or lease, and begins anew when a command has ended that.
  * - `cold`: it waits for the disk, and then calls `ReadOwner.fetched`.

@@ -80,7 +80,7 @@ export class ReplicaStatus {
     return { dataBytes: quota.usedBytes, keys: keyCount.ask() };
   }
 
-  /** Returns the revision that was current `ageMs` ago, if the history is that long. Throws a ServiceError at damage. */
+  /** Returns the revision that was current `ageMs` ago, if the history is that long. Throws a ServiceError at corruption. */
   revisionBefore(ageMs: number): number | undefined {
     const { machine, time, driver } = this.#replica;
     // After a downtime, the state has the wall time of the stop until the leader has corrected it.

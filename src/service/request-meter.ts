@@ -15,8 +15,8 @@ export interface RequestSeries {
   readonly isWrite: boolean;
   readonly durations: Histogram;
   /**
-   * The group of the request that was answered last. Reset to undefined at the end of each turn of the event loop. Requests
-   * that arrived together and were answered in the same turn form a group, and share one latency measurement.
+   * The group of the request that was answered last. Reset to undefined at the end of each iteration of the event loop.
+   * Requests that arrived together and were answered in the same iteration form a group, and share one latency measurement.
    */
   group: RequestGroup | undefined;
 }
@@ -26,14 +26,14 @@ export type SeriesByKind = Readonly<Record<RequestKind, RequestSeries>>;
 
 /**
  * A group of requests that share one latency measurement. They have the same kind and protocol, arrived together in one
- * event loop turn, and were answered together.
+ * event loop iteration, and were answered together.
  */
 export interface RequestGroup {
   series: RequestSeries;
   /** When the requests arrived, in monotonic ms. */
   arrivedMs: number;
   count: number;
-  /** The largest request, which most likely has held up the others. Undefined after the turn, to free its memory. */
+  /** The largest request, which most likely has held up the others. Undefined after the iteration, to free its memory. */
   largest: MeteredRequest | undefined;
 }
 
@@ -42,7 +42,7 @@ export interface RequestMeterOptions {
   readonly activity: ActivityCounter;
   /** The protocols in which clients send requests. */
   readonly protocols: readonly string[];
-  /** Asks the node to call `RequestMeter.turnEnded` at the end of this turn of the event loop. */
+  /** Asks the node to call `RequestMeter.iterationEnded` at the end of this iteration of the event loop. */
   readonly schedule: () => void;
   /**
    * Called once for each group of requests that share one latency measurement, after their replies were sent. Do not keep
@@ -52,8 +52,9 @@ export interface RequestMeterOptions {
 }
 
 /**
- * Measures the latency of requests. To keep this cheap, it reads the clock only twice per event loop turn: when the first
- * request arrives, and after the replies are sent. All arrivals and replies of that turn share these two timestamps.
+ * Measures the latency of requests. To keep this cheap, it reads the clock only twice per event loop iteration: when the
+ * first request arrives, and after the replies are sent. All arrivals and replies of that iteration share these two
+ * timestamps.
  */
 export class RequestMeter {
   readonly series: RequestSeries[] = [];
@@ -66,11 +67,11 @@ export class RequestMeter {
   /** The number of reads that failed because of a full queue, a missing leader or a store error. */
   failedReads = 0;
   readonly #options: RequestMeterOptions;
-  /** When the first request of this event loop turn arrived, in monotonic ms. Undefined if none has arrived yet. */
+  /** When the first request of this event loop iteration arrived, in monotonic ms. Undefined if none has arrived yet. */
   #arrivedMs: number | undefined;
   /**
-   * The requests that were answered in this turn of the event loop, in groups. Only the first `#groupCount` elements are
-   * valid. The rest are old objects, which are reused to avoid allocations.
+   * The requests that were answered in this iteration of the event loop, in groups. Only the first `#groupCount` elements
+   * are valid. The rest are old objects, which are reused to avoid allocations.
    */
   readonly #groups: RequestGroup[] = [];
   #groupCount = 0;
@@ -84,7 +85,9 @@ export class RequestMeter {
     this.byProtocol = new Map(options.protocols.map((protocol) => [protocol, this.#addSeries(protocol)]));
   }
 
-  /** Returns the arrival time for a new request, in monotonic ms. All requests of one event loop turn get the same time. */
+  /**
+   * Returns the arrival time for a new request, in monotonic ms. All requests of one event loop iteration get the same time.
+   */
   arrival(): number {
     if (this.#arrivedMs === undefined) {
       this.#arrivedMs = this.#options.clock.monotonicMs();
@@ -123,10 +126,10 @@ export class RequestMeter {
     this.#options.measured({ series, arrivedMs, count: 1, largest: request }, nowMs);
   }
 
-  /** Records the latencies of the requests answered in this event loop turn. Call after their replies were sent. */
-  turnEnded(): void {
+  /** Records the latencies of the requests answered in this event loop iteration. Call after their replies were sent. */
+  iterationEnded(): void {
     this.#arrivedMs = undefined;
-    this.activity.turnEnded();
+    this.activity.iterationEnded();
     if (this.#groupCount === 0) return;
     const nowMs = this.#options.clock.monotonicMs();
     for (let at = 0; at < this.#groupCount; at++) {

@@ -84,18 +84,18 @@ export class RequestProcessor implements RequestContext {
     this.watches.left(source);
   }
 
-  turnBegins(): void {
+  iterationBegins(): void {
     const barrier = this.#barrier;
     this.#barrier = undefined;
     if (barrier !== undefined) this.reads.read(barrier);
-    this.writes.turnBegins();
-    this.reads.turnBegins();
+    this.writes.iterationBegins();
+    this.reads.iterationBegins();
   }
 
-  turnEnds(): void {
-    this.watches.turnEnds();
-    this.writes.turnEnds();
-    this.reads.turnEnds();
+  iterationEnds(): void {
+    this.watches.iterationEnds();
+    this.writes.iterationEnds();
+    this.reads.iterationEnds();
   }
 
   tick(): void {

@@ -35,7 +35,7 @@ export class WriteProcessor {
   readonly #forecast: RenewalForecast;
   readonly large: LargeWrites;
   readonly #leases: LeaseAdmission;
-  /** The renewals of leases that have arrived in this turn of the event loop, and are not proposed yet. */
+  /** The renewals of leases that have arrived in this iteration of the event loop, and are not proposed yet. */
   #renewals: RenewalBatch | undefined;
   /** The number of lease renewal requests that are not answered yet. */
   #waitingRenewals = 0;
@@ -296,12 +296,12 @@ export class WriteProcessor {
   }
 
   /** Proposes the pending lease renewals as one command. */
-  turnBegins(): void {
+  iterationBegins(): void {
     this.#startRenewals();
-    this.large.turnBegins();
+    this.large.iterationBegins();
   }
 
-  turnEnds(): void {
+  iterationEnds(): void {
     const { driver } = this.#replica;
     if (!this.#forecast.isIdle && driver.isReady)
       this.#forecast.advance(driver.applied.index, driver.commitIndex);

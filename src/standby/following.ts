@@ -262,7 +262,7 @@ export function problemOfSource(
   return kind === "etcd"
     ? halt(
         `its source ${address} has the alarm CORRUPT of member ${foreign}, ` +
-          "so it is damaged, or another standby has fenced it",
+          "so it is corrupt, or another standby has fenced it",
         'it goes on when that is mended or aborted ("etcdctl alarm list" shows it)',
       )
     : halt(

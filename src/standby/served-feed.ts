@@ -24,7 +24,7 @@ const changesPerLook = 64;
  * In one event loop iteration, a reading may take as long as all other work, up to this limit. With a fixed share, a busy
  * source would write faster than the feed could read.
  */
-const turnMsMax = 20;
+const iterationMsMax = 20;
 
 /** One pass over the history, from the standby's position to the state that this member had when the pass began. */
 interface Reading extends EntryId {
@@ -72,7 +72,7 @@ export class ServedFeed {
     }
   }
 
-  turnEnds(): void {
+  iterationEnds(): void {
     this.#wakeup.wake();
   }
 
@@ -141,7 +141,7 @@ export class ServedFeed {
       await (change === undefined ? this.scope.sleep(1) : new Promise<void>((resume) => clock.soon(resume)));
       this.#checkOpen();
       const nowMs = clock.monotonicMs();
-      untilMs = nowMs + Math.max(shareMs.longReads, Math.min(nowMs - pausedMs, turnMsMax));
+      untilMs = nowMs + Math.max(shareMs.longReads, Math.min(nowMs - pausedMs, iterationMsMax));
     }
   }
 

@@ -117,8 +117,8 @@ export class SourceSide {
     }
   }
 
-  turnEnds(): void {
-    if (this.#feeds.size > 0) for (const feed of this.#feeds.values()) feed.turnEnds();
+  iterationEnds(): void {
+    if (this.#feeds.size > 0) for (const feed of this.#feeds.values()) feed.iterationEnds();
   }
 
   tick(): void {

@@ -32,10 +32,11 @@ export interface StandbySource {
   /** Opens a change feed at `from`, or else at the present. The feed fails if the source is not `from.clusterId`. */
   openFeed(from: FeedStart | undefined, reader: FeedReader): SourceFeed;
   /**
-   * Fetches a snapshot. `folder` is a directory for temporary files, which the caller empties. `progress` throws to cancel.
+   * Fetches a snapshot. `directory` is a directory for temporary files, which the caller empties. `progress` throws to
+   * cancel.
    */
   snapshot(
-    folder: string,
+    directory: string,
     progress: (stage: string, done: number, total: number) => void,
   ): Promise<SourceSnapshot>;
   /** Reads about a megabyte of records at `revision`, from the key `start` on. */

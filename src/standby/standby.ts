@@ -209,10 +209,10 @@ export class Standby {
     return this.#sourceSide.feed(request);
   }
 
-  turnEnds(): void {
+  iterationEnds(): void {
     this.revisions.applied(this.#host.replica.machine.revision);
     if (this.record !== this.#seen) this.#review();
-    this.#sourceSide.turnEnds();
+    this.#sourceSide.iterationEnds();
   }
 
   tick(): void {

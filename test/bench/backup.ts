@@ -4,7 +4,7 @@ import { readFileSync } from "node:fs";
 import { awaitSaved } from "../e2e/backups/saved.ts";
 import { binary } from "../e2e/binary.ts";
 import { Cluster } from "../e2e/cluster.ts";
-import { temporaryFolder } from "../e2e/processes.ts";
+import { temporaryDirectory } from "../e2e/processes.ts";
 import { runBenchmark } from "./benchmark.ts";
 import { pidsOf } from "./cluster-load.ts";
 import { printTable, withSpread } from "./markdown.ts";
@@ -17,9 +17,9 @@ const [writesPerSecond, keys] = [500, 5_000];
 const values = Array.from({ length: 1_000 }, () => randomBytes(1024).toString("hex"));
 
 await runBenchmark(async () => {
-  const [to, keyFile] = [temporaryFolder(), `${temporaryFolder()}/key`];
+  const [to, keyFile] = [temporaryDirectory(), `${temporaryDirectory()}/key`];
   Bun.spawnSync([binary, "snapshot", "keygen", keyFile]);
-  await using plain = await Cluster.start({ backup: { to: temporaryFolder() } });
+  await using plain = await Cluster.start({ backup: { to: temporaryDirectory() } });
   await using continuous = await Cluster.start({ backup: { to, continuous: "5s", keyFile } });
   await awaitSaved(continuous.client(), 1);
   const pairs = [];
@@ -45,7 +45,7 @@ await runBenchmark(async () => {
     "snapshot",
     "convert",
     to,
-    `${temporaryFolder()}/b`,
+    `${temporaryDirectory()}/b`,
     "--to",
     "latest",
     "--backup-key",

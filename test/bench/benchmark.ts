@@ -1,6 +1,6 @@
 import { cleanUp } from "../e2e/processes.ts";
 
-/** Runs a benchmark. Then ends its processes and removes its folders, also after an error or a signal. */
+/** Runs a benchmark. Then ends its processes and removes its directories, also after an error or a signal. */
 export async function runBenchmark(run: () => Promise<void>): Promise<void> {
   process.once("SIGINT", () => cleanUp().then(() => process.exit(130)));
   process.once("SIGTERM", () => cleanUp().then(() => process.exit(143)));

@@ -53,10 +53,10 @@ function microsecondsOf(count: number, work: () => void): number {
 }
 
 function measure(rows: readonly [Bytes, Bytes][], compression: Compression): number[] {
-  const folder = mkdtempSync(`${tmpdir()}/kvraft-compression-`);
+  const directory = mkdtempSync(`${tmpdir()}/kvraft-compression-`);
   const files = { disk: new BunDisk(), tables: new SqliteTables() };
   const options = { createIfMissing: true, cacheBytesMax: 0, blockBytes, compression };
-  const store = Store.open({ ...files, workers: new MemoryWorkers(files) }, folder, options);
+  const store = Store.open({ ...files, workers: new MemoryWorkers(files) }, directory, options);
   try {
     for (const [key, value] of rows) store.put(key, value);
     const flush = microsecondsOf(keys, () => store.flush({ index: 1, term: 1 }));
@@ -71,7 +71,7 @@ function measure(rows: readonly [Bytes, Bytes][], compression: Compression): num
     return [Number(store.getProperty("kvraft.file-bytes")) / keys, flush, merge, get, scan];
   } finally {
     store.close();
-    rmSync(folder, { recursive: true });
+    rmSync(directory, { recursive: true });
   }
 }
 

@@ -2,9 +2,9 @@
  * Measures how long each page of the console takes from the start of the navigation until it shows its data. Each page
  * loads in turns with an empty and with a filled cache. The first load of all competes with the opening of the window.
  * So each page also loads in several new windows that have finished opening. These have no cache, no font and no connection.
- * With SCREENSHOTS=folder, also saves a picture of each page under load; with ROUNDS=0, only that.
+ * With SCREENSHOTS=directory, also saves a picture of each page under load; with ROUNDS=0, only that.
  *
- * @benchmark How fast the pages of the web console load in Chromium: ROUNDS=11, SCREENSHOTS=folder
+ * @benchmark How fast the pages of the web console load in Chromium: ROUNDS=11, SCREENSHOTS=directory
  */
 import { chromiumPath, launchBrowser } from "../e2e/console/browser.ts";
 import { consolePages, startExampleCluster } from "../e2e/console/example-cluster.ts";

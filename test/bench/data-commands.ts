@@ -16,7 +16,7 @@ import { count, type Row } from "./store-report.ts";
 
 /** Fills the cluster by an import, and measures it. */
 export async function measureImport(cluster: Cluster, keys: number): Promise<Row[]> {
-  const path = join(cluster.folder, "import.jsonl");
+  const path = join(cluster.directory, "import.jsonl");
   const file = Bun.file(path).writer();
   for (let key = 0; key < keys; key++) {
     file.write(`{"key":"${keyAt(key)}","value":"${valueAt(key, 0)}"}\n`);
@@ -68,9 +68,9 @@ function reported(what: string, seconds: number, cpuMs: number): Row {
 /** The size of the largest store among the servers, in bytes. */
 export function storeBytes(cluster: Cluster): number {
   const sizes = cluster.ports.map((_, index) => {
-    const folder = join(cluster.dataDir(index), "store");
-    return readdirSync(folder).reduce(
-      (sum, name) => sum + (statSync(join(folder, name), { throwIfNoEntry: false })?.size ?? 0),
+    const directory = join(cluster.dataDir(index), "store");
+    return readdirSync(directory).reduce(
+      (sum, name) => sum + (statSync(join(directory, name), { throwIfNoEntry: false })?.size ?? 0),
       0,
     );
   });

@@ -19,7 +19,7 @@ export interface Subject {
   close(): unknown;
 }
 
-type Open = (folder: string, sync: boolean) => Subject | Promise<Subject>;
+type Open = (directory: string, sync: boolean) => Subject | Promise<Subject>;
 
 const load = createRequire(import.meta.url);
 
@@ -42,8 +42,8 @@ export function isInstalled(name: string): boolean {
 }
 
 function levelOpener(Level: typeof KvraftLevel): Open {
-  return async (folder) => {
-    const level = new Level<Buffer, Buffer>(folder, { keyEncoding: "buffer", valueEncoding: "buffer" });
+  return async (directory) => {
+    const level = new Level<Buffer, Buffer>(directory, { keyEncoding: "buffer", valueEncoding: "buffer" });
     await level.open();
     return {
       write: (puts, sync) =>
@@ -63,8 +63,8 @@ function levelOpener(Level: typeof KvraftLevel): Open {
 
 async function directOpener(): Promise<Open> {
   const { LevelDB, WriteBatch } = await import("../../src/leveldb/embedded/embedded-level-db.ts");
-  return (folder) => {
-    const database = LevelDB.open(folder, { createIfMissing: true });
+  return (directory) => {
+    const database = LevelDB.open(directory, { createIfMissing: true });
     const batch = new WriteBatch();
     const get = (key: Buffer) => database.get(key);
     return {
@@ -87,8 +87,8 @@ async function directOpener(): Promise<Open> {
   };
 }
 
-function openSqlite(folder: string, sync: boolean): Subject {
-  const database = new Database(`${folder}/rows.sqlite`);
+function openSqlite(directory: string, sync: boolean): Subject {
+  const database = new Database(`${directory}/rows.sqlite`);
   database.run(`PRAGMA journal_mode=WAL; PRAGMA synchronous=${sync ? "FULL" : "NORMAL"}`);
   database.run("CREATE TABLE IF NOT EXISTS row (key BLOB PRIMARY KEY, value BLOB) WITHOUT ROWID");
   const insert = database.query("INSERT OR REPLACE INTO row VALUES (?, ?)");

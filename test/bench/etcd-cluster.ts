@@ -2,7 +2,7 @@ import { connect, createServer } from "node:net";
 import { join } from "node:path";
 import { background, goProgram } from "../e2e/outside/programs.ts";
 import { freePorts } from "../e2e/ports.ts";
-import { temporaryFolder } from "../e2e/processes.ts";
+import { temporaryDirectory } from "../e2e/processes.ts";
 import { until } from "../e2e/wait.ts";
 
 /** Returns a URL that leads to `url`, and holds each byte back for `delayMs`. */
@@ -26,7 +26,7 @@ export async function startEtcdCluster(
   nodes = 3,
   command = undefined,
   roundTripMs = 0,
-  directory = temporaryFolder(),
+  directory = temporaryDirectory(),
 ) {
   const program = command ?? [await goProgram("etcd")];
   const all = freePorts(2 * nodes).map((port) => `http://127.0.0.1:${port}`);

@@ -35,13 +35,13 @@ class State {
   readonly machine: StateMachine;
   #index = 0;
 
-  constructor(folder: string) {
+  constructor(directory: string) {
     const options = {
       ...stateRetention,
       createIfMissing: true,
       memtableBytesMax: defaultLimits.memtableBytes,
     };
-    this.store = Store.open(realEnv(), folder, options);
+    this.store = Store.open(realEnv(), directory, options);
     this.machine = new StateMachine(this.store, 0);
   }
 
@@ -69,8 +69,8 @@ function median(values: readonly number[]): number {
   return values.toSorted((a, b) => a - b)[values.length >> 1]!;
 }
 
-const folder = mkdtempSync(join(tmpdir(), "kvraft-bench-"));
-const [without, withHistory] = [new State(join(folder, "1")), new State(join(folder, "2"))];
+const directory = mkdtempSync(join(tmpdir(), "kvraft-bench-"));
+const [without, withHistory] = [new State(join(directory, "1")), new State(join(directory, "2"))];
 withHistory.apply(featureLevelCommand(2));
 const [plain, kept]: [number[], number[]] = [[], []];
 for (let at = 0; at < rounds; at++) {
@@ -86,4 +86,4 @@ console.log(
 );
 without.store.close();
 withHistory.store.close();
-rmSync(folder, { recursive: true });
+rmSync(directory, { recursive: true });

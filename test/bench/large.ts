@@ -54,7 +54,7 @@ async function measure(cluster: Cluster, kind: Kind): Promise<Record<string, num
   const size = megabytes[kind];
   console.error(`A round of ${kind}s`);
   await awaitQuiet(cluster);
-  const diskMs = kind === "put" ? await syncedWriteMs(cluster.folder, size * 1e6) : Number.NaN;
+  const diskMs = kind === "put" ? await syncedWriteMs(cluster.directory, size * 1e6) : Number.NaN;
   const loopbackMs = await (kind === "put" ? roundTripMs(size * 1e6, 32) : roundTripMs(32, size * 1e6));
   const alone = await smallRequests(cluster);
   const large = checked(kind, await loadLeader(cluster, seconds, largeLoad(kind)));

@@ -1,6 +1,6 @@
 /**
  * Measures the disk and the loopback network without a database. Run as a program, this file is the other side of the
- * connection: `machine.ts PORT REQUEST_BYTES REPLY_BYTES [FOLDER]`. With a folder, it syncs a write before each reply.
+ * connection: `machine.ts PORT REQUEST_BYTES REPLY_BYTES [DIR]`. With a directory, it syncs a write before each reply.
  */
 import { closeSync, fdatasyncSync, openSync, writeSync } from "node:fs";
 import { join } from "node:path";
@@ -60,15 +60,15 @@ function messenger(sendBytes: number, receiveBytes: number, arrived: (socket: So
   return { handler, send };
 }
 
-export async function syncedWriteMs(folder: string, bytes: number): Promise<number> {
-  using log = openLog(join(folder, "near.log"), bytes);
+export async function syncedWriteMs(directory: string, bytes: number): Promise<number> {
+  using log = openLog(join(directory, "near.log"), bytes);
   return await medianMs(log.append);
 }
 
-/** The time of a request to another process. With `folder`, that process writes and syncs the request there. */
-export async function roundTripMs(requestBytes: number, replyBytes: number, folder = ""): Promise<number> {
+/** The time of a request to another process. With `directory`, that process writes and syncs the request there. */
+export async function roundTripMs(requestBytes: number, replyBytes: number, directory = ""): Promise<number> {
   const port = freePorts(1)[0]!;
-  const command = [process.execPath, import.meta.path, port, requestBytes, replyBytes, folder];
+  const command = [process.execPath, import.meta.path, port, requestBytes, replyBytes, directory];
   await using child = track(Bun.spawn(command.map(String)));
   await child.stdout.getReader().read();
   let reply = Promise.withResolvers<void>();
@@ -82,8 +82,8 @@ export async function roundTripMs(requestBytes: number, replyBytes: number, fold
 }
 
 if (import.meta.main) {
-  const [port, requestBytes, replyBytes, folder] = process.argv.slice(2);
-  const log = folder ? openLog(join(folder, "far.log"), Number(requestBytes)) : undefined;
+  const [port, requestBytes, replyBytes, directory] = process.argv.slice(2);
+  const log = directory ? openLog(join(directory, "far.log"), Number(requestBytes)) : undefined;
   const side = messenger(Number(replyBytes), Number(requestBytes), (socket) => {
     log?.append();
     side.send(socket);

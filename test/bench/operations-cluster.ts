@@ -18,7 +18,7 @@ export async function withCluster<Result>(
     throw error;
   } finally {
     await cluster[Symbol.asyncDispose]();
-    rmSync(cluster.folder, { recursive: true, force: true });
+    rmSync(cluster.directory, { recursive: true, force: true });
   }
 }
 

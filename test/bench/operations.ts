@@ -1,19 +1,19 @@
 /**
  * Measures what the operation of a cluster costs its clients. Three nodes of the built binary run
  * with the default timings. The parts are: a transfer of the state, compaction of the log, a leader that is killed or
- * stopped, a restart, the size of the data folder, and a follower that comes back. Each figure is printed with its limit,
+ * stopped, a restart, the size of the data directory, and a follower that comes back. Each figure is printed with its limit,
  * and with a figure for comparison from the same run.
  *
- * Options in the environment: ONLY, some of transfer, compaction, kills, replay, stops, folder, catch-up [all]; BYTES of
+ * Options in the environment: ONLY, some of transfer, compaction, kills, replay, stops, directory, catch-up [all]; BYTES of
  * the state that is transferred [1 GB], ROUNDS of compaction [5], KILLS [20], STOPS [10], ENTRIES to replay [1000000],
- * PUTS over KEYS for the folder [5000000, 10000], MISSED puts of a follower [1000000]; TMPDIR for the data.
+ * PUTS over KEYS for the directory [5000000, 10000], MISSED puts of a follower [1000000]; TMPDIR for the data.
  *
  * @benchmark What transfers, compaction, a lost leader, restarts cost: ONLY=kills,stops, BYTES, KILLS, PUTS, ENTRIES
  */
 import { cleanUp } from "../e2e/processes.ts";
 import { measureCompaction } from "./operations-compaction.ts";
+import { measureDirectory } from "./operations-directory.ts";
 import { measureKills, measureStops } from "./operations-failover.ts";
-import { measureFolder } from "./operations-folder.ts";
 import { measureReplay } from "./operations-replay.ts";
 import { measureCatchUp, measureTransfer } from "./operations-transfer.ts";
 import { printRows, type Row } from "./store-report.ts";
@@ -25,7 +25,7 @@ const measurements: Readonly<Record<string, () => Promise<Row[]>>> = {
   replay: () => measureReplay(numberOf("ENTRIES", 1_000_000)),
   transfer: () => measureTransfer(numberOf("BYTES", 1e9)),
   "catch-up": () => measureCatchUp(numberOf("MISSED", 1_000_000)),
-  folder: () => measureFolder(numberOf("PUTS", 5_000_000), numberOf("KEYS", 10_000)),
+  directory: () => measureDirectory(numberOf("PUTS", 5_000_000), numberOf("KEYS", 10_000)),
 };
 
 const wanted = (process.env["ONLY"] ?? Object.keys(measurements).join(",")).split(",");

@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { $ } from "bun";
-import { atEnd, temporaryFolder } from "../e2e/processes.ts";
+import { atEnd, temporaryDirectory } from "../e2e/processes.ts";
 
 export interface OwnDisk {
   readonly path: string;
@@ -16,7 +16,7 @@ const sectorBytes = 512;
  * leaves out the journal, and has a whole folio of the page cache for each small write.
  */
 export async function mountOwnDisk(): Promise<OwnDisk> {
-  const [image, path] = [join(temporaryFolder(), "image"), temporaryFolder()];
+  const [image, path] = [join(temporaryDirectory(), "image"), temporaryDirectory()];
   await $`mkfs.ext4 -q -J size=64 -E lazy_itable_init=0,lazy_journal_init=0 -N 65536 ${image} 16G`.quiet();
   await $`mount -o loop ${image} ${path}`;
   atEnd(() => $`umount --lazy ${path}`);

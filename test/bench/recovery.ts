@@ -9,7 +9,7 @@ import { join } from "node:path";
 import { binary } from "../e2e/binary.ts";
 import { background, etcdTool, goProgram, outputOf } from "../e2e/outside/programs.ts";
 import { freePorts } from "../e2e/ports.ts";
-import { cleanUp, temporaryFolder } from "../e2e/processes.ts";
+import { cleanUp, temporaryDirectory } from "../e2e/processes.ts";
 import { until } from "../e2e/wait.ts";
 import { printTable, withSpread } from "./markdown.ts";
 import { namesOption, numberOption, numbersOption } from "./options.ts";
@@ -26,14 +26,14 @@ const etcdutl = await etcdTool("etcdutl");
 const patiently = (what, holds, log) => until(what, holds, 900_000, log);
 
 class Member {
-  readonly folder = temporaryFolder();
+  readonly directory = temporaryDirectory();
   readonly urls = freePorts(3).map((port) => `http://127.0.0.1:${port}`);
   readonly identity = [
     "--name=a",
     `--initial-cluster=a=${this.urls[1]}`,
     `--initial-advertise-peer-urls=${this.urls[1]}`,
   ];
-  readonly dataDir = `--data-dir=${this.folder}/data`;
+  readonly dataDir = `--data-dir=${this.directory}/data`;
   command;
   server;
 
@@ -130,7 +130,7 @@ const measures = {
     await member.server.kill("SIGTERM");
     await member.start();
     await awaitIdle([member.pid], 500, 120_000);
-    return member.measure(() => save(member, join(member.folder, "saved.db")), cpuMsOf(member.pid));
+    return member.measure(() => save(member, join(member.directory, "saved.db")), cpuMsOf(member.pid));
   },
   async force(member) {
     // The flag counts once, and a cluster of one has nothing to force.
@@ -147,18 +147,18 @@ const measures = {
     await outputOf([etcdutl, "snapshot", "restore", snapshot, member.dataDir, ...member.identity]);
     const result = await member.measure(() => member.start());
     await member.server.kill();
-    rmSync(member.folder, { recursive: true });
+    rmSync(member.directory, { recursive: true });
     return result;
   },
   async restore({ command: [program] }, { snapshot, backup }) {
-    const { folder, dataDir, identity } = new Member();
+    const { directory, dataDir, identity } = new Member();
     const result = await (program === etcd
       ? measureCommand([etcdutl, "snapshot", "restore", snapshot, dataDir, ...identity])
       : measureCommand([program, "snapshot", "restore", backup, dataDir], {
           KVRAFT_SERVERS: "127.0.0.1:5001",
           KVRAFT_ME: "0",
         }));
-    rmSync(folder, { recursive: true });
+    rmSync(directory, { recursive: true });
     return result;
   },
 };
@@ -169,8 +169,8 @@ async function prepare(members, keys) {
     await member.fill(keys);
     await awaitIdle([member.pid], 5000, 600_000);
   }
-  const folder = temporaryFolder();
-  const files = { snapshot: join(folder, "etcd.db"), backup: join(folder, "backup.kvraft") };
+  const directory = temporaryDirectory();
+  const files = { snapshot: join(directory, "etcd.db"), backup: join(directory, "backup.kvraft") };
   await save(members[0], files.snapshot);
   await outputOf([binary, "snapshot", "save", files.backup, "-e", new URL(members[1].urls[0]).host]);
   return files;

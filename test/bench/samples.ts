@@ -1,10 +1,10 @@
 import { join } from "node:path";
-import { temporaryFolder, track } from "../e2e/processes.ts";
+import { temporaryDirectory, track } from "../e2e/processes.ts";
 
 const samplesPerSecond = 2000;
 
 export class Samples {
-  readonly #folder = temporaryFolder();
+  readonly #directory = temporaryDirectory();
   /** Put these words before the command of a server, so that it lists its functions. It must be compiled ahead of time. */
   readonly wrapper = ["env", "BUN_JSC_useAOTPerfMap=1"];
 
@@ -17,7 +17,7 @@ export class Samples {
   take(pids: readonly number[], seconds: number): Promise<string[][][]> {
     return Promise.all(
       pids.map(async (pid) => {
-        const path = join(this.#folder, `${pid}.data`);
+        const path = join(this.#directory, `${pid}.data`);
         const what = ["-e", "cpu-clock", "-F", `${samplesPerSecond}`, "-g", "-t", `${pid}`];
         await perf(["record", ...what, "--no-buildid", "-o", path, "--", "sleep", `${seconds}`]);
         const text = await perf(["script", "-i", path, "-F", "ip,sym"]);

@@ -24,7 +24,7 @@ const batchKeys = Math.min(500, Math.ceil(2 ** 19 / valueBytes));
 /** A prime. Multiplying by it visits each key once in a scattered order, so that all runs overlap and merges have work. */
 const stride = 15_485_863;
 const stepMsMax = 3_600_000;
-/** The space counts as returned when each folder has less than this. The log and the history of other keys stay. */
+/** The space counts as returned when each directory has less than this. The log and the history of other keys stay. */
 const emptyBytes = 300e6 + stateBytes / 50;
 
 const rows: (string | number)[][] = [];
@@ -45,12 +45,12 @@ await runBenchmark(async () => {
     await step(cluster, "puts", () => withCluster({ nodes: 1 }, (small) => comparePuts(small, cluster)));
     await besideRequests(cluster, "delete all", () => deleteAll(cluster));
     await besideRequests(cluster, "the space returns", async () => {
-      while (Math.max(...[0, 1].map((index) => folderBytes(cluster.dataDir(index)))) > emptyBytes)
+      while (Math.max(...[0, 1].map((index) => directoryBytes(cluster.dataDir(index)))) > emptyBytes)
         await Bun.sleep(500);
     });
   });
   console.log(`\n${rounded(keyCount)} random values of ${valueBytes} bytes. Pairs are node 1 and node 2.\n`);
-  printTable(["step", "s", "CPU, s", "peak memory since the start, MB", "folder afterwards, GB"], rows);
+  printTable(["step", "s", "CPU, s", "peak memory since the start, MB", "directory afterwards, GB"], rows);
   printFigures([["peak memory of a node, MB", peakMegabytes], ...figures]);
 });
 
@@ -65,7 +65,7 @@ async function step(cluster: Cluster, name: string, run: () => Promise<unknown>)
     [(performance.now() - startMs) / 1000],
     pids.map((pid) => (cpuMsOf(pid) - (before.get(pid) ?? 0)) / 1000),
     peaks,
-    pids.map((_, index) => folderBytes(cluster.dataDir(index)) / 1e9),
+    pids.map((_, index) => directoryBytes(cluster.dataDir(index)) / 1e9),
   ];
   rows.push([name, ...columns.map((numbers) => numbers.map(rounded).join("; "))]);
   console.error(rows.at(-1)!.join(" | "));
@@ -193,10 +193,10 @@ function peakMegabytesOf(pid: number): number {
   return (Number(/VmHWM:\s+(\d+)/.exec(readFileSync(`/proc/${pid}/status`, "utf8"))![1]) * 1024) / 1e6;
 }
 
-function folderBytes(folder: string): number {
-  const names = readdirSync(folder, { recursive: true, encoding: "utf8" });
+function directoryBytes(directory: string): number {
+  const names = readdirSync(directory, { recursive: true, encoding: "utf8" });
   return names.reduce(
-    (sum, name) => sum + (statSync(join(folder, name), { throwIfNoEntry: false })?.size ?? 0),
+    (sum, name) => sum + (statSync(join(directory, name), { throwIfNoEntry: false })?.size ?? 0),
     0,
   );
 }

@@ -3,8 +3,8 @@
  * come as JSON on the command line, and the figures leave as JSON on stdout.
  */
 export interface PartOptions {
-  /** An empty folder for the files of this part. */
-  readonly folder: string;
+  /** An empty directory for the files of this part. */
+  readonly directory: string;
   readonly seed: number;
   readonly keys: number;
   readonly memtableBytesMax: number;

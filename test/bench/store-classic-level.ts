@@ -3,7 +3,7 @@
  */
 
 import { endPart, partOptions, progress } from "./store-child.ts";
-import { folderBytes } from "./store-files.ts";
+import { directoryBytes } from "./store-files.ts";
 import { type ProcessorTime, processorTime, processorTimeSince } from "./store-processor.ts";
 import { batchPuts, keyBytes, StoreBatch, StoreWorkload, shuffled } from "./store-workload.ts";
 
@@ -23,7 +23,7 @@ interface Level {
   batch(operations: readonly object[], options: { sync: boolean }): Promise<void>;
   get(key: Uint8Array): Promise<Uint8Array | undefined>;
 }
-type MakeLevel = new (folder: string, options: object) => Level;
+type MakeLevel = new (directory: string, options: object) => Level;
 
 const gets = 50_000;
 
@@ -41,8 +41,8 @@ async function load(): Promise<MakeLevel | string> {
 }
 
 async function measure(ClassicLevel: MakeLevel): Promise<ClassicLevelFigures> {
-  const { folder, seed, keys, memtableBytesMax } = options;
-  const db = new ClassicLevel(folder, {
+  const { directory, seed, keys, memtableBytesMax } = options;
+  const db = new ClassicLevel(directory, {
     keyEncoding: "view",
     valueEncoding: "view",
     writeBufferSize: memtableBytesMax,
@@ -74,5 +74,5 @@ async function measure(ClassicLevel: MakeLevel): Promise<ClassicLevelFigures> {
   }
   const getUs = ((performance.now() - startedMs) * 1000) / count;
   await db.close();
-  return { sustainedUs, processor, getUs, bytes: folderBytes(folder) };
+  return { sustainedUs, processor, getUs, bytes: directoryBytes(directory) };
 }

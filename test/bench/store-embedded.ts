@@ -1,12 +1,12 @@
-/** Measures one database for embedded.ts. Each kind of write begins with an empty folder, and includes the close. */
+/** Measures one database for embedded.ts. Each kind of write begins with an empty directory, and includes the close. */
 import { mkdirSync, rmSync } from "node:fs";
 import { type Put, subjects } from "./embedded-subjects.ts";
 import { endPart, partOptions } from "./store-child.ts";
-import { folderBytes } from "./store-files.ts";
+import { directoryBytes } from "./store-files.ts";
 import { keyBytes, StoreWorkload, shuffled, valueBytes } from "./store-workload.ts";
 
-const { folder: parent, seed, keys, subject } = partOptions();
-const folder = `${parent}/database`;
+const { directory: parent, seed, keys, subject } = partOptions();
+const directory = `${parent}/database`;
 const open = await subjects[subject!]!();
 const workload = new StoreWorkload(seed);
 const figures: Record<string, number> = {};
@@ -30,9 +30,9 @@ async function measureWrites(
   name: string,
   { size = 1, sync = false, writers = 1, msMax = writeMsMax },
 ): Promise<void> {
-  rmSync(folder, { recursive: true, force: true });
-  mkdirSync(folder);
-  const database = await open(folder, sync);
+  rmSync(directory, { recursive: true, force: true });
+  mkdirSync(directory);
+  const database = await open(directory, sync);
   const untilMs = performance.now() + msMax;
   let written = 0;
   const write = async (): Promise<void> => {
@@ -65,7 +65,7 @@ await measureWrites("batches of 100", { size: 100 });
 await measureWrites("batches of 1,000", { size: 1000, msMax: Infinity });
 
 const openedMs = nowMs();
-const database = await open(folder, false);
+const database = await open(directory, false);
 figures["open, ms"] = nowMs() - openedMs;
 const order = shuffled(keys, seed);
 const key = Buffer.alloc(keyBytes);
@@ -84,6 +84,6 @@ for (const inPages of [true, false])
     return keys;
   });
 await database.close();
-figures["space, x data"] = folderBytes(folder) / (keys * (keyBytes + valueBytes));
+figures["space, x data"] = directoryBytes(directory) / (keys * (keyBytes + valueBytes));
 figures["peak memory, MiB"] = process.resourceUsage().maxRSS / 1024;
 endPart(figures);

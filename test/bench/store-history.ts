@@ -5,7 +5,7 @@
 import { realEnv } from "../../src/env/real-env.ts";
 import { Store } from "../../src/leveldb/store.ts";
 import { endPart, partOptions } from "./store-child.ts";
-import { folderBytes, folderMark } from "./store-files.ts";
+import { directoryBytes, directoryMark } from "./store-files.ts";
 import { Turns } from "./store-heartbeat.ts";
 import { processorTime, processorTimeSince } from "./store-processor.ts";
 import { batchPuts, keyBytes, StoreBatch, StoreWorkload, shuffled, valueBytes } from "./store-workload.ts";
@@ -22,12 +22,12 @@ export interface HistoryFigures {
 
 const quietMs = 3000;
 
-const { folder, seed, keys, memtableBytesMax, history = 0 } = partOptions();
+const { directory, seed, keys, memtableBytesMax, history = 0 } = partOptions();
 const batch = new StoreBatch(new StoreWorkload(seed));
 const turns = new Turns();
 let index = 0;
 
-const db = Store.open(realEnv(), folder, {
+const db = Store.open(realEnv(), directory, {
   createIfMissing: true,
   memtableBytesMax,
   versioned: history === 0 ? undefined : { start: new Uint8Array(0) },
@@ -47,7 +47,7 @@ const rowBytes = keyBytes + valueBytes;
 endPart({
   mainUs: (mainMs * 1000) / (2 * keys),
   allUs: (allMs * 1000) / (2 * keys),
-  restedBytes: folderBytes(folder),
+  restedBytes: directoryBytes(directory),
   liveBytes: keys * rowBytes,
   keptBytes: Math.min(history, keys) * rowBytes,
 } satisfies HistoryFigures);
@@ -78,7 +78,7 @@ async function settle(): Promise<void> {
   let known = "";
   for (let quietSinceMs = performance.now(); performance.now() - quietSinceMs < quietMs; ) {
     await Bun.sleep(100);
-    const mark = folderMark(folder);
+    const mark = directoryMark(directory);
     if (mark !== known || Number(db.getProperty("kvraft.merge-debt-bytes")) > 0)
       quietSinceMs = performance.now();
     known = mark;

@@ -5,7 +5,7 @@
 import { realEnv } from "../../src/env/real-env.ts";
 import { Store } from "../../src/leveldb/store.ts";
 import { endPart, endProgress, partOptions, progress } from "./store-child.ts";
-import { folderBytes, folderMark } from "./store-files.ts";
+import { directoryBytes, directoryMark } from "./store-files.ts";
 import { Heartbeat, nowMs, type Span, type Stops, Turns } from "./store-heartbeat.ts";
 import { type ProcessorTime, processorTime, processorTimeSince } from "./store-processor.ts";
 import { batchPuts, keyBytes, StoreBatch, StoreWorkload, shuffled, valueBytes } from "./store-workload.ts";
@@ -58,7 +58,7 @@ const quietMs = 5000;
 const gets = 200_000;
 const memtableKeysMax = 150_000;
 
-const { folder, seed, keys, memtableBytesMax } = partOptions();
+const { directory, seed, keys, memtableBytesMax } = partOptions();
 const workload = new StoreWorkload(seed);
 const batch = new StoreBatch(workload);
 const turns = new Turns();
@@ -67,7 +67,7 @@ const mergeSpans: Span[] = [];
 let index = 0;
 
 const rssBeforeBytes = process.memoryUsage().rss;
-const db = Store.open(realEnv(), folder, {
+const db = Store.open(realEnv(), directory, {
   createIfMissing: true,
   memtableBytesMax,
   failed: (error) => {
@@ -78,13 +78,13 @@ const load = await write("load", 0, keys, (at) => at);
 const residentBytes = Number(db.getProperty("leveldb.approximate-memory-usage"));
 const rssPeakBytes = process.resourceUsage().maxRSS * 1024;
 await settle("merges after the load");
-const loadedBytes = folderBytes(folder);
+const loadedBytes = directoryBytes(directory);
 const loaded = read();
 const { overwrite, memtableHitUs } = await overwriteAll();
-const overwrittenBytes = folderBytes(folder);
+const overwrittenBytes = directoryBytes(directory);
 db.tolerateGarbage("low");
 await settle("merges at rest");
-const restedBytes = folderBytes(folder);
+const restedBytes = directoryBytes(directory);
 const rested = read();
 const stats = db.getProperty("leveldb.stats")!;
 db.close();
@@ -191,7 +191,7 @@ async function settle(what: string): Promise<void> {
   while (nowMs() - quietSinceMs < quietMs) {
     await Bun.sleep(100);
     const debt = Number(db.getProperty("kvraft.merge-debt-bytes"));
-    const mark = folderMark(folder);
+    const mark = directoryMark(directory);
     if (debt > 0 || mark !== known) quietSinceMs = nowMs();
     known = mark;
     progress(`kvraft: ${what}, ${debt} bytes to go`, nowMs() - fromMs, mergeMinutesMax * 60_000);

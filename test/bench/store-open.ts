@@ -8,10 +8,10 @@ export interface OpenFigures {
   readonly files: number;
 }
 
-const { folder, memtableBytesMax } = partOptions();
+const { directory, memtableBytesMax } = partOptions();
 const env = realEnv();
 const beganMs = performance.now();
-const db = Store.open(env, folder, { memtableBytesMax });
+const db = Store.open(env, directory, { memtableBytesMax });
 const openMs = performance.now() - beganMs;
 const files = Number(db.getProperty("kvraft.files"));
 db.close();

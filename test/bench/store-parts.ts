@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Subprocess } from "bun";
 import type { PartOptions } from "./store-child.ts";
-import { folderBytes } from "./store-files.ts";
+import { directoryBytes } from "./store-files.ts";
 import { Heartbeat, nowMs, type Span, type Stops } from "./store-heartbeat.ts";
 
 const sampleEveryMs = 50;
@@ -17,10 +17,10 @@ export class Watch {
   readonly #samples: { readonly ms: number; readonly bytes: number }[] = [];
   readonly #timer: ReturnType<typeof setInterval>;
 
-  constructor(folder: string) {
+  constructor(directory: string) {
     this.#idle.start();
     this.#timer = setInterval(
-      () => this.#samples.push({ ms: nowMs(), bytes: folderBytes(folder) }),
+      () => this.#samples.push({ ms: nowMs(), bytes: directoryBytes(directory) }),
       sampleEveryMs,
     );
   }
@@ -30,20 +30,20 @@ export class Watch {
     clearInterval(this.#timer);
   }
 
-  /** The largest size of the folder after a point in time. */
+  /** The largest size of the directory after a point in time. */
   peakBytes(fromMs: number): number {
     return this.#samples.reduce((most, { ms, bytes }) => (ms >= fromMs ? Math.max(most, bytes) : most), 0);
   }
 
-  /** The pauses of a process that only looks at the clock, and at the folder at some times. */
+  /** The pauses of a process that only looks at the clock, and at the directory at some times. */
   idleStops(spans: readonly Span[]): Stops {
     return this.#idle.stopsIn(spans);
   }
 }
 
-/** Processes and folders that are removed at the end of the benchmark, also when it is interrupted. */
+/** Processes and directories that are removed at the end of the benchmark, also when it is interrupted. */
 export class Parts {
-  readonly folder = mkdtempSync(join(process.env["BENCH_DIR"] ?? tmpdir(), "kvraft-bench-store-"));
+  readonly directory = mkdtempSync(join(process.env["BENCH_DIR"] ?? tmpdir(), "kvraft-bench-store-"));
   readonly #running = new Set<Subprocess>();
   #isEnded = false;
 
@@ -55,23 +55,23 @@ export class Parts {
       });
   }
 
-  /** Starts a part in a folder that stays for the next part. */
+  /** Starts a part in a directory that stays for the next part. */
   async run<Figures>(
     name: string,
-    options: Omit<PartOptions, "folder">,
+    options: Omit<PartOptions, "directory">,
     place = name,
   ): Promise<{ figures: Figures; watch: Watch }> {
-    const folder = join(this.folder, place);
-    mkdirSync(folder, { recursive: true });
+    const directory = join(this.directory, place);
+    mkdirSync(directory, { recursive: true });
     const program = new URL(`store-${name}.ts`, import.meta.url).pathname;
-    const watch = new Watch(folder);
+    const watch = new Watch(directory);
     const profile = process.env["PROFILE"];
     const child = Bun.spawn(
       [
         process.execPath,
         ...(profile === undefined ? [] : ["--cpu-prof", `--cpu-prof-dir=${profile}`]),
         program,
-        JSON.stringify({ ...options, folder }),
+        JSON.stringify({ ...options, directory }),
       ],
       { stdin: "ignore", stdout: "pipe", stderr: "inherit", timeout: partMinutesMax * 60_000 },
     );
@@ -85,13 +85,13 @@ export class Parts {
   }
 
   remove(place: string): void {
-    rmSync(join(this.folder, place), { recursive: true, force: true });
+    rmSync(join(this.directory, place), { recursive: true, force: true });
   }
 
   end(): void {
     if (this.#isEnded) return;
     this.#isEnded = true;
     for (const child of this.#running) child.kill("SIGKILL");
-    rmSync(this.folder, { recursive: true, force: true });
+    rmSync(this.directory, { recursive: true, force: true });
   }
 }

@@ -5,7 +5,7 @@
  */
 import { Database } from "bun:sqlite";
 import { endPart, partOptions, progress } from "./store-child.ts";
-import { folderBytes } from "./store-files.ts";
+import { directoryBytes } from "./store-files.ts";
 import { type ProcessorTime, processorTime, processorTimeSince } from "./store-processor.ts";
 import { batchPuts, keyBytes, StoreBatch, StoreWorkload, shuffled, valueBytes } from "./store-workload.ts";
 
@@ -26,8 +26,8 @@ const measuredPuts = 500_000;
 const gets = 100_000;
 const synchronous = process.env["SQLITE_SYNCHRONOUS"] ?? "FULL";
 
-const { folder, seed, keys } = partOptions();
-const path = `${folder}/plain.db`;
+const { directory, seed, keys } = partOptions();
+const path = `${directory}/plain.db`;
 const workload = new StoreWorkload(seed);
 const batch = new StoreBatch(workload);
 const preloaded = keys > allMeasuredMax ? keys - measuredPuts : 0;
@@ -59,7 +59,7 @@ endPart({
   sustainedUs: (tookMs * 1000) / puts,
   processor,
   getUs: measureGets(),
-  bytes: folderBytes(folder),
+  bytes: directoryBytes(directory),
 } satisfies SqliteFigures);
 
 /** Loads keys as fast as possible, without measuring. */

@@ -4,7 +4,7 @@
  * merges and syncs are included. Prints medians of rounds, and whether the goals are met.
  *
  * Options in the environment: KEYS [1000000], ROUNDS [3], SQLITE_ROUNDS [1] because SQLite is slow, SQLITE_SYNCHRONOUS
- * [FULL], SEED [1], JSON=1 for the figures of all rounds instead of the table, BENCH_DIR for the data, PROFILE=folder for
+ * [FULL], SEED [1], JSON=1 for the figures of all rounds instead of the table, BENCH_DIR for the data, PROFILE=directory for
  * a profile of each part.
  *
  * A second table shows the embedded database (embedded.ts), with at most EMBEDDED_KEYS [300000]. ONLY=store or

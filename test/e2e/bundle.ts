@@ -1,4 +1,4 @@
-import { temporaryFolder } from "./processes.ts";
+import { temporaryDirectory } from "./processes.ts";
 
 /** Bundles a program, and returns the path of its first file. Bun starts a bundle in half the time of the sources. */
 export async function bundle(entry: string): Promise<string> {
@@ -7,7 +7,7 @@ export async function bundle(entry: string): Promise<string> {
     target: "bun",
     splitting: true,
     minify: { whitespace: true, syntax: true },
-    outdir: temporaryFolder(),
+    outdir: temporaryDirectory(),
   });
   return outputs.find(({ kind }) => kind === "entry-point")!.path;
 }

@@ -1,6 +1,6 @@
 import { type CertificateFiles, TestCa } from "../cluster/tls/certificates.ts";
 import type { Cluster } from "./cluster.ts";
-import { temporaryFolder } from "./processes.ts";
+import { temporaryDirectory } from "./processes.ts";
 import { hangMs } from "./wait.ts";
 
 /** A user who may read and write all keys and is no administrator, so that its ranges are checked. */
@@ -8,7 +8,7 @@ export const worker = { user: "worker", password: "the password of the worker" }
 
 /** Returns one certificate for all servers, proxies and clients of a cluster. As a client, its holder is the user `root`. */
 export async function makeClusterCertificate(): Promise<CertificateFiles> {
-  return (await TestCa.make(temporaryFolder())).server(["root", "127.0.0.1"]);
+  return (await TestCa.make(temporaryDirectory())).server(["root", "127.0.0.1"]);
 }
 
 /** Adds the administrator `root`, who has no password, and `worker`. Then turns users on. */

@@ -10,7 +10,7 @@ import {
 import type { CertificateFiles } from "../cluster/tls/certificates.ts";
 import { kvraft, type Outcome, type RunOptions } from "./binary.ts";
 import { freePorts } from "./ports.ts";
-import { temporaryFolder } from "./processes.ts";
+import { temporaryDirectory } from "./processes.ts";
 import { ServerProcess } from "./server-process.ts";
 import { hangMs, until } from "./wait.ts";
 
@@ -31,7 +31,7 @@ export interface Overrides {
 export interface ClusterOptions extends Overrides {
   /** The number of nodes, 3 by default. */
   readonly nodes?: number;
-  /** Returns the data folder of node `index`. By default it is below a temporary folder. */
+  /** Returns the data directory of node `index`. By default it is below a temporary directory. */
   readonly dataDir?: (index: number) => string;
   /** Turns mutual TLS on everywhere, with this one certificate. Each server then has a port for its peers. */
   readonly tls?: CertificateFiles | undefined;
@@ -41,8 +41,8 @@ export interface ClusterOptions extends Overrides {
 
 /** A cluster on this machine. Each node is a process of the binary under test. The first node has the index 0. */
 export class Cluster {
-  /** A temporary folder for configurations, logs and data. */
-  readonly folder = temporaryFolder();
+  /** A temporary directory for configurations, logs and data. */
+  readonly directory = temporaryDirectory();
   readonly #ports: number[] = [];
   readonly #peerPorts = new Map<number, number>();
   readonly #etcdPorts = new Map<number, number>();
@@ -56,7 +56,7 @@ export class Cluster {
   constructor(options: ClusterOptions = {}) {
     this.#options = options;
     this.#founderCount = options.nodes ?? 3;
-    mkdirSync(join(this.folder, "data"));
+    mkdirSync(join(this.directory, "data"));
     for (const port of freePorts(this.#founderCount)) this.#addAt(port);
     for (const index of this.ports.keys()) this.configure(index);
   }
@@ -96,7 +96,7 @@ export class Cluster {
     return index;
   }
 
-  /** Starts a server with an empty folder, which asks the server `via` to join the cluster as a learner. */
+  /** Starts a server with an empty directory, which asks the server `via` to join the cluster as a learner. */
   join(index: number, via: number): void {
     this.servers[index]!.start(["--join", this.address(via)]);
   }
@@ -122,7 +122,7 @@ export class Cluster {
   }
 
   dataDir(index: number): string {
-    return this.#options.dataDir?.(index) ?? join(this.folder, "data", `server${index + 1}`);
+    return this.#options.dataDir?.(index) ?? join(this.directory, "data", `server${index + 1}`);
   }
 
   address(index: number): string {
@@ -183,7 +183,7 @@ export class Cluster {
     const endpoints = args[0] === "-e" ? [] : ["-e", this.endpoints];
     const { tls } = this;
     const tlsFlags = tls === undefined ? [] : ["--cacert", tls.ca, "--cert", tls.cert, "--key", tls.key];
-    return kvraft([...endpoints, ...tlsFlags, ...args], { cwd: this.folder, ...options });
+    return kvraft([...endpoints, ...tlsFlags, ...args], { cwd: this.directory, ...options });
   }
 
   /** Returns the status of each node, in the order of the nodes. */
@@ -327,7 +327,7 @@ export class Cluster {
 
   #addAt(port: number): number {
     const index = this.#ports.length;
-    const path = join(this.folder, `server${index + 1}`);
+    const path = join(this.directory, `server${index + 1}`);
     this.#ports.push(port);
     if (this.tls !== undefined) this.#peerPorts.set(port, freePorts(1)[0]!);
     this.#servers.push(new ServerProcess(`${path}.yml`, `${path}.txt`, this.#options.wrapper));

@@ -4,7 +4,7 @@ import type { Cluster } from "./cluster.ts";
 import { batchHeaderBytes, readSegments } from "./log-files.ts";
 
 /**
- * Puts a key and kills the only node of `cluster`. Leaves the folder as if the node died before the sync of this put
+ * Puts a key and kills the only node of `cluster`. Leaves the directory as if the node died before the sync of this put
  * returned, so a test can tear the last batch of the log. `value` must be new.
  *
  * A kill alone is not enough. Before the signal arrives, the node may write more batches, and may record in `admitted`

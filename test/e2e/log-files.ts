@@ -26,10 +26,10 @@ const batchMagic = 0x72676bd7;
 
 /** Returns the valid segments of a node's log, in order. */
 export function readSegments(dataDir: string): Segment[] {
-  const folder = join(dataDir, "log");
-  const all = readdirSync(folder)
+  const directory = join(dataDir, "log");
+  const all = readdirSync(directory)
     .filter((name) => name.endsWith(".log"))
-    .map((name) => readSegment(join(folder, name), name))
+    .map((name) => readSegment(join(directory, name), name))
     .sort((a, b) => a.firstBatch - b.firstBatch);
   const chain: Segment[] = [];
   let lastBatch = Number.POSITIVE_INFINITY;

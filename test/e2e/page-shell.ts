@@ -4,7 +4,7 @@ import { cpSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from "nod
 import { basename, join } from "node:path";
 import { binary, cleanEnvironment } from "./binary.ts";
 import { isExpected, type Step } from "./console-blocks.ts";
-import { temporaryFolder, track } from "./processes.ts";
+import { temporaryDirectory, track } from "./processes.ts";
 
 export const root = join(import.meta.dir, "../..");
 /** A page gets exactly the files that its reader is told to copy. */
@@ -19,23 +19,27 @@ export const hasOwnNetwork =
 
 /** A shell that runs one command after the other. At its end, all processes that it started end, too. */
 export class Shell {
-  readonly #folder: string;
+  readonly #directory: string;
   readonly #child;
   readonly #output: AsyncIterator<Uint8Array>;
   #count = 0;
 
   /** `launcher` are the words before `bash`. */
-  constructor(folder: string, path: string, launcher: readonly string[] = hasOwnNetwork ? inOwnNetwork : []) {
-    this.#folder = folder;
+  constructor(
+    directory: string,
+    path: string,
+    launcher: readonly string[] = hasOwnNetwork ? inOwnNetwork : [],
+  ) {
+    this.#directory = directory;
     this.#child = track(
       Bun.spawn([...launcher, "bash", "--norc"], {
-        cwd: folder,
+        cwd: directory,
         stdin: "pipe",
         stdout: "pipe",
         stderr: "inherit",
         // The shell gets a process group of its own, so that all of its processes can be killed together.
         detached: true,
-        env: { ...cleanEnvironment(), PATH: `${path}:${process.env["PATH"]}`, HOME: folder },
+        env: { ...cleanEnvironment(), PATH: `${path}:${process.env["PATH"]}`, HOME: directory },
       }),
     );
     this.#output = this.#child.stdout[Symbol.asyncIterator]();
@@ -43,7 +47,7 @@ export class Shell {
 
   /** Runs a command. Returns stdout and stderr together, as a terminal shows them. */
   async run(command: string): Promise<string> {
-    const name = join(this.#folder, `.step${++this.#count}`);
+    const name = join(this.#directory, `.step${++this.#count}`);
     writeFileSync(`${name}.sh`, command);
     this.#child.stdin.write(`. '${name}.sh' > '${name}.out' 2>&1 < /dev/null; echo done\n`);
     await this.#child.stdin.flush();
@@ -64,13 +68,13 @@ export async function runBlocks(
   blocks: readonly (readonly Step[])[],
   programs: readonly string[] = [],
 ): Promise<void> {
-  const folder = join(temporaryFolder(), "kvraft");
-  const path = join(folder, ".path");
-  for (const name of copied) cpSync(join(root, name), join(folder, name), { recursive: true });
+  const directory = join(temporaryDirectory(), "kvraft");
+  const path = join(directory, ".path");
+  for (const name of copied) cpSync(join(root, name), join(directory, name), { recursive: true });
   mkdirSync(path);
   symlinkSync(binary, join(path, "kvraft"));
   for (const program of programs) symlinkSync(program, join(path, basename(program)));
-  const shell = new Shell(folder, path);
+  const shell = new Shell(directory, path);
   const wrong: string[] = [];
   try {
     for (const { command, expected, line } of blocks.flat()) {

@@ -10,7 +10,7 @@ interface Child {
 }
 
 const children = new Set<Child>();
-const folders = new Set<string>();
+const directories = new Set<string>();
 const closers = new Set<() => unknown>();
 
 /** Registers a child, which is killed at the end if the test has not ended it. */
@@ -20,34 +20,34 @@ export function track<Kind extends Child>(child: Kind): Kind {
   return child;
 }
 
-/** Makes a folder that is removed after the tests of this file. */
-export function temporaryFolder(): string {
-  const folder = mkdtempSync(join(tmpdir(), "kvraft-e2e-"));
-  folders.add(folder);
-  return folder;
+/** Makes a directory that is removed after the tests of this file. */
+export function temporaryDirectory(): string {
+  const directory = mkdtempSync(join(tmpdir(), "kvraft-e2e-"));
+  directories.add(directory);
+  return directory;
 }
 
-/** Keeps a temporary folder after the tests, so that a developer can find the cause of a failure. */
-export function keepFolder(folder: string): void {
-  folders.delete(folder);
+/** Keeps a temporary directory after the tests, so that a developer can find the cause of a failure. */
+export function keepDirectory(directory: string): void {
+  directories.delete(directory);
 }
 
 /**
- * Registers a function that closes a client, a proxy or a mount after the tests of this file, before folders are
+ * Registers a function that closes a client, a proxy or a mount after the tests of this file, before directories are
  * removed.
  */
 export function atEnd(close: () => unknown): void {
   closers.add(close);
 }
 
-/** Kills the remaining processes and removes the folders. Each test file calls this in `afterAll`. */
+/** Kills the remaining processes and removes the directories. Each test file calls this in `afterAll`. */
 export async function cleanUp(): Promise<void> {
   for (const child of children) child.kill("SIGKILL");
   await Promise.allSettled([...children].map((child) => child.exited));
   await Promise.allSettled([...closers].map(async (close) => close()));
   closers.clear();
-  for (const folder of folders) rmSync(folder, { recursive: true, force: true });
-  folders.clear();
+  for (const directory of directories) rmSync(directory, { recursive: true, force: true });
+  directories.clear();
 }
 
 // An interrupted test run does not reach `afterAll`.

@@ -55,7 +55,7 @@ export class Proxies {
   }
 
   #routesPath(from: number): string {
-    return join(this.#cluster.folder, `routes${from + 1}.json`);
+    return join(this.#cluster.directory, `routes${from + 1}.json`);
   }
 }
 

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { binary } from "./binary.ts";
 
 export const releases = join(import.meta.dir, "releases");
-/** The releases on whose folders a server starts. Those of 0.1.0 are migrated through a backup. */
+/** The releases on whose directories a server starts. Those of 0.1.0 are migrated through a backup. */
 export const upgradableReleases = readdirSync(releases).filter((version) => version !== "0.1.0");
 
 /** Copies a data directory of a release. Its reserve files hold only padding, so they are not checked in. */

@@ -1,5 +1,5 @@
 /** Small disks that a test can fill. */
-import { atEnd, temporaryFolder } from "./processes.ts";
+import { atEnd, temporaryDirectory } from "./processes.ts";
 
 function run(...command: string[]): boolean {
   try {
@@ -11,20 +11,20 @@ function run(...command: string[]): boolean {
 
 /** Mounts a file system of this size. Returns undefined when this user may not mount one. */
 export function mountTmpfs(size: string): string | undefined {
-  const folder = temporaryFolder();
-  if (!run("mount", "-t", "tmpfs", "-o", `size=${size}`, "tmpfs", folder)) return undefined;
-  atEnd(() => run("umount", "-l", folder));
-  return folder;
+  const directory = temporaryDirectory();
+  if (!run("mount", "-t", "tmpfs", "-o", `size=${size}`, "tmpfs", directory)) return undefined;
+  atEnd(() => run("umount", "-l", directory));
+  return directory;
 }
 
 /** Returns whether the file system has got the new size. */
-export function resizeTmpfs(folder: string, size: string): boolean {
-  return run("mount", "-o", `remount,size=${size}`, folder);
+export function resizeTmpfs(directory: string, size: string): boolean {
+  return run("mount", "-o", `remount,size=${size}`, directory);
 }
 
 export const canMount = (() => {
-  const folder = mountTmpfs("1m");
-  if (folder !== undefined) run("umount", folder);
-  return folder !== undefined;
+  const directory = mountTmpfs("1m");
+  if (directory !== undefined) run("umount", directory);
+  return directory !== undefined;
 })();
 if (!canMount) process.stdout.write("Skipped: a full disk; mounting a tmpfs takes root\n");

@@ -9,14 +9,14 @@ const packages = [
   "rpm",
 ];
 
-/** Returns the root folder of a Debian with a kernel, systemd, containerd and the unit of etcd. Needs root. */
+/** Returns the root directory of a Debian with a kernel, systemd, containerd and the unit of etcd. Needs root. */
 export function installDebian(): Promise<string> {
   return installOnce(`guest-${release}-${Bun.hash(packages.join()).toString(36)}`, async (root) => {
     const { environment } = await installDebianPackages("mmdebstrap");
     const proxies = (await $`apt-config dump`.text()).match(/^Acquire::https?::Proxy.*$/gim) ?? [];
     const options = [
       ...["--mode=root", "--variant=apt", `--include=${packages.join()}`, "--dpkgopt=force-unsafe-io"],
-      ...["doc", "man", "locale"].map((folder) => `--dpkgopt=path-exclude=/usr/share/${folder}/*`),
+      ...["doc", "man", "locale"].map((directory) => `--dpkgopt=path-exclude=/usr/share/${directory}/*`),
       ...proxies.map((line) => `--aptopt=${line}`),
     ];
     // Its mounts end with the namespace, even if it is killed.
@@ -35,12 +35,12 @@ async function mirror(): Promise<string> {
   return address;
 }
 
-/** Returns a folder with `kernel`, `initrd` and the disk `root`, on which systemd starts agent.sh and no other server. */
+/** Returns a directory with `kernel`, `initrd` and the disk `root`, on which systemd starts agent.sh and no other server. */
 export async function installImage(): Promise<string> {
   const [debian, agent] = [await installDebian(), `${import.meta.dir}/agent.sh`];
   const version = Bun.hash(`${await Bun.file(agent).text()}${await Bun.file(import.meta.path).text()}`);
-  return installOnce(`guest-image-${version.toString(36)}`, async (folder) => {
-    const [root, units] = [`${folder}/files`, `${folder}/files/etc/systemd/system`];
+  return installOnce(`guest-image-${version.toString(36)}`, async (directory) => {
+    const [root, units] = [`${directory}/files`, `${directory}/files/etc/systemd/system`];
     await $`cp -a ${debian} ${root}
       install ${agent} ${root}/usr/local/sbin/agent
       echo ${"[Service]\nExecStart=/usr/local/sbin/agent"} > ${units}/agent.service
@@ -51,8 +51,8 @@ export async function installImage(): Promise<string> {
       echo db1 > ${root}/etc/hostname
       echo 127.0.0.1 localhost db1 > ${root}/etc/hosts
       echo > ${root}/etc/resolv.conf
-      mv ${root}/boot/vmlinuz-* ${folder}/kernel
-      mv ${root}/boot/initrd.img-* ${folder}/initrd
-      mke2fs -q -t ext4 -E lazy_itable_init=0 -d ${root} ${folder}/root 8G && rm -r ${root}`.quiet();
+      mv ${root}/boot/vmlinuz-* ${directory}/kernel
+      mv ${root}/boot/initrd.img-* ${directory}/initrd
+      mke2fs -q -t ext4 -E lazy_itable_init=0 -d ${root} ${directory}/root 8G && rm -r ${root}`.quiet();
   });
 }

@@ -9,7 +9,7 @@ import { $ } from "bun";
 import { binary } from "../e2e/binary.ts";
 import { installDebianPackages } from "../e2e/outside/install.ts";
 import { goProgram } from "../e2e/outside/programs.ts";
-import { temporaryFolder, track } from "../e2e/processes.ts";
+import { temporaryDirectory, track } from "../e2e/processes.ts";
 import { installImage } from "./debian.ts";
 
 export const installQemu = () => installDebianPackages("qemu-system-x86", "qemu-user", "libc6-arm64-cross");
@@ -25,7 +25,7 @@ function hasKvm(): boolean {
 
 /** `/usr/bin/etcd` is kvraft. Only the disk `/dev/vdc` keeps its content from one boot to the next. */
 export class Guest {
-  readonly #folder = temporaryFolder();
+  readonly #directory = temporaryDirectory();
   #qemu;
   #answers;
 
@@ -40,9 +40,9 @@ export class Guest {
     ];
     await $`mkdir opt && cp -rL ${all} opt && cp ${binary} opt/kvraft
       mke2fs -q -t ext4 -d opt programs 1G && rm -r opt && truncate -s 1G data`
-      .cwd(guest.#folder)
+      .cwd(guest.#directory)
       .quiet();
-    if (data !== undefined) await $`mke2fs -q -t ext4 -d ${data} data 4G`.cwd(guest.#folder).quiet();
+    if (data !== undefined) await $`mke2fs -q -t ext4 -d ${data} data 4G`.cwd(guest.#directory).quiet();
     await guest.boot(machine);
     return guest;
   }
@@ -68,7 +68,7 @@ export class Guest {
       ...disks.flatMap((disk) => ["-drive", `file=${disk},format=raw,if=virtio,cache=unsafe`]),
     ];
     const env = { ...environment, QEMU_MODULE_DIR: `${root}/usr/lib/x86_64-linux-gnu/qemu` };
-    this.#qemu = track(Bun.spawn(command, { cwd: this.#folder, env, stdin: "pipe" }));
+    this.#qemu = track(Bun.spawn(command, { cwd: this.#directory, env, stdin: "pipe" }));
     this.#answers = createInterface(Readable.fromWeb(this.#qemu.stdout))[Symbol.asyncIterator]();
     await this.#answer("the boot");
   }
@@ -82,7 +82,7 @@ export class Guest {
 
   /** The whole lines that were written to /dev/ttyS2 since the boot. They outlive a power cut. */
   get printed(): string[] {
-    return readFileSync(`${this.#folder}/printed`, "utf8").split("\n").slice(0, -1);
+    return readFileSync(`${this.#directory}/printed`, "utf8").split("\n").slice(0, -1);
   }
 
   /** Loses the guest's page cache. It tears no sector, and loses no cache of a disk. */
@@ -98,7 +98,7 @@ export class Guest {
   async #answer(what) {
     const { done, value } = await this.#answers.next();
     if (done)
-      throw new Error(`The guest has ended during ${what}\n${readFileSync(`${this.#folder}/console`)}`);
+      throw new Error(`The guest has ended during ${what}\n${readFileSync(`${this.#directory}/console`)}`);
     const [status, encoded = ""] = value.split(" ");
     const output = Buffer.from(encoded, "base64").toString().trim();
     if (status !== "0") throw new Error(`${what}\nended with ${status}\n${output}`);

@@ -16,7 +16,7 @@ test.each(["ext4", "xfs"])("power cuts on %s lose no acknowledged write", async 
   await using guest = await Guest.start(withoutSystemd);
   await guest.run(`mkfs.${system} -q /dev/vdc; ${start}`);
   const acknowledged = [];
-  // The first cut comes before the kernel has written the new folders by itself.
+  // The first cut comes before the kernel has written the new directories by itself.
   for (const count of [1, 450, 900]) {
     await guest.run(`setsid writer -prefix key/${count} > /dev/ttyS2 &`);
     await until(`${count} writes are acknowledged`, () => guest.printed.length >= count, 600_000);

@@ -6,7 +6,7 @@ import { planMembers } from "../e2e/etcd/as-etcd.ts";
 import { buildArtifacts } from "../e2e/outside/artifacts.ts";
 import { goProgram, outputOf } from "../e2e/outside/programs.ts";
 import { freePorts } from "../e2e/ports.ts";
-import { cleanUp, temporaryFolder } from "../e2e/processes.ts";
+import { cleanUp, temporaryDirectory } from "../e2e/processes.ts";
 import { until } from "../e2e/wait.ts";
 import { Guest, installQemu, withoutSystemd } from "./guest.ts";
 
@@ -18,9 +18,9 @@ test("on QEMU's default processor, the installer and the npm command name what i
     expect(await guest.run(`! sh /opt/ops/${script}`)).toContain("the processor lacks SSE4.2");
 });
 
-test("the binary for arm64 takes turns with that for x64 on one data folder", async () => {
+test("the binary for arm64 takes turns with that for x64 on one data directory", async () => {
   const { root, environment } = await installQemu();
-  const [arm64, libraries] = [`${temporaryFolder()}/etcd`, `${root}/usr/aarch64-linux-gnu`];
+  const [arm64, libraries] = [`${temporaryDirectory()}/etcd`, `${root}/usr/aarch64-linux-gnu`];
   const qemu = `qemu-aarch64 -cpu cortex-a72 -L "${libraries}" -E LD_LIBRARY_PATH="${libraries}/lib"`;
   writeFileSync(arm64, `#!/bin/sh\nexec ${qemu} "${resolve("dist/targets/linux-arm64/kvraft")}" etcd "$@"`, {
     mode: 0o755,

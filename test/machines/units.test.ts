@@ -4,12 +4,12 @@ import { $ } from "bun";
 import { version } from "../../package.json";
 import { binary } from "../e2e/binary.ts";
 import { manualBlocks } from "../e2e/outside/artifacts.ts";
-import { cleanUp, temporaryFolder } from "../e2e/processes.ts";
+import { cleanUp, temporaryDirectory } from "../e2e/processes.ts";
 import { Guest, startServer } from "./guest.ts";
 
 let guest;
 beforeAll(async () => {
-  const [cwd, name] = [temporaryFolder(), `kvraft-${version}-linux-x64`];
+  const [cwd, name] = [temporaryDirectory(), `kvraft-${version}-linux-x64`];
   await $`mkdir download ${name} && cp -rL ${binary} ${resolve("ops")} ${name} && cp ${name}/ops/install.sh download
     tar -c ${name} | gzip -1 > download/${name}.tar.gz && cd download && sha256sum *.gz > SHA256SUMS`.cwd(
     cwd,

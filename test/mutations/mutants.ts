@@ -19,10 +19,10 @@ export type Lines = readonly [first: number, last: number];
  * on. That text also counts in `globalThis.__stryker__.mutantCoverage` which mutants a run reaches.
  */
 export async function instrument(name: string, content: string, range?: Lines) {
-  const folder = await installOnce(`npm-stryker-instrumenter-${version}`, (folder) =>
-    runInstaller("npm", "install", "--no-audit", "--no-fund", "--prefix", folder, `${stryker}@${version}`),
+  const directory = await installOnce(`npm-stryker-instrumenter-${version}`, (directory) =>
+    runInstaller("npm", "install", "--no-audit", "--no-fund", "--prefix", directory, `${stryker}@${version}`),
   );
-  const { Instrumenter } = await import(Bun.resolveSync(stryker, folder));
+  const { Instrumenter } = await import(Bun.resolveSync(stryker, directory));
   const logger = { debug() {}, info() {}, warn: console.error, isDebugEnabled: () => false };
   // Stryker counts lines from 0.
   const mutate = range && [

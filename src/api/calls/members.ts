@@ -26,8 +26,8 @@
  * address for clients, its address for other members (the peer address), the highest feature level that it supports, and its
  * name. The peer address and the name may be empty. A later build may add fields after these.
  *
- * With `rejoin`, the learner will replace the server's earlier member. Approval asks whether the server may set its damaged
- * data folder aside.
+ * With `rejoin`, the learner will replace the server's earlier member. Approval asks whether the server may set its corrupt
+ * data directory aside.
  *
  * With 0 rejoins per day, the server does not rejoin, and only `may be new` counts. A new server whose peer URL is reserved
  * claims that member, and the answer ends with the id that it has from then on. `peer` makes such a reservation, or changes
@@ -176,7 +176,7 @@ export const memberCalls = {
   }),
   approval: declareCall({
     id: method.approval,
-    request: checked(join, ({ rejoin }) => rejoin === undefined && "it names no data folder"),
+    request: checked(join, ({ rejoin }) => rejoin === undefined && "it names no data directory"),
     response: struct<ApprovalAnswer>({ clusterId: id, wasVoter: flag, allHold: flag }),
     permission: "join",
     route: "local",

@@ -36,23 +36,23 @@ export class ChainReplay implements Disposable {
   /** The log position of the last file from which anything was applied. */
   #mark: StateMark;
 
-  /** `folder` takes temporary files. `keepsLastEvents` gives the result its `lastEvents`, which are held in memory. */
+  /** `directory` takes temporary files. `keepsLastEvents` gives the result its `lastEvents`, which are held in memory. */
   constructor(
     reader: BackupReader,
     full: CheckedBackup,
     point: RestorePoint,
-    folder: string,
+    directory: string,
     keepsLastEvents = false,
   ) {
     this.moment = { revision: full.revision, timeMs: Date.parse(full.createdAt) || 0 };
     this.#full = full;
     this.#point = point;
-    this.#state = new ReplayedState(reader, folder, keepsLastEvents);
+    this.#state = new ReplayedState(reader, directory, keepsLastEvents);
     this.#link = { ...this.moment, checksum: full.checksum };
     this.#mark = full;
   }
 
-  /** Applies the increments up to the point. Throws CORRUPTION if one that the point needs is gone, damaged or foreign. */
+  /** Applies the increments up to the point. Throws CORRUPTION if one that the point needs is gone, corrupt or foreign. */
   async *read(
     storage: Pick<BackupStorage, "read" | "addressOf">,
     path: readonly ListedIncrement[],

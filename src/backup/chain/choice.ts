@@ -229,6 +229,6 @@ function tooEarly(chains: readonly Chain[], point: RestorePoint): KvraftError {
     action: actionOf(point),
     problem: first === undefined ? "there is no backup" : `the first saved state is ${describeMoment(first)}`,
     advice:
-      first === undefined ? "check the folder or the prefix" : "choose a later moment, or an older backup",
+      first === undefined ? "check the directory or the prefix" : "choose a later moment, or an older backup",
   });
 }

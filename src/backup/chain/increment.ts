@@ -102,7 +102,7 @@ function* partsBeforeChecksum(head: IncrementHead, blocks: Iterable<Bytes>): Gen
   }
 }
 
-/** Throws DecodeError if the file is damaged, and FORMAT or LEVEL if a later version has written it. */
+/** Throws DecodeError if the file is corrupt, and FORMAT or LEVEL if a later version has written it. */
 export function decodeIncrement(bytes: Bytes): Increment<readonly Bytes[]> {
   const content = bytes.subarray(0, -checksumBytes);
   const hash = new Sha256();

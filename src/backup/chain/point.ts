@@ -18,7 +18,7 @@ export function hasReached({ revision, timeMs }: Moment, point: RestorePoint): b
   return revision >= point.revision || (timeMs >= point.timeMs && revision >= (point.sinceRevision ?? 0));
 }
 
-/** Returns the error for a point that lies behind a gap or damage. `last` is the last moment before that. */
+/** Returns the error for a point that lies behind a gap or corruption. `last` is the last moment before that. */
 export function outOfReach(point: RestorePoint, problem: string, last: Moment | undefined): KvraftError {
   const advice =
     last === undefined

@@ -40,7 +40,7 @@ export class ReplayedState implements Disposable {
   #users: readonly PlainRow[];
   readonly #writer = new ByteWriter();
 
-  constructor(full: BackupReader, folder: string, keepsLastEvents: boolean) {
+  constructor(full: BackupReader, directory: string, keepsLastEvents: boolean) {
     if (keepsLastEvents) this.lastEvents = [];
     const users: PlainRow[] = [];
     for (const { storeKey: key, value } of full.otherRows()) {
@@ -51,8 +51,8 @@ export class ReplayedState implements Disposable {
     }
     this.#users = users;
     this.#full = full;
-    this.#changed = new ScratchMap(folder, "large");
-    this.#others = new ScratchMap(folder);
+    this.#changed = new ScratchMap(directory, "large");
+    this.#others = new ScratchMap(directory);
   }
 
   apply(change: StateChange): void {

@@ -1,8 +1,8 @@
 import { BunDisk } from "../../env/disk/bun-disk.ts";
 import { roomCheckOf } from "../../env/spool.ts";
-import { chooseSpool, clearSpool } from "../../env/spool-folder.ts";
+import { chooseSpool, clearSpool } from "../../env/spool-directory.ts";
 import { type BackupStorage, unverifiedEnding } from "../../env/storage/storage.ts";
-import { inTemporaryFolder } from "../../env/storage/temporary-folder.ts";
+import { inTemporaryDirectory } from "../../env/storage/temporary-directory.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import {
   type ClusterName,
@@ -50,14 +50,14 @@ export async function runBackup(
   clearSpool(setup.spool.dataDir, "upload");
   const { parent, prefix } = await chooseSpool(setup.spool, "upload");
   const storage = await host.openStorage({ publicKey: order.publicKey });
-  if (storage.folder !== undefined)
+  if (storage.directory !== undefined)
     for (const { name } of await storage.list(clusterPrefix(order.cluster), (name) =>
       isLeftOver(name, order.cluster),
     ))
       await storage.remove(name);
-  const write = (folder: string) => writeBackup(setup, order, host, storage, folder);
-  if (storage.folder !== undefined && order.publicKey === undefined) return write(storage.folder);
-  return inTemporaryFolder(write, prefix, parent);
+  const write = (directory: string) => writeBackup(setup, order, host, storage, directory);
+  if (storage.directory !== undefined && order.publicKey === undefined) return write(storage.directory);
+  return inTemporaryDirectory(write, prefix, parent);
 }
 
 /** Whether `name` is an unverified backup of this cluster. Such a file also ends in `.part` while it is being written. */
@@ -72,21 +72,21 @@ async function writeBackup(
   { cluster, writer, publicKey }: BackupOrder,
   host: BackupHost,
   storage: BackupStorage,
-  folder: string,
+  directory: string,
 ): Promise<BackupResult> {
   const disk = new BunDisk();
-  const checkRoom = roomCheckOf(folder);
+  const checkRoom = roomCheckOf(directory);
   // The encrypted file needs as much space as the plain file, either in the same directory or in the backup storage.
-  const isBeside = publicKey !== undefined && storage.folder === undefined;
+  const isBeside = publicKey !== undefined && storage.directory === undefined;
   const checkStorage =
-    publicKey !== undefined && storage.folder !== undefined ? roomCheckOf(storage.folder) : undefined;
+    publicKey !== undefined && storage.directory !== undefined ? roomCheckOf(storage.directory) : undefined;
   const source = await host.openSnapshot(({ length }) => {
     checkRoom(isBeside ? 2 * length : length);
     checkStorage?.(length);
   });
   const { revision, timeMs } = source;
   const name = formatBackupName({ ...cluster, timeMs, revision });
-  const path = `${folder}/${name}${unverifiedEnding}`;
+  const path = `${directory}/${name}${unverifiedEnding}`;
   const createdAt = new Date(timeMs).toISOString();
   await saveSnapshot(path, async () => source, {
     createdAt,

@@ -35,8 +35,8 @@ export function backupMemberSideOf(
     return opened.get(publicKey)!;
   };
   const checkRoom = async (bytes: number): Promise<void> => {
-    const { folder } = await storage();
-    if (folder !== undefined) await checkRoomBeside(dataDir, folder, bytes);
+    const { directory } = await storage();
+    if (directory !== undefined) await checkRoomBeside(dataDir, directory, bytes);
   };
   const [spool, watch] = [new BlockSpool(dataDir, bounds), new StorageWatch(storage)];
   return {

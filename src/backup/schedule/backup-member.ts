@@ -429,7 +429,7 @@ export class BackupMember {
     else log("error", `the restore test failed: ${problem}`);
     if (chain !== undefined) {
       this.#needsBackup = true;
-      await this.#ownership.noteDamage({ chain, problem });
+      await this.#ownership.noteCorruption({ chain, problem });
     }
     const passed = outcome === "passed" && { passed: { timeMs, durationMs } };
     await record.update((old) => ({ ...old, test: { outcome, problem, timeMs }, ...passed }));

@@ -134,7 +134,7 @@ export function withGap(
   return record.gap?.chain === gap.chain ? undefined : { ...record, gaps: record.gaps + 1, gap };
 }
 
-export function withDamage(
+export function withCorruption(
   record: BackupRecord,
   gap: NonNullable<BackupRecord["gap"]>,
 ): BackupRecord | undefined {

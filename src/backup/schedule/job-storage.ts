@@ -1,6 +1,6 @@
 import type { BackupSettings } from "../../config/config.ts";
-import type { SpoolNeed } from "../../env/spool-folder.ts";
-import { createStorageFolder } from "../../env/storage/folder-storage.ts";
+import type { SpoolNeed } from "../../env/spool-directory.ts";
+import { createStorageDirectory } from "../../env/storage/directory-storage.ts";
 import { openStorage } from "../../env/storage/open-storage.ts";
 import type { BackupStorage } from "../../env/storage/storage.ts";
 
@@ -28,7 +28,7 @@ export function jobStorageOf({ settings, secretKeys }: JobSetup, moved: () => vo
       { ...settings, keys: { secretKeys, publicKey }, room },
       moved,
     );
-    if (storage.folder !== undefined) await createStorageFolder(storage.folder);
+    if (storage.directory !== undefined) await createStorageDirectory(storage.directory);
     return storage;
   };
 }

@@ -2,9 +2,9 @@
 
 import { freeDiskBytes } from "../../env/process-usage.ts";
 import { roomCheckOf } from "../../env/spool.ts";
-import { chooseSpool, clearSpool } from "../../env/spool-folder.ts";
+import { chooseSpool, clearSpool } from "../../env/spool-directory.ts";
 import type { BackupStorage } from "../../env/storage/storage.ts";
-import { inTemporaryFolder } from "../../env/storage/temporary-folder.ts";
+import { inTemporaryDirectory } from "../../env/storage/temporary-directory.ts";
 import type { KeyRecord } from "../../kv/key-record.ts";
 import { type Bytes, equalBytes } from "../../lib/bytes.ts";
 import { explanationOf, KvraftError, messageOf } from "../../lib/error.ts";
@@ -71,7 +71,7 @@ export async function runRestoreTest(
     const { parent, prefix } = await chooseSpool(spool, "test");
     const run = async (room: string) =>
       new RestoreTest(await host.openStorage({ room }), order, room, host).run();
-    return await inTemporaryFolder(run, prefix, parent);
+    return await inTemporaryDirectory(run, prefix, parent);
   } catch (error) {
     return { outcome: "skipped", problem: messageOf(error) };
   }

@@ -7,7 +7,14 @@ import { type ClusterName, clusterKeyOf, formatBackupName } from "../backup-name
 import { chainPrefix } from "../chain/increment-name.ts";
 import type { Writer } from "../writer.ts";
 import type { BackupMemberCalls } from "./backup-member-calls.ts";
-import { begunAnew, isBroken, type SharedRecord, withDamage, withGap, writersOf } from "./backup-record.ts";
+import {
+  begunAnew,
+  isBroken,
+  type SharedRecord,
+  withCorruption,
+  withGap,
+  writersOf,
+} from "./backup-record.ts";
 import type { ChainTip } from "./chain-writer.ts";
 import type { ContinuousBackup } from "./continuous-backup.ts";
 import { forkIn, type ListedFile, writersMax } from "./ownership.ts";
@@ -150,12 +157,12 @@ export class StorageOwnership {
     await record.update((old) => withGap(old, { chain, problem, timeMs: clock.wallMs() }));
   }
 
-  async noteDamage({ chain, problem }: Damage): Promise<void> {
+  async noteCorruption({ chain, problem }: Damage): Promise<void> {
     const { clock, record, log } = this.#parts;
     this.#changes.drop(chain);
     if (record.value.damaged.includes(chain)) return;
-    log("error", `the backup is damaged, and a full backup begins a new chain: ${problem}`);
-    await record.update((old) => withDamage(old, { chain, problem, timeMs: clock.wallMs() }));
+    log("error", `the backup is corrupt, and a full backup begins a new chain: ${problem}`);
+    await record.update((old) => withCorruption(old, { chain, problem, timeMs: clock.wallMs() }));
   }
 
   /**
@@ -166,7 +173,7 @@ export class StorageOwnership {
     const done = this.#turn.then(async () => {
       const { record } = this.#parts;
       const isOwn = (await this.#judge()) && clusterKeyOf(this.cluster) === clusterKeyOf(cluster);
-      if (findings.damage !== undefined) await this.noteDamage(findings.damage);
+      if (findings.damage !== undefined) await this.noteCorruption(findings.damage);
       // Report a fork only while the storage has backups of another incarnation, because only then must a restore choose.
       if (isOwn && findings.hasRelatives === false && record.isReplicated && record.value.fork !== undefined)
         await record.update((old) => ({ ...old, fork: undefined }));

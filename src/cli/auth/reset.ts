@@ -16,20 +16,22 @@ export const authResetCommand: Command = {
     "Keys, users and roles stay. All tokens end. Until `kvraft auth enable`, every client may do everything.",
     "",
     "Exit status:",
-    "  0  the folder is marked",
+    "  0  the directory is marked",
     "  2  the directory is in use, or is not a data directory",
   ].join("\n"),
   examples: ["kvraft auth reset data/server1"],
   run: async (context, call) => {
-    const folder = call.positionals[0]!;
-    if (folder === "")
+    const directory = call.positionals[0]!;
+    if (directory === "")
       throw usageError('the data directory is "", must be a path like data/server1', authResetCommand);
     const { realEnv } = await import("../../env/real-env.ts");
     const { writeResetMark } = await import("../../offline/reset-mark.ts");
-    writeResetMark(realEnv(), folder);
+    writeResetMark(realEnv(), directory);
     const advice =
       "Marked. Start this server within an hour: it will switch users off in the whole cluster.\n";
-    context.stdout.write(call.settings.format === "json" ? jsonLine({ folder, marked: true }) : advice);
+    context.stdout.write(
+      call.settings.format === "json" ? jsonLine({ folder: directory, marked: true }) : advice,
+    );
     return exitStatus.done;
   },
 };

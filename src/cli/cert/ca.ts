@@ -1,5 +1,5 @@
 import type { Command } from "../context.ts";
-import { CertFolder, daysFlag, dirFlag, loadAuthority } from "./cert-folder.ts";
+import { CertDirectory, daysFlag, dirFlag, loadAuthority } from "./cert-directory.ts";
 
 const daysDefault = 3650;
 
@@ -18,9 +18,9 @@ export const certCaCommand: Command = {
     "Writes ca.crt, which all servers and clients get, and ca.key, which signs and belongs on no server.",
   examples: ["kvraft cert ca", "kvraft cert ca --peer"],
   async run(context, call) {
-    const folder = new CertFolder(context, call, certCaCommand);
-    const validity = folder.validity(daysDefault);
+    const directory = new CertDirectory(context, call, certCaCommand);
+    const validity = directory.validity(daysDefault);
     const { makeAuthority } = await loadAuthority();
-    return folder.writePair(folder.caName, await makeAuthority(`kvraft ${folder.caName}`, validity));
+    return directory.writePair(directory.caName, await makeAuthority(`kvraft ${directory.caName}`, validity));
   },
 };

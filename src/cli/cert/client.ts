@@ -1,6 +1,6 @@
 import { usageError } from "../args.ts";
 import type { Command } from "../context.ts";
-import { CertFolder, daysFlag, dirFlag } from "./cert-folder.ts";
+import { CertDirectory, daysFlag, dirFlag } from "./cert-directory.ts";
 
 const daysDefault = 730;
 
@@ -23,8 +23,8 @@ export const certClientCommand: Command = {
         certClientCommand,
       );
     }
-    const folder = new CertFolder(context, call, certClientCommand);
-    const validity = folder.validity(daysDefault);
-    return folder.writePair(name, await folder.issue(name, [], validity));
+    const directory = new CertDirectory(context, call, certClientCommand);
+    const validity = directory.validity(daysDefault);
+    return directory.writePair(name, await directory.issue(name, [], validity));
   },
 };

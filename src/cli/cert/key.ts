@@ -1,7 +1,7 @@
 import { toHex } from "../../lib/bytes.ts";
 import { usageError } from "../args.ts";
 import type { Command } from "../context.ts";
-import { CertFolder, dirFlag } from "./cert-folder.ts";
+import { CertDirectory, dirFlag } from "./cert-directory.ts";
 
 export const certKeyCommand: Command = {
   name: "cert key",
@@ -20,7 +20,7 @@ export const certKeyCommand: Command = {
         `Cannot name a key ${JSON.stringify(name)}: wanted letters, digits and _.-`,
         certKeyCommand,
       );
-    return new CertFolder(context, call, certKeyCommand).write({ [`${name}.key`]: newClusterKey() });
+    return new CertDirectory(context, call, certKeyCommand).write({ [`${name}.key`]: newClusterKey() });
   },
 };
 

@@ -7,7 +7,7 @@ import { KvraftError } from "../../lib/error.ts";
 import type { Command, Context } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
 import { printDone } from "../output/output.ts";
-import { CertFolder, dirFlag, loadAuthority, peerFlag, readCertificates } from "./cert-folder.ts";
+import { CertDirectory, dirFlag, loadAuthority, peerFlag, readCertificates } from "./cert-directory.ts";
 
 export const certRevokeCommand: Command = {
   name: "cert revoke",
@@ -22,17 +22,17 @@ export const certRevokeCommand: Command = {
     "the setting crl of each server names. A second later the server has closed the connections of these certificates.",
   examples: ["kvraft cert revoke certs/alice.crt"],
   async run(context, call) {
-    const folder = new CertFolder(context, call, certRevokeCommand);
-    const name = `${folder.caName}.crl`;
-    const path = `${folder.path}/${name}`;
+    const directory = new CertDirectory(context, call, certRevokeCommand);
+    const name = `${directory.caName}.crl`;
+    const path = `${directory.path}/${name}`;
     const { revoke } = await loadAuthority();
-    await folder.withCa(async (ca) => {
+    await directory.withCa(async (ca) => {
       const certificates = await Promise.all(
         call.positionals.map((file) => readIssued(context, file, ca.cert)),
       );
       const disk = new BunDisk();
       // Lock the revocation list, so that concurrent `cert revoke` commands do not overwrite each other's entries.
-      const lock = disk.lock(`${folder.path}/.${name}.lock`);
+      const lock = disk.lock(`${directory.path}/.${name}.lock`);
       if (lock === undefined)
         throw new KvraftError(
           "LOCKED",
@@ -42,7 +42,7 @@ export const certRevokeCommand: Command = {
         const before = await context.readFile(path, pemBytesMax);
         replaceFile(
           disk,
-          folder.path,
+          directory.path,
           name,
           toUtf8(await revoke(ca, certificates, before && fromUtf8(before))),
         );

@@ -3,7 +3,7 @@ import { isAnyHost, isHost, withoutFinalDot } from "../../address/address.ts";
 import { isServerName } from "../../address/server-name.ts";
 import { usageError } from "../args.ts";
 import type { Command } from "../context.ts";
-import { CertFolder, daysFlag, dirFlag, peerFlag } from "./cert-folder.ts";
+import { CertDirectory, daysFlag, dirFlag, peerFlag } from "./cert-directory.ts";
 
 /** The default validity of a server certificate, in days. macOS refuses more than 825. */
 const daysDefault = 730;
@@ -31,10 +31,10 @@ export const certServerCommand: Command = {
         certServerCommand,
       );
     }
-    const folder = new CertFolder(context, call, certServerCommand);
-    const validity = folder.validity(daysDefault);
-    const pair = await folder.issue(hosts[0]!.slice(0, nameLengthMax), hosts, validity);
-    return folder.writePair(
+    const directory = new CertDirectory(context, call, certServerCommand);
+    const validity = directory.validity(daysDefault);
+    const pair = await directory.issue(hosts[0]!.slice(0, nameLengthMax), hosts, validity);
+    return directory.writePair(
       hosts[0]!.replace("*", "wildcard") + (call.flags.has("peer") ? ".peer" : ""),
       pair,
     );

@@ -3,7 +3,7 @@ import { printableQuote } from "../../rpc/printable.ts";
 import type { Command } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
 import { jsonLine } from "../output/output.ts";
-import { readCertificates } from "./cert-folder.ts";
+import { readCertificates } from "./cert-directory.ts";
 
 export const certShowCommand: Command = {
   name: "cert show",

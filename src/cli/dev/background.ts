@@ -56,7 +56,7 @@ export function stopOnRequest(dataDir: string, stop: () => void): () => void {
   const path = stopPath(dataDir);
   changeFile(dataDir, () => {
     rmSync(path, { force: true });
-    writeFileSync(path, "A kvraft dev that runs in this folder stops when this file is removed.\n", {
+    writeFileSync(path, "A kvraft dev that runs in this directory stops when this file is removed.\n", {
       flag: "wx",
     });
   });
@@ -68,14 +68,14 @@ export function stopOnRequest(dataDir: string, stop: () => void): () => void {
   return () => clearInterval(timer);
 }
 
-/** Stops the `dev` that uses the folder, and waits for the end of its servers. Returns false if none was running. */
+/** Stops the `dev` that uses the directory, and waits for the end of its servers. Returns false if none was running. */
 export async function stopCluster(dataDir: string): Promise<boolean> {
   const untilMs = performance.now() + stopMsMax;
   for (let wasRunning = false; ; wasRunning = true) {
     if (!isLocked(dataDir)) return wasRunning;
     // The lock may be that of a single server, and not of `kvraft dev`. Only a server's data directory has `identity`.
     if (existsSync(`${dataDir}/identity`))
-      throw cannotStop(dataDir, "this is the folder of one server; give the --data-dir of kvraft dev");
+      throw cannotStop(dataDir, "this is the directory of one server; give the --data-dir of kvraft dev");
     if (performance.now() > untilMs)
       throw cannotStop(dataDir, `it still runs after ${stopMsMax / 1000}s; end its kvraft dev with kill`);
     // Removing this file tells `kvraft dev` to stop. Repeat that, because a cluster that is starting writes the file later.

@@ -3,7 +3,7 @@ import type { Subprocess } from "bun";
 import { BunDisk } from "../../env/disk/bun-disk.ts";
 import type { DiskLock } from "../../env/disk/disk.ts";
 import { endOfFile } from "../../env/disk/end-of-file.ts";
-import { refuseEtcdFolder } from "../../env/disk/etcd-folder.ts";
+import { refuseEtcdDirectory } from "../../env/disk/etcd-directory.ts";
 import { replaceFile } from "../../env/disk/replace-file.ts";
 import { runtimeArguments } from "../../env/own-program.ts";
 import { toUtf8 } from "../../lib/bytes.ts";
@@ -26,7 +26,7 @@ export class DevCluster {
   readonly #plan: DevPlan;
   readonly #children: Subprocess[] = [];
   readonly #onEnd: (text: string) => void;
-  /** The lock on the cluster's data folder. It prevents a second `kvraft dev` from using the same folder. */
+  /** The lock on the cluster's data directory. It prevents a second `kvraft dev` from using the same directory. */
   readonly #lock: DiskLock;
   #isStopping = false;
   #failure: string | undefined;
@@ -156,16 +156,16 @@ function openLog(path: string): number {
   throw new Error(`${JSON.stringify(path)} is not a regular file; move it away`);
 }
 
-/** Returns the id of the cluster that a server's data folder belongs to, or undefined when it belongs to none yet. */
-export function clusterOf(serverFolder: string): string | undefined {
-  const identity = readIdentity(new BunDisk(), serverFolder);
+/** Returns the id of the cluster that a server's data directory belongs to, or undefined when it belongs to none yet. */
+export function clusterOf(serverDirectory: string): string | undefined {
+  const identity = readIdentity(new BunDisk(), serverDirectory);
   return identity?.state === "formed" || identity?.state === "joined" ? identity.clusterId : undefined;
 }
 
-/** Makes the folder if it does not exist, and locks it. Throws a KvraftError (LOCKED) when another `dev` uses it. */
-export function lockFolder(dataDir: string): DiskLock {
+/** Makes the directory if it does not exist, and locks it. Throws a KvraftError (LOCKED) when another `dev` uses it. */
+export function lockDirectory(dataDir: string): DiskLock {
   const disk = new BunDisk();
-  refuseEtcdFolder(disk, dataDir, "start a cluster in", "server1.yml");
+  refuseEtcdDirectory(disk, dataDir, "start a cluster in", "server1.yml");
   disk.createFolder(dataDir);
   const lock = disk.lock(`${dataDir}/LOCK`);
   if (lock !== undefined) return lock;

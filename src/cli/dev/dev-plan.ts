@@ -8,7 +8,7 @@ import { configText } from "../endpoints.ts";
 
 /** The cluster that `dev` starts. */
 export interface DevPlan {
-  /** The folder that holds the configurations, the data and the logs of all servers. */
+  /** The directory that holds the configurations, the data and the logs of all servers. */
   readonly dataDir: string;
   readonly servers: readonly Address[];
   /** The HTTP port of each server. These ports are chosen at each start. */
@@ -18,20 +18,20 @@ export interface DevPlan {
   /** The host of those two kinds of ports, if it is not 127.0.0.1. */
   readonly listen?: string | undefined;
   /**
-   * The id of the cluster whose data is in the folder. Undefined before the first start, when there is no cluster yet.
+   * The id of the cluster whose data is in the directory. Undefined before the first start, when there is no cluster yet.
    */
   readonly clusterId: string | undefined;
   /** Messages for the user, such as "port 5001 is taken: server1 listens on 5002". */
   readonly notes: readonly string[];
 }
 
-/** The functions with which `planDevCluster` inspects ports and data folders. Tests pass fakes. */
+/** The functions with which `planDevCluster` inspects ports and data directories. Tests pass fakes. */
 export interface DevWorld {
   readonly isFree: (port: number) => boolean;
-  /** Returns the id of the cluster that a server's data folder belongs to, or undefined when it belongs to none yet. */
-  readonly clusterOf: (serverFolder: string) => string | undefined;
-  /** Throws if the data folders of these servers need a migration. */
-  readonly checkFolders?: (servers: readonly StartingServer[]) => void;
+  /** Returns the id of the cluster that a server's data directory belongs to, or undefined when it belongs to none yet. */
+  readonly clusterOf: (serverDirectory: string) => string | undefined;
+  /** Throws if the data directories of these servers need a migration. */
+  readonly checkDirectories?: (servers: readonly StartingServer[]) => void;
 }
 
 const host = "127.0.0.1";
@@ -43,7 +43,7 @@ const nodesDefault = 3;
 const mark = "# Written by kvraft dev";
 
 /**
- * Returns the plan for the cluster in the folder `dataDir`, or for a new cluster when the folder has none.
+ * Returns the plan for the cluster in the directory `dataDir`, or for a new cluster when the directory has none.
  *
  * - `nodesWanted` is the value of --nodes. Throws if it differs from the size of the existing cluster.
  * - In a new cluster, a server gets the next free port when its default port is in use.
@@ -62,12 +62,12 @@ export async function planDevCluster(
   if (kept !== undefined && nodesWanted !== undefined && nodesWanted !== kept.length)
     throw new KvraftError(
       "EXISTS",
-      `Cannot run ${nodesWanted} nodes in ${JSON.stringify(dataDir)}: the folder holds a cluster of ${kept.length}; ` +
+      `Cannot run ${nodesWanted} nodes in ${JSON.stringify(dataDir)}: the directory holds a cluster of ${kept.length}; ` +
         `leave out --nodes, or choose another --data-dir`,
     );
-  world.checkFolders?.(
+  world.checkDirectories?.(
     (kept ?? []).map((_, me) => ({
-      dataDir: serverFolder(dataDir, me),
+      dataDir: serverDirectory(dataDir, me),
       configPath: devConfigPath(dataDir, me),
     })),
   );
@@ -99,7 +99,7 @@ function freeServersFrom(first: number, count: number, { isFree }: DevWorld): Ad
 }
 
 function keptCluster(dataDir: string, kept: readonly Address[], { clusterOf }: DevWorld): string | undefined {
-  const clusters = kept.map((_, me) => clusterOf(serverFolder(dataDir, me)));
+  const clusters = kept.map((_, me) => clusterOf(serverDirectory(dataDir, me)));
   return clusters.find((clusterId) => clusterId !== undefined);
 }
 
@@ -186,7 +186,7 @@ export function devServerConfig(plan: DevPlan, me: number): string {
     `clusterKey: ${JSON.stringify(devKeyPath(plan.dataDir))}\n` +
     `http: { listen: ${at(plan.httpPorts[me]!)}${access} }\n` +
     (plan.etcdPorts === undefined ? "" : `etcd: { listen: ${at(plan.etcdPorts[me]!)} }\n`) +
-    `me: ${me}\nservers:\n${servers.join("")}dataDir: ${JSON.stringify(serverFolder(plan.dataDir, me))}\n`
+    `me: ${me}\nservers:\n${servers.join("")}dataDir: ${JSON.stringify(serverDirectory(plan.dataDir, me))}\n`
   );
 }
 
@@ -202,12 +202,12 @@ export function devConfigPath(dataDir: string, me: number): string {
   return `${dataDir}/${devConfigName(me)}`;
 }
 
-function serverFolder(dataDir: string, me: number): string {
+function serverDirectory(dataDir: string, me: number): string {
   return `${dataDir}/server${me + 1}`;
 }
 
 /**
- * Reads the list of servers from the configuration files in the folder (server1.yml, server2.yml and so on). Returns
+ * Reads the list of servers from the configuration files in the directory (server1.yml, server2.yml and so on). Returns
  * undefined when there are no such files. Throws when somebody other than `dev` wrote one of them.
  */
 async function readKept(context: Context, dataDir: string): Promise<readonly Address[] | undefined> {

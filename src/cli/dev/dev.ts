@@ -7,14 +7,14 @@ import { KvraftError } from "../../lib/error.ts";
 import { usageError } from "../args.ts";
 import { loginOptions } from "../auth/login-options.ts";
 import type { Call, Client, Command, CommandGroup, Context } from "../context.ts";
+import { directoryFlag } from "../directory-flag.ts";
 import { exitStatus } from "../exit-status.ts";
-import { folderFlag } from "../folder-flag.ts";
 import { jsonLine } from "../output/output.ts";
 import { ProgressLine } from "../output/progress-line.ts";
 import { runRepl } from "../prompt/repl.ts";
 import { verdictOn } from "../status/health.ts";
 import { detach, isDetached, stopCluster, stopOnRequest } from "./background.ts";
-import { clusterOf, DevCluster, lockFolder } from "./dev-cluster.ts";
+import { clusterOf, DevCluster, lockDirectory } from "./dev-cluster.ts";
 import {
   type DevPlan,
   type DevWorld,
@@ -47,7 +47,7 @@ export const devCommand: Command = {
     {
       name: "data-dir",
       value: "DIR",
-      summary: `the folder that keeps data and logs between runs (default: ${dataDirDefault})`,
+      summary: `the directory that keeps data and logs between runs (default: ${dataDirDefault})`,
     },
     { name: "etcd", summary: "also serve etcd's API, on the ports 2379, 22379 and 32379" },
     {
@@ -85,10 +85,10 @@ export const devCommand: Command = {
     "kvraft dev --stop",
   ],
   run: async (context, call, groups) => {
-    const dataDir = folderOf(call);
+    const dataDir = directoryOf(call);
     if (call.flags.has("stop")) return stop(context, call, dataDir);
     if (call.flags.has("detach") && !isDetached()) return detach(context);
-    const lock = lockFolder(dataDir);
+    const lock = lockDirectory(dataDir);
     const reservation = await reservePorts();
     let cluster: DevCluster | undefined;
     try {
@@ -173,17 +173,17 @@ function addressesOf(plan: DevPlan): object {
   return { endpoints, url: `kvraft://${endpoints.join(",")}`, http, etcd, dataDir: resolve(dataDir) };
 }
 
-function folderOf(call: Call): string {
+function directoryOf(call: Call): string {
   const { endpoints, configPath } = call.settings;
   if (endpoints !== undefined || configPath !== undefined)
     throw usageError("dev starts its own servers; leave out --endpoints and --config", devCommand);
-  return folderFlag(call, "data-dir", devCommand) ?? dataDirDefault;
+  return directoryFlag(call, "data-dir", devCommand) ?? dataDirDefault;
 }
 
 async function planOf(context: Context, call: Call, dataDir: string): Promise<DevPlan> {
   const nodes = call.flags.get("nodes");
   const count = typeof nodes === "string" ? parseNodes(nodes) : undefined;
-  const { refuseOldFolders } = await import("../../offline/version-0.1/migration.ts");
+  const { refuseOldDirectories } = await import("../../offline/version-0.1/migration.ts");
   const port = call.flags.get("port");
   const listen = listenHostOf(call);
   const isFree = (port: number): boolean =>
@@ -191,7 +191,7 @@ async function planOf(context: Context, call: Call, dataDir: string): Promise<De
   const world: DevWorld = {
     isFree,
     clusterOf,
-    checkFolders: (servers) => refuseOldFolders(servers, false),
+    checkDirectories: (servers) => refuseOldDirectories(servers, false),
   };
   const plan = await planDevCluster(
     context,

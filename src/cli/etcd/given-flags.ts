@@ -117,11 +117,11 @@ export function flagsOfArguments(args: readonly string[]): Map<string, FlagValue
     if (name === undefined) throw noFlag(word);
     const flag = actions.includes(name) ? { name, isBoolean: true } : etcdFlags.get(name);
     if (flag === undefined) {
-      // Messages about a damaged folder advise this flag of `kvraft server`.
+      // Messages about a corrupt directory advise this flag of `kvraft server`.
       if (name === "join")
         throw new KvraftError(
           "USAGE",
-          `Cannot start: etcd has no --join; remove the folder "member" from --data-dir, ${addAgain}`,
+          `Cannot start: etcd has no --join; remove the directory "member" from --data-dir, ${addAgain}`,
         );
       const near = suggest(name, [...etcdFlags.keys(), ...actions]);
       const advice = near === undefined ? "remove it" : `did you mean --${near}?`;

@@ -69,7 +69,7 @@ export function tlsSettings(
   return { tls, peerTls, insecurePeers: isInsecure || undefined };
 }
 
-function ownCertificate(flags: GivenFlags, prefix: string, folder: string): object {
+function ownCertificate(flags: GivenFlags, prefix: string, directory: string): object {
   const [cert, key] = [flags.text(`${prefix}cert-file`), flags.text(`${prefix}key-file`)];
   if (cert !== undefined && key !== undefined) return { cert, key };
   if ((cert ?? key) !== undefined || !flags.boolean(`${prefix}auto-tls`))
@@ -78,7 +78,7 @@ function ownCertificate(flags: GivenFlags, prefix: string, folder: string): obje
       `a PEM file, or --${prefix}auto-tls, for https://`,
     );
   const selfSigned = formatDuration((flags.whole("self-signed-cert-validity") || 1) * yearMs);
-  return { cert: `${folder}/cert.pem`, key: `${folder}/key.pem`, selfSigned };
+  return { cert: `${directory}/cert.pem`, key: `${directory}/key.pem`, selfSigned };
 }
 
 function peerRules(flags: GivenFlags, ca: string | undefined): object {

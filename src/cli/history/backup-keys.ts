@@ -16,13 +16,13 @@ export const backupFlags: readonly Flag[] = [
   {
     name: "backup",
     value: "SOURCE",
-    summary: "take the keys from this backup: a file, a folder or an s3:// address",
+    summary: "take the keys from this backup: a file, a directory or an s3:// address",
   },
   ...storageFlags,
 ];
 
 /** Yield to the event loop this often, in ms. The backup is read synchronously, which would block signals and replies. */
-const turnMs = 20;
+const sliceMs = 20;
 
 /** Returns undefined without --backup. Throws a UsageError. */
 export function wantedBackupOf(context: Context, call: Call, command: Syntax): WantedBackup | undefined {
@@ -31,7 +31,7 @@ export function wantedBackupOf(context: Context, call: Call, command: Syntax): W
   if (place === undefined && useless !== undefined)
     throw usageError(`--${useless.name} is for --backup`, command);
   if (place === "")
-    throw usageError("--backup is empty, must be a file, a folder or an s3:// address", command);
+    throw usageError("--backup is empty, must be a file, a directory or an s3:// address", command);
   if (place === undefined) return undefined;
   return { place, access: accessOf(context, call, place, command), point: pointOf(call, command) };
 }
@@ -67,17 +67,17 @@ async function* recordsIn(
   signal: AbortSignal,
 ): AsyncGenerator<BackupRow, undefined> {
   const progress = new ProgressLine(stderr);
-  let [done, turnEndsMs] = [0, 0];
+  let [done, sliceEndsMs] = [0, 0];
   try {
     for (const row of reader.rows()) {
       if ("storeKey" in row) continue;
       if (end !== undefined && compareBytes(row.key, end) >= 0) return;
       const isWanted = compareBytes(row.key, start) >= 0;
       done++;
-      if (performance.now() >= turnEndsMs) {
+      if (performance.now() >= sliceEndsMs) {
         await new Promise((resume) => setImmediate(resume));
         if (!isWanted) progress.show(() => `searching the backup: ${percentOf({ done, total })}`);
-        turnEndsMs = performance.now() + turnMs;
+        sliceEndsMs = performance.now() + sliceMs;
       }
       signal.throwIfAborted();
       if (!isWanted) continue;

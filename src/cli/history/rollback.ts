@@ -53,7 +53,7 @@ export const rollbackCommand: Command = {
     "",
     "Exit status:",
     "  0  the keys are back, or there was nothing to do",
-    "  1  the answer was no, some keys changed after the preview, or the backup is damaged",
+    "  1  the answer was no, some keys changed after the preview, or the backup is corrupt",
     "  4  the history does not have the revision",
     "  5  only a part may be done; repeat the command",
   ].join("\n"),

@@ -1,7 +1,7 @@
 import { KVError } from "../../client/kv-error.ts";
 import { concatBytes, fromUtf8, fromUtf8Strict, toUtf8 } from "../../lib/bytes.ts";
 import { KvraftError, messageOf } from "../../lib/error.ts";
-import { DamagedLine, type ImportEntry, type ImportedPut, type Reading } from "./reading.ts";
+import { type ImportEntry, type ImportedPut, MalformedLine, type Reading } from "./reading.ts";
 
 /** Yields the entries that --from and --exclude do not skip. Adds the prefix to their keys, and the line to their errors. */
 export async function* chosen(
@@ -18,7 +18,7 @@ export async function* chosen(
       } catch (error) {
         throw isTooLarge(error)
           ? tooLargeAt(entry.line, error)
-          : new DamagedLine(entry.line, messageOf(error));
+          : new MalformedLine(entry.line, messageOf(error));
       }
     };
     if (isExcluded === undefined) yield { ...entry, read };

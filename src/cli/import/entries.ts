@@ -9,7 +9,13 @@ import { chunksOf, decoded, Peeked, plainContent, readAll } from "../input.ts";
 import { assignment, envEntries } from "./env-reader.ts";
 import { jsonEntries, jsonLines } from "./json-reader.ts";
 import { propertiesEntries } from "./properties-reader.ts";
-import { DamagedLine, type Format, type ImportEntry, type Reading, type ReadingOptions } from "./reading.ts";
+import {
+  type Format,
+  type ImportEntry,
+  MalformedLine,
+  type Reading,
+  type ReadingOptions,
+} from "./reading.ts";
 import { isKeyField, isValueField } from "./record.ts";
 import { namedHeader } from "./table-layout.ts";
 import { tableEntries } from "./table-reader.ts";
@@ -113,7 +119,7 @@ async function* gunzipped(chunks: AsyncIterable<Bytes>): AsyncGenerator<Bytes> {
     if (error instanceof KvraftError) throw error;
     throw new KvraftError(
       "INVALID_ARGUMENT",
-      `Cannot unpack the file: its gzip data is damaged or cut off (${messageOf(error)})`,
+      `Cannot unpack the file: its gzip data is corrupt or cut off (${messageOf(error)})`,
     );
   }
 }
@@ -161,13 +167,13 @@ function recognised(head: string, lines: readonly string[], name: string, option
   if (fitting.length === 1) return fitting[0]!;
   const line = lines.indexOf(filled[0]!) + 1;
   if (fitting.length > 1)
-    throw new DamagedLine(
+    throw new MalformedLine(
       line,
       `the file fits several formats; give ${fitting.map((each) => `--format ${each}`).join(" or ")}`,
     );
   if (/^(\{|\[\s*["\d{])/.test(start) || filled.some(isRecord)) return "json";
   if (filled.some((line) => /[,;\t|]/.test(line))) return "csv";
-  throw new DamagedLine(
+  throw new MalformedLine(
     line,
     `found ${JSON.stringify(abridged(filled[0]!))}, wanted JSON (etcdctl needs -w json), YAML, CSV, TSV or NAME=value`,
   );

@@ -8,7 +8,7 @@
  */
 import type { Bytes } from "../../lib/bytes.ts";
 import { LongText, replaceEscapes } from "./long-text.ts";
-import { DamagedLine, damaged, type ImportEntry, type Reading } from "./reading.ts";
+import { damaged, type ImportEntry, MalformedLine, type Reading } from "./reading.ts";
 import { textBytes } from "./record.ts";
 import { textLines } from "./text-lines.ts";
 
@@ -77,5 +77,5 @@ async function quoted(
     if (at < next.length) return next.slice(at + 1);
     written.add("\n");
   }
-  throw new DamagedLine(line, `the quote ${quote} is not closed`);
+  throw new MalformedLine(line, `the quote ${quote} is not closed`);
 }

@@ -1,6 +1,8 @@
-/** Decides which names an import leaves alone: those of `--exclude`, and the bookkeeping of other programs in a folder. */
+/**
+ * Decides which names an import leaves alone: those of `--exclude`, and the bookkeeping of other programs in a directory.
+ */
 
-/** Takes a name without the prefix. A folder's name ends with a slash. */
+/** Takes a name without the prefix. A directory's name ends with a slash. */
 export type Exclusion = (name: string) => boolean;
 
 /** Files that are skipped without a note: version control, and the internals of a mounted ConfigMap, such as `..data`. */
@@ -21,7 +23,7 @@ export const isBookkeeping: Exclusion = (name) =>
   name.split("/").some((part) => expected.test(part) || isLitter(part));
 
 /**
- * As in .gitignore, a glob without a slash counts at every depth, and one that matches a folder covers all below it. A
+ * As in .gitignore, a glob without a slash counts at every depth, and one that matches a directory covers all below it. A
  * glob may also begin with the prefix: overlooking that spelling would delete the keys that it should protect.
  */
 export function exclusionOf(globs: readonly string[], prefix: string): Exclusion {

@@ -1,7 +1,7 @@
 import { toHex } from "../../lib/bytes.ts";
 import type { Client } from "../context.ts";
 import { isTooLarge, tooLargeAt } from "./chosen.ts";
-import { DamagedLine, type ImportEntry, type ImportedPut } from "./reading.ts";
+import { type ImportEntry, type ImportedPut, MalformedLine } from "./reading.ts";
 
 /** A batch has at most this many keys. The servers apply it as one transaction. */
 const batchKeysMax = 500;
@@ -54,7 +54,7 @@ export class ImportJob {
 
   async run(entries: AsyncIterable<ImportEntry>, showProgress: () => void): Promise<void> {
     let number = this.#from;
-    for await (const entry of this.#storingAtDamage(entries, () => number)) {
+    for await (const entry of this.#storingAtCorruption(entries, () => number)) {
       if (this.#isStopped) return;
       number = entry.line;
       // Before parsing a long entry, wait until all pending batches are stored. Parsing blocks the event loop, and the
@@ -84,7 +84,7 @@ export class ImportJob {
   }
 
   /** Passes the entries on. When the rest of the file cannot be read, stores those before it. */
-  async *#storingAtDamage(
+  async *#storingAtCorruption(
     entries: AsyncIterable<ImportEntry>,
     lastLine: () => number,
   ): AsyncGenerator<ImportEntry> {
@@ -92,7 +92,7 @@ export class ImportJob {
       yield* entries;
     } catch (error) {
       // Store the entries before the malformed line. Resume right after the last entry: the reader may have buffered more.
-      if (error instanceof DamagedLine) await this.#finish(Math.min(error.line, lastLine() + 1));
+      if (error instanceof MalformedLine) await this.#finish(Math.min(error.line, lastLine() + 1));
       throw error;
     }
   }

@@ -12,29 +12,32 @@ import { ProgressLine, percentOf } from "../output/progress-line.ts";
 import { showBytes } from "../prompt/quoting.ts";
 import { withClient } from "../with-client.ts";
 import { chosen } from "./chosen.ts";
+import { namesDirectory } from "./directory-reader.ts";
 import { entriesOf } from "./entries.ts";
 import { exclusionOf } from "./exclusion.ts";
-import { namesFolder } from "./folder-reader.ts";
 import { ImportJob } from "./import-job.ts";
-import { DamagedLine, formats, type ImportEntry, Reading, type ReadingOptions } from "./reading.ts";
+import { formats, type ImportEntry, MalformedLine, Reading, type ReadingOptions } from "./reading.ts";
 import { syncPrefix } from "./sync.ts";
-import { fileSource, folderSource, tellSkipped } from "./sync-source.ts";
+import { directorySource, fileSource, tellSkipped } from "./sync-source.ts";
 import { isTimeZone } from "./time.ts";
 
 const shownKeysMax = 10;
-const folderFlags = ["sync", "prefix", "dry-run", "trim", "exclude", "strip-prefix", "no-strip-prefix"];
+const directoryFlags = ["sync", "prefix", "dry-run", "trim", "exclude", "strip-prefix", "no-strip-prefix"];
 
 export const importCommand: Command = {
   name: "import",
   foreignNames: ["load", "ingest", "bulk"],
   summary: "Store the keys of an export, or of a JSON, YAML, CSV or .env file",
-  usage: "<file> | <folder> | -",
+  usage: "<file> | <directory> | -",
   argumentsMin: 1,
   argumentsMax: 1,
   flags: [
     { name: "format", value: "NAME", summary: `${formats.join(", ")} (default: by the content)` },
     { name: "prefix", value: "P", summary: "write P before each key", takesBytes: true },
-    { name: "sync", summary: "make the keys of --prefix equal to the file or folder, and delete the others" },
+    {
+      name: "sync",
+      summary: "make the keys of --prefix equal to the file or directory, and delete the others",
+    },
     {
       name: "dry-run",
       summary: "store nothing; print the format and the first keys, or what --sync would do",
@@ -85,14 +88,14 @@ export const importCommand: Command = {
     "also by Ctrl-C, stderr names the line from which --from continues.",
     "",
     "--sync writes only what differs, in one transaction, and leaves keys with a lease alone. The prefix must end with a",
-    "separator, such as / or :. In a folder, each file is a key with its exact bytes. The files of git, editors and",
-    "operating systems are skipped. An empty or doubtful source, an unreadable file and a link out of the folder are",
+    "separator, such as / or :. In a directory, each file is a key with its exact bytes. The files of git, editors and",
+    "operating systems are skipped. An empty or doubtful source, an unreadable file and a link out of the directory are",
     "refused. The present keys and the changes may be 10,000 together.",
     "",
     "Exit status:",
     "  0  all lines are stored",
     "  1  somebody changed the prefix during --sync, which has changed nothing",
-    "  2  a line is damaged or ambiguous; stderr names it, and the lines that are stored",
+    "  2  a line is corrupt or ambiguous; stderr names it, and the lines that are stored",
     "  4  the key or the value of a line is too large; stderr names the line, and the lines before it are stored",
     "     or --sync does not fit into one transaction",
     "  5  the import ended early, after some lines were stored",
@@ -112,10 +115,11 @@ export const importCommand: Command = {
         "--strip-prefix and --no-strip-prefix are for --sync; leave out --prefix instead",
         importCommand,
       );
-    if (namesFolder(call.positionals[0]!))
+    if (namesDirectory(call.positionals[0]!))
       throw new KvraftError(
         "IO_ERROR",
-        `Cannot read ${JSON.stringify(call.positionals[0])}: it is a folder, not an ordinary file; --sync reads a folder`,
+        `Cannot read ${JSON.stringify(call.positionals[0])}: it is a directory, not an ordinary file; --sync reads ` +
+          "a directory",
       );
     const reading = new Reading(optionsOf(call));
     const source = sourceOf(context, call);
@@ -160,12 +164,15 @@ async function sync(context: Context, call: Call): Promise<number> {
   if (prefix === undefined) throw usageError("--sync needs --prefix P, such as --prefix app/", importCommand);
   if (call.flags.has("from"))
     throw usageError("--sync needs the whole source; leave out --from", importCommand);
-  const useless = [...call.flags.keys()].find((name) => !folderFlags.includes(name));
-  if (useless !== undefined && namesFolder(path))
-    throw usageError(`The files of a folder are stored as they are; leave out --${useless}`, importCommand);
+  const useless = [...call.flags.keys()].find((name) => !directoryFlags.includes(name));
+  if (useless !== undefined && namesDirectory(path))
+    throw usageError(
+      `The files of a directory are stored as they are; leave out --${useless}`,
+      importCommand,
+    );
   const options = { ...reading, prefix, hasPrefix: eitherFlag(call, "strip-prefix") };
-  const source = namesFolder(path)
-    ? await folderSource(context, path, options)
+  const source = namesDirectory(path)
+    ? await directorySource(context, path, options)
     : await fileSource(context, sourceOf(context, call).chunks(), path, options);
   return syncPrefix(context, call, options, source);
 }
@@ -291,7 +298,7 @@ function surveyText(
  */
 async function tellFailure(context: Context, job: ImportJob, from: number, error: unknown): Promise<number> {
   const hasStored = await job.stop();
-  const isTold = error instanceof DamagedLine || error instanceof Interruption;
+  const isTold = error instanceof MalformedLine || error instanceof Interruption;
   if (!hasStored && !isTold) throw error;
   const stored = job.nextLine === from ? "" : `the lines before line ${job.nextLine} are stored; `;
   // The note for a failure within the first line. Keys may be stored even then, as a whole JSON document can be one line.
@@ -299,7 +306,7 @@ async function tellFailure(context: Context, job: ImportJob, from: number, error
   tellError(
     context,
     error,
-    job.nextLine === 1 && error instanceof DamagedLine
+    job.nextLine === 1 && error instanceof MalformedLine
       ? atStart
       : `\nkvraft: ${stored}continue with --from ${job.nextLine}`,
   );

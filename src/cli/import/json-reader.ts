@@ -7,7 +7,7 @@ import { compactJson, endOfBlanks, endOfValue, memberOf } from "../../protocols/
 import { readLines } from "../input.ts";
 import { JsonWindow } from "./json-window.ts";
 import { leafEntries, needsMapping, openJson } from "./nested.ts";
-import { DamagedLine, damaged, type ImportEntry, notUtf8, type Reading } from "./reading.ts";
+import { damaged, type ImportEntry, MalformedLine, notUtf8, type Reading } from "./reading.ts";
 import {
   type Fields,
   isExportedField,
@@ -25,7 +25,7 @@ const shortBytesMax = 256 * 1024;
 const [aheadMembersMax, aheadBytesMax] = [2_000, 32 * 1024 * 1024];
 const etcdMembers = ["header", "kvs", "more", "count"];
 
-/** Reads a record from each line. A damaged line spoils no other, so --from can pass over it. */
+/** Reads a record from each line. A corrupt line spoils no other, so --from can pass over it. */
 export async function* jsonLines(
   chunks: AsyncIterable<Bytes>,
   reading: Reading,
@@ -109,7 +109,7 @@ async function shapeOf(window: JsonWindow, { options: { format, isNested } }: Re
     ? "the object may be one record"
     : `found no field "${names.some(isKeyField) ? "value" : "key"}" of a record`;
   const ways = isWhole ? "give --format kvraft for that, or --format json" : "give --format json";
-  throw new DamagedLine(window.line, `${problem}; ${ways} to store each member as a key`);
+  throw new MalformedLine(window.line, `${problem}; ${ways} to store each member as a key`);
 }
 
 /** Whether this JSON member is the `header` or the `kvs` of etcdctl's output. Only the first item of `kvs` is read. */
@@ -177,7 +177,7 @@ function checkedJson(text: Bytes, line: number): Bytes {
     parse(text, "wanted a JSON value");
     return compactJson(text);
   } catch (error) {
-    throw new DamagedLine(line, messageOf(error));
+    throw new MalformedLine(line, messageOf(error));
   }
 }
 
@@ -213,12 +213,12 @@ async function takeComma(window: JsonWindow, end: string): Promise<void> {
   else if (next !== end) throw unexpected(window, `"," or "${end}"`);
 }
 
-function unexpected({ bytes, line }: JsonWindow, wanted: string): DamagedLine {
+function unexpected({ bytes, line }: JsonWindow, wanted: string): MalformedLine {
   const [text = ""] = fromUtf8(bytes.subarray(0, 256)).split(/[\r\n]/);
   if (text.includes("\ufffd") && fromUtf8Strict(bytes.subarray(0, endOfValue(bytes, 0))) === undefined)
-    return new DamagedLine(line, notUtf8);
+    return new MalformedLine(line, notUtf8);
   const found = bytes.length === 0 ? "the end of the file" : JSON.stringify(abridged(text));
-  return new DamagedLine(line, `not valid JSON: found ${found}, wanted ${wanted}`);
+  return new MalformedLine(line, `not valid JSON: found ${found}, wanted ${wanted}`);
 }
 
 function nameIn(text: Bytes): string | undefined {

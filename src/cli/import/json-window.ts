@@ -2,7 +2,7 @@ import { type Bytes, emptyBytes } from "../../lib/bytes.ts";
 import { GrowingBytes } from "../../lib/growing-bytes.ts";
 import { endOfBlanks, endOfValue } from "../../protocols/json/value-bytes.ts";
 import { inputBytesMax } from "../input.ts";
-import { DamagedLine } from "./reading.ts";
+import { MalformedLine } from "./reading.ts";
 
 const lineFeed = 0x0a;
 
@@ -78,7 +78,7 @@ export class JsonWindow {
       const next = await this.#source.next();
       if (next.done) break;
       if (!this.#buffer.add(next.value))
-        throw new DamagedLine(
+        throw new MalformedLine(
           this.line,
           `the JSON value is longer than ${inputBytesMax} bytes, the most that kvraft reads`,
         );

@@ -5,7 +5,7 @@ import { abridged } from "../../lib/text.ts";
 import { endOfValue } from "../../protocols/json/value-bytes.ts";
 import { isTypedLeaf } from "../kv/nested-formats.ts";
 import { jsonText } from "../output/output.ts";
-import { DamagedLine, type ImportEntry, type Reading } from "./reading.ts";
+import { type ImportEntry, MalformedLine, type Reading } from "./reading.ts";
 import { textBytes } from "./record.ts";
 
 interface Leaf {
@@ -28,7 +28,7 @@ export function* leafEntries<Value>(
   reading: Reading,
   line: number,
 ): Generator<ImportEntry> {
-  if (names.length > levelsMax) throw new DamagedLine(line, `found more than ${levelsMax} levels`);
+  if (names.length > levelsMax) throw new MalformedLine(line, `found more than ${levelsMax} levels`);
   const opened = open(value);
   if (!("stored" in opened)) {
     for (const [name, member] of opened) yield* leafEntries([...names, name], member, open, reading, line);
@@ -69,8 +69,8 @@ function changeOf(names: readonly string[], { stored, isText }: Leaf): string | 
   return isText ? "is text, and will be exported without its quotes" : "will be exported as text, in quotes";
 }
 
-export function needsMapping(line: number): DamagedLine {
-  return new DamagedLine(
+export function needsMapping(line: number): MalformedLine {
+  return new MalformedLine(
     line,
     "found a list, but --nested needs a mapping; leave it out for a list of records",
   );

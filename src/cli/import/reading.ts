@@ -41,7 +41,7 @@ export interface ImportedPut {
   readonly hasLease?: boolean;
 }
 
-/** One key of a file. It is decoded on demand, so that --from passes over a damaged one. */
+/** One key of a file. It is decoded on demand, so that --from passes over a corrupt one. */
 export interface ImportEntry {
   /** The number of the input line on which the entry begins. */
   readonly line: number;
@@ -97,7 +97,7 @@ export class Reading {
 }
 
 /** A mistake in the file, with the number of its line. */
-export class DamagedLine extends KvraftError {
+export class MalformedLine extends KvraftError {
   readonly line: number;
 
   constructor(line: number, problem: string) {

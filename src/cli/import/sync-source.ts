@@ -7,9 +7,9 @@ import { tellWarning } from "../output/messages.ts";
 import { keysText } from "../output/output.ts";
 import { quoteWord } from "../prompt/quoting.ts";
 import { chosen, trimmed } from "./chosen.ts";
+import { type DirectoryNotes, directoryPuts } from "./directory-reader.ts";
 import { entriesOf, formatOfName } from "./entries.ts";
 import { type Exclusion, isBookkeeping } from "./exclusion.ts";
-import { type FolderNotes, folderPuts } from "./folder-reader.ts";
 import { ignoredByGit } from "./git-ignored.ts";
 import { type Format, type ImportedPut, Reading, type ReadingOptions } from "./reading.ts";
 import { wantedKeys } from "./sync-plan.ts";
@@ -31,14 +31,14 @@ export interface SyncOptions extends ReadingOptions {
 
 const shownNamesMax = 5;
 
-export async function folderSource(
+export async function directorySource(
   context: Context,
   path: string,
   options: SyncOptions,
 ): Promise<SyncSource> {
   const { isExcluded = () => false, trims } = options;
-  const notes: FolderNotes = { litter: [], read: new Set() };
-  const puts = folderPuts(path, isExcluded, notes).map((put) => (trims ? trimmed(put) : put));
+  const notes: DirectoryNotes = { litter: [], read: new Set() };
+  const puts = directoryPuts(path, isExcluded, notes).map((put) => (trims ? trimmed(put) : put));
   const wanted = await wantedKeys(withoutPrefix(puts, options), options.prefix);
   if (notes.litter.length > 0)
     context.stderr.write(

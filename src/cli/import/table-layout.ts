@@ -1,6 +1,6 @@
 /** Finds the delimiter, the header and the columns of a table in its first lines. */
 import type { Options } from "csv-parse";
-import { DamagedLine, type Reading } from "./reading.ts";
+import { MalformedLine, type Reading } from "./reading.ts";
 import { fieldNamed, isKeyField, isValueField } from "./record.ts";
 
 export interface CsvLayout {
@@ -44,7 +44,7 @@ export async function csvLayoutOf(lines: readonly string[], reading: Reading): P
     (await twoColumns(table, given ?? (format === "tsv" ? "\t" : undefined), reading));
   const twice = layout.fields.find((field, at) => field !== undefined && layout.fields.indexOf(field) !== at);
   if (twice !== undefined)
-    throw new DamagedLine(layout.titleLines + 1, `two columns have the header "${twice}"; rename one`);
+    throw new MalformedLine(layout.titleLines + 1, `two columns have the header "${twice}"; rename one`);
   for (const [at, line] of table.slice(0, layout.titleLines).entries()) {
     const cells = line.split(layout.delimiter).filter((cell) => cell.trim() !== "").length;
     if (cells >= (layout.hasHeader ? 2 : 1) && !line.startsWith("#"))
@@ -77,23 +77,23 @@ async function twoColumns(
   const [best, second] = tables.toSorted((a, b) => b.pairs - a.pairs);
   const line = (best?.titleLines ?? 0) + 1;
   if (best === undefined)
-    throw new DamagedLine(
+    throw new MalformedLine(
       line,
       "found no table of keys and values; --delimiter names what separates its columns",
     );
   if (widthOf(best.first) > 2)
-    throw new DamagedLine(
+    throw new MalformedLine(
       line,
       `found ${widthOf(best.first)} columns; wanted two, or a header that names the columns key and value`,
     );
   if (hasHeader === undefined)
-    throw new DamagedLine(
+    throw new MalformedLine(
       line,
       "the table has no header key and value; give --header if its first row is a header, or --no-header",
     );
   if (second?.pairs === best.pairs) {
     const [a, b] = [best, second].map(({ delimiter }) => (delimiter === "\t" ? "tab" : `'${delimiter}'`));
-    throw new DamagedLine(
+    throw new MalformedLine(
       line,
       `the columns can be split in two ways; give --delimiter ${a} or --delimiter ${b}`,
     );

@@ -4,10 +4,10 @@ import type { Bytes } from "../../lib/bytes.ts";
 import { reportedCodeOf } from "../exit-status.ts";
 import { inputBytesMax } from "../input.ts";
 import {
-  DamagedLine,
   damaged,
   type ImportEntry,
   type ImportedPut,
+  MalformedLine,
   notUtf8,
   type Reading,
 } from "./reading.ts";
@@ -99,11 +99,11 @@ async function* rowsOf(
     const error = await new Promise(write);
     for (const row of rows.splice(0)) {
       if (!isText && row.some((cell) => cell.includes("\ufffd")))
-        throw new DamagedLine(reading.lineCount + 1, notUtf8);
+        throw new MalformedLine(reading.lineCount + 1, notUtf8);
       yield row;
     }
     if (error)
-      throw new DamagedLine(reading.lineCount + 1, problems[reportedCodeOf(error) ?? ""] ?? strayQuote);
+      throw new MalformedLine(reading.lineCount + 1, problems[reportedCodeOf(error) ?? ""] ?? strayQuote);
   }
   for await (const chunk of chunks) {
     const bytes = Buffer.concat([tail, chunk]);

@@ -7,7 +7,7 @@ import { messageOf } from "../../lib/error.ts";
 import { abridged } from "../../lib/text.ts";
 import { LongText, textLengthMax } from "./long-text.ts";
 import { leafEntries, needsMapping, type Opener } from "./nested.ts";
-import { DamagedLine, damaged, type ImportEntry, type ImportedPut, type Reading } from "./reading.ts";
+import { damaged, type ImportEntry, type ImportedPut, MalformedLine, type Reading } from "./reading.ts";
 import { isKeyField, isValueField, putOfAny, textBytes } from "./record.ts";
 import { textLines } from "./text-lines.ts";
 
@@ -40,8 +40,8 @@ export async function* yamlEntries(
   yield* parser.entries(piece.text(), first);
 }
 
-function tooLong(line: number): DamagedLine {
-  return new DamagedLine(
+function tooLong(line: number): MalformedLine {
+  return new MalformedLine(
     line,
     "the YAML value is too large; write each top-level member at the start of a line, or use JSON",
   );
@@ -103,7 +103,7 @@ class PieceParser {
           lineCounter.linePos(error.pos[0]).line,
           abridged(error.message, 200),
         );
-        throw new DamagedLine(first - 1 + found.line, found.problem);
+        throw new MalformedLine(first - 1 + found.line, found.problem);
       }
       const line = lineAt(contents?.range[0]);
       if (isSeq(contents) && this.#reading.options.isNested) throw needsMapping(line);
@@ -116,7 +116,7 @@ class PieceParser {
         for (const { key } of contents.items) if (isScalar(key)) this.#taken.add(hashOf(key.source));
         for (const pair of contents.items) yield* this.#members(pair, lineAt(pair.key?.range[0]));
       } else if (contents !== null && !(isScalar(contents) && contents.source === ""))
-        throw new DamagedLine(
+        throw new MalformedLine(
           line,
           'found a single YAML value, wanted "key: value" lines or a list of records',
         );
@@ -129,7 +129,7 @@ class PieceParser {
     if (format !== undefined || isNested || !names.some(isKeyField) || !names.some(isValueField)) return;
     const ways =
       'write it as an item of a list ("- key: a"), or give --format yaml to store each member as a key';
-    throw new DamagedLine(line, `the mapping may be one record; ${ways}`);
+    throw new MalformedLine(line, `the mapping may be one record; ${ways}`);
   }
 
   *#members(pair: Yaml.Pair, line: number): Generator<ImportEntry> {
@@ -177,7 +177,7 @@ class PieceParser {
     try {
       convert();
     } catch (error) {
-      throw new DamagedLine(line, messageOf(error));
+      throw new MalformedLine(line, messageOf(error));
     }
     // A few aliases of aliases can stand for gigabytes.
     if (this.#size > 64 * 1024 * 1024) throw tooLong(line);

@@ -30,7 +30,7 @@ export function configurationOf(answers: Answers): string {
       part("All addresses of this machine, because its own host name may resolve to a loopback address.", {
         listen,
       }),
-    part("The folder of this server's data.", { dataDir }),
+    part("The directory of this server's data.", { dataDir }),
     http !== "off" &&
       part("The web console, /metrics, /readyz and the JSON API.", { http: { listen: formatAddress(http) } }),
     etcd &&
@@ -40,7 +40,7 @@ export function configurationOf(answers: Answers): string {
     clusterKey &&
       part("The secret by which the servers know each other. The same on each of them.", { clusterKey }),
     rejoin &&
-      part("This server replaces its own member when its data directory is lost or damaged.", { rejoin }),
+      part("This server replaces its own member when its data directory is lost or corrupt.", { rejoin }),
   ]
     .filter(Boolean)
     .join("\n");

@@ -62,7 +62,7 @@ export function meQuestion(servers: readonly Address[], hostName: string): Quest
 export function dataDirQuestion(proposal: string): Question<string> {
   return {
     flag: "data-dir",
-    text: "In which folder does this server keep its data?",
+    text: "In which directory does this server keep its data?",
     proposal,
     wanted: "a path without ~",
     parse: (text) => (text === "" || text.startsWith("~") ? undefined : text),

@@ -40,7 +40,7 @@ export const initCommand: Command = {
       value: "HOST|N|hostname",
       summary: "this server (default: the one with this machine's host name)",
     },
-    { name: "data-dir", value: "FOLDER", summary: "the folder of this server's data" },
+    { name: "data-dir", value: "DIR", summary: "the directory of this server's data" },
     {
       name: "http",
       value: "HOST:PORT|off",
@@ -51,7 +51,7 @@ export const initCommand: Command = {
       value: "HOST:PORT",
       summary: "the address of etcd's API, such as 0.0.0.0:2379 (default: none)",
     },
-    { name: "rejoin", summary: "let the server repair a lost or damaged data directory by itself" },
+    { name: "rejoin", summary: "let the server repair a lost or corrupt data directory by itself" },
     {
       name: "cluster-key",
       value: "FILE",
@@ -101,9 +101,9 @@ async function answersOf(context: Context, call: Call, path: string): Promise<An
   const servers = await answerTo(serversQuestion, context, call);
   const me = await answerTo(meQuestion(servers, hostname()), context, call);
   const place = typeof me === "number" ? me : 0;
-  // For a configuration in /etc, propose a data folder in /var/lib/kvraft: the systemd unit may write only there.
-  const folder = resolve(path).startsWith("/etc/") ? "/var/lib/kvraft/data" : defaultDataDir(place);
-  const dataDir = await answerTo(dataDirQuestion(folder), context, call);
+  // For a configuration in /etc, propose a data directory in /var/lib/kvraft: the systemd unit may write only there.
+  const directory = resolve(path).startsWith("/etc/") ? "/var/lib/kvraft/data" : defaultDataDir(place);
+  const dataDir = await answerTo(dataDirQuestion(directory), context, call);
   const earlier = servers.slice(0, place).filter(({ host }) => host === servers[place]!.host);
   const http = await answerTo(httpQuestion(servers, earlier.length), context, call);
   return { servers, me, dataDir, http, etcd, rejoin: call.flags.has("rejoin"), clusterKey };

@@ -8,7 +8,7 @@ import { KvraftError, messageOf } from "../../lib/error.ts";
 import { withCallersEnvironment } from "../inheritance.ts";
 import { inputBytesMax } from "../input.ts";
 
-/** A file in a folder that only this user can open, so that the editor's swap files are private, too. */
+/** A file in a directory that only this user can open, so that the editor's swap files are private, too. */
 export class EditedFile {
   readonly path: string;
 
@@ -19,7 +19,7 @@ export class EditedFile {
     } catch (error) {
       throw new KvraftError(
         "IO_ERROR",
-        `Cannot make a file to edit: ${messageOf(error)}; set TMPDIR to another folder`,
+        `Cannot make a file to edit: ${messageOf(error)}; set TMPDIR to another directory`,
       );
     }
   }

@@ -42,7 +42,7 @@ export interface FoundNode {
 /**
  * Finds the node with this id, address or name among the members, and then among the removed nodes. Returns undefined
  * when there is none. Throws a KvraftError (USAGE) when several members have this address or name. That happens when a
- * server has lost its data folder: it joins as a new node while its old node is still a member.
+ * server has lost its data directory: it joins as a new node while its old node is still a member.
  */
 export function findNode(
   { members, removed, reserved = [] }: MemberList,

@@ -81,10 +81,10 @@ export class NewFile implements Pick<Output, "send"> {
   }
 
   #failed(error: unknown): KvraftError {
-    const folder = dirname(this.#partPath);
-    const isFolderMissing = codeOf(error) === "ENOENT" && !fs.existsSync(folder);
-    const reason = isFolderMissing
-      ? `there is no folder ${JSON.stringify(folder)}; make it first`
+    const directory = dirname(this.#partPath);
+    const isDirectoryMissing = codeOf(error) === "ENOENT" && !fs.existsSync(directory);
+    const reason = isDirectoryMissing
+      ? `there is no directory ${JSON.stringify(directory)}; make it first`
       : messageOf(error);
     const text = `Cannot write ${JSON.stringify(this.#path)}: ${reason}`;
     return new KvraftError(codeOf(error) === "ENOSPC" ? "NO_SPACE" : "IO_ERROR", text, { cause: error });

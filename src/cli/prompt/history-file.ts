@@ -101,7 +101,7 @@ export function isKept(line: string): boolean {
  *
  * - $KVRAFT_HISTFILE is empty or /dev/null.
  * - The path is not valid UTF-8, so the runtime cannot represent it.
- * - There is no home folder.
+ * - There is no home directory.
  */
 export function historyPath(context: Pick<Context, "environment" | "homeDir">): string | undefined {
   const path = wantedPath(context);

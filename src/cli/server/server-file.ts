@@ -22,7 +22,7 @@ export interface ServerSource {
  * Throws a UsageError unless a file argument or KVRAFT_SERVERS configures the server.
  *
  * Also throws if the user gives --config but no file argument. Only clients read --config. The server would ignore that
- * file, and might start with the wrong data folder.
+ * file, and might start with the wrong data directory.
  */
 export function checkSource(
   context: Context,

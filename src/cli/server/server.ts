@@ -179,8 +179,8 @@ async function runServer(
     void notifySystemd(starting, config, (line) => log("warn", line));
     const server = await starting.catch(async (error: unknown) => {
       if (!(error instanceof KvraftError) || error.code !== "FORMAT") throw error;
-      const { refuseOldFolders } = await import("../../offline/version-0.1/migration.ts");
-      refuseOldFolders([{ dataDir: config.dataDir, configPath: source.path }], config.servers.length > 1);
+      const { refuseOldDirectories } = await import("../../offline/version-0.1/migration.ts");
+      refuseOldDirectories([{ dataDir: config.dataDir, configPath: source.path }], config.servers.length > 1);
       throw error;
     });
     reload.serve(server);
@@ -190,7 +190,7 @@ async function runServer(
     serverLog.closeWith(fault.message);
     // Exit with status 2 (usage error) for the two faults that mean a wrong setup, even if the server notices them only
     // after it has started:
-    // - IDENTITY: the data folder does not match the cluster.
+    // - IDENTITY: the data directory does not match the cluster.
     // - LEVEL: the cluster needs a newer version of kvraft.
     return fault.code === "IDENTITY" || fault.code === "LEVEL" ? exitStatus.usage : exitStatus.fault;
   } catch (error) {

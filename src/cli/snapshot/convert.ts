@@ -13,7 +13,7 @@ import { withBackup } from "./with-backup.ts";
 export const snapshotConvertCommand: Command = {
   name: "snapshot convert",
   summary: "Turn a backup into a snapshot of etcd, or a moment into a backup",
-  usage: "(<file> | <folder> | s3://... | -) <new-file>",
+  usage: "(<file> | <directory> | s3://... | -) <new-file>",
   argumentsMin: 2,
   argumentsMax: 2,
   flags: [
@@ -35,7 +35,7 @@ export const snapshotConvertCommand: Command = {
     "",
     "Exit status:",
     "  0  the snapshot is complete",
-    "  1  the backup is damaged, or the moment lies behind a gap or a damaged increment",
+    "  1  the backup is corrupt, or the moment lies behind a gap or a corrupt increment",
     "  2  the new file already exists, or the conversion needs --force",
   ].join("\n"),
   examples: [

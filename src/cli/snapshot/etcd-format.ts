@@ -1,8 +1,8 @@
 import { chmodSync } from "node:fs";
 import { dirname } from "node:path";
 import type { Backup } from "../../backup/backup.ts";
-import { runInTurns } from "../../env/in-turns.ts";
-import { inTemporaryFolder } from "../../env/storage/temporary-folder.ts";
+import { runInSlices } from "../../env/in-slices.ts";
+import { inTemporaryDirectory } from "../../env/storage/temporary-directory.ts";
 import { usageError } from "../args.ts";
 import type { Call, Context, Flag, Syntax } from "../context.ts";
 import { untilInterrupted } from "../interruption.ts";
@@ -22,32 +22,32 @@ export function wantsEtcdFormat({ flags }: Call, command: Syntax): boolean {
   return format === "etcd";
 }
 
-/** Writes a snapshot of etcd. `backupIn` returns a backup to convert, which it may write into the given folder. */
+/** Writes a snapshot of etcd. `backupIn` returns a backup to convert, which it may write into the given directory. */
 export async function writeEtcdFormat(
   context: Context,
   call: Call,
   path: string,
-  backupIn: (folder: string) => Promise<{ from: string; backup: Backup }>,
+  backupIn: (directory: string) => Promise<{ from: string; backup: Backup }>,
 ): Promise<Backup> {
   const { exportToEtcd } = await import("../../etcd-format/snapshot/export.ts");
   const { checkNewFile, publishBackup } = await import("../../env/tables/sqlite-backup.ts");
   const { BackupReader } = await import("../../backup/backup-reader.ts");
   checkNewFile(path);
   const line = new ProgressLine(context.stderr);
-  const write = async (folder: string, signal: AbortSignal): Promise<Backup> => {
-    const { from, backup } = await backupIn(folder);
-    const to = `${folder}/snapshot`;
+  const write = async (directory: string, signal: AbortSignal): Promise<Backup> => {
+    const { from, backup } = await backupIn(directory);
+    const to = `${directory}/snapshot`;
     using opened = new DisposableStack();
     using steps = exportToEtcd({
       from: opened.adopt(new BackupReader(from), (reader) => reader.close()),
       to,
-      folder,
+      directory,
       nowMs: Date.now(),
       lastEvents: backup.lastEvents?.() ?? [],
       accepted: call.flags.has("force") ? ["empty key", "administrators"] : [],
       withHash: true,
     });
-    const { warnings, ...counts } = await runInTurns(steps, (progress) => {
+    const { warnings, ...counts } = await runInSlices(steps, (progress) => {
       signal.throwIfAborted();
       line.show(() => `converting: ${percentOf(progress)}`);
     }).finally(() => line.clear());
@@ -56,8 +56,8 @@ export async function writeEtcdFormat(
     for (const warning of warnings) context.stderr.write(`kvraft: warning: ${warning}\n`);
     return { ...backup, ...counts };
   };
-  return inTemporaryFolder(
-    (folder) => untilInterrupted(context, (signal) => write(folder, signal)),
+  return inTemporaryDirectory(
+    (directory) => untilInterrupted(context, (signal) => write(directory, signal)),
     "kvraft-export-",
     dirname(path),
   );

@@ -59,7 +59,7 @@ function writeKey(file: string, text: string): void {
       });
     throw new KvraftError(
       "IO_ERROR",
-      { action, problem: messageOf(cause), advice: "check the folder and the rights" },
+      { action, problem: messageOf(cause), advice: "check the directory and the rights" },
       { cause },
     );
   }

@@ -14,8 +14,8 @@ import { accessOf, storageFlags, withStorage } from "./places.ts";
 
 export const snapshotListCommand: Command = {
   name: "snapshot list",
-  summary: "List the backups in a folder or in S3",
-  usage: "<folder> | s3://BUCKET/PREFIX",
+  summary: "List the backups in a directory or in S3",
+  usage: "<directory> | s3://BUCKET/PREFIX",
   argumentsMin: 1,
   argumentsMax: 1,
   flags: storageFlags,
@@ -32,12 +32,12 @@ export const snapshotListCommand: Command = {
     "Exit status:",
     "  0  there are backups",
     "  1  there are none",
-    "  2  the folder or the bucket cannot be read",
+    "  2  the directory or the bucket cannot be read",
   ].join("\n"),
   examples: ["kvraft snapshot list backups", "kvraft snapshot list s3://bucket/kvraft -o json"],
   run: async (context, call) => {
     const [place] = call.positionals as [string];
-    if (place === "") throw usageError('snapshot list found "", wanted a folder', snapshotListCommand);
+    if (place === "") throw usageError('snapshot list found "", wanted a directory', snapshotListCommand);
     const { listBackups } = await import("../../backup/listing.ts");
     const { Lineage } = await import("../../backup/chain/lineage.ts");
     return withStorage(

@@ -1,4 +1,4 @@
-/** Where the snapshot commands find backups: in files, in folders and at `s3://` addresses. */
+/** Where the snapshot commands find backups: in files, in directories and at `s3://` addresses. */
 import { statSync } from "node:fs";
 import { basename, dirname } from "node:path";
 import { hasScheme, parseS3Address, type S3Service } from "../../address/s3-address.ts";
@@ -97,7 +97,7 @@ export async function withStorage<T>(
   });
   try {
     // S3 and encrypted storage use temporary copies. Catch Ctrl-C for them, so that the copies are removed.
-    return await (storage.folder === undefined || keys !== undefined
+    return await (storage.directory === undefined || keys !== undefined
       ? untilInterrupted(context, () => use(storage))
       : use(storage));
   } finally {
@@ -113,14 +113,14 @@ export function splitAddress(address: string): { place: string; name: string } {
   return { place: address.slice(0, address.length - name.length), name };
 }
 
-/** Returns the folder or the prefix that `given` is, or that has the file `given`. Only a file has a `name`. */
+/** Returns the directory or the prefix that `given` is, or that has the file `given`. Only a file has a `name`. */
 export async function locate(
   context: Context,
   given: string,
   access: StorageAccess,
 ): Promise<{ place: string; name?: string }> {
   if (!hasScheme(given))
-    return isFolder(given) ? { place: given } : { place: dirname(given), name: basename(given) };
+    return isDirectory(given) ? { place: given } : { place: dirname(given), name: basename(given) };
   const { place, name } = splitAddress(given);
   const isObject = name !== "" && (await withStorage(context, place, access, (storage) => storage.has(name)));
   return isObject || name.endsWith(".kvraft") || name.endsWith(incrementEnding)
@@ -129,7 +129,7 @@ export async function locate(
 }
 
 /**
- * Calls `use` with the local path of a backup, and with the name under which the user knows it. For a folder or a prefix,
+ * Calls `use` with the local path of a backup, and with the name under which the user knows it. For a directory or a prefix,
  * that is its newest backup.
  */
 export async function withBackupFile<T>(
@@ -186,7 +186,7 @@ function tellLaterChanges(context: Context, chains: readonly Chain[], name: stri
     context.stderr.write(`later changes exist, up to ${describeMoment(end)}; --to latest includes them\n`);
 }
 
-function isFolder(path: string): boolean {
+function isDirectory(path: string): boolean {
   try {
     return statSync(path).isDirectory();
   } catch {

@@ -19,7 +19,7 @@ interface ReplayRequest {
   readonly access: StorageAccess;
   readonly point: RestorePoint;
   /** The directory for the new backup and for temporary files. */
-  readonly folder: string;
+  readonly directory: string;
   readonly signal: AbortSignal;
   readonly keepsLastEvents: boolean;
 }
@@ -36,12 +36,12 @@ export interface ReplayReport {
   readonly to: string;
 }
 
-/** Tells on stderr what it has chosen. Throws CORRUPTION if the point lies behind a gap or damage. */
+/** Tells on stderr what it has chosen. Throws CORRUPTION if the point lies behind a gap or corruption. */
 export async function replayToPoint(
   context: Context,
   request: ReplayRequest,
 ): Promise<{ path: string; backup: Backup; report: ReplayReport }> {
-  const { access, point, folder, signal } = request;
+  const { access, point, directory, signal } = request;
   const { place, name } = await locate(context, request.place, access);
   return withStorage(context, place, access, async (storage) => {
     const listing = name === undefined ? await listBackups(storage, true) : undefined;
@@ -59,11 +59,11 @@ export async function replayToPoint(
         reader,
         await showSteps(context, "checking", reader.check(), signal),
         end,
-        folder,
+        directory,
         request.keepsLastEvents,
       );
       await readIncrements(context, replay.read(storage, chain.path), signal);
-      const [path, nowMs] = [`${folder}/backup`, Date.now()];
+      const [path, nowMs] = [`${directory}/backup`, Date.now()];
       const { backup, expiredKeys } = await showSteps(context, "writing", replay.write(path, nowMs), signal);
       const { moment, incrementCount: increments } = replay;
       if (replay.host !== undefined)

@@ -1,8 +1,8 @@
 import type { ServerConfig } from "../../config/config.ts";
 import type { RestoreOptions } from "../../offline/restore.ts";
 import type { Command, Context } from "../context.ts";
+import { directoryFlag } from "../directory-flag.ts";
 import { exitStatus } from "../exit-status.ts";
-import { folderFlag } from "../folder-flag.ts";
 import { jsonLine, keysText } from "../output/output.ts";
 import { ProgressLine, percentOf } from "../output/progress-line.ts";
 import { checkSource, readServerConfig } from "../server/server-file.ts";
@@ -14,7 +14,7 @@ export const snapshotRestoreCommand: Command = {
   name: "snapshot restore",
   foreignNames: ["restore"],
   summary: "Make a data directory for a server of a new cluster from a backup",
-  usage: "(<file> | <folder> | s3://... | -) [config.yml]",
+  usage: "(<file> | <directory> | s3://... | -) [config.yml]",
   argumentsMin: 1,
   argumentsMax: 2,
   flags: [
@@ -33,7 +33,7 @@ export const snapshotRestoreCommand: Command = {
     "",
     "All servers must have the same backup and the same list of servers. Otherwise they do not form a cluster.",
     "",
-    "Of a folder or a prefix in S3 it takes the newest file *.kvraft, if all are of one cluster. backup.keyFile,",
+    "Of a directory or a prefix in S3 it takes the newest file *.kvraft, if all are of one cluster. backup.keyFile,",
     "backup.endpoint and backup.region of the configuration apply. With -, it reads a backup from stdin. That one, one from",
     "S3 and an encrypted one need room in $TMPDIR or /tmp.",
     "",
@@ -47,12 +47,12 @@ export const snapshotRestoreCommand: Command = {
     "Each key keeps its history: created, modified and count. New revisions begin 2^32 after the last one of the backup,",
     "so they repeat none of the old cluster. Two clusters from one backup use the same revisions: save a new backup",
     "after each restore. The backup is checked before anything is written. If the command was interrupted, run it again.",
-    "Another restore replaces the folder, as long as no server has started on it.",
+    "Another restore replaces the directory, as long as no server has started on it.",
     "",
     "Exit status:",
-    "  0  the folder is ready",
-    "  1  the backup is damaged, or the moment lies behind a gap or a damaged increment",
-    "  2  the folder is not empty, or the configuration cannot be used; nothing was changed",
+    "  0  the directory is ready",
+    "  1  the backup is corrupt, or the moment lies behind a gap or a corrupt increment",
+    "  2  the directory is not empty, or the configuration cannot be used; nothing was changed",
   ].join("\n"),
   examples: [
     "kvraft snapshot restore monday.kvraft config/server1.yml",
@@ -66,14 +66,18 @@ export const snapshotRestoreCommand: Command = {
     const [path, configPath] = call.positionals as [string, string?];
     const point = pointOf(call, snapshotRestoreCommand);
     checkSource(context, call, { path: configPath }, snapshotRestoreCommand);
-    const given = await readConfig(context, configPath, folderFlag(call, "data-dir", snapshotRestoreCommand));
+    const given = await readConfig(
+      context,
+      configPath,
+      directoryFlag(call, "data-dir", snapshotRestoreCommand),
+    );
     const { restore } = await import("../../offline/restore.ts");
     const { realEnv } = await import("../../env/real-env.ts");
-    const { findFolder } = await import("../../offline/open.ts");
+    const { findDirectory } = await import("../../offline/open.ts");
     const env = realEnv();
-    // Check the target folder first, to fail early: verifying the backup may take minutes.
-    const target = findFolder(env.disk, given.dataDir, "restore into");
-    const config = { ...given, dataDir: target.folder };
+    // Check the target directory first, to fail early: verifying the backup may take minutes.
+    const target = findDirectory(env.disk, given.dataDir, "restore into");
+    const config = { ...given, dataDir: target.directory };
     const access = accessOf(context, call, path, snapshotRestoreCommand, config.backup);
     return withBackup(context, { place: path, access, point }, async ({ reader, checked, replayed }) => {
       reader.checkSizes?.(config.limits.keyBytes);

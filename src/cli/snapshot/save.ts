@@ -5,10 +5,10 @@ import { judgeCluster } from "../../api/cluster-health.ts";
 import { ruleFor } from "../../api/conditions.ts";
 import type { Backup } from "../../backup/backup.ts";
 import type { SaveOptions } from "../../backup/save.ts";
-import { runInTurns } from "../../env/in-turns.ts";
+import { runInSlices } from "../../env/in-slices.ts";
 import { programVersion } from "../../env/program-version.ts";
 import { checkFree } from "../../env/storage/storage.ts";
-import { inTemporaryFolder } from "../../env/storage/temporary-folder.ts";
+import { inTemporaryDirectory } from "../../env/storage/temporary-directory.ts";
 import { roundedSize } from "../../lib/text.ts";
 import type { EntryRange, StoppedNode } from "../../offline/stopped-node.ts";
 import { usageError } from "../args.ts";
@@ -60,7 +60,7 @@ export const snapshotSaveCommand: Command = {
     "",
     "With --server, the last writes may be missing, because that server may not have them yet.",
     "",
-    "With --data-dir, the backup holds the store of the stopped server and the committed entries of its log. The folder",
+    "With --data-dir, the backup holds the store of the stopped server and the committed entries of its log. The directory",
     "is not changed. A note on stderr names the log entries that were left out; they may hold acknowledged writes.",
     "",
     "Exit status:",
@@ -85,11 +85,11 @@ export const snapshotSaveCommand: Command = {
         snapshotSaveCommand,
       );
     warnOfCompressedName(context, path);
-    const { server, folder } = sourceOf(call);
+    const { server, directory } = sourceOf(call);
     const saveOwn = (file: string) =>
-      folder === undefined
+      directory === undefined
         ? saveRunning(context, call, file, server)
-        : saveFolder(context, file, folder, call.flags.has("uncommitted"));
+        : saveDirectory(context, file, directory, call.flags.has("uncommitted"));
     const saveIn = async (temporary: string) => ({
       from: `${temporary}/backup`,
       backup: await saveOwn(`${temporary}/backup`),
@@ -151,19 +151,19 @@ function saveInto(
 ): Promise<Backup> {
   return withStorage(context, place, access, async (storage) => {
     await checkFree(storage, name);
-    return inTemporaryFolder(async (folder) => {
-      const backup = await save(`${folder}/backup`);
-      await storage.put(`${folder}/backup`, name);
+    return inTemporaryDirectory(async (directory) => {
+      const backup = await save(`${directory}/backup`);
+      await storage.put(`${directory}/backup`, name);
       return backup;
     });
   });
 }
 
-function sourceOf({ flags }: Call): { server: Address | undefined; folder: string | undefined } {
-  const [serverText, folder] = [flags.get("server"), flags.get("data-dir")];
-  if (serverText !== undefined && folder !== undefined)
+function sourceOf({ flags }: Call): { server: Address | undefined; directory: string | undefined } {
+  const [serverText, directory] = [flags.get("server"), flags.get("data-dir")];
+  if (serverText !== undefined && directory !== undefined)
     throw usageError("--server and --data-dir cannot be used together", snapshotSaveCommand);
-  if (flags.has("uncommitted") && folder === undefined)
+  if (flags.has("uncommitted") && directory === undefined)
     throw usageError(
       "--uncommitted needs --data-dir; a running cluster knows which entries are committed",
       snapshotSaveCommand,
@@ -171,8 +171,11 @@ function sourceOf({ flags }: Call): { server: Address | undefined; folder: strin
   const server = typeof serverText === "string" ? parseAddress(serverText) : undefined;
   if (serverText !== undefined && server === undefined)
     throw usageError(`--server is ${JSON.stringify(serverText)}, must be host:port`, snapshotSaveCommand);
-  if (folder === "") throw usageError('--data-dir is "", must be a data directory', snapshotSaveCommand);
-  return { server, folder: typeof folder === "string" ? folder.replace(/(?<=.)\/+$/, "") : undefined };
+  if (directory === "") throw usageError('--data-dir is "", must be a data directory', snapshotSaveCommand);
+  return {
+    server,
+    directory: typeof directory === "string" ? directory.replace(/(?<=.)\/+$/, "") : undefined,
+  };
 }
 
 async function saveRunning(
@@ -197,10 +200,10 @@ async function saveRunning(
   return backup!;
 }
 
-async function saveFolder(
+async function saveDirectory(
   context: Context,
   path: string,
-  folder: string,
+  directory: string,
   withUncommitted: boolean,
 ): Promise<Backup> {
   const { BunDisk } = await import("../../env/disk/bun-disk.ts");
@@ -211,7 +214,7 @@ async function saveFolder(
   checkNewFile(path);
   const note = (line: string) => context.stderr.write(`kvraft: ${line}\n`);
   const env = { disk: new BunDisk(), tables: new SqliteTables() };
-  const node = StoppedNode.open({ env, folder, withUncommitted, report: () => {} });
+  const node = StoppedNode.open({ env, directory, withUncommitted, report: () => {} });
   try {
     for (const warning of node.warnings) note(`warning: ${warning}`);
     await replay(context, node);
@@ -226,7 +229,7 @@ async function saveFolder(
 async function replay(context: Context, node: StoppedNode): Promise<void> {
   const line = new ProgressLine(context.stderr);
   try {
-    await runInTurns(node.replay(), (progress) =>
+    await runInSlices(node.replay(), (progress) =>
       line.show(() => `replaying the log: ${percentOf(progress)}`),
     );
   } finally {

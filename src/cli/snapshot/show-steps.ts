@@ -1,4 +1,4 @@
-import { runInTurns } from "../../env/in-turns.ts";
+import { runInSlices } from "../../env/in-slices.ts";
 import type { ExaminationProgress } from "../../lib/examination.ts";
 import type { Context } from "../context.ts";
 import { ProgressLine, percentOf } from "../output/progress-line.ts";
@@ -11,7 +11,7 @@ export async function showSteps<T>(
   signal?: AbortSignal,
 ): Promise<T> {
   const line = new ProgressLine(context.stderr);
-  return await runInTurns(steps, (progress) => {
+  return await runInSlices(steps, (progress) => {
     signal?.throwIfAborted();
     line.show(() => `${verb}: ${percentOf(progress)}`);
   }).finally(() => line.clear());

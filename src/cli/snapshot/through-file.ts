@@ -1,7 +1,7 @@
 import { appendFile } from "node:fs/promises";
 import { givenFileChunks, openGivenFile } from "../../env/disk/read-given-file.ts";
 import { withCopy } from "../../env/storage/storage.ts";
-import { inTemporaryFolder } from "../../env/storage/temporary-folder.ts";
+import { inTemporaryDirectory } from "../../env/storage/temporary-directory.ts";
 import { type ErrorCode, KvraftError, messageOf } from "../../lib/error.ts";
 import { roundedSize } from "../../lib/text.ts";
 import type { Context } from "../context.ts";
@@ -17,8 +17,8 @@ export async function sendThroughFile<T>(
   write: (path: string) => Promise<T>,
 ): Promise<T | undefined> {
   // The file goes before it is sent, so that nothing is left if kvraft is killed. `chunks` reads an open descriptor.
-  const { result, chunks } = await inTemporaryFolder(async (folder) => {
-    const path = `${folder}/backup`;
+  const { result, chunks } = await inTemporaryDirectory(async (directory) => {
+    const path = `${directory}/backup`;
     const result = await untilInterrupted(context, () => write(path));
     return { result, chunks: givenFileChunks(path, openGivenFile(path)!) };
   });
@@ -32,13 +32,13 @@ export function receiveThroughFile<T>(context: Context, use: (path: string) => P
     new KvraftError(code, { action: "read a backup from stdin", problem, advice });
   if (context.stdin.isTerminal || context.prompt !== undefined)
     throw refusal("it is a terminal or a prompt", "name a file, or use a pipe");
-  const receive = async (folder: string): Promise<T> => {
-    const [path, line] = [`${folder}/stdin`, new ProgressLine(context.stderr)];
+  const receive = async (directory: string): Promise<T> => {
+    const [path, line] = [`${directory}/stdin`, new ProgressLine(context.stderr)];
     let bytes = 0;
     try {
       for await (const chunk of context.stdin.chunks()) {
         await appendFile(path, chunk, { mode: 0o600 }).catch((error: unknown) => {
-          throw refusal(messageOf(error), "set TMPDIR to a folder with room for it", "IO_ERROR");
+          throw refusal(messageOf(error), "set TMPDIR to a directory with room for it", "IO_ERROR");
         });
         bytes += chunk.length;
         line.show(() => `receiving: ${roundedSize(bytes)}`);
@@ -49,5 +49,5 @@ export function receiveThroughFile<T>(context: Context, use: (path: string) => P
     if (bytes === 0) throw refusal("it is empty", "check the command before the pipe", "NOT_FOUND");
     return withCopy(path, "-", use);
   };
-  return inTemporaryFolder((folder) => untilInterrupted(context, () => receive(folder)));
+  return inTemporaryDirectory((directory) => untilInterrupted(context, () => receive(directory)));
 }

@@ -1,6 +1,6 @@
 import type { CheckedBackup } from "../../backup/backup-reader.ts";
 import type { RestorePoint } from "../../backup/chain/point.ts";
-import { inTemporaryFolder } from "../../env/storage/temporary-folder.ts";
+import { inTemporaryDirectory } from "../../env/storage/temporary-directory.ts";
 import { KvraftError } from "../../lib/error.ts";
 import type { Context } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
@@ -13,11 +13,11 @@ import { showSteps } from "./show-steps.ts";
 import { receiveThroughFile } from "./through-file.ts";
 
 export interface WantedBackup {
-  /** A file, a folder, an `s3://` address, or `-` for stdin. */
+  /** A file, a directory, an `s3://` address, or `-` for stdin. */
   readonly place: string;
   readonly access: StorageAccess;
   readonly point: RestorePoint | undefined;
-  /** Where the backup of `point` is made. The default is the temporary folder of the system. */
+  /** Where the backup of `point` is made. The default is the temporary directory of the system. */
   readonly room?: string;
   /** Whether the backup of `point` needs its `lastEvents`. */
   readonly keepsLastEvents?: boolean;
@@ -33,7 +33,7 @@ interface FoundBackup {
 
 type Use = (found: FoundBackup) => Promise<number>;
 
-/** Verifies the whole backup, and calls `use`. If it is damaged, prints the problem and returns exit status 1. */
+/** Verifies the whole backup, and calls `use`. If it is corrupt, prints the problem and returns exit status 1. */
 export function withBackup(
   context: Context,
   { place, access, point, room, keepsLastEvents = false }: WantedBackup,
@@ -43,24 +43,24 @@ export function withBackup(
     if (point !== undefined)
       throw new KvraftError(
         "USAGE",
-        "--to needs the increments beside the backup; name a folder or a prefix, and not -",
+        "--to needs the increments beside the backup; name a directory or a prefix, and not -",
       );
     return receiveThroughFile(context, (path) => withFullBackup(context, path, access, use, place));
   }
   if (point === undefined) return withFullBackup(context, place, access, use);
-  const useReplayed = async (folder: string, signal: AbortSignal): Promise<number> => {
+  const useReplayed = async (directory: string, signal: AbortSignal): Promise<number> => {
     const { replayToPoint } = await import("./replay-to-point.ts");
-    return replayToPoint(context, { place, access, point, folder, signal, keepsLastEvents }).then(
+    return replayToPoint(context, { place, access, point, directory, signal, keepsLastEvents }).then(
       ({ path, backup, report }) =>
         withCheckedFile(context, path, path, (found) => {
           signal.throwIfAborted();
           return use({ ...found, checked: { ...backup, ...found.checked }, replayed: report });
         }),
-      (error: unknown) => tellDamage(context, error, (message) => message),
+      (error: unknown) => tellCorruption(context, error, (message) => message),
     );
   };
-  return inTemporaryFolder(
-    (folder) => untilInterrupted(context, (signal) => useReplayed(folder, signal)),
+  return inTemporaryDirectory(
+    (directory) => untilInterrupted(context, (signal) => useReplayed(directory, signal)),
     "kvraft-fold-",
     room,
   );
@@ -82,7 +82,7 @@ async function withFullBackup(
   } catch (error) {
     // A changed byte of an encrypted file shows before there is a file to check.
     if (isOpen) throw error;
-    return tellDamage(context, error, (message) => message.replaceAll(place, () => shownAs ?? place));
+    return tellCorruption(context, error, (message) => message.replaceAll(place, () => shownAs ?? place));
   }
 }
 
@@ -95,7 +95,7 @@ async function withCheckedFile(context: Context, path: string, shown: string, us
       reader = await openBackup(path);
       checked = await showSteps(context, "checking", reader.check());
     } catch (error) {
-      return tellDamage(context, error, (message) => message.replaceAll(path, () => shown));
+      return tellCorruption(context, error, (message) => message.replaceAll(path, () => shown));
     }
     return await use({ reader, checked, path });
   } finally {
@@ -104,7 +104,7 @@ async function withCheckedFile(context: Context, path: string, shown: string, us
 }
 
 /** Throws any other error than CORRUPTION again. */
-function tellDamage(context: Context, error: unknown, reword: (message: string) => string): number {
+function tellCorruption(context: Context, error: unknown, reword: (message: string) => string): number {
   if (!(error instanceof KvraftError) || error.code !== "CORRUPTION") throw error;
   tellError(context, new KvraftError(error.code, reword(error.message)));
   return exitStatus.negative;

@@ -148,7 +148,7 @@ export class LeaderCall<T> implements PendingCall {
       return this.#receiver.failed(error);
     }
     if (this.#request.isChange && reply.kind === "failure" && reply.mayBeProposed) this.#openAttempts++;
-    // Handle the failure in a later turn of the event loop. `ClientEnd.request` can fail synchronously, so an immediate
+    // Handle the failure in a later iteration of the event loop. `ClientEnd.request` can fail synchronously, so an immediate
     // retry could recurse without end.
     if (reply.kind === "failure") return clock.soon(() => this.#failed(reply as Failure));
     if (reply.status === "OK") {

@@ -173,7 +173,7 @@ export class ClientWatches implements WatchOwner, WatchConnectionOwner {
 
   /**
    * Asks the leader for the current revision R, and starts the watch at R + 1. Watches share one request if they are created
-   * in the same turn of the event loop and have the same timeout.
+   * in the same iteration of the event loop and have the same timeout.
    */
   #startAtPresent(watch: OpenWatch, timeoutMs: number): void {
     const watches = this.#unplaced.get(timeoutMs) ?? [];

@@ -86,7 +86,7 @@ export class WatchConnection {
     });
   }
 
-  /** Queues a watch command. The queued commands are sent together at the end of this turn of the event loop. */
+  /** Queues a watch command. The queued commands are sent together at the end of this iteration of the event loop. */
   order(order: WatchOrder): void {
     this.#orders.push(order);
     this.#timer ??= this.#clock.after(checkEveryMs, this.#check);

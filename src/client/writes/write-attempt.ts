@@ -116,7 +116,7 @@ export class WriteAttempt implements PendingCall {
   resolve(result: CallResult): void {
     const reply = replyOf(result, this.asked);
     if (result.ok) return this.#sender.settled(this, reply);
-    // Report the failure in a later turn of the event loop. `ClientEnd.request` can fail synchronously, so an immediate
+    // Report the failure in a later iteration of the event loop. `ClientEnd.request` can fail synchronously, so an immediate
     // retry could recurse without end.
     this.#sender.clock.soon(() => this.#sender.settled(this, reply));
   }

@@ -2,7 +2,7 @@ import * as fs from "node:fs";
 import { dirname, resolve } from "node:path";
 import { assert } from "../../lib/assert.ts";
 import type { Bytes } from "../../lib/bytes.ts";
-import { UnreadableFile } from "../../lib/damage.ts";
+import { UnreadableFile } from "../../lib/corrupt-file.ts";
 import { type ErrorCode, KvraftError } from "../../lib/error.ts";
 import { codeOf } from "../error-code.ts";
 import { allocate } from "./allocate.ts";
@@ -21,16 +21,16 @@ const openFlags = {
 export class BunDisk implements Disk {
   createFolder(path: string, access?: "private"): void {
     const mode = access === "private" ? 0o700 : 0o777;
-    const first = attempt("create the folder", path, () => fs.mkdirSync(path, { recursive: true, mode }));
-    // Sync the parent folder even if `path` already existed: the process that created `path` may have crashed before it
+    const first = attempt("create the directory", path, () => fs.mkdirSync(path, { recursive: true, mode }));
+    // Sync the parent directory even if `path` already existed: the process that created `path` may have crashed before it
     // synced the parent. Skip the sync only if `path` existed and the parent is unreadable. Such a parent probably belongs
     // to another OS user.
     const parent = dirname(resolve(path));
     if (first === undefined && !isReadable(parent)) return;
     const highest = dirname(resolve(first ?? path));
-    for (let folder = parent; ; folder = dirname(folder)) {
-      this.syncFolder(folder);
-      if (folder === highest) return;
+    for (let directory = parent; ; directory = dirname(directory)) {
+      this.syncFolder(directory);
+      if (directory === highest) return;
     }
   }
 
@@ -42,18 +42,18 @@ export class BunDisk implements Disk {
     return this.#names(path, true);
   }
 
-  #names(path: string, ofFolders: boolean): string[] {
+  #names(path: string, ofDirectories: boolean): string[] {
     if (!this.exists(path)) return [];
-    return attempt("list the folder", path, () =>
+    return attempt("list the directory", path, () =>
       fs
         .readdirSync(path, { withFileTypes: true })
-        .flatMap((item) => (item.isDirectory() === ofFolders ? item.name : []))
+        .flatMap((item) => (item.isDirectory() === ofDirectories ? item.name : []))
         .sort(),
     );
   }
 
   exists(path: string): boolean {
-    // Avoid `existsSync`: it returns false on a permission error, which would make a folder with data look empty.
+    // Avoid `existsSync`: it returns false on a permission error, which would make a directory with data look empty.
     return attempt("look at", path, () => {
       try {
         return fs.statSync(path, { throwIfNoEntry: false }) !== undefined;
@@ -136,7 +136,7 @@ export class BunDisk implements Disk {
   }
 
   removeFolder(path: string): void {
-    attempt("remove the folder", path, () => {
+    attempt("remove the directory", path, () => {
       if (fs.lstatSync(path, { throwIfNoEntry: false })?.isDirectory() !== true) return;
       for (const name of fs.readdirSync(path)) this.removeFolder(`${path}/${name}`);
       if (fs.readdirSync(path).length === 0) fs.rmdirSync(path);
@@ -158,7 +158,7 @@ export class BunDisk implements Disk {
   }
 
   syncFolder(path: string): void {
-    attempt("sync the folder", path, () => {
+    attempt("sync the directory", path, () => {
       const descriptor = fs.openSync(path, fs.constants.O_RDONLY | fs.constants.O_DIRECTORY);
       try {
         fs.fsyncSync(descriptor);
@@ -169,7 +169,7 @@ export class BunDisk implements Disk {
   }
 
   beginSyncFolder(path: string, done: (error?: Error) => void): void {
-    const action = "sync the folder";
+    const action = "sync the directory";
     const descriptor = attempt(action, path, () =>
       fs.openSync(path, fs.constants.O_RDONLY | fs.constants.O_DIRECTORY),
     );
@@ -296,9 +296,9 @@ function openIfPossible(path: string): number | undefined {
   }
 }
 
-function isReadable(folder: string): boolean {
+function isReadable(directory: string): boolean {
   try {
-    fs.accessSync(folder, fs.constants.R_OK);
+    fs.accessSync(directory, fs.constants.R_OK);
     return true;
   } catch {
     return false;
@@ -338,7 +338,7 @@ function judge(systemCode: string | undefined, path: string): [ErrorCode, string
     case "EROFS":
       return [
         "IO_ERROR",
-        "check the disk and mount it for writing, or choose another; under systemd, add the folder to ReadWritePaths",
+        "check the disk and mount it for writing, or choose another; under systemd, add the directory to ReadWritePaths",
       ];
     case "EEXIST":
       return [

@@ -2,19 +2,19 @@ import type { Bytes } from "../../lib/bytes.ts";
 
 /**
  * The file system interface. A crash may undo all or part of an unsynced write. It may also undo creating, renaming or
- * deleting a file, until the file's folder is synced.
+ * deleting a file, until the file's directory is synced.
  *
  * Every failure is a KvraftError (IO_ERROR, NO_SPACE or NOT_FOUND) whose message names the action and the path.
  */
 export interface Disk {
   /**
-   * Creates the folder and its missing parents, and makes them durable. An existing folder is not an error, and keeps its
-   * permissions. If `access` is "private", new folders get mode 0700.
+   * Creates the directory and its missing parents, and makes them durable. An existing directory is not an error, and keeps
+   * its permissions. If `access` is "private", new directories get mode 0700.
    */
   createFolder(path: string, access?: "private"): void;
-  /** Returns the sorted names of the files in a folder. Returns no names when the folder does not exist. */
+  /** Returns the sorted names of the files in a directory. Returns no names when the directory does not exist. */
   list(path: string): string[];
-  /** The same for the folders in a folder. */
+  /** The same for the directories in a directory. */
   listFolders(path: string): string[];
   exists(path: string): boolean;
   /**
@@ -41,7 +41,7 @@ export interface Disk {
    * - "read": opens an existing file for reading only.
    */
   open(path: string, mode: "create" | "write" | "read"): DiskFile;
-  /** Renames a file or a folder. The new name is durable only after `syncFolder`. */
+  /** Renames a file or a directory. The new name is durable only after `syncFolder`. */
   rename(from: string, to: string): void;
   /**
    * Gives a file a second name, which is durable only after `syncFolder`. Returns false if that fails, as it does where
@@ -53,15 +53,15 @@ export interface Disk {
    * the file disappears at once, but its disk space may be freed in the background, because that is slow.
    */
   remove(path: string, freeing?: "now" | "soon"): void;
-  /** Removes a folder and the folders in it, as far as they hold no file. Only the real disk has this. */
+  /** Removes a directory and the directories in it, as far as they hold no file. Only the real disk has this. */
   removeFolder?(path: string): void;
-  /** Whether the folder `name` in `parent` is a link or a mount. Only the real disk has this. */
+  /** Whether the directory `name` in `parent` is a link or a mount. Only the real disk has this. */
   isMountOrLink?(parent: string, name: string): boolean;
-  /** Makes all new names, renames and removals in this folder durable. */
+  /** Makes all new names, renames and removals in this directory durable. */
   syncFolder(path: string): void;
   /**
    * Like `syncFolder`, but does not block the event loop. `done` never runs before this method returns. A disk that never
-   * waits lacks this method: call it through `syncFolderBeside`.
+   * waits lacks this method: call it through `syncDirectoryBeside`.
    */
   beginSyncFolder?(path: string, done: (error?: Error) => void): void;
   /**

@@ -4,7 +4,7 @@ import type { Stats } from "node:fs";
 export function kindOf(found: Stats): string {
   if (found.isFile()) return "an ordinary file";
   if (found.isSymbolicLink()) return "a symbolic link";
-  if (found.isDirectory()) return "a folder";
+  if (found.isDirectory()) return "a directory";
   if (found.isFIFO()) return "a named pipe";
   if (found.isSocket()) return "a socket";
   return "a device";

@@ -96,7 +96,7 @@ function excludesOthers(path: string): boolean {
 
 /**
  * Throws unless the lock file is an empty regular file. A symbolic link is rejected because it could be redirected, letting
- * two servers lock different files for the same folder.
+ * two servers lock different files for the same directory.
  */
 function checkKind(path: string, found: fs.Stats): void {
   if (found.isFile()) {
@@ -120,7 +120,7 @@ function checkRights(path: string, { uid, mode }: fs.Stats): void {
 
 const rightsAdvice =
   "run as the user that owns the data directory, or give this user the whole directory (chown -R)";
-const removeAdvice = "make sure that no server uses the folder, remove it, and try again";
+const removeAdvice = "make sure that no server uses the directory, remove it, and try again";
 
 function unusable(path: string, found: string, advice: string, options?: ErrorOptions): KvraftError {
   return new KvraftError("IO_ERROR", `Cannot lock "${path}": ${found}; ${advice}`, options);
@@ -143,7 +143,7 @@ function unwritable(path: string): KvraftError {
 function readOnly(path: string, cause: unknown): KvraftError {
   const found = "its file system is read-only, so the lock would not exclude other processes";
   const advice =
-    "check the disk and mount it for writing, or use a copy of the whole folder on a disk that can be written";
+    "check the disk and mount it for writing, or use a copy of the whole directory on a disk that can be written";
   return unusable(path, found, advice, { cause });
 }
 

@@ -1,6 +1,6 @@
 import { resolve } from "node:path";
 
-/** Whether `path` names `folder` or something below it. Links are not followed. */
-export function isWithinFolder(path: string, folder: string): boolean {
-  return `${resolve(path)}/`.startsWith(`${resolve(folder)}/`);
+/** Whether `path` names `directory` or something below it. Links are not followed. */
+export function isWithinDirectory(path: string, directory: string): boolean {
+  return `${resolve(path)}/`.startsWith(`${resolve(directory)}/`);
 }

@@ -10,7 +10,7 @@ interface Content {
 
 /**
  * A disk that keeps all changes in memory. It reads the files of another disk (`base`) and never changes them. So code
- * that writes, such as the code that opens a store, can run on a folder that must not change.
+ * that writes, such as the code that opens a store, can run on a directory that must not change.
  *
  * Opening a file for writing, or renaming it, copies the whole file into memory. `lock` takes a real lock on `base`, if the
  * file exists there.
@@ -37,7 +37,7 @@ export class OverlayDisk implements Disk {
     return [...names].sort();
   }
 
-  /** Leaves out the folders that exist only in memory. */
+  /** Leaves out the directories that exist only in memory. */
   listFolders(path: string): string[] {
     return this.#base.listFolders(path);
   }

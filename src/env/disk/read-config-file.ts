@@ -15,8 +15,8 @@ export function readConfigFile(path: string, bytesMax: number): string {
   throw new KvraftError("CONFIG", `Cannot read the configuration "${path}": ${problem}`);
 }
 
-/** The folder for which `~` stands in a configuration. Empty for a user who has none. */
-export function homeFolder(): string {
+/** The directory for which `~` stands in a configuration. Empty for a user who has none. */
+export function homeDirectory(): string {
   try {
     return nodeOs().homedir();
   } catch {

@@ -6,8 +6,8 @@ import type { Disk } from "./disk.ts";
  * Atomically replaces a small file: a crash leaves either the old or the new content. The new content is durable on return.
  * A crash may leave the temporary file `<name>.new` behind, which the next call replaces.
  */
-export function replaceFile(disk: Disk, folder: string, name: string, content: Bytes): void {
-  const path = `${folder}/${name}`;
+export function replaceFile(disk: Disk, directory: string, name: string, content: Bytes): void {
+  const path = `${directory}/${name}`;
   const temporary = `${path}.new`;
   disk.remove(temporary);
   const file = disk.open(temporary, "create");
@@ -21,5 +21,5 @@ export function replaceFile(disk: Disk, folder: string, name: string, content: B
     file.close();
   }
   disk.rename(temporary, path);
-  disk.syncFolder(folder);
+  disk.syncFolder(directory);
 }

@@ -1,7 +1,7 @@
 import { nodeFs, nodePath } from "../node-modules.ts";
 
 /**
- * Explains a refused access to `path`. Names the owner of the file, or of the nearest folder that this process can see.
+ * Explains a refused access to `path`. Names the owner of the file, or of the nearest directory that this process can see.
  * The usual cause is a command that ran as root and left a file that the user of the service cannot open.
  */
 export function rightsAdviceFor(path: string): string {

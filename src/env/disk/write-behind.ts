@@ -6,7 +6,7 @@ const unsyncedBytesMax = 32 * 1024 * 1024;
 
 /**
  * Writes a large file without a heap of unwritten pages, which could stall a server's log on the same disk. The disk works
- * beside the writer as long as its event loop turns. Only the file's own `sync` tells that the bytes are durable.
+ * beside the writer as long as its event loop iterations. Only the file's own `sync` tells that the bytes are durable.
  */
 export function writingBehind(file: DiskFile): Pick<DiskFile, "write"> {
   let [writtenBytes, syncedBytes, isSyncing] = [0, 0, false];

@@ -8,17 +8,17 @@ import type { Acceptor, Socket, SocketHandler } from "./net.ts";
 import { nameForSystem } from "./resolver.ts";
 
 /**
- * The time, in ms, that a listening port may spend accepting connections in one turn of the event loop. It equals Raft's
- * default heartbeat interval.
+ * The time, in ms, that a listening port may spend accepting connections in one iteration of the event loop. It equals
+ * Raft's default heartbeat interval.
  */
-const turnMsMax = 50;
+const iterationMsMax = 50;
 /**
- * The minimum number of new connections that counts as a flood. `BunAcceptor` assumes a flood if, in one turn of the event
- * loop, it has accepted this many connections and has spent more than `turnMsMax`. It then reopens the port, which resets
- * the connections that are still waiting. With the time limit alone, a slow machine could reset ordinary clients under
- * normal load.
+ * The minimum number of new connections that counts as a flood. `BunAcceptor` assumes a flood if, in one iteration of the
+ * event loop, it has accepted this many connections and has spent more than `iterationMsMax`. It then reopens the port,
+ * which resets the connections that are still waiting. With the time limit alone, a slow machine could reset ordinary
+ * clients under normal load.
  */
-const turnConnectionsMin = 256;
+const iterationConnectionsMin = 256;
 /** If reopening the port fails, the next attempt follows after this many ms. */
 const retryMs = 100;
 
@@ -26,8 +26,8 @@ const retryMs = 100;
  * A listening TCP port that keeps a flood of new connections from blocking the event loop for long.
  *
  * Bun 1.4.5 accepts connections in a loop until the kernel's queue is empty, and runs nothing else meanwhile. During a flood
- * the queue is never empty, and only closing the port ends that loop. So when one turn of the event loop has taken too long,
- * this class closes the port and opens it again at once. The kernel then resets the connections that still wait in its
+ * the queue is never empty, and only closing the port ends that loop. So when one iteration of the event loop has taken too
+ * long, this class closes the port and opens it again at once. The kernel then resets the connections that still wait in its
  * queue. Accepted connections stay open.
  */
 export class BunAcceptor implements Acceptor {
@@ -41,8 +41,8 @@ export class BunAcceptor implements Acceptor {
   /** Undefined while the port is closed. */
   #listener: TCPSocketListener<SocketEvents> | undefined;
   #retry: Timer | undefined;
-  #turnConnections = 0;
-  #turnStartMs = 0;
+  #iterationConnections = 0;
+  #iterationStartMs = 0;
 
   /** Throws a KvraftError (IO_ERROR or NO_ADDRESS) when the port cannot be opened. */
   constructor(host: string, port: number, accept: (socket: Socket) => SocketHandler) {
@@ -70,18 +70,19 @@ export class BunAcceptor implements Acceptor {
   }
 
   #opened(raw: RawSocket<SocketEvents>): void {
-    if (this.#turnConnections++ === 0) {
-      this.#turnStartMs = performance.now();
-      setImmediate(this.#endTurn);
+    if (this.#iterationConnections++ === 0) {
+      this.#iterationStartMs = performance.now();
+      setImmediate(this.#endIteration);
     }
     new BunSocket(raw).opened(this.#accept);
-    const isTurnOver =
-      this.#turnConnections >= turnConnectionsMin && performance.now() - this.#turnStartMs > turnMsMax;
-    if (isTurnOver && this.#listener !== undefined) this.#reopen();
+    const isIterationOver =
+      this.#iterationConnections >= iterationConnectionsMin &&
+      performance.now() - this.#iterationStartMs > iterationMsMax;
+    if (isIterationOver && this.#listener !== undefined) this.#reopen();
   }
 
-  readonly #endTurn = (): void => {
-    this.#turnConnections = 0;
+  readonly #endIteration = (): void => {
+    this.#iterationConnections = 0;
   };
 
   #reopen(): void {
@@ -116,7 +117,7 @@ export function acceptOnPath(path: string, accept: (socket: Socket) => SocketHan
     });
     return { port: 0, close: () => listener.stop() };
   } catch (cause) {
-    const advice = "choose a short path that no file has, in a folder that this user may write";
+    const advice = "choose a short path that no file has, in a directory that this user may write";
     throw new KvraftError("IO_ERROR", `Cannot listen on "${path}": ${codeOf(cause)}; ${advice}`, { cause });
   }
 }

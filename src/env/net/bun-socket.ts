@@ -54,7 +54,7 @@ export class BunSocket implements Socket {
   #isTerminated = false;
   /**
    * True during a call into the native socket (`#raw`). If the connection closes during that call, the `closed` callback is
-   * deferred to a later turn of the event loop, to avoid reentrancy.
+   * deferred to a later iteration of the event loop, to avoid reentrancy.
    */
   #isInside = false;
   /** Whether a write has failed because the connection is broken. */

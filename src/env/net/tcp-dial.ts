@@ -50,7 +50,7 @@ export function nodeAttempts(
 export interface DialRuntime {
   readonly clock: Clock;
   readonly names: HostNames;
-  /** Begins to connect to an IP address. Calls one of the callbacks, in a later turn of the event loop. */
+  /** Begins to connect to an IP address. Calls one of the callbacks, in a later iteration of the event loop. */
   attempt(
     address: string,
     port: number,
@@ -146,8 +146,8 @@ export class TcpDial {
   }
 
   /**
-   * Calls the callback `#failed` in a later turn of the event loop. If it ran directly and threw, a `catch` further up the
-   * stack could swallow the error and hide a bug.
+   * Calls the callback `#failed` in a later iteration of the event loop. If it ran directly and threw, a `catch` further up
+   * the stack could swallow the error and hide a bug.
    */
   #reportFailure({ reason, kind }: Failed): void {
     this.#runtime.clock.soon(() => {

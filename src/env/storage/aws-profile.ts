@@ -17,9 +17,9 @@ export interface AwsProfile {
 
 export function awsProfileOf(variables: Variables): AwsProfile {
   const name = variables["AWS_PROFILE"] || "default";
-  const folder = `${variables["HOME"] || "/nonexistent"}/.aws`;
-  const credentialsPath = variables["AWS_SHARED_CREDENTIALS_FILE"] || `${folder}/credentials`;
-  const config = sectionsOf(variables["AWS_CONFIG_FILE"] || `${folder}/config`);
+  const directory = `${variables["HOME"] || "/nonexistent"}/.aws`;
+  const credentialsPath = variables["AWS_SHARED_CREDENTIALS_FILE"] || `${directory}/credentials`;
+  const config = sectionsOf(variables["AWS_CONFIG_FILE"] || `${directory}/config`);
   const sections = [
     sectionsOf(credentialsPath).get(name),
     config.get(`profile ${name}`),
@@ -64,7 +64,7 @@ function textOf(path: string): string {
   try {
     return readFileSync(path, "utf8");
   } catch (error) {
-    // A service often may not look into its home folder.
+    // A service often may not look into its home directory.
     if (
       ["ENOENT", "ENOTDIR"].includes(codeOf(error) ?? "") ||
       (codeOf(error) === "EACCES" && path.includes("/.aws/"))

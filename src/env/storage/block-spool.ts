@@ -4,7 +4,7 @@ import { KvraftError } from "../../lib/error.ts";
 import { roundedSize } from "../../lib/text.ts";
 import { currentMemoryLimit, memoryShare } from "../memory-limit.ts";
 import { roomCheckOf } from "../spool.ts";
-import { chooseSpool, clearSpool } from "../spool-folder.ts";
+import { chooseSpool, clearSpool } from "../spool-directory.ts";
 
 export interface SpoolBounds {
   readonly memoryBytes: number;
@@ -23,7 +23,7 @@ const blockBytesMin = 4096;
 /** A block in memory, or the path of its file. */
 type Block = { readonly content: Bytes | string; readonly bytes: number };
 
-interface SpoolFolder {
+interface SpoolDirectory {
   readonly path: string;
   readonly checkRoom: (bytes: number) => void;
 }
@@ -37,7 +37,7 @@ export class BlockSpool implements Disposable {
   readonly #bounds: SpoolBounds;
   readonly #lists = new Map<number, Block[]>();
   readonly #used = { memoryBytes: 0, diskBytes: 0 };
-  #folder: Promise<SpoolFolder> | undefined;
+  #directory: Promise<SpoolDirectory> | undefined;
   #fileCount = 0;
   /** Whether the last block that should have gone to the disk has stayed in memory. */
   #isFull = false;
@@ -90,21 +90,21 @@ export class BlockSpool implements Disposable {
 
   readonly [Symbol.dispose] = (): void => {
     process.off("exit", this[Symbol.dispose]);
-    if (this.#folder !== undefined) clearSpool(this.#dataDir, "changes");
-    this.#folder = undefined;
+    if (this.#directory !== undefined) clearSpool(this.#dataDir, "changes");
+    this.#directory = undefined;
   };
 
   async #write(block: Bytes, bytes: number): Promise<string | undefined> {
     if (this.#used.diskBytes + bytes > this.#bounds.diskBytes) return undefined;
-    this.#folder ??= this.#makeFolder();
-    const folder = await this.#folder;
-    folder.checkRoom(bytes);
-    const path = `${folder.path}/${this.#fileCount++}`;
+    this.#directory ??= this.#makeDirectory();
+    const directory = await this.#directory;
+    directory.checkRoom(bytes);
+    const path = `${directory.path}/${this.#fileCount++}`;
     writeFileSync(path, block, { mode: 0o600 });
     return path;
   }
 
-  async #makeFolder(): Promise<SpoolFolder> {
+  async #makeDirectory(): Promise<SpoolDirectory> {
     clearSpool(this.#dataDir, "changes");
     process.once("exit", this[Symbol.dispose]);
     const { parent, prefix } = await chooseSpool(

@@ -18,7 +18,7 @@ import {
   unverifiedEnding,
   withCopy,
 } from "./storage.ts";
-import { inTemporaryFolder } from "./temporary-folder.ts";
+import { inTemporaryDirectory } from "./temporary-directory.ts";
 
 const magic = toUtf8("age-encryption.org/");
 /** age encrypts in chunks of this size. A reader knows that a chunk is not the last one only from the byte behind it. */
@@ -34,7 +34,7 @@ type Stream = ReadableStream<Uint8Array>;
  * show the stored sizes. A read rejects with KeyMissing, or with CORRUPTION if a byte has changed.
  */
 export class EncryptedStorage implements BackupStorage {
-  readonly folder: string | undefined;
+  readonly directory: string | undefined;
   readonly #stored: BackupStorage;
   readonly #keys: BackupKeys;
   readonly #room: string | undefined;
@@ -43,7 +43,7 @@ export class EncryptedStorage implements BackupStorage {
 
   /** `room` takes the plain copies of large files. */
   constructor(stored: BackupStorage, keys: BackupKeys, room: string | undefined, moved: Moved) {
-    this.folder = stored.folder;
+    this.directory = stored.directory;
     this.#stored = stored;
     this.#keys = keys;
     this.#room = room;
@@ -75,7 +75,7 @@ export class EncryptedStorage implements BackupStorage {
     const encrypter = await this.#newEncrypter();
     if (encrypter === undefined) return this.#stored.put(path, name);
     await checkFree(this, name);
-    const beside = this.folder === undefined ? path : this.addressOf(name);
+    const beside = this.directory === undefined ? path : this.addressOf(name);
     const encrypted = `${beside}.${crypto.randomUUID().slice(0, 8)}${unverifiedEnding}`;
     const remove = () => rmSync(encrypted, { force: true });
     using _ = atProcessEnd(remove);
@@ -101,12 +101,12 @@ export class EncryptedStorage implements BackupStorage {
   withFile<T>(name: string, use: (path: string) => Promise<T>): Promise<T> {
     return this.#stored.withFile(name, async (path) => {
       if (!isEncryptedFile(path)) return use(path);
-      const useCopy = async (folder: string): Promise<T> => {
-        const copy = `${folder}/backup`;
+      const useCopy = async (directory: string): Promise<T> => {
+        const copy = `${directory}/backup`;
         await save(this.#decrypted(name, this.#streamOf(path)), copy, "temporary");
         return withCopy(copy, this.addressOf(name), use);
       };
-      return inTemporaryFolder(useCopy, undefined, this.#room);
+      return inTemporaryDirectory(useCopy, undefined, this.#room);
     });
   }
 
@@ -182,7 +182,7 @@ export class EncryptedStorage implements BackupStorage {
         controller.enqueue(chunk);
         done += chunk.length;
         this.#moved({ done, total });
-        // Signals and messages are handled only between turns.
+        // Signals and messages are handled only between iterations.
         if (done < total) await new Promise(setImmediate);
       },
     });
@@ -196,7 +196,7 @@ export class EncryptedStorage implements BackupStorage {
     return new KeyMissing("CONFIG", {
       action: `read "${this.addressOf(name)}"`,
       problem: hasKeys
-        ? "it is encrypted with another key, or its first bytes are damaged"
+        ? "it is encrypted with another key, or its first bytes are corrupt"
         : "it is encrypted",
       advice: `name ${hasKeys ? "a file that has its key" : "its key file"} by --backup-key or backup.keyFile`,
     });
@@ -272,7 +272,9 @@ async function save(chunks: AsyncIterable<Bytes>, path: string, life?: "temporar
   } catch (cause) {
     if (cause instanceof KvraftError) throw cause;
     const advice =
-      life === "temporary" ? "set TMPDIR to a folder with room for it" : "check the disk and its free space";
+      life === "temporary"
+        ? "set TMPDIR to a directory with room for it"
+        : "check the disk and its free space";
     throw new KvraftError(
       "IO_ERROR",
       { action: `write "${path}"`, problem: messageOf(cause), advice },

@@ -7,8 +7,8 @@ import {
 } from "../../address/s3-address.ts";
 import { KvraftError } from "../../lib/error.ts";
 import { type BackupKeys, noKeys } from "./backup-keys.ts";
+import { DirectoryStorage } from "./directory-storage.ts";
 import { EncryptedStorage } from "./encrypted-storage.ts";
-import { FolderStorage } from "./folder-storage.ts";
 import { s3AccessOf } from "./s3-access.ts";
 import type { BackupStorage, Moved } from "./storage.ts";
 
@@ -16,17 +16,17 @@ export interface StorageOptions extends S3Service {
   readonly keys?: BackupKeys | undefined;
   /** The key with which S3 is asked to encrypt new objects (SSE-KMS). */
   readonly kmsKey?: string | undefined;
-  /** The folder for temporary copies. The default is the temporary folder of the system. */
+  /** The directory for temporary copies. The default is the temporary directory of the system. */
   readonly room?: string | undefined;
 }
 
-/** Opens a folder or `s3://BUCKET/PREFIX`. Throws a KvraftError if the address is wrong, or credentials are missing. */
+/** Opens a directory or `s3://BUCKET/PREFIX`. Throws a KvraftError if the address is wrong, or credentials are missing. */
 export async function openStorage(
   place: string,
   options: StorageOptions,
   moved: Moved = () => {},
 ): Promise<BackupStorage> {
-  const plain = hasScheme(place) ? await openBucket(place, options, moved) : new FolderStorage(place);
+  const plain = hasScheme(place) ? await openBucket(place, options, moved) : new DirectoryStorage(place);
   return new EncryptedStorage(plain, options.keys ?? noKeys, options.room, moved);
 }
 

@@ -28,12 +28,12 @@ import {
   type StoredFile,
   withCopy,
 } from "./storage.ts";
-import { inTemporaryFolder } from "./temporary-folder.ts";
+import { inTemporaryDirectory } from "./temporary-directory.ts";
 
 const pageFiles = 1000;
 
 export class S3Storage implements BackupStorage {
-  readonly folder = undefined;
+  readonly directory = undefined;
   readonly #bucket: S3Bucket;
   /** The prefix of all object keys. It is empty, or ends with a slash. */
   readonly #prefix: string;
@@ -96,9 +96,9 @@ export class S3Storage implements BackupStorage {
     // `has` asks a listing, which may lag.
     if (!(await this.has(name)) && (await this.readStart(name, 1)) === undefined)
       throw new KvraftError("NOT_FOUND", `Cannot read the backup "${address}": there is no such object`);
-    return inTemporaryFolder(
-      async (folder) => {
-        const path = `${folder}/backup`;
+    return inTemporaryDirectory(
+      async (directory) => {
+        const path = `${directory}/backup`;
         try {
           for await (const { at, bytes, total } of objectParts(this.#bucket, this.#prefix + name)) {
             appendFileSync(path, bytes, { mode: 0o600 });
@@ -107,7 +107,7 @@ export class S3Storage implements BackupStorage {
         } catch (error) {
           if (error instanceof AwsFailure) this.#fail("read", name)(error);
           const text = `Cannot download "${address}": ${messageOf(error)}`;
-          throw new KvraftError("IO_ERROR", `${text}; set TMPDIR to a folder with room for it`);
+          throw new KvraftError("IO_ERROR", `${text}; set TMPDIR to a directory with room for it`);
         }
         return withCopy(path, address, use);
       },

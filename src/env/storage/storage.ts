@@ -2,15 +2,17 @@ import type { Bytes } from "../../lib/bytes.ts";
 import { KvraftError } from "../../lib/error.ts";
 import type { FileParts, NewFileParts } from "./file-parts.ts";
 
-/** A place that keeps whole files by name: a folder, or a prefix of an S3 bucket. Its methods reject with KvraftErrors. */
+/**
+ * A place that keeps whole files by name: a directory, or a prefix of an S3 bucket. Its methods reject with KvraftErrors.
+ */
 export interface BackupStorage {
-  /** The folder, if the files can be opened where they are. */
-  readonly folder: string | undefined;
+  /** The directory, if the files can be opened where they are. */
+  readonly directory: string | undefined;
   /** Returns the path or the `s3://` address of a file. */
   addressOf(name: string): string;
   /**
-   * Lists the files whose names begin with `prefix`. Those of subfolders are left out. `isWanted` gets each name once, in no
-   * order, and the files that it refuses take no memory.
+   * Lists the files whose names begin with `prefix`. Those of subdirectories are left out. `isWanted` gets each name once,
+   * in no order, and the files that it refuses take no memory.
    */
   list(prefix?: string, isWanted?: (name: string) => boolean): Promise<StoredFile[]>;
   /** Lists about a thousand of those files, in the order of their names, from the first one behind the name `after`. */
@@ -19,7 +21,7 @@ export interface BackupStorage {
   has(name: string): Promise<boolean>;
   /**
    * Stores the local file `path` durably, and returns its size in the storage. The name appears only when the file is
-   * whole, and never replaces another file. If plain files go into a folder, `path` must be in it.
+   * whole, and never replaces another file. If plain files go into a directory, `path` must be in it.
    */
   put(path: string, name: string): Promise<number>;
   /** Calls `use` with the path of the file, or of a temporary copy. */

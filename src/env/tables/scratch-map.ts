@@ -13,16 +13,16 @@ const cacheKib = { small: 64 * 1024, large: 16 * 1024 };
 /** A sorted map of JSON values or bytes that spills into a file without a name. Its methods throw IO_ERROR. */
 export class ScratchMap<Value> {
   readonly #database = new Database(":memory:");
-  readonly #folder: string | undefined;
+  readonly #directory: string | undefined;
   readonly #insert: Statement;
 
   /**
-   * Without a `folder`, SQLite chooses a temporary one when its cache is full. Large values are kept apart from the keys,
+   * Without a `directory`, SQLite chooses a temporary one when its cache is full. Large values are kept apart from the keys,
    * so that a search does not read them.
    */
-  constructor(folder?: string, values: "small" | "large" = "small") {
-    this.#folder = folder;
-    const path = folder === undefined ? "" : `${folder}/scratch-${crypto.randomUUID()}`;
+  constructor(directory?: string, values: "small" | "large" = "small") {
+    this.#directory = directory;
+    const path = directory === undefined ? "" : `${directory}/scratch-${crypto.randomUUID()}`;
     this.#run("PRAGMA temp_store=FILE");
     this.#run("ATTACH ? AS scratch", path);
     // Bun ignores `journal_mode=OFF`. As root, SQLite calls fchown for a journal file, which a seccomp filter may punish.
@@ -81,7 +81,9 @@ export class ScratchMap<Value> {
   #failure(cause: unknown): unknown {
     if (!(cause instanceof SQLiteError)) return cause;
     const advice =
-      this.#folder === undefined ? "set TMPDIR to a folder with room" : `make room in "${this.#folder}"`;
+      this.#directory === undefined
+        ? "set TMPDIR to a directory with room"
+        : `make room in "${this.#directory}"`;
     return new KvraftError("IO_ERROR", `Cannot sort in a temporary file: ${cause.message}; ${advice}`, {
       cause,
     });

@@ -35,7 +35,7 @@ export interface OtherRow {
   readonly value: Bytes;
 }
 
-/** A row read from a backup but not validated yet. A damaged file may hold any type in any column. */
+/** A row read from a backup but not validated yet. A corrupt file may hold any type in any column. */
 type Unchecked<Row> = { readonly [Column in keyof Row]: unknown };
 
 /** A backup's metadata: the names and values in its SQL table `backup`. */
@@ -294,7 +294,7 @@ export function checkNewFile(path: string): void {
 }
 
 /**
- * Reads a backup. The file must not change meanwhile. Throws CORRUPTION when the file is damaged or is not a backup.
+ * Reads a backup. The file must not change meanwhile. Throws CORRUPTION when the file is corrupt or is not a backup.
  */
 export class SqliteBackupReader {
   readonly path: string;
@@ -366,12 +366,12 @@ export class SqliteBackupReader {
   }
 
   /**
-   * Returns the same rows in the order of their last changes. Only the keys are sorted, in `folder`: ORDER BY would need
-   * the temporary folder of the system.
+   * Returns the same rows in the order of their last changes. Only the keys are sorted, in `directory`: ORDER BY would need
+   * the temporary directory of the system.
    */
-  *rowsByRevision(folder: string): Generator<Unchecked<BackupRow>> {
+  *rowsByRevision(directory: string): Generator<Unchecked<BackupRow>> {
     using find = this.#database.prepare<Unchecked<BackupRow>, [Bytes]>(`${this.#selectKeys} WHERE key = ?`);
-    const order = new ScratchMap<0>(folder);
+    const order = new ScratchMap<0>(directory);
     const revision = Buffer.alloc(8);
     try {
       for (const { key, modified } of this.#select<Pick<BackupRow, "key" | "modified">>(
@@ -455,7 +455,7 @@ function makePart(path: string): number | undefined {
  * another process is writing it.
  *
  * This function locks the file before it deletes it, because another process may have just created the file. If the file is
- * too damaged for SQLite to lock, the function only truncates it to 0 bytes. The next call can then lock and delete it.
+ * too corrupt for SQLite to lock, the function only truncates it to 0 bytes. The next call can then lock and delete it.
  */
 function removeLeftPart(path: string, status: fs.Stats): void {
   if (!status.isFile()) throw isNoPart(path);
@@ -490,7 +490,7 @@ function openIfThere(path: string): number | undefined {
 }
 
 /**
- * Locks the file with a transaction. Returns "taken" when another process holds the lock, and "damaged" when the file
+ * Locks the file with a transaction. Returns "taken" when another process holds the lock, and "corrupt" when the file
  * is not a database: its writer was interrupted before the file was complete.
  */
 function tryToLock(database: Database): "locked" | "taken" | "damaged" {
@@ -503,7 +503,7 @@ function tryToLock(database: Database): "locked" | "taken" | "damaged" {
     return "locked";
   } catch (error) {
     if (isBusy(error)) return "taken";
-    if (isDamage(error)) return "damaged";
+    if (isCorruption(error)) return "damaged";
     throw error;
   }
 }
@@ -512,10 +512,10 @@ function isBusy(error: unknown): boolean {
   return error instanceof SQLiteError && (error.errno & 0xff) === sqliteBusy;
 }
 
-/** Returns whether SQLite has found that a file is damaged, or is not a database. */
-function isDamage(error: unknown): boolean {
+/** Returns whether SQLite has found that a file is corrupt, or is not a database. */
+function isCorruption(error: unknown): boolean {
   if (!(error instanceof SQLiteError)) return false;
-  return damageCodes.includes(error.errno & 0xff) || error.errno === sqliteShortRead;
+  return corruptionCodes.includes(error.errno & 0xff) || error.errno === sqliteShortRead;
 }
 
 /** Returns whether the path still leads to the open file. Another process may have removed or replaced it. */
@@ -583,7 +583,7 @@ const sqliteBusy = 5;
 const sqliteCorrupt = 11;
 const sqliteFull = 13;
 const sqliteNotADatabase = 26;
-const damageCodes = [sqliteError, sqliteCorrupt, sqliteNotADatabase];
+const corruptionCodes = [sqliteError, sqliteCorrupt, sqliteNotADatabase];
 const sqliteShortRead = 522;
 
 function hasNoLinks(error: unknown): boolean {
@@ -597,10 +597,10 @@ function failure(action: "read" | "write", path: string, error: unknown): unknow
   if (error instanceof KvraftError) return error;
   const cause = { cause: error };
   if (error instanceof SQLiteError) {
-    if (action === "read" && isDamage(error))
+    if (action === "read" && isCorruption(error))
       return new KvraftError(
         "CORRUPTION",
-        `Cannot read the backup "${path}": it is damaged, or not a backup (${error.message}); use another one`,
+        `Cannot read the backup "${path}": it is corrupt, or not a backup (${error.message}); use another one`,
         cause,
       );
     const code: ErrorCode = (error.errno & 0xff) === sqliteFull ? "NO_SPACE" : "IO_ERROR";

@@ -13,7 +13,7 @@
  *
  * `lastRow` is the highest row number under `child`. `overflowPage` is present only if the payload continues on another
  * page. Byte 20 of the header says how many bytes are reserved at the end of each page: none in Bun's own SQLite, some in
- * Apple's. Numbers are big endian. All functions throw DecodeError for a damaged file, but do not verify block checksums.
+ * Apple's. Numbers are big endian. All functions throw DecodeError for a corrupt file, but do not verify block checksums.
  */
 
 import { fstatSync, openSync, readSync } from "node:fs";
@@ -30,7 +30,7 @@ const rootPage = 2;
 const innerPage = 5;
 const leafPage = 13;
 const [innerHeaderBytes, leafHeaderBytes] = [12, 8];
-/** The maximum depth of a table file's B-tree. No real table needs more, so a deeper tree is treated as damage. */
+/** The maximum depth of a table file's B-tree. No real table needs more, so a deeper tree is treated as corruption. */
 const levelsMax = 5;
 /** The most SQLite overflow pages to read in one system call. Small enough for the buffer to fit in the CPU cache. */
 const overflowPagesMax = 32;
@@ -56,7 +56,7 @@ export class SqliteBlocks {
   readonly #leaves: Uint32Array;
   readonly #lastBlocks: Uint32Array;
 
-  /** Yields the blocks that are still readable in a damaged file. Scans every page instead of trusting the B-tree. */
+  /** Yields the blocks that are still readable in a corrupt file. Scans every page instead of trusting the B-tree. */
   static *salvage(path: string): IterableIterator<FoundBlock> {
     const file = new SqliteBlocks(path, new PageReads(), true);
     try {
@@ -240,7 +240,7 @@ export class SqliteBlocks {
   }
 
   /**
-   * Finds the usable size of a page in a file whose header may be damaged. SQLite fills a leaf from its end, so a row ends
+   * Finds the usable size of a page in a file whose header may be corrupted. SQLite fills a leaf from its end, so a row ends
    * there. The size that most leaves show wins, and the header only breaks a tie.
    */
   #findUsableBytes(): number {
@@ -389,7 +389,7 @@ function readU32(bytes: Bytes, at: number): number {
   return ((readU16(bytes, at) << 16) | readU16(bytes, at + 2)) >>> 0;
 }
 
-/** Returns the result of `read`; undefined if it fails on damaged bytes or a bad sector. */
+/** Returns the result of `read`; undefined if it fails on corrupt bytes or a bad sector. */
 function ifReadable<Result>(read: () => Result): Result | undefined {
   try {
     return read();

@@ -24,7 +24,7 @@ import { assert } from "../../lib/assert.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import { DecodeError } from "../../lib/codec.ts";
 import { ColdRead } from "../../lib/cold-read.ts";
-import { damagedFile, UnreadableFile } from "../../lib/damage.ts";
+import { corruptFile, UnreadableFile } from "../../lib/corrupt-file.ts";
 import { type ErrorCode, KvraftError, messageOf } from "../../lib/error.ts";
 import { descriptorLimit } from "../descriptor-limit.ts";
 import { codeOf, lacksDescriptor } from "../error-code.ts";
@@ -52,8 +52,8 @@ const passingFailuresMax = 8;
  * outside the JavaScript heap, so the collector would otherwise run too late.
  *
  * The collection is asynchronous, because a synchronous one would add 2.5 us to the average `get()` of the store. An
- * asynchronous collection finishes only between turns of the event loop. So it frees no memory during a long synchronous
- * loop of reads.
+ * asynchronous collection finishes only between iterations of the event loop. So it frees no memory during a long
+ * synchronous loop of reads.
  */
 const collectEveryBytes = 32 * 1024 * 1024;
 let uncollectedBytes = 0;
@@ -186,7 +186,7 @@ class SqliteTableBuilder implements TableBuilder {
     } catch {}
   }
 
-  /** Returns false if the path now names another file, because the folder was replaced. */
+  /** Returns false if the path now names another file, because the directory was replaced. */
   #isAtPath(): boolean {
     if (this.#descriptor === undefined) return true;
     const own = fstatSync(this.#descriptor, { bigint: true });
@@ -325,7 +325,7 @@ const sqliteCannotOpen = 14;
 function failure(verb: string, path: string, error: unknown): Error {
   const cause = { cause: error };
   const action = `${verb} run "${path}"`;
-  if (error instanceof DecodeError) return damagedFile(action, error.message, error);
+  if (error instanceof DecodeError) return corruptFile(action, error.message, error);
   if (error instanceof SQLiteError && (error.errno & 0xff) === sqliteFull)
     return new KvraftError(
       "NO_SPACE",

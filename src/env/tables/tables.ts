@@ -10,7 +10,7 @@ export interface Tables {
   begin(path: string, syncs?: TableSyncs): TableBuilder;
   open(path: string): TableReader;
   /**
-   * Yields all blocks that can still be found in a damaged file, sorted by block number. Several blocks may have the same
+   * Yields all blocks that can still be found in a corrupt file, sorted by block number. Several blocks may have the same
    * number, and a block may be corrupt. Throws if the file cannot be opened.
    */
   salvage(path: string): Iterable<FoundBlock>;

@@ -9,7 +9,7 @@ export function compress(bytes: Bytes, level: number): Bytes {
   return Bun.zstdCompressSync(bytes, { level });
 }
 
-/** Returns the content of a zstd frame. Throws DecodeError if the frame is damaged. */
+/** Returns the content of a zstd frame. Throws DecodeError if the frame is corrupt. */
 export function decompress(frame: Bytes): Bytes {
   try {
     return Bun.zstdDecompressSync(frame);

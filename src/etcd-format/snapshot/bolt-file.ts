@@ -1,5 +1,5 @@
 /**
- * Reads the B+ trees of a bbolt file. Numbers are little endian. Throws DecodeError for a damaged file.
+ * Reads the B+ trees of a bbolt file. Numbers are little endian. Throws DecodeError for a corrupt file.
  *
  *     page   := id u64, flags u16, count u16, further pages u32, element*
  *     branch := position u32, keyBytes u32, page u64               flags 1; a position counts from its element

@@ -71,18 +71,18 @@ export class EtcdSnapshot {
   constructor(
     path: string,
     file: ReadableFile,
-    options: { scratchFolder?: string | undefined; isRestored?: boolean; isLenient?: boolean } = {},
+    options: { scratchDirectory?: string | undefined; isRestored?: boolean; isLenient?: boolean } = {},
   ) {
-    const { scratchFolder, isRestored = false, isLenient = false } = options;
+    const { scratchDirectory, isRestored = false, isLenient = false } = options;
     this.#isRestored = isRestored;
     this.#isLenient = isLenient;
-    this.#keys = new ScratchMap(scratchFolder);
-    this.#attached = new ScratchMap(scratchFolder);
+    this.#keys = new ScratchMap(scratchDirectory);
+    this.#attached = new ScratchMap(scratchDirectory);
     this.#path = path;
     this.#file = file;
   }
 
-  /** Throws CORRUPTION for a damaged file, and FORMAT for content that kvraft cannot hold. */
+  /** Throws CORRUPTION for a corrupt file, and FORMAT for content that kvraft cannot hold. */
   *check() {
     try {
       const checksum = yield* this.#readUsers();
@@ -219,7 +219,7 @@ export class EtcdSnapshot {
     if (!(error instanceof DecodeError)) return error;
     return new KvraftError(
       "CORRUPTION",
-      `Cannot use the snapshot "${this.#path}": ${error.message}; it is damaged, use another one`,
+      `Cannot use the snapshot "${this.#path}": ${error.message}; it is corrupt, use another one`,
     );
   }
 

@@ -31,7 +31,7 @@ export interface ExportSource {
   readonly backup: Pick<Backup, "level" | "revision" | "clockMs" | "bytes">;
   /** Has at least the leases and the users, in the order of their keys. */
   otherRows(): Iterable<OtherRow>;
-  keysByRevision(folder: string): Iterable<BackupRow>;
+  keysByRevision(directory: string): Iterable<BackupRow>;
 }
 
 export interface ExportRequest {
@@ -39,7 +39,7 @@ export interface ExportRequest {
   /** The path of the new file. */
   readonly to: string;
   /** Where keys and leases are sorted. */
-  readonly folder: string;
+  readonly directory: string;
   /** The wall time from which the times to live of keys count. */
   readonly nowMs: number;
   /** The events of the backup's revision, or none if they are unknown. */
@@ -93,8 +93,8 @@ class Export {
     this.#source = request.from;
     this.#bolt = bolt;
     this.#request = request;
-    this.#deleted = new ScratchMap(request.folder);
-    this.#leases = new ScratchMap(request.folder);
+    this.#deleted = new ScratchMap(request.directory);
+    this.#leases = new ScratchMap(request.directory);
   }
 
   *write(): Generator<ExaminationProgress, Exported> {
@@ -145,7 +145,7 @@ class Export {
     const { backup } = this.#source;
     let [keys, bytes, withBoth, overdue] = [0, 0, 0, 0];
     for (const { kind, key } of this.#request.lastEvents) if (kind !== "put") this.#deleted.set(key, 0);
-    for (const row of this.#source.keysByRevision(this.#request.folder)) {
+    for (const row of this.#source.keysByRevision(this.#request.directory)) {
       // Report at most 90% progress here. The rest is for hashing the file.
       yield { done: 0.9 * bytes, total: backup.bytes };
       if (this.#isOverdue(row)) {
@@ -189,7 +189,7 @@ class Export {
     const write = (key: Bytes): void =>
       this.#bolt.add(Buffer.concat([this.#nextRowKey(revision), toUtf8("t")]), encode("KeyValue", { key }));
     if (hasOverdue) {
-      for (const row of this.#source.keysByRevision(this.#request.folder))
+      for (const row of this.#source.keysByRevision(this.#request.directory))
         if (this.#isOverdue(row)) write(row.key);
     } else for (const [key] of this.#deleted) write(key);
     // etcdutl takes the revision from the last row, also for --bump-revision. This one deletes a key that cannot exist.

@@ -23,7 +23,7 @@ export interface RestoredWal {
   readonly clusterId: string;
   /** In the order of their ids, on every machine. */
   readonly members: readonly RestoredMember[];
-  /** The position of the folder's own member. */
+  /** The position of the directory's own member. */
   readonly place: number;
 }
 
@@ -32,12 +32,12 @@ const recordTypes = { metadata: 1n, entry: 2n, snapshot: 5n } as const;
 const confChange = 1;
 const recordBytesMax = 64 * 1024;
 
-/** Returns "used" if etcd has run with this log. Throws DecodeError if it is damaged or incomplete. */
-export function readRestoredWal(disk: Disk, folder: string): RestoredWal | "missing" | "used" {
-  const names = disk.list(folder).filter((name) => name.endsWith(".wal"));
+/** Returns "used" if etcd has run with this log. Throws DecodeError if it is corrupt or incomplete. */
+export function readRestoredWal(disk: Disk, directory: string): RestoredWal | "missing" | "used" {
+  const names = disk.list(directory).filter((name) => name.endsWith(".wal"));
   if (names.length === 0) return "missing";
   if (names.some((name) => name !== firstName)) return "used";
-  const file = disk.open(`${folder}/${firstName}`, "read");
+  const file = disk.open(`${directory}/${firstName}`, "read");
   try {
     return readRecords(file);
   } finally {

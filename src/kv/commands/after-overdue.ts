@@ -2,7 +2,9 @@ import { type Execution, isLargeWrite, type OnChange, type Steps } from "../exec
 import type { Overdue } from "../expiry/overdue.ts";
 import type { Result } from "../result.ts";
 
-/** Applies a put or a delete whose key is overdue. That may take several turns, because the key's lease ends with it. */
+/**
+ * Applies a put or a delete whose key is overdue. That may take several iterations, because the key's lease ends with it.
+ */
 export class AfterOverdue implements Execution {
   readonly readBytes = 0;
   readonly finishSteps: number;

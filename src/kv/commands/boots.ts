@@ -14,8 +14,8 @@ import type { State } from "../state.ts";
 
 /**
  * A command that records in the replicated state which boots (starts of a server's process) the leader has accepted. Each
- * data folder also lists its own boots. If that list lacks a boot that the cluster has recorded for the node, the folder is
- * a copy or was rolled back.
+ * data directory also lists its own boots. If that list lacks a boot that the cluster has recorded for the node, the
+ * directory is a copy or was rolled back.
  */
 export class BootsCommand extends CommandHead {
   readonly type = "boots";

@@ -7,7 +7,7 @@
  *                                                  or has a key that the user may not write
  *
  * A client sends a single `renewal`, with `principal` 0. The leader replaces the 0 with the id of the logged-in user, if
- * any. It merges all renewals that arrive in one turn of the event loop into one command. The client needs no session,
+ * any. It merges all renewals that arrive in one iteration of the event loop into one command. The client needs no session,
  * because renewing twice does no harm.
  *
  * A client that sends `acceptsUndecided` in place of the 0 may get `undecidedTtlMs` for a lease whose fate depends on a

@@ -145,7 +145,7 @@ export class EventLog {
 
   /**
    * Loads the last row (batch of events) from the store, so that new events can be appended to that row. `bytes` is the
-   * approximate size of all changes since the history began. Throws DecodeError if the row is damaged.
+   * approximate size of all changes since the history began. Throws DecodeError if the row is corrupt.
    */
   load(bytes: number): void {
     this.#row.clear();

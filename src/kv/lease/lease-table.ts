@@ -154,7 +154,7 @@ export class LeaseTable {
 
   /**
    * Rebuilds the table from the store, and yields after each row. The table is incomplete until the generator ends. Throws
-   * DecodeError if the stored leases are damaged.
+   * DecodeError if the stored leases are corrupt.
    */
   *load(): Generator<undefined, void, undefined> {
     for (const listener of this.listeners) listener(undefined);

@@ -85,7 +85,7 @@ export class UserTable {
     return account.rights;
   }
 
-  /** Rebuilds the table from the store. Throws DecodeError if a row is damaged. */
+  /** Rebuilds the table from the store. Throws DecodeError if a row is corrupt. */
   load(): void {
     const { meta, tokenEpoch } = this;
     for (const map of [this.#users, this.#roles, this.#accounts]) map.clear();

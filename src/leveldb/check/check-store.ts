@@ -1,6 +1,6 @@
 /**
  * Verifies a closed store without changing it. Reads MANIFEST and every row of every file, and checks that a lookup would
- * find each key. Unlike `Store.open`, it continues after damage and reports all of it.
+ * find each key. Unlike `Store.open`, it continues after corruption and reports all of it.
  */
 import type { Disk } from "../../env/disk/disk.ts";
 import type { Tables } from "../../env/tables/tables.ts";
@@ -14,7 +14,7 @@ import {
   manifestTemporaryPath,
   runName,
   runPath,
-} from "../folder-names.ts";
+} from "../directory-names.ts";
 import { filesOf, type Manifest, type RunState, readManifest, type TableFile } from "../manifest.ts";
 import { printableKey } from "../printable-key.ts";
 import { metaBlocks } from "../run/table-footer.ts";
@@ -37,7 +37,7 @@ export interface StoreCheck {
   readonly findings: readonly Finding[];
   /** Files that a crash has left over. The next open removes them. */
   readonly leftovers: readonly string[];
-  /** Unrelated files in the store's folder: a store never creates files with such names. */
+  /** Unrelated files in the store's directory: a store never creates files with such names. */
   readonly strangers: readonly string[];
   /** Undefined if MANIFEST is missing or cannot be read. */
   readonly store: StoreSummary | undefined;
@@ -49,38 +49,38 @@ export interface CheckEnv {
 }
 
 /**
- * Checks the store in a folder. Yields the progress in bytes, and returns the damage in `findings`. Throws only if the
- * folder cannot be listed.
- * A repaired store may have lost writes. So it counts as damaged, unless `acceptsRepaired` is true.
+ * Checks the store in a directory. Yields the progress in bytes, and returns the corruption in `findings`. Throws only if
+ * the directory cannot be listed.
+ * A repaired store may have lost writes. So it counts as corrupt, unless `acceptsRepaired` is true.
  */
 export function* checkStore(
   env: CheckEnv,
-  folder: string,
+  directory: string,
   acceptsRepaired = false,
 ): Generator<ExaminationProgress, StoreCheck> {
   const findings: Finding[] = [];
-  const names = env.disk.list(folder);
-  const manifest = findManifest(env.disk, folder, names, findings);
+  const names = env.disk.list(directory);
+  const manifest = findManifest(env.disk, directory, names, findings);
   if (manifest !== undefined) {
     if (manifest.isRepaired === true && !acceptsRepaired)
       findings.push({
         code: "CORRUPTION",
-        file: manifestPath(folder),
+        file: manifestPath(directory),
         found: "a store that was repaired",
         wanted: "a store with all confirmed writes",
       });
-    checkRuns(manifest, folder, findings);
-    yield* checkFiles(env, folder, manifest, findings);
+    checkRuns(manifest, directory, findings);
+    yield* checkFiles(env, directory, manifest, findings);
   }
-  return { findings, ...othersOf(folder, names, manifest), store: manifest && summaryOf(manifest) };
+  return { findings, ...othersOf(directory, names, manifest), store: manifest && summaryOf(manifest) };
 }
 
 /**
- * Runs `checkStore` to its end, and returns the damage found. An earlier repair of the store does not count as damage, even
- * though the repair may have lost writes.
+ * Runs `checkStore` to its end, and returns the corruption found. An earlier repair of the store does not count as
+ * corruption, even though the repair may have lost writes.
  */
-export function findingsOf(env: CheckEnv, folder: string): readonly Finding[] {
-  const check = checkStore(env, folder, true);
+export function findingsOf(env: CheckEnv, directory: string): readonly Finding[] {
+  const check = checkStore(env, directory, true);
   for (;;) {
     const step = check.next();
     if (step.done === true) return step.value.findings;
@@ -89,20 +89,20 @@ export function findingsOf(env: CheckEnv, folder: string): readonly Finding[] {
 
 function findManifest(
   disk: Disk,
-  folder: string,
+  directory: string,
   names: readonly string[],
   findings: Finding[],
 ): Manifest | undefined {
-  const file = manifestPath(folder);
+  const file = manifestPath(directory);
   const runs = names.filter(isRunName).length;
   try {
-    return readManifest(disk, folder);
+    return readManifest(disk, directory);
   } catch (error) {
     if (!(error instanceof KvraftError)) throw error;
     const wanted = error.code === "FORMAT" ? "a format that this program knows" : "a whole MANIFEST";
     if (error.code !== "NOT_FOUND")
       findings.push({ code: error.code, file, found: problemOf(error), wanted });
-    // A missing MANIFEST is damage only if the folder has `.run` files. Otherwise there is simply no store here.
+    // A missing MANIFEST is corruption only if the directory has `.run` files. Otherwise there is simply no store here.
     else if (runs > 0)
       findings.push({
         code: "CORRUPTION",
@@ -133,19 +133,19 @@ function summaryOf(manifest: Manifest): StoreSummary {
  * If MANIFEST is unreadable, any `.run` file may hold live data, so none of them counts as a leftover.
  */
 function othersOf(
-  folder: string,
+  directory: string,
   names: readonly string[],
   manifest: Manifest | undefined,
 ): Pick<StoreCheck, "leftovers" | "strangers"> {
   const leftovers: string[] = [];
   const strangers: string[] = [];
-  const known = new Set(manifest && filesOf(manifest).map((file) => runPath(folder, file.number)));
-  known.add(manifestPath(folder));
+  const known = new Set(manifest && filesOf(manifest).map((file) => runPath(directory, file.number)));
+  known.add(manifestPath(directory));
   for (const name of names) {
-    const path = `${folder}/${name}`;
+    const path = `${directory}/${name}`;
     // Match `lockPath` as a prefix, because on some systems the lock consists of several files.
-    if (known.has(path) || path.startsWith(lockPath(folder))) continue;
-    if (path === manifestTemporaryPath(folder)) leftovers.push(path);
+    if (known.has(path) || path.startsWith(lockPath(directory))) continue;
+    if (path === manifestTemporaryPath(directory)) leftovers.push(path);
     else if (!isRunName(name)) strangers.push(path);
     else if (manifest !== undefined) leftovers.push(path);
   }
@@ -156,12 +156,12 @@ function othersOf(
 
 /**
  * Reports inconsistencies within MANIFEST, such as duplicate file numbers. MANIFEST's checksum was already verified, so
- * an inconsistency indicates a bug rather than disk damage.
+ * an inconsistency indicates a bug rather than disk corruption.
  */
-function checkRuns(manifest: Manifest, folder: string, findings: Finding[]): void {
+function checkRuns(manifest: Manifest, directory: string, findings: Finding[]): void {
   const { runs, merges, nextNumber, applied, logStart, sequence, historyFloor } = manifest;
   const find = (found: string, wanted: string) =>
-    findings.push({ code: "CORRUPTION", file: manifestPath(folder), found, wanted });
+    findings.push({ code: "CORRUPTION", file: manifestPath(directory), found, wanted });
   const numbers = [...runs.map(({ id }) => id), ...filesOf(manifest).map((file) => file.number)];
   if (logStart.index > applied.index || logStart.term > applied.term)
     find(
@@ -243,7 +243,7 @@ function duplicatesOf(numbers: readonly number[]): Set<number> {
 
 function* checkFiles(
   { disk, tables }: CheckEnv,
-  folder: string,
+  directory: string,
   manifest: Manifest,
   findings: Finding[],
 ): Generator<ExaminationProgress> {
@@ -251,7 +251,7 @@ function* checkFiles(
   const total = files.reduce((sum, file) => sum + file.bytes, 0);
   let before = 0;
   for (const file of files) {
-    const path = runPath(folder, file.number);
+    const path = runPath(directory, file.number);
     if (isThere(disk, path, file, findings))
       for (const blocks of checkTable(tables, path, file, manifest.sequence, findings))
         yield { done: before + Math.round((file.bytes * blocks) / file.blocks), total };

@@ -25,13 +25,13 @@ import { chainSeed, dataBlocksOf, decodeFooter, type TableFooter } from "../run/
 /** `checkTable` yields its progress after this many blocks, which take about a millisecond to check. */
 const blocksPerStep = 64;
 
-/** Where in a file damage was found. */
-type DamageLocation = Pick<Finding, "block" | "lastBlock" | "key">;
+/** Where in a file corruption was found. */
+type CorruptionLocation = Pick<Finding, "block" | "lastBlock" | "key">;
 
 /** An error that was found in `count` rows of a file. It is reported only once, with the location of the first row. */
 interface RowProblem {
   count: number;
-  readonly place: DamageLocation;
+  readonly place: CorruptionLocation;
   readonly found: string;
   readonly wanted: string;
 }
@@ -43,13 +43,13 @@ interface SectionState {
   /** The number of its blocks that were passed. */
   blocks: number;
   /** Whether the section's previous block was unreadable. Versions of its last key may continue in the current block. */
-  followsDamage?: boolean;
+  followsCorruption?: boolean;
   last: Bytes | undefined;
   lastSequence: number;
 }
 
 /**
- * Checks every block and row of one table file, and appends all damage to `findings`. Yields its progress as the number
+ * Checks every block and row of one table file, and appends all corruption to `findings`. Yields its progress as the number
  * of blocks checked so far.
  */
 export function* checkTable(
@@ -69,7 +69,7 @@ class TableCheck {
   readonly #sequenceMax: number;
   readonly #findings: Finding[];
   #blocks: TableBlocks | undefined;
-  /** Consecutive damaged blocks with the same error that are not reported yet. They become a single finding. */
+  /** Consecutive corrupt blocks with the same error that are not reported yet. They become a single finding. */
   #badRange: { from: number; to: number; code: Finding["code"]; found: string } | undefined;
   #badBlocks = 0;
   readonly #problems = new Map<string, RowProblem>();
@@ -140,7 +140,7 @@ class TableCheck {
   // ---- Reading and checking the blocks of the file ----
 
   /**
-   * Reads a block and returns all its bytes, including its checksum. If the block is damaged, adds a finding and
+   * Reads a block and returns all its bytes, including its checksum. If the block is corrupt, adds a finding and
    * returns undefined.
    */
   #block(number: number, seedOf = (_: Bytes) => this.#file.number): Bytes | undefined {
@@ -250,7 +250,7 @@ class TableCheck {
       const section = sections[sectionNames.indexOf(nameOf(block))]!;
       if (block !== undefined) this.#blockOfRows(number, block, section);
       section.blocks++;
-      section.followsDamage = block === undefined;
+      section.followsCorruption = block === undefined;
       if (number % blocksPerStep === blocksPerStep - 1) yield number + 1;
     }
   }
@@ -317,7 +317,7 @@ class TableCheck {
     block: number,
     key: Bytes,
     hash: number,
-    { name, index, blocks, followsDamage }: SectionState,
+    { name, index, blocks, followsCorruption }: SectionState,
   ): void {
     if (name !== "older") this.#keys++;
     const { smallest, largest } = this.#file;
@@ -325,7 +325,7 @@ class TableCheck {
       return this.#wrongRow(block, key, "a key outside of its file", `keys from ${rangeOf(this.#file)}`);
     if (this.#filter !== undefined && (this.#filter.length === 0 || !mayContain(this.#filter, hash)))
       this.#wrongRow(block, key, "a key that is missing in the filter", "a filter with all keys");
-    if (index === undefined || followsDamage) return;
+    if (index === undefined || followsCorruption) return;
     const indexed = equalBytes(key, smallest) ? 0 : index.blockOf(key);
     if (indexed !== blocks)
       this.#wrongRow(
@@ -372,7 +372,12 @@ class TableCheck {
       this.#find(place, `a footer of keys from ${rangeOf(footer)}`, `${rangeOf(there)}, as in its blocks`);
   }
 
-  #find(place: DamageLocation, found: string, wanted: string, code: Finding["code"] = "CORRUPTION"): void {
+  #find(
+    place: CorruptionLocation,
+    found: string,
+    wanted: string,
+    code: Finding["code"] = "CORRUPTION",
+  ): void {
     this.#findings.push({ code, file: this.#path, ...place, found, wanted });
   }
 }

@@ -2,7 +2,7 @@ import { sqlitePageBytes, type TableReader } from "../../env/tables/tables.ts";
 import { DecodeError } from "../../lib/codec.ts";
 import { ColdRead } from "../../lib/cold-read.ts";
 import { scrubStepBytes } from "../../lib/file-scrub.ts";
-import { damagedRun } from "../corruption.ts";
+import { corruptRun } from "../corruption.ts";
 import { checkBlock, seedOfAppendix } from "../run/block.ts";
 import { sectionsOfBlocks, seedOfSection } from "../run/split.ts";
 import type { Table } from "../run/table.ts";
@@ -64,7 +64,7 @@ export function checkBlocks(
       return bytes;
     } catch (error) {
       if (error instanceof ColdRead && bytes > 0) return bytes;
-      throw error instanceof DecodeError ? damagedRun(path, error.message, error) : error;
+      throw error instanceof DecodeError ? corruptRun(path, error.message, error) : error;
     }
   };
 }

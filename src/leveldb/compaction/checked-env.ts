@@ -1,24 +1,25 @@
 import type { Disk } from "../../env/disk/disk.ts";
 import type { WorkerEnv } from "../../env/workers.ts";
 import { KvraftError } from "../../lib/error.ts";
-import { lockPath } from "../folder-names.ts";
+import { lockPath } from "../directory-names.ts";
 
 /**
- * Throws IO_ERROR unless the file LOCK in `folder` is still the file that the store has locked. `lockId` is the
+ * Throws IO_ERROR unless the file LOCK in `directory` is still the file that the store has locked. `lockId` is the
  * `Disk.fileId` of that file when the store was opened.
  */
-export function checkOwnFolder(disk: Disk, folder: string, lockId: string | undefined): void {
-  if (disk.fileId?.(lockPath(folder)) === lockId) return;
+export function checkOwnDirectory(disk: Disk, directory: string, lockId: string | undefined): void {
+  if (disk.fileId?.(lockPath(directory)) === lockId) return;
   throw new KvraftError(
     "IO_ERROR",
-    `Cannot write to "${folder}": the folder or its file LOCK was removed, moved or replaced while the store was open. ` +
-      "If the folder was moved, put it back. Then start the server or open the store again",
+    `Cannot write to "${directory}": the directory or its file LOCK was removed, moved or replaced while the store ` +
+      "was open. " +
+      "If the directory was moved, put it back. Then start the server or open the store again",
   );
 }
 
 /**
  * Returns an environment that calls `check` before each call that can change a file. These calls find a file by its
- * path. Without the check, they would damage another store that has taken over the path.
+ * path. Without the check, they would corrupt another store that has taken over the path.
  */
 export function checkedEnv(env: WorkerEnv, check: () => void): WorkerEnv {
   const { disk, tables } = env;

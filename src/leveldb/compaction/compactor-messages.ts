@@ -19,10 +19,12 @@ export interface CompactorOptions extends Retention {
 
 /** A message from the store to its worker thread. It may contain only plain data and shared memory. */
 export type CompactorOrder =
-  /** The first message to the worker. From now on only the worker changes the folder. `manifest` is the current MANIFEST. */
+  /**
+   * The first message to the worker. From now on only the worker changes the directory. `manifest` is the current MANIFEST.
+   */
   | {
       readonly kind: "begin";
-      readonly folder: string;
+      readonly directory: string;
       /** The `Disk.fileId` of the file LOCK when the store was opened. */
       readonly lockId: string | undefined;
       readonly manifest: Manifest;

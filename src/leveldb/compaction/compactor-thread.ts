@@ -3,15 +3,15 @@ import { lacksDescriptor } from "../../env/error-code.ts";
 import type { TableSyncs } from "../../env/tables/tables.ts";
 import type { WorkerThread } from "../../env/workers.ts";
 import { assert, unreachable } from "../../lib/assert.ts";
-import { UnreadableFile } from "../../lib/damage.ts";
+import { UnreadableFile } from "../../lib/corrupt-file.ts";
 import { KvraftError } from "../../lib/error.ts";
-import { lockPath } from "../folder-names.ts";
+import { lockPath } from "../directory-names.ts";
 import { Install, type InstallHooks } from "../install/install.ts";
 import type { InstallReport, InstallState } from "../install/install-messages.ts";
 import type { Applied, TableFile } from "../manifest.ts";
 import type { Memtable } from "../memtable/memtable.ts";
 import type { Run } from "../run/run.ts";
-import type { RunFolder, StoreEnv } from "../run/run-folder.ts";
+import type { RunDirectory, StoreEnv } from "../run/run-directory.ts";
 import type { TableLayout } from "../run/table-layout.ts";
 import { type CompactedRange, touchesRange } from "./compacted-range.ts";
 import {
@@ -38,7 +38,7 @@ export interface Sealed {
 }
 
 export interface CompactorThreadOptions extends CompactorOptions {
-  readonly folder: string;
+  readonly directory: string;
   readonly report: (line: string, isRoutine?: boolean) => void;
   /**
    * Called once, when the worker has failed or a new file cannot be opened. After that, the store can flush no more
@@ -55,7 +55,7 @@ export interface CompactorThreadOptions extends CompactorOptions {
  * memtable's run.
  */
 export class CompactorThread {
-  readonly runs: RunFolder;
+  readonly runs: RunDirectory;
   /** The kinds of work whose last attempt has run out of space. */
   readonly waitsForSpace = new Set<RationedWork>();
   readonly #env: StoreEnv;
@@ -88,13 +88,13 @@ export class CompactorThread {
 
   constructor(
     env: StoreEnv,
-    openRuns: (unneeded: (number: number) => void) => RunFolder,
+    openRuns: (unneeded: (number: number) => void) => RunDirectory,
     options: CompactorThreadOptions,
   ) {
     this.#env = env;
     this.#options = options;
     if (options.waitsOnFullDisk) this.#allowance = { bytes: Infinity, fileBytes: Infinity, isTight: false };
-    this.#lockId = env.disk.fileId?.(lockPath(options.folder));
+    this.#lockId = env.disk.fileId?.(lockPath(options.directory));
     this.runs = openRuns((number) => this.#send({ kind: "remove", number }));
   }
 
@@ -200,7 +200,7 @@ export class CompactorThread {
     this.#checkFailure();
     this.#waitWhile(() => this.#sealed.length > 0 && this.waitsForSpace.size === 0);
     if (this.#sealed.length === 0) return;
-    const action = `flush the store in "${this.#options.folder}"`;
+    const action = `flush the store in "${this.#options.directory}"`;
     throw new KvraftError("NO_SPACE", { action, problem: "the disk is full" });
   }
 
@@ -217,7 +217,7 @@ export class CompactorThread {
   #giveUp(): never {
     this.#isHanging = true;
     const text =
-      `Cannot flush the store in "${this.#options.folder}": the disk has done nothing for ` +
+      `Cannot flush the store in "${this.#options.directory}": the disk has done nothing for ` +
       `${(idleWaitsMax * waitMs) / 1000} s; check the disk`;
     throw new KvraftError("IO_ERROR", text);
   }
@@ -267,11 +267,11 @@ export class CompactorThread {
 
   #send(order: CompactorOrder): void {
     if (this.#thread === undefined) {
-      const { folder, report, failed, flushed, waitsOnFullDisk, ...options } = this.#options;
+      const { directory, report, failed, flushed, waitsOnFullDisk, ...options } = this.#options;
       this.#thread = this.#env.workers.start((message) => this.#receive(message as CompactorReport));
       this.#thread.post({
         kind: "begin",
-        folder,
+        directory,
         lockId: this.#lockId,
         manifest: this.runs.manifest,
         options,

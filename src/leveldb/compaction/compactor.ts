@@ -27,9 +27,9 @@ import type { WorkerEnv, WorkerPace, WorkerService } from "../../env/workers.ts"
 import { assert, unreachable } from "../../lib/assert.ts";
 import { compareBytes } from "../../lib/bytes.ts";
 import { DecodeError } from "../../lib/codec.ts";
-import { UnreadableFile } from "../../lib/damage.ts";
+import { UnreadableFile } from "../../lib/corrupt-file.ts";
 import { explanationOf, KvraftError } from "../../lib/error.ts";
-import { runPath } from "../folder-names.ts";
+import { runPath } from "../directory-names.ts";
 import { InstallBuild } from "../install/install-build.ts";
 import type { InstallOrder, InstallReport, InstallState } from "../install/install-messages.ts";
 import {
@@ -49,7 +49,7 @@ import { RunSource } from "../run/run-source.ts";
 import { type BuiltFile, RunWriter, type RunWriterOptions } from "../run/run-writer.ts";
 import { Table } from "../run/table.ts";
 import { defaultLayout } from "../run/table-layout.ts";
-import { checkedEnv, checkOwnFolder } from "./checked-env.ts";
+import { checkedEnv, checkOwnDirectory } from "./checked-env.ts";
 import { findCleanFiles } from "./clean-files.ts";
 import {
   type CompactedRange,
@@ -107,7 +107,7 @@ export class Compactor implements WorkerService {
   readonly #env: WorkerEnv;
   readonly #ration: SpaceRation;
   readonly #send: (report: CompactorReport) => void;
-  #folder = "";
+  #directory = "";
   #lockId: string | undefined;
   #options: CompactorOptions = { tableBytesMax: 0, runsMax: 0, layout: defaultLayout };
   #manifest: Manifest | undefined;
@@ -143,7 +143,7 @@ export class Compactor implements WorkerService {
   readonly #work = { ...noWork };
 
   constructor(env: WorkerEnv, send: (report: CompactorReport) => void) {
-    const checked = checkedEnv(env, () => checkOwnFolder(env.disk, this.#folder, this.#lockId));
+    const checked = checkedEnv(env, () => checkOwnDirectory(env.disk, this.#directory, this.#lockId));
     this.#ration = new SpaceRation(checked);
     this.#env = patientEnv(this.#ration.env, (text) => send({ kind: "line", text }));
     this.#send = send;
@@ -193,7 +193,7 @@ export class Compactor implements WorkerService {
       case "begin":
         this.#lockId = order.lockId;
         this.#ration.allowance = order.allowance;
-        return this.#begin(order.folder, order.manifest, order.options);
+        return this.#begin(order.directory, order.manifest, order.options);
       case "flush":
         this.#flushes.push(order);
         return;
@@ -220,8 +220,8 @@ export class Compactor implements WorkerService {
     }
   }
 
-  #begin(folder: string, manifest: Manifest, options: CompactorOptions): void {
-    this.#folder = folder;
+  #begin(directory: string, manifest: Manifest, options: CompactorOptions): void {
+    this.#directory = directory;
     this.#options = options;
     this.#manifest = manifest;
     this.#nextNumber = manifest.nextNumber;
@@ -240,7 +240,7 @@ export class Compactor implements WorkerService {
    */
   #remove(number: number): void {
     try {
-      this.#env.disk.remove(runPath(this.#folder, number));
+      this.#env.disk.remove(runPath(this.#directory, number));
     } catch (error) {
       if (!(error instanceof KvraftError)) throw error;
       this.#send({ kind: "line", text: error.message });
@@ -346,8 +346,8 @@ export class Compactor implements WorkerService {
       this.#unlisted.add(file.number);
       this.#send({ kind: "built", file });
     };
-    const [folder, fileBytesMax] = [this.#folder, this.#ration.allowance?.fileBytes];
-    return { folder, nextNumber: () => this.#nextNumber++, dropped, layout, fileBytesMax, built };
+    const [directory, fileBytesMax] = [this.#directory, this.#ration.allowance?.fileBytes];
+    return { directory, nextNumber: () => this.#nextNumber++, dropped, layout, fileBytesMax, built };
   }
 
   #rules(isBottom: boolean, historyFloor: number): MergeRules {
@@ -436,7 +436,7 @@ export class Compactor implements WorkerService {
     if (this.#reading?.merge !== merge) this.#closeSources();
     this.#reading ??= { merge, sources: inputs.map((run) => new RunSource(run.parts, open)) };
     const names = inputs.flatMap((run) =>
-      run.parts.map(({ file }) => `"${runPath(this.#folder, file.number)}"`),
+      run.parts.map(({ file }) => `"${runPath(this.#directory, file.number)}"`),
     );
     const build = new RunBuild(this.#env, {
       ...this.#writerOptions(),
@@ -593,7 +593,7 @@ export class Compactor implements WorkerService {
   #beginInstall(install: number, syncs: TableSyncs): InstallBuild {
     return new InstallBuild(this.#env, {
       install,
-      folder: this.#folder,
+      directory: this.#directory,
       tableBytesMax: this.#tableBytesMax,
       nextNumber: () => this.#nextNumber++,
       dropped: this.#options.dropped,
@@ -646,8 +646,8 @@ export class Compactor implements WorkerService {
   // ---- Updating MANIFEST ----
 
   /**
-   * Saves `manifest` to the MANIFEST file, and reports it to the store. If `build` has new files, syncs the folder first, so
-   * that their directory entries are durable.
+   * Saves `manifest` to the MANIFEST file, and reports it to the store. If `build` has new files, syncs the directory first,
+   * so that their directory entries are durable.
    */
   #install(
     manifest: Manifest,
@@ -655,10 +655,10 @@ export class Compactor implements WorkerService {
     isFlush: boolean,
     install?: number,
   ): void {
-    if (build.outputs.length > 0) this.#env.disk.syncFolder(this.#folder);
+    if (build.outputs.length > 0) this.#env.disk.syncFolder(this.#directory);
     for (const { file } of build.outputs) assert(file.number < this.#nextNumber, "no number is used again");
     const installed = { ...manifest, nextNumber: this.#nextNumber };
-    writeManifest(this.#env.disk, this.#folder, installed);
+    writeManifest(this.#env.disk, this.#directory, installed);
     this.#manifest = installed;
     for (const { file, sample } of build.outputs) {
       this.#samples.set(file.number, sample);
@@ -690,11 +690,11 @@ export class Compactor implements WorkerService {
   }
 
   #open(file: TableFile): Table {
-    return new Table(this.#env.tables, this.#folder, file, undefined);
+    return new Table(this.#env.tables, this.#directory, file, undefined);
   }
 
   get #known(): Manifest {
-    assert(this.#manifest !== undefined, "the first order names the worker's folder");
+    assert(this.#manifest !== undefined, "the first order names the worker's directory");
     return this.#manifest;
   }
 

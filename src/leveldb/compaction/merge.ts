@@ -143,7 +143,7 @@ export class Merge {
 
   /**
    * Merges versions of one key into `sink`, and returns how many versions it read. A key with many versions takes several
-   * calls: see `isBetweenKeys`. Throws DecodeError if a record is damaged. Do not call this after the merge is done.
+   * calls: see `isBetweenKeys`. Throws DecodeError if a record is corrupt. Do not call this after the merge is done.
    */
   step(sink: RunRowSink): number {
     if (this.#open !== undefined) return this.#continueKey(sink, this.#open);

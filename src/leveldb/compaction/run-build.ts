@@ -27,7 +27,7 @@ export interface RunBuildOptions extends RunWriterOptions {
 
 /**
  * Merges sources (memtables or runs) into the files of a new run. Each call of `work` takes only a few milliseconds.
- * Each completed file is synced to disk, but the caller must sync the folder to make the file's name durable.
+ * Each completed file is synced to disk, but the caller must sync the directory to make the file's name durable.
  */
 export class RunBuild {
   readonly #env: WorkerEnv;
@@ -90,7 +90,7 @@ export class RunBuild {
   }
 
   /**
-   * Calls `run`, and turns a DecodeError into CORRUPTION. Any input of the merge may be the damaged one, so the message
+   * Calls `run`, and turns a DecodeError into CORRUPTION. Any input of the merge may be the corrupt one, so the message
    * names them all.
    */
   #withSourceNames<T>(run: () => T): T {
@@ -98,7 +98,7 @@ export class RunBuild {
       return run();
     } catch (error) {
       if (!(error instanceof DecodeError)) throw error;
-      throw corruption(`merge ${this.#options.what}`, `one of them is damaged (${error.message})`, error);
+      throw corruption(`merge ${this.#options.what}`, `one of them is corrupt (${error.message})`, error);
     }
   }
 }

@@ -23,7 +23,7 @@ export class SpaceRation {
   allowance: SpaceAllowance | undefined;
   readonly env: WorkerEnv;
   #writtenBytes = 0;
-  /** Whether a rename or the sync of the folder has failed. Nobody knows then which MANIFEST is on the disk. */
+  /** Whether a rename or the sync of the directory has failed. Nobody knows then which MANIFEST is on the disk. */
   #isInDoubt = false;
   readonly #pausedUntilMs: Record<RationedWork, number> = { flush: 0, merge: 0 };
 

@@ -1,4 +1,4 @@
-/** `kvraft/leveldb`: a durable, ordered key-value database in a folder, with LevelDB's interface. It needs Bun. */
+/** `kvraft/leveldb`: a durable, ordered key-value database in a directory, with LevelDB's interface. It needs Bun. */
 
 import type { Clock } from "../../env/clock.ts";
 import { sleep } from "../../env/tasks/waits.ts";
@@ -8,12 +8,12 @@ import type { StoreReadOptions, StoreSnapshot } from "../options.ts";
 import type { RepairReport } from "../repair/repair-report.ts";
 import { repairStore } from "../repair/repair-store.ts";
 import type { Store } from "../store.ts";
-import { destroyFolder } from "../store-folder.ts";
+import { destroyDirectory } from "../store-directory.ts";
 import { WriteBatch } from "../write-batch.ts";
 import { withEmbeddedAdvice } from "./advice.ts";
-import { DamagedLog } from "./damaged-log.ts";
+import { CorruptLog } from "./corrupt-log.ts";
 import { bufferOf, type Data, keyBytesOf, textOf } from "./data.ts";
-import { ownFolder } from "./folder.ts";
+import { ownDirectory } from "./directory.ts";
 import { GroupCommit, retryMs } from "./group-commit.ts";
 import { LevelDBIterator } from "./iterator.ts";
 import { removeLog } from "./log-replay.ts";
@@ -72,43 +72,49 @@ export class LevelDB {
   #isClosed = false;
 
   /**
-   * Opens and locks the database in a folder, and replays its write-ahead log. Throws NOT_FOUND or EXISTS (see
-   * `createIfMissing` and `errorIfExists`), LOCKED if the database is already open, CORRUPTION if it is damaged, and
-   * FORMAT for a folder of Google's LevelDB.
+   * Opens and locks the database in a directory, and replays its write-ahead log. Throws NOT_FOUND or EXISTS (see
+   * `createIfMissing` and `errorIfExists`), LOCKED if the database is already open, CORRUPTION if it is corrupt, and
+   * FORMAT for a directory of Google's LevelDB.
    */
-  static open(folder: string, options: Options = {}): LevelDB {
+  static open(directory: string, options: Options = {}): LevelDB {
     try {
-      return new LevelDB(folder, options);
+      return new LevelDB(directory, options);
     } catch (error) {
       throw withEmbeddedAdvice(error);
     }
   }
 
-  /** Deletes a database's files. The folder and any unrelated files in it remain. Throws LOCKED if the database is open. */
-  static destroy(folder: string, options: Options = {}): void {
+  /**
+   * Deletes a database's files. The directory and any unrelated files in it remain. Throws LOCKED if the database is open.
+   */
+  static destroy(directory: string, options: Options = {}): void {
     const env = envOf(options);
-    const path = ownFolder(env, folder, "destroy");
-    destroyFolder(env, path, () => removeLog(env.disk, path));
+    const path = ownDirectory(env, directory, "destroy");
+    destroyDirectory(env, path, () => removeLog(env.disk, path));
   }
 
   /**
-   * Rebuilds a damaged database from the data that is still readable, and reports what was lost. The originals of
-   * replaced files are kept. An undamaged database is left unchanged. If a crash interrupts the repair, call `repair`
+   * Rebuilds a corrupt database from the data that is still readable, and reports what was lost. The originals of
+   * replaced files are kept. An intact database is left unchanged. If a crash interrupts the repair, call `repair`
    * again. `options` apply to the files that the repair writes.
    *
    * Throws NOT_FOUND if there is no database, LOCKED if it is open, IDENTITY if it belongs to a server, FORMAT if it
    * belongs to another program or a newer version, and NO_SPACE or IO_ERROR if the disk fails.
    */
-  static repair(folder: string, options: Options = {}): RepairReport {
+  static repair(directory: string, options: Options = {}): RepairReport {
     const env = envOf(options);
-    const path = ownFolder(env, folder, "repair");
-    return repairStore(env, path, storeOptionsOf(options, env.clock), new DamagedLog(env.disk, path));
+    const path = ownDirectory(env, directory, "repair");
+    return repairStore(env, path, storeOptionsOf(options, env.clock), new CorruptLog(env.disk, path));
   }
 
-  private constructor(folder: string, options: Options) {
+  private constructor(directory: string, options: Options) {
     const env = envOf(options);
     this.#clock = env.clock;
-    this.#logged = new LoggedStore(env, ownFolder(env, folder, "open"), storeOptionsOf(options, env.clock));
+    this.#logged = new LoggedStore(
+      env,
+      ownDirectory(env, directory, "open"),
+      storeOptionsOf(options, env.clock),
+    );
     this.#store = this.#logged.store;
     this.#writes = new GroupCommit(this.#logged, env.clock);
   }
@@ -233,7 +239,7 @@ export class LevelDB {
 
   /**
    * Closes the database. Commits pending writes and syncs the log, unless an earlier write has failed. Even if the sync
-   * throws, iterators and snapshots are released and the folder is unlocked. A second call does nothing.
+   * throws, iterators and snapshots are released and the directory is unlocked. A second call does nothing.
    */
   close(): void {
     if (this.#isClosed) return;

@@ -8,8 +8,8 @@ import { bufferOf, type Data, keyBytesOf, textOf } from "./data.ts";
  * A LevelDB-style iterator over the database as it was when the iterator was created. Call a seek method first. Close it
  * after use, because it keeps memory and files in use.
  *
- * A seek or step that hits unreadable data throws CORRUPTION or IO_ERROR, so a loop cannot mistake the damage for the end
- * of the keys. `next`, `prev` and the methods that read throw INVALID_ARGUMENT unless `valid()` is true.
+ * A seek or step that hits unreadable data throws CORRUPTION or IO_ERROR, so a loop cannot mistake the corruption for the
+ * end of the keys. `next`, `prev` and the methods that read throw INVALID_ARGUMENT unless `valid()` is true.
  */
 export class LevelDBIterator {
   readonly #inner: MergingIterator;

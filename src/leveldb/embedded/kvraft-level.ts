@@ -1,4 +1,4 @@
-/** `kvraft/level`: an abstract-level database in a folder. It needs Bun and the package `abstract-level`. */
+/** `kvraft/level`: an abstract-level database in a directory. It needs Bun and the package `abstract-level`. */
 import type * as Level from "abstract-level";
 import { AbstractLevel } from "abstract-level";
 import { BunClock } from "../../env/bun-clock.ts";
@@ -120,7 +120,7 @@ export class KvraftLevel<Key = string, Value = string> extends AbstractLevel<Dat
   constructor(location: string, options?: KvraftLevelOptions<Key, Value>) {
     if (typeof location !== "string" || location === "")
       throw new TypeError(
-        "Cannot make a KvraftLevel: no folder was named; pass its path as the first argument",
+        "Cannot make a KvraftLevel: no directory was named; pass its path as the first argument",
       );
     super(manifest, options);
     this.location = location;

@@ -48,16 +48,16 @@ export interface LogRecord {
   readonly payload: Bytes;
 }
 
-export function logFileOf(folder: string, firstSequence: number, salt: number): LogFile {
+export function logFileOf(directory: string, firstSequence: number, salt: number): LogFile {
   const name = `${String(firstSequence).padStart(16, "0")}-${salt.toString(16).padStart(8, "0")}.wal`;
-  return { path: `${folder}/${name}`, salt };
+  return { path: `${directory}/${name}`, salt };
 }
 
-/** Returns the files of the log in a folder, oldest first. */
-export function logFilesIn(disk: Disk, folder: string): LogFile[] {
-  return disk.list(folder).flatMap((name) => {
+/** Returns the files of the log in a directory, oldest first. */
+export function logFilesIn(disk: Disk, directory: string): LogFile[] {
+  return disk.list(directory).flatMap((name) => {
     const salt = namePattern.exec(name)?.[1];
-    return salt === undefined ? [] : [{ path: `${folder}/${name}`, salt: Number.parseInt(salt, 16) }];
+    return salt === undefined ? [] : [{ path: `${directory}/${name}`, salt: Number.parseInt(salt, 16) }];
   });
 }
 
@@ -78,7 +78,7 @@ export function writeRecord(
 }
 
 /**
- * Yields all valid records in the content of a file, also those that follow damaged bytes. Throws FORMAT for a record of
+ * Yields all valid records in the content of a file, also those that follow corrupt bytes. Throws FORMAT for a record of
  * an unknown format, and DecodeError for a header with a valid checksum but a number out of range.
  */
 export function* logRecordsOf(bytes: Bytes, { path, salt }: LogFile): IterableIterator<LogRecord> {

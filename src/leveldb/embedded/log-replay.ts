@@ -45,25 +45,25 @@ export interface CheckedLog {
  */
 export function readCheckedLog(
   disk: Disk,
-  folder: string,
+  directory: string,
   flushed: number,
   options: StoreOptions,
 ): CheckedLog {
-  const files = logFilesIn(disk, folder);
+  const files = logFilesIn(disk, directory);
   return decoding(files, () => {
     const { payloads, synced, bytes } = readLog(disk, files, flushed);
     const writes: Bytes[] = [];
     let next = flushed + 1;
     while (payloads.get(next)?.length) writes.push(payloads.get(next++)!);
-    if (synced >= next) throw new DecodeError(`write ${next} was synced, and is now damaged or missing`);
+    if (synced >= next) throw new DecodeError(`write ${next} was synced, and is now corrupt or missing`);
     const last = [...payloads.keys()].reduce((a, b) => Math.max(a, b), next);
     if (last > next) {
       if (options.paranoidChecks === true)
         throw new DecodeError(
-          `write ${next} is damaged or missing, and later writes exist (paranoidChecks is true)`,
+          `write ${next} is corrupt or missing, and later writes exist (paranoidChecks is true)`,
         );
       options.report?.(
-        `Dropped the unsynced writes ${next} to ${last} of "${folder}": the log has lost the first of them`,
+        `Dropped the unsynced writes ${next} to ${last} of "${directory}": the log has lost the first of them`,
       );
     }
     return { files, bytes, writes };
@@ -74,13 +74,18 @@ export function readCheckedLog(
  * Replays the write-ahead log into a newly opened store. Flushes the replayed writes or copies them to a new log, and then
  * deletes the old log files. Returns the new log.
  */
-export function recover(env: EmbeddedEnv, folder: string, store: Store, checked: CheckedLog): WriteAheadLog {
+export function recover(
+  env: EmbeddedEnv,
+  directory: string,
+  store: Store,
+  checked: CheckedLog,
+): WriteAheadLog {
   const { files } = checked;
   const unflushed = decoding(files, () => replay(checked, store));
-  const log = new WriteAheadLog(env, folder, store.sequence - unflushed.length);
+  const log = new WriteAheadLog(env, directory, store.sequence - unflushed.length);
   try {
     copyInto(log, unflushed);
-    if (files.length > 0) removeLog(env.disk, folder, files);
+    if (files.length > 0) removeLog(env.disk, directory, files);
   } catch (error) {
     log.close();
     throw error;
@@ -102,16 +107,16 @@ function copyInto(log: WriteAheadLog, payloads: readonly Bytes[]): void {
 }
 
 /**
- * Deletes the log files, and syncs the folder so that they cannot reappear after a crash. This matters because the files may
- * hold writes that recovery has dropped, and new writes will reuse the sequence numbers of those writes.
+ * Deletes the log files, and syncs the directory so that they cannot reappear after a crash. This matters because the files
+ * may hold writes that recovery has dropped, and new writes will reuse the sequence numbers of those writes.
  */
 export function removeLog(
   disk: Disk,
-  folder: string,
-  files: readonly LogFile[] = logFilesIn(disk, folder),
+  directory: string,
+  files: readonly LogFile[] = logFilesIn(disk, directory),
 ): void {
   for (const { path } of files.toReversed()) disk.remove(path);
-  disk.syncFolder(folder);
+  disk.syncFolder(directory);
 }
 
 /** Applies the recovered writes to the store, and flushes them unless the log is small. Returns the unflushed writes. */

@@ -4,7 +4,7 @@ import type { StoreOptions } from "../options.ts";
 import { Store } from "../store.ts";
 import type { WriteBatch } from "../write-batch.ts";
 import { withEmbeddedAdvice } from "./advice.ts";
-import { refuseLoneLog } from "./folder.ts";
+import { refuseLoneLog } from "./directory.ts";
 import { appliedOf, type CheckedLog, readCheckedLog, recover, smallLogBytesMax } from "./log-replay.ts";
 import type { WriteAheadLog } from "./write-ahead-log.ts";
 
@@ -26,19 +26,19 @@ export class LoggedStore {
   /** The first error of an append, sync or apply. All later writes throw it, because the state on disk is now uncertain. */
   #failure: unknown;
 
-  constructor(env: EmbeddedEnv, folder: string, options: StoreOptions) {
-    refuseLoneLog(env, folder);
+  constructor(env: EmbeddedEnv, directory: string, options: StoreOptions) {
+    refuseLoneLog(env, directory);
     let isRecovered = false;
     const flushed = (): void => {
       if (isRecovered) this.#dropFlushedLog();
     };
     let checked: CheckedLog | undefined;
     const checkLog = (sequence: number): void => {
-      checked = readCheckedLog(env.disk, folder, sequence, options);
+      checked = readCheckedLog(env.disk, directory, sequence, options);
     };
-    this.store = Store.open(env, folder, { ...options, flushed, checkLog });
+    this.store = Store.open(env, directory, { ...options, flushed, checkLog });
     try {
-      this.#log = recover(env, folder, this.store, checked!);
+      this.#log = recover(env, directory, this.store, checked!);
     } catch (error) {
       this.store.close();
       throw error;

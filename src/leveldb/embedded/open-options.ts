@@ -9,7 +9,7 @@ import { wrongOption } from "../settings.ts";
  * is opened.
  */
 export interface Options {
-  /** Creates the folder and the database if they do not exist. Default: false. */
+  /** Creates the directory and the database if they do not exist. Default: false. */
   readonly createIfMissing?: boolean | undefined;
   /** Throws EXISTS if the database exists. Default: false. */
   readonly errorIfExists?: boolean | undefined;
@@ -93,7 +93,7 @@ const types = {
 const refused = {
   comparator: "keys are always in the order of their bytes; encode the keys so that this order fits",
   sync: "it belongs to a write; pass { sync: true } to each write that needs it",
-  readOnly: "every open may write to the folder; open a copy",
+  readOnly: "every open may write to the directory; open a copy",
 };
 
 /**

@@ -1,7 +1,7 @@
 import type { Clock } from "../../env/clock.ts";
 
 /** Yield to the event loop after this many keys were read or written, which takes a few ms. */
-const keysPerTurn = 1000;
+const keysPerIteration = 1000;
 
 /**
  * Yields to the event loop now and then. Most store calls finish synchronously, and awaiting them runs only microtasks. A
@@ -18,15 +18,15 @@ export class Turns {
 
   /**
    * Lets a long series of operations yield to the event loop. Call this after each operation, with the number of keys that
-   * it touched. Usually returns `result` directly. After every `keysPerTurn` keys, returns a promise instead, which resolves
-   * with `result` after a turn of the event loop.
+   * it touched. Usually returns `result` directly. After every `keysPerIteration` keys, returns a promise instead, which
+   * resolves with `result` after an iteration of the event loop.
    */
   after<Result>(keys: number, result: Result): Result | Promise<Result> {
     this.#keys += Math.max(1, keys);
-    return this.#keys < keysPerTurn ? result : this.#afterTurn(result);
+    return this.#keys < keysPerIteration ? result : this.#afterIteration(result);
   }
 
-  async #afterTurn<Result>(result: Result): Promise<Result> {
+  async #afterIteration<Result>(result: Result): Promise<Result> {
     this.#turn ??= new Promise((resolve) =>
       this.#clock.soon(() => {
         this.#keys = 0;

@@ -19,7 +19,7 @@ interface OpenLogFile extends LogFile {
  */
 export class WriteAheadLog {
   readonly #env: EmbeddedEnv;
-  readonly #folder: string;
+  readonly #directory: string;
   /** The open log files, oldest first. */
   readonly #files: OpenLogFile[] = [];
   /** The file to which the next record is appended. Undefined if the next record will start a new file. */
@@ -30,9 +30,9 @@ export class WriteAheadLog {
   #areNamesSynced = true;
 
   /** Starts an empty log whose first write is `sequence + 1`. All earlier writes must already be durable in the store. */
-  constructor(env: EmbeddedEnv, folder: string, sequence: number) {
+  constructor(env: EmbeddedEnv, directory: string, sequence: number) {
     this.#env = env;
-    this.#folder = folder;
+    this.#directory = directory;
     this.#sequence = sequence;
     this.#synced = sequence;
   }
@@ -76,8 +76,8 @@ export class WriteAheadLog {
 
   /**
    * Appends a sync marker: a record without a payload that only says how far the log is synced. With the marker, recovery
-   * can tell that the last writes were synced, and reports any damage in them. Without it, recovery could mistake that
-   * damage for an append that a crash interrupted, and would silently drop those writes.
+   * can tell that the last writes were synced, and reports any corruption in them. Without it, recovery could mistake that
+   * corruption for an append that a crash interrupted, and would silently drop those writes.
    */
   noteSynced(): void {
     const newest = this.#files.at(-1);
@@ -107,17 +107,17 @@ export class WriteAheadLog {
   }
 
   /**
-   * Syncs the folder if a log file was created, and returns all files with unsynced writes. Syncing only the newest file
+   * Syncs the directory if a log file was created, and returns all files with unsynced writes. Syncing only the newest file
    * is not enough: if an older write is lost, recovery drops all writes after it.
    */
   #prepareSync(): OpenLogFile[] {
-    if (!this.#areNamesSynced) this.#env.disk.syncFolder(this.#folder);
+    if (!this.#areNamesSynced) this.#env.disk.syncFolder(this.#directory);
     this.#areNamesSynced = true;
     return this.#files.filter(({ lastSequence }) => lastSequence > this.#synced);
   }
 
   #create(): OpenLogFile {
-    const { path, salt } = logFileOf(this.#folder, this.#sequence, this.#env.random32());
+    const { path, salt } = logFileOf(this.#directory, this.#sequence, this.#env.random32());
     const created = { path, salt, file: this.#env.disk.open(path, "create"), bytes: 0, lastSequence: 0 };
     this.#areNamesSynced = false;
     this.#files.push(created);

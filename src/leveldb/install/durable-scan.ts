@@ -106,7 +106,7 @@ export class DurableScan {
    * at most `bytesMax` bytes, unless it holds a single larger row. An empty chunk does not mean the end: more rows may
    * follow.
    *
-   * Throws CORRUPTION if a file is damaged. After that, call only `close`. Throws CLOSED if called after `close`.
+   * Throws CORRUPTION if a file is corrupt. After that, call only `close`. Throws CLOSED if called after `close`.
    */
   read(bytesMax: number): Bytes | undefined {
     assert(bytesMax > 0, "bytesMax is more than 0");
@@ -157,7 +157,7 @@ export class DurableScan {
 
   /**
    * Calls `run`, and turns a DecodeError into a CORRUPTION error. The scan does not know which of its files holds the
-   * damaged record, so the error names several of them.
+   * corrupt record, so the error names several of them.
    */
   #decoding<T>(run: () => T): T {
     try {
@@ -166,7 +166,7 @@ export class DurableScan {
       if (!(error instanceof DecodeError)) throw error;
       const paths = this.#parts.flat().map(({ table }) => `"${table.path}"`);
       const what = `read runs ${paths.slice(0, filesNamed).join(", ")}`;
-      const damage = corruption(what, `one of them is damaged (${error.message})`, error);
+      const damage = corruption(what, `one of them is corrupt (${error.message})`, error);
       throw this.#parts.flat()[0]!.table.onDamage(damage);
     }
   }

@@ -21,7 +21,7 @@ const filePartOfAll = 32;
 
 export interface InstallBuildOptions {
   readonly install: number;
-  readonly folder: string;
+  readonly directory: string;
   readonly tableBytesMax: number;
   readonly nextNumber: () => number;
   readonly dropped: DroppedRows | undefined;
@@ -58,9 +58,9 @@ export class InstallBuild {
     this.install = options.install;
     this.#env = env;
     this.#options = options;
-    const { folder, nextNumber, dropped, layout, syncs, install, send } = options;
+    const { directory, nextNumber, dropped, layout, syncs, install, send } = options;
     this.#writer = new RunWriter(env, {
-      folder,
+      directory,
       nextNumber,
       dropped,
       layout,
@@ -98,7 +98,7 @@ export class InstallBuild {
    * Writes queued rows into files, for about 4 ms per call. Once `finish(state)` has been called and all rows are written,
    * returns that `state`. Until then, returns undefined.
    *
-   * If a row is damaged, throws DecodeError. After that, call only `abandon`.
+   * If a row is corrupt, throws DecodeError. After that, call only `abandon`.
    */
   work(): InstallState | undefined {
     const untilMs = this.#env.monotonicMs() + sliceMs;

@@ -36,6 +36,6 @@ export type InstallReport = { readonly install: number } & (
   | { readonly step: "taken"; readonly bytes: number }
   /** The worker has finished writing a table file. MANIFEST will list the file if the install succeeds. */
   | { readonly step: "built"; readonly file: TableFile }
-  /** The rows are damaged, or have no space. The install has ended, and the store is unchanged. */
+  /** The rows are corrupt, or have no space. The install has ended, and the store is unchanged. */
   | { readonly step: "refused"; readonly why: string; readonly lacksSpace: boolean }
 );

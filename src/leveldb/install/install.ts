@@ -14,7 +14,7 @@ export interface InstallHooks {
   consumed(bytes: number): void;
   /** The new state has replaced the old one and is durable. The install has ended. */
   installed(): void;
-  /** Called if the added rows are damaged, or find no space. The install has ended, and the store is unchanged. */
+  /** Called if the added rows are corrupt, or find no space. The install has ended, and the store is unchanged. */
   refused(error: KvraftError): void;
 }
 
@@ -121,7 +121,7 @@ export class Install {
       case "refused": {
         this.#giveUp();
         if (report.lacksSpace) return this.#hooks.refused(new KvraftError("NO_SPACE", report.why));
-        const message = `Cannot install the rows of another store: they are damaged (${report.why})`;
+        const message = `Cannot install the rows of another store: they are corrupt (${report.why})`;
         return this.#hooks.refused(new KvraftError("CORRUPTION", message));
       }
       default:

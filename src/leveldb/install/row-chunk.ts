@@ -40,8 +40,8 @@ export interface LiveRow {
 }
 
 /**
- * Decodes the rows of a chunk one by one. Throws DecodeError at the first row that is damaged or out of order. Older
- * versions and tombstones count as damage, unless `hasHistory` is true.
+ * Decodes the rows of a chunk one by one. Throws DecodeError at the first row that is corrupt or out of order. Older
+ * versions and tombstones count as corruption, unless `hasHistory` is true.
  */
 export function* decodeRows(bytes: Bytes, hasHistory = false): IterableIterator<LiveRow> {
   for (const rows = new RowChunk(bytes, hasHistory); rows.isValid; rows.advance()) {

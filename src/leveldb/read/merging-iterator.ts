@@ -118,7 +118,7 @@ export class MergingIterator {
 
   /**
    * Returns the read error that a seek, `next` or `prev` has thrown, or undefined. After such an error the iterator is
-   * invalid until a seek succeeds, so it never skips damaged data silently.
+   * invalid until a seek succeeds, so it never skips corrupt data silently.
    */
   status(): KvraftError | undefined {
     return this.#failure;

@@ -7,7 +7,8 @@ import { KvraftError } from "../../lib/error.ts";
 const pageBytes = 4096;
 
 /**
- * Whether `error` is a read failure of the device (EIO). Other errors, such as a denied permission, do not indicate damage.
+ * Whether `error` is a read failure of the device (EIO). Other errors, such as a denied permission, do not indicate
+ * corruption.
  */
 export function isBadSector(error: unknown): boolean {
   return error instanceof KvraftError && codeOf(error.cause) === "EIO";

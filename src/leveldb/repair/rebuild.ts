@@ -1,6 +1,6 @@
 import type { CheckEnv } from "../check/check-store.ts";
 import { Merge } from "../compaction/merge.ts";
-import { runName, runPath } from "../folder-names.ts";
+import { runName, runPath } from "../directory-names.ts";
 import { emptyManifest, filesOf, type Manifest, type RunPart, type RunState } from "../manifest.ts";
 import { Memtable, MemtablePool } from "../memtable/memtable.ts";
 import { MemtableSource } from "../memtable/memtable-source.ts";
@@ -21,16 +21,16 @@ export interface LoggedWrite {
 export class Rebuild {
   readonly damagedFiles: DamagedFile[] = [];
   readonly #env: CheckEnv;
-  readonly #folder: string;
+  readonly #directory: string;
   readonly #settings: StoreSettings;
   #manifest = emptyManifest;
   #nextNumber: number;
   /** The highest sequence number found so far in the old MANIFEST or in the recovered rows. */
   #sequence = 0;
 
-  constructor(env: CheckEnv, folder: string, settings: StoreSettings, firstNumber: number) {
+  constructor(env: CheckEnv, directory: string, settings: StoreSettings, firstNumber: number) {
     this.#env = env;
-    this.#folder = folder;
+    this.#directory = directory;
     this.#settings = settings;
     this.#nextNumber = firstNumber;
   }
@@ -50,13 +50,13 @@ export class Rebuild {
   }
 
   /**
-   * Adopts the runs of the old MANIFEST. Each damaged file (a path in `problems`) is replaced by a copy of its readable
+   * Adopts the runs of the old MANIFEST. Each corrupt file (a path in `problems`) is replaced by a copy of its readable
    * rows.
    */
   takeRuns(manifest: Manifest, problems: ReadonlyMap<string, string>): void {
     this.#sequence = manifest.sequence;
     const repaired = (part: RunPart): RunPart[] => {
-      const problem = problems.get(runPath(this.#folder, part.file.number));
+      const problem = problems.get(runPath(this.#directory, part.file.number));
       return problem === undefined ? [part] : this.#salvage(part.file.number, part, problem);
     };
     const runs = manifest.runs.map(({ id, parts }): RunState => ({ id, parts: parts.flatMap(repaired) }));
@@ -97,24 +97,24 @@ export class Rebuild {
     const parts = this.#write((writer) => {
       for (const row of newestRows(
         files,
-        (file) => new Table(this.#env.tables, this.#folder, file, undefined),
+        (file) => new Table(this.#env.tables, this.#directory, file, undefined),
       )) {
         writer.add(row.bytes, row.keyStart, row.keyEnd, row.recordEnd, row.sequence);
         if (writer.fileBytes >= this.#settings.tableBytesMax) writer.endFile();
       }
     });
-    for (const { number } of files) this.#env.disk.remove(runPath(this.#folder, number));
+    for (const { number } of files) this.#env.disk.remove(runPath(this.#directory, number));
     this.#manifest = emptyManifest;
     this.#addRun(parts);
   }
 
   #salvage(number: number, part: RunPart | undefined, problem: string | undefined): RunPart[] {
     return this.#write((writer) => {
-      const result = salvageFile(this.#env, this.#folder, number, part, writer);
+      const result = salvageFile(this.#env, this.#directory, number, part, writer);
       if (problem !== undefined || result.lostKeys.length > 0)
         this.damagedFiles.push({
           name: runName(number),
-          problem: problem ?? "it is damaged or unfinished",
+          problem: problem ?? "it is corrupt or unfinished",
           ...result,
         });
     });
@@ -136,7 +136,7 @@ export class Rebuild {
 
   #write(fill: (writer: RunWriter) => void): RunPart[] {
     const writer = new RunWriter(this.#env, {
-      folder: this.#folder,
+      directory: this.#directory,
       nextNumber: () => this.#nextNumber++,
       dropped: undefined,
       layout: this.#settings.layout,

@@ -9,7 +9,7 @@ export interface LostKeys {
   readonly last: Bytes | undefined;
 }
 
-/** A damaged or missing file, and how many of its rows (puts and deletions) the repair could read. */
+/** A corrupt or missing file, and how many of its rows (puts and deletions) the repair could read. */
 export interface DamagedFile {
   readonly name: string;
   readonly problem: string;
@@ -32,7 +32,7 @@ export interface LostWrites {
  * ranges of `damagedFiles` are affected.
  */
 export interface Losses {
-  /** Whether MANIFEST was damaged or missing. If so, the repair cannot detect whether whole table files are missing. */
+  /** Whether MANIFEST was corrupt or missing. If so, the repair cannot detect whether whole table files are missing. */
   readonly isManifestLost: boolean;
   readonly damagedFiles: readonly DamagedFile[];
   readonly lostWrites: readonly LostWrites[];
@@ -41,14 +41,14 @@ export interface Losses {
 }
 
 export interface RepairReport extends Losses {
-  /** False if the repair has found no damage, and has changed nothing. */
+  /** False if the repair has found no corruption, and has changed nothing. */
   readonly isChanged: boolean;
   /**
    * When the repair replaces a file, it keeps the original, unchanged, under a new name. This field lists those new names.
    * The store ignores these files.
    */
   readonly keptFiles: readonly string[];
-  /** The human-readable report. A repair that changes the store also saves it in the store's folder. */
+  /** The human-readable report. A repair that changes the store also saves it in the store's directory. */
   readonly text: string;
 }
 
@@ -59,7 +59,7 @@ export const nothingToRepair: RepairReport = {
   lostWrites: [],
   unreadableLogFiles: [],
   keptFiles: [],
-  text: "The database has no damage. Nothing was changed.\n",
+  text: "The database has no corruption. Nothing was changed.\n",
 };
 
 export function reportOf(losses: Losses, keptFiles: readonly string[]): RepairReport {
@@ -68,7 +68,7 @@ export function reportOf(losses: Losses, keptFiles: readonly string[]): RepairRe
     lines.push("An affected key may be missing, have an older value, or exist although it was deleted.");
   if (losses.isManifestLost)
     lines.push(
-      "MANIFEST was damaged or missing. Each key now has the newest value that was found in any file.",
+      "MANIFEST was corrupt or missing. Each key now has the newest value that was found in any file.",
       "  Nothing tells whether whole files were missing, and a left-over file may have brought deleted keys back.",
     );
   for (const { first, last } of losses.lostWrites)

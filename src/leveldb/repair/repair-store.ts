@@ -1,11 +1,11 @@
 import { KvraftError } from "../../lib/error.ts";
 import { findingsOf } from "../check/check-store.ts";
-import { isRunName, manifestName, manifestPath, runName } from "../folder-names.ts";
-import { refuseForeignFolder, refuseServerFolder } from "../foreign-folder.ts";
+import { isRunName, manifestName, manifestPath, runName } from "../directory-names.ts";
+import { refuseForeignDirectory, refuseServerDirectory } from "../foreign-directory.ts";
 import { filesOf, type Manifest, readManifest } from "../manifest.ts";
 import type { StoreOptions } from "../options.ts";
 import { holdsRun } from "../run/own-runs.ts";
-import { type StoreEnv, takeLock } from "../run/run-folder.ts";
+import { type StoreEnv, takeLock } from "../run/run-directory.ts";
 import { type StoreSettings, settingsOf } from "../settings.ts";
 import { isBadSector } from "./bad-sectors.ts";
 import { type LoggedWrite, Rebuild } from "./rebuild.ts";
@@ -13,7 +13,8 @@ import { RepairFiles } from "./repair-files.ts";
 import { type LostWrites, nothingToRepair, type RepairReport, reportOf } from "./repair-report.ts";
 
 /**
- * The write-ahead log in a store's folder. The code that uses the store (its owner) writes this log, not the store itself.
+ * The write-ahead log in a store's directory. The code that uses the store (its owner) writes this log, not the store
+ * itself.
  */
 export interface OwnerLog {
   names(): string[];
@@ -35,7 +36,7 @@ const noLog: OwnerLog = {
 };
 
 /**
- * Makes a damaged store usable again with all rows that can be read, and reports what was lost. A store without damage
+ * Makes a corrupt store usable again with all rows that can be read, and reports what was lost. A store without corruption
  * stays as it is. Replaced files are kept under new names. After a crash or an error, call it again. A repaired store
  * opens only with the option `acceptsRepaired`. `options` say how the new files are written.
  *
@@ -44,28 +45,28 @@ const noLog: OwnerLog = {
  */
 export function repairStore(
   env: StoreEnv,
-  folder: string,
+  directory: string,
   options: StoreOptions = {},
   log = noLog,
 ): RepairReport {
   const { disk } = env;
   const settings = settingsOf(options);
-  refuseForeignFolder(disk, folder, "repair");
-  refuseServerFolder(disk, folder, "repair");
-  const hasStore = disk.list(folder).includes(manifestName) || holdsRun(env, folder);
-  if (!hasStore && log.names().length === 0 && RepairFiles.unfinished(disk, folder) === undefined)
+  refuseForeignDirectory(disk, directory, "repair");
+  refuseServerDirectory(disk, directory, "repair");
+  const hasStore = disk.list(directory).includes(manifestName) || holdsRun(env, directory);
+  if (!hasStore && log.names().length === 0 && RepairFiles.unfinished(disk, directory) === undefined)
     throw new KvraftError(
       "NOT_FOUND",
-      `Cannot repair "${folder}": the database does not exist; check the path`,
+      `Cannot repair "${directory}": the database does not exist; check the path`,
     );
-  const lock = takeLock(env, folder);
+  const lock = takeLock(env, directory);
   try {
-    RepairFiles.unfinished(disk, folder)?.undo();
-    return repair(env, folder, settings, log);
+    RepairFiles.unfinished(disk, directory)?.undo();
+    return repair(env, directory, settings, log);
   } catch (error) {
     // Roll the failed repair back to free the space of its files. If that fails, too, the next repair rolls it back.
     try {
-      RepairFiles.unfinished(disk, folder)?.undo();
+      RepairFiles.unfinished(disk, directory)?.undo();
     } catch {}
     throw error;
   } finally {
@@ -73,16 +74,16 @@ export function repairStore(
   }
 }
 
-function repair(env: StoreEnv, folder: string, settings: StoreSettings, log: OwnerLog): RepairReport {
-  const { manifest, problems } = examine(env, folder);
+function repair(env: StoreEnv, directory: string, settings: StoreSettings, log: OwnerLog): RepairReport {
+  const { manifest, problems } = examine(env, directory);
   const isManifestLost = manifest === undefined;
   const unreadableLogFiles = log.unreadableNames();
   const takesLog =
     isManifestLost || unreadableLogFiles.length > 0 || log.lostWrites(manifest.sequence).length > 0;
   if (!takesLog && problems.size === 0) return nothingToRepair;
-  const runNames = env.disk.list(folder).filter(isRunName);
-  const files = RepairFiles.begin(env.disk, folder, manifest?.nextNumber ?? 1);
-  const rebuild = new Rebuild(env, folder, settings, files.number + 1);
+  const runNames = env.disk.list(directory).filter(isRunName);
+  const files = RepairFiles.begin(env.disk, directory, manifest?.nextNumber ?? 1);
+  const rebuild = new Rebuild(env, directory, settings, files.number + 1);
   if (isManifestLost) rebuild.takeFiles(runNames.map((name) => Number.parseInt(name, 10)));
   else rebuild.takeRuns(manifest, problems);
   const lostWrites = takesLog ? log.lostWrites(rebuild.manifest.sequence) : [];
@@ -106,30 +107,30 @@ function repair(env: StoreEnv, folder: string, settings: StoreSettings, log: Own
   return report;
 }
 
-/** Checks the store. Returns its MANIFEST (undefined if damaged or missing), and the first problem of each file by path. */
+/** Checks the store. Returns its MANIFEST (undefined if corrupt or missing), and the first problem of each file by path. */
 function examine(
   env: StoreEnv,
-  folder: string,
+  directory: string,
 ): { manifest: Manifest | undefined; problems: Map<string, string> } {
   const problems = new Map<string, string>();
-  const findings = findingsOf(env, folder);
+  const findings = findingsOf(env, directory);
   for (const { file, block, found, wanted } of findings.toReversed())
     problems.set(file, block === undefined ? `${found} (wanted: ${wanted})` : `block ${block}: ${found}`);
-  const path = manifestPath(folder);
+  const path = manifestPath(directory);
   let manifest: Manifest | undefined;
   let isUnreadable = false;
   try {
-    manifest = readManifest(env.disk, folder);
+    manifest = readManifest(env.disk, directory);
   } catch (error) {
     isUnreadable = isBadSector(error);
     const isDamaged = error instanceof KvraftError && ["CORRUPTION", "NOT_FOUND"].includes(error.code);
-    // Rebuild only a damaged or missing MANIFEST. Rethrow other errors, such as a newer format or a denied permission.
+    // Rebuild only a corrupt or missing MANIFEST. Rethrow other errors, such as a newer format or a denied permission.
     if (!isUnreadable && !isDamaged) throw error;
   }
   if (isUnreadable !== findings.some(({ file, code }) => file === path && code === "IO_ERROR"))
     throw new KvraftError(
       "IO_ERROR",
-      `Cannot repair "${folder}": one of two reads of MANIFEST has failed; check the disk, and call repair again`,
+      `Cannot repair "${directory}": one of two reads of MANIFEST has failed; check the disk, and call repair again`,
     );
   return { manifest: problems.has(path) ? undefined : manifest, problems };
 }

@@ -1,10 +1,10 @@
-/** Reads the rows of a damaged file. It needs no index and no footer, because each block has its own checksum. */
+/** Reads the rows of a corrupt file. It needs no index and no footer, because each block has its own checksum. */
 import type { FoundBlock } from "../../env/tables/tables.ts";
 import { type Bytes, compareBytes, copyBytes, emptyBytes } from "../../lib/bytes.ts";
 import { crc32 } from "../../lib/checksum.ts";
 import { DecodeError, readU32 } from "../../lib/codec.ts";
 import type { CheckEnv } from "../check/check-store.ts";
-import { runPath } from "../folder-names.ts";
+import { runPath } from "../directory-names.ts";
 import type { RunPart, TableFile } from "../manifest.ts";
 import { decodeRecord } from "../record.ts";
 import { checksumBytes, type RowBlock, RowPointer } from "../run/block.ts";
@@ -32,12 +32,12 @@ interface Version {
  */
 export function salvageFile(
   env: CheckEnv,
-  folder: string,
+  directory: string,
   number: number,
   part: RunPart | undefined,
   sink: RunRowSink,
 ): Omit<DamagedFile, "name" | "problem"> {
-  const blocks = () => validBlocks(env, runPath(folder, number), number);
+  const blocks = () => validBlocks(env, runPath(directory, number), number);
   const footer = findFooter(blocks());
   const file: Description | undefined = part?.file ?? footer;
   // Recover no rows if the checksums in the footer do not match MANIFEST or the file's blocks. Such a mismatch suggests that
@@ -76,7 +76,7 @@ function* readableRows(
   for (const block of blocks) {
     if (block.section !== section && block.number === next) next++;
     if (block.section !== section || block.number >= dataBlocks) continue;
-    const rows = unlessDamaged(() => checkedRows(block.bytes, last, file));
+    const rows = unlessCorrupt(() => checkedRows(block.bytes, last, file));
     if (rows === undefined) continue;
     pointer.load(rows, 0);
     if (block.number > next)
@@ -140,7 +140,7 @@ function findFooter(
   }
   if (last === undefined) return undefined;
   const { bytes, number } = last;
-  const footer = unlessDamaged(() => decodeFooter(bytes.subarray(0, -checksumBytes)));
+  const footer = unlessCorrupt(() => decodeFooter(bytes.subarray(0, -checksumBytes)));
   if (footer === undefined) return undefined;
   const checksum = readU32(bytes, bytes.length - checksumBytes);
   return { ...footer, checksum, isMixed: count === number + 1 && chain !== footer.chain };
@@ -168,7 +168,7 @@ function checkedRows(block: Bytes, before: Version | undefined, file: Descriptio
   return rows;
 }
 
-function unlessDamaged<Result>(decode: () => Result): Result | undefined {
+function unlessCorrupt<Result>(decode: () => Result): Result | undefined {
   try {
     return decode();
   } catch (error) {

@@ -72,7 +72,7 @@ export class BlockIndex {
 
   /**
    * Decodes the index from `payload`. `sharedBytes` is the length of the prefix that all keys of the file share. Throws
-   * DecodeError if the index is damaged.
+   * DecodeError if the index is corrupt.
    */
   constructor(payload: Bytes, sharedBytes: number) {
     if (payload.length < 4) throw new DecodeError("the index of its blocks is missing");

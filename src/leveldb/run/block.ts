@@ -33,11 +33,11 @@ export function sealBlock(bytes: Bytes, end: number, file: number, block: number
 
 /**
  * The CRC-32 residue: the CRC-32 of any data followed by its own checksum is always this number, whatever the seed. So a
- * block is undamaged if the CRC-32 of the whole block, including its checksum, equals this number.
+ * block is intact if the CRC-32 of the whole block, including its checksum, equals this number.
  */
 const residue = 0x2144df1c;
 
-/** Verifies a block's checksum. Throws DecodeError if the block is damaged or belongs to another file or position. */
+/** Verifies a block's checksum. Throws DecodeError if the block is corrupt or belongs to another file or position. */
 export function checkBlock(bytes: Bytes, file: number, block: number): void {
   if (bytes.length < checksumBytes) throw new DecodeError(`block ${block} has ${bytes.length} bytes`);
   if (!hasRightChecksum(bytes, file, block))

@@ -1,7 +1,7 @@
 import type { TableSyncs } from "../../env/tables/tables.ts";
 import type { WorkerEnv } from "../../env/workers.ts";
 import type { Bytes } from "../../lib/bytes.ts";
-import { runPath } from "../folder-names.ts";
+import { runPath } from "../directory-names.ts";
 import type { TableFile } from "../manifest.ts";
 import type { DroppedRows } from "../retention.ts";
 import type { FileSample } from "./key-sample.ts";
@@ -19,7 +19,7 @@ export interface BuiltFile {
 }
 
 export interface RunWriterOptions {
-  readonly folder: string;
+  readonly directory: string;
   readonly nextNumber: () => number;
   /**
    * Selects the temporary rows, by the first byte of their key. The store may discard such a row once it is older than the
@@ -48,7 +48,7 @@ const indexBytesMax = 2 * 1024 * 1024;
 
 /**
  * Writes rows into the files of a run. Rows must be added in sorted order. When a file is complete, its content is synced to
- * disk. The caller must still sync the folder, to make the file's directory entry durable.
+ * disk. The caller must still sync the directory, to make the file's directory entry durable.
  */
 export class RunWriter implements RunRowSink {
   readonly outputs: BuiltFile[] = [];
@@ -107,7 +107,7 @@ export class RunWriter implements RunRowSink {
   #beginFile(): TableWriter {
     const number = this.#options.nextNumber();
     this.#leastBytes = 0;
-    this.#path = runPath(this.#options.folder, number);
+    this.#path = runPath(this.#options.directory, number);
     const { dropped, layout, isBottom, syncs } = this.#options;
     return new TableWriter(number, this.#env.tables.begin(this.#path, syncs), dropped, layout, isBottom);
   }

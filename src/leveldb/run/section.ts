@@ -44,7 +44,7 @@ export class Section {
   readonly #seed: number;
   readonly #index = noIndex;
 
-  /** Reads the index. Throws CORRUPTION if it is damaged. */
+  /** Reads the index. Throws CORRUPTION if it is corrupt. */
   constructor(
     table: SectionOwner,
     cache: BlockCache | undefined,
@@ -97,13 +97,13 @@ export class Section {
 
   /**
    * Returns the newest version of `key` at or below `sequence`, in a buffer that the next read of any table may overwrite.
-   * For damaged data, throws CORRUPTION and names the key.
+   * For corrupt data, throws CORRUPTION and names the key.
    */
   find(key: Bytes, sequence: number, fillCache: boolean): RowPointer | undefined {
     if (this.blocks === 0) return undefined;
     try {
       const row = this.#find(key, sequence, fillCache);
-      // `isTombstoneRecord` throws if the record's header is damaged. Call it here, where the error can still name the file.
+      // `isTombstoneRecord` throws if the record's header is corrupt. Call it here, where the error can still name the file.
       if (row !== undefined) isTombstoneRecord(row.bytes, row.keyEnd, row.recordEnd);
       return row;
     } catch (thrown) {

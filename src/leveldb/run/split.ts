@@ -35,7 +35,7 @@ export function seedOfSection(file: number, section: SectionName): number {
   return file + sectionNames.indexOf(section) * 2 ** 29;
 }
 
-/** Returns undefined for a damaged block. Filter, first index and footer count as `newest`. */
+/** Returns undefined for a corrupt block. Filter, first index and footer count as `newest`. */
 export function sectionByChecksum(block: Bytes, file: number, number: number): SectionName | undefined {
   return sectionNames.find((section) => hasRightChecksum(block, seedOfSection(file, section), number));
 }

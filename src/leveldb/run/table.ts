@@ -2,10 +2,10 @@ import type { MemoryFor, TableReader as TableBlocks, Tables } from "../../env/ta
 import { assert } from "../../lib/assert.ts";
 import { type Bytes, equalBytes } from "../../lib/bytes.ts";
 import { DecodeError, readU32 } from "../../lib/codec.ts";
-import { isDamage } from "../../lib/damage.ts";
+import { isCorruption } from "../../lib/corrupt-file.ts";
 import type { KvraftError } from "../../lib/error.ts";
-import { damagedRun } from "../corruption.ts";
-import { runPath } from "../folder-names.ts";
+import { corruptRun } from "../corruption.ts";
+import { runPath } from "../directory-names.ts";
 import type { TableFile } from "../manifest.ts";
 import { openBlock } from "./block.ts";
 import type { BlockCache } from "./block-cache.ts";
@@ -19,12 +19,12 @@ const hugeBlockBytes = 16 * 1024;
 
 type Sections = Readonly<Record<SectionName, Section>>;
 
-/** Gets each damage that a read meets, and returns the error that the read throws. */
+/** Gets each corruption that a read meets, and returns the error that the read throws. */
 export type DamageListener = (error: KvraftError) => KvraftError;
 
 /**
  * An open, reference-counted table file. Every read verifies the bytes, and throws CORRUPTION with the file's name if
- * they are damaged.
+ * they are corrupt.
  */
 export class Table {
   readonly file: TableFile;
@@ -50,13 +50,13 @@ export class Table {
    */
   constructor(
     tables: Tables,
-    folder: string,
+    directory: string,
     file: TableFile,
     cache: BlockCache | undefined,
     released: (table: Table) => void = () => {},
   ) {
     this.file = file;
-    this.path = runPath(folder, file.number);
+    this.path = runPath(directory, file.number);
     this.#released = released;
     this.#blocks = tables.open(this.path);
     try {
@@ -113,7 +113,7 @@ export class Table {
     try {
       return this.#blocks.blocks(number, most, memoryFor);
     } catch (error) {
-      throw isDamage(error) ? this.onDamage(error) : error;
+      throw isCorruption(error) ? this.onDamage(error) : error;
     }
   }
 
@@ -133,7 +133,7 @@ export class Table {
 
   /** Reports bytes that make no sense, and returns the error to throw. */
   damaged(what: string, cause?: unknown): Error {
-    return this.onDamage(damagedRun(this.path, what, cause));
+    return this.onDamage(corruptRun(this.path, what, cause));
   }
 
   /**

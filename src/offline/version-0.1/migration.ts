@@ -1,4 +1,6 @@
-/** Tells how to carry the data of version 0.1 over. No server starts on its folders, but a backup can be made of them. */
+/**
+ * Tells how to carry the data of version 0.1 over. No server starts on its directories, but a backup can be made of them.
+ */
 
 import { BunDisk } from "../../env/disk/bun-disk.ts";
 import { SqliteTables } from "../../env/tables/sqlite-tables.ts";
@@ -14,10 +16,10 @@ export interface StartingServer {
 }
 
 /**
- * Throws a KvraftError (FORMAT) with the commands that migrate `servers`, if one of their folders is of version 0.1.
- * `hasOthers` says whether the cluster has further servers, whose folders are elsewhere.
+ * Throws a KvraftError (FORMAT) with the commands that migrate `servers`, if one of their directories is of version 0.1.
+ * `hasOthers` says whether the cluster has further servers, whose directories are elsewhere.
  */
-export function refuseOldFolders(servers: readonly StartingServer[], hasOthers: boolean): void {
+export function refuseOldDirectories(servers: readonly StartingServer[], hasOthers: boolean): void {
   const disk = new BunDisk();
   const old = servers.flatMap(({ dataDir }) => {
     const identity = readOldIdentity(disk, dataDir);
@@ -46,15 +48,15 @@ function refusal(text: string, commands: readonly string[]): KvraftError {
   return new KvraftError("FORMAT", [text, ...commands.map((command) => `  ${command.trim()}`)].join("\n"));
 }
 
-/** Returns the folder whose log would win an election. That log has every acknowledged write. */
-function mostAdvanced(folders: readonly string[]): string | undefined {
-  if (folders.length < 2) return folders[0];
+/** Returns the directory whose log would win an election. That log has every acknowledged write. */
+function mostAdvanced(directories: readonly string[]): string | undefined {
+  if (directories.length < 2) return directories[0];
   const env = { disk: new BunDisk(), tables: new SqliteTables() };
-  const ends = folders.map((folder) => {
-    const node = StoppedNode.open({ env, folder, withUncommitted: true, report: () => {} });
+  const ends = directories.map((directory) => {
+    const node = StoppedNode.open({ env, directory, withUncommitted: true, report: () => {} });
     const { last } = node;
     node.close();
-    return { folder, ...last };
+    return { directory, ...last };
   });
-  return ends.sort((a, b) => b.term - a.term || b.index - a.index)[0]?.folder;
+  return ends.sort((a, b) => b.term - a.term || b.index - a.index)[0]?.directory;
 }

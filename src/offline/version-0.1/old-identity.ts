@@ -18,9 +18,9 @@ export interface OldIdentity {
 
 const formedState = 3;
 
-/** Returns undefined unless the folder has an undamaged identity of version 0.1. */
-export function readOldIdentity(disk: Disk, folder: string): OldIdentity | undefined {
-  const bytes = disk.read(`${folder}/identity`);
+/** Returns undefined unless the directory has an intact identity of version 0.1. */
+export function readOldIdentity(disk: Disk, directory: string): OldIdentity | undefined {
+  const bytes = disk.read(`${directory}/identity`);
   if (bytes === undefined || !isOfVersion01(bytes)) return undefined;
   const reader = new ByteReader(bytes, 5);
   const isMember = reader.u8() >= formedState;

@@ -112,7 +112,7 @@ function decoding<Result>(what: string, decode: () => Result): Result {
     if (!(error instanceof DecodeError)) throw error;
     throw new KvraftError(
       "CORRUPTION",
-      `Cannot read ${what} of version 0.1: ${error.message}; use another node's folder`,
+      `Cannot read ${what} of version 0.1: ${error.message}; use another node's directory`,
     );
   }
 }

@@ -35,7 +35,7 @@ export interface GrpcCall<Output extends MessageName = MessageName> extends Asyn
   write(part: Bytes): void;
   /** Resolves when the client has read enough for the next response. Rejects when the call has ended. */
   room(): Promise<void>;
-  /** Resolves after that time, or in a later turn of the event loop. Rejects when the call has ended. */
+  /** Resolves after that time, or in a later iteration of the event loop. Rejects when the call has ended. */
   pause(ms?: number): Promise<void>;
   /** Ends the call with an error of any kind. */
   fail(error: unknown): void;

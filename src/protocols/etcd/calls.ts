@@ -8,7 +8,7 @@ import { CallCounts } from "../../service/call-counts.ts";
 import { ownSource } from "../../service/caller.ts";
 import type { KeyValues } from "../../service/key-values.ts";
 import type { CallSpan, EtcdHost } from "../../service/port-host.ts";
-import { TurnBudget } from "../http1/turn-budget.ts";
+import { IterationBudget } from "../http1/iteration-budget.ts";
 import { type GrpcMethod, isLongLived } from "./call.ts";
 import { InputBudget } from "./input-budget.ts";
 import { CallLogins } from "./logins.ts";
@@ -29,7 +29,7 @@ export class Calls implements CallOwner {
   readonly budget: OutputBudget;
   readonly inputBudget: InputBudget;
   readonly readiness: Readiness;
-  readonly turns: TurnBudget;
+  readonly turns: IterationBudget;
   ids = { clusterId: 0n, memberId: 0n };
   traffic = new Traffic();
   /** The id of the node to which `ids` and `traffic` belong. It changes when the server rejoins. */
@@ -45,7 +45,7 @@ export class Calls implements CallOwner {
     this.host = host;
     this.#scope = new Scope(host.env.clock);
     this.#leaderCheck = new Task(this.#scope, () => this.#checkLeader());
-    this.turns = new TurnBudget(host.env.clock);
+    this.turns = new IterationBudget(host.env.clock);
     this.#logins = new CallLogins(host);
     this.inputBudget = new InputBudget(host.limits);
     this.budget = new OutputBudget(this.#scope, host.limits);

@@ -1,9 +1,9 @@
 import type { MetricsSettings } from "../../config/config.ts";
 import type { Env } from "../../env/env.ts";
 import { HttpListener, type HttpListenerOptions } from "../http1/http-listener.ts";
+import { IterationBudget } from "../http1/iteration-budget.ts";
 import type { HttpRequestHead } from "../http1/request-head.ts";
 import { type HttpResponse, jsonResponse } from "../http1/response.ts";
-import { TurnBudget } from "../http1/turn-budget.ts";
 
 const heldBytesMax = 1024 * 1024;
 
@@ -20,7 +20,7 @@ export function openImportProbes(
     env,
     urls: listen.filter(({ isTls }) => !isTls),
     tls: undefined,
-    turns: new TurnBudget(env.clock),
+    turns: new IterationBudget(env.clock),
     share: { max: () => connections },
     bytesMax: heldBytesMax,
     answer,

@@ -17,7 +17,7 @@ import { always } from "./kv/txn-request.ts";
 const ttlMin = 2n;
 /** One stream has at most this many renewals under way. They share log entries. */
 const renewalsMax = 1024;
-const listedPerTurn = 2000;
+const listedPerIteration = 2000;
 
 export const leaseMethods: readonly GrpcMethod[] = [
   grpcMethod({
@@ -95,7 +95,7 @@ export const leaseMethods: readonly GrpcMethod[] = [
       for (let at = 0, keyCount = 0; at < leases.length; keyCount = 0) {
         const some: Draft<"LeaseStatus">[] = [];
         // As in etcd, listing the leases needs permission to read all their keys.
-        for (; at < leases.length && keyCount < listedPerTurn; keyCount += 1 + leases[at++]!.keyCount) {
+        for (; at < leases.length && keyCount < listedPerIteration; keyCount += 1 + leases[at++]!.keyCount) {
           await permit(call, { type: "page", range: leaseKeysRead(leases[at]!.id) });
           some.push({ ID: idOf(leases[at]!.id) });
         }

@@ -2,9 +2,9 @@ import type { MetricsSettings } from "../../config/config.ts";
 import type { PortHost } from "../../service/port-host.ts";
 import { HttpError } from "../http1/http-error.ts";
 import { HttpListener } from "../http1/http-listener.ts";
+import { IterationBudget } from "../http1/iteration-budget.ts";
 import type { HttpRequestHead } from "../http1/request-head.ts";
 import { type HttpResponse, jsonResponse } from "../http1/response.ts";
-import { TurnBudget } from "../http1/turn-budget.ts";
 import { type Probed, probePages } from "./transport/probe-pages.ts";
 
 const heldBytesMax = 16 * 1024 * 1024;
@@ -15,7 +15,7 @@ export function openMetricsPort(
   readiness: Probed["readiness"],
 ): HttpListener {
   const { env, settings, tls, services, log } = host;
-  const turns = new TurnBudget(env.clock);
+  const turns = new IterationBudget(env.clock);
   const answer = async ({ method, path, query, headers }: HttpRequestHead): Promise<HttpResponse> => {
     const page = probePages.get(path);
     if (page === undefined)

@@ -4,9 +4,9 @@ import type { CallSpan, HttpHost } from "../../service/port-host.ts";
 import type { Exchange } from "../http1/exchange.ts";
 import { HttpError } from "../http1/http-error.ts";
 import { HttpListener } from "../http1/http-listener.ts";
+import { IterationBudget } from "../http1/iteration-budget.ts";
 import type { HttpRequestHead } from "../http1/request-head.ts";
 import type { HttpResponse } from "../http1/response.ts";
-import { TurnBudget } from "../http1/turn-budget.ts";
 import { type GivenParameters, parseParameters } from "./api/parameters.ts";
 import { checkNoCondition } from "./api/preconditions.ts";
 import { findRoute } from "./api/routes.ts";
@@ -21,7 +21,7 @@ import { hasCredentials, RequestGuard } from "./request-guard.ts";
 /** The HTTP port of a server. It checks each request, and passes it to its route. */
 export class HttpServer {
   readonly #host: HttpHost;
-  readonly #turns: TurnBudget;
+  readonly #turns: IterationBudget;
   readonly #listener: HttpListener;
   readonly #clients: LocalClients;
   readonly #guard: RequestGuard;
@@ -30,7 +30,7 @@ export class HttpServer {
   constructor(host: HttpHost) {
     const { env, settings, limits, log, tls } = host;
     this.#host = host;
-    this.#turns = new TurnBudget(env.clock);
+    this.#turns = new IterationBudget(env.clock);
     this.#guard = new RequestGuard(host);
     this.#listener = new HttpListener({
       env,

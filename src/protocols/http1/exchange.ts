@@ -6,10 +6,10 @@ import { ByteQueue } from "./byte-queue.ts";
 import type { ConnectionUse } from "./connection-table.ts";
 import { badRequest, HttpError } from "./http-error.ts";
 import { bufferedBytesMax, headBytesMax, headersMax, progressBytesMin, receiveMsMax } from "./http-limits.ts";
+import type { IterationBudget } from "./iteration-budget.ts";
 import { type HttpRequestHead, parseChunkSize, parseHeaders, parseRequestHead } from "./request-head.ts";
 import { type HttpResponse, responseHead } from "./response.ts";
 import type { SocketStream } from "./socket-stream.ts";
-import type { TurnBudget } from "./turn-budget.ts";
 
 /** The maximum length of a chunk-size line in a chunked request body, in bytes. Clients send only a few digits. */
 const chunkLineBytesMax = 256;
@@ -26,14 +26,14 @@ export class Exchange {
   responseBytes = 0;
   readonly #stream: SocketStream;
   readonly #clock: Clock;
-  readonly #turns: TurnBudget;
+  readonly #turns: IterationBudget;
   readonly #cleanups = new DisposableStack();
   #head: HttpRequestHead | undefined;
   #deadlineMs: number;
   /** Whether the whole request was read. If not, the connection cannot be reused: the next request's start is unknown. */
   #isRead = false;
 
-  constructor(stream: SocketStream, clock: Clock, turns: TurnBudget) {
+  constructor(stream: SocketStream, clock: Clock, turns: IterationBudget) {
     this.memory = stream.memory.reserve();
     this.#stream = stream;
     this.#clock = clock;

@@ -39,7 +39,7 @@ export const stopMsMax = 200;
 export const sweepEveryMs = 1_000;
 
 /**
- * Parsing an HTTP input of up to this many bytes counts as a short task. `TurnBudget` does not make short
+ * Parsing an HTTP input of up to this many bytes counts as a short task. `IterationBudget` does not make short
  * tasks wait behind long ones. Typical request headers are below this size.
  */
 export const shortStepBytesMax = 2048;

@@ -14,10 +14,10 @@ import { ConnectionTable, type ConnectionUse } from "./connection-table.ts";
 import { Exchange } from "./exchange.ts";
 import { HttpError } from "./http-error.ts";
 import { idleMsMax, receiveMsMax, stopMsMax, sweepEveryMs } from "./http-limits.ts";
+import type { IterationBudget } from "./iteration-budget.ts";
 import type { HttpRequestHead } from "./request-head.ts";
 import type { HttpResponse } from "./response.ts";
 import { ClientGone, SocketStream, type StreamOwner } from "./socket-stream.ts";
-import type { TurnBudget } from "./turn-budget.ts";
 
 export interface HttpListenerOptions {
   readonly env: Pick<Env, "clock" | "net" | "collect">;
@@ -26,7 +26,7 @@ export interface HttpListenerOptions {
   /** Further URLs, which speak only HTTP/1.1. */
   readonly httpOnlyUrls?: readonly ListenUrl[] | undefined;
   readonly tls: ReloadableTls | undefined;
-  readonly turns: TurnBudget;
+  readonly turns: IterationBudget;
   readonly share: PortShare;
   /** The memory limit, in bytes, for the requests and responses of all connections together. */
   readonly bytesMax: number;

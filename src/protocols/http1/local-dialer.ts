@@ -2,7 +2,9 @@ import type { Clock } from "../../env/clock.ts";
 import type { Dialer, Socket, SocketHandler } from "../../env/net/net.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 
-/** An in-process socket buffers at most this many unread bytes. So it delivers at most this many per event loop turn. */
+/**
+ * An in-process socket buffers at most this many unread bytes. So it delivers at most this many per event loop iteration.
+ */
 const windowBytes = 256 * 1024;
 
 /**

@@ -91,7 +91,7 @@ export class SocketStream implements SocketHandler, Holder {
     this.#wake?.();
   }
 
-  /** Buffers `bytes` to be sent at the end of this event loop turn. Throws ClientGone if the connection is closed. */
+  /** Buffers `bytes` to be sent at the end of this event loop iteration. Throws ClientGone if the connection is closed. */
   write(bytes: Bytes): void {
     if (this.#isClosed) throw new ClientGone();
     const hadRoom = this.#output.length < earlyBytes;

@@ -29,7 +29,7 @@ import { Http2Stream, type StreamHandler, streamWindowBytes } from "./stream.ts"
 export interface SessionHandler {
   /** Returns undefined after it has reset the stream. */
   opened(stream: Http2Stream, headers: RequestHeaders): StreamHandler | undefined;
-  /** `produce` has something. Call it later, so that the frames of one turn leave in one write. */
+  /** `produce` has something. Call it later, so that the frames of one iteration leave in one write. */
   hasOutput(): void;
 }
 

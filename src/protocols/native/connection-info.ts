@@ -49,7 +49,9 @@ export interface ConnectionInfo {
    * that received it from the client.
    */
   series?: SeriesByMethod | undefined;
-  /** Whether the connection has replies that were not sent yet. They are sent at the end of this turn of the event loop. */
+  /**
+   * Whether the connection has replies that were not sent yet. They are sent at the end of this iteration of the event loop.
+   */
   isDirty: boolean;
   /** The user who has last logged in on this connection. */
   login?: Login | undefined;

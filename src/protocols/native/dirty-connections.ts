@@ -1,13 +1,15 @@
 import type { Connection } from "../../rpc/connection.ts";
 import type { ConnectionInfo } from "./connection-info.ts";
 
-/** The connections with replies that were not sent yet. `flush` sends them all, at the end of a turn of the event loop. */
+/**
+ * The connections with replies that were not sent yet. `flush` sends them all, at the end of an iteration of the event loop.
+ */
 export class DirtyConnections {
   readonly #connections: Connection<ConnectionInfo>[] = [];
   readonly #schedule: () => void;
   /**
-   * True if `flush` is certain to run later in this turn of the event loop. While it is true, a new reply does not have to
-   * schedule a flush.
+   * True if `flush` is certain to run later in this iteration of the event loop. While it is true, a new reply does not have
+   * to schedule a flush.
    */
   #isFlushDue = false;
 
@@ -24,10 +26,10 @@ export class DirtyConnections {
   }
 
   /**
-   * Tells this class that the caller will call `flush` later in this turn of the event loop. Until then, `mark` does not
-   * schedule a flush.
+   * Tells this class that the caller will call `flush` later in this iteration of the event loop. Until then, `mark` does
+   * not schedule a flush.
    */
-  turnBegins(): void {
+  iterationBegins(): void {
     this.#isFlushDue = true;
   }
 

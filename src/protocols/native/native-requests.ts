@@ -18,7 +18,7 @@ import { WatchRequests } from "./watch-requests.ts";
 export interface NativeRequestsOptions {
   readonly clock: Clock;
   /** Makes the Raft driver run in this event loop iteration. The replies are sent at the end of that run. */
-  readonly scheduleTurn: () => void;
+  readonly scheduleIteration: () => void;
   readonly service: RequestProcessor;
   readonly forwarder: Forwarder;
   readonly services: MemberServices;
@@ -33,7 +33,7 @@ export interface NativeRequestsOptions {
  * The native protocol of one member.
  *
  *     a request --> ClientRequests --> RequestProcessor, or WatchRequests, or dispatchCall --> its handler
- *     an answer --> Replies --> its connection, at the end of the turn
+ *     an answer --> Replies --> its connection, at the end of the iteration
  */
 export class NativeRequests {
   readonly series: SeriesByMethod;
@@ -49,7 +49,7 @@ export class NativeRequests {
     const { meter, status } = services;
     const markDirty = (connection: Connection<ConnectionInfo>) => this.#dirty.mark(connection);
     this.series = seriesByMethod(meter.byProtocol.get("native")!);
-    this.#dirty = new DirtyConnections(options.scheduleTurn);
+    this.#dirty = new DirtyConnections(options.scheduleIteration);
     const replies = new Replies(meter, status, this.#dirty);
     this.strangers = new UnauthenticatedClients(clock, service.authorizer, replies);
     this.#watches = new WatchRequests({ watches: service.watches, replies, freshness: status, markDirty });
@@ -77,13 +77,13 @@ export class NativeRequests {
     this.#options.service.left(connection);
   }
 
-  turnBegins(): void {
-    this.#dirty.turnBegins();
+  iterationBegins(): void {
+    this.#dirty.iterationBegins();
   }
 
-  /** Sends the replies of this turn. Call it after the service has ended the turn. */
-  turnEnds(): void {
-    this.#watches.turnEnds();
+  /** Sends the replies of this iteration. Call it after the service has ended the iteration. */
+  iterationEnds(): void {
+    this.#watches.iterationEnds();
     this.#dirty.flush();
   }
 

@@ -29,14 +29,16 @@ export interface WatchRequestsOptions {
   readonly watches: Watches;
   readonly replies: Replies;
   readonly freshness: Pick<Freshness, "ageMs">;
-  /** Notes that `connection` has unsent output. The connection must then be flushed at the end of this event loop turn. */
+  /**
+   * Notes that `connection` has unsent output. The connection must then be flushed at the end of this event loop iteration.
+   */
   readonly markDirty: (connection: Connection<ConnectionInfo>) => void;
 }
 
 /**
  * The state that all connections share:
  * - `encoded` caches each encoded page (batch) of events, so that a page for many connections is encoded only once.
- * - `unwritten` lists the connections whose last page must be written at the end of this turn of the event loop.
+ * - `unwritten` lists the connections whose last page must be written at the end of this iteration of the event loop.
  */
 interface Shared {
   readonly encoded: WeakMap<EventPage, Bytes>;
@@ -67,8 +69,8 @@ export class WatchRequests {
     replies.end(replyTo);
   }
 
-  /** Writes the buffered pages of events to their connections. Called at the end of each turn of the event loop. */
-  turnEnds(): void {
+  /** Writes the buffered pages of events to their connections. Called at the end of each iteration of the event loop. */
+  iterationEnds(): void {
     const { unwritten } = this.#shared;
     if (unwritten.size === 0) return;
     for (const notices of unwritten) notices.writePage();
@@ -143,7 +145,7 @@ class Notices {
     this.#ids.push(id);
     unwritten.add(this);
     // Write a large page of events now, because copying it is slow and should count against the time budget for watches
-    // (`shareMs.watchers`). Smaller pages can wait for the end of this turn, where that budget does not apply.
+    // (`shareMs.watchers`). Smaller pages can wait for the end of this iteration, where that budget does not apply.
     if (bytes.length > 2 * eventPageBytes) this.writePage();
   }
 

@@ -32,7 +32,7 @@ export interface AdmissionOptions extends LifeCheckOptions {
   readonly isMember: (nodeId: NodeId) => boolean;
   /**
    * Closes the connections to the peer process that `bootId` identifies. If that process still runs, it reconnects, and this
-   * node checks its data folder again.
+   * node checks its data directory again.
    */
   readonly hangUp: (nodeId: NodeId, bootId: string) => void;
   /**
@@ -40,9 +40,13 @@ export interface AdmissionOptions extends LifeCheckOptions {
    * probably exited. Raft must forget that peer's replication progress.
    */
   readonly ended: (nodeId: NodeId) => void;
-  /** Called when this node has checked the data folder of a peer's new process, and begins to accept its Raft messages. */
+  /**
+   * Called when this node has checked the data directory of a peer's new process, and begins to accept its Raft messages.
+   */
   readonly admitted: (nodeId: NodeId, boot: Boot) => void;
-  /** Called when this node refuses a process, because its data folder is a copy or was rolled back to an earlier state. */
+  /**
+   * Called when this node refuses a process, because its data directory is a copy or was rolled back to an earlier state.
+   */
   readonly refused: (nodeId: NodeId, bootId: string, text: string) => void;
   /**
    * Called when the member `by` tells this process to wait. That member is still connected to an earlier process with the
@@ -62,8 +66,8 @@ const nodesMax = 256;
 /**
  * Checks each new process of a peer before it is admitted, that is, before this node accepts its Raft messages.
  *
- * A process may run on a copy of the node's data folder, or on a folder that was rolled back to an earlier state. Such a
- * folder may lack votes and log entries on which other members rely, so its process is refused. The rules are in
+ * A process may run on a copy of the node's data directory, or on a directory that was rolled back to an earlier state. Such
+ * a directory may lack votes and log entries on which other members rely, so its process is refused. The rules are in
  * boot-rules.ts. DESIGN.md explains the steps, and why they are enough.
  */
 export class Admission {
@@ -108,7 +112,7 @@ export class Admission {
 
   /**
    * Called for each new connection with a peer, incoming or outgoing. If this node does not know the peer's process yet, it
-   * schedules a check. The check finds out whether the process runs on a copied or rolled-back data folder.
+   * schedules a check. The check finds out whether the process runs on a copied or rolled-back data directory.
    */
   met(nodeId: NodeId, start: ProcessStart): void {
     const node = this.#processesOf(nodeId);
@@ -126,17 +130,17 @@ export class Admission {
   heard(from: NodeId, bootId: string, message: BootMessage): void {
     const { boots, send, waits } = this.#options;
     switch (message.kind) {
-      case "ask-folder":
+      case "ask-directory":
         send(from, bootId, {
-          kind: "folder-answer",
+          kind: "directory-answer",
           answers: message.boots.map((boot) => ({ boot, isHeld: boots.holds(boot) })),
         });
         return;
       case "ask-member": {
         const { nodeId } = message;
         // The member `from` asks which boot (process start) of `nodeId` this node remembers. Report the previous boot while
-        // this node may still undo its record of the newest one. The newest boot may come from a copied data folder. The
-        // original folder does not list that boot, so `from` could wrongly refuse the process on the original folder.
+        // this node may still undo its record of the newest one. The newest boot may come from a copied data directory. The
+        // original directory does not list that boot, so `from` could wrongly refuse the process on the original directory.
         //
         // Exception: report the newest boot if `from` has promised to ignore all other processes of `nodeId` (in its answer
         // to `ask-release`), or if `from` does not understand `ask-release`.
@@ -157,7 +161,7 @@ export class Admission {
       case "release-answer":
         this.#releaseAnswered(from, bootId, message);
         break;
-      case "folder-answer":
+      case "directory-answer":
         for (const { boot, isHeld } of message.answers) this.#provedBoot(from, bootId, boot, isHeld);
         if (message.answers.length === 0) this.#earlierAnswered(from, bootId);
         break;
@@ -180,7 +184,7 @@ export class Admission {
 
   /**
    * Continues the unfinished checks of newly started peers, and handles their timeouts and retries. A check makes sure that
-   * the peer's data folder is not a copy or rolled back. Called several times a second.
+   * the peer's data directory is not a copy or rolled back. Called several times a second.
    */
   tick(): void {
     for (const [nodeId, node] of [...this.#nodes]) this.#advance(nodeId, node);
@@ -216,7 +220,7 @@ export class Admission {
     const { applicant } = node;
     if (applicant === undefined) return;
     if (applicant.phase === "earlier") this.#awaitEarlier(nodeId, node, applicant);
-    else if (applicant.phase === "folder") this.#awaitFolder(nodeId, applicant);
+    else if (applicant.phase === "directory") this.#awaitDirectory(nodeId, applicant);
     else if (applicant.phase === "members") this.#awaitMembers(nodeId, applicant);
   }
 
@@ -242,7 +246,7 @@ export class Admission {
     if (next === undefined) return;
     if (applicant !== undefined) node.waiting.push(applicant.start);
     node.applicant = newApplicant(this.#options, nodeId, next, admitted);
-    if (admitted === undefined) this.#askFolder(nodeId, node, node.applicant);
+    if (admitted === undefined) this.#askDirectory(nodeId, node, node.applicant);
   }
 
   /**
@@ -268,15 +272,15 @@ export class Admission {
 
   /**
    * Makes a peer's new process (`applicant`) wait until the peer's old process disconnects or stops answering. After that,
-   * starts checking the new process's data folder. If both processes keep running, one of them must be using a copy of the
-   * data folder, and the operator has to stop one.
+   * starts checking the new process's data directory. If both processes keep running, one of them must be using a copy of
+   * the data directory, and the operator has to stop one.
    */
   #awaitEarlier(nodeId: NodeId, node: NodeProcesses, applicant: Applicant): void {
     // Do nothing while the peer's new process is disconnected. That process may have been stopped, and a stopped process
     // must not replace the old one.
     if (!this.#options.isConnected(nodeId, applicant.start.boot.id)) return;
     if (node.admitted !== undefined && node.life?.isGone() === false) return;
-    if (!this.#isHeld(nodeId, applicant)) this.#askFolder(nodeId, node, applicant);
+    if (!this.#isHeld(nodeId, applicant)) this.#askDirectory(nodeId, node, applicant);
   }
 
   /**
@@ -403,11 +407,11 @@ export class Admission {
   }
 
   /**
-   * Undoes the phases `folder` and `sync` of the check of a peer's new process (`applicant`). In particular, forgets that
+   * Undoes the phases `directory` and `sync` of the check of a peer's new process (`applicant`). In particular, forgets that
    * process's boot, which this node has saved.
    *
-   * The new process may run on a copy of the peer's data folder. Then the original folder does not list this boot. If this
-   * node kept the boot, it would think that the original folder was rolled back, and refuse it.
+   * The new process may run on a copy of the peer's data directory. Then the original directory does not list this boot. If
+   * this node kept the boot, it would think that the original directory was rolled back, and refuse it.
    */
   #takeBack(nodeId: NodeId, node: NodeProcesses, applicant: Applicant): void {
     this.#undo(nodeId, applicant.undo);
@@ -418,10 +422,10 @@ export class Admission {
   }
 
   /**
-   * Stops accepting Raft messages from a peer process that was admitted by mistake, such as one on a copied data folder.
+   * Stops accepting Raft messages from a peer process that was admitted by mistake, such as one on a copied data directory.
    *
    * Also forgets the boot (start) of that process, unless Raft has used its messages. Keeping the boot would make this node
-   * refuse the real peer: its folder does not list that boot, so it would look rolled back.
+   * refuse the real peer: its directory does not list that boot, so it would look rolled back.
    */
   #withdraw(nodeId: NodeId, node: NodeProcesses): void {
     this.#stopCounting(nodeId, node);
@@ -438,8 +442,8 @@ export class Admission {
     node.admitted = undefined;
   }
 
-  #askFolder(nodeId: NodeId, node: NodeProcesses, applicant: Applicant): void {
-    applicant.phase = "folder";
+  #askDirectory(nodeId: NodeId, node: NodeProcesses, applicant: Applicant): void {
+    applicant.phase = "directory";
     applicant.heldBy = undefined;
     applicant.askedAtMs = Number.NEGATIVE_INFINITY;
     // Stop accepting Raft messages from the peer's old process before the check below. `#passes` checks that the new process
@@ -447,15 +451,15 @@ export class Admission {
     // the new process might lack that entry.
     this.#stopCounting(nodeId, node);
     if (this.#passes(nodeId, node, applicant.start, this.#remembered(nodeId), applicant.toProve))
-      this.#awaitFolder(nodeId, applicant);
+      this.#awaitDirectory(nodeId, applicant);
   }
 
   /**
-   * Asks the peer to confirm that its data folder lists the boots (process starts) in `toProve`. If none are left to
-   * confirm, begins the next phase (`sync`). A data folder records each boot of its node, so a missing boot means that the
-   * folder is a copy or was rolled back.
+   * Asks the peer to confirm that its data directory lists the boots (process starts) in `toProve`. If none are left to
+   * confirm, begins the next phase (`sync`). A data directory records each boot of its node, so a missing boot means that
+   * the directory is a copy or was rolled back.
    */
-  #awaitFolder(nodeId: NodeId, applicant: Applicant): void {
+  #awaitDirectory(nodeId: NodeId, applicant: Applicant): void {
     if (applicant.toProve.size === 0) this.#sync(nodeId, applicant);
     else this.#askToProve(nodeId, applicant);
   }
@@ -464,13 +468,16 @@ export class Admission {
     const { clock, send, silenceMs } = this.#options;
     if (clock.monotonicMs() - applicant.askedAtMs < silenceMs) return;
     const boots = [...applicant.toProve.values()];
-    if (send(nodeId, applicant.start.boot.id, { kind: "ask-folder", boots }))
+    if (send(nodeId, applicant.start.boot.id, { kind: "ask-directory", boots }))
       applicant.askedAtMs = clock.monotonicMs();
   }
 
   #sync(nodeId: NodeId, applicant: Applicant): void {
     const { memory, isMember } = this.#options;
-    assert(applicant.phase === "folder" && applicant.toProve.size === 0, "a boot is saved after its proof");
+    assert(
+      applicant.phase === "directory" && applicant.toProve.size === 0,
+      "a boot is saved after its proof",
+    );
     assert(this.admittedBoot(nodeId) === undefined, "the earlier process has stopped counting");
     applicant.phase = "sync";
     applicant.undo = { savedBefore: memory.of(nodeId)?.boot };
@@ -499,7 +506,7 @@ export class Admission {
   }
 
   /**
-   * Checks again whether the data folder of the peer `nodeId` was rolled back. The check uses the peer's latest process
+   * Checks again whether the data directory of the peer `nodeId` was rolled back. The check uses the peer's latest process
    * start (boot) that the state machine has recorded. Call this whenever that record may have changed.
    */
   replicatedChanged(nodeId: NodeId): void {
@@ -512,7 +519,7 @@ export class Admission {
       const hasRestarted = boot.number > number && !this.#options.isConnected(nodeId, id);
       if (!hasRestarted) this.#proveFirst(nodeId, node, applicant, this.#remembered(nodeId));
     }
-    // Check again whether the accepted process (`admitted`) runs on a rolled-back data folder, now using the peer's last
+    // Check again whether the accepted process (`admitted`) runs on a rolled-back data directory, now using the peer's last
     // recorded start (`boot`). Skip this if `boot` is later than the start of `admitted`: the peer has restarted, and its
     // new process is checked when it connects.
     if (node.admitted === undefined || boot.number > node.admitted.boot.number) return;
@@ -535,7 +542,7 @@ export class Admission {
     const { clock, send } = this.#options;
     const { admitted, lateProofs } = node;
     if (admitted === undefined || lateProofs.size === 0 || clock.monotonicMs() < node.lateProofsDueMs) return;
-    if (send(nodeId, admitted.boot.id, { kind: "ask-folder", boots: [...lateProofs.values()] }))
+    if (send(nodeId, admitted.boot.id, { kind: "ask-directory", boots: [...lateProofs.values()] }))
       node.lateProofsDueMs = this.#answerDueMs;
   }
 
@@ -557,7 +564,7 @@ export class Admission {
     node.lateProofs.clear();
     this.#options.admitted(nodeId, start.boot);
     // The peer `nodeId` is now trusted. Ask it for the last boot, term and log index that it remembers of each other node.
-    // An answer may reveal that the other node's data folder was rolled back.
+    // An answer may reveal that the other node's data directory was rolled back.
     //
     // Skip a node that is neither admitted nor in the phase `members` of its check. `#askMembers` will ask about that node
     // when it reaches this phase.
@@ -574,8 +581,8 @@ export class Admission {
   #memberAnswered(from: NodeId, bootId: string, about: NodeId, remembered: Remembered): void {
     const node = this.#nodes.get(about);
     // The member `from` reports which process starts of the node `about` it remembers. Trust the report only if `from` has
-    // passed this node's checks. Otherwise `from` may run on a copied data folder, and report starts that never happened in
-    // this cluster.
+    // passed this node's checks. Otherwise `from` may run on a copied data directory, and report starts that never happened
+    // in this cluster.
     if (node === undefined || !this.isAdmitted(from, bootId)) return;
     const { applicant, admitted } = node;
     if (applicant?.phase === "members" || admitted !== undefined) node.unanswered.delete(from);
@@ -586,11 +593,11 @@ export class Admission {
   }
 
   /**
-   * Checks whether a peer runs on a copied or rolled-back data folder. Compares what the peer reports in its handshake
+   * Checks whether a peer runs on a copied or rolled-back data directory. Compares what the peer reports in its handshake
    * (`start`) with what a member saw of it earlier (`remembered`). If the two conflict, refuses the peer and returns false.
    *
    * Otherwise returns true, and adds the peer's earlier process starts from `remembered` to `toProve`. The peer must later
-   * confirm that its data folder lists these starts.
+   * confirm that its data directory lists these starts.
    */
   #passes(
     nodeId: NodeId,
@@ -663,7 +670,7 @@ export class Admission {
 
   /**
    * Asks `member` for the last process start, term and log index that it remembers of the node `about`. This node uses the
-   * answer to check the data folder of `about`. Returns false if the request cannot be sent.
+   * answer to check the data directory of `about`. Returns false if the request cannot be sent.
    */
   #ask(member: NodeId, about: NodeId): boolean {
     const { send, mayAskRelease } = this.#options;

@@ -1,5 +1,5 @@
 /**
- * The file `boots` of a data folder. It lists the boots of the node. A boot is one start of the node's process, with a
+ * The file `boots` of a data directory. It lists the boots of the node. A boot is one start of the node's process, with a
  * random id. Each process appends its boot before it makes itself known to any other node.
  *
  * Other members remember this node's boots, and refuse the node if one of them is missing from the file. So once another
@@ -17,7 +17,7 @@ import { advice, joined } from "../../lib/advice.ts";
 import { type Bytes, equalBytes, toHex } from "../../lib/bytes.ts";
 import { crc32 } from "../../lib/checksum.ts";
 import { ByteWriter, readU32 } from "../../lib/codec.ts";
-import { KvraftError, LostFolder } from "../../lib/error.ts";
+import { KvraftError, LostDirectory } from "../../lib/error.ts";
 import type { Boot } from "../../rpc/hello.ts";
 
 const fileName = "boots";
@@ -38,21 +38,21 @@ export class BootList {
    * Never call this for a node that is already in a cluster. For such a node, a missing file means lost data, and a new file
    * would hide the loss.
    */
-  static create(disk: Disk, folder: string): void {
-    if (disk.exists(`${folder}/${fileName}`)) return;
-    replaceFile(disk, folder, fileName, header());
+  static create(disk: Disk, directory: string): void {
+    if (disk.exists(`${directory}/${fileName}`)) return;
+    replaceFile(disk, directory, fileName, header());
   }
 
-  /** Verifies every record of the file `boots` while no server uses the folder. Throws the same errors as `begin`. */
-  static check(disk: Disk, folder: string): void {
-    const path = `${folder}/${fileName}`;
-    if (!disk.exists(path)) throw missing(folder, path);
+  /** Verifies every record of the file `boots` while no server uses the directory. Throws the same errors as `begin`. */
+  static check(disk: Disk, directory: string): void {
+    const path = `${directory}/${fileName}`;
+    if (!disk.exists(path)) throw missing(directory, path);
     const file = disk.open(path, "read");
     try {
       checkHeader(path, file.read(0, headerBytes));
       const count = Math.floor((file.size() - headerBytes) / bootBytes);
       for (let number = 1; number <= Math.max(1, count); number++) {
-        // The last record may be damaged, because a crash may have interrupted its write. Tolerate that, unless it is the
+        // The last record may be corrupted, because a crash may have interrupted its write. Tolerate that, unless it is the
         // only record.
         const mayBeTorn = number === count && number > 1;
         if (readBoot(file, number) === undefined && !mayBeTorn) throw damaged(path, number);
@@ -65,11 +65,11 @@ export class BootList {
   /**
    * Opens the file `boots` and appends a record for this process start, with the random id `id`. Returns when the new record
    * is durable. Throws KvraftError: IDENTITY when the file is missing, FORMAT for an unknown version, and CORRUPTION for
-   * damaged bytes.
+   * corrupt bytes.
    */
-  static begin(disk: Disk, folder: string, id: string): BootList {
-    const path = `${folder}/${fileName}`;
-    if (!disk.exists(path)) throw missing(folder, path);
+  static begin(disk: Disk, directory: string, id: string): BootList {
+    const path = `${directory}/${fileName}`;
+    if (!disk.exists(path)) throw missing(directory, path);
     const file = disk.open(path, "write");
     try {
       checkHeader(path, file.read(0, headerBytes));
@@ -83,7 +83,7 @@ export class BootList {
   private constructor(path: string, file: DiskFile, id: string) {
     this.#file = file;
     // Sync before appending. If the previous process crashed, its record may not be synced yet, and a power cut could then
-    // damage both that record and the new one. Recovery tolerates damage only in the last record of the file.
+    // corrupt both that record and the new one. Recovery tolerates corruption only in the last record of the file.
     this.#file.sync();
     const whole = Math.floor((file.size() - headerBytes) / bootBytes);
     let last = whole;
@@ -106,12 +106,13 @@ export class BootList {
   }
 
   /**
-   * Whether the path `folder` still leads to the data folder that this process opened. Returns false if the folder was
-   * removed, moved or replaced. Returns true after a disk error other than NOT_FOUND, because such an error proves nothing.
+   * Whether the path `directory` still leads to the data directory that this process opened. Returns false if the directory
+   * was removed, moved or replaced. Returns true after a disk error other than NOT_FOUND, because such an error proves
+   * nothing.
    */
-  isIn(disk: Disk, folder: string): boolean {
+  isIn(disk: Disk, directory: string): boolean {
     try {
-      const file = disk.open(`${folder}/${fileName}`, "read");
+      const file = disk.open(`${directory}/${fileName}`, "read");
       try {
         return readBoot(file, this.boot.number) === this.boot.id;
       } finally {
@@ -136,11 +137,11 @@ function header(): Bytes {
   return writer.take();
 }
 
-function missing(folder: string, path: string): KvraftError {
-  return new LostFolder({
-    action: `use "${folder}"`,
+function missing(directory: string, path: string): KvraftError {
+  return new LostDirectory({
+    action: `use "${directory}"`,
     problem:
-      `its list of starts, "${path}", is missing, so the other members cannot tell whether the folder is ` +
+      `its list of starts, "${path}", is missing, so the other members cannot tell whether the directory is ` +
       "a copy",
     advice: joined("put the file back, or ", advice.replaceNode),
   });
@@ -149,7 +150,7 @@ function missing(folder: string, path: string): KvraftError {
 function damaged(path: string, number: number): KvraftError {
   return new KvraftError("CORRUPTION", {
     action: `use "${path}"`,
-    problem: `start ${number} is damaged`,
+    problem: `start ${number} is corrupt`,
     advice: advice.replaceNode,
   });
 }
@@ -165,12 +166,12 @@ function checkHeader(path: string, found: Bytes): void {
     });
   throw new KvraftError("CORRUPTION", {
     action: `use "${path}"`,
-    problem: `its first ${headerBytes} bytes are damaged`,
+    problem: `its first ${headerBytes} bytes are corrupt`,
     advice: advice.replaceNode,
   });
 }
 
-/** Returns the id of the start (boot) with this number. Returns undefined when its record is missing or damaged. */
+/** Returns the id of the start (boot) with this number. Returns undefined when its record is missing or corrupt. */
 function readBoot(file: DiskFile, number: number): string | undefined {
   const bytes = file.read(headerBytes + (number - 1) * bootBytes, bootBytes);
   if (bytes.length < bootBytes) return undefined;

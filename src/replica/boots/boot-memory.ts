@@ -1,5 +1,5 @@
 /**
- * The file `admitted` helps to detect a data folder that was rolled back, that is, replaced by an older copy. It records
+ * The file `admitted` helps to detect a data directory that was rolled back, that is, replaced by an older copy. It records
  * what this node knows about each peer, and where this node's own log ends. The file has two slots that each hold all this
  * data. Writes alternate between the slots, so the older one survives a torn write. The format:
  *
@@ -24,13 +24,13 @@ import { assert } from "../../lib/assert.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import { crc32 } from "../../lib/checksum.ts";
 import { ByteReader, ByteWriter, readU32 } from "../../lib/codec.ts";
-import { KvraftError, LostFolder } from "../../lib/error.ts";
+import { KvraftError, LostDirectory } from "../../lib/error.ts";
 import type { NodeId } from "../../raft/types.ts";
 import { type Boot, noId } from "../../rpc/hello.ts";
 import { readBoot, writeBoot } from "./boot-messages.ts";
 
 /**
- * The saved facts about one peer. If the peer restarts with an older state than this, its data folder is a copy or was
+ * The saved facts about one peer. If the peer restarts with an older state than this, its data directory is a copy or was
  * rolled back.
  *
  * - `boot`: the peer's latest known process start. This node saves it before it accepts Raft messages from that process.
@@ -60,7 +60,7 @@ const fileName = "admitted";
 const magic = 0x4441_564b;
 const version = 2;
 const versionOldest = 1;
-/** The file `admitted` has two slots of this size. Writes alternate between them, so a crash can damage only one. */
+/** The file `admitted` has two slots of this size. Writes alternate between them, so a crash can corrupt only one. */
 const slotBytes = 8192;
 /**
  * The maximum number of peers that the file `admitted` describes: twice the size of the largest cluster. The data of that
@@ -100,11 +100,11 @@ export class BootMemory {
    * Does nothing if the file exists. Never call this for a node that is already in a cluster: if such a node lacks the file,
    * it has lost data, and a new file would hide the loss.
    */
-  static create(disk: Disk, folder: string): void {
-    if (disk.exists(`${folder}/${fileName}`)) return;
+  static create(disk: Disk, directory: string): void {
+    if (disk.exists(`${directory}/${fileName}`)) return;
     const bytes = new Uint8Array(2 * slotBytes);
     bytes.set(encodeSlot({ write: 0, logBatch: 0, nodes: new Map() }));
-    replaceFile(disk, folder, fileName, bytes);
+    replaceFile(disk, directory, fileName, bytes);
   }
 
   /**
@@ -112,22 +112,22 @@ export class BootMemory {
    * fails. Throws a KvraftError if the file is missing (IDENTITY), has an unknown version (FORMAT), or has no intact copy
    * of its data (CORRUPTION).
    */
-  static open(disk: Disk, folder: string, failed: (error: Error) => void): BootMemory {
-    const slot = BootMemory.check(disk, folder);
-    return new BootMemory(disk.open(`${folder}/${fileName}`, "write"), slot, failed);
+  static open(disk: Disk, directory: string, failed: (error: Error) => void): BootMemory {
+    const slot = BootMemory.check(disk, directory);
+    return new BootMemory(disk.open(`${directory}/${fileName}`, "write"), slot, failed);
   }
 
   /**
    * Reads the file `admitted`, in which this node remembers its peers' process starts. The file holds two copies of the data
    * (slots). Returns the newest intact one. Throws the same errors as `open`.
    */
-  static check(disk: Disk, folder: string): Slot {
-    const path = `${folder}/${fileName}`;
+  static check(disk: Disk, directory: string): Slot {
+    const path = `${directory}/${fileName}`;
     const bytes = disk.read(path);
     if (bytes === undefined)
-      throw new LostFolder({
-        action: `use "${folder}"`,
-        problem: `"${path}" is missing, so this node cannot tell a copy of another member's folder from the folder`,
+      throw new LostDirectory({
+        action: `use "${directory}"`,
+        problem: `"${path}" is missing, so this node cannot tell a copy of another member's directory from the directory`,
         advice: joined("put the file back, or ", advice.replaceNode),
       });
     const slots = [0, slotBytes].map((at) => decodeSlot(path, bytes.subarray(at, at + slotBytes)));
@@ -136,7 +136,7 @@ export class BootMemory {
     if (slot === undefined)
       throw new KvraftError("CORRUPTION", {
         action: `use "${path}"`,
-        problem: "both of its slots are damaged",
+        problem: "both of its slots are corrupt",
         advice: advice.replaceNode,
       });
     return slot;
@@ -205,7 +205,7 @@ export class BootMemory {
 
   /**
    * Records that a peer has stored the committed log entries up to `index`. If the peer later restarts without these
-   * entries, this node knows that the peer's data folder was rolled back. The next `flush` saves the index to disk.
+   * entries, this node knows that the peer's data directory was rolled back. The next `flush` saves the index to disk.
    */
   noteIndex(nodeId: NodeId, index: number): void {
     const known = this.#nodes.get(nodeId);

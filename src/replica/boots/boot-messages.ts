@@ -1,13 +1,14 @@
 /**
- * The messages that members exchange to detect a copied or rolled-back data folder. A boot is one start of a node's process,
- * and has a number and a random id. Each folder has a list of its boots.
+ * The messages that members exchange to detect a copied or rolled-back data directory. A boot is one start of a node's
+ * process, and has a number and a random id. Each directory has a list of its boots.
  *
- * A member that checks a peer sends `askFolder`, `waiting` and `refused` to a process of that peer. It sends `askMember` and
- * `askRelease` to the other members; `node id` names the peer. A message is a frame with `method.boots` and this body:
+ * A member that checks a peer sends `askDirectory`, `waiting` and `refused` to a process of that peer. It sends `askMember`
+ * and `askRelease` to the other members; `node id` names the peer. A message is a frame with `method.boots` and this body:
  *
- *     message       = askFolder | folderAnswer | askMember | memberAnswer | waiting | refused | askRelease | releaseAnswer
- *     askFolder     = kind u8 (1), count u8, boot*            are these boots in your list? With count 0: are you alive?
- *     folderAnswer  = kind u8 (2), count u8, (boot, held u8)*   `held` is 1 if the boot is in my list
+ *     message       = askDirectory | directoryAnswer | askMember | memberAnswer | waiting | refused
+ *                   | askRelease | releaseAnswer
+ *     askDirectory     = kind u8 (1), count u8, boot*            are these boots in your list? With count 0: are you alive?
+ *     directoryAnswer  = kind u8 (2), count u8, (boot, held u8)*   `held` is 1 if the boot is in my list
  *     askMember     = kind u8 (3), node id                    what do you remember of this peer?
  *     memberAnswer  = kind u8 (4), node id, remembered
  *     waiting       = kind u8 (5)                             wait: an earlier process of your node still answers
@@ -22,7 +23,7 @@
  * answers with `released` = 0 as long as another process of the peer may still be running. The kinds 7 and 8 need feature
  * level 4.
  *
- * Example, `askFolder` for boot number 3: 01 01 03 0123456789ABCDEF.
+ * Example, `askDirectory` for boot number 3: 01 01 03 0123456789ABCDEF.
  */
 
 import { unreachable } from "../../lib/assert.ts";
@@ -35,8 +36,8 @@ import { helloTextBytesMax } from "../../rpc/wire-limits.ts";
 import type { Remembered } from "./boot-rules.ts";
 
 export type BootMessage =
-  | { readonly kind: "ask-folder"; readonly boots: readonly Boot[] }
-  | { readonly kind: "folder-answer"; readonly answers: readonly FolderAnswer[] }
+  | { readonly kind: "ask-directory"; readonly boots: readonly Boot[] }
+  | { readonly kind: "directory-answer"; readonly answers: readonly DirectoryAnswer[] }
   | { readonly kind: "ask-member"; readonly nodeId: NodeId }
   | { readonly kind: "member-answer"; readonly nodeId: NodeId; readonly remembered: Remembered }
   | { readonly kind: "waiting" }
@@ -57,14 +58,14 @@ export interface ReleaseAnswer {
   readonly remembered: Remembered;
 }
 
-export interface FolderAnswer {
+export interface DirectoryAnswer {
   readonly boot: Boot;
   readonly isHeld: boolean;
 }
 
 const kinds = [
-  "ask-folder",
-  "folder-answer",
+  "ask-directory",
+  "directory-answer",
   "ask-member",
   "member-answer",
   "waiting",
@@ -76,11 +77,11 @@ const kinds = [
 export function encodeBootMessage(body: ByteWriter, message: BootMessage): void {
   body.u8(kinds.indexOf(message.kind) + 1);
   switch (message.kind) {
-    case "ask-folder":
+    case "ask-directory":
       body.u8(message.boots.length);
       for (const boot of message.boots) writeBoot(body, boot);
       return;
-    case "folder-answer":
+    case "directory-answer":
       body.u8(message.answers.length);
       for (const { boot, isHeld } of message.answers) {
         writeBoot(body, boot);
@@ -124,9 +125,9 @@ export function decodeBootMessage(reader: ByteReader): BootMessage {
 function decodeBody(reader: ByteReader): BootMessage {
   const kind = kinds[reader.u8() - 1];
   switch (kind) {
-    case "ask-folder":
+    case "ask-directory":
       return { kind, boots: readList(reader, () => readBoot(reader)) };
-    case "folder-answer":
+    case "directory-answer":
       return {
         kind,
         answers: readList(reader, () => ({ boot: readBoot(reader), isHeld: reader.u8() === 1 })),

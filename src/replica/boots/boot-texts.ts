@@ -7,7 +7,8 @@ export function bootName({ number, id }: Boot): string {
 }
 
 /**
- * Returns the message that tells an operator why a server process is refused: its data folder is a copy or was rolled back.
+ * Returns the message that tells an operator why a server process is refused: its data directory is a copy or was rolled
+ * back.
  */
 export function refusalText(nodeId: NodeId, boot: Boot, problem: BootProblem): string {
   const what =
@@ -19,7 +20,8 @@ export function refusalText(nodeId: NodeId, boot: Boot, problem: BootProblem): s
         : `had the log up to entry ${problem.found} when it was started, and node ${nodeId} had already acknowledged ` +
           `entry ${problem.remembered}`;
   return (
-    `The data directory of node ${nodeId}, ${bootName(boot)}, ${what}: it is a copy of the node's folder, or was set back ` +
+    `The data directory of node ${nodeId}, ${bootName(boot)}, ${what}: it is a copy of the node's directory, or was ` +
+    "set back " +
     "to an earlier state, and has lost what the node promised"
   );
 }

@@ -39,7 +39,7 @@ export class LifeCheck {
     // If the last ping is still unanswered after `silenceMs`, the process counts as gone. Exception: after 4 * `silenceMs`,
     // that ping is too old to show whether the process runs now, so send a new one.
     if (!this.#isAnswered && waitedMs < 4 * silenceMs) return waitedMs >= silenceMs;
-    if (waitedMs >= askEveryMs && send(this.#nodeId, this.bootId, { kind: "ask-folder", boots: [] })) {
+    if (waitedMs >= askEveryMs && send(this.#nodeId, this.bootId, { kind: "ask-directory", boots: [] })) {
       this.#isAnswered = false;
       this.#pingedAtMs = clock.monotonicMs();
     }

@@ -8,18 +8,18 @@ import type { StateMachine } from "../../kv/state-machine.ts";
 import type { Dialect } from "../../lib/advice.ts";
 import { assert } from "../../lib/assert.ts";
 import { type ByteReader, ByteWriter } from "../../lib/codec.ts";
-import { type KvraftError, LostFolder } from "../../lib/error.ts";
+import { type KvraftError, LostDirectory } from "../../lib/error.ts";
 import { isQuorum, isRefused, isVoter } from "../../raft/quorum.ts";
 import type { Raft } from "../../raft/raft.ts";
 import type { Configuration, Index, NodeId, RaftMessage } from "../../raft/types.ts";
 import type { Boot, ProcessStart, RefusalCode } from "../../rpc/hello.ts";
 import { RateLimitedLog } from "../../rpc/rate-limited-log.ts";
-import type { DataFolder } from "../datadir/data-folder.ts";
+import type { DataDirectory } from "../datadir/data-directory.ts";
 import type { Driver } from "../driver.ts";
 import { Admission } from "./admission.ts";
 import { decodeBootMessage } from "./boot-messages.ts";
 import type { ProcessLinks } from "./process-links.ts";
-import { folderAdvice, forceAdvice } from "./set-back-advice.ts";
+import { directoryAdvice, forceAdvice } from "./set-back-advice.ts";
 
 export interface MemberBootsOptions {
   readonly scope: Scope;
@@ -27,7 +27,7 @@ export interface MemberBootsOptions {
   readonly nodeId: NodeId;
   readonly dataDir: string;
   readonly dialect: Dialect | undefined;
-  readonly folder: DataFolder;
+  readonly directory: DataDirectory;
   readonly raft: Raft;
   readonly machine: StateMachine;
   readonly driver: () => Driver;
@@ -41,7 +41,9 @@ export interface MemberBootsOptions {
    */
   readonly levelOf: (nodeId: NodeId, bootId: string) => FeatureLevel | undefined;
   readonly links: ProcessLinks;
-  /** Called when a peer has passed the check for a copied or rolled-back data folder. Its Raft messages are now accepted. */
+  /**
+   * Called when a peer has passed the check for a copied or rolled-back data directory. Its Raft messages are now accepted.
+   */
   readonly admitted: (nodeId: NodeId, bootId: string) => void;
   /** Called when the text of `MemberBoots.problem` changes. The text is empty when there is a leader. */
   readonly problemChanged: (problem: string) => void;
@@ -69,21 +71,23 @@ const indexEveryTicks = 2;
 const releaseLevel = 4;
 
 /**
- * Protects Raft from members that run on a copy or an older version of their data folder. Such a member may have forgotten
- * votes or entries.
+ * Protects Raft from members that run on a copy or an older version of their data directory. Such a member may have
+ * forgotten votes or entries.
  *
  * This class checks each incoming (`mayStep`) and outgoing (`maySend`) Raft message, and may drop or delay it. If the other
- * members find that this node's own folder is outdated, this class stops the node.
+ * members find that this node's own directory is outdated, this class stops the node.
  */
 export class MemberBoots {
   /**
    * Describes this process at startup: its boot number and id, and the term and last log index on its disk. Sent in each
-   * handshake, so that peers can detect a rolled-back data folder.
+   * handshake, so that peers can detect a rolled-back data directory.
    */
   readonly start: ProcessStart;
   readonly #options: MemberBootsOptions;
   readonly #admission: Admission;
-  /** The peers that refuse this node because its data folder seems to be copied or rolled back, with their error texts. */
+  /**
+   * The peers that refuse this node because its data directory seems to be copied or rolled back, with their error texts.
+   */
   readonly #refusedBy = new Map<NodeId, string>();
   readonly #waitNotices = new Set<NodeId>();
   /** The boot ids of the peer processes that this node has refused and has already told why. */
@@ -110,16 +114,16 @@ export class MemberBoots {
   #seenChanges = -1;
 
   constructor(options: MemberBootsOptions) {
-    const { clock, folder, raft, silenceMs, isMember, links } = options;
+    const { clock, directory, raft, silenceMs, isMember, links } = options;
     this.#options = options;
     this.#warnings = new RateLimitedLog(clock, (line) => options.log("warn", line));
     this.#news = new RateLimitedLog(clock, (line) => options.log("debug", line));
     const { term, last } = raft.getState();
-    this.start = { boot: folder.boots.boot, term, index: last.index };
+    this.start = { boot: directory.boots.boot, term, index: last.index };
     this.#admission = new Admission({
       clock,
-      boots: folder.boots,
-      memory: folder.memory,
+      boots: directory.boots,
+      memory: directory.memory,
       silenceMs,
       isMember,
       send: (nodeId, bootId, message) => links.send(nodeId, bootId, message),
@@ -148,8 +152,9 @@ export class MemberBoots {
   // ---- connections ----
 
   /**
-   * Called when a peer connects. Returns a refusal if this node already knows that the peer's data folder is a copy or was
-   * rolled back. Otherwise returns undefined, and the caller must then call `met` to start the check of the peer's folder.
+   * Called when a peer connects. Returns a refusal if this node already knows that the peer's data directory is a copy or
+   * was rolled back. Otherwise returns undefined, and the caller must then call `met` to start the check of the peer's
+   * directory.
    */
   refusalOf(nodeId: NodeId, bootId: string): { code: RefusalCode; text: string } | undefined {
     const text = this.#admission.refusalOf(nodeId, bootId);
@@ -195,8 +200,8 @@ export class MemberBoots {
   }
 
   /**
-   * Called when a peer reports that this node's data folder is a copy or was rolled back. This node marks the folder as
-   * unusable and stops if one of these is true:
+   * Called when a peer reports that this node's data directory is a copy or was rolled back. This node marks the directory
+   * as unusable and stops if one of these is true:
    *
    * - A majority of the voters has reported it.
    * - A voter reports it with `isFinal`. That flag means that the voter is the leader, and has committed an entry in its
@@ -226,14 +231,14 @@ export class MemberBoots {
    *
    * - The sending process has not passed the checks of admission.ts. The message is dropped.
    * - The message asks for a vote in the term that this node found on its disk at startup. The message is dropped, so that
-   *   this node cannot vote twice in that term. It may have voted already, and then restarted on a copy of its data folder
-   *   from before the vote. The other members would not notice that, because they compare terms and not votes.
+   *   this node cannot vote twice in that term. It may have voted already, and then restarted on a copy of its data
+   *   directory from before the vote. The other members would not notice that, because they compare terms and not votes.
    * - The message grants a vote or acknowledges entries, and this node has not saved the sender's term yet. This node first
    *   writes the term to disk, and then passes the message to `later`. If the sender ever restarts with a lower term, this
-   *   node then knows that the sender's data folder was rolled back.
+   *   node then knows that the sender's data directory was rolled back.
    */
   mayStep(message: RaftMessage, bootId: string, later: (message: RaftMessage) => void): boolean {
-    const { memory } = this.#options.folder;
+    const { memory } = this.#options.directory;
     const { from, term } = message;
     // For a pre-vote request, call `isAdmitted` instead of `counts`. Both check that this node has accepted the sender's
     // boot (process start), but `counts` also makes the saved record of that boot permanent. A pre-vote must not have that
@@ -259,10 +264,10 @@ export class MemberBoots {
    * Returns true if `message` may be sent now. Returns false if a disk write must finish first, and calls `later` after it.
    *
    * Before this node votes for a peer or acknowledges its entries, it saves that peer's term to disk.
-   * If the peer ever restarts with a lower term, this node knows that the peer's data folder was rolled back.
+   * If the peer ever restarts with a lower term, this node knows that the peer's data directory was rolled back.
    */
   maySend(message: RaftMessage, later: (message: RaftMessage) => void): boolean {
-    const { memory } = this.#options.folder;
+    const { memory } = this.#options.directory;
     if (!isPromise(message)) return true;
     if (message.kind === "request-vote-reply")
       assert(message.term > this.start.term, "a process gives no vote in the term that it found on its disk");
@@ -275,7 +280,7 @@ export class MemberBoots {
 
   /**
    * Called each time the Raft driver has handled a batch of events. Does two things to detect peers with a rolled-back data
-   * folder:
+   * directory:
    * - On a leader, records how far each follower has acknowledged the log.
    * - If the replicated list of process starts (`machine.boots`) has changed, checks the peers against the new list.
    */
@@ -292,8 +297,8 @@ export class MemberBoots {
   }
 
   /**
-   * Called several times a second. Advances the running checks that detect whether a restarted peer's data folder was rolled
-   * back. Also saves the facts that these checks will need after later restarts:
+   * Called several times a second. Advances the running checks that detect whether a restarted peer's data directory was
+   * rolled back. Also saves the facts that these checks will need after later restarts:
    * - This node saves to disk what it knows about its peers.
    * - A leader writes each member's latest boot (process start) to the Raft log.
    */
@@ -305,7 +310,7 @@ export class MemberBoots {
     // once per term, and again whenever this node has accepted a new process of a peer (`#isProposalDue`).
     const { raft } = this.#options;
     if (raft.isLeader && (this.#isProposalDue || this.#proposedTerm !== raft.term)) this.#propose();
-    if (++this.#ticks % indexEveryTicks === 0) this.#options.folder.memory.flush();
+    if (++this.#ticks % indexEveryTicks === 0) this.#options.directory.memory.flush();
   }
 
   // ---- private ----
@@ -332,7 +337,7 @@ export class MemberBoots {
   }
 
   get #ownAdvice(): string {
-    return folderAdvice(this.#options.nodeId, this.#options.dataDir, this.#options.dialect);
+    return directoryAdvice(this.#options.nodeId, this.#options.dataDir, this.#options.dialect);
   }
 
   #isRefused(id: NodeId): boolean {
@@ -354,9 +359,9 @@ export class MemberBoots {
   }
 
   #noteProgress(nodeId: NodeId, commit: Index): void {
-    const { raft, folder } = this.#options;
+    const { raft, directory } = this.#options;
     const match = raft.progress.get(nodeId)?.match ?? 0;
-    if (match > 0) folder.memory.noteIndex(nodeId, Math.min(match, commit));
+    if (match > 0) directory.memory.noteIndex(nodeId, Math.min(match, commit));
   }
 
   #ended(nodeId: NodeId): void {
@@ -379,9 +384,9 @@ export class MemberBoots {
 
   /**
    * Proposes a log entry that records, for each member, the latest boot (process start) that this leader has accepted. This
-   * helps to detect a rolled-back data folder: each folder lists its own boots, and a folder that was rolled back to an
-   * earlier boot lacks the recorded one. Because the boots are in the Raft log, even a node that joins later can make this
-   * check.
+   * helps to detect a rolled-back data directory: each directory lists its own boots, and a directory that was rolled back
+   * to an earlier boot lacks the recorded one. Because the boots are in the Raft log, even a node that joins later can make
+   * this check.
    */
   #propose(): void {
     const { raft, nodeId, driver, isMember } = this.#options;
@@ -410,7 +415,7 @@ export class MemberBoots {
 
   #refused(nodeId: NodeId, bootId: string, text: string): void {
     const { nameOf, raft, dialect } = this.#options;
-    const line = `Refused ${nameOf(nodeId)}: ${text}. ${folderAdvice(nodeId, undefined, dialect)}`;
+    const line = `Refused ${nameOf(nodeId)}: ${text}. ${directoryAdvice(nodeId, undefined, dialect)}`;
     this.#warnings.tell(line, `refused ${nodeId}`);
     const isGone = (id: NodeId) => id !== this.#options.nodeId && this.#isRefused(id);
     if (isRefused(raft.configuration, isGone))
@@ -432,7 +437,7 @@ export class MemberBoots {
     );
   }
 
-  /** Logs that the peer `by` refuses this node's data folder. Does nothing more, because the message could be forged. */
+  /** Logs that the peer `by` refuses this node's data directory. Does nothing more, because the message could be forged. */
   #noteRefusalNotice(by: NodeId, text: string): void {
     const { log, nameOf } = this.#options;
     if (
@@ -459,10 +464,10 @@ export class MemberBoots {
   #quarantine(why: string, advice: string): void {
     if (this.#isQuarantined) return;
     this.#isQuarantined = true;
-    const { folder, nodeId, dataDir, failed } = this.#options;
+    const { directory, nodeId, dataDir, failed } = this.#options;
     const text = `Cannot go on as node ${nodeId} with "${dataDir}". ${why}. ${advice}`;
-    folder.quarantine("boots", text);
-    failed(new LostFolder(text));
+    directory.quarantine("boots", text);
+    failed(new LostDirectory(text));
   }
 }
 

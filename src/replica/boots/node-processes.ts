@@ -8,7 +8,8 @@ import { LifeCheck, type LifeCheckOptions } from "./life-check.ts";
  *
  * - `earlier`: this node waits until the peer's previous process has stopped answering. If another member (`heldBy`) still
  *   accepts the previous process, this node also waits until that member stops accepting it.
- * - `folder`: the new process proves that its data folder lists every boot (start) of the peer that this node remembers.
+ * - `directory`: the new process proves that its data directory lists every boot (start) of the peer that this node
+ *   remembers.
  * - `sync`: this node saves the peer's new boot to disk.
  * - `members`: the other members stop accepting the previous process, and report what they remember about the peer.
  */
@@ -19,13 +20,13 @@ export interface Applicant {
    * there was none. If the new process fails the check, this node accepts the old one again.
    */
   earlier: ProcessStart | undefined;
-  phase: "earlier" | "folder" | "sync" | "members";
-  /** When this node last sent `ask-folder` to the peer (monotonic clock, in ms). Used for retries. */
+  phase: "earlier" | "directory" | "sync" | "members";
+  /** When this node last sent `ask-directory` to the peer (monotonic clock, in ms). Used for retries. */
   askedAtMs: number;
   /**
    * The peer's earlier boots (process starts) that still have to be checked, by boot id. Members remember these boots, so
-   * the peer must confirm that its data folder lists them too. If one is missing there, the folder is a copy or was rolled
-   * back.
+   * the peer must confirm that its data directory lists them too. If one is missing there, the directory is a copy or was
+   * rolled back.
    */
   readonly toProve: Map<string, Boot>;
   /**
@@ -56,7 +57,7 @@ export interface Applicant {
 
 /**
  * This record tracks the processes of one peer. Several processes can use the peer's node id, for example after a restart
- * or after somebody has copied the peer's data folder.
+ * or after somebody has copied the peer's data directory.
  */
 export interface NodeProcesses {
   /** The only process with this node id from which this node accepts Raft messages. */
@@ -80,11 +81,11 @@ export interface NodeProcesses {
   refused: { readonly bootId: string; readonly text: string } | undefined;
   /**
    * Earlier boots (process starts) of an already accepted peer that this node still has to verify. This node asks the peer
-   * whether its data folder lists these boots. If one is missing, the folder was rolled back.
+   * whether its data directory lists these boots. If one is missing, the directory was rolled back.
    */
   readonly lateProofs: Map<string, Boot>;
   /**
-   * The time at which to ask the peer again whether its data folder lists the boots in `lateProofs` (monotonic clock, in
+   * The time at which to ask the peer again whether its data directory lists the boots in `lateProofs` (monotonic clock, in
    * ms). The question is repeated because a message can be lost.
    */
   lateProofsDueMs: number;

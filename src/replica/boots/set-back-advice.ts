@@ -1,4 +1,4 @@
-/** What to tell a person when members refuse each other, because their data folders were set back. */
+/** What to tell a person when members refuse each other, because their data directories were set back. */
 import { advice, type Dialect, worded } from "../../lib/advice.ts";
 import type { NodeId } from "../../raft/types.ts";
 import type { ProcessStart } from "../../rpc/hello.ts";
@@ -9,15 +9,16 @@ export interface HeardMember extends Pick<ProcessStart, "term" | "index"> {
   readonly isRefused: boolean;
 }
 
-export function folderAdvice(
+export function directoryAdvice(
   nodeId: NodeId,
   dataDir: string | undefined,
   dialect: Dialect | undefined,
 ): string {
   const replace = worded(advice.replaceSetBack(nodeId, dataDir), dialect);
   return (
-    "It must not vote, or acknowledged writes would be lost. If the folder that ran last still exists, start the server " +
-    `with that one. Else, when the other members have a leader, ${replace}; while they have none, keep every folder`
+    "It must not vote, or acknowledged writes would be lost. If the directory that ran last still exists, start the " +
+    "server " +
+    `with that one. Else, when the other members have a leader, ${replace}; while they have none, keep every directory`
   );
 }
 

@@ -1,6 +1,6 @@
 /**
- * The file `identity`, which says to which node and cluster a data folder belongs. It is always replaced as a whole, and has
- * this format:
+ * The file `identity`, which says to which node and cluster a data directory belongs. It is always replaced as a whole, and
+ * has this format:
  *
  *     identity = "KVID", version u8 (5), state u8, place varint, node id, cluster id, members, origin, crc u32
  *     state    = alone 1 | forming 2 | formed 3 | joined 4 | restoring 5 | prepared 6
@@ -10,13 +10,14 @@
  * `place` is this server's zero-based index in the configured list of servers. The CRC covers all bytes before it.
  *
  * In the state `alone` (not in a cluster yet), the cluster id is zeros, and there are no members. In the states `restoring`
- * (a backup is being written into the folder) and `prepared` (the backup is completely written), the node id is zeros, too.
+ * (a backup is being written into the directory) and `prepared` (the backup is completely written), the node id is zeros,
+ * too.
  *
- * Only a folder that was restored from a backup has an `origin`. It holds the backup's checksum and feature level, and the
- * new cluster's list of servers. The folder keeps the origin after its cluster was formed.
+ * Only a directory that was restored from a backup has an `origin`. It holds the backup's checksum and feature level, and
+ * the new cluster's list of servers. The directory keeps the origin after its cluster was formed.
  *
- * Example: a folder in the state `prepared` with `place` 1. Its backup has the checksum "a1b2" and feature level 1. The new
- * cluster's servers are a:1 and b:1.
+ * Example: a directory in the state `prepared` with `place` 1. Its backup has the checksum "a1b2" and feature level 1. The
+ * new cluster's servers are a:1 and b:1.
  *
  *     4B 56 49 44  05  06  01  00 00 00 00 00 00 00 00  00 00 00 00 00 00 00 00  04 00 00
  *     01  04 61 31 62 32  07 61 3A 31 20 62 3A 31  01 00  crc
@@ -45,21 +46,21 @@ import { type Members, noMembers, readMembers, writeMembers } from "../members/m
 export type FormationState = "alone" | "forming" | "formed" | "joined";
 
 /**
- * The state of a data folder. A folder that is restored from a backup passes through two extra states before a server first
- * starts on it:
+ * The state of a data directory. A directory that is restored from a backup passes through two extra states before a server
+ * first starts on it:
  *
- * - `restoring`: the backup is being written into the folder.
+ * - `restoring`: the backup is being written into the directory.
  * - `prepared`: the backup is completely written.
  */
-export type FolderState = FormationState | "restoring" | "prepared";
+export type IdentityState = FormationState | "restoring" | "prepared";
 
-/** Describes the backup from which `kvraft snapshot restore` has filled this data folder. */
+/** Describes the backup from which `kvraft snapshot restore` has filled this data directory. */
 export interface Origin {
   /** The checksum of the backup: 64 hexadecimal digits. */
   readonly checksum: string;
   /** The addresses of the new cluster's servers, as configured when the backup was restored. */
   readonly servers: string;
-  /** The feature level of the backup. A server may start on the restored folder only if it supports this level. */
+  /** The feature level of the backup. A server may start on the restored directory only if it supports this level. */
   readonly level: FeatureLevel;
   /** The founding members, if the data directory was imported from etcd. They replace the setting `servers`. */
   readonly founders?: Founders;
@@ -71,22 +72,22 @@ export interface Founders {
   readonly servers: readonly (ListedServer & { readonly nodeId: NodeId })[];
 }
 
-export interface Identity<State extends FolderState = FormationState> {
+export interface Identity<State extends IdentityState = FormationState> {
   readonly state: State;
   /** This server's zero-based index in the configured list of servers. */
   readonly place: number;
   readonly nodeId: NodeId;
   readonly clusterId: string;
   readonly members: Members;
-  /** The backup from which the folder was made. Undefined for a folder that began empty. */
+  /** The backup from which the directory was made. Undefined for a directory that began empty. */
   readonly origin: Origin | undefined;
 }
 
-/** An `Identity` that also allows the states `restoring` and `prepared`. Only a folder made from a backup has them. */
-export type FolderIdentity = Identity<FolderState>;
+/** An `Identity` that also allows the states `restoring` and `prepared`. Only a directory made from a backup has them. */
+export type DirectoryIdentity = Identity<IdentityState>;
 
 const fileName = "identity";
-const states: readonly (FolderState | undefined)[] = [
+const states: readonly (IdentityState | undefined)[] = [
   undefined,
   "alone",
   "forming",
@@ -106,42 +107,42 @@ export function aloneIdentity(place: number, nodeId: NodeId, origin?: Origin): I
 }
 
 /**
- * Returns the identity for a data folder that no server has used yet. The folder gets its node id only when a server starts
- * on it. So each copy of the unused folder becomes a different node.
+ * Returns the identity for a data directory that no server has used yet. The directory gets its node id only when a server
+ * starts on it. So each copy of the unused directory becomes a different node.
  */
 export function unstartedIdentity(
   state: "restoring" | "prepared",
   place: number,
   origin: Origin,
-): FolderIdentity {
+): DirectoryIdentity {
   return { state, place, nodeId: noId as NodeId, clusterId: noId, members: noMembers, origin };
 }
 
-/** Whether a server has ever started on this data folder. A folder made from a backup has no node id until then. */
-export function isStarted(identity: FolderIdentity): identity is Identity {
+/** Whether a server has ever started on this data directory. A directory made from a backup has no node id until then. */
+export function isStarted(identity: DirectoryIdentity): identity is Identity {
   return identity.state !== "restoring" && identity.state !== "prepared";
 }
 
 /**
- * Reads a data folder's identity file. Returns undefined if the file does not exist. Throws KvraftError: CORRUPTION for
- * damaged bytes, FORMAT for an unknown version.
+ * Reads a data directory's identity file. Returns undefined if the file does not exist. Throws KvraftError: CORRUPTION for
+ * corrupt bytes, FORMAT for an unknown version.
  */
-export function readIdentity(disk: Disk, folder: string): FolderIdentity | undefined {
-  const bytes = disk.read(`${folder}/${fileName}`);
+export function readIdentity(disk: Disk, directory: string): DirectoryIdentity | undefined {
+  const bytes = disk.read(`${directory}/${fileName}`);
   if (bytes === undefined) return undefined;
   try {
     if (bytes.length < 9 || readU32(bytes, 0) !== magic) throw new DecodeError("it does not begin with KVID");
     if (isOfVersion01(bytes))
       throw new KvraftError("FORMAT", {
-        action: `use "${folder}"`,
+        action: `use "${directory}"`,
         problem: "kvraft 0.1 wrote it",
         advice:
-          'save it with "kvraft snapshot save FILE --data-dir FOLDER --uncommitted", move it away, and make a ' +
-          'new folder with "kvraft snapshot restore FILE CONFIG"',
+          'save it with "kvraft snapshot save FILE --data-dir DIR --uncommitted", move it away, and make a ' +
+          'new directory with "kvraft snapshot restore FILE CONFIG"',
       });
     if (bytes[4] !== version && hasChecksum(bytes))
       throw new KvraftError("FORMAT", {
-        action: `use "${folder}"`,
+        action: `use "${directory}"`,
         problem: `its identity has format ${bytes[4]}, this build knows ${version}`,
         advice: "use the build that wrote it",
       });
@@ -149,14 +150,14 @@ export function readIdentity(disk: Disk, folder: string): FolderIdentity | undef
   } catch (error) {
     if (!(error instanceof DecodeError)) throw error;
     throw new KvraftError("CORRUPTION", {
-      action: `read "${folder}/${fileName}"`,
+      action: `read "${directory}/${fileName}"`,
       problem: error.message,
       advice: advice.replaceNode,
     });
   }
 }
 
-/** Whether these bytes are an undamaged identity file of version 0.1. `backup/version-0.1` reads such folders. */
+/** Whether these bytes are an intact identity file of version 0.1. `backup/version-0.1` reads such directories. */
 export function isOfVersion01(bytes: Uint8Array): boolean {
   return bytes.length >= 9 && readU32(bytes, 0) === magic && bytes[4] === 2 && hasChecksum(bytes);
 }
@@ -167,7 +168,7 @@ function hasChecksum(bytes: Uint8Array): boolean {
 }
 
 /** Writes the identity, and returns when it is durable. */
-export function writeIdentity(disk: Disk, folder: string, identity: FolderIdentity): void {
+export function writeIdentity(disk: Disk, directory: string, identity: DirectoryIdentity): void {
   const writer = new ByteWriter();
   writer.u32(magic);
   writer.u8(version);
@@ -178,14 +179,14 @@ export function writeIdentity(disk: Disk, folder: string, identity: FolderIdenti
   writeMembers(writer, identity.members);
   writeOrigin(writer, identity.origin);
   writer.u32(crc32(writer.view(), magic));
-  replaceFile(disk, folder, fileName, writer.take());
+  replaceFile(disk, directory, fileName, writer.take());
 }
 
 const version = 5;
 /** "KVID" as a little-endian number. It is also the seed of the checksum. */
 const magic = 0x4449_564b;
 
-function decode(bytes: Uint8Array): FolderIdentity {
+function decode(bytes: Uint8Array): DirectoryIdentity {
   if (!hasChecksum(bytes)) throw new DecodeError("its checksum fails");
   const reader = new ByteReader(bytes, 5, bytes.length - 4);
   const state = states[reader.u8()];

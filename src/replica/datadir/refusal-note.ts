@@ -1,4 +1,4 @@
-/** The file `refusals`. It says that members have refused each other, which `kvraft doctor` cannot see in one folder. */
+/** The file `refusals`. It says that members have refused each other, which `kvraft doctor` cannot see in one directory. */
 import type { Disk } from "../../env/disk/disk.ts";
 import { replaceFile } from "../../env/disk/replace-file.ts";
 import { emptyBytes, fromUtf8, toUtf8 } from "../../lib/bytes.ts";

@@ -1,7 +1,7 @@
 import type { StateMachine } from "../../kv/state-machine.ts";
 import type { Raft } from "../../raft/raft.ts";
 import type { NodeId } from "../../raft/types.ts";
-import { decodeLogMembers } from "../datadir/data-folder.ts";
+import { decodeLogMembers } from "../datadir/data-directory.ts";
 import type { MemberContext } from "../member-context.ts";
 import type { PeerAddress } from "../peers/peers.ts";
 import type { Member } from "./members.ts";

@@ -8,7 +8,7 @@
  *
  *     04  01  1D 01 08 00 11 22 33 44 55 66 77 02 0E "127.0.0.1:5001" 04 01 00  00
  *
- * Two members may have the same address. This happens when a server has lost its folder: it joins as a new node at the
+ * Two members may have the same address. This happens when a server has lost its directory: it joins as a new node at the
  * address of the old one.
  */
 import type { Bytes } from "../../lib/bytes.ts";

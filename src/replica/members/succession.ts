@@ -1,4 +1,4 @@
-/** The changes of the members by which a server whose data folder is lost takes the place of its own earlier member. */
+/** The changes of the members by which a server whose data directory is lost takes the place of its own earlier member. */
 
 import type { NodeId } from "../../raft/types.ts";
 import { type Member, type Members, membersOf, withLists } from "./members.ts";

@@ -29,8 +29,8 @@ export interface PeerOptions {
   readonly clientAddress?: string;
   /**
    * Identifies this start of the node's process. Also contains the term and the last log index that the process found on
-   * disk at startup. The node sends this in each handshake. Peers use it to detect that the data folder was replaced by an
-   * older copy.
+   * disk at startup. The node sends this in each handshake. Peers use it to detect that the data directory was replaced by
+   * an older copy.
    */
   readonly start?: ProcessStart;
   /** See `Hello.memberAt`. */
@@ -52,12 +52,12 @@ export interface PeerOptions {
    */
   readonly met?: (nodeId: NodeId, reply: HelloReply) => boolean;
   /**
-   * Whether the peer's process has passed the checks for a copied or rolled-back data folder (admission.ts). Only then does
-   * this node send Raft messages to it. Default: true.
+   * Whether the peer's process has passed the checks for a copied or rolled-back data directory (admission.ts). Only then
+   * does this node send Raft messages to it. Default: true.
    */
   readonly isAdmitted?: (nodeId: NodeId, bootId: string) => boolean;
   /**
-   * Called when a peer refuses this node, because this node's data folder is a copy or was rolled back.
+   * Called when a peer refuses this node, because this node's data directory is a copy or was rolled back.
    *
    * Normally this node stops only when a majority of the voters refuses it. If `isFinal` is true, one voter is enough.
    * `isFinal` means that the peer is the leader and has committed an entry in its term.
@@ -149,7 +149,8 @@ export class Peer {
 
   /**
    * Sends a message at once to the peer process `bootId`. Returns false if it is not connected, or the send queue is full.
-   * Unlike Raft messages, this message is sent even if the peer has not passed the check of its data folder (admission.ts).
+   * Unlike Raft messages, this message is sent even if the peer has not passed the check of its data directory
+   * (admission.ts).
    */
   tellProcess(bootId: string, method: number, write: (body: ByteWriter) => void): boolean {
     if (!this.isDialled(bootId) || !this.#ends.control.send(method, write)) return false;

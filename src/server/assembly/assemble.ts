@@ -8,7 +8,7 @@ import type { Env } from "../../env/env.ts";
 import { realEnv } from "../../env/real-env.ts";
 import type { KeyFile } from "../../env/storage/backup-keys.ts";
 import { advice, worded } from "../../lib/advice.ts";
-import { isDamage } from "../../lib/damage.ts";
+import { isCorruption } from "../../lib/corrupt-file.ts";
 import { inDialect, KvraftError } from "../../lib/error.ts";
 import { isFlat } from "../../offline/layout.ts";
 import { KVServer, type KVServerOptions } from "../kv-server.ts";
@@ -21,7 +21,7 @@ import { portHostOf } from "./port-host-of.ts";
  * this text says what to do if the data directory is the last copy.
  */
 const lastCopyAdvice =
-  "The data directory is damaged, or it was copied while its server ran, so that its files are of different moments. Keep " +
+  "The data directory is corrupt, or it was copied while its server ran, so that its files are of different moments. Keep " +
   "it if no cluster has its data: --force-new-cluster takes a copy whose log only ends too early. Otherwise " +
   "restore a snapshot";
 
@@ -33,17 +33,17 @@ export async function assembleServer(
 ): Promise<KVServer> {
   const { env = realEnv(), log = () => {} } = options;
   if (durabilityWarning !== undefined) log("warn", durabilityWarning);
-  let config = withFolder(given, given.dataDir);
+  let config = withDirectory(given, given.dataDir);
   try {
     const keys = await checkBackups(config);
-    config = withFolder(given, await prepareDirectory(env, config, log, stopsPreparing));
+    config = withDirectory(given, await prepareDirectory(env, config, log, stopsPreparing));
     return await startParts(config, { ...options, env, log }, keys, stopsPreparing);
   } catch (error) {
     throw error instanceof KvraftError ? inDialect(error, config.dialect) : error;
   }
 }
 
-function withFolder(config: ServerConfig, dataDir: string): ServerConfig {
+function withDirectory(config: ServerConfig, dataDir: string): ServerConfig {
   return {
     ...config,
     dataDir,
@@ -79,7 +79,7 @@ async function startParts(
       isForced = await (await import("../start/force.ts")).forceNewCluster(config, own, stopsPreparing);
     server = KVServer.start(config, own);
   } catch (error) {
-    if (isDamage(error)) log("warn", lastCopyAdvice);
+    if (isCorruption(error)) log("warn", lastCopyAdvice);
     throw error;
   }
   try {
@@ -109,7 +109,7 @@ async function startParts(
   return server;
 }
 
-/** Rejects with a KvraftError if a file or folder of the settings cannot be used. Starts and changes nothing. */
+/** Rejects with a KvraftError if a file or directory of the settings cannot be used. Starts and changes nothing. */
 export async function checkServer(
   config: ServerConfig,
   log: NonNullable<KVServerOptions["log"]>,

@@ -13,7 +13,7 @@ import type { JobSetup } from "../../backup/schedule/job-storage.ts";
 import { statusOfReply } from "../../client/cluster/cluster-status.ts";
 import type { BackupSettings, Logger, ServerConfig } from "../../config/config.ts";
 import { formatDuration } from "../../config/units.ts";
-import { isWithinFolder } from "../../env/disk/is-within.ts";
+import { isWithinDirectory } from "../../env/disk/is-within.ts";
 import type { Env } from "../../env/env.ts";
 import { nodeOs } from "../../env/node-modules.ts";
 import { programVersion } from "../../env/program-version.ts";
@@ -68,12 +68,12 @@ export async function checkBackupSettings(
 ): Promise<KeyFile> {
   const refusal = (key: string, found: string, wanted: string) =>
     new KvraftError("CONFIG", `backup.${key}: found ${JSON.stringify(found)}; wanted ${wanted}`);
-  if (!hasScheme(to) && isWithinFolder(to, dataDir))
+  if (!hasScheme(to) && isWithinDirectory(to, dataDir))
     throw refusal("to", to, "a directory outside of the data directory");
   if (ca !== undefined) (await import("../../env/storage/aws-http.ts")).readCas(ca);
   if (keyFile === undefined) return noKeys;
-  if (!hasScheme(to) && isWithinFolder(keyFile, to))
-    throw refusal("keyFile", keyFile, "a file outside of the folder of the backups");
+  if (!hasScheme(to) && isWithinDirectory(keyFile, to))
+    throw refusal("keyFile", keyFile, "a file outside of the directory of the backups");
   return readKeyFile(keyFile);
 }
 

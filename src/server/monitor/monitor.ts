@@ -49,7 +49,7 @@ export class Monitor {
     this.measureDisk();
   }
 
-  /** Begins to measure the free space of the data folder's disk, unless the last measurement is still under way. */
+  /** Begins to measure the free space of the data directory's disk, unless the last measurement is still under way. */
   measureDisk(): void {
     if (this.#isMeasuringDisk) return;
     const { env, config } = this.#options;
@@ -158,7 +158,7 @@ export class Monitor {
     );
     out.gauge(
       "damaged",
-      "1 if the last check of the files has found damage.",
+      "1 if the last check of the files has found corruption.",
       scrub && Number(scrub.damage !== undefined),
     );
     // Report the clock offset only if the cluster's wall clock has been set (`wallOffsetMs` is not 0) and is running. That

@@ -9,7 +9,7 @@ import type { Logger } from "../../config/config.ts";
 import { peerAddressOf, type ServerConfig } from "../../config/config.ts";
 import type { Disk } from "../../env/disk/disk.ts";
 import type { Env } from "../../env/env.ts";
-import { runInTurns } from "../../env/in-turns.ts";
+import { runInSlices } from "../../env/in-slices.ts";
 import { EtcdSnapshot } from "../../etcd-format/snapshot/etcd-snapshot.ts";
 import { type RestoredWal, readRestoredWal } from "../../etcd-format/snapshot/restored-wal.ts";
 import { DecodeError } from "../../lib/codec.ts";
@@ -17,7 +17,7 @@ import { KvraftError } from "../../lib/error.ts";
 import { replaceEtcdFiles } from "../../offline/etcd-swap.ts";
 import { restoreAgain } from "../../offline/inspect.ts";
 import { memberLayoutOf } from "../../offline/layout.ts";
-import { prepareFolder } from "../../offline/restore.ts";
+import { restoreIntoDirectory } from "../../offline/restore.ts";
 import type { NodeId } from "../../raft/types.ts";
 import type { Founders } from "../../replica/datadir/identity.ts";
 import { whileAnswering } from "./preparing-ports.ts";
@@ -58,7 +58,7 @@ export function checkImportable(disk: Disk, config: ServerConfig): RestoredWal {
       throw refusal(
         config,
         `"${walDir}" holds no WAL`,
-        `Name its folder by --wal-dir (etcd.walDir). A snapshot that was only copied here has none. ${restoreAgain}`,
+        `Name its directory by --wal-dir (etcd.walDir). A snapshot that was only copied here has none. ${restoreAgain}`,
       );
     if (wal === "used")
       throw refusal(
@@ -87,10 +87,10 @@ async function importDatabase(
   using opened = new DisposableStack();
   const file = opened.adopt(env.disk.open(path, "read"), (each) => each.close());
   const snapshot = opened.adopt(
-    new EtcdSnapshot(path, file, { scratchFolder: newDb, isRestored: true }),
+    new EtcdSnapshot(path, file, { scratchDirectory: newDb, isRestored: true }),
     (each) => each.close(),
   );
-  const checked = await runInTurns(snapshot.check(), progress("reading"), env.clock);
+  const checked = await runInSlices(snapshot.check(), progress("reading"), env.clock);
   if (snapshot.appliedIndex !== wal.members.length)
     throw refusal(config, "its database and its WAL are not those of one finished restore", restoreAgain);
   snapshot.checkSizes(config.limits.keyBytes);
@@ -99,7 +99,7 @@ async function importDatabase(
   const hash = new ContentChecksum();
   const lateChecksum = () => hash.finish(new Map(Object.entries({ clusterId: wal.clusterId, revision })));
   const origin = { checksum: "", servers: formatAddresses(founders.servers), level, founders };
-  await prepareFolder(
+  await restoreIntoDirectory(
     checked,
     hashed(snapshot.rows(), hash),
     { revision, place: wal.place, origin, lateChecksum },

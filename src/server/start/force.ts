@@ -1,20 +1,20 @@
-/** The setting `forceNewCluster`: decides whether the data folder becomes that of a new cluster of one. */
+/** The setting `forceNewCluster`: decides whether the data directory becomes that of a new cluster of one. */
 
 import { type Address, formatAddress, formatAddresses, parseAddress } from "../../address/address.ts";
 import { peerAddressOf, type ServerConfig } from "../../config/config.ts";
 import type { Env } from "../../env/env.ts";
 import { sleep } from "../../env/tasks/waits.ts";
 import { supportedLevel } from "../../kv/feature-level.ts";
-import { isDamage } from "../../lib/damage.ts";
+import { isCorruption } from "../../lib/corrupt-file.ts";
 import { type ErrorCode, KvraftError, problemOf } from "../../lib/error.ts";
 import { isForceSpent, settleSwap, swapNodes } from "../../offline/forced-swap.ts";
 import { deleteNodeFiles, immovablePartOf } from "../../offline/node-files.ts";
 import { finishInterrupted, openDirectory } from "../../offline/open.ts";
 import type { RejoinMark } from "../../offline/set-aside.ts";
 import { StoppedNode } from "../../offline/stopped-node.ts";
-import { quarantineOf } from "../../replica/datadir/data-folder.ts";
+import { quarantineOf } from "../../replica/datadir/data-directory.ts";
 import {
-  type FolderIdentity,
+  type DirectoryIdentity,
   type Origin,
   readIdentity,
   unstartedIdentity,
@@ -46,7 +46,7 @@ export async function forceNewCluster(
   signal?: AbortSignal,
 ): Promise<boolean> {
   const { env, log = () => {}, level = supportedLevel } = options;
-  using _folder = openDirectory(env.disk, config.dataDir, "use");
+  using _directory = openDirectory(env.disk, config.dataDir, "use");
   const mark = finishInterrupted(env.disk, config.dataDir);
   if (isForceSpent(env.disk, config.dataDir)) {
     log(
@@ -63,12 +63,12 @@ export async function forceNewCluster(
     log("warn", done ?? keptId(config));
     return done === undefined;
   } catch (error) {
-    if (!isDamage(error)) throw error;
+    if (!isCorruption(error)) throw error;
     throw refusal(
       "CORRUPTION",
       config,
-      `it is damaged (${problemOf(error)}), and "kvraft doctor" names the file`,
-      "Use the folder of another member, or restore a backup",
+      `it is corrupt (${problemOf(error)}), and "kvraft doctor" names the file`,
+      "Use the directory of another member, or restore a backup",
     );
   }
 }
@@ -85,30 +85,30 @@ async function force(forcing: Forcing, mark: RejoinMark | undefined): Promise<st
   return unchanged("the data directory has no cluster");
 }
 
-async function forceMember(forcing: Forcing, identity: FolderIdentity): Promise<string | undefined> {
+async function forceMember(forcing: Forcing, identity: DirectoryIdentity): Promise<string | undefined> {
   const [{ disk }, { dataDir }] = [forcing.env, forcing.config];
   const built = await buildSuccessor(forcing, identity).catch((error: unknown) => {
     settleSwap(disk, dataDir);
     throw error;
   });
   if (built === undefined) return undefined;
-  const oldFolder = swapNodes(disk, dataDir, built.clusterId);
+  const oldDirectory = swapNodes(disk, dataDir, built.clusterId);
   return (
     `Forced the new cluster ${built.clusterId}, with this server as its only member and ${built.keys} keys at revision ` +
-    `${built.revision}. ${afterwards}. The old files are in "${oldFolder}"; delete them when the cluster is healthy`
+    `${built.revision}. ${afterwards}. The old files are in "${oldDirectory}"; delete them when the cluster is healthy`
   );
 }
 
 /** Builds the node of the new cluster from the old node. Returns undefined if the old node can already serve alone. */
 async function buildSuccessor(
   forcing: Forcing,
-  { nodeId, clusterId }: FolderIdentity,
+  { nodeId, clusterId }: DirectoryIdentity,
 ): Promise<ForcedNode | undefined> {
   const { env, config, level, log } = forcing;
   const report = (line: string): void => log("warn", line);
   using node = StoppedNode.openLocked({
     env,
-    folder: config.dataDir,
+    directory: config.dataDir,
     action,
     level,
     withUncommitted: true,
@@ -126,7 +126,7 @@ async function buildSuccessor(
       "CONFIG",
       config,
       `"${part}" is a mount or a link, so its files cannot be set aside`,
-      'Copy the folder to one disk with "cp -aL", and force the copy',
+      'Copy the directory to one disk with "cp -aL", and force the copy',
     );
   // Check that the old cluster has no leader, unless this is a copy at another address. Such a copy takes no clients from
   // the cluster, and people start one to read a backup.

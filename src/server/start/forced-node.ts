@@ -1,4 +1,4 @@
-/** Builds the data folder of a new cluster of one from a stopped node, as a save and a restore would. */
+/** Builds the data directory of a new cluster of one from a stopped node, as a save and a restore would. */
 
 import { formatAddresses } from "../../address/address.ts";
 import type { CheckedBackup } from "../../backup/backup-reader.ts";
@@ -9,24 +9,24 @@ import { restoredRevision } from "../../backup/restored-state.ts";
 import { type SavedRow, savedRowOf } from "../../backup/state-row.ts";
 import type { Logger, ServerConfig } from "../../config/config.ts";
 import type { Env } from "../../env/env.ts";
-import { runInTurns } from "../../env/in-turns.ts";
+import { runInSlices } from "../../env/in-slices.ts";
 import type { FeatureLevel } from "../../kv/feature-level.ts";
 import { stateRetention } from "../../kv/history/state-retention.ts";
 import { userKey, userKeysEnd } from "../../kv/keys.ts";
 import { readMeta } from "../../kv/meta.ts";
 import { checkTables, linkStore } from "../../leveldb/linked-copy.ts";
-import { storeExists } from "../../leveldb/run/run-folder.ts";
+import { storeExists } from "../../leveldb/run/run-directory.ts";
 import { Store } from "../../leveldb/store.ts";
 import { compareBytes, emptyBytes } from "../../lib/bytes.ts";
-import { isDamage } from "../../lib/damage.ts";
+import { isCorruption } from "../../lib/corrupt-file.ts";
 import { KvraftError } from "../../lib/error.ts";
 import type { ExaminationProgress } from "../../lib/examination.ts";
 import { names } from "../../offline/layout.ts";
 import { deleteNodeFiles } from "../../offline/node-files.ts";
-import { prepareFolder } from "../../offline/restore.ts";
+import { restoreIntoDirectory } from "../../offline/restore.ts";
 import type { StoppedNode } from "../../offline/stopped-node.ts";
 import type { NodeId } from "../../raft/types.ts";
-import { openDataFolder, restoredEntry } from "../../replica/datadir/data-folder.ts";
+import { openDataDirectory, restoredEntry } from "../../replica/datadir/data-directory.ts";
 import {
   type Identity,
   type Origin,
@@ -53,7 +53,7 @@ export interface Forcing {
   readonly progress: StartProgress;
 }
 
-/** What a folder with the identity `prepared` holds. */
+/** What a directory with the identity `prepared` holds. */
 interface Prepared extends Omit<ForcedNode, "clusterId"> {
   readonly origin: Origin;
 }
@@ -70,7 +70,7 @@ const [rowOverheadBytes, pageOverhead] = [32, 1.25];
 /** Room for the new log and the small files. */
 const reserveBytes = 8 * mebibyte;
 
-/** Builds the folder `force-new`, and resolves when it is durable. */
+/** Builds the directory `force-new`, and resolves when it is durable. */
 export async function buildForcedNode(forcing: Forcing, node: StoppedNode): Promise<ForcedNode> {
   const { env, config, level } = forcing;
   const built = { ...config, dataDir: `${config.dataDir}/${names.forceNew}` };
@@ -81,30 +81,34 @@ export async function buildForcedNode(forcing: Forcing, node: StoppedNode): Prom
   return { ...state, clusterId };
 }
 
-/** Shares the files of the old store. Returns undefined if one of them is damaged, or cannot be linked. */
-async function linkState(forcing: Forcing, node: StoppedNode, folder: string): Promise<Prepared | undefined> {
+/** Shares the files of the old store. Returns undefined if one of them is corrupt, or cannot be linked. */
+async function linkState(
+  forcing: Forcing,
+  node: StoppedNode,
+  directory: string,
+): Promise<Prepared | undefined> {
   const { env, config, log, progress } = forcing;
   const oldStore = `${config.dataDir}/${names.store}`;
   if (!storeExists(env.disk, oldStore)) return undefined;
   try {
-    const liveBytes = await runInTurns(checkTables(env, oldStore), progress("checking"), env.clock);
+    const liveBytes = await runInSlices(checkTables(env, oldStore), progress("checking"), env.clock);
     // Require space for a second copy of the state: merges will soon rewrite it, while the old node keeps its files.
     checkSpace(env, config.dataDir, liveBytes + node.unappliedBytes * pageOverhead);
   } catch (error) {
-    if (!isDamage(error)) throw error;
+    if (!isCorruption(error)) throw error;
     log("warn", `forcing a new cluster: ${error.message}. Trying to copy the keys without that part`);
     return undefined;
   }
-  env.disk.createFolder(folder, "private");
-  if (!linkStore(env.disk, oldStore, `${folder}/${names.store}`, restoredEntry)) {
+  env.disk.createFolder(directory, "private");
+  if (!linkStore(env.disk, oldStore, `${directory}/${names.store}`, restoredEntry)) {
     log("info", "forcing a new cluster: hard links fail in the data directory, so the keys are copied");
-    deleteNodeFiles(env.disk, folder);
+    deleteNodeFiles(env.disk, directory);
     return undefined;
   }
-  const { level, ...state } = await updateCopy(forcing, node, `${folder}/${names.store}`);
+  const { level, ...state } = await updateCopy(forcing, node, `${directory}/${names.store}`);
   // A dummy checksum is enough: only founding members compare checksums, and this cluster has just one.
   const origin = soleOrigin(env, config, { level, checksum: "0".repeat(64) });
-  writeIdentity(env.disk, folder, unstartedIdentity("prepared", 0, origin));
+  writeIdentity(env.disk, directory, unstartedIdentity("prepared", 0, origin));
   return { ...state, origin };
 }
 
@@ -112,24 +116,24 @@ async function linkState(forcing: Forcing, node: StoppedNode, folder: string): P
 async function updateCopy(
   { env, config, level, progress }: Forcing,
   node: StoppedNode,
-  folder: string,
+  directory: string,
 ): Promise<Omit<Prepared, "origin"> & { readonly level: FeatureLevel }> {
   const flushed = Promise.withResolvers<void>();
   // The store's worker may fail before the promise is awaited.
   flushed.promise.catch(() => {});
-  const store = Store.open(env, folder, {
+  const store = Store.open(env, directory, {
     ...stateRetention,
     flushed: flushed.resolve,
     failed: flushed.reject,
   });
   try {
-    await runInTurns(node.replayOnCopy(store), progress("replaying the log"), env.clock);
+    await runInSlices(node.replayOnCopy(store), progress("replaying the log"), env.clock);
     const meta = readMeta(store, level);
     const revision = revisionAfter(config, meta);
     const show = progress("writing");
-    await runInTurns(restoreInPlace(store, revision, level), () => show({ done: 0, total: 1 }), env.clock);
+    await runInSlices(restoreInPlace(store, revision, level), () => show({ done: 0, total: 1 }), env.clock);
     store.seal(restoredEntry);
-    const keys = await runInTurns(countKeys(store), progress("counting"), env.clock);
+    const keys = await runInSlices(countKeys(store), progress("counting"), env.clock);
     await flushed.promise;
     return { keys, revision, level: meta.level };
   } finally {
@@ -156,13 +160,13 @@ async function rewriteState(
   node: StoppedNode,
   built: ServerConfig,
 ): Promise<Prepared> {
-  await runInTurns(node.replay(), progress("replaying the log"), env.clock);
-  const state = await runInTurns(describe(node), progress("reading"), env.clock);
+  await runInSlices(node.replay(), progress("replaying the log"), env.clock);
+  const state = await runInSlices(describe(node), progress("reading"), env.clock);
   checkSpace(env, config.dataDir, state.bytes * pageOverhead);
   const revision = revisionAfter(config, state);
   const origin = soleOrigin(env, config, state);
   env.disk.createFolder(built.dataDir, "private");
-  await prepareFolder(
+  await restoreIntoDirectory(
     state,
     savedRows(node),
     { revision, place: 0, origin },
@@ -201,7 +205,9 @@ function* savedRows(node: StoppedNode): Generator<SavedRow> {
   }
 }
 
-/** Returns what a backup of the node would say of itself. It reads every row, so damage shows before anything is written. */
+/**
+ * Returns what a backup of the node would say of itself. It reads every row, so corruption shows before anything is written.
+ */
 function* describe(node: StoppedNode): Generator<ExaminationProgress, CheckedBackup> {
   const hash = new ContentChecksum();
   const events = new LastEventRows();
@@ -239,7 +245,7 @@ function checkSpace(env: Env, dataDir: string, bytes: number): void {
     "NO_SPACE",
     `Cannot force a new cluster from "${dataDir}": the new state needs about ${Math.ceil(neededBytes / mebibyte)} MiB ` +
       `beside the old one, and the disk has ${Math.floor(freeBytes / mebibyte)} MiB free; nothing was changed. Free ` +
-      "space, or copy the folder to a larger disk, and start again",
+      "space, or copy the directory to a larger disk, and start again",
   );
 }
 
@@ -248,16 +254,16 @@ function checkSpace(env: Env, dataDir: string, bytes: number): void {
  * command line finds a member, and is ignored.
  */
 async function found(env: Env, config: ServerConfig, level: FeatureLevel, clusterId: string): Promise<void> {
-  const folder = openDataFolder(env, config, false, () => {}, level);
+  const directory = openDataDirectory(env, config, false, () => {}, level);
   try {
     const profile = ownProfile(config, Math.min(level, config.levelMax ?? level));
-    const members = membersOf([{ nodeId: folder.identity.nodeId, ...profile, role: "voter" }], []);
-    const identity: Identity = { ...folder.identity, state: "formed", clusterId, members };
+    const members = membersOf([{ nodeId: directory.identity.nodeId, ...profile, role: "voter" }], []);
+    const identity: Identity = { ...directory.identity, state: "formed", clusterId, members };
     await new Promise<void>((resolve, reject) =>
-      folder.bootstrap(identity, (error) => (error === undefined ? resolve() : reject(error))),
+      directory.bootstrap(identity, (error) => (error === undefined ? resolve() : reject(error))),
     );
     writeIdentity(env.disk, config.dataDir, identity);
   } finally {
-    folder.close(false);
+    directory.close(false);
   }
 }

@@ -58,7 +58,7 @@ export function mayAwait({ reserved = "" }: FormReply, own: Profile): boolean {
 }
 
 /**
- * Says why `reply` comes from a server of another cluster than the one that this folder is meant for. That is usual while
+ * Says why `reply` comes from a server of another cluster than the one that this directory is meant for. That is usual while
  * machines are set up anew one after another. Undefined if it may be the same cluster.
  */
 export function whyForeign(
@@ -92,8 +92,8 @@ export function whyForeign(
   );
 }
 
-/** Says so if the data folders were restored from different backups, or only some were restored. */
-export function differenceOfFolders(
+/** Says so if the data directories were restored from different backups, or only some were restored. */
+export function differenceOfDirectories(
   servers: readonly ListedServer[],
   identity: Identity,
   replies: FormReplies,
@@ -156,7 +156,7 @@ export function formatServers(servers: readonly ListedServer[]): string {
     .join(" ");
 }
 
-/** Stands for the checksum in the origin of a folder that was seeded from a source. */
+/** Stands for the checksum in the origin of a directory that was seeded from a source. */
 export const seedChecksum = "seed";
 
 export function isSeeded({ origin }: Identity): boolean {

@@ -9,7 +9,7 @@ const waitForAllMs = 5000;
 /** Each later server in the list waits this many ms longer before it proposes, so that proposals do not keep colliding. */
 const staggerMs = 250;
 
-/** Decides when an empty folder proposes a cluster of fewer than all listed servers. */
+/** Decides when an empty directory proposes a cluster of fewer than all listed servers. */
 export class Majority {
   /**
    * The list positions of the servers whose last answer reported data. One that falls silent stays here: it may be

@@ -7,7 +7,7 @@
  *
  * - `place` is the position of the sender in the list of servers, from 0.
  * - `servers` is the list of servers in the sender's configuration, as text. All servers must have the same list.
- * - `backup` is the checksum of the backup from which the sender's data folder was restored, or empty.
+ * - `backup` is the checksum of the backup from which the sender's data directory was restored, or empty.
  * - `prepare` is 1 when the request proposes a cluster. Otherwise it is 0, and the fields in brackets are absent.
  * - The other fields are explained at FormReply. Only the reply can grow: 0.7.0 refuses a longer request.
  */
@@ -23,7 +23,7 @@ export interface FormRequest {
   readonly place: number;
   readonly nodeId: NodeId;
   readonly servers: string;
-  /** If the sender's data folder was restored from a backup, this is the backup's checksum. Otherwise "". */
+  /** If the sender's data directory was restored from a backup, this is the backup's checksum. Otherwise "". */
   readonly backup: string;
   /** The proposed new cluster. If it is undefined, the sender only asks for the receiver's state. */
   readonly prepare: { readonly clusterId: string; readonly members: Members } | undefined;
@@ -32,7 +32,7 @@ export interface FormRequest {
 export interface FormReply {
   readonly place: number;
   readonly nodeId: NodeId;
-  /** If the replying server's data folder was restored from a backup, this is the backup's checksum. Otherwise "". */
+  /** If the replying server's data directory was restored from a backup, this is the backup's checksum. Otherwise "". */
   readonly backup: string;
   readonly state: FormationState;
   readonly clusterId: string;

@@ -18,7 +18,7 @@ import { ClientEnd } from "../../rpc/client-end.ts";
 import { makeHello, noId } from "../../rpc/hello.ts";
 import { method } from "../../rpc/method.ts";
 import {
-  differenceOfFolders,
+  differenceOfDirectories,
   disagreementWith,
   formatServer,
   formatServers,
@@ -38,7 +38,7 @@ import {
 
 export interface FormationOptions {
   readonly env: { readonly clock: Clock; readonly net: Net };
-  readonly folder: string;
+  readonly directory: string;
   readonly dialect: Dialect | undefined;
   readonly servers: readonly ListedServer[];
   readonly identity: Identity;
@@ -48,7 +48,7 @@ export interface FormationOptions {
   readonly membership: MembershipSettings;
   /** Present if a majority of the servers may form the cluster. */
   readonly majority: Majority | undefined;
-  /** With the setting `rejoin`, an empty folder forms a cluster only when a person asks. */
+  /** With the setting `rejoin`, an empty directory forms a cluster only when a person asks. */
   readonly rejoins: boolean;
   /** Whether an earlier process has written the first log entries (`bootstrap`). Its proposed cluster is then final. */
   readonly hasLog: boolean;
@@ -62,7 +62,7 @@ export interface FormationOptions {
   readonly log: (line: string) => void;
   /**
    * Writes the new cluster's first log entries (its members and feature level) to disk, and then calls `done`. Only after
-   * that does the server mark its data folder as "formed". So a formed folder has these entries, even after a crash.
+   * that does the server mark its data directory as "formed". So a formed directory has these entries, even after a crash.
    */
   readonly bootstrap: (identity: Identity, done: (error?: Error) => void) => void;
   /** Called if the other servers already have a cluster that this server may join. `run` then never settles. */
@@ -102,7 +102,7 @@ const sameSetting = "give all servers the setting standby.of, or none";
  * The first server of a standby seeds its store after step 1, and is the only voter. The others claim reserved members.
  *
  * A new server stops if the cluster is already formed and has reserved no member for it, because it may really be a member
- * that has lost its data folder. Such a member has forgotten entries that it acknowledged, so it must not vote again.
+ * that has lost its data directory. Such a member has forgotten entries that it acknowledged, so it must not vote again.
  */
 export class Formation {
   readonly #options: FormationOptions;
@@ -216,7 +216,7 @@ export class Formation {
     if (!this.#takesMajority && (request.place !== 0 || members.list.length !== servers.length))
       return "It forms a cluster only with all servers of the list";
     if (!members.incoming.includes(nodeId))
-      return `Its folder was emptied while the cluster was formed; ${worded(advice.emptyAll, dialect)} and start again`;
+      return `Its directory was emptied while the cluster was formed; ${worded(advice.emptyAll, dialect)} and start again`;
     this.#become({ ...this.#identity, state: "forming", clusterId, members });
     return undefined;
   }
@@ -299,8 +299,8 @@ export class Formation {
     if (areFresh && this.#isWithdrawn(all)) return this.#letGo();
     if (this.#findsReservation(all)) return;
     // Run `#checkFormed` on all replies before `#checkForming`, because the first error ends the loop. `#checkFormed`
-    // detects a cluster that already exists. The error of `#checkForming` advises the operator to empty all data folders,
-    // which would destroy such a cluster.
+    // detects a cluster that already exists. The error of `#checkForming` advises the operator to empty all data
+    // directories, which would destroy such a cluster.
     for (const check of [this.#checkFormed, this.#checkForming])
       for (const [place, reply] of replies) check.call(this, servers[place]!, reply);
     const { state, place } = this.#identity;
@@ -387,7 +387,7 @@ export class Formation {
     const { place, nodeId, clusterId, origin } = this.#identity;
     assert(
       origin === undefined,
-      "a restored folder needs all its founders, so no proposal of it is withdrawn",
+      "a restored directory needs all its founders, so no proposal of it is withdrawn",
     );
     this.#become(aloneIdentity(place, nodeId));
     this.#options.log(`the proposal of cluster ${clusterId} is withdrawn`);
@@ -447,13 +447,13 @@ export class Formation {
   }
 
   /**
-   * Throws if `server` already belongs to a formed cluster, and this node's data folder does not have that cluster's id.
-   * This node may be a member of that cluster and have lost its data folder. It must then not vote again, because it has
+   * Throws if `server` already belongs to a formed cluster, and this node's data directory does not have that cluster's id.
+   * This node may be a member of that cluster and have lost its data directory. It must then not vote again, because it has
    * forgotten its votes and its log.
    */
   #checkFormed(server: ListedServer, reply: FormReply): void {
     if (reply.state !== "formed" || this.#identity.clusterId === reply.clusterId) return;
-    const { folder } = this.#options;
+    const { directory } = this.#options;
     const member = formatAddress(server);
     const way = this.#options.membership.reservedOnly
       ? addAgain
@@ -461,13 +461,14 @@ export class Formation {
     throw new KvraftError("IDENTITY", {
       action: "join",
       problem:
-        `the data directory "${folder}" ${this.#whatFolderIs()}, but ${member} belongs to the formed cluster ` +
-        `${reply.clusterId}; a server that lost its folder must not vote again, also not with a folder that was restored`,
+        `the data directory "${directory}" ${this.#whatDirectoryIs()}, but ${member} belongs to the formed cluster ` +
+        `${reply.clusterId}; a server that lost its directory must not vote again, also not with a directory that ` +
+        "was restored",
       advice: joined(
         "Bring this server back ",
         advice.comeBackEmpty,
         `, ${way}. If another cluster is to take the place of that one, stop all its servers, and empty or restore the ` +
-          "folders of all of them",
+          "directories of all of them",
       ),
     });
   }
@@ -488,13 +489,13 @@ export class Formation {
     throw new KvraftError(
       "IDENTITY",
       `Cannot form a cluster: ${formatServer(server)} has begun to form cluster ${reply.clusterId}, and the data ` +
-        `directory "${this.#options.folder}" ${state === "alone" ? "knows nothing of it" : `belongs to ${clusterId}`}. ` +
+        `directory "${this.#options.directory}" ${state === "alone" ? "knows nothing of it" : `belongs to ${clusterId}`}. ` +
         "If any server has ever said that the cluster is formed, start that one: it tells how this one comes back. " +
-        "If none has, then no data was written: empty or restore the folders of all servers and start them again",
+        "If none has, then no data was written: empty or restore the directories of all servers and start them again",
     );
   }
 
-  #whatFolderIs(): string {
+  #whatDirectoryIs(): string {
     const { state, clusterId, origin } = this.#identity;
     if (state !== "alone") return `was to become part of cluster ${clusterId}`;
     return origin === undefined ? "is empty" : "was prepared from a backup";
@@ -505,7 +506,7 @@ export class Formation {
     const { servers, newId, level } = this.#options;
     const voters = [{ ...this.#identity, level }, ...replies];
     if (new Set(voters.map(({ nodeId }) => nodeId)).size < voters.length)
-      throw clashingFolders(this.#options.folder);
+      throw clashingDirectories(this.#options.directory);
     const list = voters.map(
       ({ nodeId, place, level }): Member => ({ nodeId, ...profileOf(servers[place]!, level), role: "voter" }),
     );
@@ -554,7 +555,7 @@ export class Formation {
       .filter((place) => !replies.get(place)?.accepted)
       .map((place) => formatServer(servers[place]!));
     const refusals = [...replies.values()].filter(({ accepted }) => !accepted);
-    const difference = differenceOfFolders(servers, this.#identity, replies, this.#options.dialect);
+    const difference = differenceOfDirectories(servers, this.#identity, replies, this.#options.dialect);
     const reasons = new Set(difference === undefined ? refusals.map(({ text }) => text) : [difference]);
     for (const text of this.#refusedDials.values()) reasons.add(text);
     if (replies.size < this.#ends.size) for (const text of this.#whyAllAreNeeded(replies)) reasons.add(text);
@@ -564,7 +565,7 @@ export class Formation {
       if (names.length === 0) names.push(proposer.address);
       reasons.add(
         `node ${proposer.nodeId} at ${proposer.address} has proposed cluster ${clusterId}, and must tell the outcome. ` +
-          "If its folder is lost, and no other server has logged that the cluster is formed, set all servers up anew",
+          "If its directory is lost, and no other server has logged that the cluster is formed, set all servers up anew",
       );
     }
     if (names.length > 0) this.#tell([names.join(", "), ...reasons].join("; "));
@@ -621,10 +622,10 @@ function formedClusters(replies: readonly FormReply[]): string[] {
   return [...new Set(replies.flatMap(({ state, clusterId }) => (state === "formed" ? clusterId : [])))];
 }
 
-function clashingFolders(folder: string): KvraftError {
+function clashingDirectories(directory: string): KvraftError {
   return new KvraftError(
     "IDENTITY",
     `Cannot form a cluster: two servers have the same node id, so one of their data directories is a copy; this one's is ` +
-      `"${folder}". Give each server an empty folder of its own`,
+      `"${directory}". Give each server an empty directory of its own`,
   );
 }

@@ -11,11 +11,11 @@ import type { Env } from "../../env/env.ts";
 import { type FeatureLevel, reservationLevel } from "../../kv/feature-level.ts";
 import { advice } from "../../lib/advice.ts";
 import { assert } from "../../lib/assert.ts";
-import { isDamage } from "../../lib/damage.ts";
+import { isCorruption } from "../../lib/corrupt-file.ts";
 import {
   isNoSpace,
   KvraftError,
-  LostFolder,
+  LostDirectory,
   messageOf,
   NodeRemoved,
   withoutAdvice,
@@ -24,12 +24,12 @@ import { setForceSpent } from "../../offline/forced-swap.ts";
 import { names } from "../../offline/layout.ts";
 import { finishInterrupted, openDirectory } from "../../offline/open.ts";
 import { endSeed, settleSeed } from "../../offline/seed-files.ts";
-import { deleteSpareFolders, type RejoinMark, removeMark, writeMark } from "../../offline/set-aside.ts";
+import { deleteSpareDirectories, type RejoinMark, removeMark, writeMark } from "../../offline/set-aside.ts";
 import type { NodeId } from "../../raft/types.ts";
-import { type DataFolder, openDataFolder } from "../../replica/datadir/data-folder.ts";
+import { type DataDirectory, openDataDirectory } from "../../replica/datadir/data-directory.ts";
 import {
   aloneIdentity,
-  type FolderIdentity,
+  type DirectoryIdentity,
   type Identity,
   type Origin,
   readIdentity,
@@ -66,7 +66,7 @@ export interface NodeLifecycleOptions {
   readonly makeNode: (
     own: Pick<
       NodeOptions,
-      "identity" | "folder" | "failed" | "retired" | "becameFull" | "source" | "spooled"
+      "identity" | "directory" | "failed" | "retired" | "becameFull" | "source" | "spooled"
     >,
   ) => Node;
   readonly openSource: () => StandbySource | undefined;
@@ -76,7 +76,7 @@ export interface NodeLifecycleOptions {
   readonly failed: (error: KvraftError, isRepairedLater?: boolean) => void;
 }
 
-/** A data folder that was removed is opened again after this many ms. Its removal may still be under way. */
+/** A data directory that was removed is opened again after this many ms. Its removal may still be under way. */
 const reopenAfterMs = 1_000;
 /**
  * A server with an empty data directory that cannot join the cluster that it found searches again after this many ms,
@@ -95,21 +95,21 @@ interface Asking<Outcome> {
 
 type State =
   | { readonly kind: "closed" }
-  /** The folder could not be opened, and only a rejoin can mend that. */
+  /** The directory could not be opened, and only a rejoin can mend that. */
   | { readonly kind: "lost"; readonly loss: KvraftError }
   /** The node was removed, and the server waits until its address is reserved again. */
   | { readonly kind: "removed"; readonly wait: ReservationWait }
-  | { readonly kind: "open"; readonly folder: DataFolder; readonly mark: RejoinMark | undefined }
-  | { readonly kind: "running"; readonly folder: DataFolder; readonly node: Node };
+  | { readonly kind: "open"; readonly directory: DataDirectory; readonly mark: RejoinMark | undefined }
+  | { readonly kind: "running"; readonly directory: DataDirectory; readonly node: Node };
 
 /**
- * The data folder of a server, and the way from it to a running node.
+ * The data directory of a server, and the way from it to a running node.
  *
- *     an empty folder --> Formation or Joining --> Node
- *     with `rejoin`: a damaged folder --> Joining asks for approval --> set aside --> Joining --> Node, as a learner first
- *     with `whenRemoved: wait`: a removed node --> ReservationWait --> set aside --> Joining --> Node
+ *     an empty directory --> Formation or Joining --> Node
+ *     with `rejoin`: a corrupt directory --> Joining asks for approval --> set aside --> Joining --> Node, as a learner
+ *     first with `whenRemoved: wait`: a removed node --> ReservationWait --> set aside --> Joining --> Node
  *
- * A node that finds damage while it runs keeps running while it asks for the approval.
+ * A node that finds corruption while it runs keeps running while it asks for the approval.
  */
 export class NodeLifecycle {
   readonly #options: NodeLifecycleOptions;
@@ -128,7 +128,7 @@ export class NodeLifecycle {
   #timer: Timer | undefined;
   #isStopped = false;
 
-  /** Locks and opens the folder. Throws a KvraftError if it cannot be used. */
+  /** Locks and opens the directory. Throws a KvraftError if it cannot be used. */
   constructor(options: NodeLifecycleOptions) {
     const { env, config } = options;
     this.#options = options;
@@ -148,11 +148,11 @@ export class NodeLifecycle {
   }
 
   get identity(): Identity {
-    return this.node?.replica.identity ?? this.#folder?.identity ?? this.#standIn;
+    return this.node?.replica.identity ?? this.#directory?.identity ?? this.#standIn;
   }
 
   get bootId(): string {
-    return this.#folder?.boots.boot.id ?? this.#standIn.nodeId;
+    return this.#directory?.boots.boot.id ?? this.#standIn.nodeId;
   }
 
   /** The node, unless it has retired. */
@@ -160,13 +160,13 @@ export class NodeLifecycle {
     return this.node?.replica.driver.isRetired === true ? undefined : this.node;
   }
 
-  /** An error if the data folder was removed or replaced. */
+  /** An error if the data directory was removed or replaced. */
   get whyGone(): KvraftError | undefined {
-    return this.#folder?.whyGone;
+    return this.#directory?.whyGone;
   }
 
   get isWriting(): boolean {
-    return this.#folder?.isWriting === true;
+    return this.#directory?.isWriting === true;
   }
 
   /** `stage`, with the last refusal of another server. */
@@ -208,18 +208,18 @@ export class NodeLifecycle {
     if (this.#formation !== undefined)
       return `This server waits for ${this.#formation.waitReason || "the other servers"}`;
     return this.#state.kind !== "open"
-      ? "The data directory is damaged or outdated, and this server waits for approval to set it aside. If no " +
+      ? "The data directory is corrupt or outdated, and this server waits for approval to set it aside. If no " +
           "majority is left to give it, start the furthest sound member with --force-new-cluster"
       : "This server waits to rejoin its cluster, which needs a majority of the voters";
   }
 
-  /** Starts what the folder needs. Throws a KvraftError if its node cannot start. */
+  /** Starts what the directory needs. Throws a KvraftError if its node cannot start. */
   begin(): void {
     const { config, join, log } = this.#options;
     if (config.rejoin !== undefined && config.servers.length < 3 && join === undefined)
       log(
         "warn",
-        "With rejoin, a lost folder is replaced only by a majority of the other voters, so list at least three servers",
+        "With rejoin, a lost directory is replaced only by a majority of the other voters, so list at least three servers",
       );
     this.#begin();
   }
@@ -256,16 +256,16 @@ export class NodeLifecycle {
       if (this.whyGone === undefined) return this.#awaitReservation(this.node, error);
     }
     if (config.rejoin === undefined || this.#others.length === 0) return failed(error);
-    if (this.#isStopped) return failed(error, isDamage(error));
+    if (this.#isStopped) return failed(error, isCorruption(error));
     if (this.whyGone !== undefined) return this.#beginAnew();
-    if (isNoSpace(error) && this.#deleteSpareFolders()) {
+    if (isNoSpace(error) && this.#deleteSpareDirectories()) {
       this.#leave();
       return this.#orFail(() => this.#reopen());
     }
     // The leader may have removed this rejoining learner before the server heard that it was admitted. If so, rejoin again.
-    const wasDropped = error instanceof LostFolder && this.#state.kind === "open";
+    const wasDropped = error instanceof LostDirectory && this.#state.kind === "open";
     if (!wasDropped && (!isLoss(error) || this.node === undefined)) return failed(error);
-    if (isDamage(error)) this.#note("unusable", error);
+    if (isCorruption(error)) this.#note("unusable", error);
     this.#leave();
     this.#askApproval(error);
   }
@@ -278,17 +278,17 @@ export class NodeLifecycle {
     this.#dropSeed();
   }
 
-  /** Closes the folder, and releases its lock. */
+  /** Closes the directory, and releases its lock. */
   close(isInOrder: boolean): void {
     try {
-      this.#folder?.close(isInOrder);
+      this.#directory?.close(isInOrder);
     } finally {
       this.#lock.release();
     }
   }
 
-  get #folder(): DataFolder | undefined {
-    return "folder" in this.#state ? this.#state.folder : undefined;
+  get #directory(): DataDirectory | undefined {
+    return "directory" in this.#state ? this.#state.directory : undefined;
   }
 
   get #formation(): Formation | undefined {
@@ -296,7 +296,7 @@ export class NodeLifecycle {
   }
 
   get #opened(): State & { readonly kind: "open" } {
-    assert(this.#state.kind === "open", "the folder is open, and no node runs on it");
+    assert(this.#state.kind === "open", "the directory is open, and no node runs on it");
     return this.#state;
   }
 
@@ -317,9 +317,15 @@ export class NodeLifecycle {
     const mark = finishInterrupted(env.disk, config.dataDir);
     setForceSpent(env.disk, config.dataDir, config.forceNewCluster === true);
     try {
-      if (config.rejoin !== undefined && mark?.stage === "unusable") throw damageOf(mark);
-      const folder = openDataFolder(env, config, join !== undefined, (line) => log("warn", line), level);
-      this.#state = { kind: "open", folder, mark };
+      if (config.rejoin !== undefined && mark?.stage === "unusable") throw corruptionOf(mark);
+      const directory = openDataDirectory(
+        env,
+        config,
+        join !== undefined,
+        (line) => log("warn", line),
+        level,
+      );
+      this.#state = { kind: "open", directory, mark };
     } catch (error) {
       this.#state = { kind: "lost", loss: this.#asLoss(error) };
     }
@@ -328,13 +334,13 @@ export class NodeLifecycle {
   /** Returns the error if a rejoin can mend its cause, and throws it otherwise. */
   #asLoss(error: unknown): KvraftError {
     if (this.#options.config.rejoin === undefined || this.#others.length === 0 || !isLoss(error)) throw error;
-    // A folder that was prepared from a backup has no member to replace.
+    // A directory that was prepared from a backup has no member to replace.
     const old = this.#oldIdentity;
     if (old?.origin !== undefined && old.state !== "formed") throw error;
     return error;
   }
 
-  get #oldIdentity(): FolderIdentity | undefined {
+  get #oldIdentity(): DirectoryIdentity | undefined {
     try {
       return readIdentity(this.#options.env.disk, this.#options.config.dataDir);
     } catch (error) {
@@ -346,8 +352,8 @@ export class NodeLifecycle {
   #begin(): void {
     const { config, join } = this.#options;
     if (this.#state.kind === "lost") return this.#askApproval(this.#state.loss);
-    const { folder, mark } = this.#opened;
-    const { identity } = folder;
+    const { directory, mark } = this.#opened;
+    const { identity } = directory;
     settleSeed(this.#options.env, config.dataDir);
     const isEmpty = identity.state === "alone" && identity.origin === undefined;
     if (identity.state === "formed" || identity.state === "joined") this.#startNode(identity);
@@ -391,13 +397,13 @@ export class NodeLifecycle {
   /** Returns whether `error` says that the disk is full, and the start has freed some space. */
   #makesRoom(error: unknown): boolean {
     const { env, config } = this.#options;
-    return isNoSpace(error) && (this.#deleteSpareFolders() || releaseReserves(env.disk, config.dataDir));
+    return isNoSpace(error) && (this.#deleteSpareDirectories() || releaseReserves(env.disk, config.dataDir));
   }
 
-  /** Returns whether there were folders that were set aside and could be deleted. */
-  #deleteSpareFolders(): boolean {
+  /** Returns whether there were directories that were set aside and could be deleted. */
+  #deleteSpareDirectories(): boolean {
     const { env, config, log } = this.#options;
-    const paths = deleteSpareFolders(env.disk, config.dataDir);
+    const paths = deleteSpareDirectories(env.disk, config.dataDir);
     for (const path of paths)
       log(
         "warn",
@@ -408,10 +414,10 @@ export class NodeLifecycle {
 
   #startNode(identity: Identity): void {
     const { env, config, makeNode, changed } = this.#options;
-    const { folder, mark } = this.#opened;
+    const { directory, mark } = this.#opened;
     // Ignore errors that an earlier node reports after its data directory was closed.
     const whileOwn = (run: (error: KvraftError) => void) => (error: KvraftError) => {
-      if (this.#folder === folder) run(error);
+      if (this.#directory === directory) run(error);
     };
     const { source = this.#options.openSource(), spooled } = this.#seed?.handOver() ?? {};
     this.#seed = undefined;
@@ -419,12 +425,12 @@ export class NodeLifecycle {
     try {
       node = makeNode({
         identity,
-        folder,
+        directory,
         source,
         spooled,
         failed: whileOwn((error) => this.fail(error)),
         retired: whileOwn((error) => this.#retired(error)),
-        becameFull: () => this.#orFail(() => this.#deleteSpareFolders()),
+        becameFull: () => this.#orFail(() => this.#deleteSpareDirectories()),
       });
     } catch (error) {
       spooled?.close();
@@ -437,9 +443,10 @@ export class NodeLifecycle {
       this.#leave();
       return this.#askApproval(loss);
     }
-    this.#state = { kind: "running", folder, node };
+    this.#state = { kind: "running", directory, node };
     this.#joinErrors = new JoinErrors();
-    if (mark?.stage === "retired" && mark.oldId === identity.nodeId) node.replica.metDamage(damageOf(mark));
+    if (mark?.stage === "retired" && mark.oldId === identity.nodeId)
+      node.replica.metCorruption(corruptionOf(mark));
     else if (mark !== undefined) removeMark(env.disk, config.dataDir);
     // When clients connect again, the handshake gives them the cluster id and the members.
     changed("the server is a member of a cluster now", "clients");
@@ -447,33 +454,33 @@ export class NodeLifecycle {
 
   #form(): void {
     const { env, config, level, log } = this.#options;
-    const { folder } = this.#opened;
+    const { directory } = this.#opened;
     const { membership = {} } = config;
     const rejoins = config.rejoin !== undefined;
     // Each server reports the highest feature level that it may use. The new cluster starts at the lowest of these.
     const levelMax = Math.min(level, config.levelMax ?? level);
-    const mayReserve = !rejoins && folder.identity.origin === undefined && levelMax >= reservationLevel;
-    const isStandby = config.standby !== undefined && folder.identity.origin === undefined;
+    const mayReserve = !rejoins && directory.identity.origin === undefined && levelMax >= reservationLevel;
+    const isStandby = config.standby !== undefined && directory.identity.origin === undefined;
     const formation = new Formation({
       env,
-      folder: config.dataDir,
+      directory: config.dataDir,
       dialect: config.dialect,
-      servers: foundingServers(config, folder.identity),
-      identity: folder.identity,
+      servers: foundingServers(config, directory.identity),
+      identity: directory.identity,
       level: levelMax,
       profile: ownProfile(config, level),
       membership,
       majority: membership.formation === "majority" && mayReserve && !isStandby ? this.#majority : undefined,
       rejoins,
-      hasLog: folder.hasLog,
+      hasLog: directory.hasLog,
       seed: isStandby ? () => this.#beginSeed() : undefined,
       store: (identity) => {
-        folder.store(identity);
+        directory.store(identity);
         if (this.#seed !== undefined) endSeed(env.disk, config.dataDir);
       },
       newId: () => newId(env),
       log: (line) => log("info", line),
-      bootstrap: (identity, done) => folder.bootstrap(identity, done),
+      bootstrap: (identity, done) => directory.bootstrap(identity, done),
       found: (clusterId) => {
         this.#join(clusterId);
         this.#timer = env.clock.after(searchAgainMs, () => this.#form());
@@ -503,7 +510,7 @@ export class NodeLifecycle {
 
   #join(clusterId: string | undefined): void {
     const { config, join, log } = this.#options;
-    const { folder, mark } = this.#opened;
+    const { directory, mark } = this.#opened;
     const oldId = mark?.stage === "empty" ? mark.oldId : noId;
     const isLate = clusterId !== undefined && config.rejoin === undefined;
     const needsReservation = isLate || config.membership?.state === "existing";
@@ -533,12 +540,12 @@ export class NodeLifecycle {
       },
       ({ clusterId, hasPredecessor, claimedId }) => {
         if (isLate && claimedId === undefined)
-          throw new LostFolder({
+          throw new LostDirectory({
             action: "join",
             problem: `"${config.dataDir}" is a copy from before its node became a member`,
             advice: advice.replaceNode,
           });
-        const identity = folder.joined(clusterId, claimedId as NodeId | undefined);
+        const identity = directory.joined(clusterId, claimedId as NodeId | undefined);
         if (claimedId !== undefined) {
           log("info", `this server has claimed the reserved member ${claimedId} of cluster ${clusterId}`);
           return this.#startNode(identity);
@@ -562,11 +569,11 @@ export class NodeLifecycle {
     if (this.whyGone !== undefined) return this.#beginAnew();
     this.#note("retired", error);
     this.node!.retire();
-    this.#options.changed("a file of this server is damaged", "clients");
+    this.#options.changed("a file of this server is corrupt", "clients");
     this.#askApproval(error);
   }
 
-  /** Marks the folder, so that the next start need not find the damage again. */
+  /** Marks the directory, so that the next start need not find the corruption again. */
   #note(stage: "retired" | "unusable", damage: KvraftError): void {
     const { env, config } = this.#options;
     const { nodeId, clusterId } = this.identity;
@@ -654,7 +661,7 @@ export class NodeLifecycle {
     try {
       this.#withRoom(() => writeMark(env.disk, config.dataDir, mark));
     } catch (error) {
-      // A person has removed the folder while this server waited.
+      // A person has removed the directory while this server waited.
       if (error instanceof KvraftError && error.code === "NOT_FOUND") return this.#beginAnew();
       throw error;
     }
@@ -695,7 +702,7 @@ export class NodeLifecycle {
       .catch((error: unknown) => {
         // The leader approves no rejoin of a node that a command has removed. A reservation may still come.
         if (this.#state.kind === "removed") this.#options.log("debug", asKvraftError(error).message);
-        else if (error instanceof LostFolder) this.fail(error);
+        else if (error instanceof LostDirectory) this.fail(error);
         else this.#options.failed(asKvraftError(error));
       });
   }
@@ -714,15 +721,15 @@ export class NodeLifecycle {
     this.#asking = undefined;
   }
 
-  /** Stops the node, and closes the folder without writing to it. */
+  /** Stops the node, and closes the directory without writing to it. */
   #leave(why = "this server has lost its data directory"): void {
-    const [node, folder] = [this.node, this.#folder];
+    const [node, directory] = [this.node, this.#directory];
     this.#stopAsking();
     this.#stopWaiting();
     this.#dropSeed();
     this.#state = { kind: "closed" };
     node?.abandon();
-    folder?.close(false);
+    directory?.close(false);
     this.#options.changed(why, "all");
   }
 }
@@ -752,12 +759,12 @@ function stageOfLearner(members: Members, nodeId: NodeId): string | undefined {
   return `This server has rejoined, but cannot replace ${nameOf(earlier)} by itself; run "${command}"`;
 }
 
-function damageOf({ why }: RejoinMark): KvraftError {
+function corruptionOf({ why }: RejoinMark): KvraftError {
   return new KvraftError("CORRUPTION", { problem: why, advice: advice.replaceNode });
 }
 
 function isLoss(error: unknown): error is KvraftError {
-  return error instanceof LostFolder || isDamage(error);
+  return error instanceof LostDirectory || isCorruption(error);
 }
 
 export function asKvraftError(error: unknown): KvraftError {

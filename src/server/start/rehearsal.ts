@@ -2,7 +2,7 @@ import type { ListenUrl } from "../../address/listen-url.ts";
 import { isPeerless } from "../../address/member-url.ts";
 import { peerAddressOf, type ServerConfig } from "../../config/config.ts";
 import { appendTo } from "../../env/disk/appended-file.ts";
-import { isWithinFolder } from "../../env/disk/is-within.ts";
+import { isWithinDirectory } from "../../env/disk/is-within.ts";
 import type { Env } from "../../env/env.ts";
 import { assert } from "../../lib/assert.ts";
 import { memberLayoutOf } from "../../offline/layout.ts";
@@ -33,7 +33,8 @@ export function rehearseStart(env: Env, config: ServerConfig): void {
   checkDescriptors(descriptorsOf(env.descriptorsMax, config));
   checkSecurity(env, config, {});
   // Skip paths below the directory `member`, which may not exist yet.
-  const comesLater = (path: string): boolean => isWithinFolder(path, memberLayoutOf(config.dataDir).member);
+  const comesLater = (path: string): boolean =>
+    isWithinDirectory(path, memberLayoutOf(config.dataDir).member);
   if (config.auditLog !== undefined && !comesLater(config.auditLog)) appendTo(config.auditLog, "auditLog");
   const accept = (): never => assert(false, "a port that closes in the same turn accepts nobody") as never;
   for (const url of listenUrlsOf(config))

@@ -79,7 +79,7 @@ export class Seed {
         if (this.#scope.isClosed) break;
         if (!(error instanceof SourceError || error instanceof DecodeError)) throw error;
         const why =
-          error instanceof DecodeError ? `The snapshot is damaged: ${error.message}` : error.message;
+          error instanceof DecodeError ? `The snapshot is corrupt: ${error.message}` : error.message;
         const isUnreachable = error instanceof SourceError && error.trouble.kind === "unreachable";
         const wayOut = isUnreachable
           ? ". Check that standby.of names another cluster than this one, and that it runs"
@@ -153,18 +153,18 @@ export class Seed {
           `standby.of to the primary${state.other === undefined ? "" : `, ${state.other.address}`}`,
       );
     this.#checkOpen();
-    const folder = beginSeed(env, config.dataDir);
+    const directory = beginSeed(env, config.dataDir);
     const [beganMs, beganWallMs] = [env.clock.monotonicMs(), env.clock.wallMs()];
     const reader = {
       own: ownCluster(noId, config),
       lagMs: () => env.clock.monotonicMs() - beganMs,
       users: () => undefined,
     };
-    const spooled = new SpooledFeed(env, this.#source, reader, `${folder}/changes`);
+    const spooled = new SpooledFeed(env, this.#source, reader, `${directory}/changes`);
     this.#spooled = spooled;
     const first = await spooled.begin();
     const show = this.#progress(spooled);
-    using snapshot = await this.#source.snapshot(folder, show);
+    using snapshot = await this.#source.snapshot(directory, show);
     if (snapshot.clusterId !== first.clusterId || snapshot.clusterId !== state.clusterId)
       throw new SourceError(
         "halted",

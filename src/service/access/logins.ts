@@ -166,7 +166,7 @@ export class Logins {
     const { users, time } = this.#options;
     const login = claimsOf(token, users.signingKeys);
     if (login === undefined)
-      return refusal("The token is damaged, very old, or from another cluster; log in again");
+      return refusal("The token is corrupt, very old, or from another cluster; log in again");
     const lifeMs = Math.floor(login.expiresMs - time.wallMs);
     if (lifeMs <= 0) return refusal(expiredText);
     const user = users.userOf(login);

@@ -9,7 +9,7 @@ export type AfterBarrier = (isCurrent: boolean) => void;
 
 /**
  * A linearizable read that returns no data. This node runs it before it checks a login or a new watch, to be sure that it
- * has applied the newest permissions. Requests from the same turn of the event loop share one such read.
+ * has applied the newest permissions. Requests from the same iteration of the event loop share one such read.
  *
  * The read fails if no leader answers, or if this node is far behind.
  */

@@ -143,7 +143,7 @@ export class ActivityCounter {
     return { protocol, address: client.remote, user, certificate: certificate && abridged(certificate, 128) };
   }
 
-  turnEnded(): void {
+  iterationEnded(): void {
     if (this.#pages.size === 0) return;
     for (const [events, { receivers }] of this.#pages) {
       this.#counts.clear().events = receivers;
@@ -156,7 +156,7 @@ export class ActivityCounter {
   }
 
   tick(): void {
-    this.turnEnded();
+    this.iterationEnded();
     if (this.#clock.monotonicMs() - this.#stepBeganMs < loadStepMs) return;
     const step = this.#step();
     this.#history.add(step);

@@ -16,7 +16,7 @@ export interface MeteredSender {
 export interface MeteredRequest extends MeteredSender {
   /** In monotonic ms. */
   readonly arrivedMs: number;
-  /** When a list, which may take many turns, has read its first rows. */
+  /** When a list, which may take many iterations, has read its first rows. */
   readBeganMs?: number | undefined;
   /** The key, or the start of the range. Undefined if the request names no key. */
   key: Bytes | undefined;

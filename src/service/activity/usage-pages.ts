@@ -14,7 +14,7 @@ const pageSlicesMax = 64;
 /** A page ends this long after its request was admitted, so that a slow disk or a queue does not make it late. */
 const pageMsMax = 100;
 
-/** Measures the space of keys for all clients together, in one slice for each turn of the event loop. */
+/** Measures the space of keys for all clients together, in one slice for each iteration of the event loop. */
 export class UsagePages {
   readonly #replica: Replica;
   readonly #db: KeyValues;

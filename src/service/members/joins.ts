@@ -146,7 +146,7 @@ export class Joins {
   /**
    * Checks a request to change the address of `member` to the one in `profile`. Returns a refusal if the member is connected
    * and has announced an address other than the requested one. Otherwise returns undefined. This prevents a server that runs
-   * on a copy of the member's data folder from replacing the real member.
+   * on a copy of the member's data directory from replacing the real member.
    */
   #whyNotMoved(member: MemberProgress, profile: Profile): MemberRefusal | undefined {
     // Find the member's current address. Normally that is the address that the member announced when it connected. But an

@@ -94,7 +94,7 @@ export class MemberService {
     this.#asLeader(caller, (deadlineMs) => this.#joins.join(caller, request, deadlineMs));
   }
 
-  /** Asks whether a server may set its damaged data folder aside. */
+  /** Asks whether a server may set its corrupt data directory aside. */
   approve(caller: MemberCaller<ApprovalAnswer>, asker: Join, rejoin: Rejoin): void {
     this.#asLeader(caller, (deadlineMs) =>
       this.#successions.approve(caller, asker.nodeId as NodeId, asker, rejoin, deadlineMs),
@@ -102,8 +102,8 @@ export class MemberService {
   }
 
   /**
-   * Advances any membership change in progress, and answers the requests whose outcome is known. Called at the end of a
-   * turn of the event loop.
+   * Advances any membership change in progress, and answers the requests whose outcome is known. Called at the end of an
+   * iteration of the event loop.
    */
   turn(): void {
     this.#configurations.leaveJoint();

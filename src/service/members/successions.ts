@@ -83,7 +83,7 @@ export class Successions {
       if (!this.#configurations.propose(caller, withApproval(members.inForce, place))) return;
       this.#context.log(
         "warn",
-        `${nameOf(place)} has a damaged or outdated data directory, and may set it aside`,
+        `${nameOf(place)} has a corrupt or outdated data directory, and may set it aside`,
       );
     }
     const { index } = raft.getState().last;

@@ -277,8 +277,8 @@ export class Watches implements HistoryListener {
     this.#each((watcher) => this.#end(watcher, { status: "ErrWrongLeader", text: "This node stops" }));
   }
 
-  /** Sends events to the waiting watchers for a limited time. If work is left, schedules another event loop turn. */
-  turnEnds(): void {
+  /** Sends events to the waiting watchers for a limited time. If work is left, schedules another event loop iteration. */
+  iterationEnds(): void {
     // If permissions have changed, recheck all watches before sending, so that no user gets events after losing access.
     if (this.#checkedRevision !== this.#access.authorizer.revision) this.#checkPermissions();
     // End all watches of a fenced cluster: it gets no more events, and clients would mistake the silence for unchanged keys.

@@ -58,8 +58,8 @@ export class EtcdSource implements StandbySource, FeedOwner {
   readonly #attempts = new Set<string>();
   #pageKeys = pageKeysMin;
 
-  /** Scratch files go to the directory `folder`, and leave nothing behind. */
-  constructor(settings: StandbySettings, env: Env, password: () => string, folder: string) {
+  /** Scratch files go to the directory `directory`, and leave nothing behind. */
+  constructor(settings: StandbySettings, env: Env, password: () => string, directory: string) {
     this.members = new EtcdMembers(settings, env.clock, env.grpc ?? new NodeGrpc(env.clock), password);
     this.oldEtcd = new EtcdFence(this.members, () => {
       this.#described = undefined;
@@ -67,8 +67,8 @@ export class EtcdSource implements StandbySource, FeedOwner {
     });
     this.#env = env;
     this.#forwards = settings.forward === true;
-    this.users = new UsersReader(this.members, { env, folder });
-    this.streams = new RevisionStreams(this.members, { env, folder });
+    this.users = new UsersReader(this.members, { env, directory });
+    this.streams = new RevisionStreams(this.members, { env, directory });
   }
 
   get obstacle(): string | undefined {
@@ -134,12 +134,12 @@ export class EtcdSource implements StandbySource, FeedOwner {
   }
 
   async snapshot(
-    folder: string,
+    directory: string,
     progress: Parameters<StandbySource["snapshot"]>[1],
   ): Promise<SourceSnapshot> {
     const { clusterId } = await this.describe();
     this.users.stateOfSeed ??= await this.users.current(clusterId);
-    const snapshot = await seedFrom(this.members, { env: this.#env, folder }, progress, (users) =>
+    const snapshot = await seedFrom(this.members, { env: this.#env, directory }, progress, (users) =>
       this.users.checkForSeed(clusterId, users),
     );
     this.users.seeded(snapshot.users);

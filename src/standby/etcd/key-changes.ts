@@ -14,7 +14,7 @@ const changeBytes = 256;
 /** Catching up creates several times its size in garbage, so a garbage collection runs after this many full batches. */
 const collectEveryBatches = 16;
 /** The event loop runs after this many steps of a long revision. */
-const stepsPerTurn = 8;
+const stepsPerIteration = 8;
 /** From this version on, a compaction keeps the deletions of its own revision. */
 const wholeCompactionMinor = 6;
 
@@ -101,7 +101,7 @@ export class KeyChanges {
       const next = this.#next;
       if (next === undefined) {
         const whole = this.watch.take();
-        if (whole === undefined && this.watch.isBusy && ++steps % stepsPerTurn === 0) {
+        if (whole === undefined && this.watch.isBusy && ++steps % stepsPerIteration === 0) {
           if (changes.length > 0 || clock.monotonicMs() >= untilMs) break;
           await new Promise<void>((resume) => clock.soon(resume));
         }

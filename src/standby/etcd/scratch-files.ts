@@ -4,12 +4,12 @@ import type { Env } from "../../env/env.ts";
 
 export interface ScratchPlace {
   readonly env: Pick<Env, "clock" | "disk" | "random32" | "grpc" | "freeDiskBytes" | "collectAll">;
-  readonly folder: string;
+  readonly directory: string;
 }
 
 /** Opens a scratch file and unlinks it at once, so that the secrets in the file do not outlive a crash. */
-export function openScratchFile({ env, folder }: ScratchPlace): DiskFile {
-  const path = `${folder}/scratch-etcd-${env.random32().toString(16)}`;
+export function openScratchFile({ env, directory }: ScratchPlace): DiskFile {
+  const path = `${directory}/scratch-etcd-${env.random32().toString(16)}`;
   const file = env.disk.open(path, "create");
   try {
     env.disk.remove(path);
@@ -20,6 +20,6 @@ export function openScratchFile({ env, folder }: ScratchPlace): DiskFile {
   }
 }
 
-export function freeScratchBytes({ env, folder }: ScratchPlace): number {
-  return env.freeDiskBytes?.(folder) ?? Number.POSITIVE_INFINITY;
+export function freeScratchBytes({ env, directory }: ScratchPlace): number {
+  return env.freeDiskBytes?.(directory) ?? Number.POSITIVE_INFINITY;
 }

@@ -2,7 +2,7 @@
 
 import { restoredState } from "../../backup/restored-state.ts";
 import type { DiskFile } from "../../env/disk/disk.ts";
-import { runInTurns } from "../../env/in-turns.ts";
+import { runInSlices } from "../../env/in-slices.ts";
 import { Scope, Task } from "../../env/tasks/scope.ts";
 import { EtcdSnapshot } from "../../etcd-format/snapshot/etcd-snapshot.ts";
 import { DecodeError } from "../../lib/codec.ts";
@@ -47,9 +47,9 @@ export async function seedFrom(
     const { clock } = members;
     const { snapshot, state, clusterId } = await fetchSnapshot(members, place, undefined, progress, opened);
     const shown = ({ done, total }: ExaminationProgress): void => progress("reading", done, total);
-    const checked = await runInTurns(snapshot.check(), shown, clock);
+    const checked = await runInSlices(snapshot.check(), shown, clock);
     const last = snapshot.lastRevision().map(({ kind, kv }) => changeOfEvent(kind !== "put", kv));
-    const digest = digestOf(await runInTurns(lastOfEachKey(last), () => {}, clock));
+    const digest = digestOf(await runInSlices(lastOfEachKey(last), () => {}, clock));
     const { revision, bytes } = checked;
     const users = usersIn(snapshot);
     checkUsers(users);
@@ -130,7 +130,7 @@ function explained<Result>(work: () => Promise<Result>): Promise<Result> {
 
 function explanationOf(error: unknown): unknown {
   if (error instanceof DecodeError || error instanceof RemoteError)
-    return new SourceError("unreachable", `The snapshot of etcd is damaged: ${error.message}`);
+    return new SourceError("unreachable", `The snapshot of etcd is corrupt: ${error.message}`);
   if (!(error instanceof KvraftError)) return error;
   return new SourceError(error.code === "CORRUPTION" ? "unreachable" : "halted", error.message);
 }
@@ -138,7 +138,7 @@ function explanationOf(error: unknown): unknown {
 async function checkedSnapshot(...words: Parameters<typeof fetchSnapshot>): Promise<EtcdSnapshot> {
   const [{ clock }, , , progress] = words;
   const { snapshot } = await fetchSnapshot(...words);
-  await runInTurns(snapshot.checkUsers(), ({ done, total }) => progress("reading", done, total), clock);
+  await runInSlices(snapshot.checkUsers(), ({ done, total }) => progress("reading", done, total), clock);
   return snapshot;
 }
 
@@ -162,7 +162,7 @@ function fetchSnapshot(
     opened.defer(() => file.close());
     // SQLite needs a real directory, but a simulated etcd comes with a simulated disk.
     const options = {
-      scratchFolder: place.env.grpc === undefined ? place.folder : undefined,
+      scratchDirectory: place.env.grpc === undefined ? place.directory : undefined,
       isLenient: true,
     };
     const snapshot = opened.adopt(new EtcdSnapshot(`etcd at ${link.name}`, file, options), (each) =>
@@ -177,7 +177,7 @@ function checkSpace(place: ScratchPlace, bytes: number): void {
   if (freeScratchBytes(place) >= bytes + Math.min(bytes, spareBytesMax)) return;
   throw new SourceError(
     "halted",
-    `Cannot fetch a snapshot of etcd: ${place.folder} lacks the free space for a copy of etcd's database ("etcdctl ` +
+    `Cannot fetch a snapshot of etcd: ${place.directory} lacks the free space for a copy of etcd's database ("etcdctl ` +
       'endpoint status" shows its size). Free space on that disk, or defragment etcd',
   );
 }

@@ -3,7 +3,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 
 export interface Place {
-  readonly folder: string;
+  readonly directory: string;
   readonly me: number;
   /** For each node, its address for clients and its address for the other nodes. */
   readonly clients: readonly string[];
@@ -14,7 +14,7 @@ export interface Peer {
   readonly title: string;
   readonly program: string;
   readonly nodes: number;
-  /** The arguments of a node, which runs in its own folder. */
+  /** The arguments of a node, which runs in its own directory. */
   argumentsOf(place: Place): string[];
 }
 
@@ -43,14 +43,14 @@ export const peers = {
     title: "NATS VERSION KV, sync always (gets may be stale)",
     program: "nats-server",
     nodes: 3,
-    argumentsOf: ({ folder, me, clients, peers }) => {
+    argumentsOf: ({ directory, me, clients, peers }) => {
       const config = {
         server_name: `node${me}`,
         listen: clients[me],
-        jetstream: { store_dir: folder, sync_interval: "always" },
+        jetstream: { store_dir: directory, sync_interval: "always" },
         cluster: { name: "bench", listen: peers[me], routes: peers.map((address) => `nats://${address}`) },
       };
-      writeFileSync(join(folder, "nats.conf"), JSON.stringify(config, null, 2));
+      writeFileSync(join(directory, "nats.conf"), JSON.stringify(config, null, 2));
       return ["-c", "nats.conf"];
     },
   },

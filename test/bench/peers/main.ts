@@ -5,7 +5,7 @@
  *
  * @benchmark kvraft in turns with dragonboat, etcd, NATS, Redis: ONLY=kvraft,etcd, ROUNDS=5, SECONDS=3, CLIENTS=64,1
  */
-import { temporaryFolder } from "../../e2e/processes.ts";
+import { temporaryDirectory } from "../../e2e/processes.ts";
 import { checked, runBenchmark } from "../benchmark.ts";
 import { roundTripMs, syncedWriteMs } from "../machine.ts";
 import { rounded } from "../markdown.ts";
@@ -53,11 +53,11 @@ await runBenchmark(async () => {
       });
   }
   const report = new Report(systems);
-  const folder = temporaryFolder();
+  const directory = temporaryDirectory();
   for (let round = 1; round <= rounds; round++) {
     if (clientCounts.includes(1))
       report.floorsMs.push(
-        (await syncedWriteMs(folder, entryBytes)) + (await roundTripMs(entryBytes, 32, folder)),
+        (await syncedWriteMs(directory, entryBytes)) + (await roundTripMs(entryBytes, 32, directory)),
       );
     for (const system of systems) await measure(system, round, report);
   }

@@ -2,7 +2,7 @@ import { closeSync, mkdirSync, openSync, readFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { Cluster } from "../../e2e/cluster.ts";
 import { freePorts } from "../../e2e/ports.ts";
-import { temporaryFolder, track } from "../../e2e/processes.ts";
+import { temporaryDirectory, track } from "../../e2e/processes.ts";
 import { checked } from "../benchmark.ts";
 import { fillKeys, loadLeader, type Measured, pidsOf } from "../cluster-load.ts";
 import { totalCpuMs } from "../processes.ts";
@@ -57,13 +57,13 @@ export async function startPeer(name: PeerName, keyCount: number): Promise<Syste
   }
   const newAddresses = () => freePorts(peer.nodes).map((port) => `127.0.0.1:${port}`);
   const addresses = { clients: newAddresses(), peers: newAddresses() };
-  const root = temporaryFolder();
+  const root = temporaryDirectory();
   const log = openSync(join(root, "log"), "a");
   const pids = addresses.clients.map((_, me) => {
-    const folder = join(root, `${me}`);
-    mkdirSync(folder);
-    const command = [program, ...peer.argumentsOf({ ...addresses, folder, me })];
-    return track(Bun.spawn(command, { cwd: folder, stdout: log, stderr: log })).pid;
+    const directory = join(root, `${me}`);
+    mkdirSync(directory);
+    const command = [program, ...peer.argumentsOf({ ...addresses, directory, me })];
+    return track(Bun.spawn(command, { cwd: directory, stdout: log, stderr: log })).pid;
   });
   closeSync(log);
   const target = {
@@ -83,7 +83,7 @@ async function fill(target: Target): Promise<void> {
   checked(`filling ${target.name}`, await generate(target, run));
 }
 
-/** Runs the program in the folder load. */
+/** Runs the program in the directory load. */
 async function generate(target: Target, run: Omit<Run, "kind"> & { kind: string }): Promise<Figures> {
   const { name, pids, addresses, keyCount } = target;
   const flags = Object.entries({ ...run, system: name, keys: keyCount }).map((flag) => `-${flag.join("=")}`);

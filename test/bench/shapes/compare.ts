@@ -3,7 +3,7 @@ import { availableParallelism } from "node:os";
 import { join } from "node:path";
 import { binary } from "../../e2e/binary.ts";
 import { background, goProgram } from "../../e2e/outside/programs.ts";
-import { temporaryFolder, track } from "../../e2e/processes.ts";
+import { temporaryDirectory, track } from "../../e2e/processes.ts";
 import { startEtcdCluster } from "../etcd-cluster.ts";
 import { withSpread } from "../markdown.ts";
 import { namesOption, numberOption } from "../options.ts";
@@ -31,7 +31,7 @@ export async function runByGo(urls, steps) {
 }
 
 function startNeighbours() {
-  const paths = [[join(temporaryFolder(), "busy")], ...Array(availableParallelism()).fill([])];
+  const paths = [[join(temporaryDirectory(), "busy")], ...Array(availableParallelism()).fill([])];
   return paths.map((path) => background([process.execPath, join(import.meta.dir, "neighbour.ts"), ...path]));
 }
 

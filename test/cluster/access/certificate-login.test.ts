@@ -7,7 +7,7 @@ const stage = new Stage();
 afterAll(() => stage.close());
 
 test("GO-2026-4828: a real certificate logs in only the user with exactly its name, while that user exists", async () => {
-  const ca = await TestCa.make(`${stage.folder}/ca`);
+  const ca = await TestCa.make(`${stage.directory}/ca`);
   const { cert, key } = await ca.server();
   const { port } = stage.start({ tls: { cert, key, clientCa: ca.ca } });
   const as = async (name: string) => stage.client(port, await ca.client(name));
@@ -26,6 +26,6 @@ test("GO-2026-4828: a real certificate logs in only the user with exactly its na
     expect(await codeOf(client.get("a"))).toBe("ErrUnauthenticated");
 }, 60_000);
 
-test("other accounts of the machine cannot read the signing keys in a new data folder", () => {
+test("other accounts of the machine cannot read the signing keys in a new data directory", () => {
   expect(statSync(stage.start({}).config.dataDir).mode & 0o777).toBe(0o700);
 });

@@ -29,15 +29,15 @@ test.each(seeds)("history --prefix and undo agree with the model; seed %d", (see
       [...log].findLast(([at, keys]) => at <= revision && keys.has(key))?.[1].get(key);
 
     let [isOver, serial] = [false, 0];
-    const write = async (client, user, folders) => {
+    const write = async (client, user, directories) => {
       while (!isOver) {
-        const folder = prng.pick(folders);
+        const directory = prng.pick(directories);
         // Long keys spread a revision over several rows of events.
         const isLarge = prng.int(0, 15) === 0;
         const keys = new Set(
           Array.from(
             { length: isLarge ? 60 : prng.int(1, 3) },
-            () => `${folder}${prng.int(0, isLarge ? 99 : 24)}${isLarge ? long : ""}`,
+            () => `${directory}${prng.int(0, isLarge ? 99 : 24)}${isLarge ? long : ""}`,
           ),
         );
         const changes = [...keys].map((key, at) =>

@@ -8,7 +8,7 @@ import { concatBytes, fromUtf8, toUtf8 } from "../../../src/lib/bytes.ts";
 import { method } from "../../../src/rpc/method.ts";
 import { isStale, mayForward } from "../../../src/rpc/request.ts";
 import { tokenLifeMs } from "../../../src/service/access/access-limits.ts";
-import { cleanUp, temporaryFolder } from "../../unit/backup/folders.ts";
+import { cleanUp, temporaryDirectory } from "../../unit/backup/directories.ts";
 import { quickHash } from "../server/quick-passwords.ts";
 import { RawClient } from "../service/raw-client.ts";
 import { commandOf, passwordOf, prefix, put, UsersStage } from "./users-stage.ts";
@@ -18,7 +18,7 @@ import { commandOf, passwordOf, prefix, put, UsersStage } from "./users-stage.ts
 
 const stage = new UsersStage();
 const { world } = stage;
-const auditLog = join(temporaryFolder(), "audit.log");
+const auditLog = join(temporaryDirectory(), "audit.log");
 const sessionOf = (name: string, sequence = 1) => ({ name, sequence, acknowledged: 0, bornMs });
 let bornMs = 0;
 
@@ -64,7 +64,7 @@ test("a forged token is refused, whichever character is changed", async () => {
     (letter, at) => token.slice(0, at) + (letter === "A" ? "B" : "A") + token.slice(at + 1),
   );
   for (const forged of [...changed, "", token.slice(0, 22), `${token}A`])
-    expect(await refusalOf(forged)).toContain("damaged");
+    expect(await refusalOf(forged)).toContain("corrupt");
 });
 
 test("a token of another cluster is refused, although the user has the same number and password there", async () => {

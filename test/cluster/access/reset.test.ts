@@ -23,7 +23,7 @@ test("a mark on one follower switches users off on all nodes, once, and only whi
   };
   const env = { disk: follower.disk, clock: world.clock, random32: () => 7 } as unknown as Env;
   await follower.stop();
-  expect(() => writeResetMark(env, "elsewhere")).toThrow("there is no such folder");
+  expect(() => writeResetMark(env, "elsewhere")).toThrow("there is no such directory");
   writeResetMark(env, "data");
   const mark = follower.disk.read(path)!;
   expect(await restart(mark, "Users are off after a reset")).toBe("ErrNoKey");

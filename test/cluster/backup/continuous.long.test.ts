@@ -5,7 +5,7 @@ import { decodeIncrement, encodeIncrement } from "../../../src/backup/chain/incr
 import { chainPrefix, formatIncrementName, shortChecksum } from "../../../src/backup/chain/increment-name.ts";
 import { backupMemberSideOf } from "../../../src/backup/schedule/backup-member-calls.ts";
 import { attachedPrefix } from "../../../src/kv/keys.ts";
-import { cleanUp } from "../../unit/backup/folders.ts";
+import { cleanUp } from "../../unit/backup/directories.ts";
 import { continuousMs, Site } from "./site.ts";
 
 afterAll(cleanUp);
@@ -89,7 +89,7 @@ test("a time brings back a user whose deletion has made no revision, but no sign
   expect([byName.size, meta.isEnabled, signingKeys]).toEqual([1, true, []]);
 });
 
-test("a missing, damaged or foreign increment ends a restore with the last moment that can be reached", async () => {
+test("a missing, corrupt or foreign increment ends a restore with the last moment that can be reached", async () => {
   const [{ site, chain, paths }, other] = [await withChain(), await withChain(2)];
   const [path, whole] = [paths[2], readFileSync(paths[2])];
   const { timeMs, checksum } = other.chain.path[2];
@@ -156,7 +156,7 @@ test("a renamed full backup keeps its increments, and a missing one is a gap", a
   expect(await site.stretches()).toEqual([["gap", 1, 4]]);
 });
 
-test("a member does not continue after a damaged increment", async () => {
+test("a member does not continue after a corrupt increment", async () => {
   const { site, paths } = await withChain();
   site.saver.crash();
   writeFileSync(paths[3], "");

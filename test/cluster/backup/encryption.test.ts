@@ -4,7 +4,7 @@ import { afterAll, expect, test } from "bun:test";
 import { readFileSync, truncateSync, writeFileSync } from "node:fs";
 import { withoutInhibited } from "../../../src/api/conditions.ts";
 import { newKeyFile, noKeys, readKeyFile } from "../../../src/env/storage/backup-keys.ts";
-import { cleanUp, temporaryFolder } from "../../unit/backup/folders.ts";
+import { cleanUp, temporaryDirectory } from "../../unit/backup/directories.ts";
 import { checkMs, Site } from "./site.ts";
 
 afterAll(cleanUp);
@@ -12,7 +12,7 @@ afterAll(cleanUp);
 const [first, second] = [await newKeyFile(), await newKeyFile()];
 
 function keysOf(...keys) {
-  const path = `${temporaryFolder()}/key`;
+  const path = `${temporaryDirectory()}/key`;
   writeFileSync(path, keys.map(({ text }) => text).join(""));
   return readKeyFile(path);
 }
@@ -38,7 +38,7 @@ test("every file is encrypted, a member takes over, the test passes, and a wrong
   );
   site.destroy();
   expect(store.names.filter((name) => !isEncrypted(store, name))).toEqual([]);
-  expect([store.has("the secret"), site.count("continues the chain"), site.count("damaged")]).toEqual([
+  expect([store.has("the secret"), site.count("continues the chain"), site.count("corrupt")]).toEqual([
     false,
     1,
     0,

@@ -8,7 +8,7 @@ import { Prng } from "../../../src/env/prng.ts";
 import { newKeyFile, noKeys, readKeyFile } from "../../../src/env/storage/backup-keys.ts";
 import { fromUtf8 } from "../../../src/lib/bytes.ts";
 import { KvraftError } from "../../../src/lib/error.ts";
-import { temporaryFolder } from "../../unit/backup/folders.ts";
+import { temporaryDirectory } from "../../unit/backup/directories.ts";
 import { checkMs, Site } from "./site.ts";
 
 const everyMs = 2_400;
@@ -244,7 +244,7 @@ class Run {
     const at = this.#prng.int(bytes.length >> 1, bytes.length - 1);
     writeFileSync(this.#store.pathOf(name), bytes.with(at, bytes[at] ^ 4));
     Object.assign(site.settings, { testEveryMs: 1 });
-    const isNamed = () => site.lines.some((line) => line.includes(name) && /damaged|test failed/.test(line));
+    const isNamed = () => site.lines.some((line) => line.includes(name) && /corrupt|test failed/.test(line));
     await site.until(isNamed, `2: the restore test names ${name}`, 2 * minuteMs);
     Object.assign(site.settings, { testEveryMs: 4 * everyMs });
   }
@@ -330,7 +330,7 @@ let keys;
 /** Rejects with a message that begins with the number of the invariant that was broken. Returns what has happened. */
 export async function runWorld(seed) {
   if (keys === undefined) {
-    const path = `${temporaryFolder()}/key`;
+    const path = `${temporaryDirectory()}/key`;
     writeFileSync(path, (await newKeyFile()).text);
     keys = await readKeyFile(path);
   }

@@ -3,7 +3,7 @@
 // prints the logs and the files of a failure.
 import { afterEach, expect, test } from "bun:test";
 import { repetitions } from "../../faults/repetitions.ts";
-import { cleanUp } from "../../unit/backup/folders.ts";
+import { cleanUp } from "../../unit/backup/directories.ts";
 import { canaries } from "./canaries.ts";
 import { runWorld } from "./invariants-run.ts";
 

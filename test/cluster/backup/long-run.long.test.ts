@@ -8,7 +8,7 @@ import { SessionTable } from "../../../src/kv/session-table.ts";
 import { sessionLifeMs } from "../../../src/kv/state-limits.ts";
 import { Store } from "../../../src/leveldb/store.ts";
 import { LoadHistory } from "../../../src/service/activity/load-history.ts";
-import { cleanUp, temporaryFolder } from "../../unit/backup/folders.ts";
+import { cleanUp, temporaryDirectory } from "../../unit/backup/directories.ts";
 import { eachSeedLater } from "../../unit/leveldb/seed.ts";
 import { Site } from "./site.ts";
 
@@ -29,7 +29,7 @@ function shrinkBounds(): Disposable {
   const { admit, record } = SessionTable.prototype;
   const speed = sessionLifeMs / 10_000;
   const fast = (stamp: SessionStamp): SessionStamp => ({ ...stamp, bornMs: stamp.bornMs * speed });
-  Store.open = (env, folder, options) => open(env, folder, { ...options, cacheBytesMax: 32 << 10 });
+  Store.open = (env, directory, options) => open(env, directory, { ...options, cacheBytesMax: 32 << 10 });
   LoadHistory.prototype.add = function (step) {
     for (let count = 0; count < 4; count++) add.call(this, step);
   };
@@ -79,7 +79,7 @@ function objectsPerIndexArrayOf(samples: readonly Sample[]): number {
 test("in 100 days of backups, retention, restore tests, expiry and renewed certificates, files and objects level off", () =>
   eachSeedLater(1, async (prng) => {
     using _ = shrinkBounds();
-    const ca = `${temporaryFolder()}/ca.crt`;
+    const ca = `${temporaryDirectory()}/ca.crt`;
     const renew = async (nowMs: number) => {
       const validity = { notBefore: new Date(nowMs - dayMs), notAfter: new Date(nowMs + 40 * dayMs) };
       writeFileSync(ca, (await makeAuthority("storage", validity)).cert);

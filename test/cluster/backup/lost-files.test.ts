@@ -1,7 +1,7 @@
 // Goal: a file counts as lost if it is gone, and never because a listing lags.
 import { afterAll, expect, test } from "bun:test";
 import { rmSync } from "node:fs";
-import { cleanUp } from "../../unit/backup/folders.ts";
+import { cleanUp } from "../../unit/backup/directories.ts";
 import { checkMs, Site } from "./site.ts";
 
 afterAll(cleanUp);
@@ -18,7 +18,7 @@ async function writeFor(site, ms) {
     await site.put("a", `${site.store.nowMs}`);
 }
 
-const alarmsOf = (site) => site.lines.filter((line) => /damaged|test failed|skipped/.test(line));
+const alarmsOf = (site) => site.lines.filter((line) => /corrupt|test failed|skipped/.test(line));
 
 test("listings that lag raise no alarm, and retention and the restore test go on", async () => {
   const { site, store } = await begun({ everyMs: 4_000, keep: 2, testEveryMs: 500 }, 1_500);

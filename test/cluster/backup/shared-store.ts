@@ -1,4 +1,4 @@
-/** A real folder into which clusters in virtual time back up, and the restores from it. */
+/** A real directory into which clusters in virtual time back up, and the restores from it. */
 import { readdirSync, readFileSync, statSync } from "node:fs";
 import { BackupReader } from "../../../src/backup/backup-reader.ts";
 import { ChainReplay } from "../../../src/backup/chain/chain-replay.ts";
@@ -11,16 +11,16 @@ import { restoredState } from "../../../src/backup/restored-state.ts";
 import { toEnd } from "../../../src/backup/schedule/backup-job.ts";
 import { stateRowOf } from "../../../src/backup/state-row.ts";
 import { noKeys } from "../../../src/env/storage/backup-keys.ts";
+import { DirectoryStorage } from "../../../src/env/storage/directory-storage.ts";
 import { EncryptedStorage } from "../../../src/env/storage/encrypted-storage.ts";
-import { FolderStorage } from "../../../src/env/storage/folder-storage.ts";
 import { StateMachine } from "../../../src/kv/state-machine.ts";
 import { decodeRows } from "../../../src/leveldb/install/row-chunk.ts";
 import { concatBytes, toHex } from "../../../src/lib/bytes.ts";
-import { temporaryFolder } from "../../unit/backup/folders.ts";
+import { temporaryDirectory } from "../../unit/backup/directories.ts";
 import { MapStore } from "../../unit/kv/map-store.ts";
 
 export class SharedStore {
-  readonly folder = temporaryFolder();
+  readonly directory = temporaryDirectory();
   /** The keys with which restores read. */
   keys = noKeys;
   /** They all run on one time. */
@@ -41,15 +41,15 @@ export class SharedStore {
   #realWorkCount = 0;
 
   get storage() {
-    return new EncryptedStorage(new FolderStorage(this.folder), this.keys, undefined, () => {});
+    return new EncryptedStorage(new DirectoryStorage(this.directory), this.keys, undefined, () => {});
   }
 
   get names() {
-    return readdirSync(this.folder).sort();
+    return readdirSync(this.directory).sort();
   }
 
   pathOf(name) {
-    return `${this.folder}/${name}`;
+    return `${this.directory}/${name}`;
   }
 
   /** Returns what a listing of `prefix` shows in place of the present `files`. */
@@ -99,7 +99,7 @@ export class SharedStore {
 
   /** Returns the backup of a point, its rows, and the state machine of a server that is restored from it. */
   async restore(given = {}, name = undefined) {
-    const [wanted, folder, { storage }] = [{ ...latestPoint, ...given }, temporaryFolder(), this];
+    const [wanted, directory, { storage }] = [{ ...latestPoint, ...given }, temporaryDirectory(), this];
     const [choice, { chains }] = [new ChainChoice(storage), await listBackups(storage, true)];
     const { chain, point } = await choice.choose(
       name ? await choice.chainsFrom(name, chains, wanted) : chains,
@@ -113,12 +113,12 @@ export class SharedStore {
         full,
         toEnd(full.check(), () => {}),
         point,
-        folder,
+        directory,
       );
       await Array.fromAsync(replay.read(storage, chain.path));
-      toEnd(replay.write(`${folder}/backup`, 0), () => {});
+      toEnd(replay.write(`${directory}/backup`, 0), () => {});
     });
-    const reader = open(`${folder}/backup`);
+    const reader = open(`${directory}/backup`);
     const [backup, rows] = [toEnd(reader.check(), () => {}), [...reader.rows()]];
     const stored = [...decodeRows(concatBytes([...restoredState(backup, rows)]))].map(stateRowOf);
     const store = new MapStore(new Map(stored.map(({ key, ...record }) => [toHex(key), record])));

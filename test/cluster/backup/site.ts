@@ -4,12 +4,12 @@ import { runBackup } from "../../../src/backup/schedule/backup-job.ts";
 import { backupMemberSideOf } from "../../../src/backup/schedule/backup-member-calls.ts";
 import { runRestoreTest } from "../../../src/backup/schedule/restore-test.ts";
 import { noKeys } from "../../../src/env/storage/backup-keys.ts";
+import { DirectoryStorage } from "../../../src/env/storage/directory-storage.ts";
 import { EncryptedStorage } from "../../../src/env/storage/encrypted-storage.ts";
-import { FolderStorage } from "../../../src/env/storage/folder-storage.ts";
 import { sleep } from "../../../src/env/tasks/waits.ts";
 import { KvraftError } from "../../../src/lib/error.ts";
 import { startBackups } from "../../../src/server/assembly/backups.ts";
-import { temporaryFolder } from "../../unit/backup/folders.ts";
+import { temporaryDirectory } from "../../unit/backup/directories.ts";
 import { prepare } from "../../unit/backup/prepared.ts";
 import { CrashDisk } from "../../unit/raftlog/crash-disk.ts";
 import { World } from "../server/world.ts";
@@ -37,7 +37,7 @@ export class Site {
   readonly settings;
   readonly client;
   readonly lines = [];
-  readonly #dataDir = temporaryFolder();
+  readonly #dataDir = temporaryDirectory();
   fault: Fault | undefined;
   /** If set, only this machine has the fault. */
   faultyMachine;
@@ -71,7 +71,7 @@ export class Site {
     this.world.clock.standStill(store.nowMs);
     this.world.run = (ms) => store.run(ms);
     store.worlds.push(this.world);
-    const usual = { to: store.folder, everyMs: 3_600_000, keep: 1000, continuousMs, testEveryMs: 0 };
+    const usual = { to: store.directory, everyMs: 3_600_000, keep: 1000, continuousMs, testEveryMs: 0 };
     this.settings = { ...usual, ...settings };
     for (const machine of this.world.machines) {
       machine.disk = disks[machine.place] ?? machine.disk;
@@ -213,9 +213,9 @@ export class Site {
         const helper = running;
         const open = async (publicKey) => ({
           ...this.#storageOf(machine, clock, setup, { publicKey }, () => helper !== running),
-          folder: undefined,
+          directory: undefined,
         });
-        const side = backupMemberSideOf(temporaryFolder(), open, () => 0, this.spoolBounds);
+        const side = backupMemberSideOf(temporaryDirectory(), open, () => 0, this.spoolBounds);
         const addBlock = side.writer.addBlock.bind(side.writer);
         side.writer.addBlock = (...block) => store.inNoTime(() => addBlock(...block));
         helper.sides.push(side);
@@ -232,7 +232,7 @@ export class Site {
   #storageOf(machine, clock, { secretKeys }, { publicKey, room }, isStopped) {
     const { store } = this;
     const real = new EncryptedStorage(
-      new FolderStorage(store.folder),
+      new DirectoryStorage(store.directory),
       { secretKeys, publicKey },
       room,
       () => {},
@@ -260,7 +260,7 @@ export class Site {
       return bytes;
     };
     return {
-      folder: real.folder,
+      directory: real.directory,
       addressOf: (name) => real.addressOf(name),
       list: async (prefix, isWanted = () => true) =>
         store.lagging(await plain("list", true)(prefix), prefix).filter(({ name }) => isWanted(name)),

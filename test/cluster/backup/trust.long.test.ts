@@ -9,7 +9,7 @@ import { backupMemberSideOf } from "../../../src/backup/schedule/backup-member-c
 import { encodeStateChange } from "../../../src/kv/history/change-codec.ts";
 import { fromUtf8 } from "../../../src/lib/bytes.ts";
 import { ByteWriter } from "../../../src/lib/codec.ts";
-import { cleanUp } from "../../unit/backup/folders.ts";
+import { cleanUp } from "../../unit/backup/directories.ts";
 import { checkMs, Site } from "./site.ts";
 
 afterAll(cleanUp);
@@ -139,7 +139,7 @@ test("below level 8, a fork is reported, and stops rotation", async () => {
   expect([removed, site.count("have forked")]).toEqual([[], 1]);
 });
 
-test("a cluster that was set back to copies of its folders leaves the chain of its lost future alone", async () => {
+test("a cluster that was set back to copies of its directories leaves the chain of its lost future alone", async () => {
   const { site, store } = await begun();
   const setBack = site.copy(2, { isStopped: true });
   await site.put("who", "lost");
@@ -191,7 +191,7 @@ test.each(
   );
   for (const status of site.statuses) {
     expect(status).not.toContainAnyKeys(["last", "savedRevision"]);
-    expect(status.gap).toContain(store.folder);
+    expect(status.gap).toContain(store.directory);
   }
   site.fault = undefined;
   await site.settle();
@@ -495,7 +495,7 @@ test("a chain whose files are whole, but give other keys than the next full back
   const changes = Buffer.from(Bun.zstdDecompressSync(last.blocks[0]));
   changes.write("P", changes.indexOf("production"));
   const { writer } = backupMemberSideOf(
-    store.folder,
+    store.directory,
     async () => store.storage,
     () => 0,
   );

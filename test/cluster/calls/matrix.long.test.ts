@@ -80,10 +80,10 @@ const senders = {
 const audits = spyOn(Authorizer.prototype, "record");
 /** The nodes by their services. A server does not show its node. */
 const nodes = new Map<unknown, Node>();
-const { turnBegins } = Node.prototype;
-const turns = spyOn(Node.prototype, "turnBegins").mockImplementation(function (this: Node) {
+const { iterationBegins } = Node.prototype;
+const turns = spyOn(Node.prototype, "iterationBegins").mockImplementation(function (this: Node) {
   nodes.set(this.services, this);
-  turnBegins.call(this);
+  iterationBegins.call(this);
 });
 afterAll(() => {
   audits.mockRestore();

@@ -2,29 +2,29 @@ import { afterAll, expect, test } from "bun:test";
 import { mkdirSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { resultGone } from "../../../src/client/kv-error.ts";
-import { cleanUp, temporaryFolder } from "../../e2e/processes.ts";
+import { cleanUp, temporaryDirectory } from "../../e2e/processes.ts";
 import { shellOf } from "./shell.ts";
 import { onStage } from "./stage.ts";
 
 afterAll(cleanUp);
 
-function folderWith(files) {
-  const folder = temporaryFolder();
+function directoryWith(files) {
+  const directory = temporaryDirectory();
   for (const [name, content] of Object.entries(files)) {
-    mkdirSync(dirname(join(folder, name)), { recursive: true });
-    writeFileSync(join(folder, name), content);
+    mkdirSync(dirname(join(directory, name)), { recursive: true });
+    writeFileSync(join(directory, name), content);
   }
-  return folder;
+  return directory;
 }
 
 const sync = (source = "-") => `import ${source} --prefix app/ --sync`;
 const refusal = (status, text) => ({ status, out: "", err: expect.stringContaining(text) });
 
 test(
-  "a sync of a folder writes the difference in one revision, and leaves leases and neighbours alone",
+  "a sync of a directory writes the difference in one revision, and leaves leases and neighbours alone",
   onStage(async (stage) => {
     const [run, { client }] = [shellOf(stage), stage];
-    const folder = folderWith({
+    const directory = directoryWith({
       same: "0",
       "db/host": "new\r\n",
       held: "1",
@@ -33,7 +33,7 @@ test(
       "db/.git": "",
       ttl: "0",
     });
-    symlinkSync("same", join(folder, "link"));
+    symlinkSync("same", join(directory, "link"));
     for (const key of ["app/same", "app/db/host", "app/old", "app", "apple/a"]) await client.put(key, "0");
     const lease = await client.lease({ ttlMs: 60_000 });
     for (const key of ["app/held", "app/worker"]) await client.put(key, "0", { lease });
@@ -41,10 +41,10 @@ test(
     const steps =
       "change app/db/host\nskip   app/held (it has a lease)\nadd    app/link\ndelete app/old\nadd    app/old_v2\nchange app/ttl\n";
     const sum = "2 added, 2 changed, 1 deleted, 1 unchanged\n";
-    expect((await run(`${sync(folder)} --dry-run`)).out).toBe(
+    expect((await run(`${sync(directory)} --dry-run`)).out).toBe(
       `${steps}dry run at revision ${before}: ${sum}`,
     );
-    expect(await run(sync(folder))).toEqual({
+    expect(await run(sync(directory))).toEqual({
       status: 0,
       out: `${steps}synced at revision ${before + 1}: ${sum}`,
       err: "",
@@ -52,7 +52,7 @@ test(
     expect((await run("list")).out.replaceAll(/\s/g, " ")).toBe(
       'app 0 app/db/host "new\\r\\n" app/held 0 app/link 0 app/old_v2 "\\xff" app/same 0 app/ttl 0 app/worker 0 apple/a 0 ',
     );
-    expect(JSON.parse((await run(`${sync(folder)} -o json`)).out)).toMatchObject({
+    expect(JSON.parse((await run(`${sync(directory)} -o json`)).out)).toMatchObject({
       revision: before + 1,
       unchanged: 5,
     });
@@ -64,22 +64,22 @@ test(
   onStage(async (stage) => {
     const run = shellOf(stage);
     await stage.client.put("app/kept", "0");
-    const folder = folderWith({ a: "1", ".git/config": "" });
+    const directory = directoryWith({ a: "1", ".git/config": "" });
     const links = [
-      [folderWith({ b: "" }), "out of the folder"],
+      [directoryWith({ b: "" }), "out of the directory"],
       [".git/config", "into .git"],
       [".", "contains it"],
       ["missing", "ENOENT"],
     ];
     for (const [target, text] of links) {
-      symlinkSync(target, join(folder, "link"));
-      expect(await run(sync(folder))).toEqual(refusal(2, text));
-      rmSync(join(folder, "link"));
+      symlinkSync(target, join(directory, "link"));
+      expect(await run(sync(directory))).toEqual(refusal(2, text));
+      rmSync(join(directory, "link"));
     }
-    writeFileSync(Buffer.from(`${folder}/caf\xe9`, "latin1"), "");
-    expect(await run(sync(folder))).toEqual(refusal(2, "its name is not UTF-8"));
-    expect(await run(sync(folderWith({ ".git/HEAD": "" })))).toEqual(refusal(2, "no keys"));
-    expect(await run(`${sync(folder)} --format env`)).toEqual(refusal(2, "leave out --format"));
+    writeFileSync(Buffer.from(`${directory}/caf\xe9`, "latin1"), "");
+    expect(await run(sync(directory))).toEqual(refusal(2, "its name is not UTF-8"));
+    expect(await run(sync(directoryWith({ ".git/HEAD": "" })))).toEqual(refusal(2, "no keys"));
+    expect(await run(`${sync(directory)} --format env`)).toEqual(refusal(2, "leave out --format"));
     for (const empty of ["", "{}", "# nothing\n"])
       expect(await run(sync(), empty)).toEqual(refusal(2, "no keys"));
     expect(await run(sync(), "A=1\nB='2")).toEqual(refusal(2, "line 2"));
@@ -192,7 +192,7 @@ test(
       ["a.tsv", "key\tvalue\na\t1"],
     ])
       expect(await run(sync(name), "", { [name]: content })).toMatchObject({ status: 0, err: "" });
-    // A folder that is named like the prefix is no doubt once the cluster has it.
+    // A directory that is named like the prefix is no doubt once the cluster has it.
     await client.put("app/app/x", "1");
     await client.delete("app/a");
     expect(await run(sync(), "app/x=2")).toMatchObject({ status: 0, err: "" });
@@ -205,18 +205,21 @@ test(
     const run = shellOf(stage);
     const version = "..2026_12_29_03_00_00.123456789";
     const litter = [".DS_Store", "._COLOUR", ".COLOUR.swp", "COLOUR~", "db/.gitkeep", "db/Thumbs.db"];
-    const folder = folderWith({
+    const directory = directoryWith({
       [`${version}/COLOUR`]: "blue",
       ".hidden": "1",
       ...Object.fromEntries(litter.map((name) => [name, ""])),
     });
-    symlinkSync(version, join(folder, "..data"));
-    symlinkSync("..data/COLOUR", join(folder, "COLOUR"));
-    symlinkSync("ada@host.123", join(folder, ".#COLOUR"));
+    symlinkSync(version, join(directory, "..data"));
+    symlinkSync("..data/COLOUR", join(directory, "COLOUR"));
+    symlinkSync("ada@host.123", join(directory, ".#COLOUR"));
     await stage.client.put("app/.gitignore", "kept");
-    expect(await run(sync(folder))).toMatchObject({ status: 0, err: expect.stringContaining("left out 7") });
+    expect(await run(sync(directory))).toMatchObject({
+      status: 0,
+      err: expect.stringContaining("left out 7"),
+    });
     expect((await run("list")).out).toBe("app/.gitignore\tkept\napp/.hidden\t1\napp/COLOUR\tblue\n");
-    expect(await run(sync(folderWith({ ".gitkeep": "" })))).toEqual(refusal(2, "no keys"));
+    expect(await run(sync(directoryWith({ ".gitkeep": "" })))).toEqual(refusal(2, "no keys"));
   }),
 );
 
@@ -230,7 +233,7 @@ test(
     const own = world.client();
     const transaction = own.transaction.bind(own);
     own.transaction = () => own.put("app/secret/a", "2") && transaction();
-    expect((await shellOf(stage, () => own)(`${sync(folderWith(files))} ${flags}`)).status).toBe(0);
+    expect((await shellOf(stage, () => own)(`${sync(directoryWith(files))} ${flags}`)).status).toBe(0);
     const expected = "app/a\t1\napp/db/notes.md\t0\napp/secret/a\t2\napp/y/top\t1\n";
     expect((await run("list")).out).toBe(expected);
     for (const line of [sync(), "import - --prefix app/"]) {
@@ -266,8 +269,8 @@ test(
     const found = [];
     for (const [line, stdin] of [
       [`${sync()} --strip-prefix --exclude */docs`, exported],
-      [`${sync(folderWith({ "app/a": "0", "app/docs/x": "1" }))} --strip-prefix --exclude */docs`],
-      [`${sync(folderWith({ a: "0", "docs/x": "1" }))} --exclude {docs/,tmp/}`],
+      [`${sync(directoryWith({ "app/a": "0", "app/docs/x": "1" }))} --strip-prefix --exclude */docs`],
+      [`${sync(directoryWith({ a: "0", "docs/x": "1" }))} --exclude {docs/,tmp/}`],
       [sync(), leased("")],
       [`${sync()} --strip-prefix`, leased("app/")],
     ])
@@ -280,20 +283,20 @@ test(
   "--trim removes what an editor adds to a text, and a file that git ignores gives a warning",
   onStage(async (stage) => {
     const run = shellOf(stage);
-    const folder = folderWith({
+    const directory = directoryWith({
       ".gitignore": "local*\n",
       a: "\ufeff db1 \r\n",
       b: "  x:\n  y:\n\n",
       c: Uint8Array.of(0xff, 0x0a),
       "local key": "",
     });
-    expect((await run(sync(folder))).err).not.toContain("warning");
-    Bun.spawnSync(["git", "init", "-q", folder]);
-    expect((await run(`${sync(folder)} --trim`)).err).toContain('warning: git ignores "local key"');
+    expect((await run(sync(directory))).err).not.toContain("warning");
+    Bun.spawnSync(["git", "init", "-q", directory]);
+    expect((await run(`${sync(directory)} --trim`)).err).toContain('warning: git ignores "local key"');
     expect((await run("list")).out).toBe(
       'app/a\tdb1\napp/b\t"  x:\\n  y:"\napp/c\t"\\xff\\n"\napp/local key\t\n',
     );
-    expect((await run(`${sync(folder)} --exclude local*`)).err).not.toContain("warning");
+    expect((await run(`${sync(directory)} --exclude local*`)).err).not.toContain("warning");
     await run("import - --trim", '{"d":"1\\n"}');
     expect(await stage.client.get("d")).toBe("1");
   }),

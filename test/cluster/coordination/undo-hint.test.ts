@@ -26,7 +26,8 @@ test(
   onStage(async (stage) => {
     const { client } = stage;
     const puts = Array.from({ length: 5000 }, (_, at) => ({ type: "put", key: `${at}`, value: "1" }));
-    for (let folder = 0; folder < 5; folder++) await client.namespace(`app/${folder}/`).batch(puts);
+    for (let directory = 0; directory < 5; directory++)
+      await client.namespace(`app/${directory}/`).batch(puts);
     const since = await client.put("other", "1");
     const result = await interrupted(stage, "delete --prefix app/ --yes", (own, press) => {
       const deleteRange = own.deleteRange.bind(own);

@@ -137,7 +137,7 @@ test("a member that starts at the address of a dead member keeps working, and so
   await world.stop();
 });
 
-test("a server that lost its folder returns at its old address, and there are never fewer voters", async () => {
+test("a server that lost its directory returns at its old address, and there are never fewer voters", async () => {
   const world = await started(3);
   const client = world.client(20_000);
   const lost = world.machines.find((machine) => machine !== world.leader)!;

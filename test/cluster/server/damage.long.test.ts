@@ -1,13 +1,13 @@
 import { afterEach, expect, test } from "bun:test";
-import { runPath } from "../../../src/leveldb/folder-names.ts";
+import { runPath } from "../../../src/leveldb/directory-names.ts";
 import { filesOf, readManifest } from "../../../src/leveldb/manifest.ts";
 import { dataBlocksOf } from "../../../src/leveldb/run/table-footer.ts";
-import { UnreadableFile } from "../../../src/lib/damage.ts";
+import { UnreadableFile } from "../../../src/lib/corrupt-file.ts";
 import { CrashDisk } from "../../unit/raftlog/crash-disk.ts";
 import { isReady, metric } from "./scrape.ts";
 import { World } from "./world.ts";
 
-// Goal: whoever meets a damaged or unreadable block, the repair of that member begins, and no other member is blamed.
+// Goal: whoever meets a corrupt or unreadable block, the repair of that member begins, and no other member is blamed.
 // Method: whole servers in virtual time. All blocks of one kind go bad on the leader, and then one reader comes.
 
 const settings = { rejoin: { perDay: 5 } };
@@ -226,7 +226,7 @@ for (const limit of ["disk", "quota"])
     }
     expect(damaged.disk.usedBytes).toBeWithin(bytesMax / 3, bytesMax);
     expect([refusal.code, refusal.message]).toEqual(["ErrQuota", expect.stringContaining(nameOf(damaged))]);
-    // The changes of the members that follow need the acknowledgements of the damaged one.
+    // The changes of the members that follow need the acknowledgements of the corrupt one.
     wipe(away);
     await setsAside(damaged);
     await world.run(2100);

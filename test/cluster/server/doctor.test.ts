@@ -4,7 +4,7 @@ import { filesOf, readManifest, writeManifest } from "../../../src/leveldb/manif
 import { advice } from "../../../src/lib/advice.ts";
 import { concatBytes } from "../../../src/lib/bytes.ts";
 import { KvraftError } from "../../../src/lib/error.ts";
-import { type Diagnosis, examineDataFolder } from "../../../src/offline/examination.ts";
+import { type Diagnosis, examineDataDirectory } from "../../../src/offline/examination.ts";
 import type { NodeId } from "../../../src/raft/types.ts";
 import { readIdentity, writeIdentity } from "../../../src/replica/datadir/identity.ts";
 import { membersOf } from "../../../src/replica/members/members.ts";
@@ -12,17 +12,17 @@ import { MemoryTables } from "../../unit/leveldb/memory-tables.ts";
 import type { CrashDisk, Fate } from "../../unit/raftlog/crash-disk.ts";
 import { World } from "./world.ts";
 
-// Goal: the doctor finds nothing wrong in a folder that a node has written, however the node ended, and finds damage in
-// any part of the folder.
+// Goal: the doctor finds nothing wrong in a directory that a node has written, however the node ended, and finds corruption in
+// any part of the directory.
 // Method: real nodes on disks in memory, with changed bytes.
 
-const folder = "data";
+const directory = "data";
 
 function examine(disk: CrashDisk): Diagnosis {
   const env: CheckEnv = { disk, tables: new MemoryTables(disk) };
   const before = disk.snapshot();
   const { operations } = disk;
-  const steps = examineDataFolder(env, folder);
+  const steps = examineDataDirectory(env, directory);
   for (let step = steps.next(); ; step = steps.next()) {
     if (!step.done) continue;
     expect(disk.snapshot()).toEqual(before);
@@ -59,25 +59,25 @@ function flip(disk: CrashDisk, path: string, offset: number): void {
 
 function pathsOf(disk: CrashDisk, part: string, ending: string): string[] {
   return disk
-    .list(`${folder}/${part}`)
+    .list(`${directory}/${part}`)
     .filter((name) => name.endsWith(ending))
-    .map((name) => `${folder}/${part}/${name}`);
+    .map((name) => `${directory}/${part}/${name}`);
 }
 
-describe("a whole folder", () => {
+describe("a whole directory", () => {
   test("of a stopped node gives a summary", () => {
     const diagnosis = examine(stopped);
     expect(diagnosis).toMatchObject({ ok: true, findings: [] });
     const { identity, log, store } = diagnosis;
-    expect(identity).toEqual(readIdentity(stopped, folder));
+    expect(identity).toEqual(readIdentity(stopped, directory));
     expect(log).toMatchObject({ firstIndex: 1, hardState: { term: 2 } });
-    const manifest = readManifest(stopped, `${folder}/store`);
+    const manifest = readManifest(stopped, `${directory}/store`);
     expect(store).toMatchObject({ applied: { index: log!.lastIndex }, files: filesOf(manifest).length });
     expect(store!.files).toBeGreaterThan(1);
   });
 
   for (const fate of ["lost", "kept", "torn"] as const satisfies Fate[])
-    test(`is also the folder after a power cut (${fate})`, async () => {
+    test(`is also the directory after a power cut (${fate})`, async () => {
       for (let seed = 1; seed <= 3; seed++) {
         const world = await filledWorld(3, seed);
         const client = world.client(500);
@@ -106,7 +106,7 @@ describe("a whole folder", () => {
     const segment = pathsOf(disk, "log", ".log").at(-1)!;
     const bytes = disk.raw(segment);
     disk.replace(segment, concatBytes([bytes, new Uint8Array(40), Uint8Array.of(1, 2, 3)]));
-    for (const path of [`${folder}/store/000999.run`, `${folder}/store/MANIFEST.new`, `${segment}.tmp`])
+    for (const path of [`${directory}/store/000999.run`, `${directory}/store/MANIFEST.new`, `${segment}.tmp`])
       disk.replace(path, new Uint8Array(5));
     const { ok, notes } = examine(disk);
     expect(ok).toBe(true);
@@ -127,22 +127,22 @@ describe("damage", () => {
     const disk = stopped.copy();
     const [segment] = pathsOf(disk, "log", ".log");
     const runs = pathsOf(disk, "store", ".run");
-    flip(disk, `${folder}/identity`, 12);
+    flip(disk, `${directory}/identity`, 12);
     flip(disk, segment!, 4096 + 40);
     flip(disk, runs[0]!, 30);
     disk.remove(runs[1]!);
     const { ok, findings, identity, log, store } = examine(disk);
     expect([ok, identity]).toEqual([false, undefined]);
     expect([...new Set(findings.map(({ file }) => file))].toSorted()).toEqual(
-      [`${folder}/identity`, segment!, runs[0]!, runs[1]!].toSorted(),
+      [`${directory}/identity`, segment!, runs[0]!, runs[1]!].toSorted(),
     );
     for (const finding of findings) expect(finding.advice).toBe(advice.replaceNode.kvraft);
-    // The parts without damage are still shown.
+    // The parts without corruption are still shown.
     expect(store!.rows).toBeGreaterThan(10);
     expect(log!.segments).toBe(pathsOf(disk, "log", ".log").length);
   });
 
-  test("in any file of the folder is found", () => {
+  test("in any file of the directory is found", () => {
     // The store has all entries of the oldest segment, so the log may have dropped it.
     const [, ...segments] = pathsOf(stopped, "log", ".log");
     const isOldest = (path: string) => path.endsWith(".log") && !segments.includes(path);
@@ -173,8 +173,8 @@ describe("damage", () => {
       expect.stringMatching(/^data\/log: no entry \d+: it ends at entry \d+$/),
     ]);
     const other = stopped.copy();
-    const manifest = readManifest(other, `${folder}/store`);
-    writeManifest(other, `${folder}/store`, { ...manifest, applied: { ...manifest.applied, term: 9 } });
+    const manifest = readManifest(other, `${directory}/store`);
+    writeManifest(other, `${directory}/store`, { ...manifest, applied: { ...manifest.applied, term: 9 } });
     const { index } = manifest.applied;
     const [finding] = examine(other).findings;
     expect(finding).toMatchObject({
@@ -185,10 +185,10 @@ describe("damage", () => {
   });
 
   test("an identity of another node, or of another log, is found", () => {
-    const identity = readIdentity(stopped, folder)!;
+    const identity = readIdentity(stopped, directory)!;
     const foreign = stopped.copy();
     const nodeId = "00000000000000ff" as NodeId;
-    writeIdentity(foreign, folder, {
+    writeIdentity(foreign, directory, {
       ...identity,
       nodeId,
       members: membersOf([{ ...identity.members.list[0]!, nodeId }], []),
@@ -197,25 +197,25 @@ describe("damage", () => {
     expect(findings.length).toBe(pathsOf(foreign, "log", ".log").length);
     for (const { code, advice } of findings) {
       expect(code).toBe("IDENTITY");
-      expect(advice).toStartWith("use the folder as a whole");
+      expect(advice).toStartWith("use the directory as a whole");
     }
     const moved = stopped.copy();
     const members = membersOf([{ ...identity.members.list[0]!, address: "other:1" }], []);
-    writeIdentity(moved, folder, { ...identity, members });
+    writeIdentity(moved, directory, { ...identity, members });
     expect(briefly(moved)).toEqual(["data/log: another first entry"]);
     const misplaced = stopped.copy();
-    writeIdentity(misplaced, folder, { ...identity, place: 1 });
+    writeIdentity(misplaced, directory, { ...identity, place: 1 });
     expect(briefly(misplaced)).toEqual(["data/identity: node none in place 1 of its members"]);
     const alone = stopped.copy();
-    writeIdentity(alone, folder, { ...identity, state: "alone" });
+    writeIdentity(alone, directory, { ...identity, state: "alone" });
     expect(briefly(alone)).toContain("data/log: a log, although the identity names no cluster");
   });
 });
 
-describe("a folder that cannot be examined", () => {
+describe("a directory that cannot be examined", () => {
   const failureOf = (env: CheckEnv, at: string): KvraftError => {
     try {
-      examineDataFolder(env, at).next();
+      examineDataDirectory(env, at).next();
     } catch (error) {
       if (error instanceof KvraftError) return error;
       throw error;
@@ -223,43 +223,43 @@ describe("a folder that cannot be examined", () => {
     throw new Error("it was examined");
   };
 
-  test("does not exist, is not a data folder, or is in use", () => {
+  test("does not exist, is not a data directory, or is in use", () => {
     const disk = stopped.copy();
     const env = { disk, tables: new MemoryTables(disk) };
     expect(failureOf(env, "other")).toMatchObject({ code: "NOT_FOUND" });
     expect(failureOf(env, "other").message).toStartWith(
-      'Cannot check "other": there is no such folder; name ',
+      'Cannot check "other": there is no such directory; name ',
     );
-    disk.open(`${folder}/LOCK`, "create").close();
+    disk.open(`${directory}/LOCK`, "create").close();
     disk.lock = () => undefined;
-    expect(failureOf(env, folder).code).toBe("LOCKED");
-    expect(failureOf(env, folder).message).toBe(
+    expect(failureOf(env, directory).code).toBe("LOCKED");
+    expect(failureOf(env, directory).message).toBe(
       'Cannot check "data": another process uses it; stop the server that has it as its dataDir, and try again',
     );
   });
 
   test("has no file to lock, and gets a server during the check", () => {
     const disk = stopped.copy();
-    const steps = examineDataFolder({ disk, tables: new MemoryTables(disk) }, folder);
+    const steps = examineDataDirectory({ disk, tables: new MemoryTables(disk) }, directory);
     steps.next();
-    disk.open(`${folder}/LOCK`, "create").close();
+    disk.open(`${directory}/LOCK`, "create").close();
     expect(() => [...steps]).toThrow("another process uses it");
   });
 
   test("is locked until the check ends", () => {
     const disk = stopped.copy();
-    disk.open(`${folder}/LOCK`, "create").close();
+    disk.open(`${directory}/LOCK`, "create").close();
     let held = 0;
     disk.lock = () => {
       held++;
       return { release: () => void held-- };
     };
     const env = { disk, tables: new MemoryTables(disk) };
-    const steps = examineDataFolder(env, folder);
+    const steps = examineDataDirectory(env, directory);
     expect(held).toBe(0);
     while (!steps.next().done) expect(held).toBe(1);
     expect(held).toBe(0);
-    const abandoned = examineDataFolder(env, folder);
+    const abandoned = examineDataDirectory(env, directory);
     abandoned.next();
     abandoned.return(examine(stopped));
     expect(held).toBe(0);

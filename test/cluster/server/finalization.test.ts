@@ -133,7 +133,7 @@ test("a boot of the previous release starts the wait anew, also if no other memb
   await stage.expectFinalizedAfter(waitMs);
 });
 
-test("a clock that jumps ahead, a power cut and a damaged file end no wait", async () => {
+test("a clock that jumps ahead, a power cut and a corrupt file end no wait", async () => {
   const stage = await Stage.upgraded();
   for (const machine of stage.machines) machine.clock!.skewMs = 30 * 86_400_000;
   await stage.run(2_000);

@@ -194,7 +194,7 @@ test("a majority forms nothing beside a server that is preparing its data, nor w
   expect([a, b].map(stateOf)).toEqual(["alone", "alone"]);
 });
 
-test("a founder's folder from before the formation does not get its vote", async () => {
+test("a founder's directory from before the formation does not get its vote", async () => {
   const [world, , , c] = started([0, 1, 2]);
   const before = identityOf(c);
   await voters(world, 3);

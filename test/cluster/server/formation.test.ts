@@ -119,7 +119,7 @@ function aliased(world: World, asked: number, given: number): World["net"]["list
   return (host, port, accept) => listen(host, port === asked ? given : port, accept);
 }
 
-test("a server with an empty folder that meets its formed cluster never votes, and stops with advice", async () => {
+test("a server with an empty directory that meets its formed cluster never votes, and stops with advice", async () => {
   const world = new World(3);
   world.start();
   await world.until(() => world.leader !== undefined, "a leader");
@@ -137,7 +137,7 @@ test("a server with an empty folder that meets its formed cluster never votes, a
   await world.stop();
 });
 
-test("if one server is formed, a first server with a lost folder is not told to empty the folders of the others", async () => {
+test("if one server is formed, a first server with a lost directory is not told to empty the directories of the others", async () => {
   const world = new World(3);
   world.start();
   // Stop when the states differ: one server is formed, and another is still forming.
@@ -162,7 +162,7 @@ test("if one server is formed, a first server with a lost folder is not told to 
   await world.stop();
 });
 
-test("if a server loses its folder during formation, no cluster forms without it", async () => {
+test("if a server loses its directory during formation, no cluster forms without it", async () => {
   const world = new World(3);
   world.start();
   await world.until(() => stateOf(world.machines[1]!) === "forming", "the second is forming");
@@ -173,11 +173,11 @@ test("if a server loses its folder during formation, no cluster forms without it
   world.start();
   await world.run(2000);
   expect(stateOf(first!)).toBe("forming");
-  expect(first!.lines.join("\n")).toContain("Its folder was emptied while the cluster was formed");
+  expect(first!.lines.join("\n")).toContain("Its directory was emptied while the cluster was formed");
   await world.stop();
 });
 
-test("copies of one data folder are recognized, and form no cluster", async () => {
+test("copies of one data directory are recognized, and form no cluster", async () => {
   const world = new World(3);
   world.machines[0]!.start();
   world.machines[1]!.start();
@@ -194,7 +194,7 @@ test("copies of one data folder are recognized, and form no cluster", async () =
   await world.stop();
 });
 
-test("a folder of another place is refused and not changed, and a folder with another list uses the stored members", async () => {
+test("a directory of another place is refused and not changed, and a directory with another list uses the stored members", async () => {
   const world = new World(3);
   world.start();
   await world.until(() => world.leader !== undefined, "a leader");

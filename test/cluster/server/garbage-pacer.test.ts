@@ -12,7 +12,7 @@ function collectionsAt(bytes: number, kind = "collect"): number {
   for (; nowMs < 1000; nowMs++) {
     clients.receivedBytes += bytes;
     peers.sent(bytes);
-    pacer.turnEnded();
+    pacer.iterationEnded();
   }
   return count;
 }

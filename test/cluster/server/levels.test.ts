@@ -159,7 +159,7 @@ test("a learner that is too old holds the level back, and one that comes too lat
   await other.stop();
 });
 
-test("a server that is too old for its data folder says so and starts nothing", async () => {
+test("a server that is too old for its data directory says so and starts nothing", async () => {
   const world = await started([supportedLevel, supportedLevel, supportedLevel]);
   for (const machine of world.machines) await restart(world, machine, testLevel);
   await world.until(() => world.machines.every(({ lines }) => lines.includes(rise)), "the level rises");

@@ -10,14 +10,14 @@ import { RealCluster } from "../../unit/client/real-cluster.ts";
 // Three real nodes run in this process, on real sockets and disks. So a lock that a refused start leaves would remain.
 
 const cluster = new RealCluster();
-const { addresses, folder } = cluster;
+const { addresses, directory } = cluster;
 
 beforeAll(() => cluster.startAll());
 afterAll(() => cluster.end());
 
-test("a second server on the same folder or port is refused, and keeps no lock", async () => {
+test("a second server on the same directory or port is refused, and keeps no lock", async () => {
   await expect(startKVServer(cluster.configOf(0))).rejects.toThrow("is locked by another process");
-  const other = { ...cluster.configOf(0), dataDir: join(folder, "other") };
+  const other = { ...cluster.configOf(0), dataDir: join(directory, "other") };
   for (let attempt = 0; attempt < 2; attempt++)
     await expect(startKVServer(other)).rejects.toThrow("the port is in use");
   await cluster.stop(0);

@@ -95,7 +95,7 @@ test("a permit that its holder does not use goes to the next member", async () =
 });
 
 /**
- * Returns the followers. The first has met damage in a merge, so its store takes no snapshot. It is cut off, and the leader
+ * Returns the followers. The first has met corruption in a merge, so its store takes no snapshot. It is cut off, and the leader
  * has dropped the entries that it lacks.
  */
 async function withFailedStoreBehindLog() {
@@ -129,7 +129,7 @@ test("a member whose store has failed rejoins although the leader can no longer 
   await allReady();
 });
 
-test("a second damaged member is repaired too, although the first can acknowledge no entry for its permit", async () => {
+test("a second corrupt member is repaired too, although the first can acknowledge no entry for its permit", async () => {
   const [behind, second] = await withFailedStoreBehindLog();
   await retire(second);
   reconnect(behind);
@@ -159,7 +159,7 @@ test("a member does not use a permit that was withdrawn before it arrived, and p
   await says(damaged, setAside);
 });
 
-test("a damaged copy gets no permit while its original answers", async () => {
+test("a corrupt copy gets no permit while its original answers", async () => {
   const [original] = await formed(3);
   const copy = world.add();
   copy.disk = original.disk.copy();
@@ -176,7 +176,7 @@ test("a damaged copy gets no permit while its original answers", async () => {
   await says(copy, setAside);
 });
 
-test("a member that has found damage stays retired after a restart", async () => {
+test("a member that has found corruption stays retired after a restart", async () => {
   const [damaged, away] = await formed(3);
   await away.stop();
   await retire(damaged);
@@ -208,7 +208,7 @@ test("a learner that has caught up gives its predecessor two election timeouts t
   await says(world.leader, replaces);
 });
 
-test("the files of a damaged learner do not replace those of the voter before it", async () => {
+test("the files of a corrupt learner do not replace those of the voter before it", async () => {
   const [machine] = await formed(3);
   const identity = machine.disk.read("data/identity");
   await retire(machine);

@@ -3,8 +3,8 @@ import { KvraftError } from "../../../src/lib/error.ts";
 import { CrashDisk } from "../../unit/raftlog/crash-disk.ts";
 import { World } from "./world.ts";
 
-// Goal: with `rejoin`, three servers replace a lost or damaged folder without a command, and do nothing that could lose
-// data. Method: whole servers in virtual time, whose disks are emptied, damaged and set back.
+// Goal: with `rejoin`, three servers replace a lost or corrupt directory without a command, and do nothing that could lose
+// data. Method: whole servers in virtual time, whose disks are emptied, corrupt and set back.
 
 const settings = { rejoin: { perDay: 5 } };
 let world;
@@ -33,7 +33,8 @@ const isReady = ({ server }) => server?.monitor.checks("ready").every(({ isOk })
 const idOf = ({ server }) => server.gateway.member?.nodeId;
 const follower = () => world.machines.findLast((machine) => machine !== world.leader);
 const said = (machine, text) => machine.lines.some((line) => line.includes(text));
-const pathsOf = ({ disk }, folder) => [...disk.snapshot().keys()].filter((path) => path.startsWith(folder));
+const pathsOf = ({ disk }, directory) =>
+  [...disk.snapshot().keys()].filter((path) => path.startsWith(directory));
 
 async function healthy() {
   await world.until(() => world.machines.every(isReady), "all are ready", 20_000);
@@ -78,7 +79,7 @@ test("empty servers wait until a person asks for a new cluster", async () => {
 });
 
 for (const role of ["leader", "follower"])
-  test(`a ${role} with an empty folder replaces its member, and says so`, async () => {
+  test(`a ${role} with an empty directory replaces its member, and says so`, async () => {
     await formed();
     const machine = role === "leader" ? world.leader : follower();
     const oldId = idOf(machine);
@@ -90,7 +91,7 @@ for (const role of ["leader", "follower"])
     expect(nodes.filter(({ rejoinedAtMs }) => rejoinedAtMs !== undefined).length).toBe(1);
   });
 
-test("two empty folders wait for a majority, whatever a person asks, and go on when a volume is back", async () => {
+test("two empty directories wait for a majority, whatever a person asks, and go on when a volume is back", async () => {
   await formed();
   const [one, other, third] = world.machines;
   const [{ disk }, oldId, thirdId] = [one, idOf(other), idOf(third)];
@@ -113,7 +114,7 @@ test("two empty folders wait for a majority, whatever a person asks, and go on w
 });
 
 for (const pattern of [/^data\/identity$/, /^data\/store\/MANIFEST$/, /^data\/store\/\d+/])
-  test(`a folder with damage in ${pattern} is set aside whole, and replaced`, async () => {
+  test(`a directory with corruption in ${pattern} is set aside whole, and replaced`, async () => {
     await formed();
     const machine = follower();
     const oldId = idOf(machine);
@@ -130,7 +131,7 @@ for (const pattern of [/^data\/identity$/, /^data\/store\/MANIFEST$/, /^data\/st
   });
 
 for (const name of ["boots", "admitted"])
-  test(`a folder that has lost the file ${name} is set aside, and replaced`, async () => {
+  test(`a directory that has lost the file ${name} is set aside, and replaced`, async () => {
     await formed();
     const machine = follower();
     const oldId = idOf(machine);
@@ -140,7 +141,7 @@ for (const name of ["boots", "admitted"])
     await replaced(machine, oldId);
   });
 
-test("a server that starts on a full disk deletes the folder that it has set aside", async () => {
+test("a server that starts on a full disk deletes the directory that it has set aside", async () => {
   await formed();
   const machine = follower();
   const oldId = idOf(machine);
@@ -159,7 +160,7 @@ test("a server that starts on a full disk deletes the folder that it has set asi
   expect(pathsOf(machine, "data/set-aside/")).toEqual([]);
 });
 
-test("a damaged folder stays untouched while another voter is away", async () => {
+test("a corrupt directory stays untouched while another voter is away", async () => {
   await formed();
   const machine = follower();
   const [oldId, away] = [
@@ -176,7 +177,7 @@ test("a damaged folder stays untouched while another voter is away", async () =>
   await replaced(machine, oldId);
 });
 
-test("two members with damaged tables keep voting, and are repaired one after the other", async () => {
+test("two members with corrupt tables keep voting, and are repaired one after the other", async () => {
   await formed();
   const damaged = [world.leader, follower()];
   const oldIds = damaged.map(idOf);
@@ -190,7 +191,7 @@ test("two members with damaged tables keep voting, and are repaired one after th
   expect(await world.wait(client.get("meanwhile"))).toBe("yes");
 });
 
-test("a damaged member keeps its log, because it can send no snapshot to a voter that is behind", async () => {
+test("a corrupt member keeps its log, because it can send no snapshot to a voter that is behind", async () => {
   await formed(settings, { segmentBytes: 8192, logTailEntries: 30, logTailBytes: 30_000 });
   const { leader } = world;
   const [damaged, behind] = world.machines.filter((machine) => machine !== leader);
@@ -211,7 +212,7 @@ test("a damaged member keeps its log, because it can send no snapshot to a voter
   expect(await world.wait(client.get("last"))).toBe("59 ".repeat(500));
 });
 
-test("an old copy of the folder is set aside, and so is a volume that returns after its replacement", async () => {
+test("an old copy of the directory is set aside, and so is a volume that returns after its replacement", async () => {
   await formed();
   const machine = follower();
   const oldId = idOf(machine);
@@ -247,7 +248,7 @@ test("a volume that returns before its replacement is the member again, and the 
   expect(idOf(machine)).toBe(oldId);
 });
 
-test("a server gives up when it loses its folder again and again", async () => {
+test("a server gives up when it loses its directory again and again", async () => {
   const own = { rejoin: { perDay: 2 } };
   await formed(own);
   const machine = follower();
@@ -300,17 +301,17 @@ test("a learner whose claim the leader has not recorded, as one of 0.5.0 does no
 });
 
 for (const pattern of [/identity$/, /MANIFEST$/, /store\/\d+/, /\.log$/])
-  test(`the scrub finds damage in ${pattern} of a running leader, which hands over and repairs itself`, async () => {
+  test(`the scrub finds corruption in ${pattern} of a running leader, which hands over and repairs itself`, async () => {
     await formed({ ...settings, scrubEveryMs: 1000 });
     const machine = world.leader;
     const oldId = idOf(machine);
     spoil(machine, pattern, (bytes) => (pattern.test(".log") ? 4200 : bytes.length >> 2));
-    await world.until(() => said(machine, "The scrub has found damage"), "it is found", 2000);
+    await world.until(() => said(machine, "The scrub has found corruption"), "it is found", 2000);
     await world.until(() => ![machine, undefined].includes(world.leader), "another one leads", 200);
     await replaced(machine, oldId);
   });
 
-test("without rejoin, the scrub reports damage and changes nothing", async () => {
+test("without rejoin, the scrub reports corruption and changes nothing", async () => {
   await formed({});
   const machine = follower();
   const scrubbed = async () => {

@@ -83,7 +83,7 @@ test("an added member that starts with the state new claims its id", async () =>
   expect(idOf(fresh)).toBe(id);
 });
 
-test("with rejoin, an empty folder claims first, and a later one replaces that member under a new id", async () => {
+test("with rejoin, an empty directory claims first, and a later one replaces that member under a new id", async () => {
   const { world, add, claim, recordOf, votes } = await formed(3, { membership: { reservedOnly: true } });
   const fresh = world.add();
   const id = await add(fresh);

@@ -58,7 +58,7 @@ test("the replay for a forced new cluster spills a large command", async () => {
     memtableBytesMax: memtableBytes,
   });
   const env = { disk: begun, tables: new MemoryTables(begun) };
-  using node = StoppedNode.open({ env, folder: "data", withUncommitted: true, report: () => {} });
+  using node = StoppedNode.open({ env, directory: "data", withUncommitted: true, report: () => {} });
   using spill = spyOn(copy, "spill");
   Array.from(node.replayOnCopy(copy));
   expect([copy.sequence, spill.mock.calls.length > 2]).toEqual([revision, true]);

@@ -4,7 +4,7 @@ import { World } from "./world.ts";
 
 // Goal: a server that cannot start leaves nothing open, so that the same process can try again.
 
-test("a server whose port is in use closes the files of its data folder", () => {
+test("a server whose port is in use closes the files of its data directory", () => {
   const other = Bun.listen({ hostname: "127.0.0.1", port: 0, socket: { data: () => {} } });
   const world = new World(1);
   const { net } = realEnv();

@@ -165,7 +165,7 @@ test("reads that were refused when the leadership was lost do not count as waiti
     // This is the highest allowed number. Some reads wait for the quorum already, and the others belong to this turn.
     const reads = Array.from({ length: 60 }, () => scene.get("a"));
     await scene.run(20);
-    scene.service.turnBegins();
+    scene.service.iterationBegins();
     reads.push(...Array.from({ length: 40 }, () => scene.get("a")));
     await scene.run(20);
     const refused = scene.get("a");
@@ -177,7 +177,7 @@ test("reads that were refused when the leadership was lost do not count as waiti
   }
   const served = scene.get("a");
   await scene.run(20);
-  scene.service.turnBegins();
+  scene.service.iterationBegins();
   scene.service.reads.readable(scene.driver.asked);
   await scene.run(20);
   expect(served.status).toBe("ErrNoKey");
@@ -196,19 +196,19 @@ test("reads are answered for a few milliseconds in each turn, and none is lost",
   try {
     const reads = Array.from({ length: 100 }, () => scene.get("a"));
     await scene.run(20);
-    scene.service.turnBegins();
+    scene.service.iterationBegins();
     scene.service.reads.readable(scene.driver.asked);
     expect(scene.service.reads.ready.count).toBe(84);
     expect(spentMs).toBeLessThan(6);
     let turns = 0;
-    for (; scene.service.reads.ready.count > 0; turns++) scene.service.turnBegins();
+    for (; scene.service.reads.ready.count > 0; turns++) scene.service.iterationBegins();
     expect(turns).toBe(6);
     await scene.run(20);
     expect(new Set(reads.map(({ status }) => status))).toEqual(new Set(["ErrNoKey"]));
     // Their places are free again, also when the leadership is lost in the middle of a batch.
     const more = Array.from({ length: 100 }, () => scene.get("a"));
     await scene.run(20);
-    scene.service.turnBegins();
+    scene.service.iterationBegins();
     scene.service.reads.readable(scene.driver.asked);
     scene.service.lostLeadership();
     await scene.run(20);

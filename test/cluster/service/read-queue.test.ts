@@ -38,7 +38,7 @@ test("a page is not read for a client that has stopped waiting, so that many cli
   const startMs = clock.monotonicMs();
   reads.add([page("first", startMs + 1500), page("second", startMs + 2500)]);
   clock.standStill(2000);
-  reads.turnBegins();
+  reads.iterationBegins();
   reads.answer();
   expect(outcomes).toEqual(["first ErrBusy", "second read"]);
   replica.db.close();

@@ -19,12 +19,12 @@ test("requests of two turns get their own durations, and only turns read the clo
   const puts = meter.byProtocol.get("native").put;
   const arrivals = [1000, 500].flatMap((length) => {
     const ofTurn = Array.from({ length }, () => meter.arrival());
-    meter.turnEnded();
+    meter.iterationEnded();
     clock.run(10);
     return ofTurn;
   });
   for (const arrivedMs of arrivals) meter.answered(puts, { ...request, arrivedMs });
-  meter.turnEnded();
+  meter.iterationEnded();
   expect(counts).toEqual([1000, 500]);
   expect(puts.durations).toMatchObject({ count: 1500, sumMs: 1000 * 20 + 500 * 10 });
   expect(readings).toHaveBeenCalledTimes(3);

@@ -114,7 +114,7 @@ class Scene {
   settle(readers: readonly Reader[]): void {
     do {
       this.isScheduled = false;
-      this.watches.turnEnds();
+      this.watches.iterationEnds();
       for (const reader of readers) reader.read();
       this.clock.run(restMs);
     } while (this.isScheduled || this.watches.behindCount > 0);
@@ -237,7 +237,7 @@ test("watchers get the events of the model through pauses, compactions and state
       else if (prng.chance(1, 8)) scene.transferState();
       if (prng.chance(1, 10)) clock.standStill(1000);
       watches.tick();
-      for (let turns = prng.int(0, 6); turns > 0; turns--) watches.turnEnds();
+      for (let turns = prng.int(0, 6); turns > 0; turns--) watches.iterationEnds();
     }
     scene.transferState();
     scene.settle(readers);
@@ -266,7 +266,7 @@ test("many watchers that are behind read the history once, in several turns", ()
   const reads = spyOn(scene.node.machine, "eventsFrom");
   const readers = Array.from({ length: 500 }, (_, at) => new Reader(scene, { key: `k${at}`, from: 2 }));
   const servedCount = () => readers.filter(({ got }) => got.length === 1).length;
-  scene.watches.turnEnds();
+  scene.watches.iterationEnds();
   expect(servedCount()).toBeLessThan(100);
   scene.settle(readers);
   expect([servedCount(), reads.mock.calls.length]).toEqual([500, 1]);
@@ -292,7 +292,7 @@ test.each([
   const readers = Array.from({ length: apartMs < gatherMs ? 200 : 20 }, (_, at) => {
     const reader = new Reader(scene, { key: `k${399 - at}`, from: 2 });
     scene.clock.run(apartMs);
-    for (let turn = 0; turn < 2; turn++) scene.watches.turnEnds();
+    for (let turn = 0; turn < 2; turn++) scene.watches.iterationEnds();
     return reader;
   });
   scene.settle(readers);
@@ -309,7 +309,7 @@ test("many watchers of one key read its value once, in several turns", () => {
     ["k", "v"],
     ["k2", "v"],
   ]);
-  scene.watches.turnEnds();
+  scene.watches.iterationEnds();
   expect(readers.at(-1)!.got.length).toBe(0);
   scene.settle(readers);
   expect([readers.at(-1)!.got.length, reads.mock.calls.length]).toEqual([1, 1]);
@@ -319,7 +319,7 @@ test("a value that the store cannot read ends the watch, and neither the node no
   const scene = new Scene();
   const reader = new Reader(scene, { from: 2 });
   spyOn(scene.node.machine, "getRecordAt").mockImplementation(() => {
-    throw new KvraftError("CORRUPTION", "a block is damaged");
+    throw new KvraftError("CORRUPTION", "a block is corrupt");
   });
   scene.write([["k", "v"]]);
   scene.settle([reader]);
@@ -347,7 +347,7 @@ test("a crowd of watchers gets the first change at once, and the next ones toget
   const readers = [new Reader(scene, { key: "k", from: 2 }), ...crowd];
   for (const value of ["1", "2", "3"]) {
     scene.write([["k", value]]);
-    scene.watches.turnEnds();
+    scene.watches.iterationEnds();
     for (const reader of readers) reader.read();
   }
   expect(readers.map(({ got }) => got.length)).toEqual([3, ...crowd.map(() => 1)]);
@@ -377,7 +377,7 @@ test("one notice of room serves all blocked watchers of a connection, also if th
   scene.settle([]);
   scene.clock.lookMs = shareMs.watchers / 10;
   reader.read();
-  scene.watches.turnEnds();
+  scene.watches.iterationEnds();
   expect(pages.mock.calls.length).toBeWithin(1, 50);
   scene.settle([]);
   expect(pages).toHaveBeenCalledTimes(50);

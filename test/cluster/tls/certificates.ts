@@ -1,4 +1,4 @@
-/** Real certificates for tests, as files in a folder. */
+/** Real certificates for tests, as files in a directory. */
 import { mkdirSync, writeFileSync } from "node:fs";
 import {
   issue,
@@ -25,46 +25,49 @@ export class TestCa {
   readonly ca: string;
   /** The revocation list. It is empty at first. */
   readonly crl: string;
-  readonly #folder: string;
+  readonly #directory: string;
   readonly #pair: KeyPair;
   readonly #revoked: string[] = [];
   #count = 0;
   #chain = "";
 
-  static async make(folder: string): Promise<TestCa> {
-    mkdirSync(folder, { recursive: true });
-    const made = new TestCa(folder, await makeAuthority("test", days(-100, 1000)));
+  static async make(directory: string): Promise<TestCa> {
+    mkdirSync(directory, { recursive: true });
+    const made = new TestCa(directory, await makeAuthority("test", days(-100, 1000)));
     await made.revoke();
     return made;
   }
 
   /** Returns a root that may have other CAs below it. */
-  static async makeRoot(folder: string): Promise<TestCa> {
-    mkdirSync(folder, { recursive: true });
-    const [cert, key] = [`${folder}/ca.crt`, `${folder}/ca.key`];
+  static async makeRoot(directory: string): Promise<TestCa> {
+    mkdirSync(directory, { recursive: true });
+    const [cert, key] = [`${directory}/ca.crt`, `${directory}/ca.key`];
     const kind = `-newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 1000 -subj /CN=${crypto.randomUUID()}`;
     await Bun.$`openssl req -x509 ${kind.split(" ")} -keyout ${key} -out ${cert}`.quiet();
-    const made = new TestCa(folder, { cert: await Bun.file(cert).text(), key: await Bun.file(key).text() });
+    const made = new TestCa(directory, {
+      cert: await Bun.file(cert).text(),
+      key: await Bun.file(key).text(),
+    });
     await made.revoke();
     return made;
   }
 
-  private constructor(folder: string, pair: KeyPair) {
-    this.#folder = folder;
+  private constructor(directory: string, pair: KeyPair) {
+    this.#directory = directory;
     this.#pair = pair;
-    this.ca = `${folder}/ca.crt`;
-    this.crl = `${folder}/ca.crl`;
+    this.ca = `${directory}/ca.crt`;
+    this.crl = `${directory}/ca.crl`;
     writeFileSync(this.ca, pair.cert);
   }
 
   /** Returns a CA that this one has signed. The files of its certificates end with its own. */
   async below(name: string, more = "-days 900"): Promise<TestCa> {
     const { cert, key } = await this.byOpenssl(name, more, "critical,CA:TRUE");
-    mkdirSync(`${this.#folder}/${name}`);
+    mkdirSync(`${this.#directory}/${name}`);
     const pair = { cert: await Bun.file(cert).text(), key: await Bun.file(key).text() };
-    const made = new TestCa(`${this.#folder}/${name}`, pair);
+    const made = new TestCa(`${this.#directory}/${name}`, pair);
     made.#chain = pair.cert + this.#chain;
-    writeFileSync(`${made.#folder}/ca.key`, pair.key);
+    writeFileSync(`${made.#directory}/ca.key`, pair.key);
     await made.revoke();
     return made;
   }
@@ -79,7 +82,7 @@ export class TestCa {
 
   /** Returns a certificate that has signed itself. */
   async selfSigned(): Promise<CertificateFiles> {
-    const [cert, key] = [`${this.#folder}/self.crt`, `${this.#folder}/self.key`];
+    const [cert, key] = [`${this.#directory}/self.crt`, `${this.#directory}/self.key`];
     const kind =
       "-newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=self -addext subjectAltName=IP:127.0.0.1";
     await Bun.$`openssl req -x509 ${kind.split(" ")} -keyout ${key} -out ${cert}`.quiet();
@@ -88,7 +91,7 @@ export class TestCa {
 
   /** Returns a certificate that openssl has made with this CA and the given further arguments. */
   async byOpenssl(name: string, more: string, constraints = "CA:FALSE"): Promise<CertificateFiles> {
-    const path = `${this.#folder}/${++this.#count}`;
+    const path = `${this.#directory}/${++this.#count}`;
     const [cert, key, caKey] = [`${path}.crt`, `${path}.key`, `${path}.ca-key`];
     writeFileSync(caKey, this.#pair.key);
     const kind = `-newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=${name} -addext basicConstraints=${constraints} ${more}`;
@@ -104,7 +107,7 @@ export class TestCa {
 
   /** Lets openssl write the file `crl` anew, with these dates. */
   async revokeDuring({ notBefore, notAfter }: Validity, ...files: readonly Pick<CertificateFiles, "cert">[]) {
-    const path = `${this.#folder}/${++this.#count}`;
+    const path = `${this.#directory}/${++this.#count}`;
     writeFileSync(`${path}.ca-key`, this.#pair.key);
     writeFileSync(`${path}.index`, "");
     writeFileSync(`${path}.conf`, `[ca]\ndefault_ca=own\n[own]\ndatabase=${path}.index\ndefault_md=sha256\n`);
@@ -116,7 +119,7 @@ export class TestCa {
 
   async #issue(name: string, hosts: readonly string[], validity = days(-50, 500)): Promise<CertificateFiles> {
     const { cert, key } = await issue(this.#pair, name, hosts, validity);
-    const path = `${this.#folder}/${++this.#count}`;
+    const path = `${this.#directory}/${++this.#count}`;
     writeFileSync(`${path}.crt`, cert + this.#chain);
     writeFileSync(`${path}.key`, key);
     return { ca: this.ca, cert: `${path}.crt`, key: `${path}.key` };

@@ -13,12 +13,12 @@ import { host, listed, Stage } from "./stage.ts";
 
 const stage = new Stage();
 afterAll(() => stage.close());
-const root = await TestCa.makeRoot(stage.folder);
+const root = await TestCa.makeRoot(stage.directory);
 const { cert, key } = await root.server();
 
 function joined(name: string, ...paths: string[]): string {
-  writeFileSync(`${stage.folder}/${name}`, paths.map((path) => readFileSync(path, "utf8")).join(""));
-  return `${stage.folder}/${name}`;
+  writeFileSync(`${stage.directory}/${name}`, paths.map((path) => readFileSync(path, "utf8")).join(""));
+  return `${stage.directory}/${name}`;
 }
 
 test.each(["the root", "the root and the issuing CA", "the root, the issuing CA and a CA without its root"])(
@@ -26,7 +26,7 @@ test.each(["the root", "the root and the issuing CA", "the root, the issuing CA 
   async (trusted) => {
     const name = `issuing${trusted.length}`;
     const issuing = await root.below(name);
-    const foreign = await (await TestCa.makeRoot(`${stage.folder}/other-${name}`)).below("foreign");
+    const foreign = await (await TestCa.makeRoot(`${stage.directory}/other-${name}`)).below("foreign");
     const clientCa = joined(
       `${name}.pem`,
       root.ca,
@@ -121,9 +121,9 @@ test.each([
 
 test("the dates and usages of the CAs in the file of a certificate count as its own", async () => {
   const brief = await root.below("brief", "-days 2");
-  const path = `${stage.folder}/long`;
+  const path = `${stage.directory}/long`;
   const leaf = `-newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=${host} -days 500 -addext subjectAltName=IP:${host}`;
-  await Bun.$`openssl req -x509 ${leaf.split(" ")} -CA ${brief.ca} -CAkey ${stage.folder}/brief/ca.key -keyout ${path}.key -out ${path}.crt`.quiet();
+  await Bun.$`openssl req -x509 ${leaf.split(" ")} -CA ${brief.ca} -CAkey ${stage.directory}/brief/ca.key -keyout ${path}.key -out ${path}.crt`.quiet();
   const { server, config, logs } = stage.start({
     tls: { cert: joined("long.pem", `${path}.crt`, brief.ca), key: `${path}.key` },
   });
@@ -142,7 +142,7 @@ test("the dates and usages of the CAs in the file of a certificate count as its 
 test("a revocation list may be in DER, as etcd has it", async () => {
   const [ann, bob] = [await root.client("der-ann"), await root.client("der-bob")];
   await root.revoke(ann);
-  const crl = `${stage.folder}/list.der`;
+  const crl = `${stage.directory}/list.der`;
   writeFileSync(crl, Buffer.from(readFileSync(root.crl, "utf8").split("-----")[2], "base64"));
   const { port } = stage.start({ tls: { cert, key, clientCa: root.ca, crl } });
   expect(await stage.client(port, bob).get("key")).toBeUndefined();

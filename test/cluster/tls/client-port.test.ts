@@ -21,7 +21,10 @@ import { host, Stage } from "./stage.ts";
 const stage = new Stage();
 const listeners: Listener[] = [];
 afterAll(() => Promise.all([stage.close(), ...listeners.map((listener) => listener.close())]));
-const [ca, otherCa] = [await TestCa.make(`${stage.folder}/ca`), await TestCa.make(`${stage.folder}/other`)];
+const [ca, otherCa] = [
+  await TestCa.make(`${stage.directory}/ca`),
+  await TestCa.make(`${stage.directory}/other`),
+];
 const [own, alice, revoked] = [await ca.server(), await ca.client("alice"), await ca.client("revoked")];
 const selfSigned = await ca.selfSigned();
 await ca.revoke(revoked);
@@ -69,7 +72,7 @@ test("a client with a certificate writes and reads values that fill the buffers 
 });
 
 test("tls of a client is read from client.yml, or given as PEM text", async () => {
-  const path = `${stage.folder}/client.yml`;
+  const path = `${stage.directory}/client.yml`;
   writeFileSync(
     path,
     JSON.stringify({ servers: [{ ip: host, port: node.port }], timeout: "30s", tls: alice }),
@@ -175,10 +178,10 @@ test("files that cannot be used keep a server from starting, and the message nam
   const fails = (files: object, text: string) =>
     expect(() => stage.start({ tls: { ...tls, ...files } })).toThrow(text);
   const pairOf = ({ cert, key }: CertificateFiles) => ({ cert, key });
-  const damaged = `${stage.folder}/damaged`;
+  const damaged = `${stage.directory}/damaged`;
   fails({ key: alice.key }, `key "${alice.key}": it does not belong to the certificate "${own.cert}"`);
   fails({ cert: "/no/file" }, 'certificate "/no/file": there is no such file');
-  fails({ clientCa: stage.folder }, "not an ordinary file");
+  fails({ clientCa: stage.directory }, "not an ordinary file");
   fails({ cert: own.key }, "BEGIN CERTIFICATE");
   fails({ key: own.cert }, "wanted a PEM block PRIVATE KEY");
   fails({ crl: ca.ca }, "BEGIN X509 CRL");

@@ -15,13 +15,13 @@ const root = mkdtempSync(`${tmpdir()}/kvraft-cert-`);
 afterAll(() => rmSync(root, { recursive: true }));
 
 /** Runs `kvraft cert`, and returns the exit status and all output as one text. */
-async function cert(folder: string, ...args: string[]): Promise<string> {
+async function cert(directory: string, ...args: string[]): Promise<string> {
   let text = "";
   const write = (data: unknown) => {
     text += data;
   };
   const output = { isTerminal: false, write, send: async () => true };
-  const flags = args[0] === "show" ? [] : ["--dir", folder];
+  const flags = args[0] === "show" ? [] : ["--dir", directory];
   const status = await runCommandLine({ ...processContext(), stdout: output, stderr: output }, [
     "cert",
     ...args,
@@ -30,10 +30,10 @@ async function cert(folder: string, ...args: string[]): Promise<string> {
   return `${status} ${text}`;
 }
 
-async function folderWith(...commands: string[]): Promise<string> {
-  const folder = mkdtempSync(`${root}/`);
-  for (const command of commands) expect(await cert(folder, ...command.split(" "))).toStartWith("0 wrote");
-  return folder;
+async function directoryWith(...commands: string[]): Promise<string> {
+  const directory = mkdtempSync(`${root}/`);
+  for (const command of commands) expect(await cert(directory, ...command.split(" "))).toStartWith("0 wrote");
+  return directory;
 }
 
 function openssl(cwd: string, line: string): string {
@@ -42,7 +42,7 @@ function openssl(cwd: string, line: string): string {
 }
 
 test("openssl accepts each certificate for its purpose only, and only the owner reads the keys", async () => {
-  const folder = await folderWith(
+  const directory = await directoryWith(
     "ca",
     "server db1 ::1",
     "client alice",
@@ -50,27 +50,27 @@ test("openssl accepts each certificate for its purpose only, and only the owner 
     "server --peer db1",
     "key",
   );
-  const verify = (rest: string) => openssl(folder, `verify -x509_strict -CAfile ${rest}`);
+  const verify = (rest: string) => openssl(directory, `verify -x509_strict -CAfile ${rest}`);
   expect(verify("ca.crt -purpose sslserver -verify_hostname db1 -verify_ip ::1 db1.crt")).toBe(
     "db1.crt: OK\n",
   );
   expect(verify("ca.crt -purpose sslclient alice.crt")).toBe("alice.crt: OK\n");
   expect(verify("ca.crt -purpose sslserver alice.crt")).toContain("certificate purpose");
   expect(verify("peer-ca.crt -purpose sslclient db1.peer.crt")).toBe("db1.peer.crt: OK\n");
-  const keys = readdirSync(folder).filter((name) => name.endsWith(".key"));
-  expect(keys.map((name) => statSync(`${folder}/${name}`).mode & 0o777)).toEqual(Array(6).fill(0o600));
+  const keys = readdirSync(directory).filter((name) => name.endsWith(".key"));
+  expect(keys.map((name) => statSync(`${directory}/${name}`).mode & 0o777)).toEqual(Array(6).fill(0o600));
 });
 
 test("nothing is overwritten, and a command that fails leaves no file", async () => {
-  const folder = await folderWith("ca");
-  writeFileSync(`${folder}/bob.key`, "precious");
+  const directory = await directoryWith("ca");
+  writeFileSync(`${directory}/bob.key`, "precious");
   const contents = () =>
-    readdirSync(folder)
+    readdirSync(directory)
       .toSorted()
-      .map((name) => readFileSync(`${folder}/${name}`, "utf8"));
+      .map((name) => readFileSync(`${directory}/${name}`, "utf8"));
   const before = contents();
   for (const line of ["ca", "client ca", "client bob", "key bob"])
-    expect(await cert(folder, ...line.split(" "))).toMatch(/^2 .*is not overwritten/);
+    expect(await cert(directory, ...line.split(" "))).toMatch(/^2 .*is not overwritten/);
   for (const line of [
     "client ../x",
     "server ../x",
@@ -79,51 +79,51 @@ test("nothing is overwritten, and a command that fails leaves no file", async ()
     "client x --days 0",
     "key ../x",
   ])
-    expect(await cert(folder, ...line.split(" "))).toStartWith("2 ");
-  expect(await cert(folder, "server", "--peer", "db1")).toContain('run "kvraft cert ca --peer" first');
+    expect(await cert(directory, ...line.split(" "))).toStartWith("2 ");
+  expect(await cert(directory, "server", "--peer", "db1")).toContain('run "kvraft cert ca --peer" first');
   expect(contents()).toEqual(before);
 });
 
 test("revoke keeps the earlier entries, also with an RSA CA of openssl, and refuses a foreign certificate", async () => {
-  const folder = await folderWith();
-  openssl(folder, "req -x509 -newkey rsa:2048 -nodes -subj /O=Acme/CN=acme -keyout ca.key -out ca.crt");
-  for (const name of ["a", "b", "c"]) await cert(folder, "client", name);
+  const directory = await directoryWith();
+  openssl(directory, "req -x509 -newkey rsa:2048 -nodes -subj /O=Acme/CN=acme -keyout ca.key -out ca.crt");
+  for (const name of ["a", "b", "c"]) await cert(directory, "client", name);
   for (const name of ["a", "b", "a"])
-    expect(await cert(folder, "revoke", `${folder}/${name}.crt`)).toStartWith("0 ");
-  const verdicts = openssl(folder, "verify -CAfile ca.crt -CRLfile ca.crl -crl_check a.crt b.crt c.crt");
+    expect(await cert(directory, "revoke", `${directory}/${name}.crt`)).toStartWith("0 ");
+  const verdicts = openssl(directory, "verify -CAfile ca.crt -CRLfile ca.crl -crl_check a.crt b.crt c.crt");
   expect(verdicts.match(/certificate revoked|c.crt: OK/g)).toEqual([
     "c.crt: OK",
     "certificate revoked",
     "certificate revoked",
   ]);
-  expect(await cert(await folderWith("ca"), "revoke", `${folder}/a.crt`)).toMatch(
+  expect(await cert(await directoryWith("ca"), "revoke", `${directory}/a.crt`)).toMatch(
     /^2 .*another CA has signed it/,
   );
 });
 
 test("revoke keeps the list of a second CA, and its new list counts when it is appended to an old one", async () => {
-  const folder = await folderWith("ca", "server 127.0.0.1", "client a", "revoke");
-  const other = await folderWith("ca", "revoke");
-  const [crl, foreign] = [`${folder}/ca.crl`, readFileSync(`${other}/ca.crl`, "utf8")];
+  const directory = await directoryWith("ca", "server 127.0.0.1", "client a", "revoke");
+  const other = await directoryWith("ca", "revoke");
+  const [crl, foreign] = [`${directory}/ca.crl`, readFileSync(`${other}/ca.crl`, "utf8")];
   const old = readFileSync(crl, "utf8");
   writeFileSync(crl, foreign + old);
-  expect(await cert(folder, "revoke", `${folder}/a.crt`)).toStartWith("0 ");
+  expect(await cert(directory, "revoke", `${directory}/a.crt`)).toStartWith("0 ");
   expect(readFileSync(crl, "utf8")).toContain(foreign);
   writeFileSync(crl, old + readFileSync(crl, "utf8"));
   const stage = new Stage();
-  const filesOf = (name: string) => ({ cert: `${folder}/${name}.crt`, key: `${folder}/${name}.key` });
-  const ca = `${folder}/ca.crt`;
+  const filesOf = (name: string) => ({ cert: `${directory}/${name}.crt`, key: `${directory}/${name}.key` });
+  const ca = `${directory}/ca.crt`;
   const { port } = stage.start({ tls: { ...filesOf("127.0.0.1"), clientCa: ca, crl } });
   const answer = await stage.dial(port, { ...filesOf("a"), ca }).finally(() => stage.close());
   expect(answer).toContain("is revoked");
 });
 
 test("revoke refuses a certificate with a negative serial number, which no list would match", async () => {
-  const folder = await folderWith("ca");
+  const directory = await directoryWith("ca");
   const made =
     "-newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=a -addext basicConstraints=CA:FALSE";
-  openssl(folder, `req -x509 ${made} -CA ca.crt -CAkey ca.key -set_serial -77 -keyout a.key -out a.crt`);
-  expect(await cert(folder, "revoke", `${folder}/a.crt`)).toMatch(/^2 .*serial number is negative/);
+  openssl(directory, `req -x509 ${made} -CA ca.crt -CAkey ca.key -set_serial -77 -keyout a.key -out a.crt`);
+  expect(await cert(directory, "revoke", `${directory}/a.crt`)).toMatch(/^2 .*serial number is negative/);
 });
 
 test("show ends with 1 for an expired certificate, and prints no key", async () => {
@@ -180,12 +180,12 @@ test("variables give the settings, SIGHUP takes other files, and it turns nothin
 });
 
 test("an issuing CA writes its chain into each certificate, and its root can revoke it", async () => {
-  const folder = await folderWith();
-  const issuing = await (await TestCa.makeRoot(folder)).below("issuing");
-  expect(await cert(`${folder}/issuing`, "server", "db1")).toStartWith("0 wrote");
+  const directory = await directoryWith();
+  const issuing = await (await TestCa.makeRoot(directory)).below("issuing");
+  expect(await cert(`${directory}/issuing`, "server", "db1")).toStartWith("0 wrote");
   const verify = "verify -CAfile ca.crt -untrusted issuing/db1.crt issuing/db1.crt";
-  expect(openssl(folder, verify)).toContain(": OK");
-  expect(await cert(folder, "revoke", issuing.ca)).toStartWith("0 wrote");
-  expect(openssl(folder, "crl -in ca.crl -noout -text")).toContain("Serial Number");
-  expect(await cert(folder, "server", "*.10.0.0.1")).toStartWith("2 ");
+  expect(openssl(directory, verify)).toContain(": OK");
+  expect(await cert(directory, "revoke", issuing.ca)).toStartWith("0 wrote");
+  expect(openssl(directory, "crl -in ca.crl -noout -text")).toContain("Serial Number");
+  expect(await cert(directory, "server", "*.10.0.0.1")).toStartWith("2 ");
 });

@@ -3,15 +3,15 @@ import { copyFileSync, writeFileSync } from "node:fs";
 import { makeAuthority } from "../../../src/env/crypto/authority.ts";
 import { Scope } from "../../../src/env/tasks/scope.ts";
 import { ServerSecurity } from "../../../src/server/security/server-security.ts";
-import { cleanUp, temporaryFolder } from "../../unit/backup/folders.ts";
+import { cleanUp, temporaryDirectory } from "../../unit/backup/directories.ts";
 import { World } from "../server/world.ts";
 import { days, TestCa } from "./certificates.ts";
 
 afterAll(cleanUp);
 
 test("standby.cert, standby.ca and backup.ca give a warning before they expire, until they are replaced", async () => {
-  const folder = temporaryFolder();
-  const [authority, ca] = [await TestCa.make(folder), `${folder}/brief.crt`];
+  const directory = temporaryDirectory();
+  const [authority, ca] = [await TestCa.make(directory), `${directory}/brief.crt`];
   writeFileSync(ca, (await makeAuthority("brief", days(-1, 9))).cert);
   const { cert, key } = await authority.client("standby", days(-1, 5));
   const world = new World(1);

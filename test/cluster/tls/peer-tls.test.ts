@@ -17,8 +17,8 @@ import { host, listed, type Running, Stage } from "./stage.ts";
 const stage = new Stage();
 afterAll(() => stage.close());
 const [ca, clientCa] = [
-  await TestCa.make(`${stage.folder}/peers`),
-  await TestCa.make(`${stage.folder}/clients`),
+  await TestCa.make(`${stage.directory}/peers`),
+  await TestCa.make(`${stage.directory}/clients`),
 ];
 const { cert, key } = await clientCa.server();
 const tls = { cert, key, clientCa: clientCa.ca };
@@ -144,8 +144,8 @@ test("a server joins through a follower's port for clients, gets the state, and 
 });
 
 test("the CA is replaced in three rounds while the cluster takes writes", async () => {
-  const next = await TestCa.make(`${stage.folder}/next`);
-  const both = { ca: `${stage.folder}/both.crt`, crl: `${stage.folder}/both.crl` };
+  const next = await TestCa.make(`${stage.directory}/next`);
+  const both = { ca: `${stage.directory}/both.crt`, crl: `${stage.directory}/both.crl` };
   for (const part of ["ca", "crl"] as const)
     writeFileSync(both[part], readFileSync(ca[part], "utf8") + readFileSync(next[part], "utf8"));
   const old = await stage.connect(alpha.peerPort, mallory, { role: "peer", purpose: "form" });

@@ -9,7 +9,7 @@ import { host, Stage } from "./stage.ts";
 
 const stage = new Stage();
 afterAll(() => stage.close());
-const ca = await TestCa.make(stage.folder);
+const ca = await TestCa.make(stage.directory);
 const own = await ca.server();
 const chunk = new Uint8Array(100_000);
 

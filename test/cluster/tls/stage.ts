@@ -34,13 +34,13 @@ export function listed(name?: string) {
 }
 
 export class Stage {
-  readonly folder = mkdtempSync(`${tmpdir()}/kvraft-tls-`);
+  readonly directory = mkdtempSync(`${tmpdir()}/kvraft-tls-`);
   readonly #servers: KVServer[] = [];
   readonly #clients: { close(): Promise<void> }[] = [];
 
   /** Starts a server with the settings of a configuration file. By default it is the only one of its cluster. */
   start(settings: Record<string, unknown>, joinPort?: number): Running {
-    const dataDir = `${this.folder}/data${this.#servers.length}`;
+    const dataDir = `${this.directory}/data${this.#servers.length}`;
     const { config } = parseServerConfig(
       JSON.stringify({ me: 0, servers: [listed()], dataDir, ...settings }),
       "test.yml",
@@ -87,6 +87,6 @@ export class Stage {
   async close(): Promise<void> {
     await Promise.all(this.#clients.map((client) => client.close()));
     await Promise.all(this.#servers.map((server) => server.stop()));
-    rmSync(this.folder, { recursive: true, force: true });
+    rmSync(this.directory, { recursive: true, force: true });
   }
 }

@@ -5,10 +5,10 @@ import { formatBackupName, parseBackupName } from "../../../src/backup/backup-na
 import { kvraft } from "../binary.ts";
 import { Cluster } from "../cluster.ts";
 import { startWithHttp } from "../http-cluster.ts";
-import { cleanUp, temporaryFolder } from "../processes.ts";
+import { cleanUp, temporaryDirectory } from "../processes.ts";
 import { until } from "../wait.ts";
 
-// The setting `backup` with a folder. outside/s3.test.ts has the same with S3.
+// The setting `backup` with a directory. outside/s3.test.ts has the same with S3.
 
 afterAll(cleanUp);
 
@@ -19,8 +19,8 @@ const logsOf = (cluster) => () => cluster.servers.map(({ log }) => log).join("\n
 const awaitMore = (cluster, count, before = madeIn(cluster).length) =>
   until("more backups", () => madeIn(cluster).length >= before + count, 60_000, logsOf(cluster));
 
-test("a cluster with users keeps its newest backups, outlives its leader, and comes back from the folder", async () => {
-  const to = join(temporaryFolder(), "new", "backups");
+test("a cluster with users keeps its newest backups, outlives its leader, and comes back from the directory", async () => {
+  const to = join(temporaryDirectory(), "new", "backups");
   await using cluster = await Cluster.start({ backup: { to, every: "1s", keep: 2 } });
   await awaitMore(cluster, 1);
   const first = madeIn(cluster)[0];
@@ -68,8 +68,8 @@ test("a cluster with users keeps its newest backups, outlives its leader, and co
   ).toBe("2");
 });
 
-test("a folder that refuses is logged, shown and retried, and a restart makes no second backup", async () => {
-  const to = join(temporaryFolder(), "backups");
+test("a directory that refuses is logged, shown and retried, and a restart makes no second backup", async () => {
+  const to = join(temporaryDirectory(), "backups");
   writeFileSync(to, "a file is in the way");
   await using cluster = new Cluster({ nodes: 1, backup: { to } });
   const [url] = await startWithHttp(cluster);
@@ -100,7 +100,10 @@ test("a folder that refuses is logged, shown and retried, and a restart makes no
 test.skipIf(!existsSync("/proc/self/task"))(
   "a job that hangs holds up no request, and not the stop",
   async () => {
-    await using cluster = await Cluster.start({ nodes: 1, backup: { to: temporaryFolder(), every: "1s" } });
+    await using cluster = await Cluster.start({
+      nodes: 1,
+      backup: { to: temporaryDirectory(), every: "1s" },
+    });
     const { pid } = cluster.servers[0]!;
     const stateOf = (job) => {
       try {
@@ -130,27 +133,27 @@ test.skipIf(!existsSync("/proc/self/task"))(
 );
 
 test("list and restore know backups that a person has named, and do not guess", async () => {
-  const folder = temporaryFolder();
+  const directory = temporaryDirectory();
   await using cluster = await Cluster.start({ nodes: 1 });
-  expect(await kvraft(["snapshot", "list", folder])).toMatchObject({ code: 1, stderr: "no backups\n" });
-  expect(await kvraft(["snapshot", "list", join(folder, "none")])).toMatchObject({ code: 2 });
+  expect(await kvraft(["snapshot", "list", directory])).toMatchObject({ code: 1, stderr: "no backups\n" });
+  expect(await kvraft(["snapshot", "list", join(directory, "none")])).toMatchObject({ code: 2 });
   for (const name of ["z", "a"]) {
     await cluster.client().put(name, "1");
-    await cluster.cli(["snapshot", "save", join(folder, `${name}.kvraft`)]);
+    await cluster.cli(["snapshot", "save", join(directory, `${name}.kvraft`)]);
   }
-  const listed = (await kvraft(["snapshot", "list", folder, "-o", "json"])).stdout
+  const listed = (await kvraft(["snapshot", "list", directory, "-o", "json"])).stdout
     .trim()
     .split("\n")
     .map((line) => JSON.parse(line));
   expect(listed.map(({ name }) => name)).toEqual(["z.kvraft", "a.kvraft"]);
-  const inspect = () => kvraft(["snapshot", "inspect", folder]);
+  const inspect = () => kvraft(["snapshot", "inspect", directory]);
   expect((await inspect()).stdout).toContain("content: 2 keys");
 
-  const later = join(folder, formatBackupName({ ...listed[0], timeMs: Date.now() + 86_400_000 }));
+  const later = join(directory, formatBackupName({ ...listed[0], timeMs: Date.now() + 86_400_000 }));
   copyFileSync(listed[0].file, later);
   expect(await inspect()).toMatchObject({ code: 2, stderr: expect.stringContaining("has a later time") });
   rmSync(later);
-  writeFileSync(join(folder, "b.kvraft"), "damaged");
+  writeFileSync(join(directory, "b.kvraft"), "damaged");
   expect(await inspect()).toMatchObject({
     code: 2,
     stderr: expect.stringContaining('"b.kvraft" cannot be read'),

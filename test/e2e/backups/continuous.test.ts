@@ -6,7 +6,7 @@ import { kvraft } from "../binary.ts";
 import { Cluster } from "../cluster.ts";
 import { planMembers } from "../etcd/as-etcd.ts";
 import { startWithHttp } from "../http-cluster.ts";
-import { cleanUp, temporaryFolder } from "../processes.ts";
+import { cleanUp, temporaryDirectory } from "../processes.ts";
 import { whileServing } from "../recovery/members.ts";
 import { MockStore, s3Error } from "../s3/mock-store.ts";
 import { canMount, mountTmpfs } from "../tmpfs.ts";
@@ -23,7 +23,7 @@ const incrementsIn = (to) =>
     .sort();
 
 test("three servers come back at the moment before a mistake, after their saver and then all were lost", async () => {
-  const backup = { to: temporaryFolder(), continuous: "200ms" };
+  const backup = { to: temporaryDirectory(), continuous: "200ms" };
   await using cluster = await Cluster.start({ backup });
   const client = cluster.client({ timeoutMs: 60_000 });
   await awaitSaved(client, await client.put("a", "1"));
@@ -56,7 +56,7 @@ test("three servers come back at the moment before a mistake, after their saver 
   await again.leases.revoke(lease);
   expect(await again.get("a")).toBeUndefined();
 
-  // The new cluster saves into the same folder, from its first write on.
+  // The new cluster saves into the same directory, from its first write on.
   const revision = await again.put("b", "1");
   await awaitSaved(again, revision);
   const asked = await snapshot("inspect", backup.to, "--to", "latest");
@@ -66,7 +66,7 @@ test("three servers come back at the moment before a mistake, after their saver 
 });
 
 test("the lag is shown, a moment becomes a file, and a broken chain changes nothing", async () => {
-  const [to, out] = [temporaryFolder(), temporaryFolder()];
+  const [to, out] = [temporaryDirectory(), temporaryDirectory()];
   await using cluster = new Cluster({ nodes: 1, backup: { to, continuous: "100ms" } });
   const [url] = await startWithHttp(cluster);
   const client = cluster.client({ timeoutMs: 60_000 });
@@ -144,7 +144,7 @@ test("a bucket that refuses for a while costs no change, and a restore says when
 test.skipIf(!existsSync("/proc/self/task")).each(["SIGTERM", "SIGINT"])(
   "the last writes are saved when %s reaches all processes, as from systemd or a terminal",
   async (signal) => {
-    const to = temporaryFolder();
+    const to = temporaryDirectory();
     await using cluster = await Cluster.start({ nodes: 1, backup: { to, continuous: "10m" } });
     const [client, { pid }] = [cluster.client({ timeoutMs: 60_000 }), cluster.servers[0]];
     await cluster.awaitStatus("a backup", ([node]) => node?.backup?.last !== undefined);
@@ -155,8 +155,8 @@ test.skipIf(!existsSync("/proc/self/task")).each(["SIGTERM", "SIGINT"])(
   },
 );
 
-test("a named backup leads on to later chains, and is the way around a damaged one", async () => {
-  const to = temporaryFolder();
+test("a named backup leads on to later chains, and is the way around a corrupt one", async () => {
+  const to = temporaryDirectory();
   await using cluster = await Cluster.start({
     nodes: 1,
     backup: { to, every: "1s", keep: 1000, continuous: "100ms" },
@@ -180,7 +180,7 @@ test("a named backup leads on to later chains, and is the way around a damaged o
 });
 
 test("the backups of one cluster id are listed oldest first, whatever their incarnations", async () => {
-  const to = temporaryFolder();
+  const to = temporaryDirectory();
   const names = [..."f0a"].map(
     (digit, day) => `kvraft-${"1".repeat(16)}-2026011${day}T000000Z-r5-i${digit.repeat(16)}.kvraft`,
   );
@@ -193,7 +193,7 @@ test.skipIf(!canMount)(
   async () => {
     const disk = mountTmpfs("10m");
     await checkRoomBeside(disk, disk, 8_000_000);
-    await checkRoomBeside(temporaryFolder(), disk, 10_000_000);
+    await checkRoomBeside(temporaryDirectory(), disk, 10_000_000);
     expect(await checkRoomBeside(disk, disk, 10_000_000).catch(String)).toContain(
       "which the data directory needs",
     );

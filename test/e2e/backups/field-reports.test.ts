@@ -4,12 +4,12 @@ import { copyFileSync, existsSync } from "node:fs";
 import { formatBackupName, parseBackupName } from "../../../src/backup/backup-name.ts";
 import { kvraft } from "../binary.ts";
 import { Cluster } from "../cluster.ts";
-import { cleanUp, temporaryFolder } from "../processes.ts";
+import { cleanUp, temporaryDirectory } from "../processes.ts";
 
 afterAll(cleanUp);
 
 test("a backup that is dated years ahead holds up no other, and is not taken for the newest", async () => {
-  const to = temporaryFolder();
+  const to = temporaryDirectory();
   await using cluster = await Cluster.start({ nodes: 1, backup: { to, every: "2s" } });
   const lastBackup = async (revision) => {
     const has = ([node]) => parseBackupName(node?.backup?.last ?? "")?.revision >= revision;
@@ -26,8 +26,8 @@ test("a backup that is dated years ahead holds up no other, and is not taken for
 });
 
 test("a misspelled setting for the key stops the start, so that no plain backup is made", async () => {
-  const folder = temporaryFolder();
-  const [to, key] = [`${folder}/backups`, `${folder}/key`];
+  const directory = temporaryDirectory();
+  const [to, key] = [`${directory}/backups`, `${directory}/key`];
   await kvraft(["snapshot", "keygen", key]);
   const cases = [
     [{ to, keyFiles: key }, {}, "did you mean keyFile?"],

@@ -2,7 +2,7 @@
 import { afterAll, expect, test } from "bun:test";
 import { readdirSync, readFileSync } from "node:fs";
 import { Cluster } from "../cluster.ts";
-import { cleanUp, temporaryFolder } from "../processes.ts";
+import { cleanUp, temporaryDirectory } from "../processes.ts";
 import { until } from "../wait.ts";
 
 afterAll(cleanUp);
@@ -17,7 +17,7 @@ function procText(path: string): string {
 }
 
 test.if(process.platform === "linux")("the kernel kills a helper before its server", async () => {
-  const backup = { to: temporaryFolder(), continuous: "200ms" };
+  const backup = { to: temporaryDirectory(), continuous: "200ms" };
   await using cluster = await Cluster.start({ nodes: 1, backup });
   const { pid } = cluster.servers[0]!;
   const isHelper = (name: string) => procText(`${name}/status`).includes(`\nPPid:\t${pid}\n`);

@@ -1,7 +1,7 @@
 import { afterAll, expect, test } from "bun:test";
 import { realEnv } from "../../../src/env/real-env.ts";
 import { supportedLevel } from "../../../src/kv/feature-level.ts";
-import { prepareFolder } from "../../../src/offline/restore.ts";
+import { restoreIntoDirectory } from "../../../src/offline/restore.ts";
 import { backupOf } from "../../unit/backup/prepared.ts";
 import { Cluster } from "../cluster.ts";
 import { cleanUp } from "../processes.ts";
@@ -23,7 +23,7 @@ test.each([31, 32])(
     const origin = { checksum: checked.checksum, servers: cluster.endpoints, level: supportedLevel };
     const env = realEnv();
     env.disk.createFolder(config.dataDir, "private");
-    await prepareFolder(
+    await restoreIntoDirectory(
       { ...checked, level: supportedLevel },
       rows,
       { revision: 2 ** power - 10, place: 0, origin },

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import type { KVClient } from "../../../src/client/kv-client.ts";
 import { kvraft } from "../binary.ts";
 import { Cluster } from "../cluster.ts";
-import { cleanUp, temporaryFolder } from "../processes.ts";
+import { cleanUp, temporaryDirectory } from "../processes.ts";
 import { until } from "../wait.ts";
 
 // `kvraft snapshot save` makes a backup of a running cluster.
@@ -34,14 +34,14 @@ test("a backup holds one moment of the database, with every write that was ackno
     }
   })();
   await until("writes are under way", () => rounds > 5);
-  const folder = temporaryFolder();
-  const path = join(folder, "file");
+  const directory = temporaryDirectory();
+  const path = join(directory, "file");
   const saved = await cluster.cli(["snapshot", "save", path, "-o", "json"], { timeoutMs: 60_000 });
   isOver = true;
   await writing;
   expect(saved).toMatchObject({ code: 0, stderr: "" });
   expect(JSON.parse(saved.stdout).keys).toBeGreaterThanOrEqual(300);
-  expect(readdirSync(folder)).toEqual(["file"]);
+  expect(readdirSync(directory)).toEqual(["file"]);
 
   await using next = new Cluster({ nodes: 1 });
   expect((await kvraft(["snapshot", "restore", path, next.servers[0]!.configPath])).code).toBe(0);
@@ -60,7 +60,7 @@ test("a backup of each server has the same content", async () => {
   await cluster.awaitEqual();
   const checksums: string[] = [];
   for (const index of [0, 1, 2]) {
-    const path = join(temporaryFolder(), "file");
+    const path = join(temporaryDirectory(), "file");
     const saved = await cluster.cli(["snapshot", "save", path, "--server", cluster.address(index)]);
     expect(saved).toMatchObject({ code: 0, stderr: "" });
     const { keys, bytes, revision } = JSON.parse(
@@ -72,7 +72,7 @@ test("a backup of each server has the same content", async () => {
 }, 300_000);
 
 test("a backup of an unreachable server ends with status 3, and leaves no file", async () => {
-  const path = join(temporaryFolder(), "file");
+  const path = join(temporaryDirectory(), "file");
   const failed = await cluster.cli([
     "snapshot",
     "save",

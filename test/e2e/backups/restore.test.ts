@@ -5,10 +5,10 @@ import { join } from "node:path";
 import type { KeyRecord, KVClient } from "../../../src/client/kv-client.ts";
 import { kvraft } from "../binary.ts";
 import { Cluster } from "../cluster.ts";
-import { cleanUp, temporaryFolder } from "../processes.ts";
+import { cleanUp, temporaryDirectory } from "../processes.ts";
 import { until } from "../wait.ts";
 
-// A majority is lost: all nodes are killed, and one folder is left. A backup is made from this folder without a server.
+// A majority is lost: all nodes are killed, and one directory is left. A backup is made from this directory without a server.
 // Goal: a new cluster from this backup has every acknowledged write.
 
 const keys = Array.from({ length: 120 }, (_, at) => `key ${at}`);
@@ -16,7 +16,7 @@ const keys = Array.from({ length: 120 }, (_, at) => `key ${at}`);
 let cluster: Cluster;
 let records: Map<string, KeyRecord>;
 let revision = 0;
-/** The remaining folder, with several runs in its store, and with newer entries in its log. */
+/** The remaining directory, with several runs in its store, and with newer entries in its log. */
 let survivor: string;
 let backup: string;
 
@@ -36,7 +36,7 @@ beforeAll(async () => {
   revision = (await cluster.status())[leader]!.revision!;
   for (const index of [0, 1, 2]) await cluster.kill9(index);
   survivor = cluster.dataDir(leader);
-  backup = join(temporaryFolder(), "left.kvraft");
+  backup = join(temporaryDirectory(), "left.kvraft");
 }, 300_000);
 
 afterAll(async () => {
@@ -51,7 +51,7 @@ async function recordsOf(client: KVClient): Promise<Map<string, KeyRecord>> {
   return new Map(found.flatMap((record, at) => (record === undefined ? [] : [[names[at]!, record]])));
 }
 
-/** Makes a cluster whose folders are restored from the backup. Does not start it. */
+/** Makes a cluster whose directories are restored from the backup. Does not start it. */
 async function restored(nodes: number): Promise<Cluster> {
   const next = new Cluster({ nodes });
   for (const { configPath } of next.servers)
@@ -77,7 +77,7 @@ async function checkContent(next: Cluster): Promise<void> {
   await next.awaitEqual();
 }
 
-test("a backup of a stopped server's folder is a file that SQLite reads, and does not change the folder", async () => {
+test("a backup of a stopped server's directory is a file that SQLite reads, and does not change the directory", async () => {
   const listing = () =>
     readdirSync(survivor, { recursive: true, withFileTypes: true })
       .filter((item) => item.isFile() && !item.name.startsWith("LOCK"))
@@ -115,7 +115,7 @@ test("a backup of a stopped server's folder is a file that SQLite reads, and doe
 }, 300_000);
 
 test("without --uncommitted, stderr names the entries that are not in the backup", async () => {
-  const path = join(temporaryFolder(), "committed");
+  const path = join(temporaryDirectory(), "committed");
   const saved = await kvraft(["snapshot", "save", path, "--data-dir", survivor, "-o", "json"]);
   expect(saved.code).toBe(0);
   if (JSON.parse(saved.stdout).revision < revision)
@@ -141,9 +141,9 @@ test("one server that restores the backup is a cluster, and survives kill -9", a
   expect(await next.client().get("after")).toBe("1");
 }, 300_000);
 
-test("a damaged backup is refused with status 1, and nothing is written", async () => {
-  const folder = temporaryFolder();
-  const damaged = join(folder, "damaged");
+test("a corrupt backup is refused with status 1, and nothing is written", async () => {
+  const directory = temporaryDirectory();
+  const damaged = join(directory, "damaged");
   cpSync(backup, damaged);
   const bytes = readFileSync(damaged);
   bytes[bytes.lastIndexOf("acknowledged")]! ^= 1;
@@ -161,13 +161,13 @@ test("a damaged backup is refused with status 1, and nothing is written", async 
   expect((await kvraft(["snapshot", "inspect", server!.configPath])).code).toBe(1);
 });
 
-test("an existing file and a folder that is not empty are refused with status 2, and do not change", async () => {
+test("an existing file and a directory that is not empty are refused with status 2, and do not change", async () => {
   const next = new Cluster({ nodes: 1 });
   const [server] = next.servers;
   mkdirSync(next.dataDir(0), { recursive: true });
   writeFileSync(join(next.dataDir(0), "mine"), "mine");
   const refused = await kvraft(["snapshot", "restore", backup, server!.configPath]);
-  expect(refused).toMatchObject({ code: 2, stderr: expect.stringContaining("the folder is not empty") });
+  expect(refused).toMatchObject({ code: 2, stderr: expect.stringContaining("the directory is not empty") });
   expect(readdirSync(next.dataDir(0))).toEqual(["mine"]);
 
   const before = readFileSync(backup);
@@ -176,9 +176,9 @@ test("an existing file and a folder that is not empty are refused with status 2,
   expect(readFileSync(backup).equals(before)).toBe(true);
 });
 
-test("the folder of a running server is refused with status 2", async () => {
+test("the directory of a running server is refused with status 2", async () => {
   await using one = await Cluster.start({ nodes: 1 });
-  const path = join(temporaryFolder(), "file");
+  const path = join(temporaryDirectory(), "file");
   const refused = await kvraft(["snapshot", "save", path, "--data-dir", one.dataDir(0)]);
   expect(refused).toMatchObject({ code: 2, stderr: expect.stringContaining("a server uses it") });
   expect(existsSync(path)).toBe(false);

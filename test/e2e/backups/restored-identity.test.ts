@@ -3,12 +3,12 @@ import { cpSync, existsSync, readdirSync, readFileSync, rmSync, writeFileSync } 
 import { join } from "node:path";
 import { binary, cleanEnvironment, kvraft } from "../binary.ts";
 import { Cluster } from "../cluster.ts";
-import { cleanUp, temporaryFolder, track } from "../processes.ts";
+import { cleanUp, temporaryDirectory, track } from "../processes.ts";
 import { until } from "../wait.ts";
 
-// A restore does not make a member of a cluster. It prepares folders for a new cluster, which is formed when all of its
-// servers have started. Goal: a folder from the same backup never takes the place of a lost folder, because it lacks the
-// votes and acknowledgements of that folder.
+// A restore does not make a member of a cluster. It prepares directories for a new cluster, which is formed when all of its
+// servers have started. Goal: a directory from the same backup never takes the place of a lost directory, because it lacks the
+// votes and acknowledgements of that directory.
 
 /** Two backups of one cluster, at different moments. */
 let backup: string;
@@ -18,8 +18,8 @@ beforeAll(async () => {
   await using origin = await Cluster.start({ nodes: 1 });
   const client = origin.client();
   await Promise.all(Array.from({ length: 30 }, (_, at) => client.put(`old ${at}`, `${at}`)));
-  backup = join(temporaryFolder(), "monday.kvraft");
-  laterBackup = join(temporaryFolder(), "tuesday.kvraft");
+  backup = join(temporaryDirectory(), "monday.kvraft");
+  laterBackup = join(temporaryDirectory(), "tuesday.kvraft");
   expect((await origin.cli(["snapshot", "save", backup])).code).toBe(0);
   await client.put("later", "1");
   expect((await origin.cli(["snapshot", "save", laterBackup])).code).toBe(0);
@@ -34,7 +34,7 @@ async function restore(cluster: Cluster, index: number, from = backup): Promise<
   });
 }
 
-/** Makes a cluster of three whose folders are all prepared from the backup. Does not start it. */
+/** Makes a cluster of three whose directories are all prepared from the backup. Does not start it. */
 async function prepared(): Promise<Cluster> {
   const cluster = new Cluster();
   for (const index of [0, 1, 2]) await restore(cluster, index);
@@ -47,14 +47,14 @@ async function startAll(cluster: Cluster): Promise<void> {
   await cluster.awaitEqual();
 }
 
-function fingerprint(folder: string): string[] {
-  return readdirSync(folder, { recursive: true, withFileTypes: true })
+function fingerprint(directory: string): string[] {
+  return readdirSync(directory, { recursive: true, withFileTypes: true })
     .filter((item) => item.isFile() && item.name !== "LOCK")
     .map(({ parentPath, name }) => `${parentPath}/${name} ${Bun.hash(readFileSync(join(parentPath, name)))}`)
     .sort();
 }
 
-test("a member whose folder is restored again forms no quorum without the writes that it had acknowledged", async () => {
+test("a member whose directory is restored again forms no quorum without the writes that it had acknowledged", async () => {
   await using cluster = await prepared();
   cluster.restart(0);
   cluster.restart(1);
@@ -112,7 +112,7 @@ test("a member whose folder is restored again forms no quorum without the writes
   expect(await readValues()).toEqual(values);
 }, 300_000);
 
-test("folders from different backups, or prepared and empty ones, form no cluster, and each server logs the reason", async () => {
+test("directories from different backups, or prepared and empty ones, form no cluster, and each server logs the reason", async () => {
   await using cluster = new Cluster();
   await restore(cluster, 0);
   await restore(cluster, 1, laterBackup);
@@ -146,7 +146,7 @@ test("folders from different backups, or prepared and empty ones, form no cluste
   expect(await cluster.client().get("old 3")).toBe("3");
 }, 300_000);
 
-test("a prepared folder starts only at its own place, with its own list, and without --join", async () => {
+test("a prepared directory starts only at its own place, with its own list, and without --join", async () => {
   await using cluster = await prepared();
   const [server] = cluster.servers;
   const before = fingerprint(cluster.dataDir(0));
@@ -174,7 +174,7 @@ test("a prepared folder starts only at its own place, with its own list, and wit
   expect(await cluster.client().get("old 1")).toBe("1");
 }, 300_000);
 
-test("a server with a prepared folder stops when it meets a running cluster, and does not disturb the cluster", async () => {
+test("a server with a prepared directory stops when it meets a running cluster, and does not disturb the cluster", async () => {
   await using cluster = await Cluster.start();
   await cluster.client().put("kept", "safe");
   await cluster.kill9(2);
@@ -200,12 +200,12 @@ test("two clusters from the same backup stay separate, also when their servers s
   expect(ids.filter((id) => otherIds.includes(id))).toEqual([]);
   await one.kill9(2);
   await two.kill9(2);
-  // The two servers swap their folders, as if somebody had mixed up the disks.
-  const [folder, other] = [one.dataDir(2), two.dataDir(2)];
-  const aside = `${folder}.aside`;
+  // The two servers swap their directories, as if somebody had mixed up the disks.
+  const [directory, other] = [one.dataDir(2), two.dataDir(2)];
+  const aside = `${directory}.aside`;
   for (const [from, to] of [
-    [folder, aside],
-    [other, folder],
+    [directory, aside],
+    [other, directory],
     [aside, other],
   ] as const) {
     cpSync(from, to, { recursive: true });
@@ -261,7 +261,7 @@ test("a server names an interrupted restore, and the restore starts again from t
   expect(await cluster.client().get("old 29")).toBe("29");
 }, 300_000);
 
-test("a restore replaces a restored folder, but not that of a running server, or of a member", async () => {
+test("a restore replaces a restored directory, but not that of a running server, or of a member", async () => {
   await using cluster = await prepared();
   const again = () => kvraft(["snapshot", "restore", backup, cluster.servers[0]!.configPath]);
   expect(await again()).toMatchObject({
@@ -272,18 +272,18 @@ test("a restore replaces a restored folder, but not that of a running server, or
   await until("it waits", () => cluster.logOf(0).includes("waiting for"));
   expect(await again()).toMatchObject({
     code: 2,
-    stderr: expect.stringContaining("the folder is not empty"),
+    stderr: expect.stringContaining("the directory is not empty"),
   });
   cluster.restart(1);
   cluster.restart(2);
   await cluster.awaitLeader();
   const { code, stderr } = await again();
   expect(code).toBe(2);
-  expect(stderr).toContain("the folder is not empty");
+  expect(stderr).toContain("the directory is not empty");
   expect(stderr).toContain("start it with --join");
 }, 300_000);
 
-test("servers with restored folders form one cluster after kill -9 at any moment", async () => {
+test("servers with restored directories form one cluster after kill -9 at any moment", async () => {
   await using cluster = await prepared();
   const endMs = performance.now() + 1500;
   for (const index of [0, 1, 2]) cluster.restart(index);

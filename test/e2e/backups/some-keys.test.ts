@@ -4,7 +4,7 @@ import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { kvraft } from "../binary.ts";
 import { Cluster } from "../cluster.ts";
-import { cleanUp, temporaryFolder } from "../processes.ts";
+import { cleanUp, temporaryDirectory } from "../processes.ts";
 import { Terminal } from "../terminal.ts";
 import { hangMs } from "../wait.ts";
 import { awaitSaved } from "./saved.ts";
@@ -15,7 +15,7 @@ const all = async (client) =>
   Object.fromEntries((await client.scan().toArray()).map((row) => [row.keyText, row.valueText]));
 
 test("keys of a moment come back from an encrypted chain after the history is gone, and without a server", async () => {
-  const [to, keyFile] = [temporaryFolder(), join(temporaryFolder(), "backup.key")];
+  const [to, keyFile] = [temporaryDirectory(), join(temporaryDirectory(), "backup.key")];
   await kvraft(["snapshot", "keygen", keyFile]);
   await using cluster = await Cluster.start({ nodes: 1, backup: { to, continuous: "200ms", keyFile } });
   const client = cluster.client({ timeoutMs: 60_000 });
@@ -27,7 +27,7 @@ test("keys of a moment come back from an encrypted chain after the history is go
   for (const key of ["a", "p/changed"]) await client.put(key, "new");
   await awaitSaved(client, await client.put("p/new", "new"));
   await client.compact();
-  const env = { TMPDIR: temporaryFolder() };
+  const env = { TMPDIR: temporaryDirectory() };
   const rollBack = (...flags) =>
     cluster.cli(["rollback", "--prefix", "p/", "--to", `${good}`, ...flags], { env });
   expect(await rollBack("--yes")).toMatchObject({
@@ -65,15 +65,15 @@ test("keys of a moment come back from an encrypted chain after the history is go
 
 test("a terminal that is closed at the question leaves no plain backup, and the next command removes what a kill has left", async () => {
   await using cluster = await Cluster.start({ nodes: 1 });
-  const [file, keyFile] = ["saved.kvraft", "backup.key"].map((name) => join(cluster.folder, name));
-  const [client, env] = [cluster.client({ timeoutMs: 60_000 }), { TMPDIR: temporaryFolder() }];
+  const [file, keyFile] = ["saved.kvraft", "backup.key"].map((name) => join(cluster.directory, name));
+  const [client, env] = [cluster.client({ timeoutMs: 60_000 }), { TMPDIR: temporaryDirectory() }];
   await kvraft(["snapshot", "keygen", keyFile]);
   await client.put("secret", "old");
   await cluster.cli(["snapshot", "save", file, "--backup-key", keyFile]);
   await client.delete("secret");
   const command = ["rollback", "secret", "--backup", file, "--backup-key", keyFile];
   const leftAfter = async (end) => {
-    const terminal = new Terminal(["-e", cluster.endpoints, ...command], cluster.folder, env);
+    const terminal = new Terminal(["-e", cluster.endpoints, ...command], cluster.directory, env);
     await terminal.see("[y/N] ", hangMs);
     expect(readdirSync(env.TMPDIR)).toHaveLength(1);
     end(terminal);
@@ -88,11 +88,11 @@ test("a terminal that is closed at the question leaves no plain backup, and the 
   expect(readdirSync(env.TMPDIR)).toEqual([]);
 });
 
-test("a file of another cluster is named as such, a damaged one changes nothing, and its export equals the server's", async () => {
+test("a file of another cluster is named as such, a corrupt one changes nothing, and its export equals the server's", async () => {
   await using other = await Cluster.start({ nodes: 1 });
   await using cluster = await Cluster.start({ nodes: 1 });
   const [file, damaged, out] = ["other.kvraft", "damaged.kvraft", "out"].map((name) =>
-    join(other.folder, name),
+    join(other.directory, name),
   );
   const puts = Array.from({ length: 9000 }, (_, at) => ({
     type: "put",
@@ -122,7 +122,7 @@ test("a file of another cluster is named as such, a damaged one changes nothing,
 });
 
 test("export reads a snapshot of etcd", async () => {
-  const file = join(temporaryFolder(), "etcd.db");
+  const file = join(temporaryDirectory(), "etcd.db");
   writeFileSync(
     file,
     Bun.gunzipSync(readFileSync(join(import.meta.dir, "../etcd/snapshots/etcd-3.7.db.gz"))),

@@ -5,7 +5,7 @@ import { cpSync, existsSync, readdirSync, readFileSync, rmSync, statSync, writeF
 import { binary, cleanEnvironment, kvraft } from "../binary.ts";
 import { Cluster } from "../cluster.ts";
 import { startWithHttp } from "../http-cluster.ts";
-import { cleanUp, temporaryFolder } from "../processes.ts";
+import { cleanUp, temporaryDirectory } from "../processes.ts";
 import { canMount, mountTmpfs } from "../tmpfs.ts";
 import { hangMs, until } from "../wait.ts";
 import { awaitSaved } from "./saved.ts";
@@ -44,7 +44,7 @@ async function cloned(backup) {
 }
 
 test("a cloned machine shows as a fork, and a restore prints a command that works for each side", async () => {
-  const backup = { to: `${temporaryFolder()}/Anna's backups`, every: "8s", continuous: "100ms" };
+  const backup = { to: `${temporaryDirectory()}/Anna's backups`, every: "8s", continuous: "100ms" };
   const clusters = await cloned(backup);
   await using production = clusters[0];
   await using clone = clusters[1];
@@ -82,7 +82,7 @@ test("a cloned machine shows as a fork, and a restore prints a command that work
 });
 
 test("--force-new-cluster gives a single member a new incarnation, once", async () => {
-  const clusters = await cloned({ to: temporaryFolder(), continuous: "100ms" });
+  const clusters = await cloned({ to: temporaryDirectory(), continuous: "100ms" });
   await using _production = clusters[0];
   await using drill = clusters[1];
   drill.servers[0].environment = { KVRAFT_FORCENEWCLUSTER: "true" };
@@ -98,7 +98,7 @@ test("--force-new-cluster gives a single member a new incarnation, once", async 
 });
 
 test("the status and the metrics tell of the restore test, and of a store that was emptied", async () => {
-  const to = temporaryFolder();
+  const to = temporaryDirectory();
   await using cluster = new Cluster({ nodes: 1, backup: { to, every: "8s", continuous: "100ms" } });
   const [url] = await startWithHttp(cluster);
   await save(cluster, "production");
@@ -129,7 +129,7 @@ test.skipIf(!canMount)(
     for (let at = 0; at < 20; at++) await client.put(`${at}`, randomBytes(1_000_000));
     // Only one backup is made, because no test begins while backups follow each other without a pause.
     await cluster.stop(0);
-    cluster.configure(0, undefined, { backup: { to: temporaryFolder(), every: "1h", testEvery: "1s" } });
+    cluster.configure(0, undefined, { backup: { to: temporaryDirectory(), every: "1h", testEvery: "1s" } });
     cluster.restart(0);
     await statusSays(cluster, /restore test: skipped: it needs about \d+ bytes.*make room/);
     expect((await client.status())[0].backup.gaps).toBe(0);
@@ -138,8 +138,8 @@ test.skipIf(!canMount)(
 );
 
 test("backups by hand are encrypted with a key, pass through pipes, and tell what is wrong", async () => {
-  const folder = temporaryFolder();
-  const [key, other, file] = ["backup.key", "other.key", "a.kvraft"].map((name) => `${folder}/${name}`);
+  const directory = temporaryDirectory();
+  const [key, other, file] = ["backup.key", "other.key", "a.kvraft"].map((name) => `${directory}/${name}`);
   expect(await snapshot("keygen", key)).toMatchObject(says(0, "away from the cluster's machines"));
   expect([statSync(key).mode & 0o777, await snapshot("keygen", key)]).toMatchObject([
     0o600,
@@ -148,7 +148,7 @@ test("backups by hand are encrypted with a key, pass through pipes, and tell wha
   await snapshot("keygen", other);
   await using cluster = await Cluster.start({ nodes: 1 });
   await cluster.client({ timeoutMs: hangMs }).put("who", "the secret".repeat(20_000));
-  const TMPDIR = temporaryFolder();
+  const TMPDIR = temporaryDirectory();
   const env = { KVRAFT_BACKUP_KEYFILE: key, KVRAFT_ENDPOINTS: cluster.address(0), TMPDIR };
   const saveTo = `kvraft --timeout ${hangMs}ms snapshot save`;
   expect(inShell(`${saveTo} ${file}`, env)).toMatchObject({ code: 0 });
@@ -158,8 +158,8 @@ test("backups by hand are encrypted with a key, pass through pipes, and tell wha
 
   await using next = new Cluster({ nodes: 1 });
   const restore = `kvraft snapshot restore - ${next.servers[0].configPath}`;
-  expect(inShell(`${saveTo} - | tee ${folder}/piped | ${restore}`, env).stdout).toContain("with 1 key");
-  expect(readFileSync(`${folder}/piped`).includes("the secret")).toBe(false);
+  expect(inShell(`${saveTo} - | tee ${directory}/piped | ${restore}`, env).stdout).toContain("with 1 key");
+  expect(readFileSync(`${directory}/piped`).includes("the secret")).toBe(false);
   expect(inShell(`true | ${restore}`, env)).toMatchObject(says(2, "it is empty"));
   expect(inShell(`head -c 100000 ${file} | ${restore}`, env)).toMatchObject(
     says(1, 'decrypt "-".*changed or cut short'),
@@ -169,7 +169,7 @@ test("backups by hand are encrypted with a key, pass through pipes, and tell wha
   );
   expect(readdirSync(TMPDIR)).toEqual([]);
 
-  for (const place of [file, folder]) {
+  for (const place of [file, directory]) {
     expect(await snapshot("inspect", place)).toMatchObject(
       says(2, "it is encrypted; name its key file by --backup-key"),
     );
@@ -186,12 +186,12 @@ test("backups by hand are encrypted with a key, pass through pipes, and tell wha
 });
 
 test("a key that cannot be used stops the start, and no message shows a secret", async () => {
-  const to = temporaryFolder();
+  const to = temporaryDirectory();
   await snapshot("keygen", `${to}/key`);
   const secret = /AGE-SECRET\S+/.exec(readFileSync(`${to}/key`, "utf8"))[0];
   await using cluster = new Cluster({ nodes: 1, backup: { to } });
   const cases = [
-    [`${to}/key`, "a file outside of the folder of the backups"],
+    [`${to}/key`, "a file outside of the directory of the backups"],
     [`${to}.key`, "there is no such file"],
     [secret, "found a secret key; wanted the path of a key file"],
   ];

@@ -3,19 +3,19 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { binary, cleanEnvironment } from "../binary.ts";
 import { freePorts } from "../ports.ts";
-import { cleanUp, temporaryFolder, track } from "../processes.ts";
+import { cleanUp, temporaryDirectory, track } from "../processes.ts";
 import { ServerProcess } from "../server-process.ts";
 import { until } from "../wait.ts";
 
 afterAll(cleanUp);
 
 test("at a terminal, a typed command fails at once without servers, and one in a script waits", async () => {
-  const folder = temporaryFolder();
+  const directory = temporaryDirectory();
   const servers = [{ ip: "127.0.0.1", port: freePorts(1)[0] }];
-  const server = new ServerProcess(join(folder, "server.yml"), join(folder, "server.txt"));
-  writeFileSync(server.configPath, JSON.stringify({ me: 0, servers, dataDir: join(folder, "data") }));
+  const server = new ServerProcess(join(directory, "server.yml"), join(directory, "server.txt"));
+  writeFileSync(server.configPath, JSON.stringify({ me: 0, servers, dataDir: join(directory, "data") }));
   const put = `"${binary}" -c "${server.configPath}" --timeout 1h put a 1`;
-  writeFileSync(join(folder, "script"), `echo script "begins"\n${put}\necho "script ends with $?"\n`);
+  writeFileSync(join(directory, "script"), `echo script "begins"\n${put}\necho "script ends with $?"\n`);
   let shown = "";
   const data = (_: unknown, bytes: Uint8Array) => {
     shown += Buffer.from(bytes).toString();
@@ -29,7 +29,7 @@ test("at a terminal, a typed command fails at once without servers, and one in a
     );
   // The option -c makes the terminal that of the shell's session, which job control needs.
   const command = ["setsid", "-c", "-w", "bash", "--norc", "-i"];
-  const shell = track(Bun.spawn(command, { cwd: folder, env: cleanEnvironment(), terminal: { data } }));
+  const shell = track(Bun.spawn(command, { cwd: directory, env: cleanEnvironment(), terminal: { data } }));
   shell.terminal!.write(`${put}; echo "typed ends with $?"; sh script; exit\n`);
   await see("typed ends with 3");
   await see("script begins");

@@ -24,7 +24,7 @@ const linuxTest = test.skipIf(!onLinux);
 function shell(script: string, program: readonly string[] = [binary]) {
   const { stdout, stderr, exitCode } = Bun.spawnSync(
     ["sh", "-c", `kvraft() { ${program.map((part) => `'${part}'`).join(" ")} "$@"; }\n${script}`],
-    { cwd: cluster.folder, env: cleanEnvironment({ KVRAFT_ENDPOINTS: cluster.endpoints }) },
+    { cwd: cluster.directory, env: cleanEnvironment({ KVRAFT_ENDPOINTS: cluster.endpoints }) },
   );
   return {
     stdout: new Uint8Array(stdout),

@@ -3,7 +3,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { binary, cleanEnvironment, kvraft } from "../binary.ts";
 import { Cluster } from "../cluster.ts";
-import { cleanUp, temporaryFolder, track } from "../processes.ts";
+import { cleanUp, temporaryDirectory, track } from "../processes.ts";
 import { Terminal } from "../terminal.ts";
 
 // The command line as `kvraft help` describes it, with pipes for scripts and with a terminal for people.
@@ -24,7 +24,7 @@ async function shell(line: string): Promise<{ stdout: string; stderr: string; co
       stdin: "ignore",
       stdout: "pipe",
       stderr: "pipe",
-      cwd: cluster.folder,
+      cwd: cluster.directory,
       env: cleanEnvironment({ KVRAFT_ENDPOINTS: cluster.endpoints }),
     }),
   );
@@ -96,7 +96,7 @@ describe("on pipes", () => {
       ["-e", "nonsense", "get", "a"],
       ["put", "a", "@absent"],
     ]) {
-      const { stdout, stderr, code } = await kvraft(args, { cwd: cluster.folder });
+      const { stdout, stderr, code } = await kvraft(args, { cwd: cluster.directory });
       expect({ args, stdout, code }).toEqual({ args, stdout: "", code: 2 });
       expect(stderr).not.toBe("");
       expect(stderr).not.toContain("bug in kvraft");
@@ -118,7 +118,7 @@ describe("on pipes", () => {
 
   test("the servers come from the flag, the environment or a file", async () => {
     await cluster.cli(["put", "where", "here"]);
-    const cwd = temporaryFolder();
+    const cwd = temporaryDirectory();
     const servers = cluster.ports.map((port) => ({ ip: "127.0.0.1", port }));
     const env = { KVRAFT_ENDPOINTS: cluster.endpoints };
     expect(await kvraft(["get", "where"], { cwd, env })).toMatchObject({ stdout: "here\n", code: 0 });
@@ -201,9 +201,9 @@ describe("on pipes", () => {
 
 describe("at a terminal", () => {
   test("repl shows a prompt, answers in words, continues after errors, and ends with Ctrl-D", async () => {
-    const histfile = join(temporaryFolder(), "history");
+    const histfile = join(temporaryDirectory(), "history");
     const env = { KVRAFT_HISTFILE: histfile };
-    const terminal = new Terminal(["-e", cluster.endpoints, "repl"], cluster.folder, env);
+    const terminal = new Terminal(["-e", cluster.endpoints, "repl"], cluster.directory, env);
     await terminal.see(">> ");
     terminal.press("put t 'hello, world'\r");
     await terminal.see("\r\nOK\r\n");
@@ -231,7 +231,9 @@ describe("at a terminal", () => {
 
   test("Tab completes keys, and a deletion of many keys asks first, in the prompt and in the shell", async () => {
     for (const key of ["tab/one", "tab/two", "tab/two words"]) await cluster.cli(["put", key, `of ${key}`]);
-    const terminal = new Terminal(["-e", cluster.endpoints, "repl"], cluster.folder, { KVRAFT_HISTFILE: "" });
+    const terminal = new Terminal(["-e", cluster.endpoints, "repl"], cluster.directory, {
+      KVRAFT_HISTFILE: "",
+    });
     await terminal.see(">> ");
     terminal.press("get ta");
     await terminal.see("get ta");
@@ -255,7 +257,7 @@ describe("at a terminal", () => {
       ["\x04", 1, "nothing was deleted"],
       ["yes\r", 0, "3"],
     ] as const) {
-      const shell = new Terminal(["-e", cluster.endpoints, "delete", "--prefix", "tab/"], cluster.folder);
+      const shell = new Terminal(["-e", cluster.endpoints, "delete", "--prefix", "tab/"], cluster.directory);
       await shell.see("Delete 3 keys that begin with tab/? [y/N] ");
       shell.press(answer);
       await shell.see(text);
@@ -264,7 +266,7 @@ describe("at a terminal", () => {
   });
 
   test("put without a value fails at once, because stdin is a terminal", async () => {
-    const terminal = new Terminal(["-e", cluster.endpoints, "put", "t"], cluster.folder);
+    const terminal = new Terminal(["-e", cluster.endpoints, "put", "t"], cluster.directory);
     await terminal.see("put needs a value: as an argument, on stdin, or as @file");
     expect(await terminal.ended()).toBe(2);
   });

@@ -3,7 +3,7 @@ import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { binary } from "../binary.ts";
 import { Cluster } from "../cluster.ts";
-import { cleanUp, temporaryFolder } from "../processes.ts";
+import { cleanUp, temporaryDirectory } from "../processes.ts";
 import { Terminal } from "../terminal.ts";
 
 let cluster;
@@ -16,11 +16,11 @@ afterAll(cleanUp);
 
 /** Returns an environment whose editor runs these lines of the shell. */
 function withEditor(lines) {
-  const script = join(temporaryFolder(), "my editor");
+  const script = join(temporaryDirectory(), "my editor");
   writeFileSync(script, lines);
   return {
     EDITOR: `sh '${script}'`,
-    TMPDIR: temporaryFolder(),
+    TMPDIR: temporaryDirectory(),
     KVRAFT_ENDPOINTS: cluster.endpoints,
     KVRAFT_HISTFILE: "",
   };
@@ -82,7 +82,7 @@ test("nobody's change is overwritten, and the text is kept after each kind of fa
 
 test("at a terminal, invalid JSON can be edited again, and Ctrl-C belongs to the editor", async () => {
   await client.put("json", "{}");
-  const terminal = new Terminal(["edit", "json"], cluster.folder, withEditor(typed));
+  const terminal = new Terminal(["edit", "json"], cluster.directory, withEditor(typed));
   for (const [shown, keys] of [
     ["text: ", "\x03"],
     ["^C", "{\n"],
@@ -97,7 +97,7 @@ test("at a terminal, invalid JSON can be edited again, and Ctrl-C belongs to the
 
 test("at the prompt, the editor gets the keys, and the prompt goes on afterwards", async () => {
   await client.put("json", "{}");
-  const terminal = new Terminal(["repl"], cluster.folder, withEditor(typed));
+  const terminal = new Terminal(["repl"], cluster.directory, withEditor(typed));
   for (const [shown, keys] of [
     [">> ", "edit json\r"],
     ["text: ", "\x03"],

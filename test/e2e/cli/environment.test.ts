@@ -3,13 +3,13 @@ import { join } from "node:path";
 import { clientEndsOf, type KVClient, makeKVClient } from "../../../src/client/kv-client.ts";
 import { binary, cleanEnvironment, kvraft } from "../binary.ts";
 import { freePorts } from "../ports.ts";
-import { atEnd, cleanUp, temporaryFolder, track } from "../processes.ts";
+import { atEnd, cleanUp, temporaryDirectory, track } from "../processes.ts";
 import { until } from "../wait.ts";
 
 // Goal: a cluster runs whose servers have names, a port of their own for the other members, and no configuration file.
 // Method: three servers with all settings in their environment; a fourth joins and replaces a member; leaders are killed.
 
-const folder = temporaryFolder();
+const directory = temporaryDirectory();
 const names = ["alpha", "beta", "gamma", "delta"];
 const ports = freePorts(names.length);
 const peerPorts = freePorts(names.length);
@@ -26,13 +26,13 @@ function start(name: string, ...flags: string[]) {
   const listed = at < 3 ? servers.slice(0, 3) : [servers[at]!];
   const child = track(
     Bun.spawn([binary, "server", "--exit-with-stdin", ...flags], {
-      ...{ cwd: folder, stdin: "pipe", stdout: "ignore", stderr: Bun.file(logOf(name)) },
+      ...{ cwd: directory, stdin: "pipe", stdout: "ignore", stderr: Bun.file(logOf(name)) },
       env: cleanEnvironment({
         KVRAFT_SERVERS: JSON.stringify(listed),
         KVRAFT_ME: String(at % 3),
         KVRAFT_LISTEN: `0.0.0.0:${ports[at]}`,
         KVRAFT_PEERLISTEN: `0.0.0.0:${peerPorts[at]}`,
-        KVRAFT_DATADIR: join(folder, name),
+        KVRAFT_DATADIR: join(directory, name),
         KVRAFT_LIMITS_VALUEBYTES: "1KiB",
       }),
     }),
@@ -42,10 +42,10 @@ function start(name: string, ...flags: string[]) {
 }
 
 function logOf(name: string): string {
-  return join(folder, `${name}.txt`);
+  return join(directory, `${name}.txt`);
 }
 
-const run = (...args: string[]) => kvraft(["-e", endpoints, ...args], { cwd: folder, timeoutMs: 60_000 });
+const run = (...args: string[]) => kvraft(["-e", endpoints, ...args], { cwd: directory, timeoutMs: 60_000 });
 
 async function leader(): Promise<string> {
   return await until("a leader", async () => {
@@ -123,7 +123,7 @@ test("a member is replaced by name, also the leader, and nothing is lost", async
 });
 
 test("a variable that is nearly a setting stops a server with status 2", async () => {
-  const env = { KVRAFT_SERVERS: JSON.stringify(servers), KVRAFT_ME: "0", KVRAFT_DATA_DIR: folder };
+  const env = { KVRAFT_SERVERS: JSON.stringify(servers), KVRAFT_ME: "0", KVRAFT_DATA_DIR: directory };
   const { code, stderr } = await kvraft(["server", "--check-config"], { env });
   expect([code, stderr]).toEqual([
     2,

@@ -15,7 +15,7 @@ beforeAll(async () => {
 });
 afterAll(cleanUp);
 
-const run = (line, stdin = "") => cluster.cli(line.split(" "), { cwd: cluster.folder, stdin });
+const run = (line, stdin = "") => cluster.cli(line.split(" "), { cwd: cluster.directory, stdin });
 const asKeys = Object.fromEntries(
   [...Object.values(awkwardValues), "<<", "dir/"].map((text) => [text, `${text}\0`]),
 );
@@ -42,7 +42,7 @@ test.each(
   expect(stdout + stderr).toBe(
     `synced at revision ${revision}: 0 added, 0 changed, 0 deleted, ${puts.length} unchanged\n`,
   );
-  if (parse) expect(parse(readFileSync(join(cluster.folder, file), "utf8"))).toEqual(values);
+  if (parse) expect(parse(readFileSync(join(cluster.directory, file), "utf8"))).toEqual(values);
 });
 
 test("what a format cannot hold is refused by name, and nothing is written", async () => {
@@ -63,7 +63,7 @@ test("what a format cannot hold is refused by name, and nothing is written", asy
     }
     await client.delete(`bad/${name}`);
   }
-  expect(existsSync(join(cluster.folder, "refused"))).toBe(false);
+  expect(existsSync(join(cluster.directory, "refused"))).toBe(false);
 });
 
 test("no keys are an empty object, and a time to live that is left out gives a warning", async () => {
@@ -81,5 +81,5 @@ test("@file in a transaction and the name out.env keep their results, with a war
     /^kvraft: warning: line 2: .*no file is read.*\n$/,
   );
   expect((await run("export --prefix at out.env")).stderr).toContain("give --format env");
-  expect(JSON.parse(readFileSync(join(cluster.folder, "out.env"), "utf8")).value).toBe("@file");
+  expect(JSON.parse(readFileSync(join(cluster.directory, "out.env"), "utf8")).value).toBe("@file");
 });

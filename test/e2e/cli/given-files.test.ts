@@ -6,15 +6,15 @@ import { Cluster } from "../cluster.ts";
 import { cleanUp, track } from "../processes.ts";
 
 // Goal: a command never hangs on a file that the user names, also when it is an empty pipe, an endless device or a
-// folder.
+// directory.
 
 let cluster: Cluster;
 beforeAll(async () => {
   cluster = await Cluster.start({});
   await cluster.awaitLeader();
-  expect(Bun.spawnSync(["mkfifo", join(cluster.folder, "pipe")]).exitCode).toBe(0);
-  mkdirSync(join(cluster.folder, "folder"));
-  writeFileSync(join(cluster.folder, "file"), "a file");
+  expect(Bun.spawnSync(["mkfifo", join(cluster.directory, "pipe")]).exitCode).toBe(0);
+  mkdirSync(join(cluster.directory, "directory"));
+  writeFileSync(join(cluster.directory, "file"), "a file");
 }, 30_000);
 afterAll(async () => {
   await cluster?.[Symbol.asyncDispose]();
@@ -28,16 +28,16 @@ const commands: Record<string, (path: string) => string[]> = {
   "a backup to read": (path) => ["snapshot", "inspect", path],
   "a backup to restore": (path) => ["snapshot", "restore", path, cluster.servers[0]!.configPath],
   "a backup to write": (path) => ["snapshot", "save", path],
-  "a data folder": (path) => ["doctor", path],
+  "a data directory": (path) => ["doctor", path],
 };
-const names = ["pipe", "/dev/zero", "folder", "file/", ""];
+const names = ["pipe", "/dev/zero", "directory", "file/", ""];
 
 for (const [what, command] of Object.entries(commands))
   test.each(names)(`${what} that is %p ends at once with status 2`, async (name) => {
     const path =
       name.startsWith("/") || name === ""
         ? name
-        : join(cluster.folder, name) + (name.endsWith("/") ? "/" : "");
+        : join(cluster.directory, name) + (name.endsWith("/") ? "/" : "");
     const servers =
       what === "a value" || what === "a backup to write"
         ? ["-e", cluster.endpoints, "--timeout", "200ms"]
@@ -50,7 +50,7 @@ for (const [what, command] of Object.entries(commands))
 
 test("a value is read from /dev/null, and from a named pipe whose writer comes later", async () => {
   const put = (key: string, path: string) => kvraft(["-e", cluster.endpoints, "put", key, `@${path}`]);
-  const pipe = join(cluster.folder, "pipe");
+  const pipe = join(cluster.directory, "pipe");
   const writer = track(Bun.spawn(["sh", "-c", 'sleep 0.3; printf late > "$0"', pipe]));
   expect([(await put("piped", pipe)).stderr, (await put("empty", "/dev/null")).stderr]).toEqual(["", ""]);
   await writer.exited;

@@ -1,13 +1,13 @@
 import { afterAll, expect, test } from "bun:test";
 import { readdirSync } from "node:fs";
 import { binary, cleanEnvironment } from "../binary.ts";
-import { cleanUp, temporaryFolder, track } from "../processes.ts";
+import { cleanUp, temporaryDirectory, track } from "../processes.ts";
 import { until } from "../wait.ts";
 
 afterAll(cleanUp);
 
 test("Ctrl-C at a question of init does not accept the proposal, and writes no file", async () => {
-  const cwd = temporaryFolder();
+  const cwd = temporaryDirectory();
   let screen = "";
   const child = track(
     Bun.spawn([binary, "init", "--servers", "a", "--me", "0", "--http", "off"], {

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { binary, cleanEnvironment } from "../binary.ts";
 import { Cluster } from "../cluster.ts";
 import { freePorts } from "../ports.ts";
-import { cleanUp, temporaryFolder, track } from "../processes.ts";
+import { cleanUp, temporaryDirectory, track } from "../processes.ts";
 
 // Goal: an input over a limit is refused in a few words and with little memory, and the largest legal one passes.
 
@@ -21,7 +21,7 @@ const steadyRuntime = {
   BUN_JSC_useConcurrentGC: "0",
   BUN_JSC_useConcurrentJIT: "0",
 };
-const path = join(temporaryFolder(), "input");
+const path = join(temporaryDirectory(), "input");
 const nobody = `127.0.0.1:${freePorts(1)[0]}`;
 
 /** Writes `head`, then `unit` for about `mebibytes`, then `tail`. Runs the binary with that as stdin and as FILE. */

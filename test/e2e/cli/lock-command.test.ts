@@ -42,7 +42,7 @@ const queued = (name: string, count: number) =>
   until(`${count} keys of ${name}`, async () => (await client.count({ prefix: `${name}/` })) === count);
 
 test("commands under one lock run one after the other, with rising fencing tokens", async () => {
-  const file = join(cluster.folder, "fences");
+  const file = join(cluster.directory, "fences");
   const script = `echo $KVRAFT_FENCE >> ${file}; sleep 0.05; echo $KVRAFT_FENCE >> ${file}`;
   await Promise.all([1, 2, 3, 4].map(() => start("lock", "turns", "--", "sh", "-c", script).ended));
   const fences = readFileSync(file, "utf8").trim().split("\n").map(Number);
@@ -57,12 +57,12 @@ test("the command gets stdin and its own flags, and its exit status is returned"
 });
 
 test("a command that cannot start ends with 126 or 127, and the lock is released", async () => {
-  const file = join(cluster.folder, "not-executable");
+  const file = join(cluster.directory, "not-executable");
   writeFileSync(file, "");
   for (const [command, code] of [
     ["no-such-program", 127],
     [file, 126],
-    [cluster.folder, 126],
+    [cluster.directory, 126],
   ] as const)
     expect(await start("lock", "start", "--", command).ended).toMatchObject({
       code,
@@ -132,7 +132,7 @@ const places = [
 ] as const;
 
 async function startWorker(script: string, ...args: string[]) {
-  const file = join(cluster.folder, crypto.randomUUID());
+  const file = join(cluster.directory, crypto.randomUUID());
   const holder = start(
     ...args,
     "sh",
@@ -265,7 +265,7 @@ test("lease renew --keep-alive goes on until the lease is revoked", async () => 
 });
 
 test("at the prompt, Ctrl-C ends the command under a lock, or a request to a hanging server, and the prompt continues", async () => {
-  const terminal = new Terminal(["repl", "-e", cluster.endpoints, "--timeout", "1h"], cluster.folder, {
+  const terminal = new Terminal(["repl", "-e", cluster.endpoints, "--timeout", "1h"], cluster.directory, {
     KVRAFT_HISTFILE: "",
   });
   await terminal.see(`${cluster.endpoints} (leader) >> `);
@@ -289,8 +289,8 @@ test.each([
   ["lock exact", "a\\377\\n\\303b", "env"],
   ["elect exact me", "\\377", "a=b/env"],
 ])("%s passes on the environment with %s byte for byte to %s", async (words, value, name) => {
-  const program = name === "env" ? name : join(cluster.folder, name);
-  if (program !== name) symlinkSync("/usr/bin", join(cluster.folder, "a=b"));
+  const program = name === "env" ? name : join(cluster.directory, name);
+  if (program !== name) symlinkSync("/usr/bin", join(cluster.directory, "a=b"));
   const printed = async (...command: string[]) => {
     const script = `v=$(printf '${value}'); exec env "V=$v" "N$v=1" TZ= a.b=c 1=2 "$@" -0`;
     const env = cleanEnvironment({ KVRAFT_ENDPOINTS: cluster.endpoints });

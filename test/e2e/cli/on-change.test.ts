@@ -14,18 +14,18 @@ afterAll(cleanUp);
 function startWatch(cluster, script = "true", flags = []) {
   const command = ["sh", "-c", `${script} && echo $KVRAFT_REVISION >> runs`];
   const options = {
-    cwd: cluster.folder,
+    cwd: cluster.directory,
     env: cleanEnvironment({ KVRAFT_ENDPOINTS: cluster.endpoints }),
-    stderr: Bun.file(join(cluster.folder, "stderr")),
+    stderr: Bun.file(join(cluster.directory, "stderr")),
   };
   const child = track(
     Bun.spawn([binary, "watch", "--prefix", "a/", ...flags, "--on-change", ...command], options),
   );
-  const path = join(cluster.folder, "runs");
+  const path = join(cluster.directory, "runs");
   const runs = () => (existsSync(path) ? readFileSync(path, "utf8").trim().split("\n").map(Number) : []);
   return {
     child,
-    told: (text) => until(text, () => readFileSync(join(cluster.folder, "stderr"), "utf8").includes(text)),
+    told: (text) => until(text, () => readFileSync(join(cluster.directory, "stderr"), "utf8").includes(text)),
     runsUpTo: (revision) => until(`a run for ${revision}`, () => runs().at(-1) === revision && runs()),
   };
 }
@@ -56,7 +56,7 @@ test("a failed run is repeated, 50 keys are one run, and a compaction during an 
     ["--settle 5 --on-change true", 2],
     ["--from 1 --on-change true", 2],
     ["--on-change ./missing", 127],
-    [`--on-change ${cluster.folder}/runs`, 126],
+    [`--on-change ${cluster.directory}/runs`, 126],
   ])
     expect((await cluster.cli(["watch", ...flags.split(" ")])).code).toBe(code);
 });
@@ -76,7 +76,7 @@ test("neither a process that the command leaves behind nor a restart of the serv
 test("the command runs when its server was set back and has passed the old revision, but not after a mere restart", async () => {
   await using cluster = await Cluster.start({ nodes: 1 });
   const client = cluster.client({ timeoutMs: 30_000 });
-  const [data, copy] = [cluster.dataDir(0), join(cluster.folder, "copy")];
+  const [data, copy] = [cluster.dataDir(0), join(cluster.directory, "copy")];
   const first = await client.put("a/1", "old");
   const { child, runsUpTo, told } = startWatch(cluster, "true", ["--type", "put"]);
   await runsUpTo(first);
@@ -105,7 +105,7 @@ test("the command runs when its server was set back and has passed the old revis
 test("the command and a cache follow a server that was set back to an earlier revision", async () => {
   await using cluster = await Cluster.start({ nodes: 1 });
   const client = cluster.client({ timeoutMs: 30_000 });
-  const [data, copy] = [cluster.dataDir(0), join(cluster.folder, "copy")];
+  const [data, copy] = [cluster.dataDir(0), join(cluster.directory, "copy")];
   const old = await client.put("a/1", "old");
   await cluster.stop(0);
   cpSync(data, copy, { recursive: true });
@@ -138,7 +138,7 @@ test("--wait outlasts servers that start later, and --run-timeout ends a hung ru
   child.kill();
 });
 
-test("a folder without --prefix and flags that the command does not get give a warning", async () => {
+test("a directory without --prefix and flags that the command does not get give a warning", async () => {
   await using cluster = await Cluster.start({ nodes: 1 });
   await cluster.stop(0);
   const warningsOf = async (line, env = {}) => {

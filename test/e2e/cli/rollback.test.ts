@@ -23,7 +23,7 @@ test("rollback shows and asks, and leaves a key that changes while it waits for 
   const ask = async () => {
     const terminal = new Terminal(
       ["-e", cluster.endpoints, "rollback", "--prefix", "p/", "--to", `${to}`],
-      cluster.folder,
+      cluster.directory,
     );
     await terminal.see("restore  p/b");
     await terminal.see(`Roll back 2 keys from revision ${to + 1} to ${to}? [y/N] `);
@@ -76,20 +76,21 @@ test("at a terminal, a deletion, a sync and a rollback show the undo of exactly 
   const space = client.namespace(prefix);
   const puts = Array.from({ length: 6000 }, (_, at) => ({ type: "put", key: `${at}`, value: "1" }));
   const small = await space.put("a", "1");
-  writeFileSync(join(cluster.folder, "a.env"), "b=1");
+  writeFileSync(join(cluster.directory, "a.env"), "b=1");
   const state = async () => [await space.count(), await space.get("a")];
   for (const [args, isLarge] of [
     [["import", "a.env", "--sync"], false],
     [["delete", "--yes"], true],
     [["rollback", "--to", `${small}`, "--yes"], true],
   ]) {
-    if (args[0] === "delete") for (const folder of ["x/", "y/"]) await space.namespace(folder).batch(puts);
+    if (args[0] === "delete")
+      for (const directory of ["x/", "y/"]) await space.namespace(directory).batch(puts);
     const before = await state();
     let isOver = false;
     const other = (async () => {
       while (!isOver) await client.increment("other");
     })();
-    const terminal = new Terminal(["-e", cluster.endpoints, ...args, "--prefix", prefix], cluster.folder);
+    const terminal = new Terminal(["-e", cluster.endpoints, ...args, "--prefix", prefix], cluster.directory);
     await terminal.see(` -e ${cluster.endpoints}\r\n`, 60_000);
     isOver = true;
     await Promise.all([other, terminal.ended()]);
@@ -113,9 +114,9 @@ test("Ctrl-C in a rollback shows the undo of all that was written, and still end
   const space = client.namespace("c/");
   const puts = Array.from({ length: 5000 }, (_, at) => ({ type: "put", key: `${at}`, value: "1" }));
   const empty = await client.put("before", "1");
-  const backup = join(cluster.folder, "empty.kvraft");
+  const backup = join(cluster.directory, "empty.kvraft");
   expect((await cluster.cli(["snapshot", "save", backup])).code).toBe(0);
-  for (let folder = 0; folder < 12; folder++) await space.namespace(`${folder}/`).batch(puts);
+  for (let directory = 0; directory < 12; directory++) await space.namespace(`${directory}/`).batch(puts);
   for (const args of [
     ["rollback", "--to", `${empty}`],
     ["rollback", "--backup", backup, "--to", "latest"],
@@ -123,7 +124,7 @@ test("Ctrl-C in a rollback shows the undo of all that was written, and still end
     const since = await client.put("before", "1");
     const terminal = new Terminal(
       ["-e", cluster.endpoints, ...args, "--prefix", "c/", "--yes"],
-      cluster.folder,
+      cluster.directory,
     );
     for await (const _ of space.watch({ prefix: "", from: since + 1 })) break;
     terminal.kill("SIGINT");

@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { binary, cleanEnvironment } from "../binary.ts";
 import { Cluster } from "../cluster.ts";
-import { cleanUp, temporaryFolder, track } from "../processes.ts";
+import { cleanUp, temporaryDirectory, track } from "../processes.ts";
 
 // Goal: the other programs of a script find the outputs that they share with kvraft as they were.
 
@@ -18,7 +18,7 @@ afterAll(cleanUp);
 async function shell(script: string): Promise<string> {
   const env = cleanEnvironment({ KVRAFT_ENDPOINTS: cluster.endpoints, kvraft: binary });
   return await track(
-    Bun.spawn(["sh", "-c", script], { env, cwd: temporaryFolder(), stdout: "pipe" }),
+    Bun.spawn(["sh", "-c", script], { env, cwd: temporaryDirectory(), stdout: "pipe" }),
   ).stdout.text();
 }
 
@@ -61,7 +61,7 @@ describe.if(process.platform === "linux")("a pipe", () => {
 });
 
 test("output goes to its place in a shared file", async () => {
-  const path = join(temporaryFolder(), "output");
+  const path = join(temporaryDirectory(), "output");
   await shell(`(echo first; "$kvraft" get small; echo third) > ${path}; "$kvraft" get small >> ${path}`);
   expect(readFileSync(path, "utf8")).toBe("first\nvalue\nthird\nvalue\n");
 });

@@ -131,7 +131,9 @@ test("keySeparators divides keys for top, du, a sync and Tab, but not for the lo
   ]);
   expect(cluster.logOf(0)).not.toContain("a:token");
   expect((await cluster.cli(["import", "-", "--sync", "--prefix", "app."], { stdin: "A=1" })).code).toBe(0);
-  const terminal = new Terminal(["repl", "-e", cluster.endpoints], cluster.folder, { KVRAFT_HISTFILE: "" });
+  const terminal = new Terminal(["repl", "-e", cluster.endpoints], cluster.directory, {
+    KVRAFT_HISTFILE: "",
+  });
   for (const [keys, shown] of [
     ["", ">>"],
     ["put ap", "put ap"],
@@ -163,10 +165,10 @@ test("odd keys cannot control a terminal or forge a line, and the live view outl
   for (const wrong of ["top --by size", "du --depth 33"])
     expect((await cluster.cli(wrong.split(" "))).code).toBe(2);
 
-  const du = new Terminal(["du", "--endpoints", cluster.endpoints], cluster.folder);
+  const du = new Terminal(["du", "--endpoints", cluster.endpoints], cluster.directory);
   await du.see("measuring: 4 keys");
   expect(await du.ended()).toBe(0);
-  const top = new Terminal(["top", "--endpoints", cluster.endpoints], cluster.folder);
+  const top = new Terminal(["top", "--endpoints", cluster.endpoints], cluster.directory);
   await top.see("1 of 1 members");
   await cluster.kill9(0);
   await top.see("Trying again");

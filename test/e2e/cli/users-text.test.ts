@@ -2,7 +2,7 @@ import { afterAll, beforeAll, expect, test } from "bun:test";
 import { binary, cleanEnvironment, kvraft } from "../binary.ts";
 import { Cluster } from "../cluster.ts";
 import { startWithHttp } from "../http-cluster.ts";
-import { cleanUp, temporaryFolder } from "../processes.ts";
+import { cleanUp, temporaryDirectory } from "../processes.ts";
 
 // Goal: text of users comes back as the same text, never as half a character, a control of the terminal, or code of a shell.
 
@@ -16,14 +16,14 @@ afterAll(cleanUp);
 
 /** Returns the words that a shell makes of a printed line. */
 const wordsInShell = (line: string) =>
-  `${Bun.spawnSync(["sh", "-c", `printf '%s\\n' ${line}`], { cwd: temporaryFolder() }).stdout}`
+  `${Bun.spawnSync(["sh", "-c", `printf '%s\\n' ${line}`], { cwd: temporaryDirectory() }).stdout}`
     .split("\n")
     .slice(0, -1);
 
 test("a printed command gives a shell the user's own words", async () => {
   const path = "my $HOME's.yml";
   const flags = ["--servers", "[::1]:5001", "--me", "0", "--yes"];
-  const { stdout, stderr } = await kvraft(["init", path, ...flags], { cwd: temporaryFolder() });
+  const { stdout, stderr } = await kvraft(["init", path, ...flags], { cwd: temporaryDirectory() });
   expect(wordsInShell(/kvraft server (.*)/.exec(stdout + stderr)![1]!)).toEqual([path]);
   expect(stdout + stderr).toContain("-e '[::1]:5001'");
   const put = await cluster.cli(["put", "a", "@$HOME"]);
@@ -55,7 +55,7 @@ test("names with joiners are listed as they are", async () => {
 
 test("a message cuts a long text between characters", async () => {
   const text = `a${"😀".repeat(40)}`;
-  const path = `${temporaryFolder()}/client.yml`;
+  const path = `${temporaryDirectory()}/client.yml`;
   await Bun.write(path, `${text}: 1\nconstructor: 1`);
   for (const { stderr } of [
     await cluster.cli(["get", "--hex", text]),
@@ -76,7 +76,7 @@ test("a message has no character that controls the terminal", async () => {
     ["snapshot", "inspect", name],
     ["get", `--${name}`],
   ]) {
-    const { stderr } = await kvraft(args, { cwd: temporaryFolder() });
+    const { stderr } = await kvraft(args, { cwd: temporaryDirectory() });
     expect(stderr).toMatch(/a\\u001b\[2J(\\u009b|\?)\\u202eb/);
   }
 });

@@ -80,7 +80,7 @@ test("a key that does not fit into the environment of --exec does not end the wa
 
 test("Ctrl-C ends a watch whose reader has stopped reading", async () => {
   const at = await client.put("unread", "x".repeat(2_000_000));
-  const pipe = join(cluster.folder, "unread");
+  const pipe = join(cluster.directory, "unread");
   await Bun.spawn(["mkfifo", pipe]).exited;
   await using reader = await open(pipe, "r+");
   const env = cleanEnvironment({ KVRAFT_ENDPOINTS: cluster.endpoints });
@@ -150,7 +150,7 @@ test("each mistake ends watch with its status and its reason", async () => {
 });
 
 test("at the prompt, Ctrl-C ends the watch and not the prompt", async () => {
-  const terminal = new Terminal(["repl", "--timeout=30s", "-e", cluster.endpoints], cluster.folder, {
+  const terminal = new Terminal(["repl", "--timeout=30s", "-e", cluster.endpoints], cluster.directory, {
     KVRAFT_HISTFILE: "",
   });
   await terminal.see(">> ");

@@ -2,7 +2,7 @@ import { afterAll, beforeAll, expect, test } from "bun:test";
 import { join } from "node:path";
 import { kvraft } from "../binary.ts";
 import { Cluster } from "../cluster.ts";
-import { cleanUp, temporaryFolder } from "../processes.ts";
+import { cleanUp, temporaryDirectory } from "../processes.ts";
 
 // Goal: leases and times to live survive backups.
 
@@ -26,7 +26,7 @@ afterAll(async () => {
 });
 
 test("the backups of a running and of a killed server contain leases and times to live", async () => {
-  const [online, offline] = [join(temporaryFolder(), "online"), join(temporaryFolder(), "offline")];
+  const [online, offline] = [join(temporaryDirectory(), "online"), join(temporaryDirectory(), "offline")];
   expect((await kvraft([...at, "snapshot", "save", online])).code).toBe(0);
   await cluster.kill9(0);
   expect((await kvraft(["doctor", cluster.dataDir(0)])).code).toBe(0);

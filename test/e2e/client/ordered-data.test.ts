@@ -17,7 +17,7 @@ beforeAll(async () => {
     { length: keyCount },
     (_, at) => `{"key":"${nameOf(at)}","value":"value ${at}"}\n`,
   );
-  writeFileSync(join(cluster.folder, "many.jsonl"), lines.join(""));
+  writeFileSync(join(cluster.directory, "many.jsonl"), lines.join(""));
   expect(await cluster.cli(["import", "many.jsonl"])).toMatchObject({
     stdout: `imported ${keyCount} keys\n`,
     stderr: "",
@@ -36,7 +36,7 @@ async function shell(line: string): Promise<{ stdout: string; stderr: string; co
       stdin: "ignore",
       stdout: "pipe",
       stderr: "pipe",
-      cwd: cluster.folder,
+      cwd: cluster.directory,
       env: cleanEnvironment({ KVRAFT_ENDPOINTS: cluster.endpoints }),
     }),
   );
@@ -78,7 +78,7 @@ test("an export is imported again as it was, also through pipes", async () => {
   const keys = keyCount + 1;
   expect(lines.slice(1, -1)).toEqual([`exported ${keys} keys`, `${keys}`, "0", `imported ${keys} keys`]);
   expect(lines.at(-1)).toBe(lines[0]!);
-  expect(readFileSync(join(cluster.folder, "all.jsonl"), "utf8").split("\n")).toHaveLength(keys + 1);
+  expect(readFileSync(join(cluster.directory, "all.jsonl"), "utf8").split("\n")).toHaveLength(keys + 1);
 });
 
 test("counters, conditional writes and transactions change what they say, or nothing", async () => {

@@ -67,7 +67,7 @@ describe("binary keys and values round-trip", () => {
   test("by the command line as bytes: stdin, a file, stdout", async () => {
     expect(await cluster.cli(["put", "from stdin"], { stdin: allBytes })).toMatchObject({ code: 0 });
     expect(await cluster.cli(["put", "from dash", "-"], { stdin: notUtf8 })).toMatchObject({ code: 0 });
-    writeFileSync(join(cluster.folder, "value.bin"), allBytes);
+    writeFileSync(join(cluster.directory, "value.bin"), allBytes);
     expect(await cluster.cli(["put", "from file", "@value.bin"])).toMatchObject({ code: 0 });
     expect(await cluster.cli(["put", "at sign", "--value", "@value.bin"])).toMatchObject({ code: 0 });
     expect(await cluster.cli(["put", "", "of the empty key"])).toMatchObject({ code: 0 });

@@ -152,7 +152,7 @@ describe.skipIf(chromiumPath === null)("the web console", () => {
     expect(await client.count({ prefix: "config/" })).toBe(3);
   });
 
-  test("a large folder comes in pages", async () => {
+  test("a large directory comes in pages", async () => {
     await Promise.all(Array.from({ length: 130 }, (_, at) => client.put(`many/${100 + at}`, "")));
     await page.goto(`${url}#keys?prefix=many/`);
     await click("Show more");
@@ -160,7 +160,7 @@ describe.skipIf(chromiumPath === null)("the web console", () => {
     expect(await page.locator(".tree a").count()).toBe(130);
   });
 
-  test("a folder shows its keys with values and their number, and is exported and deleted", async () => {
+  test("a directory shows its keys with values and their number, and is exported and deleted", async () => {
     const binary = Uint8Array.of(...Buffer.from("many/deep/"), 255);
     await client.put(binary, Uint8Array.of(0, 255));
     await client.put("many/100", "Müller");
@@ -196,7 +196,7 @@ describe.skipIf(chromiumPath === null)("the web console", () => {
       .waitFor();
   });
 
-  test("an emptied folder is rolled back, except for a key that changes after the preview", async () => {
+  test("an emptied directory is rolled back, except for a key that changes after the preview", async () => {
     await client.put("undo/a", "1");
     const good = await client.put("undo/b", "2");
     await client.deleteRange({ prefix: "undo/" });
@@ -217,7 +217,7 @@ describe.skipIf(chromiumPath === null)("the web console", () => {
     await client.deleteRange({ prefix: "undo/" });
   });
 
-  test("the changes of a folder are listed, and one of them is undone", async () => {
+  test("the changes of a directory are listed, and one of them is undone", async () => {
     await client.batch(["a", "<b>"].map((name) => ({ type: "put", key: `slip/${name}`, value: "old" })));
     let slip = 0;
     await client.deleteRange({ prefix: "slip/" }, { onRevision: (revision) => (slip = revision) });
@@ -414,7 +414,7 @@ describe.skipIf(chromiumPath === null)("the web console", () => {
     await tab.addInitScript(`window.firstContent = new Promise((done) => new MutationObserver(() => {
       if (document.querySelector("main")) done(document.body.cloneNode(true));
     }).observe(document, { childList: true, subtree: true }))`);
-    // The folders of a very deep key load one after the other.
+    // The directories of a very deep key load one after the other.
     await client.put("a/b/c/d/e/f/g", "deep");
     const deepKey = ["#keys?key=a/b/c/d/e/f/g", consolePages.keys[1]];
     for (const [hash, selector] of [...Object.values(consolePages), deepKey]) {

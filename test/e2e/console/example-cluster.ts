@@ -5,7 +5,7 @@ import { freePorts } from "../ports.ts";
 export async function startExampleCluster() {
   const cluster = new Cluster({ timings: { electionMin: "1s", electionMax: "1500ms" } });
   const addresses = freePorts(3).map((port) => `127.0.0.1:${port}`);
-  const keyPath = `${cluster.folder}/cluster.key`;
+  const keyPath = `${cluster.directory}/cluster.key`;
   await Bun.write(keyPath, crypto.randomUUID());
   for (const [at, server] of cluster.servers.entries()) {
     const config = await Bun.file(server.configPath).json();
@@ -16,7 +16,7 @@ export async function startExampleCluster() {
         ...config,
         http: { listen: addresses[at] },
         clusterKey: [keyPath],
-        backup: { to: `${cluster.folder}/backups`, continuous: "5s" },
+        backup: { to: `${cluster.directory}/backups`, continuous: "5s" },
       }),
     );
     server.start();

@@ -10,7 +10,7 @@ import { until } from "../wait.ts";
 import { chromiumPath, flawsOf, launchBrowser } from "./browser.ts";
 
 // Goal: one command names the cause of an incident, and so does the console. Method: four incidents, one after the other,
-// on three servers under background load. With SCREENSHOTS=folder, the page is saved as pictures.
+// on three servers under background load. With SCREENSHOTS=directory, the page is saved as pictures.
 
 if (chromiumPath === null)
   console.warn("The incidents are not looked for in the console: chromium is not in the PATH");
@@ -22,7 +22,7 @@ let background: AsyncDisposable;
 let browser: Browser | undefined;
 let page: Page | undefined;
 const pageErrors: Error[] = [];
-const slowFlag = (index: number) => `${cluster.folder}/slow${index}`;
+const slowFlag = (index: number) => `${cluster.directory}/slow${index}`;
 
 /** Sends `width` requests at a time until it is disposed. */
 function load(

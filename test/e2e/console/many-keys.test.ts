@@ -33,7 +33,9 @@ beforeAll(async () => {
 afterAll(cleanUp);
 
 test("Tab completes one level at a time, and only what all matches share", async () => {
-  const terminal = new Terminal(["repl", "-e", cluster.endpoints], cluster.folder, { KVRAFT_HISTFILE: "" });
+  const terminal = new Terminal(["repl", "-e", cluster.endpoints], cluster.directory, {
+    KVRAFT_HISTFILE: "",
+  });
   await terminal.see(">>");
   for (const [keys, shown] of [
     ["get s", "get s"],

@@ -14,7 +14,7 @@ afterAll(cleanUp);
 test("status, health, the log and the console name the slow disk of a follower", async () => {
   await using cluster = new Cluster();
   const addresses = freePorts(3).map((port) => `127.0.0.1:${port}`);
-  const slow = (at: number) => join(cluster.folder, `slow${at}`);
+  const slow = (at: number) => join(cluster.directory, `slow${at}`);
   for (const [at, server] of cluster.servers.entries()) {
     server.environment = { KVRAFT_TEST_SLOW: slow(at), KVRAFT_HTTP_LISTEN: addresses[at]! };
     server.start();

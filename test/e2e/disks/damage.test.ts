@@ -4,14 +4,14 @@ import { Prng } from "../../../src/env/prng.ts";
 import { Cluster } from "../cluster.ts";
 import { killDuringPut } from "../interrupted-put.ts";
 import { awaitRecordedBatch, batchHeaderBytes, readSegments } from "../log-files.ts";
-import { cleanUp, temporaryFolder } from "../processes.ts";
+import { cleanUp, temporaryDirectory } from "../processes.ts";
 
-// The tests damage the Raft log of a single node. After kill -9, as after a power cut, the log has more entries than the
+// The tests corrupt the Raft log of a single node. After kill -9, as after a power cut, the log has more entries than the
 // store.
 
 const seed = Number(process.env["SEED"] ?? 20_260_722);
 
-/** A node that was killed. Its log has several segments and batches. Each test starts from the same copy of its folder. */
+/** A node that was killed. Its log has several segments and batches. Each test starts from the same copy of its directory. */
 let cluster: Cluster;
 let pristine: string;
 /** The keys in the order of their writes. The log has one batch for each key. */
@@ -32,7 +32,7 @@ beforeAll(async () => {
     const value = `value of ${key} ${"x".repeat(200)}`;
     await (key === keys.at(-1) ? killDuringPut(cluster, key, value) : client.put(key, value));
   }
-  pristine = `${temporaryFolder()}/data`;
+  pristine = `${temporaryDirectory()}/data`;
   cpSync(cluster.dataDir(0), pristine, { recursive: true });
 });
 
@@ -139,7 +139,7 @@ describe("a server refuses to start after a flipped bit before the last batch, a
     const said = cluster.logOf(0).slice(before);
     expect(said, tale).toMatch(pattern);
     expect(said, tale).toContain(path);
-    // The server has not changed the damaged file.
+    // The server has not changed the corrupt file.
     expect(readFileSync(path).equals(damaged), tale).toBe(true);
   };
 
@@ -152,7 +152,7 @@ describe("a server refuses to start after a flipped bit before the last batch, a
     for (const offset of fields) {
       const segment = segments[prng.int(0, segments.length - 1)]!;
       const path = `${cluster.dataDir(0)}/log/${segment.name}`;
-      await refuses(path, offset, prng.int(0, 7), /is damaged at byte 0: /);
+      await refuses(path, offset, prng.int(0, 7), /is corrupt at byte 0: /);
     }
     // The server checks the format before the checksum, because a later format may have its checksum at another place.
     const path = `${cluster.dataDir(0)}/log/${segments[1]!.name}`;
@@ -174,7 +174,7 @@ describe("a server refuses to start after a flipped bit before the last batch, a
       places.push({ batch, within: batchHeaderBytes + prng.int(0, batch.payloadBytes - 1) });
     for (const { batch, within } of places) {
       const path = `${cluster.dataDir(0)}/log/${batch.name}`;
-      const pattern = new RegExp(`is damaged at byte ${batch.offset}: expected batch ${batch.number}`);
+      const pattern = new RegExp(`is corrupt at byte ${batch.offset}: expected batch ${batch.number}`);
       await refuses(path, batch.offset + within, prng.int(0, 7), pattern);
     }
   });

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { KVError } from "../../../src/client/kv-client.ts";
 import { Cluster } from "../cluster.ts";
 import { startWithHttp } from "../http-cluster.ts";
-import { cleanUp, temporaryFolder } from "../processes.ts";
+import { cleanUp, temporaryDirectory } from "../processes.ts";
 import { canMount, mountTmpfs, resizeTmpfs } from "../tmpfs.ts";
 import { until } from "../wait.ts";
 
@@ -36,10 +36,10 @@ async function expectAll(cluster: Cluster, numbers: readonly number[], valueByte
   expect(await client.get("room")).toBe("again");
 }
 
-/** The space that the files below a folder take on the disk. */
-function bytesIn(folder: string): number {
-  return readdirSync(folder, { recursive: true, encoding: "utf8" })
-    .map((name) => statSync(join(folder, name), { throwIfNoEntry: false })?.blocks ?? 0)
+/** The space that the files below a directory take on the disk. */
+function bytesIn(directory: string): number {
+  return readdirSync(directory, { recursive: true, encoding: "utf8" })
+    .map((name) => statSync(join(directory, name), { throwIfNoEntry: false })?.blocks ?? 0)
     .reduce((bytes, blocks) => bytes + blocks * 512, 0);
 }
 
@@ -78,7 +78,7 @@ describe("a node whose log cannot be written recovers", () => {
     const lastWord = cluster.logOf(0).trimEnd().split("\n").at(-1)!;
     expect(lastWord).toMatch(/Cannot .*"\/.*data.*": .*(too large|EFBIG).*raise .*ulimit -f/i);
     expect(acknowledged.length).toBeGreaterThan(10);
-    const copy = join(temporaryFolder(), "data");
+    const copy = join(temporaryDirectory(), "data");
     cpSync(cluster.dataDir(0), copy, { recursive: true });
     expect(existsSync(join(copy, "identity"))).toBe(true);
     await using free = new Cluster({ nodes: 1, dataDir: () => copy });
@@ -116,7 +116,7 @@ describe.if(canMount)("over HTTP", () => {
     await expectAll(cluster, acknowledged, valueBytes);
   });
 
-  test("a backup leaves half of the free space to a data folder on the same disk", async () => {
+  test("a backup leaves half of the free space to a data directory on the same disk", async () => {
     const disk = mountTmpfs("96m")!;
     await using cluster = new Cluster({ nodes: 1, dataDir: () => join(disk, "data") });
     const [url] = (await startWithHttp(cluster, { TMPDIR: disk })) as [string];
@@ -135,12 +135,12 @@ describe.if(canMount)("over HTTP", () => {
     });
   });
 
-  test("a backup that fills the temporary folder is refused, leaves no file, and harms nothing", async () => {
+  test("a backup that fills the temporary directory is refused, leaves no file, and harms nothing", async () => {
     const [disk, temporary] = [mountTmpfs("96m")!, mountTmpfs("5m")!];
     await using cluster = new Cluster({ nodes: 1, dataDir: () => join(disk, "data") });
     const [url] = (await startWithHttp(cluster, { TMPDIR: temporary })) as [string];
     for (let number = 0; number < 60; number++) expect(await put(url, number)).toBe(201);
-    // The temporary folder is used only when the data folder has even less room.
+    // The temporary directory is used only when the data directory has even less room.
     await (await fetch(`${url}/v1/snapshot`)).bytes();
     await untilAllIsNamed(disk);
     writeFileSync(

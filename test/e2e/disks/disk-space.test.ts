@@ -5,7 +5,7 @@ import { join } from "node:path";
 import type { KVClient } from "../../../src/client/kv-client.ts";
 import { Cluster } from "../cluster.ts";
 import { failureOf, GrpcClient } from "../etcd/clients.ts";
-import { cleanUp, temporaryFolder } from "../processes.ts";
+import { cleanUp, temporaryDirectory } from "../processes.ts";
 import { canMount, mountTmpfs, resizeTmpfs } from "../tmpfs.ts";
 import { hangMs, until } from "../wait.ts";
 import { fill, takeAllBlocks, untilItWrites, value } from "./filling.ts";
@@ -47,7 +47,7 @@ describe.if(canMount)("on small disks", () => {
   test("three members fill their disks again and again, with backups on, and a deletion frees them", async () => {
     const megabytes = isSlow ? 64 : 24;
     const disks = [0, 1, 2].map(() => mountTmpfs(`${megabytes}m`)!);
-    const backup = { to: temporaryFolder(), every: "2s", keep: 1, continuous: "200ms" };
+    const backup = { to: temporaryDirectory(), every: "2s", keep: 1, continuous: "200ms" };
     await using cluster = await Cluster.start({ dataDir: (index) => join(disks[index]!, "data"), backup });
     const client = cluster.client({ timeoutMs: hangMs });
     const lease = await client.leases.grant({ ttlMs: 3_600_000 });
@@ -88,8 +88,8 @@ describe.if(canMount)("on small disks", () => {
     await using cluster = await Cluster.start({ nodes: 1, dataDir: () => join(disk, "data") });
     const client = cluster.client({ timeoutMs: hangMs });
     const lease = await client.leases.grant({ ttlMs: 3_600_000 });
-    const nameOf = (folder: string, group: number) =>
-      `${folder}/${group}/${randomBytes(100).toString("hex")}`;
+    const nameOf = (directory: string, group: number) =>
+      `${directory}/${group}/${randomBytes(100).toString("hex")}`;
     const putGroup = (group: number) =>
       Promise.all(
         Array.from({ length: 100 }, (_, at) =>
@@ -168,7 +168,7 @@ describe.if(canMount)("on small disks", () => {
     async (kind) => {
       const disk = mountTmpfs("16m")!;
       await using cluster = new Cluster({ nodes: 1, dataDir: () => join(disk, "data") });
-      const clock = join(cluster.folder, "clock");
+      const clock = join(cluster.directory, "clock");
       writeFileSync(clock, "0");
       cluster.servers[0]!.environment = { KVRAFT_TEST_CLOCK: clock };
       cluster.restart(0);
@@ -196,7 +196,7 @@ describe.if(canMount)("on small disks", () => {
   );
 
   test("the log that a leader keeps for a voter with a full disk gives way to the quota", async () => {
-    const disks = [0, 1, 2].map((index) => (index === 2 ? mountTmpfs("32m")! : temporaryFolder()));
+    const disks = [0, 1, 2].map((index) => (index === 2 ? mountTmpfs("32m")! : temporaryDirectory()));
     const limits = { quotaBytes: "12MiB", segmentBytes: "1MiB", memtableBytes: "1MiB", valueBytes: "128KiB" };
     await using cluster = await Cluster.start({ dataDir: (index) => join(disks[index]!, "data"), limits });
     const client = cluster.client({ timeoutMs: hangMs });

@@ -2,20 +2,20 @@ import { afterAll, beforeAll, expect, test } from "bun:test";
 import { cpSync, readdirSync, readFileSync, rmSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { BunDisk } from "../../../src/env/disk/bun-disk.ts";
-import { runPath } from "../../../src/leveldb/folder-names.ts";
+import { runPath } from "../../../src/leveldb/directory-names.ts";
 import { filesOf, readManifest } from "../../../src/leveldb/manifest.ts";
 import { kvraft } from "../binary.ts";
 import { Cluster } from "../cluster.ts";
 import { killDuringPut } from "../interrupted-put.ts";
 import { readSegments } from "../log-files.ts";
-import { cleanUp, temporaryFolder } from "../processes.ts";
+import { cleanUp, temporaryDirectory } from "../processes.ts";
 import { until } from "../wait.ts";
 
-// `kvraft doctor` on the folder of a real server: while the server runs, after it stopped, after kill -9, and with
-// damage.
+// `kvraft doctor` on the directory of a real server: while the server runs, after it stopped, after kill -9, and with
+// corruption.
 
 let cluster: Cluster;
-/** The folder of a server that stopped in an orderly way, with several runs. Each test uses a copy. */
+/** The directory of a server that stopped in an orderly way, with several runs. Each test uses a copy. */
 let stopped: string;
 let killed: string;
 
@@ -27,12 +27,12 @@ beforeAll(async () => {
   const store = join(cluster.dataDir(0), "store");
   await until("several runs", () => filesOf(readManifest(new BunDisk(), store)).length > 1);
   await killDuringPut(cluster, "last", "the last value");
-  killed = join(temporaryFolder(), "killed");
+  killed = join(temporaryDirectory(), "killed");
   cpSync(cluster.dataDir(0), killed, { recursive: true });
   cluster.restart(0);
   await cluster.awaitLeader();
   expect(await cluster.stop(0)).toBe(0);
-  stopped = join(temporaryFolder(), "stopped");
+  stopped = join(temporaryDirectory(), "stopped");
   cpSync(cluster.dataDir(0), stopped, { recursive: true });
 });
 
@@ -41,9 +41,9 @@ afterAll(async () => {
   await cleanUp();
 });
 
-function copyOf(folder: string): string {
-  const copy = join(temporaryFolder(), "data");
-  cpSync(folder, copy, { recursive: true });
+function copyOf(directory: string): string {
+  const copy = join(temporaryDirectory(), "data");
+  cpSync(directory, copy, { recursive: true });
   return copy;
 }
 
@@ -54,48 +54,48 @@ function flip(path: string, offset: number): void {
 }
 
 /** Returns the content of all files by their names, without the lock files. */
-function contentOf(folder: string): Map<string, string> {
-  const files = readdirSync(folder, { recursive: true, withFileTypes: true }).filter(
+function contentOf(directory: string): Map<string, string> {
+  const files = readdirSync(directory, { recursive: true, withFileTypes: true }).filter(
     (item) => item.isFile() && !item.name.startsWith("LOCK"),
   );
   const paths = files.map(({ parentPath, name }) => join(parentPath, name)).sort();
   return new Map(paths.map((path) => [path, Bun.hash(readFileSync(path)).toString(16)]));
 }
 
-test("the folder of a stopped or killed server is whole, and doctor does not change it", async () => {
-  for (const folder of [copyOf(stopped), copyOf(killed)]) {
-    const before = contentOf(folder);
-    const { code, stdout, stderr } = await kvraft(["doctor", folder]);
+test("the directory of a stopped or killed server is whole, and doctor does not change it", async () => {
+  for (const directory of [copyOf(stopped), copyOf(killed)]) {
+    const before = contentOf(directory);
+    const { code, stdout, stderr } = await kvraft(["doctor", directory]);
     expect({ code, stderr }).toEqual({ code: 0, stderr: "" });
     expect(stdout).toMatch(
       /^identity: node [0-9a-f]{16} of cluster [0-9a-f]{16}, formed, place 0 of 1\nlog: entries 1 to /,
     );
-    expect(stdout).toEndWith(`"${folder}" is whole\n`);
-    expect(contentOf(folder)).toEqual(before);
-    const json = await kvraft(["doctor", "-o", "json", folder]);
+    expect(stdout).toEndWith(`"${directory}" is whole\n`);
+    expect(contentOf(directory)).toEqual(before);
+    const json = await kvraft(["doctor", "-o", "json", directory]);
     expect(JSON.parse(json.stdout)).toMatchObject({ ok: true, findings: [], identity: { state: "formed" } });
     expect(JSON.parse(json.stdout).store.files).toBeGreaterThan(1);
   }
 });
 
 test("a torn end of the log is only a note, and the next start cuts it off", async () => {
-  const folder = copyOf(killed);
-  const segment = readSegments(folder).at(-1)!;
-  truncateSync(join(folder, "log", segment.name), segment.batches.at(-1)!.offset + 10);
-  const { code, stdout } = await kvraft(["doctor", folder]);
+  const directory = copyOf(killed);
+  const segment = readSegments(directory).at(-1)!;
+  truncateSync(join(directory, "log", segment.name), segment.batches.at(-1)!.offset + 10);
+  const { code, stdout } = await kvraft(["doctor", directory]);
   expect(code).toBe(0);
   expect(stdout).toMatch(
     /\nnote: ".*\.log" has a torn tail of \d+ bytes at byte \d+: the next start cuts it off/,
   );
 });
 
-test("doctor reports damage in the log, in a run and in MANIFEST for each file, with status 1", async () => {
-  const folder = copyOf(stopped);
-  const [segment] = readSegments(folder);
+test("doctor reports corruption in the log, in a run and in MANIFEST for each file, with status 1", async () => {
+  const directory = copyOf(stopped);
+  const [segment] = readSegments(directory);
   const batch = segment!.batches[2]!;
-  const log = join(folder, "log", segment!.name);
+  const log = join(directory, "log", segment!.name);
   flip(log, batch.offset + 40);
-  const store = join(folder, "store");
+  const store = join(directory, "store");
   const runs = filesOf(readManifest(new BunDisk(), store)).map(({ number }) => runPath(store, number));
   // The last occurrence is used, because the first one may be in a part of the file that SQLite does not use.
   const placeIn = (path: string) => readFileSync(path).lastIndexOf("v".repeat(200));
@@ -103,7 +103,7 @@ test("doctor reports damage in the log, in a run and in MANIFEST for each file, 
   const second = runs.find((path) => path !== first)!;
   flip(first, placeIn(first));
   rmSync(second);
-  const { code, stdout, stderr } = await kvraft(["doctor", folder]);
+  const { code, stdout, stderr } = await kvraft(["doctor", directory]);
   expect({ code, stderr }).toEqual({ code: 1, stderr: "" });
   expect(stdout).toContain(
     `wrong: "${log}" at byte ${batch.offset}; found: a batch whose checksum is wrong; wanted: batch `,
@@ -114,28 +114,28 @@ test("doctor reports damage in the log, in a run and in MANIFEST for each file, 
   expect(stdout).toContain(
     `wrong: "${second}"; found: no such file; wanted: the file that MANIFEST names; replace this node`,
   );
-  expect(stdout).toEndWith(`3 findings in "${folder}"; nothing was changed\n`);
-  const manifest = join(folder, "store/MANIFEST");
+  expect(stdout).toEndWith(`3 findings in "${directory}"; nothing was changed\n`);
+  const manifest = join(directory, "store/MANIFEST");
   flip(manifest, 30);
-  const without = await kvraft(["doctor", folder]);
+  const without = await kvraft(["doctor", directory]);
   expect(without.code).toBe(1);
   expect(without.stdout).toContain(
     `wrong: "${manifest}"; found: its checksum does not match; wanted: a whole MANIFEST`,
   );
 });
 
-test("doctor refuses a folder that a server uses, with status 2", async () => {
+test("doctor refuses a directory that a server uses, with status 2", async () => {
   cluster.restart(0);
   await cluster.awaitLeader();
-  const folder = cluster.dataDir(0);
-  const { code, stdout, stderr } = await kvraft(["doctor", folder]);
+  const directory = cluster.dataDir(0);
+  const { code, stdout, stderr } = await kvraft(["doctor", directory]);
   expect({ code, stdout }).toEqual({ code: 2, stdout: "" });
   expect(stderr).toBe(
-    `kvraft: Cannot check "${folder}": another process uses it; stop the server that has it as its dataDir, and try again\n`,
+    `kvraft: Cannot check "${directory}": another process uses it; stop the server that has it as its dataDir, and try again\n`,
   );
   expect(await cluster.stop(0)).toBe(0);
-  expect((await kvraft(["doctor", folder])).code).toBe(0);
-  const parent = await kvraft(["doctor", cluster.folder]);
+  expect((await kvraft(["doctor", directory])).code).toBe(0);
+  const parent = await kvraft(["doctor", cluster.directory]);
   expect(parent.code).toBe(2);
   expect(parent.stderr).toContain("it is no node's data directory");
 });

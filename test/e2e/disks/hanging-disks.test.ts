@@ -21,9 +21,9 @@ class HangingCluster {
     const cluster = new Cluster({ limits: smallLimits });
     const httpPorts = freePorts(3);
     for (const [index, server] of cluster.servers.entries()) {
-      mkdirSync(folderOf(cluster, index));
+      mkdirSync(directoryOf(cluster, index));
       server.environment = {
-        KVRAFT_TEST_HANGS: folderOf(cluster, index),
+        KVRAFT_TEST_HANGS: directoryOf(cluster, index),
         KVRAFT_HTTP_LISTEN: `127.0.0.1:${httpPorts[index]}`,
       };
       server.start();
@@ -47,17 +47,17 @@ class HangingCluster {
   }
 
   hang(index: number, what: "store" | "log" | "names"): void {
-    writeFileSync(join(folderOf(this.cluster, index), what), "");
+    writeFileSync(join(directoryOf(this.cluster, index), what), "");
   }
 
   heal(index: number): void {
     for (const what of ["store", "log", "names"])
-      rmSync(join(folderOf(this.cluster, index), what), { force: true });
+      rmSync(join(directoryOf(this.cluster, index), what), { force: true });
   }
 }
 
-function folderOf(cluster: Cluster, index: number): string {
-  return join(cluster.folder, `hangs${index + 1}`);
+function directoryOf(cluster: Cluster, index: number): string {
+  return join(cluster.directory, `hangs${index + 1}`);
 }
 
 /** Starts writers of large values. `progress` waits until each has completed a write that began after the call. */
@@ -168,7 +168,7 @@ test("a leader that stops closes all connections before its last flush, so that 
   await Promise.all(sockets.map((socket) => once(socket.resume(), "connect")));
   hanging.hang(leader, "store");
   server.signal("SIGTERM");
-  await until("a flush that hangs", () => existsSync(join(folderOf(cluster, leader), "store-held")));
+  await until("a flush that hangs", () => existsSync(join(directoryOf(cluster, leader), "store-held")));
   expect(ports.map(isPortFree)).toEqual([true, true]);
   await until("closed connections", () => sockets.every((socket) => socket.destroyed));
   hanging.heal(leader);
@@ -177,7 +177,7 @@ test("a leader that stops closes all connections before its last flush, so that 
   expect(await cluster.client().get("unflushed")).toBe("value");
 });
 
-test("a flush that continues after its folder was replaced changes nothing in the new folder", async () => {
+test("a flush that continues after its directory was replaced changes nothing in the new directory", async () => {
   const hanging = await HangingCluster.start();
   await using cluster = hanging.cluster;
   await cluster.client().put("early", "value");
@@ -187,8 +187,8 @@ test("a flush that continues after its folder was replaced changes nothing in th
   await cluster.awaitEqual(20_000, [0, 2]);
   hanging.hang(0, "store");
   cluster.servers[0]!.signal("SIGTERM");
-  await until("a flush that hangs", () => existsSync(join(folderOf(cluster, 0), "store-held")));
-  renameSync(cluster.dataDir(0), join(cluster.folder, "moved"));
+  await until("a flush that hangs", () => existsSync(join(directoryOf(cluster, 0), "store-held")));
+  renameSync(cluster.dataDir(0), join(cluster.directory, "moved"));
   renameSync(cluster.dataDir(1), cluster.dataDir(0));
   const store = join(cluster.dataDir(0), "store");
   const content = () => readdirSync(store).map((name) => [name, Bun.hash(readFileSync(join(store, name)))]);
@@ -203,7 +203,7 @@ test("a flush that continues after its folder was replaced changes nothing in th
 test("a server that gets no thread for its store stops, tells how to correct it, and loses no write", async () => {
   await using cluster = new Cluster({ nodes: 1, limits: smallLimits });
   const [server] = cluster.servers;
-  const path = join(cluster.folder, "no-threads");
+  const path = join(cluster.directory, "no-threads");
   server!.environment = { KVRAFT_TEST_NO_THREADS: path };
   server!.start();
   await cluster.awaitLeader();

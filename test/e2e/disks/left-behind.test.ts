@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { Cluster } from "../cluster.ts";
 import { GrpcClient } from "../etcd/clients.ts";
 import { startWithHttp } from "../http-cluster.ts";
-import { cleanUp, temporaryFolder } from "../processes.ts";
+import { cleanUp, temporaryDirectory } from "../processes.ts";
 import { canMount, mountTmpfs } from "../tmpfs.ts";
 import { hangMs, until } from "../wait.ts";
 import { takeAllBlocks, value } from "./filling.ts";
@@ -15,7 +15,7 @@ afterAll(cleanUp);
 test.if(canMount)(
   "a member with a full disk ends watches and waits for locks, and forwards the rest",
   async () => {
-    const disks = [temporaryFolder(), temporaryFolder(), mountTmpfs("16m")!];
+    const disks = [temporaryDirectory(), temporaryDirectory(), mountTmpfs("16m")!];
     await using cluster = new Cluster({ dataDir: (index) => join(disks[index]!, "data"), etcd: {} });
     const url = (await startWithHttp(cluster))[2];
     const client = cluster.client({ timeoutMs: hangMs });

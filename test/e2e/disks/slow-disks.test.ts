@@ -13,7 +13,7 @@ afterAll(cleanUp);
 
 test("on slow disks a leader is elected, and its log gets new files and drops old ones", async () => {
   await using cluster = new Cluster({ limits: smallLimits });
-  const slow = join(cluster.folder, "slow");
+  const slow = join(cluster.directory, "slow");
   for (const server of cluster.servers) {
     server.environment = { KVRAFT_TEST_SLOW: slow };
     server.start();
@@ -28,14 +28,14 @@ test("on slow disks a leader is elected, and its log gets new files and drops ol
 test("no server syncs on its event loop while its log gets new files and drops old ones", async () => {
   await using cluster = new Cluster({ limits: smallLimits });
   for (const server of cluster.servers) {
-    server.environment = { KVRAFT_TEST_HANGS: cluster.folder };
+    server.environment = { KVRAFT_TEST_HANGS: cluster.directory };
     server.start();
   }
   await cluster.awaitLeader();
   const leader = await cluster.pinLeader();
-  writeFileSync(join(cluster.folder, "loop"), "");
+  writeFileSync(join(cluster.directory, "loop"), "");
   await replaceLog(cluster, leader);
-  expect(existsSync(join(cluster.folder, "loop-held"))).toBe(false);
+  expect(existsSync(join(cluster.directory, "loop-held"))).toBe(false);
 });
 
 /** Writes until the server has dropped all present files of its log. */

@@ -48,7 +48,7 @@ test("members are listed, hash alike, take the leadership and leave", async () =
 
 test.each(["3.4", "3.7"])("a snapshot of etcd %s keeps its keys, leases and users", async (version) => {
   await using cluster = new Cluster({ nodes: 1, etcd: {} });
-  const path = `${cluster.folder}/etcd.db`;
+  const path = `${cluster.directory}/etcd.db`;
   writeFileSync(path, Bun.gunzipSync(readFileSync(`${import.meta.dir}/snapshots/etcd-${version}.db.gz`)));
   expect((await kvraft(["snapshot", "inspect", path])).stdout).toContain("206 keys");
   expect(await kvraft(["snapshot", "restore", path, cluster.servers[0]!.configPath])).toMatchObject({

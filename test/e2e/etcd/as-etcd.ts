@@ -5,11 +5,11 @@ import { binary, cleanEnvironment } from "../binary.ts";
 import { withFaults } from "../injection/faults.ts";
 import { background } from "../outside/programs.ts";
 import { freePorts } from "../ports.ts";
-import { temporaryFolder } from "../processes.ts";
+import { temporaryDirectory } from "../processes.ts";
 import { until } from "../wait.ts";
 
 export function linkAsEtcd(program = binary): string {
-  const link = join(temporaryFolder(), "etcd");
+  const link = join(temporaryDirectory(), "etcd");
   symlinkSync(program, link);
   return link;
 }
@@ -28,7 +28,11 @@ export function planMembers(
 ) {
   const members = names.map((name) => {
     const [address, peerAddress] = freePorts(2).map((port) => `127.0.0.1:${port}`);
-    const [url, peerUrl, cwd] = [`${clients}://${address}`, `${peers}://${peerAddress}`, temporaryFolder()];
+    const [url, peerUrl, cwd] = [
+      `${clients}://${address}`,
+      `${peers}://${peerAddress}`,
+      temporaryDirectory(),
+    ];
     const start = (more = {}, env = {}, own = program) => {
       const flags = {
         name,

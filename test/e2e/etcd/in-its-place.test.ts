@@ -12,7 +12,7 @@ import { encodeRequestHead } from "../../../src/rpc/request.ts";
 import { days, TestCa } from "../../cluster/tls/certificates.ts";
 import { binary, kvraft } from "../binary.ts";
 import { freePorts } from "../ports.ts";
-import { cleanUp, temporaryFolder } from "../processes.ts";
+import { cleanUp, temporaryDirectory } from "../processes.ts";
 import { until } from "../wait.ts";
 import { linkAsEtcd, planMembers, startLogged } from "./as-etcd.ts";
 import { failureOf, GrpcClient, textOf } from "./clients.ts";
@@ -59,7 +59,7 @@ function startAll(members, flags) {
 }
 
 test("a link and a copy tell the version as playbooks read it", async () => {
-  const copy = `${temporaryFolder()}/etcd`;
+  const copy = `${temporaryDirectory()}/etcd`;
   cpSync(binary, copy);
   for (const program of [linkAsEtcd(), copy])
     expect((await kvraft(["--version"], { binary: program })).stdout).toMatch(
@@ -69,7 +69,7 @@ test("a link and a copy tell the version as playbooks read it", async () => {
 });
 
 test("a flag overrides its variable with a warning, and a file replaces both", async () => {
-  const options = { cwd: temporaryFolder(), env: { ETCD_NAME: "variable", ETCD_COLOUR: "red" } };
+  const options = { cwd: temporaryDirectory(), env: { ETCD_NAME: "variable", ETCD_COLOUR: "red" } };
   const print = (...more) => kvraft(["etcd", "--print-config", "--name=flag", ...more], options);
   const { stdout, stderr } = await print();
   expect(stdout).toContain("dataDir: flag.etcd\n");
@@ -113,7 +113,7 @@ test("kvraft server runs the printed settings, whose client URL takes no member"
 });
 
 test("each URL has its own rule for TLS, and probes need no certificate", async () => {
-  const ca = await TestCa.make(temporaryFolder());
+  const ca = await TestCa.make(temporaryDirectory());
   const [own, stranger] = [await ca.server(["127.0.0.1", "localhost", "app"]), await ca.client("stranger")];
   const [member] = planMembers(["a"], { clients: "https" });
   const [plain, both, probes] = freePorts(3).map((port) => `127.0.0.1:${port}`);
@@ -167,7 +167,7 @@ test("each URL has its own rule for TLS, and probes need no certificate", async 
 test.each([true, false])(
   "with --client-cert-auth=%p, that is whether a certificate logs in, in each protocol",
   async (isOn) => {
-    const root = await (await TestCa.make(temporaryFolder())).server(["root", "127.0.0.1"]);
+    const root = await (await TestCa.make(temporaryDirectory())).server(["root", "127.0.0.1"]);
     const [member] = planMembers(["a"], { clients: "https" });
     const [plain, http] = [freeAddress(), freeAddress()];
     const flags = {
@@ -247,20 +247,20 @@ test.each([
 
 test("members with auto-TLS form a cluster, and a start renews a certificate that has expired", async () => {
   const members = planMembers(["a", "b"], { clients: "https", peers: "https" });
-  const folder = `${members[0].cwd}/a.etcd/fixtures/client`;
-  mkdirSync(folder, { recursive: true });
+  const directory = `${members[0].cwd}/a.etcd/fixtures/client`;
+  mkdirSync(directory, { recursive: true });
   for (const [part, text] of Object.entries(await makeAuthority("old", days(-366, -1), ["127.0.0.1"])))
-    writeFileSync(`${folder}/${part}.pem`, text);
+    writeFileSync(`${directory}/${part}.pem`, text);
   await using all = startAll(members, { "auto-tls": true, "peer-auto-tls": true });
   await all.ready();
-  expect(await put(members[0].url, { tls: pemOf({ ca: `${folder}/cert.pem` }) })).toBe(200);
+  expect(await put(members[0].url, { tls: pemOf({ ca: `${directory}/cert.pem` }) })).toBe(200);
   expect(all.servers[0].log()).toContain("Members are not authenticated");
 });
 
 test("members with any names share a certificate, and a restart needs no flag of the first start", async () => {
   const members = planMembers(["10.0.0.7", "PG-Node2", `0${"n".repeat(200)}`], { peers: "https" });
   const flags = {
-    ...flagsOf(await (await TestCa.make(temporaryFolder())).server(), "peer-"),
+    ...flagsOf(await (await TestCa.make(temporaryDirectory())).server(), "peer-"),
     "peer-cert-allowed-cn": "127.0.0.1",
   };
   const expectMembers = async ({ address }) => {
@@ -315,7 +315,7 @@ test("a member that still waits for its cluster takes a corrected list", async (
 });
 
 test("a peer's certificate needs the CA, the peer's address unless that is skipped, and an allowed name", async () => {
-  const [ca, otherCa] = [await TestCa.make(temporaryFolder()), await TestCa.make(temporaryFolder())];
+  const [ca, otherCa] = [await TestCa.make(temporaryDirectory()), await TestCa.make(temporaryDirectory())];
   const [own, elsewhere] = [await ca.server(), await ca.server(["192.0.2.1"])];
   const skip = { "experimental-peer-skip-client-san-verification": true };
   for (const [{ cert, key }, more, line] of [

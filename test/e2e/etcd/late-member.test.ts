@@ -1,7 +1,7 @@
 import { afterAll, expect, test } from "bun:test";
 import { TestCa } from "../../cluster/tls/certificates.ts";
 import { kvraft } from "../binary.ts";
-import { cleanUp, temporaryFolder } from "../processes.ts";
+import { cleanUp, temporaryDirectory } from "../processes.ts";
 import { until } from "../wait.ts";
 import { planMembers } from "./as-etcd.ts";
 
@@ -27,7 +27,7 @@ test("two of three serve beside one with a wrong certificate, which joins under 
   const members = planMembers(["a", "b", "c"], { peers: "https" });
   const [late, b, c] = members.toSorted((one, other) => (one.peerAddress < other.peerAddress ? -1 : 1));
   const newFlags = async () => {
-    const { ca, cert, key } = await (await TestCa.make(temporaryFolder())).server();
+    const { ca, cert, key } = await (await TestCa.make(temporaryDirectory())).server();
     return {
       "peer-cert-file": cert,
       "peer-key-file": key,

@@ -2,7 +2,7 @@ import { afterAll, expect, test } from "bun:test";
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { kvraft } from "../binary.ts";
 import { Cluster } from "../cluster.ts";
-import { cleanUp, temporaryFolder } from "../processes.ts";
+import { cleanUp, temporaryDirectory } from "../processes.ts";
 import { until } from "../wait.ts";
 import { GrpcClient, textOf } from "./clients.ts";
 
@@ -19,7 +19,7 @@ async function saved(client) {
   call.stream.end();
   expect(await call.ended).toMatchObject({ code: 0 });
   await read;
-  const path = `${temporaryFolder()}/snapshot`;
+  const path = `${temporaryDirectory()}/snapshot`;
   writeFileSync(path, Buffer.concat(call.responses.map(({ blob }) => blob)));
   return { path, ...JSON.parse((await kvraft(["snapshot", "inspect", path, "-o", "json"])).stdout) };
 }
@@ -61,7 +61,7 @@ test("a snapshot has the same bytes as one that is converted from a backup", asy
   const { path, keys } = await saved(client);
   await cluster.cli(["snapshot", "save", "--format", "etcd", "converted"]);
   expect(keys).toBeGreaterThan(200);
-  expect(readFileSync(path).equals(readFileSync(`${cluster.folder}/converted`))).toBe(true);
+  expect(readFileSync(path).equals(readFileSync(`${cluster.directory}/converted`))).toBe(true);
 });
 
 test("the empty key is left out of a snapshot, with a warning in the log and in the status", async () => {
@@ -77,9 +77,9 @@ test("the empty key is left out of a snapshot, with a warning in the log and in 
   expect((await cluster.cli(["status"])).stdout).not.toContain("the empty key");
 });
 
-test("a snapshot needs no temporary folder, and leaves nothing when its client or its server is killed", async () => {
+test("a snapshot needs no temporary directory, and leaves nothing when its client or its server is killed", async () => {
   await using cluster = new Cluster({ ...options, limits: { transferBytesPerSecond: "8MiB" } });
-  cluster.servers[0].environment = { TMPDIR: `${cluster.folder}/missing` };
+  cluster.servers[0].environment = { TMPDIR: `${cluster.directory}/missing` };
   cluster.restart(0);
   await cluster.awaitLeader();
   using client = new GrpcClient(cluster.etcdAddress(0));
@@ -110,7 +110,7 @@ test("a restored state without events cancels a watch with its own revision, and
   await using first = await Cluster.start(options);
   await first.cli(["snapshot", "save", "backup"]);
   await using cluster = new Cluster(options);
-  await kvraft(["snapshot", "restore", `${first.folder}/backup`, cluster.servers[0].configPath]);
+  await kvraft(["snapshot", "restore", `${first.directory}/backup`, cluster.servers[0].configPath]);
   cluster.restart(0);
   await cluster.awaitLeader();
   using client = new GrpcClient(cluster.etcdAddress(0));

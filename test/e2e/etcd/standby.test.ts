@@ -3,7 +3,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { kvraft } from "../binary.ts";
 import { freePorts } from "../ports.ts";
-import { cleanUp, temporaryFolder } from "../processes.ts";
+import { cleanUp, temporaryDirectory } from "../processes.ts";
 import { planMembers } from "./as-etcd.ts";
 import { GrpcClient, prefix } from "./clients.ts";
 
@@ -16,7 +16,7 @@ async function startSites(names, hasUsers = false) {
   const [httpPort] = freePorts(1);
   const source = east.start({}, { KVRAFT_HTTP_LISTEN: `127.0.0.1:${httpPort}` });
   await source.ready();
-  const passwordFile = join(temporaryFolder(), "password");
+  const passwordFile = join(temporaryDirectory(), "password");
   writeFileSync(passwordFile, "pw-root");
   using root = new GrpcClient(east.address);
   if (hasUsers) await root.enableUsers("mia");

@@ -4,7 +4,7 @@ import { readFileSync } from "node:fs";
 import { Client, credentials } from "@grpc/grpc-js";
 import { days, TestCa } from "../../cluster/tls/certificates.ts";
 import { kvraft } from "../binary.ts";
-import { cleanUp, temporaryFolder } from "../processes.ts";
+import { cleanUp, temporaryDirectory } from "../processes.ts";
 import { serve } from "../recovery/members.ts";
 import { planMembers } from "./as-etcd.ts";
 import { pathOf } from "./clients.ts";
@@ -39,7 +39,7 @@ async function flagsOf(root) {
 }
 
 test("with an expired revocation list, members and clients are served, and its entries still count", async () => {
-  const root = await TestCa.makeRoot(temporaryFolder());
+  const root = await TestCa.makeRoot(temporaryDirectory());
   const [sound, stolen] = [await root.below("sound"), await root.below("stolen")];
   const [good, gone] = [await root.client("good"), await root.client("gone")];
   await root.revokeDuring(days(-9, -2), gone, { cert: stolen.ca });
@@ -77,8 +77,8 @@ test("with an expired revocation list, members and clients are served, and its e
 });
 
 test("the configuration check warns in the last third of the time of a revocation list", async () => {
-  const root = await TestCa.make(temporaryFolder());
-  const [{ cert, key }, path] = [await root.server(), `${temporaryFolder()}/c.yml`];
+  const root = await TestCa.make(temporaryDirectory());
+  const [{ cert, key }, path] = [await root.server(), `${temporaryDirectory()}/c.yml`];
   const tls = { cert, key, clientCa: root.ca, crl: root.crl };
   await Bun.write(path, JSON.stringify({ me: 0, servers: [{ ip: "127.0.0.1", port: 1 }], tls }));
   for (const [validity, warning] of [
@@ -92,7 +92,7 @@ test("the configuration check warns in the last third of the time of a revocatio
 });
 
 test("a client of gRPC reads why it is refused, until its host has been told 20 times", async () => {
-  const [root, other] = [await TestCa.make(temporaryFolder()), await TestCa.make(temporaryFolder())];
+  const [root, other] = [await TestCa.make(temporaryDirectory()), await TestCa.make(temporaryDirectory())];
   const [member] = planMembers(["a"], { clients: "https" });
   await using _ = await serve([member], { ...(await flagsOf(root)), "client-cert-allowed-hostname": "app" });
   for (const [own, words] of [

@@ -3,13 +3,13 @@ import { readFileSync } from "node:fs";
 import { TestCa } from "../../cluster/tls/certificates.ts";
 import { Cluster } from "../cluster.ts";
 import { enableUsers } from "../cluster-security.ts";
-import { cleanUp, temporaryFolder } from "../processes.ts";
+import { cleanUp, temporaryDirectory } from "../processes.ts";
 import { etcd3Of } from "./clients.ts";
 
 afterAll(cleanUp);
 
 test("with TLS, the name in a certificate is the user, and other clients are refused", async () => {
-  const [ca, otherCa] = [await TestCa.make(temporaryFolder()), await TestCa.make(temporaryFolder())];
+  const [ca, otherCa] = [await TestCa.make(temporaryDirectory()), await TestCa.make(temporaryDirectory())];
   await using cluster = await Cluster.start({
     nodes: 1,
     etcd: {},

@@ -15,14 +15,14 @@ const isPool = (call) => call.threadName.startsWith("Bun Pool");
 
 const faults = {
   /**
-   * While the folder has the file `store`, the syncs of the store's worker hang. With `log`, the durable writes of the log
+   * While the directory has the file `store`, the syncs of the store's worker hang. With `log`, the durable writes of the log
    * do. With `names`, the worker cannot rename or remove files. `store-held` and so on appear when a call hangs.
    * With `loop`, the syncs on the event loop hang.
    */
-  KVRAFT_TEST_HANGS(folder) {
+  KVRAFT_TEST_HANGS(directory) {
     const hang = (name, isMeant) => (call) => {
-      if (!existsSync(join(folder, name)) || !isMeant(call)) return;
-      writeFileSync(join(folder, `${name}-held`), "");
+      if (!existsSync(join(directory, name)) || !isMeant(call)) return;
+      writeFileSync(join(directory, `${name}-held`), "");
       return "wait";
     };
     const [store, names] = [hang("store", isWorker), hang("names", isWorker)];

@@ -9,7 +9,7 @@ import { cleanUp } from "../processes.ts";
 import { until } from "../wait.ts";
 
 // Goal: the commands in the README and in docs/ work and print what the pages show. The test runs all console
-// blocks of a page in order. Each page has its own shell and its own folder, with the binary in the PATH.
+// blocks of a page in order. Each page has its own shell and its own directory, with the binary in the PATH.
 
 afterAll(cleanUp);
 
@@ -87,8 +87,8 @@ test("every link to a section of a page leads to a heading", () => {
 });
 
 test("every source file that a page for contributors names exists", () => {
-  const files = ["src", "test", "web", "ops"].flatMap((folder) => [
-    ...new Glob(`${folder}/**/*.{ts,tsx}`).scanSync(root),
+  const files = ["src", "test", "web", "ops"].flatMap((directory) => [
+    ...new Glob(`${directory}/**/*.{ts,tsx}`).scanSync(root),
   ]);
   const all = ["CONTRIBUTING.md", "{src,test,web}/**/*.md"].flatMap((place) => [
     ...new Glob(place).scanSync(root),

@@ -100,7 +100,7 @@ test("a member that moves to the port of a dead member keeps working, and so doe
   expect(shared.filter((id) => words.includes(`node ${id} answers there`)).length).toBe(1);
 });
 
-test("a server that lost its folder joins again at its old address, and replaces its old node", async () => {
+test("a server that lost its directory joins again at its old address, and replaces its old node", async () => {
   await using cluster = await Cluster.start();
   await cluster.client({ timeoutMs: 10_000 }).put("a", "1");
   const lost = ((await cluster.awaitLeader()) + 1) % 3;

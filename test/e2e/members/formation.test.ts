@@ -89,7 +89,7 @@ test("the formation of a cluster continues after a crash", async () => {
   process.stdout.write(`nodes were killed while they were ${[...states].join(", ")}\n`);
 }, 55_000);
 
-describe("an empty folder that meets an initialised peer never votes and says how to be replaced", () => {
+describe("an empty directory that meets an initialised peer never votes and says how to be replaced", () => {
   for (const place of [0, 1, 2])
     test(`the server in place ${place}`, async () => {
       await using cluster = await Cluster.start();
@@ -103,14 +103,14 @@ describe("an empty folder that meets an initialised peer never votes and says ho
       cluster.restart(place);
       cluster.restart(other);
       expect(await cluster.servers[place]!.ended()).toBe(2);
-      expect(cluster.logOf(place)).toContain("a server that lost its folder must not vote again");
+      expect(cluster.logOf(place)).toContain("a server that lost its directory must not vote again");
       expect(cluster.logOf(place)).toContain(
-        "Bring this server back as a new member: empty the folder, start it with --join",
+        "Bring this server back as a new member: empty the directory, start it with --join",
       );
       await Bun.sleep(700);
       expect((await cluster.status())[other]!.role).not.toBe("leader");
       expect(await cluster.cli(["--timeout", "200ms", "get", "kept"])).toMatchObject({ code: 3 });
-      // The two servers with their folders are enough for a majority.
+      // The two servers with their directories are enough for a majority.
       cluster.restart((place + 2) % 3);
       await cluster.awaitLeader();
       expect(await cluster.client().get("kept")).toBe("safe");

@@ -3,7 +3,7 @@ import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Cluster } from "../cluster.ts";
 import { freePorts } from "../ports.ts";
-import { cleanUp, temporaryFolder } from "../processes.ts";
+import { cleanUp, temporaryDirectory } from "../processes.ts";
 import { ServerProcess } from "../server-process.ts";
 import { hangMs, until } from "../wait.ts";
 
@@ -39,12 +39,12 @@ async function members(): Promise<Member[]> {
 
 /** Starts a server that joins the cluster through server `via`. Returns its address. */
 function startJoining(via = 0): { address: string; server: ServerProcess } {
-  const folder = temporaryFolder();
+  const directory = temporaryDirectory();
   const [port] = freePorts(1) as [number];
-  const config = { me: 0, servers: [{ ip: "127.0.0.1", port }], dataDir: join(folder, "data") };
-  writeFileSync(join(folder, "server.yml"), JSON.stringify(config));
+  const config = { me: 0, servers: [{ ip: "127.0.0.1", port }], dataDir: join(directory, "data") };
+  writeFileSync(join(directory, "server.yml"), JSON.stringify(config));
   const wrapper = ["sh", "-c", `exec "$@" --join ${cluster.address(via)}`, "sh"];
-  const server = new ServerProcess(join(folder, "server.yml"), join(folder, "server.txt"), wrapper);
+  const server = new ServerProcess(join(directory, "server.yml"), join(directory, "server.txt"), wrapper);
   server.start();
   return { address: `127.0.0.1:${port}`, server };
 }
@@ -90,16 +90,16 @@ test("a server joins as a learner, becomes a voter, and is removed; each command
   );
 });
 
-test("a server that was first started without --join refuses the flag later, and joins with an empty folder", async () => {
-  const folder = temporaryFolder();
+test("a server that was first started without --join refuses the flag later, and joins with an empty directory", async () => {
+  const directory = temporaryDirectory();
   const [port] = freePorts(1) as [number];
-  const dataDir = join(folder, "data");
+  const dataDir = join(directory, "data");
   const address = `127.0.0.1:${port}`;
   writeFileSync(
-    join(folder, "server.yml"),
+    join(directory, "server.yml"),
     JSON.stringify({ me: 0, servers: [{ ip: "127.0.0.1", port }], dataDir }),
   );
-  const server = new ServerProcess(join(folder, "server.yml"), join(folder, "server.txt"));
+  const server = new ServerProcess(join(directory, "server.yml"), join(directory, "server.txt"));
   const says = (text: string) =>
     until(
       text,

@@ -11,7 +11,7 @@ import { Workload } from "../workload.ts";
 
 afterAll(cleanUp);
 
-/** The exit status of a server that was removed, because its folder cannot be used any more. */
+/** The exit status of a server that was removed, because its directory cannot be used any more. */
 const removedStatus = 2;
 /** On a busy machine, servers under full load pause for longer than the short election timeout of the tests. */
 const defaultTimings = { timings: {} };

@@ -5,13 +5,13 @@ import { parseBackupName } from "../../../src/backup/backup-name.ts";
 import { kvraft } from "../binary.ts";
 import { Cluster } from "../cluster.ts";
 import { enableUsers, makeClusterCertificate, worker } from "../cluster-security.ts";
-import { awaitRepaired, damageLog, damageManifest, damageTables, wipe } from "../folder-losses.ts";
-import { cleanUp, temporaryFolder } from "../processes.ts";
+import { awaitRepaired, damageLog, damageManifest, damageTables, wipe } from "../directory-losses.ts";
+import { cleanUp, temporaryDirectory } from "../processes.ts";
 import { putMany } from "../put-many.ts";
 import { smallLimits } from "../small-limits.ts";
 import { until } from "../wait.ts";
 
-// Goal: servers with `rejoin` need no person when a folder is lost or damaged. Method: the binary, on real files.
+// Goal: servers with `rejoin` need no person when a directory is lost or corrupt. Method: the binary, on real files.
 
 afterAll(cleanUp);
 
@@ -74,7 +74,7 @@ async function awaitMended(cluster, index, harm) {
   );
 }
 
-test("ten folders are wiped or damaged in turn, under load, and no acknowledged write is lost", async () => {
+test("ten directories are wiped or corrupt in turn, under load, and no acknowledged write is lost", async () => {
   await using cluster = await formed({ rejoin: true, scrub: { every: "500ms" } });
   const writers = load(cluster);
   const harms = [
@@ -100,7 +100,7 @@ test("ten folders are wiped or damaged in turn, under load, and no acknowledged 
   process.stdout.write(`${acknowledged.length} writes were acknowledged during ten losses\n`);
 }, 300_000);
 
-describe("a wiped follower and a damaged leader are repaired", () => {
+describe("a wiped follower and a corrupt leader are repaired", () => {
   const settings = { rejoin: true, scrub: { every: "500ms" } };
 
   async function loseBoth(cluster) {
@@ -119,7 +119,7 @@ describe("a wiped follower and a damaged leader are repaired", () => {
   });
 
   test("on slow disks", async () => {
-    const slow = join(temporaryFolder(), "slow");
+    const slow = join(temporaryDirectory(), "slow");
     await using cluster = await formed(settings, {}, { KVRAFT_TEST_SLOW: slow });
     writeFileSync(slow, "");
     await loseBoth(cluster);
@@ -142,7 +142,7 @@ describe("a wiped follower and a damaged leader are repaired", () => {
   });
 
   test("while the cluster makes backups, which all stay sound", async () => {
-    const to = temporaryFolder();
+    const to = temporaryDirectory();
     await using cluster = await formed(settings, { backup: { to, every: "1s", keep: 1000 } });
     await loseBoth(cluster);
     const revision = await cluster.client({ timeoutMs: 20_000 }).put("after", "all");
@@ -157,7 +157,7 @@ describe("a wiped follower and a damaged leader are repaired", () => {
   });
 });
 
-test("scrub says which server is damaged, and without rejoin changes nothing", async () => {
+test("scrub says which server is corrupt, and without rejoin changes nothing", async () => {
   await using cluster = await formed({});
   const sound = await cluster.cli(["scrub"]);
   expect([sound.code, sound.stdout.match(/ sound /g)?.length]).toEqual([0, 3]);
@@ -168,12 +168,12 @@ test("scrub says which server is damaged, and without rejoin changes nothing", a
   damageLog(cluster.dataDir(damaged));
   const found = await cluster.cli(["scrub"]);
   expect(found.code, found.stdout).toBe(1);
-  expect(found.stdout).toMatch(new RegExp(`${cluster.address(damaged)} +damaged .*\\.log`));
+  expect(found.stdout).toMatch(new RegExp(`${cluster.address(damaged)} +corrupt .*\\.log`));
   expect(existsSync(join(cluster.dataDir(damaged), "set-aside"))).toBe(false);
 });
 
 test("init --rejoin makes a key, which the next server takes", async () => {
-  const [cwd, other] = [temporaryFolder(), temporaryFolder()];
+  const [cwd, other] = [temporaryDirectory(), temporaryDirectory()];
   const flags = ["--servers", "10.0.0.1,10.0.0.2,10.0.0.3", "--rejoin", "--yes"];
   const first = await kvraft(["init", ...flags, "--me", "0"], { cwd });
   expect(first.stderr).toContain("Copy it to the other machines");

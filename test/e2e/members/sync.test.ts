@@ -5,7 +5,7 @@ import { TestCa } from "../../cluster/tls/certificates.ts";
 import { isThorough } from "../../faults/repetitions.ts";
 import { kvraft } from "../binary.ts";
 import { freePorts } from "../ports.ts";
-import { cleanUp, temporaryFolder } from "../processes.ts";
+import { cleanUp, temporaryDirectory } from "../processes.ts";
 import { ServerProcess } from "../server-process.ts";
 import { hangMs, until } from "../wait.ts";
 
@@ -14,7 +14,7 @@ import { hangMs, until } from "../wait.ts";
 
 afterAll(cleanUp);
 
-const cwd = temporaryFolder();
+const cwd = temporaryDirectory();
 const [port, peerPort] = freePorts(2);
 const hosts = ["127.0.0.1", "127.0.0.2", "127.0.0.3"];
 const addresses = hosts.map((host) => `${host}:${port}`);
@@ -60,7 +60,7 @@ function untilWaiting(at: number, times: number) {
 }
 
 beforeAll(async () => {
-  tls = await (await TestCa.make(temporaryFolder())).server(hosts);
+  tls = await (await TestCa.make(temporaryDirectory())).server(hosts);
 });
 
 test("it passes if nobody answers, unless a surplus server may be a voter", async () => {

@@ -21,11 +21,11 @@ test("a name with a final dot skips the search list, and is otherwise the name w
 
 test("members and clients with TLS find each other by such a name", async () => {
   await using cluster = new Cluster({ nodes: 2 });
-  const run = (line: string) => kvraft(line.split(" "), { cwd: cluster.folder, timeoutMs: 60_000 });
+  const run = (line: string) => kvraft(line.split(" "), { cwd: cluster.directory, timeoutMs: 60_000 });
   for (const line of ["cert ca", "cert server localhost."])
     expect(await run(line)).toMatchObject({ code: 0 });
   const [ca, cert, key] = ["ca.crt", "localhost.crt", "localhost.key"].map(
-    (name) => `${cluster.folder}/certs/${name}`,
+    (name) => `${cluster.directory}/certs/${name}`,
   );
   const servers = freePorts(2).map((peerPort, at) => ({
     ip: "localhost.",

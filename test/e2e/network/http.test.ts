@@ -19,7 +19,7 @@ const ask = (path: string, init: RequestInit = {}) =>
   );
 
 beforeAll(async () => {
-  [url] = (await startWithHttp(cluster, { TMPDIR: `${cluster.folder}/missing` })) as [string];
+  [url] = (await startWithHttp(cluster, { TMPDIR: `${cluster.directory}/missing` })) as [string];
 });
 afterAll(() => cluster[Symbol.asyncDispose]());
 
@@ -28,8 +28,8 @@ test("the largest value comes back unchanged, and is in the backup, which leaves
   expect((await ask("/v1/kv/large", { method: "PUT", body: value })).ok).toBe(true);
   expect(value.equals(await (await ask("/v1/kv/large")).bytes())).toBe(true);
   await ask("/v1/snapshot", { method: "HEAD" });
-  await Bun.write(`${cluster.folder}/backup`, await (await ask("/v1/snapshot")).bytes());
-  const { stdout } = await cluster.cli(["snapshot", "inspect", `${cluster.folder}/backup`, "-o", "json"]);
+  await Bun.write(`${cluster.directory}/backup`, await (await ask("/v1/snapshot")).bytes());
+  const { stdout } = await cluster.cli(["snapshot", "inspect", `${cluster.directory}/backup`, "-o", "json"]);
   expect(JSON.parse(`${stdout}`)).toMatchObject({ keys: 1, bytes: value.length + 5 });
   expect(readdirSync(cluster.dataDir(0)).join()).not.toContain("spool");
   const open = `/proc/${cluster.servers[0]!.pid}/fd`;

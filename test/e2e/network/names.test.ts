@@ -6,7 +6,7 @@ import { BunClock } from "../../../src/env/bun-clock.ts";
 import { BunNet } from "../../../src/env/net/bun-net.ts";
 import { binary, cleanEnvironment, kvraft } from "../binary.ts";
 import { Cluster } from "../cluster.ts";
-import { atEnd, cleanUp, temporaryFolder, track } from "../processes.ts";
+import { atEnd, cleanUp, temporaryDirectory, track } from "../processes.ts";
 import { hangMs } from "../wait.ts";
 
 afterAll(cleanUp);
@@ -25,9 +25,9 @@ async function silentResolver(): Promise<string | undefined> {
   }
 }
 
-const folder = temporaryFolder();
-const hosts = join(folder, "hosts");
-const resolvers = join(folder, "resolv.conf");
+const directory = temporaryDirectory();
+const hosts = join(directory, "hosts");
+const resolvers = join(directory, "resolv.conf");
 /** The command that runs another one with a separate hosts file and resolver. */
 const withNames = [
   "unshare",

@@ -2,7 +2,7 @@ import { afterAll, test } from "bun:test";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { cleanEnvironment } from "../binary.ts";
-import { atEnd, cleanUp, temporaryFolder, track } from "../processes.ts";
+import { atEnd, cleanUp, temporaryDirectory, track } from "../processes.ts";
 import { RoutedNetwork } from "../routed-network.ts";
 import { ServerProcess } from "../server-process.ts";
 import { until } from "../wait.ts";
@@ -117,12 +117,12 @@ test.skipIf(network === undefined)(
 );
 
 async function startOn(machines: RoutedNetwork): Promise<{ report: Report; leader: () => number }> {
-  const folder = temporaryFolder();
+  const directory = temporaryDirectory();
   const servers = nodes.map((node) => ({ ip: machines.address(node), port }));
   const processes = nodes.map((me) => {
-    const dataDir = join(folder, `data${me}`);
+    const dataDir = join(directory, `data${me}`);
     mkdirSync(dataDir);
-    const path = join(folder, `server${me}`);
+    const path = join(directory, `server${me}`);
     writeFileSync(`${path}.yml`, JSON.stringify({ me, servers, dataDir, timings: { electionMax: "600ms" } }));
     return new ServerProcess(`${path}.yml`, `${path}.txt`, machines.on(me));
   });

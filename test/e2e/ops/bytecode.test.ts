@@ -5,7 +5,7 @@ import { cleanUp } from "../processes.ts";
 
 afterAll(cleanUp);
 
-test("the bytecode build serves in one cluster with the binary under test, and each opens the other's folder", async () => {
+test("the bytecode build serves in one cluster with the binary under test, and each opens the other's directory", async () => {
   await using cluster = new Cluster({ etcd: {} });
   const [first, second] = cluster.servers;
   first.binary = bytecodeBinary;

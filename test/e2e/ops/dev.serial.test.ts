@@ -2,7 +2,7 @@ import { afterAll, describe, expect, test } from "bun:test";
 import { existsSync, readdirSync, readFileSync, statSync } from "node:fs";
 import { binary, cleanEnvironment, kvraft } from "../binary.ts";
 import { freePorts, isPortFree } from "../ports.ts";
-import { atEnd, cleanUp, temporaryFolder, track } from "../processes.ts";
+import { atEnd, cleanUp, temporaryDirectory, track } from "../processes.ts";
 import { Terminal } from "../terminal.ts";
 import { until } from "../wait.ts";
 
@@ -10,19 +10,19 @@ import { until } from "../wait.ts";
 
 afterAll(cleanUp);
 
-/** Returns the server processes that use this folder. */
-function serversOn(folder: string): string[] {
+/** Returns the server processes that use this directory. */
+function serversOn(directory: string): string[] {
   const { stdout } = Bun.spawnSync(["ps", "-A", "-ww", "-o", "pid=,args="]);
   const lines = stdout.toString().split("\n");
-  return lines.filter((line) => line.includes(" server ") && line.includes(folder));
+  return lines.filter((line) => line.includes(" server ") && line.includes(directory));
 }
 
-async function isLeftAlone(folder: string): Promise<void> {
+async function isLeftAlone(directory: string): Promise<void> {
   let left: string[] = [];
   await until(
     "the end of all servers",
     () => {
-      left = serversOn(folder);
+      left = serversOn(directory);
       return left.length === 0;
     },
     5_000,
@@ -32,10 +32,10 @@ async function isLeftAlone(folder: string): Promise<void> {
 
 describe("dev", () => {
   test("starts three servers, runs the commands from a pipe, and leaves no process behind", async () => {
-    const folder = temporaryFolder();
-    const data = `${folder}/data`;
+    const directory = temporaryDirectory();
+    const data = `${directory}/data`;
     const first = await kvraft(["dev", "--data-dir", data], {
-      cwd: folder,
+      cwd: directory,
       stdin: "put a 1\nput b 2\nget a\nget b\nget c\nstatus\n",
       timeoutMs: 40_000,
     });
@@ -55,26 +55,30 @@ describe("dev", () => {
       expect(readFileSync(`${data}/server${n}.yml`, "utf8")).toMatch(/clusterKey:.*cluster\.key/s);
     // The data is kept. An error in one line is the exit status of the whole command.
     const second = await kvraft(["dev", "--data-dir", data], {
-      cwd: folder,
+      cwd: directory,
       stdin: "get a\nptu\nget b\n",
       timeoutMs: 40_000,
     });
     expect(second).toMatchObject({ stdout: "1\n", code: 2 });
     expect(serversOn(data)).toEqual([]);
     // What is set for another server is not for these.
-    const settings = { KVRAFT_ME: "0", KVRAFT_DATADIR: `${folder}/other`, KVRAFT_LIMITS_KEYBYTE: "1" };
-    const third = await kvraft(["dev", "--data-dir", data], { cwd: folder, stdin: "get a\n", env: settings });
+    const settings = { KVRAFT_ME: "0", KVRAFT_DATADIR: `${directory}/other`, KVRAFT_LIMITS_KEYBYTE: "1" };
+    const third = await kvraft(["dev", "--data-dir", data], {
+      cwd: directory,
+      stdin: "get a\n",
+      env: settings,
+    });
     expect(third).toMatchObject({ stdout: "1\n", code: 0 });
-    const wrong = await kvraft(["dev", "--data-dir", data, "--nodes", "5"], { cwd: folder });
+    const wrong = await kvraft(["dev", "--data-dir", data, "--nodes", "5"], { cwd: directory });
     expect(wrong).toMatchObject({ stdout: "", code: 2 });
   });
 
   test("does not start a formed cluster while another program uses one of its ports, and starts it later", async () => {
-    const folder = temporaryFolder();
+    const directory = temporaryDirectory();
     const dev = (stdin: string) =>
-      kvraft(["dev", "--data-dir", "data"], { cwd: folder, stdin, timeoutMs: 40_000 });
+      kvraft(["dev", "--data-dir", "data"], { cwd: directory, stdin, timeoutMs: 40_000 });
     expect(await dev("put a 1\n")).toMatchObject({ code: 0 });
-    const configs = () => [1, 2, 3].map((n) => readFileSync(`${folder}/data/server${n}.yml`, "utf8"));
+    const configs = () => [1, 2, 3].map((n) => readFileSync(`${directory}/data/server${n}.yml`, "utf8"));
     const before = configs();
     const port = Number(/127\.0\.0\.1:(\d+)/.exec(before[1]!)![1]);
     const other = Bun.listen({ hostname: "127.0.0.1", port, socket: { data() {} } });
@@ -88,12 +92,12 @@ describe("dev", () => {
     expect(await dev("get a\n")).toMatchObject({ code: 0, stdout: "1\n" });
   });
 
-  test("several dev that start at the same time in different folders choose different ports", async () => {
-    const folder = temporaryFolder();
+  test("several dev that start at the same time in different directories choose different ports", async () => {
+    const directory = temporaryDirectory();
     const children = [1, 2, 3].map((n) =>
       track(
         Bun.spawn([binary, "dev", "--nodes", "1", "--data-dir", `data${n}`], {
-          cwd: folder,
+          cwd: directory,
           stdin: "pipe",
           stderr: "ignore",
           env: cleanEnvironment(),
@@ -103,7 +107,7 @@ describe("dev", () => {
     // None may end before all have chosen, because its ports would be free again.
     await until(
       "all have their ports",
-      () => [1, 2, 3].every((n) => existsSync(`${folder}/data${n}/server1.yml`)),
+      () => [1, 2, 3].every((n) => existsSync(`${directory}/data${n}/server1.yml`)),
       60_000,
     );
     const runs = children.map(async ({ stdin, stdout, exited }, at) => {
@@ -113,7 +117,7 @@ describe("dev", () => {
     });
     expect(await Promise.all(runs)).toEqual([1, 2, 3].map((n) => [0, `${n}\n`]));
     const ports = [1, 2, 3].map(
-      (n) => /port: (\d+)/.exec(readFileSync(`${folder}/data${n}/server1.yml`, "utf8"))![1],
+      (n) => /port: (\d+)/.exec(readFileSync(`${directory}/data${n}/server1.yml`, "utf8"))![1],
     );
     expect(new Set(ports).size).toBe(3);
   });
@@ -124,7 +128,7 @@ describe("dev", () => {
       ["SIGTERM", 143],
       ["SIGINT", 130],
     ] as const) {
-      const data = `${temporaryFolder()}/data`;
+      const data = `${temporaryDirectory()}/data`;
       const child = track(
         Bun.spawn([binary, "dev", "--data-dir", data, "--nodes", "3"], {
           stdin: "pipe",
@@ -144,7 +148,7 @@ describe("dev", () => {
   });
 
   test("at a terminal, Ctrl-C does not stop the servers, and Ctrl-D does", async () => {
-    const data = `${temporaryFolder()}/data`;
+    const data = `${temporaryDirectory()}/data`;
     const env = { KVRAFT_HISTFILE: "" };
     const terminal = new Terminal(["dev", "--data-dir", data], "/", env);
     await terminal.see("Leader: 127.0.0.1:", 20_000);
@@ -162,7 +166,7 @@ describe("dev", () => {
   });
 
   test("leaves no process behind when its terminal closes", async () => {
-    const data = `${temporaryFolder()}/data`;
+    const data = `${temporaryDirectory()}/data`;
     const terminal = new Terminal(["dev", "--data-dir", data], "/", { KVRAFT_HISTFILE: "" });
     await terminal.see("Leader: 127.0.0.1:", 20_000);
     terminal.kill("SIGHUP");
@@ -178,7 +182,7 @@ describe("dev in the background", () => {
   };
 
   test("--detach returns with a healthy cluster, and --stop ends only that one", async () => {
-    const [first, second] = [`${temporaryFolder()}/data`, `${temporaryFolder()}/data`];
+    const [first, second] = [`${temporaryDirectory()}/data`, `${temporaryDirectory()}/data`];
     const port = freePorts(20).find((port) => isPortFree(port + 1) && isPortFree(port + 2))!;
     const started = await dev(first, "--detach", "--port", `${port}`, "-o", "json");
     expect(started.code, started.stderr).toBe(0);
@@ -223,7 +227,7 @@ describe("dev in the background", () => {
   });
 
   test("with --listen it stays without input, and its console and etcd's API write at that address", async () => {
-    const data = temporaryFolder();
+    const data = temporaryDirectory();
     const words = ["dev", "--etcd", "--listen", "127.0.0.2", "--data-dir", data, "-o", "json"];
     const child = track(
       Bun.spawn([binary, ...words], { env: cleanEnvironment(), stdin: "ignore", stderr: "ignore" }),
@@ -247,7 +251,7 @@ describe("dev in the background", () => {
     "--listen 0.0.0.0:80",
     "--listen 203.0.113.7",
   ])("--detach %s is refused", async (args) => {
-    expect(await dev(temporaryFolder(), "--detach", ...args.split(" "))).toMatchObject({
+    expect(await dev(temporaryDirectory(), "--detach", ...args.split(" "))).toMatchObject({
       code: 2,
       stdout: "",
     });

@@ -3,14 +3,14 @@ import { writeFileSync } from "node:fs";
 import { $ } from "bun";
 import { binary, cleanEnvironment } from "../binary.ts";
 import { freePorts } from "../ports.ts";
-import { cleanUp, temporaryFolder } from "../processes.ts";
+import { cleanUp, temporaryDirectory } from "../processes.ts";
 
 // Goal: what the release does for macOS works, as far as Linux can show that.
 
 afterAll(cleanUp);
 
 function program(name: string, script: string): string {
-  const path = `${temporaryFolder()}/${name}`;
+  const path = `${temporaryDirectory()}/${name}`;
   writeFileSync(path, `#!/bin/sh\n${script}\n`, { mode: 0o755 });
   return path;
 }
@@ -37,7 +37,7 @@ test("a server warns of its syncs only on macOS, where the smoke test demands th
   const uname = program("uname", "echo Darwin");
   const PATH = `${uname.replace(/\/uname$/, "")}:${process.env["PATH"]}`;
   expect(await smoke(["env", binary], { PATH })).toMatch(/^1 .*the server does not warn of its syncs/s);
-  const preload = `${temporaryFolder()}/darwin.js`;
+  const preload = `${temporaryDirectory()}/darwin.js`;
   writeFileSync(preload, 'Object.defineProperty(process, "platform", { value: "darwin" });');
   expect(await smoke([process.execPath, "--preload", preload, "src/main.ts"], { PATH })).toStartWith("0 ");
 });

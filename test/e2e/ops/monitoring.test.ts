@@ -2,7 +2,7 @@ import { afterAll, expect, test } from "bun:test";
 import { sampleIn } from "../../cluster/server/scrape.ts";
 import { kvraft } from "../binary.ts";
 import { monitoredCluster } from "../monitored-cluster.ts";
-import { cleanUp, temporaryFolder } from "../processes.ts";
+import { cleanUp, temporaryDirectory } from "../processes.ts";
 import { until } from "../wait.ts";
 
 // Goal: what only real processes and sockets can show. test/cluster/server/monitor.test.ts has the rest.
@@ -42,7 +42,7 @@ test("a suspended server shows in the metrics of its peer, and afterwards in its
 });
 
 test("an error in a file that asks for JSON logs is JSON", async () => {
-  const path = `${temporaryFolder()}/server.yml`;
+  const path = `${temporaryDirectory()}/server.yml`;
   await Bun.write(path, "me: 0\nservers: [{ip: 127.0.0.1, port: 1}]\nlogFormat: json\ndataDri: x\n");
   const { code, stderr } = await kvraft(["server", path]);
   expect([code, JSON.parse(stderr)]).toMatchObject([

@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { noticesOf } from "../../../ops/package/notices.ts";
 import { kvraft } from "../binary.ts";
-import { cleanUp, temporaryFolder } from "../processes.ts";
+import { cleanUp, temporaryDirectory } from "../processes.ts";
 
 afterAll(cleanUp);
 
@@ -23,11 +23,13 @@ test("kvraft licenses names Bun and each package that the server or the console 
 });
 
 test("a bundled package without a licence fails the build", async () => {
-  const folder = temporaryFolder();
-  await Bun.write(join(folder, "main.js"), 'import "bare";');
-  await Bun.write(join(folder, "node_modules/bare/package.json"), '{"name": "bare", "version": "1.0.0"}');
-  await Bun.write(join(folder, "node_modules/bare/index.js"), "console.log(1);");
-  await expect(noticesOf([join(folder, "main.js")])).rejects.toThrow("Cannot bundle bare: it has no licence");
-  await Bun.write(join(folder, "node_modules/bare/LICENSE"), "Use it.");
-  expect(await noticesOf([join(folder, "main.js")])).toContain("Use it.");
+  const directory = temporaryDirectory();
+  await Bun.write(join(directory, "main.js"), 'import "bare";');
+  await Bun.write(join(directory, "node_modules/bare/package.json"), '{"name": "bare", "version": "1.0.0"}');
+  await Bun.write(join(directory, "node_modules/bare/index.js"), "console.log(1);");
+  await expect(noticesOf([join(directory, "main.js")])).rejects.toThrow(
+    "Cannot bundle bare: it has no licence",
+  );
+  await Bun.write(join(directory, "node_modules/bare/LICENSE"), "Use it.");
+  expect(await noticesOf([join(directory, "main.js")])).toContain("Use it.");
 });

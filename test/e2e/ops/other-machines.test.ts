@@ -6,13 +6,13 @@ import { binary } from "../binary.ts";
 import { linkAsEtcd, planMembers } from "../etcd/as-etcd.ts";
 import { GrpcClient } from "../etcd/clients.ts";
 import { outputOf, run } from "../outside/programs.ts";
-import { cleanUp, temporaryFolder } from "../processes.ts";
+import { cleanUp, temporaryDirectory } from "../processes.ts";
 import { canMount } from "../tmpfs.ts";
 
 afterAll(cleanUp);
 
 function fileWith(text) {
-  const path = join(temporaryFolder(), "file");
+  const path = join(temporaryDirectory(), "file");
   writeFileSync(path, text, { mode: 0o755 });
   return path;
 }
@@ -26,11 +26,11 @@ function seeing(files, command) {
 const overcommit = (mode) => ({ "/proc/sys/vm/overcommit_memory": `${mode}\n` });
 
 function cgroupOf(mebibytes) {
-  const folder = temporaryFolder();
-  writeFileSync(`${folder}/memory.max`, `${mebibytes * 2 ** 20}\n`);
+  const directory = temporaryDirectory();
+  writeFileSync(`${directory}/memory.max`, `${mebibytes * 2 ** 20}\n`);
   return {
     "/proc/$$/cgroup": "0::/unit\n",
-    "/proc/$$/mountinfo": `1 1 0:1 / ${folder} rw - cgroup2 none rw\n`,
+    "/proc/$$/mountinfo": `1 1 0:1 / ${directory} rw - cgroup2 none rw\n`,
   };
 }
 

@@ -56,7 +56,7 @@ test("a limit that SIGHUP has lowered applies at once, and the next client is re
 test("a server whose terminal closes stops in an orderly way", async () => {
   const cluster = new Cluster({ nodes: 1 });
   await using _ = cluster;
-  const terminal = new Terminal(["server", cluster.servers[0]!.configPath], cluster.folder);
+  const terminal = new Terminal(["server", cluster.servers[0]!.configPath], cluster.directory);
   await terminal.see("follower→pre-candidate");
   terminal.kill("SIGHUP");
   await terminal.see("stopping: SIGHUP: the terminal is gone");
@@ -64,7 +64,7 @@ test("a server whose terminal closes stops in an orderly way", async () => {
   terminal.kill("SIGHUP");
   expect(await terminal.ended()).toBe(0);
 
-  const gone = new Terminal(["server", cluster.servers[0]!.configPath], cluster.folder);
+  const gone = new Terminal(["server", cluster.servers[0]!.configPath], cluster.directory);
   await gone.see("follower→pre-candidate");
   gone.hangUp();
   await until("its end", () => !isAlive(gone.pid));
@@ -72,12 +72,12 @@ test("a server whose terminal closes stops in an orderly way", async () => {
 
 test("no process is left after the terminal of dev or of a prompt closes", async () => {
   await using cluster = await Cluster.start({ nodes: 1 });
-  const prompt = new Terminal(["-e", cluster.endpoints, "repl"], cluster.folder);
+  const prompt = new Terminal(["-e", cluster.endpoints, "repl"], cluster.directory);
   await prompt.see(">> ");
   prompt.hangUp();
   await until("the end of the prompt", () => !isAlive(prompt.pid));
 
-  const dev = new Terminal(["dev", "--data-dir", join(cluster.folder, "dev")], cluster.folder);
+  const dev = new Terminal(["dev", "--data-dir", join(cluster.directory, "dev")], cluster.directory);
   await dev.see(">> ");
   const servers = childrenOf(dev.pid);
   expect(servers.length).toBe(3);
@@ -158,9 +158,9 @@ const echo = 8;
 
 test("a server that ends leaves the terminal as the shell has set it meanwhile, and a prompt turns echo on again", async () => {
   await using cluster = new Cluster({ nodes: 1 });
-  const server = new Terminal(["server", cluster.servers[0]!.configPath], cluster.folder);
+  const server = new Terminal(["server", cluster.servers[0]!.configPath], cluster.directory);
   await server.see("listens on");
-  const prompt = new Terminal(["-e", cluster.endpoints, "repl"], cluster.folder, { KVRAFT_HISTFILE: "" });
+  const prompt = new Terminal(["-e", cluster.endpoints, "repl"], cluster.directory, { KVRAFT_HISTFILE: "" });
   await prompt.see("> ");
   expect(prompt.modes & echo).toBe(0);
   prompt.kill("SIGTERM");

@@ -6,14 +6,14 @@ import { kvraft } from "../binary.ts";
 import { Cluster } from "../cluster.ts";
 import { readSegments } from "../log-files.ts";
 import { freePorts } from "../ports.ts";
-import { cleanUp, temporaryFolder } from "../processes.ts";
+import { cleanUp, temporaryDirectory } from "../processes.ts";
 import { until } from "../wait.ts";
 
 // Goal: a server that cannot work does not start. It ends with status 2 and a message that tells what to do, and changes
 // nothing.
 
 let cluster: Cluster;
-/** A cluster of one server that was stopped. Tests use copies of its folder. */
+/** A cluster of one server that was stopped. Tests use copies of its directory. */
 let single: Cluster;
 beforeAll(async () => {
   [cluster, single] = await Promise.all([Cluster.start(), Cluster.start({ nodes: 1 })]);
@@ -29,7 +29,7 @@ afterAll(async () => {
 
 /** Runs a server with this configuration, which must fail to start. Returns its message. */
 async function refused(config: object): Promise<string> {
-  const path = join(temporaryFolder(), "server.yml");
+  const path = join(temporaryDirectory(), "server.yml");
   writeFileSync(path, JSON.stringify(config));
   const { stdout, stderr, code } = await kvraft(["server", path]);
   expect({ stdout, code, stderr }).toEqual({ stdout: "", code: 2, stderr });
@@ -42,30 +42,30 @@ function singleServer(dataDir: string, port = freePorts(1)[0]!) {
 }
 
 function copyOf(from: string): string {
-  const folder = join(temporaryFolder(), "data");
-  cpSync(from, folder, { recursive: true });
-  return folder;
+  const directory = join(temporaryDirectory(), "data");
+  cpSync(from, directory, { recursive: true });
+  return directory;
 }
 
 describe("a server that cannot start says why, with status 2", () => {
   test("its port is in use", async () => {
-    const dataDir = join(temporaryFolder(), "new");
+    const dataDir = join(temporaryDirectory(), "new");
     const port = cluster.ports[0]!;
     const said = await refused(singleServer(dataDir, port));
     expect(said).toContain(`Cannot listen on 127.0.0.1:${port}: the port is in use by another process`);
-    // The failed start has left nothing in the folder.
+    // The failed start has left nothing in the directory.
     const again = await refused(singleServer(dataDir, port));
     expect(again).toMatch(/^\S+Z error [^\n]+\n$/);
     expect(again.replace(/^\S+/, "")).toBe(said.replace(/^\S+/, ""));
   });
 
-  test("its data folder is locked", async () => {
+  test("its data directory is locked", async () => {
     const said = await refused(singleServer(cluster.dataDir(0)));
-    expect(said).toContain(`Cannot open "${cluster.dataDir(0)}": the folder is locked by another process`);
+    expect(said).toContain(`Cannot open "${cluster.dataDir(0)}": the directory is locked by another process`);
     expect(await cluster.client().get("key")).toBe("value");
   });
 
-  test("its data folder belongs to another node", async () => {
+  test("its data directory belongs to another node", async () => {
     const servers = freePorts(3).map((port) => ({ ip: "127.0.0.1", port }));
     const said = await refused({ me: 2, servers, dataDir: copyOf(single.dataDir(0)) });
     expect(said).toContain("belongs to the server in place 0");
@@ -100,7 +100,7 @@ describe("a server that cannot start says why, with status 2", () => {
     expect(readFileSync(path).equals(bytes)).toBe(true);
   });
 
-  test("its identity is damaged", async () => {
+  test("its identity is corrupt", async () => {
     for (const offset of [0, 5, 8, 20]) {
       const dataDir = copyOf(single.dataDir(0));
       const identity = readFileSync(join(dataDir, "identity"));
@@ -118,14 +118,14 @@ describe("a server that cannot start says why, with status 2", () => {
     }
   });
 
-  test("its data folder is a file", async () => {
-    const dataDir = join(temporaryFolder(), "file");
+  test("its data directory is a file", async () => {
+    const dataDir = join(temporaryDirectory(), "file");
     writeFileSync(dataDir, "");
     expect(await refused(singleServer(dataDir))).toContain(dataDir);
     expect(await refused(singleServer(join(dataDir, "below")))).toContain(dataDir);
   });
 
-  test("its data folder cannot be written", async () => {
+  test("its data directory cannot be written", async () => {
     // Not even root may write to /proc.
     expect(await refused(singleServer("/proc/kvraft"))).toContain("/proc/kvraft");
     expect(await refused(singleServer("/sys/kernel/kvraft"))).toContain("/sys/kernel/kvraft");
@@ -184,7 +184,7 @@ test("a node that moves to another port is found there by the others, also when 
   );
 });
 
-test("a node whose folder was emptied never votes again, and tells how to replace it", async () => {
+test("a node whose directory was emptied never votes again, and tells how to replace it", async () => {
   await cluster.client().put("before", "the loss");
   const leader = await cluster.awaitLeader();
   const lost = (leader + 1) % 3;
@@ -196,11 +196,11 @@ test("a node whose folder was emptied never votes again, and tells how to replac
   cluster.restart(lost);
   // The server learns this from its peers after its start, and then stops with the same status.
   expect(await cluster.servers[lost]!.ended()).toBe(2);
-  expect(cluster.logOf(lost)).toContain("a server that lost its folder must not vote again");
+  expect(cluster.logOf(lost)).toContain("a server that lost its directory must not vote again");
   expect(cluster.logOf(lost)).toMatch(
-    /Bring this server back as a new member: empty the folder, start it with --join .*member replace/,
+    /Bring this server back as a new member: empty the directory, start it with --join .*member replace/,
   );
-  // Another voter is down. The server with the empty folder must not form a majority with the remaining one.
+  // Another voter is down. The server with the empty directory must not form a majority with the remaining one.
   await cluster.kill9(other);
   cluster.restart(lost);
   expect(await cluster.servers[lost]!.ended()).toBe(2);
@@ -208,7 +208,7 @@ test("a node whose folder was emptied never votes again, and tells how to replac
     nodes.every(({ role }) => role !== "leader"),
   );
   expect(await cluster.cli(["--timeout", "300ms", "get", "before"])).toMatchObject({ code: 3 });
-  // With its old folder, the node is accepted again.
+  // With its old directory, the node is accepted again.
   rmSync(cluster.dataDir(lost), { recursive: true });
   renameSync(kept, cluster.dataDir(lost));
   cluster.restart(lost);
@@ -220,13 +220,13 @@ test("a node whose folder was emptied never votes again, and tells how to replac
 
 describe("problems of a configuration come together, with file, line and what is wanted", () => {
   const server = async (text: string) => {
-    const folder = temporaryFolder();
-    writeFileSync(join(folder, "server.yml"), text);
+    const directory = temporaryDirectory();
+    writeFileSync(join(directory, "server.yml"), text);
     const outcomes = await Promise.all(
       [
         ["server", "server.yml"],
         ["server", "--check-config", "server.yml"],
-      ].map((args) => kvraft(args, { cwd: folder })),
+      ].map((args) => kvraft(args, { cwd: directory })),
     );
     for (const outcome of outcomes) expect(outcome).toMatchObject({ stdout: "", code: 2 });
     expect(outcomes[0]!.stderr.replaceAll(/^\S+Z error /gm, "")).toBe(
@@ -256,10 +256,10 @@ describe("problems of a configuration come together, with file, line and what is
       expect(await server(text)).toContain("server.yml");
   });
 
-  test("a missing file, a folder, a file that is not text", async () => {
-    const folder = temporaryFolder();
-    writeFileSync(join(folder, "bytes.yml"), new Uint8Array([0xff, 0xfe, 0x00, 0xd8]));
-    for (const path of [join(folder, "absent.yml"), folder, join(folder, "bytes.yml")]) {
+  test("a missing file, a directory, a file that is not text", async () => {
+    const directory = temporaryDirectory();
+    writeFileSync(join(directory, "bytes.yml"), new Uint8Array([0xff, 0xfe, 0x00, 0xd8]));
+    for (const path of [join(directory, "absent.yml"), directory, join(directory, "bytes.yml")]) {
       const { stderr, code } = await kvraft(["server", path]);
       expect(code).toBe(2);
       expect(stderr).toContain(path);
@@ -268,9 +268,9 @@ describe("problems of a configuration come together, with file, line and what is
   });
 
   test("a client configuration", async () => {
-    const folder = temporaryFolder();
-    writeFileSync(join(folder, "client.yml"), "servers:\n  - { ip: 127.0.0.1 }\ntimeout: soon\n");
-    const { stderr, code } = await kvraft(["-c", "client.yml", "get", "a"], { cwd: folder });
+    const directory = temporaryDirectory();
+    writeFileSync(join(directory, "client.yml"), "servers:\n  - { ip: 127.0.0.1 }\ntimeout: soon\n");
+    const { stderr, code } = await kvraft(["-c", "client.yml", "get", "a"], { cwd: directory });
     expect(code).toBe(2);
     expect(stderr).toContain("client.yml:2: ");
     expect(stderr).toContain("client.yml:3: timeout");

@@ -4,7 +4,7 @@ import { hostname } from "node:os";
 import { $ } from "bun";
 import { binary, cleanEnvironment, kvraft } from "../binary.ts";
 import { freePorts } from "../ports.ts";
-import { cleanUp, temporaryFolder, track } from "../processes.ts";
+import { cleanUp, temporaryDirectory, track } from "../processes.ts";
 import { canMount, mountTmpfs } from "../tmpfs.ts";
 import { until } from "../wait.ts";
 
@@ -15,11 +15,11 @@ const lacks = (...programs: string[]) => programs.some((program) => Bun.which(pr
 test.skipIf(lacks("systemd-analyze"))(
   "make install gives a binary and a unit that systemd accepts",
   async () => {
-    const prefix = `${temporaryFolder()}/with space`;
+    const prefix = `${temporaryDirectory()}/with space`;
     const unit = `${prefix}/lib/systemd/system/kvraft.service`;
     for (const flaw of ["&", "|", "%", "\\", "'", '"', "`", "$$"]) {
       const refused = await $`make install PREFIX=${`${prefix}${flaw}b`}`.nothrow().quiet();
-      expect(`${refused.stderr}`).toContain(`has ${flaw[0]} in it; choose another folder`);
+      expect(`${refused.stderr}`).toContain(`has ${flaw[0]} in it; choose another directory`);
     }
     await $`make install PREFIX=${prefix}`.quiet();
     expect(await $`${prefix}/bin/kvraft version`.text()).toStartWith("kvraft ");
@@ -33,16 +33,16 @@ test.skipIf(lacks("systemd-analyze"))(
 );
 
 /** Starts a server whose two peers never come. Returns a function that reads its log. */
-function startLoneServer(folder: string, [own, ...others]: number[]): () => string {
+function startLoneServer(directory: string, [own, ...others]: number[]): () => string {
   const servers = [{ ip: hostname(), port: own }, ...others.map((port) => ({ ip: "127.0.0.1", port }))];
   const env = cleanEnvironment({
-    NOTIFY_SOCKET: `${folder}/notify`,
+    NOTIFY_SOCKET: `${directory}/notify`,
     KVRAFT_ME: "hostname",
     KVRAFT_LISTEN: `127.0.0.1:${own}`,
     KVRAFT_SERVERS: JSON.stringify(servers),
   });
-  track(Bun.spawn([binary, "server"], { cwd: folder, env, stderr: Bun.file(`${folder}/log`) }));
-  return () => readFileSync(`${folder}/log`, "utf8");
+  track(Bun.spawn([binary, "server"], { cwd: directory, env, stderr: Bun.file(`${directory}/log`) }));
+  return () => readFileSync(`${directory}/log`, "utf8");
 }
 
 /** Bun has no Unix datagram sockets, so Python receives the message. It then connects to the server at once. */
@@ -58,11 +58,11 @@ print(message)`;
 test.skipIf(lacks("systemd-notify", "python3"))(
   "a server tells systemd that it listens, also without a leader",
   async () => {
-    const folder = temporaryFolder();
+    const directory = temporaryDirectory();
     const ports = freePorts(3);
-    const systemd = track(Bun.spawn(["python3", "-c", receiver, `${ports[0]}`], { cwd: folder }));
-    await until("the socket exists", () => existsSync(`${folder}/notify`));
-    startLoneServer(folder, ports);
+    const systemd = track(Bun.spawn(["python3", "-c", receiver, `${ports[0]}`], { cwd: directory }));
+    await until("the socket exists", () => existsSync(`${directory}/notify`));
+    startLoneServer(directory, ports);
     expect(await systemd.stdout.text()).toBe("READY=1\n");
   },
 );
@@ -80,10 +80,10 @@ sys.stdin.read()
 while notify.recv(4096) != b"READY=1": pass`;
 
 test.skipIf(lacks("python3"))("READY=1 arrives although the queue of systemd was full", async () => {
-  const [folder, ports] = [temporaryFolder(), freePorts(3)];
-  const systemd = track(Bun.spawn(["python3", "-c", busyReceiver], { cwd: folder, stdin: "pipe" }));
-  await until("the queue is full", () => existsSync(`${folder}/full`));
-  const log = startLoneServer(folder, ports);
+  const [directory, ports] = [temporaryDirectory(), freePorts(3)];
+  const systemd = track(Bun.spawn(["python3", "-c", busyReceiver], { cwd: directory, stdin: "pipe" }));
+  await until("the queue is full", () => existsSync(`${directory}/full`));
+  const log = startLoneServer(directory, ports);
   await until("the server answers", () => isReachable(ports[0]));
   expect(log()).not.toContain("Cannot tell systemd");
   systemd.stdin.end();
@@ -95,7 +95,7 @@ const isReachable = async (port) =>
 
 test("a server that cannot reach systemd warns and keeps running", async () => {
   const ports = freePorts(3);
-  const log = startLoneServer(temporaryFolder(), ports);
+  const log = startLoneServer(temporaryDirectory(), ports);
   await until("the warning", () => log().includes("Cannot tell systemd"), undefined, log);
   expect(await isReachable(ports[0])).toBe(true);
 });
@@ -106,7 +106,7 @@ describe("a start that may succeed later ends with status 3, after which systemd
     const env = {
       KVRAFT_ME: "0",
       KVRAFT_SERVERS: servers,
-      KVRAFT_DATADIR: `${temporaryFolder()}/data`,
+      KVRAFT_DATADIR: `${temporaryDirectory()}/data`,
       ...variables,
     };
     return kvraft(["server"], { env });
@@ -137,7 +137,7 @@ describe("a start that may succeed later ends with status 3, after which systemd
 });
 
 test("log lines have a priority only if stderr is the stream of the journal", async () => {
-  const path = `${temporaryFolder()}/journal`;
+  const path = `${temporaryDirectory()}/journal`;
   const logWith = async (stream: string) => {
     const script = `exec 2> "$1"; JOURNAL_STREAM=${stream} "$0" server missing.yml`;
     await Bun.spawn(["sh", "-c", script, binary, path], { env: cleanEnvironment() }).exited;

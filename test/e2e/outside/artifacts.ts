@@ -5,7 +5,7 @@ import { $ } from "bun";
 import { parseAllDocuments } from "yaml";
 import { version } from "../../../package.json";
 import { binary } from "../binary.ts";
-import { temporaryFolder } from "../processes.ts";
+import { temporaryDirectory } from "../processes.ts";
 import { installOnce } from "./install.ts";
 import { condaPrograms, outputOf } from "./programs.ts";
 import { released } from "./release-programs.ts";
@@ -14,7 +14,7 @@ const root = join(import.meta.dir, "../../..");
 
 /** Runs a script of ops/release, and returns the directory with its files. */
 export async function buildArtifacts(script: string, binaries = [binary], env = {}): Promise<string> {
-  const out = temporaryFolder();
+  const out = temporaryDirectory();
   const DEBS = await installOnce("image-packages", async () => {});
   await outputOf([`ops/release/${script}.sh`, out, ...binaries], { cwd: root, env: { DEBS, ...env } });
   return out;
@@ -26,14 +26,14 @@ export async function packChart(env = {}): Promise<string> {
 
 /** Returns the directory of an earlier release's chart. */
 export async function chartOf(release: string): Promise<string> {
-  const out = temporaryFolder();
+  const out = temporaryDirectory();
   await $`git archive ${released[release].commit} ops/helm ops/monitoring | tar -x -C ${out}`.cwd(root);
   return `${out}/ops/helm/kvraft`;
 }
 
 /** Returns the directory of a chart that has this one as a dependency, with the usual condition. */
 export async function parentChart(): Promise<string> {
-  const out = temporaryFolder();
+  const out = temporaryDirectory();
   const dependencies = [{ name: "kvraft", version, condition: "kvraft.enabled" }];
   writeFileSync(
     `${out}/Chart.yaml`,

@@ -5,7 +5,7 @@ import { cpSync, rmSync, writeFileSync } from "node:fs";
 import { awaitSaved } from "../backups/saved.ts";
 import { binary, kvraft } from "../binary.ts";
 import { Cluster } from "../cluster.ts";
-import { cleanUp, temporaryFolder } from "../processes.ts";
+import { cleanUp, temporaryDirectory } from "../processes.ts";
 import { until } from "../wait.ts";
 import { installDebianPackages } from "./install.ts";
 import { background, outputOf } from "./programs.ts";
@@ -14,12 +14,12 @@ import { startSeaweedFs } from "./seaweedfs.ts";
 afterAll(cleanUp);
 
 /**
- * Runs copies of the stopped servers' folders at the same addresses, in a network that reaches only the store. It gets
+ * Runs copies of the stopped servers' directories at the same addresses, in a network that reaches only the store. It gets
  * writes until it is ended.
  */
 function startCopy(cluster, store) {
-  const folder = temporaryFolder();
-  const [socket, { port }] = [`${folder}/store.sock`, new URL(store.endpoint)];
+  const directory = temporaryDirectory();
+  const [socket, { port }] = [`${directory}/store.sock`, new URL(store.endpoint)];
   const relay = (from, to) => `
     const net = require("node:net");
     net.createServer((near) => {
@@ -28,17 +28,17 @@ function startCopy(cluster, store) {
       near.pipe(far).pipe(near);
     }).listen(${JSON.stringify(from)});`;
   const address = { host: "127.0.0.1", port: Number(port) };
-  writeFileSync(`${folder}/outer.cjs`, relay({ path: socket }, address));
-  writeFileSync(`${folder}/inner.cjs`, relay(address, { path: socket }));
+  writeFileSync(`${directory}/outer.cjs`, relay({ path: socket }, address));
+  writeFileSync(`${directory}/inner.cjs`, relay(address, { path: socket }));
   const starts = cluster.servers.map(({ configPath }, index) => {
-    cpSync(cluster.dataDir(index), `${folder}/${index}`, { recursive: true });
-    return `KVRAFT_DATADIR=${folder}/${index} ${binary} server ${configPath} &`;
+    cpSync(cluster.dataDir(index), `${directory}/${index}`, { recursive: true });
+    return `KVRAFT_DATADIR=${directory}/${index} ${binary} server ${configPath} &`;
   });
-  const script = `ip link set lo up; hostname staging; ${process.execPath} ${folder}/inner.cjs &
+  const script = `ip link set lo up; hostname staging; ${process.execPath} ${directory}/inner.cjs &
     ${starts.join("\n")}
     for n in $(seq 3000); do ${binary} -e ${cluster.endpoints} put who staging > /dev/null; sleep 0.2; done`;
   const inNamespaces = ["unshare", "-rnup", "--fork", "--kill-child", "sh", "-c", script];
-  const [outer, inner] = [[process.execPath, `${folder}/outer.cjs`], inNamespaces].map((command) =>
+  const [outer, inner] = [[process.execPath, `${directory}/outer.cjs`], inNamespaces].map((command) =>
     background(command, { env: { PATH: process.env["PATH"], ...store.environment } }),
   );
   return { log: inner.log, [Symbol.asyncDispose]: () => inner.kill().then(outer.kill) };
@@ -46,9 +46,9 @@ function startCopy(cluster, store) {
 
 test("after a drill beside production and the loss of all machines, the printed command restores production", async () => {
   await using store = await startSeaweedFs();
-  const [folder, env, age] = [temporaryFolder(), store.environment, await installDebianPackages("age")];
+  const [directory, env, age] = [temporaryDirectory(), store.environment, await installDebianPackages("age")];
   const inAge = (...command) => outputOf(command, { env: age.environment });
-  const [keyFile, to] = [`${folder}/backup.key`, `s3://${store.bucket}/prod`];
+  const [keyFile, to] = [`${directory}/backup.key`, `s3://${store.bucket}/prod`];
   await inAge(`${age.root}/usr/bin/age-keygen`, "-o", keyFile);
   const backup = { to, keyFile, every: "4s", keep: 3, continuous: "200ms", testEvery: "4s" };
   await using cluster = new Cluster({ backup });
@@ -91,12 +91,20 @@ test("after a drill beside production and the loss of all machines, the printed 
   for (const name of names) {
     const bytes = Buffer.from(await store.client.file(name).bytes());
     expect(bytes.includes(secret)).toBe(false);
-    writeFileSync(`${folder}/stored`, bytes);
-    await inAge(`${age.root}/usr/bin/age`, "-d", "-i", keyFile, "-o", `${folder}/plain`, `${folder}/stored`);
-    const start = await Bun.file(`${folder}/plain`).slice(0, 4).text();
+    writeFileSync(`${directory}/stored`, bytes);
+    await inAge(
+      `${age.root}/usr/bin/age`,
+      "-d",
+      "-i",
+      keyFile,
+      "-o",
+      `${directory}/plain`,
+      `${directory}/stored`,
+    );
+    const start = await Bun.file(`${directory}/plain`).slice(0, 4).text();
     expect(start).toBe(name.endsWith("log") ? "KVLG" : "SQLi");
     if (!name.endsWith("log"))
-      expect((await kvraft(["snapshot", "inspect", `${folder}/plain`])).code).toBe(0);
+      expect((await kvraft(["snapshot", "inspect", `${directory}/plain`])).code).toBe(0);
   }
 
   for (const { configPath } of cluster.servers) {

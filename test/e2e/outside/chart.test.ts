@@ -4,7 +4,7 @@ import { $ } from "bun";
 import { parse, parseAllDocuments } from "yaml";
 import { version } from "../../../package.json";
 import { binary } from "../binary.ts";
-import { cleanUp, temporaryFolder } from "../processes.ts";
+import { cleanUp, temporaryDirectory } from "../processes.ts";
 import { chartOf, installHelm, packChart, parentChart, renderChart, templateOf } from "./artifacts.ts";
 import { outputOf, run } from "./programs.ts";
 import { programOf, released } from "./release-programs.ts";
@@ -103,7 +103,7 @@ test("with all features, each object fits its schema of Kubernetes", async () =>
 test("with all features, this release and 0.9.0 accept the configuration and the variables", async () => {
   const { ConfigMap, StatefulSet } = await renderChart(everything);
   const older = await renderChart({ ...everything, image: { ...image, tag: "0.9.0" } });
-  const cwd = temporaryFolder();
+  const cwd = temporaryDirectory();
   await $`${binary} cert ca --dir . && ${binary} cert server --dir . kvraft-0 kvraft-0.members.kvraft.svc
     mv kvraft-0.crt tls.crt && mv kvraft-0.key tls.key && ${binary} snapshot keygen backup.key`
     .cwd(cwd)
@@ -317,7 +317,7 @@ test("a drill restores with the key and the S3 server of the backups, and makes 
 });
 
 test("with only the defaults of 0.10.0, as under --reuse-values, the chart renders the same objects", async () => {
-  const chart = `${temporaryFolder()}/kvraft`;
+  const chart = `${temporaryDirectory()}/kvraft`;
   await $`cp -rL ops/helm/kvraft ${chart} && cp ${await chartOf("0.10.0")}/values.yaml ${chart}`;
   for (const values of [{ image }, { ...everything, podSecurityContext: { runAsUser: 7 } }])
     expect(await templateOf(values, { chart })).toBe(await templateOf(values));

@@ -6,7 +6,7 @@ import { binary, kvraft } from "../binary.ts";
 import { consoleBlocks, isExpected } from "../console-blocks.ts";
 import { planMembers } from "../etcd/as-etcd.ts";
 import { root } from "../page-shell.ts";
-import { cleanUp, temporaryFolder } from "../processes.ts";
+import { cleanUp, temporaryDirectory } from "../processes.ts";
 import { directoryOf, whileServing } from "../recovery/members.ts";
 import { configMap, Kubernetes } from "./kubernetes.ts";
 import { etcdTool, outputOf } from "./programs.ts";
@@ -27,7 +27,7 @@ async function restoreByThePage(members, env) {
     member() { :; }
     kvraft() { "${binary}" "$@"; }
     etcdutl() { "${await etcdTool("etcdutl")}" "$@"; }`;
-  const cwd = temporaryFolder();
+  const cwd = temporaryDirectory();
   const block = blocks.find((steps) => steps.some(({ command }) => command.includes("convert $backups")));
   for (const { command, expected } of block.filter((step) => !step.command.startsWith("etcdctl"))) {
     const output = await outputOf(["bash", "-ec", `${preamble}\n${command}`], { env, cwd });

@@ -23,8 +23,8 @@ async function passes(name: string, count: number, env): Promise<void> {
 }
 
 async function kubeadmPrograms() {
-  const folder = await condaPrograms("kubernetes-server=1.34", "kubernetes-client=1.34");
-  return { KUBEADM: join(folder, "kubeadm"), ETCDCTL: await goProgram("etcdctl") };
+  const directory = await condaPrograms("kubernetes-server=1.34", "kubernetes-client=1.34");
+  return { KUBEADM: join(directory, "kubeadm"), ETCDCTL: await goProgram("etcdctl") };
 }
 
 describe.skipIf(!canIsolate)("the binary under the name etcd", () => {

@@ -10,8 +10,8 @@ import { installOnce, installPythonPackages, runInstaller } from "./install.ts";
 // Goal: the four common readers get the same values from `export --format dotenv`, and from `env` unless it warns.
 
 const dotenv = "dotenv@18.0.10";
-const npmFolder = await installOnce(`npm-${dotenv}`, (folder) =>
-  runInstaller("npm", "install", "--no-audit", "--no-fund", "--prefix", folder, dotenv),
+const npmDirectory = await installOnce(`npm-${dotenv}`, (directory) =>
+  runInstaller("npm", "install", "--no-audit", "--no-fund", "--prefix", directory, dotenv),
 );
 const python = join(await installPythonPackages("python-dotenv==1.2.5"), "python");
 const node = process.env["KVRAFT_NODE"] ?? "node";
@@ -19,7 +19,11 @@ const print = "require('fs').writeFileSync('out.json', JSON.stringify(process.en
 const readers = {
   "Node.js": [node, "--env-file=all.env", "-e", print],
   Bun: [process.execPath, "--env-file=all.env", "-e", print],
-  dotenv: [node, "-e", `require("${npmFolder}/node_modules/dotenv").config({ path: "all.env" }); ${print}`],
+  dotenv: [
+    node,
+    "-e",
+    `require("${npmDirectory}/node_modules/dotenv").config({ path: "all.env" }); ${print}`,
+  ],
   "python-dotenv": [
     python,
     "-c",
@@ -57,11 +61,11 @@ test.each(["dotenv", "env"])(`%s is read alike by all, and by import; seed ${see
   const values = Object.fromEntries(texts.map((text, at) => [`V${at}`, text]));
   const client = cluster.client({ timeoutMs: 30_000 }).namespace("a/");
   await client.batch(Object.entries(values).map(([key, value]) => ({ type: "put", key, value })));
-  const run = (line) => cluster.cli(line.split(" "), { cwd: cluster.folder });
+  const run = (line) => cluster.cli(line.split(" "), { cwd: cluster.directory });
   expect((await run(`export all.env --prefix a/ --strip-prefix --format ${format}`)).code).toBe(0);
   for (const [reader, command] of Object.entries(readers)) {
-    expect(Bun.spawnSync(command, { cwd: cluster.folder }).exitCode).toBe(0);
-    const read = await Bun.file(join(cluster.folder, "out.json")).json();
+    expect(Bun.spawnSync(command, { cwd: cluster.directory }).exitCode).toBe(0);
+    const read = await Bun.file(join(cluster.directory, "out.json")).json();
     const misread = Object.entries(values).filter(([name, text]) => read[name] !== text);
     expect({ reader, misread }).toEqual({ reader, misread: [] });
   }

@@ -1,13 +1,13 @@
 import { afterAll, expect, test } from "bun:test";
 import { linkAsEtcd } from "../etcd/as-etcd.ts";
-import { cleanUp, temporaryFolder } from "../processes.ts";
+import { cleanUp, temporaryDirectory } from "../processes.ts";
 import { thingDefinition } from "./kubernetes.ts";
 import { condaPrograms, goProgram, outputOf } from "./programs.ts";
 
 afterAll(cleanUp);
 
 test("controller-runtime's envtest starts kvraft as its etcd, serves a custom resource, and stops it", async () => {
-  const cwd = temporaryFolder();
+  const cwd = temporaryDirectory();
   await Bun.write(`${cwd}/crds/things.json`, JSON.stringify(thingDefinition));
   const env = {
     TEST_ASSET_ETCD: linkAsEtcd(),

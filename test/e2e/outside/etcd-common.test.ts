@@ -4,7 +4,7 @@ import { dirname, join } from "node:path";
 import { etcdFlags } from "../../../src/cli/etcd/flag-table.ts";
 import { isThorough } from "../../faults/repetitions.ts";
 import { linkAsEtcd } from "../etcd/as-etcd.ts";
-import { cleanUp, temporaryFolder } from "../processes.ts";
+import { cleanUp, temporaryDirectory } from "../processes.ts";
 import { canIsolate, isolated } from "./isolated/isolation.ts";
 import { etcdTool, goProgram, outputOf, run } from "./programs.ts";
 
@@ -49,7 +49,7 @@ test("etcd's tests/common pass", async () => {
     "{{.Dir}}",
     "go.etcd.io/etcd/tests/v3/common",
   ];
-  const cwd = join(temporaryFolder(), "common");
+  const cwd = join(temporaryDirectory(), "common");
   mkdirSync(cwd);
   symlinkSync(join((await outputOf(list)).trim(), "../fixtures"), join(cwd, "../fixtures"));
   const all = (await outputOf([common, "-test.list=^Test"], { cwd })).match(/^Test\w+$/gm);

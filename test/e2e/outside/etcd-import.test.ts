@@ -1,4 +1,4 @@
-// Goal: etcd's restore runbook works, and nobody serves stale data. Method: folders that the real etcdutl and etcd have made.
+// Goal: etcd's restore runbook works, and nobody serves stale data. Method: directories that the real etcdutl and etcd have made.
 
 import { afterAll, beforeAll, expect, spyOn, test } from "bun:test";
 import { cpSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
@@ -74,7 +74,7 @@ async function refusalOf(cluster) {
   return cluster.logOf(0).slice(logged);
 }
 
-test("three restored folders form their cluster only with the same content, although each server lists only itself", async () => {
+test("three restored directories form their cluster only with the same content, although each server lists only itself", async () => {
   await using cluster = new Cluster({ etcd });
   const logged = (text) =>
     until(
@@ -101,7 +101,7 @@ test("three restored folders form their cluster only with the same content, alth
   await cluster.awaitLeader();
   expect((await contentOf(cluster.etcdUrls[0])).revision).toBe(content.revision + 1);
 
-  // The same flags give the same id, but this folder has forgotten its votes.
+  // The same flags give the same id, but this directory has forgotten its votes.
   await cluster.kill9(1);
   await restore(cluster, 1);
   cluster.restart(1);
@@ -109,7 +109,7 @@ test("three restored folders form their cluster only with the same content, alth
   expect(cluster.logOf(1)).toContain("must not vote again");
 }, 180_000);
 
-test("a folder from before a second restore does not come back, although it has the same ids", async () => {
+test("a directory from before a second restore does not come back, although it has the same ids", async () => {
   await using cluster = new Cluster({ etcd });
   const old = newPath("old");
   for (const value of ["first", "second"]) {
@@ -163,7 +163,7 @@ test.each([["3.7", undefined], ...olderReleases.map((each) => [each, each])])(
   120_000,
 );
 
-test("a folder in which etcd has run, a damaged WAL, and a restore beside kvraft's data are refused", async () => {
+test("a directory in which etcd has run, a corrupt WAL, and a restore beside kvraft's data are refused", async () => {
   await using used = await restoredEtcd(snapshot);
   await etcdctl(used.url, "put late 1");
   await used.kill("SIGTERM");

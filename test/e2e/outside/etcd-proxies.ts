@@ -1,7 +1,7 @@
 /** Debian's nginx and haproxy in front of etcd ports. Each function returns the proxy, with its `address`. */
 import { join } from "node:path";
 import { freePorts } from "../ports.ts";
-import { temporaryFolder } from "../processes.ts";
+import { temporaryDirectory } from "../processes.ts";
 import { installDebianPackages } from "./install.ts";
 import { background } from "./programs.ts";
 
@@ -9,16 +9,16 @@ const nginx = await installDebianPackages("nginx");
 const haproxy = await installDebianPackages("haproxy");
 
 export async function startNginx(members: readonly string[]) {
-  const [address, folder] = [`127.0.0.1:${freePorts(1)[0]}`, temporaryFolder()];
-  const path = join(folder, "nginx.conf");
-  const folders = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"].map(
+  const [address, directory] = [`127.0.0.1:${freePorts(1)[0]}`, temporaryDirectory()];
+  const path = join(directory, "nginx.conf");
+  const directories = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"].map(
     (name) => `${name}_temp_path ${name};`,
   );
   await Bun.write(
     path,
     `daemon off; master_process off; pid nginx.pid; events {}
     http {
-      access_log off; ${folders.join(" ")}
+      access_log off; ${directories.join(" ")}
       upstream members { ${members.map((member) => `server ${member} max_fails=0;`).join(" ")} keepalive 8; }
       server {
         listen ${address} http2;
@@ -27,14 +27,14 @@ export async function startNginx(members: readonly string[]) {
       }
     }`,
   );
-  const command = [`${nginx.root}/usr/sbin/nginx`, "-p", folder, "-c", path, "-e", "stderr"];
+  const command = [`${nginx.root}/usr/sbin/nginx`, "-p", directory, "-c", path, "-e", "stderr"];
   return { ...background(command, { env: nginx.environment }), address };
 }
 
 /** In the mode "http", haproxy speaks HTTP/2 itself on both sides. */
 export async function startHaproxy(members: readonly string[], mode: "tcp" | "http") {
   const address = `127.0.0.1:${freePorts(1)[0]}`;
-  const path = join(temporaryFolder(), "haproxy.cfg");
+  const path = join(temporaryDirectory(), "haproxy.cfg");
   const protocol = mode === "http" ? "proto h2" : "";
   await Bun.write(
     path,

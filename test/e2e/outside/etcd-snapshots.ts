@@ -3,11 +3,11 @@ import { expect } from "bun:test";
 import { readdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { freePorts } from "../ports.ts";
-import { temporaryFolder } from "../processes.ts";
+import { temporaryDirectory } from "../processes.ts";
 import { installOnce, runInstaller } from "./install.ts";
 import { etcdTool, goProgram, outputOf, run, startEtcd } from "./programs.ts";
 
-export const newPath = (name = "etcd.db") => join(temporaryFolder(), name);
+export const newPath = (name = "etcd.db") => join(temporaryDirectory(), name);
 
 export async function etcdctl(url, words, options = {}) {
   return outputOf([await goProgram("etcdctl"), `--endpoints=${url}`, ...words.split(" ")], options);
@@ -24,13 +24,13 @@ export async function contentOf(url, flags = "") {
 export async function etcdRelease(version) {
   if (version === undefined) return { etcd: await goProgram("etcd"), etcdutl: await etcdTool("etcdutl") };
   const modules = ["server", "etcdutl"].map((name) => `go.etcd.io/etcd/${name}/v3`);
-  const folder = await installOnce(`go-etcd-${version}`, async (folder) => {
-    const go = (...words) => runInstaller("go", "-C", folder, ...words);
+  const directory = await installOnce(`go-etcd-${version}`, async (directory) => {
+    const go = (...words) => runInstaller("go", "-C", directory, ...words);
     await go("mod", "init", "judge");
     await go("get", ...modules.map((module) => `${module}@v${version}`));
     await go("build", "-mod=mod", "-o", ".", ...modules);
   });
-  return { etcd: join(folder, "server"), etcdutl: join(folder, "etcdutl") };
+  return { etcd: join(directory, "server"), etcdutl: join(directory, "etcdutl") };
 }
 
 export async function etcdutlRestore(snapshot, dataDir, flags = [], version = undefined) {
@@ -47,17 +47,17 @@ export async function restoredEtcd(snapshot, flags = [], version = undefined) {
 export const release35 = "3.5.37";
 export const olderReleases = process.env.SLOW === "1" ? [release35, "3.6.18"] : [];
 
-/** All names below a folder, with the hashes of the files. */
-export function filesOf(folder) {
-  return readdirSync(folder, { recursive: true, encoding: "utf8" })
+/** All names below a directory, with the hashes of the files. */
+export function filesOf(directory) {
+  return readdirSync(directory, { recursive: true, encoding: "utf8" })
     .sort()
     .map((name) => [
       name,
-      statSync(join(folder, name)).isFile() && Bun.hash(readFileSync(join(folder, name))),
+      statSync(join(directory, name)).isFile() && Bun.hash(readFileSync(join(directory, name))),
     ]);
 }
 
-/** Checks that a real etcd fails on a folder of kvraft, and changes nothing. */
+/** Checks that a real etcd fails on a directory of kvraft, and changes nothing. */
 export async function startEtcdByMistake(dataDir, flags = [], version = undefined) {
   const [url, peerUrl] = freePorts(2).map((port) => `http://127.0.0.1:${port}`);
   const before = filesOf(dataDir);

@@ -2,7 +2,7 @@ import { afterAll, describe, expect, test } from "bun:test";
 import { join } from "node:path";
 import { binary, kvraft } from "../binary.ts";
 import { Cluster } from "../cluster.ts";
-import { cleanUp, temporaryFolder } from "../processes.ts";
+import { cleanUp, temporaryDirectory } from "../processes.ts";
 import { until } from "../wait.ts";
 import { background, condaPrograms, goProgram, outputOf, run, startEtcd } from "./programs.ts";
 
@@ -230,7 +230,7 @@ describe.each(["3.4", "3.7"])("etcdctl %s", (version) => {
 
   test("snapshot save writes a file that kvraft restores", async () => {
     await using cluster = await startCluster();
-    const path = join(temporaryFolder(), "saved.db");
+    const path = join(temporaryDirectory(), "saved.db");
     const large = crypto.getRandomValues(new Uint8Array(3_000_000));
     await cluster.client().put("large", large);
     const follower = ((await cluster.awaitLeader()) + 1) % 3;

@@ -24,7 +24,7 @@ import { sendLargeUpkeep } from "../../faults/sim/large-upkeep.ts";
 import { binary } from "../binary.ts";
 import { Cluster } from "../cluster.ts";
 import { fill, takeAllBlocks, untilItWrites, value } from "../disks/filling.ts";
-import { atEnd, cleanUp, temporaryFolder } from "../processes.ts";
+import { atEnd, cleanUp, temporaryDirectory } from "../processes.ts";
 import { mountTmpfs, resizeTmpfs } from "../tmpfs.ts";
 import { hangMs, until } from "../wait.ts";
 import { installDebianPackages } from "./install.ts";
@@ -38,7 +38,7 @@ const block = new Uint8Array(4096);
 const patient = { timeoutMs: hangMs };
 
 async function mountImage(type: string, megabytes: number, ...flags: string[]): Promise<string> {
-  const [image, path] = [join(temporaryFolder(), "image"), temporaryFolder()];
+  const [image, path] = [join(temporaryDirectory(), "image"), temporaryDirectory()];
   writeFileSync(image, "");
   truncateSync(image, megabytes * mebibyte);
   await $`${`${root}/sbin/mkfs.${type}`} -q ${flags} ${image}`
@@ -125,11 +125,11 @@ test.each([1, 2, 3, 4, 5])(
   "a log of %i segments goes on in its spare segment on a full xfs",
   async (count) => {
     const disk = await mountImage("xfs", 300);
-    const folder = join(disk, "log");
-    mkdirSync(folder);
-    const names = Array.from({ length: count + 1 }, (_, at) => join(folder, segmentName(at + 1, at + 1)));
+    const directory = join(disk, "log");
+    mkdirSync(directory);
+    const names = Array.from({ length: count + 1 }, (_, at) => join(directory, segmentName(at + 1, at + 1)));
     for (const path of names.slice(0, -1)) writeFileSync(path, "");
-    const spare = new SpareSegment(new BunDisk(), folder);
+    const spare = new SpareSegment(new BunDisk(), directory);
     expect(spare.allocate(mebibyte)).toBe(true);
     const end = await keepFull(disk);
     const { path } = spare.take();
@@ -203,7 +203,7 @@ test("a rollback on a full disk is warned of, and after 0.9.0 has used up the re
 });
 
 test("a small member of this release does not hold up a quorum of 0.9.0", async () => {
-  const disks = [mountTmpfs("16m")!, temporaryFolder(), temporaryFolder()];
+  const disks = [mountTmpfs("16m")!, temporaryDirectory(), temporaryDirectory()];
   await using cluster = new Cluster({ dataDir: (index) => join(disks[index], "data") });
   for (const [index, server] of cluster.servers.entries())
     Object.assign(server, { binary: index === 0 ? binary : await programOf("0.9.0") }).start();

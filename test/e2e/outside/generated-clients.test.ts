@@ -30,10 +30,10 @@ test.each([
 ])("a generated client works: %s", async (script, generate) => {
   await using cluster = new Cluster({ nodes: 1 });
   const [url] = await startWithHttp(cluster);
-  await Bun.write(join(cluster.folder, "openapi.json"), await (await fetch(`${url}/openapi.json`)).text());
+  await Bun.write(join(cluster.directory, "openapi.json"), await (await fetch(`${url}/openapi.json`)).text());
   const run = async (...command: string[]) => {
-    const env = { ...java, PATH: `${programs}:${java["PATH"]}`, PYTHONPATH: cluster.folder };
-    const child = track(Bun.spawn(command, { cwd: cluster.folder, env, stdout: "pipe", stderr: "pipe" }));
+    const env = { ...java, PATH: `${programs}:${java["PATH"]}`, PYTHONPATH: cluster.directory };
+    const child = track(Bun.spawn(command, { cwd: cluster.directory, env, stdout: "pipe", stderr: "pipe" }));
     const [stdout, stderr, status] = await Promise.all([
       child.stdout.text(),
       child.stderr.text(),

@@ -3,7 +3,7 @@ import { copyFileSync } from "node:fs";
 import { join } from "node:path";
 import { TestCa } from "../../cluster/tls/certificates.ts";
 import { Cluster } from "../cluster.ts";
-import { cleanUp, temporaryFolder } from "../processes.ts";
+import { cleanUp, temporaryDirectory } from "../processes.ts";
 import { installOnce, installPythonPackages, runInstaller } from "./install.ts";
 import { condaPrograms, outputOf } from "./programs.ts";
 
@@ -16,9 +16,9 @@ const source = (name) => join(import.meta.dir, "grpc-clients", name);
 async function java() {
   const hasTools = Bun.which("mvn") !== null && Bun.which("javac") !== null;
   const tools = hasTools ? [] : ["env", `PATH=${await condaPrograms("maven")}:${process.env.PATH}`];
-  const jars = await installOnce("jetcd-0.8.5", (folder) => {
-    copyFileSync(source("pom.xml"), join(folder, "pom.xml"));
-    const flags = ["-q", "-B", "-f", folder, `-Dmaven.repo.local=${folder}/repository`];
+  const jars = await installOnce("jetcd-0.8.5", (directory) => {
+    copyFileSync(source("pom.xml"), join(directory, "pom.xml"));
+    const flags = ["-q", "-B", "-f", directory, `-Dmaven.repo.local=${directory}/repository`];
     return runInstaller(
       ...tools,
       "mvn",
@@ -49,7 +49,7 @@ test.each([
   ["etcd3 on Node.js", () => ["node", source("smoke.mjs")]],
 ])("%s puts, lists and watches under mutual TLS", async (_, install) => {
   const command = await install();
-  const ca = await TestCa.make(temporaryFolder());
+  const ca = await TestCa.make(temporaryDirectory());
   await using cluster = await Cluster.start({
     nodes: 1,
     etcd: {},

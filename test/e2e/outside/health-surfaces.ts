@@ -3,7 +3,7 @@ import { writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { GrpcClient } from "../etcd/clients.ts";
 import { freePorts } from "../ports.ts";
-import { temporaryFolder } from "../processes.ts";
+import { temporaryDirectory } from "../processes.ts";
 import { setVariables } from "../standby/sites.ts";
 
 /** Gives each server all three listeners. Call it before they start. */
@@ -82,7 +82,7 @@ export function checkAlerts(promtool, samples, candidates, firing) {
       },
     ],
   };
-  const path = join(temporaryFolder(), "tests.yml");
+  const path = join(temporaryDirectory(), "tests.yml");
   writeFileSync(path, JSON.stringify({ rule_files: [resolve("ops/monitoring/alerts.yml")], tests: [test] }));
   const { stdout, stderr, success } = Bun.spawnSync([promtool, "test", "rules", path]);
   return success ? "" : `${stdout}${stderr}`;

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { chromium } from "playwright-core";
 import { version } from "../../../package.json";
 import { Cluster } from "../cluster.ts";
-import { damageLog } from "../folder-losses.ts";
+import { damageLog } from "../directory-losses.ts";
 import { cleanUp } from "../processes.ts";
 import { smallLimits } from "../small-limits.ts";
 import { awaitFollowing, patient, Sites, startAll, wipe } from "../standby/sites.ts";
@@ -49,7 +49,7 @@ lagging        | Behind                             | degraded    | 2 of 3  | li
 without quorum | NoQuorum (Behind)                  | unavailable |         | live grpc               | NoLeader NotReady
 over the quota | OverQuota                          | degraded    | 0 of 1  | live ready primary grpc | QuotaExceeded
 stalled        | LogStalled                         | degraded    | 0 of 1  | live grpc               | NotReady
-corrupt        | Corrupt                            | degraded    | 0 of 1  | live ready primary grpc | Damaged
+corrupt        | Corrupt                            | degraded    | 0 of 1  | live ready primary grpc | Corrupt
 standby        |                                    | healthy     | 1 of 1  | live ready grpc         |
 cut off        | SourceUnreachable (StandbyLagging) | degraded    | 0 of 1  | live ready grpc         | StandbyLagging
 halted         | StandbyHalted (StandbyLagging)     | degraded    | 0 of 1  | live ready grpc         | StandbyLagging StandbyHalted
@@ -151,7 +151,7 @@ test("forming, lagging, and without a quorum", async () => {
     return (await cluster.status()).slice(0, 2).every(({ firstIndex }) => firstIndex > lastIndex + 30);
   });
   // Member 2 gets a snapshot, and cannot finish storing it.
-  const hangs = join(cluster.folder, "hangs");
+  const hangs = join(cluster.directory, "hangs");
   mkdirSync(hangs);
   cluster.servers[2].environment = { ...cluster.servers[2].environment, KVRAFT_TEST_HANGS: hangs };
   for (const index of [0, 1]) cluster.pause(index);
@@ -169,7 +169,7 @@ test("healthy, stalled, and corrupt", async () => {
     nodes: 1,
     timings: { diskStall: "10m", electionMin: "1s", electionMax: "2s" },
   });
-  const hangs = join(cluster.folder, "hangs");
+  const hangs = join(cluster.directory, "hangs");
   mkdirSync(hangs);
   startAll(withListeners(cluster, { KVRAFT_TEST_HANGS: hangs }));
   await expectState("healthy", cluster);
@@ -279,5 +279,5 @@ test("a member of 0.9.0 is judged by the same rules, and its command agrees abou
   damageLog(cluster.dataDir(1));
   await cluster.cli(["scrub"]);
   const { stdout } = Bun.spawnSync([older, "-e", cluster.endpoints, "health"]);
-  expect(`${stdout}`).toContain(`${cluster.address(1)}: The scrub has found damage`);
+  expect(`${stdout}`).toContain(`${cluster.address(1)}: The scrub has found corruption`);
 });

@@ -6,7 +6,7 @@ import { $ } from "bun";
 import { version } from "../../../package.json";
 import { binary, kvraft } from "../binary.ts";
 import { freePorts } from "../ports.ts";
-import { cleanUp, temporaryFolder } from "../processes.ts";
+import { cleanUp, temporaryDirectory } from "../processes.ts";
 import { until } from "../wait.ts";
 import { buildArtifacts, manualBlocks, renderChart } from "./artifacts.ts";
 import { installDebianPackages } from "./install.ts";
@@ -78,7 +78,7 @@ test("the manual's one line serves etcd's API and a console that writes, and a r
 
 test("the manual's three containers form a cluster, back up to S3, and replace one that has lost its volume", async () => {
   const [, start, form] = manualBlocks("Container");
-  const keys = temporaryFolder();
+  const keys = temporaryDirectory();
   await kvraft(["cert", "key"], { cwd: keys });
   const backups = variableFlags({
     ...s3Variables,
@@ -144,7 +144,7 @@ test("the Containerfile builds an image with a shell", async () => {
 async function startPods(values, secrets: Record<string, string>) {
   const objects = await renderChart({ image: { repository: "localhost/kvraft" }, ...values });
   const { spec } = objects.StatefulSet.spec.template;
-  const config = temporaryFolder();
+  const config = temporaryDirectory();
   for (const [name, text] of Object.entries(objects.ConfigMap.data)) writeFileSync(`${config}/${name}`, text);
   await $`chmod -R a+rX ${config} ${Object.values(secrets)}`;
   const sourceOf = ({ name, mountPath }) => {
@@ -172,7 +172,7 @@ async function startPods(values, secrets: Record<string, string>) {
 }
 
 test("the chart's pods pass their probes under mutual TLS, and restore their encrypted backups", async () => {
-  const [tls, root, key] = [temporaryFolder(), temporaryFolder(), temporaryFolder()];
+  const [tls, root, key] = [temporaryDirectory(), temporaryDirectory(), temporaryDirectory()];
   const names = [0, 1, 2].map((at) => `kvraft-${at}`);
   await $`${binary} cert ca --dir . && ${binary} cert server --dir . ${names} ${podHosts}
     mv kvraft-0.crt tls.crt && mv kvraft-0.key tls.key
@@ -212,20 +212,20 @@ test("the chart's pods pass their probes under mutual TLS, and restore their enc
 
 test("each platform has the libraries of its own architecture, the bytes are reproducible, and a registry takes them", async () => {
   // Small programs stand in for the binaries, because compiling for arm64 takes half a minute.
-  const arm64 = `${temporaryFolder()}/kvraft`;
+  const arm64 = `${temporaryDirectory()}/kvraft`;
   writeFileSync(arm64, "/lib/ld-linux-aarch64.so.1");
   const first = await buildArtifacts("image", ["/bin/true", arm64]);
   cpSync("/bin/true", `${arm64}-x64`);
   const second = await buildArtifacts("image", [`${arm64}-x64`, arm64], {
     TZ: "Asia/Tokyo",
-    TMPDIR: temporaryFolder(),
+    TMPDIR: temporaryDirectory(),
   });
   const sumsOf = (directory) => $`sha256sum ${readdirSync(directory).sort()}`.cwd(directory).text();
   expect(await sumsOf(second)).toBe(await sumsOf(first));
   await expect(buildArtifacts("image", ["/etc/passwd"])).rejects.toThrow("it is no Linux binary for glibc");
 
   const { root, environment } = await installDebianPackages("skopeo", "docker-registry");
-  const [work, address] = [temporaryFolder(), `127.0.0.1:${freePorts(1)[0]}`];
+  const [work, address] = [temporaryDirectory(), `127.0.0.1:${freePorts(1)[0]}`];
   writeFileSync(
     `${work}/registry.yml`,
     `{version: "0.1", storage: {inmemory: {}}, http: {addr: "${address}"}}`,

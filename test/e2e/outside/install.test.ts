@@ -2,14 +2,14 @@
 import { expect, test } from "bun:test";
 import { readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { temporaryFolder } from "../processes.ts";
+import { temporaryDirectory } from "../processes.ts";
 import { installOnce } from "./install.ts";
 
 /** Starts a process whose installation writes the file `first`, and then lasts until its input ends. */
 async function beginInstallation(parent: string) {
   const script = `import { installOnce } from "${import.meta.dir}/install.ts";
-    await installOnce("program", async (folder) => {
-      await Bun.write(folder + "/first", "");
+    await installOnce("program", async (directory) => {
+      await Bun.write(directory + "/first", "");
       console.log("begun");
       await Bun.stdin.text();
     }, "${parent}");`;
@@ -18,10 +18,10 @@ async function beginInstallation(parent: string) {
   return holder;
 }
 
-const writeSecond = async (folder: string) => writeFileSync(join(folder, "second"), "");
+const writeSecond = async (directory: string) => writeFileSync(join(directory, "second"), "");
 
 test("a process waits for the installation of another one, and does not repeat it", async () => {
-  const parent = temporaryFolder();
+  const parent = temporaryDirectory();
   const holder = await beginInstallation(parent);
   const installed = installOnce("program", writeSecond, parent);
   await holder.stdin.end();
@@ -30,7 +30,7 @@ test("a process waits for the installation of another one, and does not repeat i
 });
 
 test("the installation of a killed process is made anew", async () => {
-  const parent = temporaryFolder();
+  const parent = temporaryDirectory();
   const holder = await beginInstallation(parent);
   const installed = installOnce("program", writeSecond, parent);
   holder.kill("SIGKILL");
@@ -38,7 +38,7 @@ test("the installation of a killed process is made anew", async () => {
 });
 
 test("an installation that has failed is made anew", async () => {
-  const parent = temporaryFolder();
+  const parent = temporaryDirectory();
   const failed = installOnce("program", () => Promise.reject(new Error("no network")), parent);
   await expect(failed).rejects.toThrow("no network");
   expect(readdirSync(await installOnce("program", writeSecond, parent))).toEqual(["second"]);

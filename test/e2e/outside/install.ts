@@ -23,25 +23,25 @@ const installations = join(import.meta.dir, "../../../node_modules/.outside");
  */
 export async function installOnce(
   name: string,
-  fill: (folder: string) => Promise<void>,
+  fill: (directory: string) => Promise<void>,
   parent = installations,
 ): Promise<string> {
   mkdirSync(parent, { recursive: true });
   // Some programs remember their path, which must outlive a checkout that only links to this directory.
-  const folder = join(realpathSync(parent), name);
-  const mark = `${folder}.installed`;
-  if (existsSync(mark)) return folder;
-  const lock = openSync(`${folder}.lock`, "a");
+  const directory = join(realpathSync(parent), name);
+  const mark = `${directory}.installed`;
+  if (existsSync(mark)) return directory;
+  const lock = openSync(`${directory}.lock`, "a");
   try {
     // The lock belongs to the open file, which flock(1) inherits. So the kernel releases it when this process is killed.
     if ((await Bun.spawn(["flock", "0"], { stdin: lock }).exited) !== 0)
-      throw new Error(`Cannot install ${name}: flock has failed on ${folder}.lock`);
-    if (existsSync(mark)) return folder;
-    rmSync(folder, { recursive: true, force: true });
-    mkdirSync(folder);
-    await fill(folder);
+      throw new Error(`Cannot install ${name}: flock has failed on ${directory}.lock`);
+    if (existsSync(mark)) return directory;
+    rmSync(directory, { recursive: true, force: true });
+    mkdirSync(directory);
+    await fill(directory);
     await Bun.write(mark, "");
-    return folder;
+    return directory;
   } finally {
     closeSync(lock);
   }
@@ -68,10 +68,10 @@ export async function installDebianPackages(...packages: string[]) {
     throw new Error(
       `Cannot install ${packages.join(", ")}: there is no apt-get; use Debian, or a container of it`,
     );
-  const root = await installOnce(`debian-${packages.join("_")}`, async (folder) => {
-    const [lists, archives] = [join(folder, "apt/lists"), join(folder, "apt/archives")];
+  const root = await installOnce(`debian-${packages.join("_")}`, async (directory) => {
+    const [lists, archives] = [join(directory, "apt/lists"), join(directory, "apt/archives")];
     for (const each of [lists, archives]) mkdirSync(join(each, "partial"), { recursive: true });
-    const settings = [`Dir::State::lists=${lists}`, `Dir::Cache=${folder}/apt`, "Debug::NoLocking=1"];
+    const settings = [`Dir::State::lists=${lists}`, `Dir::Cache=${directory}/apt`, "Debug::NoLocking=1"];
     const apt = ["apt-get", "-qq", ...settings.flatMap((setting) => ["-o", setting])];
     await runInstaller(...apt, "update");
     await runInstaller(
@@ -83,10 +83,10 @@ export async function installDebianPackages(...packages: string[]) {
       ...packages,
     );
     for (const name of readdirSync(archives).filter((name) => name.endsWith(".deb")))
-      await runInstaller("dpkg-deb", "--extract", join(archives, name), folder);
-    rmSync(join(folder, "apt"), { recursive: true });
+      await runInstaller("dpkg-deb", "--extract", join(archives, name), directory);
+    rmSync(join(directory, "apt"), { recursive: true });
   });
-  // Some libraries are in folders of their own, which their users name by absolute paths.
+  // Some libraries are in directories of their own, which their users name by absolute paths.
   const libraries = new Bun.Glob("**/lib*.so*").scanSync({ cwd: root, absolute: true });
   const environment = {
     PATH: `${root}/usr/sbin:${root}/usr/bin:${process.env["PATH"]}`,
@@ -96,7 +96,7 @@ export async function installDebianPackages(...packages: string[]) {
 }
 
 /**
- * Installs packages of PyPI, such as `etcd3==0.12.0`, into a virtual environment of their own. Returns its folder of
+ * Installs packages of PyPI, such as `etcd3==0.12.0`, into a virtual environment of their own. Returns its directory of
  * programs, in which `python` can import them.
  */
 export async function installPythonPackages(...requirements: string[]): Promise<string> {
@@ -106,9 +106,9 @@ export async function installPythonPackages(...requirements: string[]): Promise<
     );
   const root = await installOnce(
     `python-${Bun.hash(requirements.join(" ")).toString(36)}`,
-    async (folder) => {
-      await runInstaller("python3", "-m", "venv", folder);
-      await runInstaller(join(folder, "bin/pip"), "install", "--quiet", "--no-compile", ...requirements);
+    async (directory) => {
+      await runInstaller("python3", "-m", "venv", directory);
+      await runInstaller(join(directory, "bin/pip"), "install", "--quiet", "--no-compile", ...requirements);
     },
   );
   return join(root, "bin");

@@ -1,7 +1,7 @@
 import { afterAll, expect, test } from "bun:test";
 import { awaitSaved } from "../backups/saved.ts";
 import { Cluster } from "../cluster.ts";
-import { cleanUp, temporaryFolder } from "../processes.ts";
+import { cleanUp, temporaryDirectory } from "../processes.ts";
 import { until } from "../wait.ts";
 import { configMap, Kubernetes } from "./kubernetes.ts";
 
@@ -11,7 +11,7 @@ const kube = await Kubernetes.make();
 afterAll(cleanUp);
 
 test("deleted ConfigMaps come back after a compaction, and all other objects keep their later changes", async () => {
-  const backup = { to: temporaryFolder(), continuous: "200ms" };
+  const backup = { to: temporaryDirectory(), continuous: "200ms" };
   await using cluster = await Cluster.start({ nodes: 1, etcd: {}, history: { automatic: false }, backup });
   const client = cluster.client({ timeoutMs: 60_000 });
   await kube.startApiServer(cluster.etcdUrls, undefined);

@@ -43,7 +43,7 @@ test("every value of an API server is decoded, whatever its kind", async () => {
   await using cluster = new Cluster({ nodes: 1, etcd: {} });
   cluster.servers[0].start();
   await cluster.awaitLeader();
-  const encryption = join(cluster.folder, "encryption.json");
+  const encryption = join(cluster.directory, "encryption.json");
   const providers = [{ aescbc: { keys: [{ name: "key1", secret: randomBytes(32).toString("base64") }] } }];
   const resources = [{ resources: ["serviceaccounts"], providers }];
   await Bun.write(

@@ -1,16 +1,16 @@
 import { generateKeyPairSync, randomBytes } from "node:crypto";
 import { join } from "node:path";
 import { freePorts } from "../ports.ts";
-import { temporaryFolder } from "../processes.ts";
+import { temporaryDirectory } from "../processes.ts";
 import { until } from "../wait.ts";
 import { background, condaPrograms, outputOf, run } from "./programs.ts";
 
 /** A control plane on loopback, without nodes. Its keys outlive its API servers, so it can move to another database. */
 export class Kubernetes {
-  readonly #folder = temporaryFolder();
+  readonly #directory = temporaryDirectory();
   readonly #port = freePorts(1)[0];
   readonly #token = randomBytes(16).toString("hex");
-  readonly config = join(this.#folder, "config");
+  readonly config = join(this.#directory, "config");
   #bin;
   #ca;
 
@@ -23,8 +23,11 @@ export class Kubernetes {
   async #prepare() {
     this.#bin = await condaPrograms("kubernetes-server=1.34", "kubernetes-client=1.34");
     const { privateKey } = generateKeyPairSync("rsa", { modulusLength: 2048 });
-    await Bun.write(join(this.#folder, "accounts.key"), privateKey.export({ type: "pkcs1", format: "pem" }));
-    await Bun.write(join(this.#folder, "tokens.csv"), `${this.#token},admin,1,system:masters\n`);
+    await Bun.write(
+      join(this.#directory, "accounts.key"),
+      privateKey.export({ type: "pkcs1", format: "pem" }),
+    );
+    await Bun.write(join(this.#directory, "tokens.csv"), `${this.#token},admin,1,system:masters\n`);
     const cluster = {
       server: `https://127.0.0.1:${this.#port}`,
       "certificate-authority": "certs/apiserver.crt",
@@ -62,7 +65,7 @@ export class Kubernetes {
         "--service-account-signing-key-file=accounts.key",
         ...flags,
       ],
-      { cwd: this.#folder },
+      { cwd: this.#directory },
     );
     const isReady = async () => {
       await Bun.sleep(500);
@@ -84,7 +87,7 @@ export class Kubernetes {
 
   /** The command of kubectl with these words. */
   command(words) {
-    const cache = `--cache-dir=${join(this.#folder, "cache")}`;
+    const cache = `--cache-dir=${join(this.#directory, "cache")}`;
     return [join(this.#bin, "kubectl"), `--kubeconfig=${this.config}`, cache, ...words.split(" ")];
   }
 
@@ -102,7 +105,7 @@ export class Kubernetes {
 
   /** Sends one request without the cost of starting kubectl. */
   async request(method, path, body) {
-    this.#ca ??= await Bun.file(join(this.#folder, "certs/apiserver.crt")).text();
+    this.#ca ??= await Bun.file(join(this.#directory, "certs/apiserver.crt")).text();
     const headers = { Authorization: `Bearer ${this.#token}`, "Content-Type": "application/json" };
     return fetch(`https://127.0.0.1:${this.#port}${path}`, {
       method,

@@ -5,7 +5,7 @@ import { $ } from "bun";
 import { version } from "../../../package.json";
 import { isThorough } from "../../faults/repetitions.ts";
 import { binary, kvraft } from "../binary.ts";
-import { cleanUp, temporaryFolder } from "../processes.ts";
+import { cleanUp, temporaryDirectory } from "../processes.ts";
 import { buildArtifacts } from "./artifacts.ts";
 import { installDebianPackages } from "./install.ts";
 import { outputOf, run } from "./programs.ts";
@@ -33,7 +33,7 @@ async function installTools() {
   const { root, environment } = await installDebianPackages("lintian", "rpmlint", "rpm", "cpio");
   const perlPaths = (await $`/usr/bin/perl -e 'print join ":", @INC'`.text()).split(":");
   // nfpm writes absolute names, so rpmlint's "cpio -id" would unpack the rpm into this machine's /usr.
-  const home = temporaryFolder();
+  const home = temporaryDirectory();
   const cpio = Bun.which("cpio", { PATH: `${root}/bin:${root}/usr/bin` });
   writeFileSync(`${home}/cpio`, `#!/bin/sh\nexec "${cpio}" --no-absolute-filenames "$@"\n`, { mode: 0o755 });
   const env = {
@@ -54,7 +54,7 @@ beforeAll(async () => {
 }, 1_800_000);
 
 test("the deb has the binary, its unit, its manual and its completions, and owns no data", async () => {
-  const root = temporaryFolder();
+  const root = temporaryDirectory();
   await $`dpkg-deb --raw-extract ${deb} ${root}/deb`;
   const files = (await $`find etc usr -type f -printf '/%p\n'`.cwd(`${root}/deb`).text()).trim().split("\n");
   const own = [
@@ -83,7 +83,7 @@ test("the deb has the binary, its unit, its manual and its completions, and owns
 test("the rpm has the same files and scripts, and its digests are right", async () => {
   const { root, env } = await installTools();
   const ask = (...args) =>
-    outputOf([`${root}/usr/bin/rpm`, `--dbpath=${temporaryFolder()}`, ...args, rpm], { env });
+    outputOf([`${root}/usr/bin/rpm`, `--dbpath=${temporaryDirectory()}`, ...args, rpm], { env });
   const own = ["/etc/kvraft", "/usr/share/doc/kvraft", "/usr/share/zsh/site-functions/_kvraft"];
   expect((await ask("-qpl")).trim().split("\n").sort()).toEqual([...common, ...own].sort());
   expect(await ask("-qp", "--queryformat=%{POSTIN}%{PREUN}%{POSTUN}")).toBe(
@@ -113,7 +113,7 @@ test("rpmlint finds no error and no warning beyond those that rpmlint.toml expla
 
 test("the packages are reproducible", async () => {
   // A small program stands in for the binary, which takes seconds to compress.
-  const copy = `${temporaryFolder()}/kvraft`;
+  const copy = `${temporaryDirectory()}/kvraft`;
   cpSync("/bin/true", copy);
   const sumsOf = (directory) => $`sha256sum ${readdirSync(directory).sort()}`.cwd(directory).text();
   const first = await sumsOf(small);

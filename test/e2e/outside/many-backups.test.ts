@@ -5,7 +5,7 @@ import { formatIncrementName } from "../../../src/backup/chain/increment-name.ts
 import { repetitions } from "../../faults/repetitions.ts";
 import { binary, cleanEnvironment } from "../binary.ts";
 import { Cluster } from "../cluster.ts";
-import { cleanUp, temporaryFolder } from "../processes.ts";
+import { cleanUp, temporaryDirectory } from "../processes.ts";
 import { until } from "../wait.ts";
 
 afterAll(cleanUp);
@@ -34,8 +34,8 @@ function addOldChains(to: string): void {
 }
 
 test(`with ${chains * increments} backup files, the helpers and a restore each take less than 100 MiB`, async () => {
-  const folder = temporaryFolder();
-  const to = `${folder}/backups`;
+  const directory = temporaryDirectory();
+  const to = `${directory}/backups`;
   mkdirSync(to);
   const backup = { to, every: "1h", keep: 1000, continuous: "1s" };
   await using cluster = await Cluster.start({ nodes: 1, backup });

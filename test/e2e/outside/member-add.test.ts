@@ -3,7 +3,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { binary, kvraft } from "../binary.ts";
 import { freePorts } from "../ports.ts";
-import { cleanUp, temporaryFolder } from "../processes.ts";
+import { cleanUp, temporaryDirectory } from "../processes.ts";
 import { until } from "../wait.ts";
 import { background, goProgram, run } from "./programs.ts";
 
@@ -17,7 +17,7 @@ const [etcd, etcdctl] = [await goProgram("etcd"), await goProgram("etcdctl")];
 function serverOf(kind: string, name: string) {
   const [port, peerPort, etcdPort] = freePorts(3);
   const [peerUrl, url] = [`http://127.0.0.1:${peerPort}`, `http://127.0.0.1:${etcdPort}`];
-  const folder = temporaryFolder();
+  const directory = temporaryDirectory();
   const own = { name, peerUrl, entry: { name, ip: "127.0.0.1", port, peerPort } };
   const ctl = async (line: string) => {
     const { stdout, stderr } = await run([
@@ -32,7 +32,7 @@ function serverOf(kind: string, name: string) {
     const [all, state, dataDir] = [
       [own, ...others],
       others.length === 0 ? "new" : "existing",
-      join(folder, "data"),
+      join(directory, "data"),
     ];
     if (kind === "etcd")
       return background([
@@ -49,8 +49,8 @@ function serverOf(kind: string, name: string) {
       etcd: { listen: `127.0.0.1:${etcdPort}` },
       membership: { peerUrls: [peerUrl], state, reservedOnly: true, learnersMax: 1 },
     };
-    writeFileSync(join(folder, "config.yml"), JSON.stringify(config));
-    return background([binary, "server", join(folder, "config.yml")]);
+    writeFileSync(join(directory, "config.yml"), JSON.stringify(config));
+    return background([binary, "server", join(directory, "config.yml")]);
   };
   return {
     ...{ ...own, url, ctl, start },

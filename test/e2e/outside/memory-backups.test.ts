@@ -2,7 +2,7 @@ import { afterAll, expect, test } from "bun:test";
 import { randomBytes } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { isThorough } from "../../faults/repetitions.ts";
-import { cleanUp, temporaryFolder } from "../processes.ts";
+import { cleanUp, temporaryDirectory } from "../processes.ts";
 import { until } from "../wait.ts";
 import { LimitedCluster } from "./cgroups.ts";
 
@@ -78,8 +78,8 @@ for (const [count, isEncrypted, isSlow] of [
   test.skipIf(isSlow && !isThorough)(
     `in 256 MiB: ${isEncrypted ? "an encrypted" : "a"} backup of a deletion of ${count} names of ${nameBytes} bytes`,
     async () => {
-      const folder = temporaryFolder();
-      const [to, keyFile] = [`${folder}/backups`, `${folder}/key`];
+      const directory = temporaryDirectory();
+      const [to, keyFile] = [`${directory}/backups`, `${directory}/key`];
       const backup = { to, every: "1h", continuous: "1s", testEvery: "0s", ...(isEncrypted && { keyFile }) };
       await using cluster = new LimitedCluster([2048]);
       if (isEncrypted) expect(await cluster.cli(["snapshot", "keygen", keyFile])).toMatchObject({ code: 0 });

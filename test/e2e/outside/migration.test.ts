@@ -2,7 +2,7 @@ import { afterAll, expect, test } from "bun:test";
 import { join } from "node:path";
 import { kvraft } from "../binary.ts";
 import { Cluster } from "../cluster.ts";
-import { cleanUp, temporaryFolder } from "../processes.ts";
+import { cleanUp, temporaryDirectory } from "../processes.ts";
 import { until } from "../wait.ts";
 import { configMap, Kubernetes, thingDefinition } from "./kubernetes.ts";
 import { goProgram, outputOf, startEtcd } from "./programs.ts";
@@ -29,7 +29,7 @@ test("a control plane moves from a snapshot of etcd to kvraft, and shows the sam
   const before = await objects();
   await first.kill();
 
-  const snapshot = join(temporaryFolder(), "etcd.db");
+  const snapshot = join(temporaryDirectory(), "etcd.db");
   await outputOf([etcdctl, `--endpoints=${etcd.url}`, "snapshot", "save", snapshot]);
   await using cluster = new Cluster({ etcd: {}, history: { automatic: false } });
   for (const server of cluster.servers) {

@@ -4,11 +4,11 @@ import { join } from "node:path";
 import { binary, cleanEnvironment } from "../binary.ts";
 import { Cluster } from "../cluster.ts";
 import { freePorts } from "../ports.ts";
-import { cleanUp, temporaryFolder, track } from "../processes.ts";
+import { cleanUp, temporaryDirectory, track } from "../processes.ts";
 import { until } from "../wait.ts";
 import { installDebianPackages } from "./install.ts";
 
-// Goal: with the line of docs/watch.md, a folder of 50 files reaches nginx by exactly one reload. nginx's log counts them.
+// Goal: with the line of docs/watch.md, a directory of 50 files reaches nginx by exactly one reload. nginx's log counts them.
 
 const { root, environment } = await installDebianPackages("nginx");
 const [recipe] = /^kvraft watch .*nginx.*$/m.exec(
@@ -18,8 +18,8 @@ afterAll(cleanUp);
 
 test("nginx serves a synced setting after one reload, also across a kill of the leader", async () => {
   await using cluster = await Cluster.start();
-  const [folder, settings, [port]] = [temporaryFolder(), temporaryFolder(), freePorts(1)];
-  const write = (name, text) => writeFileSync(join(folder, name), text, { mode: 0o755 });
+  const [directory, settings, [port]] = [temporaryDirectory(), temporaryDirectory(), freePorts(1)];
+  const write = (name, text) => writeFileSync(join(directory, name), text, { mode: 0o755 });
   const paths = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"].map(
     (name) => `${name}_temp_path ${name};`,
   );
@@ -29,22 +29,22 @@ test("nginx serves a synced setting after one reload, also across a kill of the 
     `daemon off; pid nginx.pid; error_log log notice; events {}
     http { access_log off; keepalive_timeout 0; ${paths.join(" ")} server { listen 127.0.0.1:${port}; include site.conf; } }`,
   );
-  write("nginx", `#!/bin/sh\nexec '${root}/usr/sbin/nginx' -p '${folder}' -c nginx.conf -e log "$@"`);
-  symlinkSync(binary, join(folder, "kvraft"));
+  write("nginx", `#!/bin/sh\nexec '${root}/usr/sbin/nginx' -p '${directory}' -c nginx.conf -e log "$@"`);
+  symlinkSync(binary, join(directory, "kvraft"));
   const env = cleanEnvironment({
     ...environment,
-    PATH: `${folder}:${environment.PATH}`,
+    PATH: `${directory}:${environment.PATH}`,
     KVRAFT_ENDPOINTS: cluster.endpoints,
   });
   const start = (line) =>
-    track(Bun.spawn(["sh", "-c", `exec ${line}`], { cwd: folder, env, stderr: "ignore" }));
+    track(Bun.spawn(["sh", "-c", `exec ${line}`], { cwd: directory, env, stderr: "ignore" }));
   const served = () =>
     fetch(`http://127.0.0.1:${port}`)
       .then((response) => response.text())
       .catch(() => "");
   const reloadsAt = async (text) => {
     await until(`nginx serves ${text}`, async () => (await served()) === text);
-    return readFileSync(join(folder, "log"), "utf8").split(": reconfiguring").length - 1;
+    return readFileSync(join(directory, "log"), "utf8").split(": reconfiguring").length - 1;
   };
   const sync = async (text) => {
     for (let at = 0; at < 50; at++)

@@ -31,20 +31,20 @@ beforeAll(async () => {
     .exec(manual)![1]!
     .replace("listen 80;", `listen 127.0.0.1:${manualPort};`)
     .replace("http://127.0.0.1:8001", url!);
-  const folders = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"].map(
+  const directories = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"].map(
     (name) => `${name}_temp_path ${name};`,
   );
-  const path = join(cluster.folder, "nginx.conf");
+  const path = join(cluster.directory, "nginx.conf");
   await Bun.write(
     path,
     `daemon off; master_process off; pid nginx.pid; events {}
     http {
-      access_log off; ${folders.join(" ")}
+      access_log off; ${directories.join(" ")}
       ${ofManual}
       server { listen 127.0.0.1:${defaultPort}; location /kvraft/ { proxy_pass ${url}/; } }
     }`,
   );
-  const command = [`${nginx.root}/usr/sbin/nginx`, "-p", cluster.folder, "-c", path, "-e", "stderr"];
+  const command = [`${nginx.root}/usr/sbin/nginx`, "-p", cluster.directory, "-c", path, "-e", "stderr"];
   track(Bun.spawn(command, { env: nginx.environment, stderr: "inherit" }));
   const isReady = () =>
     fetch(`${urlOf()}/readyz`).then(

@@ -3,7 +3,7 @@ import { cpSync, existsSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { pathWith, root, run, shellTools, tsc } from "../package/run.ts";
 import { freePorts } from "../ports.ts";
-import { cleanUp, temporaryFolder } from "../processes.ts";
+import { cleanUp, temporaryDirectory } from "../processes.ts";
 
 // Goal: each way to install the package gives a command that runs a cluster, and a library with types. The package
 // managers use the registry, on machines that have no make, and only one of Node.js and Bun.
@@ -19,11 +19,11 @@ afterEach(async () => {
 const sources = { tarball: "", git: "" };
 
 beforeAll(async () => {
-  const folder = temporaryFolder();
-  const name = await run(["npm", "pack", "--ignore-scripts", "--pack-destination", folder], root);
-  sources.tarball = join(folder, name.trim());
+  const directory = temporaryDirectory();
+  const name = await run(["npm", "pack", "--ignore-scripts", "--pack-destination", directory], root);
+  sources.tarball = join(directory, name.trim());
   // A repository of the files as they are, also if they are not committed.
-  const clone = join(folder, "kvraft");
+  const clone = join(directory, "kvraft");
   const listed = await run(
     ["git", "ls-files", "-z", "--cached", "--others", "--exclude-standard", ":!test"],
     root,
@@ -45,9 +45,9 @@ beforeAll(async () => {
 });
 
 function machineWith(manager: "npm" | "bun") {
-  const [folder, prefix] = [join(temporaryFolder(), "my project"), temporaryFolder()];
-  mkdirSync(folder);
-  writeFileSync(join(folder, "package.json"), '{"type": "module"}');
+  const [directory, prefix] = [join(temporaryDirectory(), "my project"), temporaryDirectory()];
+  mkdirSync(directory);
+  writeFileSync(join(directory, "package.json"), '{"type": "module"}');
   const programs = pathWith(...shellTools, "git", ...(manager === "npm" ? ["node", "npm", "npx"] : ["bun"]));
   const variables = {
     PATH: `${prefix}/bin:${programs}`,
@@ -57,9 +57,9 @@ function machineWith(manager: "npm" | "bun") {
     BUN_INSTALL_GLOBAL_DIR: `${prefix}/global`,
   };
   return {
-    folder,
+    directory,
     prefix,
-    run: (...words: string[]) => run(["/bin/sh", "-c", 'exec "$@"', "sh", ...words], folder, variables),
+    run: (...words: string[]) => run(["/bin/sh", "-c", 'exec "$@"', "sh", ...words], directory, variables),
   };
 }
 
@@ -86,12 +86,12 @@ async function useCommand(machine, ...kvraft: string[]): Promise<string> {
   return url;
 }
 
-async function checkTypes({ folder }): Promise<void> {
+async function checkTypes({ directory }): Promise<void> {
   const source = `import { makeKVClient } from "kvraft";
     export const value: string | undefined = await makeKVClient("a:1").get("a");
     // @ts-expect-error: the types are not any.
     await makeKVClient("a:1").put("a", 1);`;
-  writeFileSync(join(folder, "types.ts"), source);
+  writeFileSync(join(directory, "types.ts"), source);
   const types = { typeRoots: [join(root, "node_modules")], types: ["bun-types"], skipLibCheck: true };
   const compilerOptions = {
     ...types,
@@ -100,8 +100,8 @@ async function checkTypes({ folder }): Promise<void> {
     target: "esnext",
     allowImportingTsExtensions: true,
   };
-  writeFileSync(join(folder, "types.json"), JSON.stringify({ files: ["types.ts"], compilerOptions }));
-  expect(await run([tsc, "--noEmit", "-p", "types.json"], folder)).toBe("");
+  writeFileSync(join(directory, "types.json"), JSON.stringify({ files: ["types.ts"], compilerOptions }));
+  expect(await run([tsc, "--noEmit", "-p", "types.json"], directory)).toBe("");
 }
 
 test.each([
@@ -119,7 +119,7 @@ test.each([
     const client = makeKVClient(process.argv[2] ?? "a:1");
     if (process.argv[2]) console.log(await client.get("a"));
     await client.close();`;
-  writeFileSync(join(machine.folder, "program.js"), program);
+  writeFileSync(join(machine.directory, "program.js"), program);
   await machine.run(runtime, "program.js");
   const url = await useCommand(
     machine,
@@ -142,7 +142,7 @@ test("the library and the embedded database work on the oldest Bun that the pack
     const again = LevelDB.open("embedded");
     console.log(Bun.version, Buffer.from(await again.get("copy")).toString());
     await again.close();`;
-  writeFileSync(join(machine.folder, "program.js"), program);
+  writeFileSync(join(machine.directory, "program.js"), program);
   const url = await useCommand(machine, "npx", "--no", "--", "kvraft");
   expect(await machine.run("node_modules/oldest/bin/bun", "program.js", url)).toBe(`${version} 1\n`);
 });

@@ -1,7 +1,7 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { freePorts } from "../ports.ts";
-import { temporaryFolder } from "../processes.ts";
+import { temporaryDirectory } from "../processes.ts";
 import { until } from "../wait.ts";
 import { installPythonPackages } from "./install.ts";
 import { background, condaPrograms, outputOf, run } from "./programs.ts";
@@ -15,10 +15,10 @@ export const ttl = 20;
 
 /** `etcd3` is that section of Patroni's configuration. */
 export function startPatroni(etcd3, name) {
-  const folder = temporaryFolder();
+  const directory = temporaryDirectory();
   const [apiPort, port] = freePorts(2);
   const at = (port) => ({ listen: `127.0.0.1:${port}`, connect_address: `127.0.0.1:${port}` });
-  const config = join(folder, "patroni.yml");
+  const config = join(directory, "patroni.yml");
   const settings = {
     scope: "test",
     name,
@@ -28,11 +28,11 @@ export function startPatroni(etcd3, name) {
     bootstrap: { dcs: { ttl, loop_wait: 2, retry_timeout: 9 }, initdb: ["no-sync"] },
     postgresql: {
       ...at(port),
-      data_dir: join(folder, "data"),
-      pgpass: join(folder, "pgpass"),
+      data_dir: join(directory, "data"),
+      pgpass: join(directory, "pgpass"),
       bin_dir: postgres,
       basebackup: ["no-sync", { checkpoint: "fast" }],
-      parameters: { unix_socket_directories: folder, fsync: "off", shared_buffers: "16MB" },
+      parameters: { unix_socket_directories: directory, fsync: "off", shared_buffers: "16MB" },
       pg_hba: [
         "local all all trust",
         "host all all 127.0.0.1/32 trust",
@@ -73,7 +73,15 @@ export function startPatroni(etcd3, name) {
   /** PostgreSQL outlives its Patroni. */
   const crash = async () => {
     await patroni.kill();
-    await run([...notRoot, join(postgres, "pg_ctl"), "stop", "-m", "immediate", "-D", join(folder, "data")]);
+    await run([
+      ...notRoot,
+      join(postgres, "pg_ctl"),
+      "stop",
+      "-m",
+      "immediate",
+      "-D",
+      join(directory, "data"),
+    ]);
   };
   return {
     is,

@@ -1,6 +1,6 @@
 /** Machines with Debian's Podman and runc. Each has its own network namespace, and keeps all its state in one directory. */
 import { mkdirSync, writeFileSync } from "node:fs";
-import { atEnd, temporaryFolder } from "../processes.ts";
+import { atEnd, temporaryDirectory } from "../processes.ts";
 import { RoutedNetwork } from "../routed-network.ts";
 import { installDebianPackages } from "./install.ts";
 import { outputOf } from "./programs.ts";
@@ -23,7 +23,7 @@ export async function startMachines(hosts: string[][]): Promise<PodmanMachine[]>
   atEnd(() => network.close());
   const hostsFile = hosts.map((names, at) => `${network.address(at)} ${names.join(" ")}\n`).join("");
   return hosts.map((_, at) => {
-    const directory = temporaryFolder();
+    const directory = temporaryDirectory();
     mkdirSync(`${directory}/.config/containers`, { recursive: true });
     writeFileSync(
       `${directory}/.config/containers/policy.json`,

@@ -2,7 +2,7 @@
 import { closeSync, existsSync, openSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { freePorts } from "../ports.ts";
-import { temporaryFolder, track } from "../processes.ts";
+import { temporaryDirectory, track } from "../processes.ts";
 import { awaitExit, until } from "../wait.ts";
 import { installOnce, runInstaller } from "./install.ts";
 
@@ -19,8 +19,8 @@ export async function goProgram(name) {
   const files = ["go.sum", ...readdirSync(join(goModule, name)).map((file) => join(name, file))];
   const version = Bun.hash(files.map((file) => readFileSync(join(goModule, file), "utf8")).join());
   const verb = files.some((file) => file.endsWith("_test.go")) ? ["test", "-c", "-vet=off"] : ["build"];
-  const build = (folder) =>
-    runInstaller("go", "-C", join(goModule, name), ...verb, "-o", join(folder, name), ".");
+  const build = (directory) =>
+    runInstaller("go", "-C", join(goModule, name), ...verb, "-o", join(directory, name), ".");
   return join(await installOnce(`go-${name}-${version.toString(16)}`, build), name);
 }
 
@@ -34,13 +34,13 @@ export async function etcdTool(name) {
   need("go", "see https://go.dev/doc/install");
   const version = Bun.hash(readFileSync(join(goModule, "go.sum"))).toString(16);
   const [verb, ...rest] = etcdPackages[name];
-  const build = (folder) => runInstaller("go", "-C", goModule, verb, "-o", join(folder, name), ...rest);
+  const build = (directory) => runInstaller("go", "-C", goModule, verb, "-o", join(directory, name), ...rest);
   return join(await installOnce(`go-${name}-${version}`, build), name);
 }
 
-/** Returns the folder with the programs of packages from conda-forge. */
+/** Returns the directory with the programs of packages from conda-forge. */
 export async function condaPrograms(...packages) {
-  const install = (folder) => {
+  const install = (directory) => {
     need("micromamba", "see https://mamba.readthedocs.io");
     return runInstaller(
       "micromamba",
@@ -48,7 +48,7 @@ export async function condaPrograms(...packages) {
       "-y",
       "-q",
       "-p",
-      join(folder, "env"),
+      join(directory, "env"),
       "-c",
       "conda-forge",
       ...packages,
@@ -88,7 +88,7 @@ export async function outputOf(command, options) {
 
 /** Starts a program whose output goes to a file. */
 export function background(command, options = {}) {
-  const path = join(temporaryFolder(), "log");
+  const path = join(temporaryDirectory(), "log");
   const log = openSync(path, "w");
   const child = track(Bun.spawn(command, { stdin: "ignore", ...options, stdout: log, stderr: log }));
   closeSync(log);
@@ -105,7 +105,7 @@ export function background(command, options = {}) {
 }
 
 /** Starts a real etcd of one member. It does not sync, because no test lets it crash. */
-export async function startEtcd(program = goProgram("etcd"), dataDir = join(temporaryFolder(), "etcd")) {
+export async function startEtcd(program = goProgram("etcd"), dataDir = join(temporaryDirectory(), "etcd")) {
   const [address, peerAddress] = freePorts(2).map((port) => `127.0.0.1:${port}`);
   const url = `http://${address}`;
   const etcd = background([

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { linkAsEtcd, planMembers } from "../etcd/as-etcd.ts";
 import { failureOf, GrpcClient } from "../etcd/clients.ts";
 import { freePorts } from "../ports.ts";
-import { cleanUp, temporaryFolder } from "../processes.ts";
+import { cleanUp, temporaryDirectory } from "../processes.ts";
 import { until } from "../wait.ts";
 import { installDebianPackages } from "./install.ts";
 import { background, goProgram } from "./programs.ts";
@@ -33,7 +33,7 @@ let prometheusUrl: string;
 let sides: Awaited<ReturnType<typeof startSide>>[] = [];
 
 async function startSide(job: string, program: string) {
-  const slow = join(temporaryFolder(), "slow");
+  const slow = join(temporaryDirectory(), "slow");
   const members = planMembers(["a", "b", "c"], { program }).map((plan, at) => {
     const probes = `127.0.0.1:${freePorts(1)[0]}`;
     const flags = {
@@ -86,7 +86,7 @@ describe("etcd and kvraft under one Prometheus", () => {
     const { root } = await installDebianPackages("prometheus");
     const etcd = await goProgram("etcd");
     sides = await Promise.all([startSide("etcd", etcd), startSide("kvraft", linkAsEtcd())]);
-    const cwd = temporaryFolder();
+    const cwd = temporaryDirectory();
     const jobs = sides.map(({ job, members }) => ({
       job_name: job,
       static_configs: [{ targets: members.map(({ target }) => target) }],

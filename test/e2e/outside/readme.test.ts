@@ -6,7 +6,7 @@ import { dirname, join } from "node:path";
 import { $ } from "bun";
 import { consoleBlocks, isExpected } from "../console-blocks.ts";
 import { root, Shell } from "../page-shell.ts";
-import { cleanUp, temporaryFolder } from "../processes.ts";
+import { cleanUp, temporaryDirectory } from "../processes.ts";
 import { goProgram } from "./programs.ts";
 
 afterAll(cleanUp);
@@ -31,18 +31,18 @@ const replaced = {
 
 /** The dependencies are there already, because the shell reaches no registry. */
 async function copyOfCheckout(): Promise<string> {
-  const folder = join(temporaryFolder(), "kvraft");
-  mkdirSync(join(folder, ".path"), { recursive: true });
-  await $`tar -C ${root} -c --anchored --exclude=./.git --exclude=./dist --exclude=./data --exclude=./kvraft.yml --exclude='./node_modules/.outside*' --exclude=./node_modules/.cache . | tar -C ${folder} -x`;
-  copyFileSync(await goProgram("etcdctl"), join(folder, ".path/etcdctl"));
-  chmodSync(dirname(folder), 0o755);
-  if (isRoot) await $`chown -R ${nobody}:${nobody} ${folder}`;
-  return folder;
+  const directory = join(temporaryDirectory(), "kvraft");
+  mkdirSync(join(directory, ".path"), { recursive: true });
+  await $`tar -C ${root} -c --anchored --exclude=./.git --exclude=./dist --exclude=./data --exclude=./kvraft.yml --exclude='./node_modules/.outside*' --exclude=./node_modules/.cache . | tar -C ${directory} -x`;
+  copyFileSync(await goProgram("etcdctl"), join(directory, ".path/etcdctl"));
+  chmodSync(dirname(directory), 0o755);
+  if (isRoot) await $`chown -R ${nobody}:${nobody} ${directory}`;
+  return directory;
 }
 
 test("all commands of the README work in its order, without root", async () => {
-  const folder = await copyOfCheckout();
-  const shell = new Shell(folder, join(folder, ".path"), asUser);
+  const directory = await copyOfCheckout();
+  const shell = new Shell(directory, join(directory, ".path"), asUser);
   const succeeds = async (command: string) =>
     expect(await shell.run(`${command}\necho "status $?"`), command).toEndWith("status 0\n");
   try {
@@ -53,7 +53,7 @@ test("all commands of the README work in its order, without root", async () => {
       if (language === "sh")
         for (const line of text.trimEnd().split("\n")) await succeeds(replaced[line] ?? line);
       if (language === "js") {
-        writeFileSync(join(folder, "example.mjs"), text);
+        writeFileSync(join(directory, "example.mjs"), text);
         expect(await shell.run("node example.mjs")).toBe(blocks[at + 1][2]);
       }
       for (const { command, expected } of consoleBlocks(block).flat()) {

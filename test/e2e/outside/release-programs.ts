@@ -1,7 +1,7 @@
 /** The programs of earlier releases. Each is built once from its commit, with today's Bun and dependencies. */
 import { existsSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { temporaryFolder } from "../processes.ts";
+import { temporaryDirectory } from "../processes.ts";
 import { installOnce, runInstaller } from "./install.ts";
 
 const root = join(import.meta.dir, "../../..");
@@ -26,22 +26,22 @@ export const compatibleReleases = Object.keys(released).filter((version) => vers
 /** Returns the path of a script that runs the release. Beside it lie `etcd`, which runs it under that name, and `main.js`. */
 export async function programOf(version: string): Promise<string> {
   const { commit } = released[version]!;
-  const folder = await installOnce(`kvraft-${commit}`, async (folder) => {
-    await build(version, commit, join(folder, "bin/main.js"));
+  const directory = await installOnce(`kvraft-${commit}`, async (directory) => {
+    await build(version, commit, join(directory, "bin/main.js"));
     // The threads of some releases run this file.
-    writeFileSync(join(folder, "main.ts"), 'import "./bin/main.js";\n');
-    const run = `#!/bin/sh\nexec "${process.execPath}" "${folder}/bin/main.js"`;
-    writeFileSync(join(folder, "bin/kvraft"), `${run} "$@"\n`, { mode: 0o755 });
-    writeFileSync(join(folder, "bin/etcd"), `${run} etcd "$@"\n`, { mode: 0o755 });
+    writeFileSync(join(directory, "main.ts"), 'import "./bin/main.js";\n');
+    const run = `#!/bin/sh\nexec "${process.execPath}" "${directory}/bin/main.js"`;
+    writeFileSync(join(directory, "bin/kvraft"), `${run} "$@"\n`, { mode: 0o755 });
+    writeFileSync(join(directory, "bin/etcd"), `${run} etcd "$@"\n`, { mode: 0o755 });
   });
-  return join(folder, "bin/kvraft");
+  return join(directory, "bin/kvraft");
 }
 
 async function build(version: string, commit: string, program: string): Promise<void> {
   if (!Bun.spawnSync(["git", "-C", root, "cat-file", "-e", commit]).success)
     throw new Error(`Cannot build kvraft ${version}: this clone lacks ${commit}; run git fetch --unshallow`);
   // Bun runs no macro below node_modules.
-  const source = temporaryFolder();
+  const source = temporaryDirectory();
   await runInstaller("git", "-C", root, "archive", "--output", `${source}/tar`, commit, ":!test", ":!docs");
   await runInstaller("tar", "-C", source, "-xf", `${source}/tar`);
   symlinkSync(join(root, "node_modules"), join(source, "node_modules"));

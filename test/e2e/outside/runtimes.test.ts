@@ -4,14 +4,14 @@ import { Cluster } from "../cluster.ts";
 import { Project } from "../package/project.ts";
 import { run, runtimes } from "../package/run.ts";
 import { freePorts } from "../ports.ts";
-import { cleanUp, temporaryFolder } from "../processes.ts";
+import { cleanUp, temporaryDirectory } from "../processes.ts";
 import { installOnce, runInstaller } from "./install.ts";
 
 // Goal: the installed package works in Jest without any setting, and on Deno.
 
 const packages = ["jest@30.5.2", "deno@2.9.6"];
-const tools = await installOnce(`npm-${packages.join("_")}`, (folder) =>
-  runInstaller("npm", "install", "--no-audit", "--no-fund", "--prefix", folder, ...packages),
+const tools = await installOnce(`npm-${packages.join("_")}`, (directory) =>
+  runInstaller("npm", "install", "--no-audit", "--no-fund", "--prefix", directory, ...packages),
 );
 const project = new Project();
 let cluster;
@@ -42,7 +42,7 @@ test("Jest requires the client, although bytes and errors of Node.js come from o
     });`,
   );
   const jest = [runtimes.node, join(tools, "node_modules/.bin/jest"), "--json", "--testTimeout=120000"];
-  const output = await run(jest, project.folder, { TMPDIR: temporaryFolder() });
+  const output = await run(jest, project.directory, { TMPDIR: temporaryDirectory() });
   expect(JSON.parse(output).numPassedTests).toBe(2);
 });
 
@@ -56,8 +56,8 @@ test("on Deno, watches, leases and locks work with the permissions that the manu
     "--allow-sys",
   ];
   const program = [await project.program("coordination"), `kvraft://${cluster.endpoints}`, "deno"];
-  const output = await run([...deno, ...program], project.folder, {
-    DENO_DIR: temporaryFolder(),
+  const output = await run([...deno, ...program], project.directory, {
+    DENO_DIR: temporaryDirectory(),
     DENO_NO_UPDATE_CHECK: "1",
   });
   expect(output).toBe("connected\nput a\nexpired a\nput b\ndelete b\nfirst holder\nsecond holder\n");

@@ -5,8 +5,8 @@ import { join } from "node:path";
 import { formatBackupName, parseBackupName } from "../../../src/backup/backup-name.ts";
 import { kvraft } from "../binary.ts";
 import { Cluster } from "../cluster.ts";
-import { awaitRepaired, wipe } from "../folder-losses.ts";
-import { cleanUp, temporaryFolder } from "../processes.ts";
+import { awaitRepaired, wipe } from "../directory-losses.ts";
+import { cleanUp, temporaryDirectory } from "../processes.ts";
 import { until } from "../wait.ts";
 import { startSeaweedFs } from "./seaweedfs.ts";
 
@@ -38,7 +38,7 @@ beforeAll(async () => {
       return fault?.(request, pass) || pass();
     },
   });
-  env = { ...s3.environment, AWS_ENDPOINT_URL: proxy.url.origin, TMPDIR: temporaryFolder() };
+  env = { ...s3.environment, AWS_ENDPOINT_URL: proxy.url.origin, TMPDIR: temporaryDirectory() };
 }, 600_000);
 
 beforeEach(() => {
@@ -140,13 +140,13 @@ test("a list goes over several pages, and leaves out deeper prefixes", async () 
 });
 
 test("a cluster backs up by itself, through a store that refuses and hangs, and comes back from S3", async () => {
-  const file = join(temporaryFolder(), "credentials");
+  const file = join(temporaryDirectory(), "credentials");
   const { AWS_ACCESS_KEY_ID: key, AWS_SECRET_ACCESS_KEY: secret } = s3.environment;
   writeFileSync(file, `[default]\naws_access_key_id = ${key}\naws_secret_access_key = ${secret}\n`);
   const variables = {
     AWS_SHARED_CREDENTIALS_FILE: file,
     AWS_ENDPOINT_URL: s3.endpoint,
-    TMPDIR: temporaryFolder(),
+    TMPDIR: temporaryDirectory(),
   };
   const backup = { to: "s3://backups/auto", every: "1s", keep: 2, endpoint: proxy.url.origin };
   await using cluster = new Cluster({ backup });
@@ -194,9 +194,9 @@ test("a cluster backs up by itself, through a store that refuses and hangs, and 
   expect(logs() + (await kvraft(["config", "show", configPath], { env })).stdout).not.toContain(secret);
 });
 
-test("after a rejoin all folders are deleted, and the README's command brings back the last backup", async () => {
+test("after a rejoin all directories are deleted, and the README's command brings back the last backup", async () => {
   const backup = { to: "s3://backups/kvraft", every: "1s", keep: 3 };
-  const variables = { ...s3.environment, TMPDIR: temporaryFolder() };
+  const variables = { ...s3.environment, TMPDIR: temporaryDirectory() };
   await using cluster = new Cluster({ backup, settings: { rejoin: true } });
   const restart = async (index, whileDown) => {
     await cluster.kill9(index);

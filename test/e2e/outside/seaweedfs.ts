@@ -3,7 +3,7 @@ import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { S3Client } from "bun";
 import { freePorts } from "../ports.ts";
-import { temporaryFolder } from "../processes.ts";
+import { temporaryDirectory } from "../processes.ts";
 import { until } from "../wait.ts";
 import { background, condaPrograms } from "./programs.ts";
 
@@ -16,12 +16,12 @@ const reader = { accessKey: "reader", secretKey: "secret-of-the-reader" };
  */
 export async function startSeaweedFs() {
   const weed = join(await condaPrograms("seaweedfs=4.18"), "weed");
-  const folder = temporaryFolder();
+  const directory = temporaryDirectory();
   const identities = [
     { name: "writer", credentials: [writer], actions: ["Admin", "Read", "Write", "List"] },
     { name: "reader", credentials: [reader], actions: ["Read", "List"] },
   ];
-  writeFileSync(join(folder, "s3.json"), JSON.stringify({ identities }));
+  writeFileSync(join(directory, "s3.json"), JSON.stringify({ identities }));
   const parts = ["s3", "master", "volume", "filer"];
   const portFlags = parts.flatMap((part) => [`${part}.port`, `${part}.port.grpc`]);
   const ports = freePorts(portFlags.length);
@@ -29,7 +29,7 @@ export async function startSeaweedFs() {
     [
       weed,
       "server",
-      `-dir=${folder}`,
+      `-dir=${directory}`,
       "-ip=127.0.0.1",
       "-ip.bind=127.0.0.1",
       ...portFlags.map((flag, at) => `-${flag}=${ports[at]}`),
@@ -38,13 +38,13 @@ export async function startSeaweedFs() {
       "-master.volumeSizeLimitMB=256",
       "-volume.max=32",
       "-volume.minFreeSpace=0",
-      `-filer.localSocket=${folder}/filer.sock`,
+      `-filer.localSocket=${directory}/filer.sock`,
       "-s3",
       "-s3.config=s3.json",
       "-s3.port.iceberg=0",
-      `-s3.localSocket=${folder}/s3.sock`,
+      `-s3.localSocket=${directory}/s3.sock`,
     ],
-    { cwd: folder, env: { HOME: folder } },
+    { cwd: directory, env: { HOME: directory } },
   );
   const [endpoint, bucket] = [`http://127.0.0.1:${ports[0]}`, "backups"];
   const client = new S3Client({
@@ -78,7 +78,7 @@ export async function startSeaweedFs() {
     endpoint,
     bucket,
     client,
-    socket: `${folder}/s3.sock`,
+    socket: `${directory}/s3.sock`,
     environment: environmentOf(writer),
     readOnlyEnvironment: environmentOf(reader),
   };

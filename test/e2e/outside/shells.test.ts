@@ -20,10 +20,10 @@ test.each([
   async (_, shell, listVariables) => {
     await using cluster = await Cluster.start({ nodes: 1 });
     const run = (script) =>
-      Bun.spawnSync([...shell, "-c", script], { cwd: cluster.folder, env: environment }).stdout.toString();
+      Bun.spawnSync([...shell, "-c", script], { cwd: cluster.directory, env: environment }).stdout.toString();
     const puts = Object.entries(awkwardValues).map(([key, value]) => ({ type: "put", key, value }));
     await cluster.client({ timeoutMs: 30_000 }).batch(puts);
-    await cluster.cli(["export", "--format", "env", "all.env"], { cwd: cluster.folder });
+    await cluster.cli(["export", "--format", "env", "all.env"], { cwd: cluster.directory });
     const printed = run(`. ./all.env; printf '%s\\0' ${puts.map(({ key }) => `"$${key}"`).join(" ")}`);
     expect(printed.split("\0")).toEqual([...Object.values(awkwardValues), ""]);
 

@@ -3,7 +3,7 @@ import { afterAll, expect, test } from "bun:test";
 import { writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { isStandbyLagging } from "../../../src/api/conditions.ts";
-import { cleanUp, temporaryFolder } from "../processes.ts";
+import { cleanUp, temporaryDirectory } from "../processes.ts";
 import { checkAlerts } from "./health-surfaces.ts";
 import { installDebianPackages } from "./install.ts";
 
@@ -57,7 +57,7 @@ test("each trouble of a standby fires its own alert, and one late member fires n
       },
     ],
   }));
-  const path = join(temporaryFolder(), "tests.yml");
+  const path = join(temporaryDirectory(), "tests.yml");
   writeFileSync(path, JSON.stringify({ rule_files: [resolve("ops/monitoring/alerts.yml")], tests }));
   const { stdout, stderr, exitCode } = Bun.spawnSync([join(root, "usr/bin/promtool"), "test", "rules", path]);
   expect(exitCode, `${stdout}${stderr}`).toBe(0);

@@ -5,7 +5,7 @@ import { $ } from "bun";
 import { isThorough } from "../../faults/repetitions.ts";
 import { binary } from "../binary.ts";
 import { Cluster } from "../cluster.ts";
-import { cleanUp, temporaryFolder } from "../processes.ts";
+import { cleanUp, temporaryDirectory } from "../processes.ts";
 import { chartOf, installHelm, packChart, parentChart } from "./artifacts.ts";
 import { Kubernetes } from "./kubernetes.ts";
 import { makeImage } from "./pods/container.ts";
@@ -297,7 +297,7 @@ describe.skipIf(network === undefined || !isThorough)(
     const upgrade = (values) => site.helm(`upgrade safe ${chart} --reuse-values`, values);
 
     beforeAll(async () => {
-      [chart, certs] = [await packChart(), temporaryFolder()];
+      [chart, certs] = [await packChart(), temporaryDirectory()];
       const previous = { [`${repository}:0.10.0`]: makeImage(await programOf("0.10.0")) };
       site = new Site(kube, "safe", makeNetwork(), { ...images, ...previous });
       await site.start();

@@ -2,7 +2,7 @@ import { afterAll, expect, test } from "bun:test";
 import { join } from "node:path";
 import { planMembers } from "../etcd/as-etcd.ts";
 import { freePorts } from "../ports.ts";
-import { cleanUp, temporaryFolder } from "../processes.ts";
+import { cleanUp, temporaryDirectory } from "../processes.ts";
 import { until } from "../wait.ts";
 import { configMap, Kubernetes } from "./kubernetes.ts";
 import { background, goProgram } from "./programs.ts";
@@ -42,7 +42,7 @@ test("kubectl create is one trace from the API server to kvraft, which runs with
     "distributed-tracing-address": collector.address,
   });
   await server.ready();
-  const file = join(temporaryFolder(), "tracing.json");
+  const file = join(temporaryDirectory(), "tracing.json");
   const type = { apiVersion: "apiserver.config.k8s.io/v1", kind: "TracingConfiguration" };
   await Bun.write(
     file,

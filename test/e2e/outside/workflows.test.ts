@@ -2,7 +2,7 @@ import { afterAll, expect, test } from "bun:test";
 import { readdirSync } from "node:fs";
 import { parse } from "yaml";
 import { root } from "../page-shell.ts";
-import { cleanUp, temporaryFolder } from "../processes.ts";
+import { cleanUp, temporaryDirectory } from "../processes.ts";
 import { condaPrograms, outputOf, run } from "./programs.ts";
 
 afterAll(cleanUp);
@@ -27,7 +27,7 @@ test("shellcheck finds no mistake in the scripts of a release", async () => {
 test("the release keeps only the archive for macOS that has passed its smoke test", async () => {
   const { jobs } = parse(await Bun.file(`${root}/.github/workflows/release.yml`).text());
   const step = jobs.publish.steps.find(({ name }) => name?.includes("macOS"));
-  const cwd = `${temporaryFolder()}/${step["working-directory"]}`;
+  const cwd = `${temporaryDirectory()}/${step["working-directory"]}`;
   const targets = ["darwin-arm64", "darwin-x64", "linux-x64"];
   for (const target of targets) await Bun.write(`${cwd}/kvraft-1.2.3-${target}.tar.gz`, target);
   await Bun.write(

@@ -4,7 +4,7 @@ import { join, relative, resolve } from "node:path";
 import { type BunPlugin, Glob } from "bun";
 import { binary } from "../binary.ts";
 import { freePorts } from "../ports.ts";
-import { cleanUp, temporaryFolder } from "../processes.ts";
+import { cleanUp, temporaryDirectory } from "../processes.ts";
 import { library, root, run, runtimes, tsc } from "./run.ts";
 
 // Goal: the tests of the client pass on Node.js, too. They become one JavaScript file that imports the compiled library.
@@ -35,13 +35,13 @@ const forNode: BunPlugin = {
 };
 
 test("the tests of the client pass on Node.js", async () => {
-  const folder = temporaryFolder();
-  symlinkSync(join(root, "node_modules"), join(folder, "node_modules"));
+  const directory = temporaryDirectory();
+  symlinkSync(join(root, "node_modules"), join(directory, "node_modules"));
   const tests = [...new Glob("test/unit/client/**/*.test.ts").scanSync({ cwd: root, absolute: true })].sort();
   const files = [join(onNode, "node-net.ts"), join(onNode, "node-tls.ts"), ...tests].map((file) =>
     JSON.stringify(file),
   );
-  const main = join(folder, "main.ts");
+  const main = join(directory, "main.ts");
   writeFileSync(
     main,
     `import ${JSON.stringify(join(onNode, "newer-features.ts"))};
@@ -54,18 +54,18 @@ test("the tests of the client pass on Node.js", async () => {
     external: ["expect"],
     plugins: [forNode],
   });
-  await Bun.write(join(folder, "main.mjs"), outputs[0]!);
+  await Bun.write(join(directory, "main.mjs"), outputs[0]!);
   const variables = { SERVER_BINARY: binary, FREE_PORTS: freePorts(30).join() };
   // The tests make much short-lived garbage. More room for it saves collections.
   const flags = ["--test-reporter=spec", "--max-semi-space-size=128", "--min-semi-space-size=32"];
-  const output = await run([runtimes.node, ...flags, "main.mjs"], folder, variables);
+  const output = await run([runtimes.node, ...flags, "main.mjs"], directory, variables);
   const passed = Number(/ pass (\d+)$/m.exec(output)?.[1]);
   console.log(`${passed} tests of the client passed on Node.js`);
   expect(passed).toBeGreaterThan(150);
 });
 
 test("the client and the cluster Level use only the JavaScript of Node.js 20, and Bun only where they run on it", async () => {
-  const folder = temporaryFolder();
+  const directory = temporaryDirectory();
   const entrypoints = ["client/kv-client.ts", "client/level/cluster-level.ts"].map((path) =>
     join(root, "src", path),
   );
@@ -78,8 +78,8 @@ test("the client and the cluster Level use only the JavaScript of Node.js 20, an
     },
     include: entrypoints,
   };
-  writeFileSync(join(folder, "tsconfig.json"), JSON.stringify(config));
-  const output = await run([tsc, "-p", folder], root).catch(String);
+  writeFileSync(join(directory, "tsconfig.json"), JSON.stringify(config));
+  const output = await run([tsc, "-p", directory], root).catch(String);
   const files = new Set(output.match(/^\S+(?=\(\d+,\d+\): error)/gm));
   // The compiler also checks the files of which only types are imported. Node.js never loads them.
   const { metafile } = await Bun.build({ entrypoints, target: "node", packages: "external", metafile: true });

@@ -43,8 +43,8 @@ const documented = ["README.md", "docs/library.md", "docs/reference/client.md", 
 );
 
 test("the package holds no tests and no binary, its pages have no dead links, and publint finds nothing", async () => {
-  const folder = join(project.folder, "node_modules/kvraft");
-  const files = [...new Glob("**").scanSync({ cwd: folder, dot: true })];
+  const directory = join(project.directory, "node_modules/kvraft");
+  const files = [...new Glob("**").scanSync({ cwd: directory, dot: true })];
   const others = files.filter(
     (file) => !/^(dist\/(console|library|program)|src|docs|config|ops)\/|\.md$/.test(file),
   );
@@ -52,8 +52,8 @@ test("the package holds no tests and no binary, its pages have no dead links, an
   const dead = files
     .filter((file) => /^(README|docs\/).*\.md$/.test(file))
     .flatMap((page) =>
-      [...readFileSync(join(folder, page), "utf8").matchAll(/\]\(([^)#\s]+)[^)]*\)/g)]
-        .filter(([, target]) => !target.includes(":") && !existsSync(join(folder, page, "..", target)))
+      [...readFileSync(join(directory, page), "utf8").matchAll(/\]\(([^)#\s]+)[^)]*\)/g)]
+        .filter(([, target]) => !target.includes(":") && !existsSync(join(directory, page, "..", target)))
         .map(([, target]) => `${page}: ${target}`),
     );
   expect(dead).toEqual([]);
@@ -63,7 +63,7 @@ test("the package holds no tests and no binary, its pages have no dead links, an
 });
 
 test("the package has the sources that its exports need, and the command only as its bundle", () => {
-  const sources = [...new Glob("src/**/*.ts").scanSync(join(project.folder, "node_modules/kvraft"))];
+  const sources = [...new Glob("src/**/*.ts").scanSync(join(project.directory, "node_modules/kvraft"))];
   const entries = JSON.stringify(exports).match(/src\/[^"]+/g);
   // Threads and helper processes begin in these files. Only the command goes on from main.ts to src/cli.
   const reached = new Set([
@@ -90,7 +90,7 @@ test("the package brings the Bun that the tests run on", () => {
 test("without the optional Bun, the command says what it needs, or takes a Bun of the PATH that is new enough", async () => {
   const PATH = pathWith(...shellTools);
   const kvraft = (...args: string[]) =>
-    run([join(project.folder, "node_modules/.bin/kvraft"), ...args], project.folder, { PATH });
+    run([join(project.directory, "node_modules/.bin/kvraft"), ...args], project.directory, { PATH });
   const sentence = /ended with 2:\nkvraft: Cannot start: the command needs Bun [\d.]+ or later; [^\n]*\n$/;
   await expect(kvraft("version")).rejects.toThrow(sentence);
   writeFileSync(`${PATH}/bun`, "#!/bin/sh\necho 1.3.14\n", { mode: 0o755 });
@@ -104,7 +104,7 @@ test("without the optional Bun, the command says what it needs, or takes a Bun o
     await kvraft("put", "from", "the package", "-e", url);
     expect(await kvraft("get", "from", "-e", url)).toBe("the package\n");
   } finally {
-    for (const name of [".env", "bunfig.toml"]) rmSync(join(project.folder, name));
+    for (const name of [".env", "bunfig.toml"]) rmSync(join(project.directory, name));
   }
 });
 
@@ -121,7 +121,7 @@ test("arethetypeswrong finds no problem for ES modules, for bundlers, and for a 
 test.each(Object.entries(runtimes))(
   "on %s, watches, leases and locks work, also without abstract-level",
   async (name, runtime) => {
-    expect(existsSync(join(project.folder, "node_modules/abstract-level"))).toBe(false);
+    expect(existsSync(join(project.directory, "node_modules/abstract-level"))).toBe(false);
     const output = await project.run(runtime, await project.program("coordination"), url, name);
     expect(output).toBe("connected\nput a\nexpired a\nput b\ndelete b\nfirst holder\nsecond holder\n");
   },
@@ -210,7 +210,7 @@ describe("a server in a program, with the settings http, etcd and backup", () =>
       console.log(isSaved());`;
     const output = await runServer("asked", "{ http: true, etcd: true, backup: true }", body);
     expect(output).toBe("b <!doctype html> SQLite\ntrue\n");
-    expect(readFileSync(join(project.folder, "asked.starts"), "utf8")).toBe("x");
+    expect(readFileSync(join(project.directory, "asked.starts"), "utf8")).toBe("x");
   });
 });
 
@@ -323,7 +323,7 @@ describe("with abstract-level", () => {
         `KvraftClusterLevel on ${name}: ${passed} assertions of the official suite passed, ${failures.length} failed`,
       );
       expect(failures).toEqual([]);
-      // A folder gets 468 more, for getSync, createIfMissing and errorIfExists.
+      // A directory gets 468 more, for getSync, createIfMissing and errorIfExists.
       expect(passed).toBe(4700);
       expect(supports).toMatchObject({
         ...{ permanence: true, seek: true, has: true, deferredOpen: true, streams: true },
@@ -333,7 +333,7 @@ describe("with abstract-level", () => {
     },
   );
 
-  test.concurrent("the tests of y-leveldb pass on a folder", () => passesYLevelDB(6, bun));
+  test.concurrent("the tests of y-leveldb pass on a directory", () => passesYLevelDB(6, bun));
 
   // One of the six tests needs 10,000 round trips, one after the other. It runs only with SLOW=1.
   test.concurrent("the tests of y-leveldb pass on the cluster", () =>

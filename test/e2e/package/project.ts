@@ -1,21 +1,21 @@
 import { mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { dependencies } from "../../../package.json";
-import { temporaryFolder } from "../processes.ts";
+import { temporaryDirectory } from "../processes.ts";
 import { root, run } from "./run.ts";
 
 /** The project of a user, outside of the repository, that has installed the packed package. It needs no network. */
 export class Project {
-  readonly folder = join(temporaryFolder(), "my project");
+  readonly directory = join(temporaryDirectory(), "my project");
   tarball = "";
   #programCount = 0;
 
   async install(): Promise<void> {
-    mkdirSync(this.folder);
+    mkdirSync(this.directory);
     this.write("package.json", '{"type": "module"}');
-    const flags = ["--offline", "--ignore-scripts", "--no-audit", "--cache", join(this.folder, ".npm")];
-    const name = await run(["npm", "pack", "--pack-destination", this.folder, ...flags], root);
-    this.tarball = join(this.folder, name.trim());
+    const flags = ["--offline", "--ignore-scripts", "--no-audit", "--cache", join(this.directory, ".npm")];
+    const name = await run(["npm", "pack", "--pack-destination", this.directory, ...flags], root);
+    this.tarball = join(this.directory, name.trim());
     const needed = Object.keys(dependencies).map((each) => join(root, "node_modules", each));
     await this.run("npm", "install", ...flags, "--omit=optional", this.tarball, ...needed);
   }
@@ -23,14 +23,14 @@ export class Project {
   /** Makes development dependencies of kvraft available to the project. */
   link(...names: string[]): void {
     for (const name of names) {
-      const path = join(this.folder, "node_modules", name);
+      const path = join(this.directory, "node_modules", name);
       mkdirSync(dirname(path), { recursive: true });
       symlinkSync(join(root, "node_modules", name), path);
     }
   }
 
   write(name: string, text: string): string {
-    writeFileSync(join(this.folder, name), text);
+    writeFileSync(join(this.directory, name), text);
     return name;
   }
 
@@ -49,6 +49,6 @@ export class Project {
   }
 
   run(...command: string[]): Promise<string> {
-    return run(command, this.folder);
+    return run(command, this.directory);
   }
 }

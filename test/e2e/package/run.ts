@@ -1,6 +1,6 @@
 import { existsSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
-import { temporaryFolder, track } from "../processes.ts";
+import { temporaryDirectory, track } from "../processes.ts";
 
 export const root = join(import.meta.dir, "../../..");
 export const library = join(root, "dist/library");
@@ -9,7 +9,7 @@ export const tsc = join(root, "node_modules/.bin/tsc");
 export const runtimes = { node: process.env["KVRAFT_NODE"] ?? "node", bun: process.execPath };
 
 if (!existsSync(library))
-  throw new Error(`Cannot test "${library}": there is no such folder; run make build`);
+  throw new Error(`Cannot test "${library}": there is no such directory; run make build`);
 
 /** Runs a command, and returns its output. Throws unless it ends by itself with the status 0. */
 export async function run(
@@ -31,10 +31,10 @@ export async function run(
 /** All that the scripts of the package may use, beside npm or Bun. */
 export const shellTools = ["sh", "readlink", "dirname", "sed", "mkdir", "mktemp", "cp", "ln", "mv", "rm"];
 
-/** Returns a folder for the PATH that has only these programs. */
+/** Returns a directory for the PATH that has only these programs. */
 export function pathWith(...programs: string[]): string {
-  const folder = temporaryFolder();
+  const directory = temporaryDirectory();
   for (const name of programs)
-    symlinkSync(name === "bun" ? process.execPath : Bun.which(name)!, join(folder, name));
-  return folder;
+    symlinkSync(name === "bun" ? process.execPath : Bun.which(name)!, join(directory, name));
+  return directory;
 }

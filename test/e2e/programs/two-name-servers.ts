@@ -3,9 +3,9 @@ import { writeFileSync } from "node:fs";
 import { nameServer, replyTo } from "../../unit/env/name-server.ts";
 import { kvraft } from "../binary.ts";
 import { Cluster } from "../cluster.ts";
-import { cleanUp, temporaryFolder } from "../processes.ts";
+import { cleanUp, temporaryDirectory } from "../processes.ts";
 
-const file = `${temporaryFolder()}/resolv.conf`;
+const file = `${temporaryDirectory()}/resolv.conf`;
 writeFileSync(file, "");
 await Bun.$`ip link set lo up && mount --bind ${file} /etc/resolv.conf`;
 const react = (name: string) => (name === "db.two.test" ? "127.0.0.1" : "NXDOMAIN");

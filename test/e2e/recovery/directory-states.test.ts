@@ -16,7 +16,7 @@ import { writeMark } from "../../../src/offline/set-aside.ts";
 import { aloneIdentity, readIdentity, writeIdentity } from "../../../src/replica/datadir/identity.ts";
 import { binary, cleanEnvironment, kvraft } from "../binary.ts";
 import { freePorts } from "../ports.ts";
-import { cleanUp, temporaryFolder, track } from "../processes.ts";
+import { cleanUp, temporaryDirectory, track } from "../processes.ts";
 
 afterAll(cleanUp);
 
@@ -29,13 +29,13 @@ const asEtcd = { etcd: { listen: `127.0.0.1:${etcdPort}`, importDataDir: true } 
 const parts = { keys: "", prepared: "" };
 
 function configOf(dataDir, more = {}) {
-  const path = `${temporaryFolder()}/kvraft.yml`;
+  const path = `${temporaryDirectory()}/kvraft.yml`;
   writeFileSync(path, JSON.stringify({ me: 0, servers: [{ ip: "127.0.0.1", port }], dataDir, ...more }));
   return path;
 }
 
 beforeAll(async () => {
-  parts.prepared = temporaryFolder();
+  parts.prepared = temporaryDirectory();
   await kvraft(["snapshot", "restore", backup, configOf(parts.prepared)]);
   for (const path of ["LOCK", "store/LOCK"]) rmSync(`${parts.prepared}/${path}`);
   const { stdout } = await commands.save(made([flat]));
@@ -83,15 +83,15 @@ const states = [
     "0 0 0 2 0 0",
     { save: "set-aside" },
   ],
-  ["a prepared folder", [prepared(".")], "0 0 0 2 0 0"],
-  ["a prepared folder in etcd's layout", [prepared(db), file("member/wal/README")], "0 0 0 2 0 0"],
+  ["a prepared directory", [prepared(".")], "0 0 0 2 0 0"],
+  ["a prepared directory in etcd's layout", [prepared(db), file("member/wal/README")], "0 0 0 2 0 0"],
   [
-    "a prepared folder on which a server has started",
+    "a prepared directory on which a server has started",
     [prepared("."), identity(({ origin }) => aloneIdentity(0, "00000000000000a1", origin))],
     "0 0 0 2 0 2",
   ],
   [
-    "a folder that a server has imported",
+    "a directory that a server has imported",
     [
       prepared("."),
       identity((own) => {
@@ -106,9 +106,9 @@ const states = [
     [prepared("."), identity((own) => ({ ...own, state: "restoring" }))],
     "2 2 1 2 2 0",
   ],
-  ["a folder of 0.1", [node(".", "0.1.0")], "2 2 1 0 2 2"],
-  // A check of the settings passes damage, which a rejoin may mend.
-  ["a damaged identity", [flat, file("identity")], "2 0 1 2 2 2"],
+  ["a directory of 0.1", [node(".", "0.1.0")], "2 2 1 0 2 2"],
+  // A check of the settings passes corruption, which a rejoin may mend.
+  ["a corrupt identity", [flat, file("identity")], "2 0 1 2 2 2"],
   ["data without an identity", [flat, remove("identity")], "2 0 1 2 2 2"],
   ["an identity without data", halfSetAside, "2 0 1 2 0 2"],
   ["member without wal", [node(db)], "2 2 1 0 0 2", { all: 'wal" is missing' }],
@@ -122,7 +122,7 @@ const states = [
     "a second database beside member",
     [...member, node(".", "0.7.0")],
     "2 2 2 2 2 2",
-    { all: "beside the folder" },
+    { all: "beside the directory" },
   ],
   ["member without its data", [file("member/wal/README")], "2 2 2 2 2 2", { all: 'db", is missing' }],
   ["only the note of 0.7.0", [file("member")], "2 2 2 2 2 0"],
@@ -148,7 +148,7 @@ const states = [
 ];
 
 function made(steps) {
-  const at = temporaryFolder();
+  const at = temporaryDirectory();
   for (const step of steps) step(at);
   return at;
 }
@@ -170,7 +170,7 @@ const commands = {
   start,
   check: (at) => kvraft(["server", configOf(at), "--check-config"]),
   doctor: (at) => kvraft(["doctor", at]),
-  save: (at) => kvraft(["snapshot", "save", `${temporaryFolder()}/b`, "--data-dir", at, "--uncommitted"]),
+  save: (at) => kvraft(["snapshot", "save", `${temporaryDirectory()}/b`, "--data-dir", at, "--uncommitted"]),
   reset: (at) => kvraft(["auth", "reset", at]),
   restore: (at) => kvraft(["snapshot", "restore", backup, configOf(at)]),
 };
@@ -212,11 +212,11 @@ for (const [state, steps, statuses, words = {}] of states)
     }
   });
 
-test("the data of an interrupted rejoin is saved whole from the folder that the refusal names", async () => {
+test("the data of an interrupted rejoin is saved whole from the directory that the refusal names", async () => {
   const at = made([...halfSetAside, rejoin("moving")]);
-  const [, folder] = /then in "(.*)"/.exec((await commands.save(at)).stderr);
+  const [, directory] = /then in "(.*)"/.exec((await commands.save(at)).stderr);
   await start(at);
-  expect((await commands.save(folder)).stdout).toContain(parts.keys);
+  expect((await commands.save(directory)).stdout).toContain(parts.keys);
 });
 
 test("a second restore replaces the first, with its marks, and leaves a person's files", async () => {
@@ -233,8 +233,8 @@ test("a second restore replaces the first, with its marks, and leaves a person's
 test.each([
   ["its port is busy", { busy: port }, "the port is in use"],
   ["its etcd port is busy", { busy: etcdPort }, "the port is in use"],
-  ["a key is missing", { clusterKey: `${temporaryFolder()}/cluster.key` }, "cluster.key"],
-  ["the audit log cannot be written", { auditLog: `${temporaryFolder()}/missing/audit.log` }, "auditLog"],
+  ["a key is missing", { clusterKey: `${temporaryDirectory()}/cluster.key` }, "cluster.key"],
+  ["the audit log cannot be written", { auditLog: `${temporaryDirectory()}/missing/audit.log` }, "auditLog"],
   [
     "it has another place",
     { me: 1, servers: [1, port].map((port) => ({ ip: "127.0.0.1", port })) },

@@ -5,7 +5,7 @@ import { cpSync, readdirSync, readFileSync, rmSync, statfsSync, writeFileSync } 
 import { kvraft } from "../binary.ts";
 import { Cluster } from "../cluster.ts";
 import { planMembers } from "../etcd/as-etcd.ts";
-import { cleanUp, temporaryFolder } from "../processes.ts";
+import { cleanUp, temporaryDirectory } from "../processes.ts";
 import { canMount, mountTmpfs } from "../tmpfs.ts";
 import { until } from "../wait.ts";
 import { clientOf, directoryOf, refusalOf, serve, whileServing } from "./members.ts";
@@ -37,8 +37,8 @@ test("the survivor of three keeps its keys, leases and revision, and grows, alth
   expect((await call(c, "cluster/member/list")).members).toMatchObject([
     { name: "c", peerURLs: [c.peerUrl], clientURLs: [c.url] },
   ]);
-  const oldFolder = /The old files are in "(.*?)"/.exec(first[0].log())[1];
-  expect((await kvraft(["doctor", oldFolder], { cwd: c.cwd })).stdout).toContain("is whole");
+  const oldDirectory = /The old files are in "(.*?)"/.exec(first[0].log())[1];
+  expect((await kvraft(["doctor", oldDirectory], { cwd: c.cwd })).stdout).toContain("is whole");
 
   await whileServing([a, b], (client) => client.put("old", "1"));
   rmSync(`${directoryOf(a)}/member`, { recursive: true });
@@ -93,7 +93,7 @@ test("a learner, a voter beside a learner, and a removed member each become the 
     ...(process.env["CONTROL"] && { program: process.env["CONTROL"] }),
   });
   const flags = { "initial-cluster": `a=${a.peerUrl}`, "snapshot-count": 2 };
-  const [joins, copies] = [{ "initial-cluster-state": "existing" }, temporaryFolder()];
+  const [joins, copies] = [{ "initial-cluster-state": "existing" }, temporaryDirectory()];
   let id;
   {
     await using _voter = await serve([a], flags);
@@ -114,12 +114,12 @@ test("a learner, a voter beside a learner, and a removed member each become the 
     await servers[1].child.exited;
   }
   const outcomes = [];
-  for (const [member, folder] of [
+  for (const [member, directory] of [
     [a, `${copies}/voter`],
     [b, `${copies}/learner`],
     [b, directoryOf(b)],
   ]) {
-    await using server = member.start({ ...forced, "data-dir": folder });
+    await using server = member.start({ ...forced, "data-dir": directory });
     const [line] = await until(
       "it serves or fails",
       () => /ready to serve|panic: .*| error .*/.exec(server.log()) ?? false,
@@ -145,7 +145,7 @@ async function survivorWithTables() {
   return members[0];
 }
 
-test("a damaged folder is never forced", async () => {
+test("a corrupt directory is never forced", async () => {
   const member = await survivorWithTables();
   const db = `${directoryOf(member)}/member/snap/db`;
   for (const name of readdirSync(`${db}/store`).filter((each) => each.endsWith(".run"))) {
@@ -153,7 +153,7 @@ test("a damaged folder is never forced", async () => {
     writeFileSync(path, readFileSync(path, "latin1").replace("unique unique", "unique UNIQUE"), "latin1");
   }
   const before = readdirSync(db);
-  expect(await refusalOf(member, forced)).toMatch(/it is damaged.*another member, or restore a backup/);
+  expect(await refusalOf(member, forced)).toMatch(/it is corrupt.*another member, or restore a backup/);
   expect(readdirSync(db)).toEqual(before);
 });
 
@@ -209,7 +209,7 @@ test("servers that share their arguments, as pods do, recover with the same two 
   expect(await cluster.client({ timeoutMs: 60_000 }).get("kept")).toBe("yes");
 });
 
-test("a restored folder that waits for its other founders can be forced", async () => {
+test("a restored directory that waits for its other founders can be forced", async () => {
   await using cluster = new Cluster();
   const backup = `${import.meta.dir}/../releases/0.7.0/backup.kvraft`;
   expect((await kvraft(["snapshot", "restore", backup, cluster.servers[1].configPath])).code).toBe(0);
@@ -218,7 +218,7 @@ test("a restored folder that waits for its other founders can be forced", async 
 });
 
 test("when all members were set back, the log, status and doctor name the furthest one and the way out", async () => {
-  const [members, copies] = [planMembers(["a", "b", "c"]), temporaryFolder()];
+  const [members, copies] = [planMembers(["a", "b", "c"]), temporaryDirectory()];
   // The admission of a start is logged only at this level.
   const verbose = { "log-level": "debug" };
   await whileServing(
@@ -257,7 +257,7 @@ test("when all members were set back, the log, status and doctor name the furthe
   }
   for (const at of [0, 1, 2])
     expect((await kvraft(["doctor", `${copies}/${at}`])).stdout).toContain("--force-new-cluster");
-  // To be quarantined is no damage.
+  // To be quarantined is no corruption.
   for (const at of [2, 1, 0]) {
     await using _ = startCopy(at, forced);
     await using client = clientOf([members[at]]);

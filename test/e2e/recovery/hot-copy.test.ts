@@ -4,7 +4,7 @@ import { afterAll, expect, test } from "bun:test";
 import { appendFileSync, closeSync, mkdirSync, openSync, readdirSync, readSync } from "node:fs";
 import { Prng } from "../../../src/env/prng.ts";
 import { planMembers } from "../etcd/as-etcd.ts";
-import { cleanUp, temporaryFolder } from "../processes.ts";
+import { cleanUp, temporaryDirectory } from "../processes.ts";
 import { until } from "../wait.ts";
 import { clientOf, directoryOf, whileServing } from "./members.ts";
 
@@ -55,11 +55,11 @@ test("a copy of a running server has all writes up to some moment of the copying
     };
     await write(keyCount);
     for (const seed of seeds) {
-      const [prng, folder] = [new Prng(seed), temporaryFolder()];
-      copies.push({ seed, folder, acknowledged: written });
+      const [prng, directory] = [new Prng(seed), temporaryDirectory()];
+      copies.push({ seed, directory, acknowledged: written });
       const most = [0, 1, 5, 40][seed % 4];
       let pauses = 6;
-      await copySlowly(directoryOf(member), folder, prng, () =>
+      await copySlowly(directoryOf(member), directory, prng, () =>
         write(prng.chance(1, 6) && pauses-- > 0 ? most : 0),
       );
       await client.compact(written);
@@ -67,8 +67,8 @@ test("a copy of a running server has all writes up to some moment of the copying
   };
   await whileServing([member], makeCopies, {}, small);
   let opened = 0;
-  for (const { seed, folder, acknowledged } of copies) {
-    await using server = member.start({ "data-dir": folder, "force-new-cluster": seed % 3 === 0 }, small);
+  for (const { seed, directory, acknowledged } of copies) {
+    await using server = member.start({ "data-dir": directory, "force-new-cluster": seed % 3 === 0 }, small);
     await until(
       "it serves or ends",
       () => server.child.exitCode !== null || server.log().includes("ready to serve"),

@@ -1,4 +1,4 @@
-// Goal: a directory of 0.7.0 is moved whole, wherever the move is interrupted. Method: a real folder, and a disk that stops
+// Goal: a directory of 0.7.0 is moved whole, wherever the move is interrupted. Method: a real directory, and a disk that stops
 // at its n-th change. As a power cut may, it then takes back the first rename that was not synced.
 import { afterAll, expect, test } from "bun:test";
 import { cpSync, existsSync, readdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
@@ -7,7 +7,7 @@ import { parseServerConfig } from "../../../src/config/server-config.ts";
 import { realEnv } from "../../../src/env/real-env.ts";
 import { KvraftError } from "../../../src/lib/error.ts";
 import { prepareDirectory } from "../../../src/server/start/data-directory.ts";
-import { cleanUp, temporaryFolder } from "../processes.ts";
+import { cleanUp, temporaryDirectory } from "../processes.ts";
 import { releases } from "../release-data.ts";
 
 afterAll(cleanUp);
@@ -18,9 +18,9 @@ function prepare(dataDir, env = realEnv()) {
   return prepareDirectory(env, parseServerConfig(yaml, "c.yml").config, () => {});
 }
 
-function contentOf(folder) {
-  const paths = [...new Bun.Glob("**").scanSync(folder)].sort();
-  return paths.map((path) => [path, Bun.hash(readFileSync(`${folder}/${path}`))]);
+function contentOf(directory) {
+  const paths = [...new Bun.Glob("**").scanSync(directory)].sort();
+  return paths.map((path) => [path, Bun.hash(readFileSync(`${directory}/${path}`))]);
 }
 
 function stoppingEnv(changes, cutsPower) {
@@ -44,7 +44,7 @@ test.each([false, true])(
   async (cutsPower) => {
     let changes = 0;
     for (let isWhole = false; !isWhole; changes++) {
-      const [data, copy] = [temporaryFolder(), temporaryFolder()];
+      const [data, copy] = [temporaryDirectory(), temporaryDirectory()];
       for (const to of [data, `${data}/set-aside`])
         cpSync(`${releases}/0.7.0/folder`, to, { recursive: true });
       const wanted = contentOf(data);

@@ -4,7 +4,7 @@ import { cpSync, mkdirSync, readdirSync, renameSync, rmSync, statSync, writeFile
 import { $ } from "bun";
 import { kvraft } from "../binary.ts";
 import { planMembers } from "../etcd/as-etcd.ts";
-import { cleanUp, temporaryFolder } from "../processes.ts";
+import { cleanUp, temporaryDirectory } from "../processes.ts";
 import { clientOf, directoryOf, refusalOf, serve, whileServing } from "./members.ts";
 
 afterAll(cleanUp);
@@ -24,13 +24,13 @@ test("an archive of member has the data, and each command finds it from the dire
   const { member, data } = await stoppedMember();
   expect(readdirSync(data)).toEqual(["member"]);
   expect(statSync(`${data}/member/wal`).isDirectory()).toBe(true);
-  // Some archivers keep no empty folders.
+  // Some archivers keep no empty directories.
   await $`find member -type f | tar cf ../backup.tar -T -`.cwd(data);
   remove(`${data}/member`);
   await $`tar xf ../backup.tar`.cwd(data);
   for (const path of [data, `${data}/member`, `${data}/member/snap/db`]) {
     expect((await kvraft(["doctor", path])).stdout).toContain("is whole");
-    const save = ["snapshot", "save", `${temporaryFolder()}/b`, "--data-dir", path, "--uncommitted"];
+    const save = ["snapshot", "save", `${temporaryDirectory()}/b`, "--data-dir", path, "--uncommitted"];
     expect((await kvraft(save)).stdout).toContain("saved 1 key");
   }
   expect((await kvraft(["auth", "reset", data])).code).toBe(0);
@@ -72,7 +72,7 @@ test("a member that is half removed or half restored is refused, and its data st
   );
   const wal = "wal/0000000000000000-0000000000000000.wal";
   for (const [change, words] of [
-    [(at) => remove(`${at}/wal`), /wal" is missing.*create the missing folder/],
+    [(at) => remove(`${at}/wal`), /wal" is missing.*create the missing directory/],
     [(at) => remove(`${at}/snap`), /db", is missing.*remove all of/],
     [(at) => remove(`${at}/snap/db`), /db", is missing/],
     [
@@ -80,9 +80,9 @@ test("a member that is half removed or half restored is refused, and its data st
       /restored nothing.*etcdutl snapshot restore/,
     ],
     [(at) => writeFileSync(`${at}/${wal}`, ""), /\.wal" is a file of etcd/],
-    [(at) => cpSync(`${at}/snap/db`, `${at}/..`, { recursive: true }), /beside the folder "member"/],
+    [(at) => cpSync(`${at}/snap/db`, `${at}/..`, { recursive: true }), /beside the directory "member"/],
   ]) {
-    const copy = temporaryFolder();
+    const copy = temporaryDirectory();
     cpSync(data, copy, { recursive: true });
     change(`${copy}/member`);
     const before = readdirSync(copy, { recursive: true }).sort();

@@ -17,7 +17,7 @@ function setClock(cluster: Cluster, index: number, aheadMs: number): void {
 }
 
 function clockPath(cluster: Cluster, index: number): string {
-  return join(cluster.folder, `clock${index + 1}`);
+  return join(cluster.directory, `clock${index + 1}`);
 }
 
 async function started(): Promise<Cluster> {

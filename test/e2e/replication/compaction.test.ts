@@ -11,15 +11,15 @@ import { keyOf, putMany } from "../put-many.ts";
 import { smallLimits } from "../small-limits.ts";
 import { until } from "../wait.ts";
 
-// Goal: the size of a data folder depends on the content of the database, not on the number of writes.
+// Goal: the size of a data directory depends on the content of the database, not on the number of writes.
 
 afterAll(cleanUp);
 
 const kibibyte = 1024;
-/** The puts must write more than four times the size that a folder may have. */
+/** The puts must write more than four times the size that a directory may have. */
 const puts = { name: "few", count: repetitions(18_100, 30_000), keys: 100, valueBytes: 500 };
 
-test("many puts to few keys leave small folders, and every node restarts from its folder", async () => {
+test("many puts to few keys leave small directories, and every node restarts from its directory", async () => {
   await using cluster = await Cluster.start({ limits: smallLimits });
   const all = [...cluster.ports.keys()];
   const clients = Array.from({ length: 4 }, () => cluster.client({ timeoutMs: 20_000 }));
@@ -65,16 +65,21 @@ test("many puts to few keys leave small folders, and every node restarts from it
   }
 });
 
-async function sizeBelow(folder: string, bytesMax: number): Promise<void> {
-  const seen = () => `${sizeOf(folder)} in ${readdirSync(folder)}`;
-  await until(`less than ${bytesMax} bytes in ${folder}`, () => sizeOf(folder) < bytesMax, 20_000, seen);
+async function sizeBelow(directory: string, bytesMax: number): Promise<void> {
+  const seen = () => `${sizeOf(directory)} in ${readdirSync(directory)}`;
+  await until(
+    `less than ${bytesMax} bytes in ${directory}`,
+    () => sizeOf(directory) < bytesMax,
+    20_000,
+    seen,
+  );
 }
 
-/** Returns the size of all files in a folder, in bytes. The spare segment is left out, because it never grows. */
-function sizeOf(folder: string): number {
-  const names = readdirSync(folder).filter((name) => name !== spareName);
+/** Returns the size of all files in a directory, in bytes. The spare segment is left out, because it never grows. */
+function sizeOf(directory: string): number {
+  const names = readdirSync(directory).filter((name) => name !== spareName);
   return names.reduce(
-    (sum, name) => sum + (statSync(join(folder, name), { throwIfNoEntry: false })?.size ?? 0),
+    (sum, name) => sum + (statSync(join(directory, name), { throwIfNoEntry: false })?.size ?? 0),
     0,
   );
 }

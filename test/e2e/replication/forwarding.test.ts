@@ -23,13 +23,13 @@ function through(
   index: number,
   elsewhere: number,
 ): (...args: string[]) => Promise<Outcome> {
-  const routes = join(cluster.folder, `routes-${elsewhere}.json`);
+  const routes = join(cluster.directory, `routes-${elsewhere}.json`);
   const others = cluster.ports.filter((_, at) => at !== index);
   writeFileSync(routes, JSON.stringify(Object.fromEntries(others.map((port) => [port, elsewhere]))));
   const env = {
     KVRAFT_TEST_ROUTES: routes,
   };
-  return (...args) => kvraft(["-e", cluster.address(index), ...args], { env, cwd: cluster.folder });
+  return (...args) => kvraft(["-e", cluster.address(index), ...args], { env, cwd: cluster.directory });
 }
 
 test("a client that reaches only a follower writes, reads, backs up, and changes members and leader", async () => {

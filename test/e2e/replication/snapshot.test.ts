@@ -47,7 +47,7 @@ test("a follower that was away for too long catches up with a snapshot under loa
   expect(await client.get("after")).toBe("all");
 }, 300_000);
 
-test("a server that lost its folder refuses to start as its old node, and joins as a new one", async () => {
+test("a server that lost its directory refuses to start as its old node, and joins as a new one", async () => {
   await using cluster = await Cluster.start({ limits: smallLimits });
   const lost = ((await cluster.awaitLeader()) + 1) % 3;
   const others = [0, 1, 2].filter((index) => index !== lost);

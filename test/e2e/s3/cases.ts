@@ -10,14 +10,14 @@ import { days, TestCa } from "../../cluster/tls/certificates.ts";
 import { awaitSaved } from "../backups/saved.ts";
 import { kvraft } from "../binary.ts";
 import { Cluster } from "../cluster.ts";
-import { cleanUp, temporaryFolder } from "../processes.ts";
+import { cleanUp, temporaryDirectory } from "../processes.ts";
 import { until } from "../wait.ts";
 import { MockStore, s3Error, xml } from "./mock-store.ts";
 
 if (Object.keys(networkInterfaces()).join() !== "lo")
   throw new Error("These cases need a network with only loopback");
 
-const folder = temporaryFolder();
+const directory = temporaryDirectory();
 const keys = { AWS_ACCESS_KEY_ID: "the-key", AWS_SECRET_ACCESS_KEY: "the-secret" };
 const address = "s3://bucket/a.kvraft";
 let small: Cluster;
@@ -30,7 +30,7 @@ beforeAll(async () => {
   [small, large, ca] = await Promise.all([
     Cluster.start({ nodes: 1 }),
     Cluster.start({ nodes: 1 }),
-    TestCa.make(`${folder}/my ca`),
+    TestCa.make(`${directory}/my ca`),
   ]);
   for (const key of "abc") await large.client({ timeoutMs: 60_000 }).put(key, randomBytes(3_000_000));
 });
@@ -50,7 +50,7 @@ const empty = { code: 1, stderr: "no backups\n" };
 const failure = (text: string) => ({ code: 2, stderr: expect.stringContaining(text) });
 
 function file(text: string): string {
-  const path = `${folder}/${crypto.randomUUID()}`;
+  const path = `${directory}/${crypto.randomUUID()}`;
   writeFileSync(path, text);
   return path;
 }
@@ -327,7 +327,7 @@ for (const source of [webIdentity, container]) {
     expect(await list(source(mock, file("first")))).toMatchObject(
       failure(`credentials from ${mock.url}: HTTP 307`),
     );
-    expect(await list(source(mock, `${folder}/none`))).toMatchObject(failure(`${folder}/none`));
+    expect(await list(source(mock, `${directory}/none`))).toMatchObject(failure(`${directory}/none`));
     expect(store.requests).toEqual([]);
   });
 }
@@ -356,12 +356,12 @@ test("without credentials nobody is asked", async () => {
 test("a pod backs up with backup.ca, and rotates below its prefix", async () => {
   using mock = issuer();
   using secure = new MockStore(await ca.server());
-  const foreign = ["in/folder/", "in/folder/a.txt", "in/folder/b.txt", "in/folder2/c.kvraft"];
+  const foreign = ["in/directory/", "in/directory/a.txt", "in/directory/b.txt", "in/directory2/c.kvraft"];
   for (const key of foreign) secure.objects.set(key, new Uint8Array());
-  const backup = { to: "s3://bucket/in/folder", every: "1s", keep: 1, endpoint: secure.url, ca: ca.ca };
+  const backup = { to: "s3://bucket/in/directory", every: "1s", keep: 1, endpoint: secure.url, ca: ca.ca };
   await using cluster = new Cluster({ nodes: 1, backup });
   const server = cluster.servers[0]!;
-  server.environment = { ...webIdentity(mock, file("first")), TMPDIR: `${temporaryFolder()}/missing` };
+  server.environment = { ...webIdentity(mock, file("first")), TMPDIR: `${temporaryDirectory()}/missing` };
   let left: string[] | undefined;
   secure.fault = ({ method }, pass) => {
     const answer = pass();
@@ -370,7 +370,7 @@ test("a pod backs up with backup.ca, and rotates below its prefix", async () => 
   };
   const check = (env = {}) => kvraft(["server", "--check-config", server.configPath], { env });
   expect(await check()).toMatchObject({ code: 0 });
-  expect(await check({ KVRAFT_BACKUP_CA: `${folder}/none` })).toMatchObject(
+  expect(await check({ KVRAFT_BACKUP_CA: `${directory}/none` })).toMatchObject(
     failure("as the CA of the S3 server"),
   );
   server.start();
@@ -380,7 +380,7 @@ test("a pod backs up with backup.ca, and rotates below its prefix", async () => 
     60_000,
     () => server.log,
   );
-  expect(left).toEqual([...foreign, expect.stringMatching(/^in\/folder\/kvraft-/)]);
+  expect(left).toEqual([...foreign, expect.stringMatching(/^in\/directory\/kvraft-/)]);
 });
 
 test("an object that the listing does not show yet can be read", async () => {

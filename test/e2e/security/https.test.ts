@@ -12,7 +12,7 @@ import { until } from "../wait.ts";
 const cluster = new Cluster({ nodes: 1 });
 const server = cluster.servers[0]!;
 const address = `127.0.0.1:${freePorts(1)[0]}`;
-const ca = await TestCa.make(`${cluster.folder}/ca`);
+const ca = await TestCa.make(`${cluster.directory}/ca`);
 const [own, root] = [await ca.server(), await ca.client("root")];
 
 function start(files: CertificateFiles | undefined, path: string, ...flags: string[]) {
@@ -50,9 +50,9 @@ beforeAll(async () => {
     KVRAFT_TLS_CLIENTCA: ca.ca,
     KVRAFT_TLS_CRL: ca.crl,
     KVRAFT_TLS_CLIENTAUTH: "required",
-    KVRAFT_CLUSTERKEY: `${cluster.folder}/cluster.key`,
+    KVRAFT_CLUSTERKEY: `${cluster.directory}/cluster.key`,
   };
-  await Bun.write(`${cluster.folder}/cluster.key`, randomBytes(32).toHex());
+  await Bun.write(`${cluster.directory}/cluster.key`, randomBytes(32).toHex());
   server.start();
   await until(
     "the port is open",
@@ -85,8 +85,8 @@ test("plain HTTP, and a missing, expired or self-signed certificate, get the rea
 test("a certificate names the user, and a large value passes in both directions", async () => {
   expect(await curl(await ca.client("eve"), "/v1/kv/a")).toContain("who is no user");
   const value = randomBytes(3_000_000).toHex();
-  await Bun.write(`${cluster.folder}/value`, value);
-  await curl(root, "/v1/kv/large", "-T", `${cluster.folder}/value`);
+  await Bun.write(`${cluster.directory}/value`, value);
+  await curl(root, "/v1/kv/large", "-T", `${cluster.directory}/value`);
   expect((await curl(root, "/v1/kv/large", "-H", "Connection: close")).endsWith(value)).toBe(true);
 });
 

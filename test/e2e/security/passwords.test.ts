@@ -14,9 +14,9 @@ test("a typed password gets neither onto the screen, nor into the history or a l
   await client.users.add("root", "hidden é");
   await client.users.grant("root", "admin");
   await client.auth.enable();
-  const history = join(cluster.folder, "history");
+  const history = join(cluster.directory, "history");
   const flags = ["-e", cluster.address(0), "--timeout", "20s"];
-  const terminal = new Terminal(["repl", ...flags, "--user", "root"], cluster.folder, {
+  const terminal = new Terminal(["repl", ...flags, "--user", "root"], cluster.directory, {
     KVRAFT_HISTFILE: history,
   });
   const dialogue = [
@@ -33,7 +33,7 @@ test("a typed password gets neither onto the screen, nor into the history or a l
     terminal.press(keys);
   }
   expect(await terminal.ended()).toBe(0);
-  const single = new Terminal(["auth", "status", ...flags, "--user", "bob"], cluster.folder);
+  const single = new Terminal(["auth", "status", ...flags, "--user", "bob"], cluster.directory);
   await single.see("Password of bob: ");
   single.press("hidden 2\r");
   await single.see("logged in as bob");
@@ -48,14 +48,14 @@ test("a watch and an election read the file of the password again, and go on", a
   await client.users.add("root", "old");
   await client.users.grant("root", "admin");
   await client.auth.enable();
-  const path = join(cluster.folder, "password");
+  const path = join(cluster.directory, "password");
   writeFileSync(path, "old\n");
   const [watch, elect] = [
     ["watch", "key", "--from", "1"],
     ["elect", "chief", "me", "--ttl", "3s", "--", "sleep", "50"],
   ].map(
     (args) =>
-      new Terminal(["-e", cluster.address(0), "--user", "root", ...args], cluster.folder, {
+      new Terminal(["-e", cluster.address(0), "--user", "root", ...args], cluster.directory, {
         KVRAFT_PASSWORD_FILE: path,
       }),
   );

@@ -90,7 +90,7 @@ describe("what is no frame of ours closes the connection with one line", () => {
     }
   });
 
-  test("damaged frames", async () => {
+  test("corrupt frames", async () => {
     const damaged = getOf("key", 1);
     damaged[20]! ^= 1;
     await isCutOff(/fails its checksum/, hello(), damaged);

@@ -9,7 +9,7 @@ import { Cluster } from "../cluster.ts";
 import { enableUsers, makeClusterCertificate, worker } from "../cluster-security.ts";
 import { planMembers } from "../etcd/as-etcd.ts";
 import { failureOf, GrpcClient, prefix, textOf } from "../etcd/clients.ts";
-import { cleanUp, temporaryFolder } from "../processes.ts";
+import { cleanUp, temporaryDirectory } from "../processes.ts";
 import { until } from "../wait.ts";
 import {
   awaitFollowing,
@@ -66,7 +66,7 @@ test("with TLS and a user, it has the source's keys, leases, users and roles", a
   const tls = await makeClusterCertificate();
   await using sites = new Sites({ tls });
   const { source, standby } = sites;
-  const passwordFile = join(standby.folder, "password");
+  const passwordFile = join(standby.directory, "password");
   writeFileSync(passwordFile, "the password of the standby\n");
   setVariables(standby, {
     KVRAFT_STANDBY_CA: tls.ca,
@@ -249,7 +249,7 @@ test("every port refuses writes and names the source, and the tools for looking 
 });
 
 test("a restore of its backups is an ordinary cluster, in which leases end", async () => {
-  const [to, out] = [temporaryFolder(), temporaryFolder()];
+  const [to, out] = [temporaryDirectory(), temporaryDirectory()];
   await using sites = new Sites({}, { backup: { to, continuous: "100ms" } });
   const { source, standby } = sites;
   const { atSource, atStandby } = await sites.start(async (client) =>

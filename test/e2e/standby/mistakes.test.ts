@@ -4,7 +4,7 @@ import { cpSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { kvraft } from "../binary.ts";
 import { Cluster } from "../cluster.ts";
-import { cleanUp, temporaryFolder } from "../processes.ts";
+import { cleanUp, temporaryDirectory } from "../processes.ts";
 import { until } from "../wait.ts";
 import {
   awaitFollowing,
@@ -60,7 +60,7 @@ test("a cluster that is its own source under another name says so, and forms not
   expect(await kvraft(["server", configPath], { env: environment })).toMatchObject(
     says(2, "an address of this cluster"),
   );
-  const routes = join(cluster.folder, "routes.json");
+  const routes = join(cluster.directory, "routes.json");
   writeFileSync(routes, JSON.stringify({ [port + 1]: port }));
   setVariables(cluster, { KVRAFT_TEST_ROUTES: routes, KVRAFT_STANDBY_OF: `kvraft://127.0.0.1:${port + 1}` });
   startAll(cluster);
@@ -84,11 +84,11 @@ test("an emptied source halts it with its data, and --force works beside that so
   expect((await recordsOf(atStandby)).map(({ keyText }) => keyText)).toEqual(["seeded"]);
 });
 
-test("a restored source halts it, and it is seeded again from empty folders", async () => {
+test("a restored source halts it, and it is seeded again from empty directories", async () => {
   await using sites = new Sites();
   const { source, standby } = sites;
   const { atSource, atStandby } = await sites.start();
-  const backup = join(temporaryFolder(), "backup");
+  const backup = join(temporaryDirectory(), "backup");
   await source.cli(["snapshot", "save", backup]);
   await atSource.put("later", "1");
   await atStandby.get("later");
@@ -113,7 +113,7 @@ test("a source that is set back to a copy of its disk halts it, also when the re
   await using sites = new Sites();
   const { source, standby } = sites;
   const { atSource, atStandby } = await sites.start();
-  const copy = join(temporaryFolder(), "copy");
+  const copy = join(temporaryDirectory(), "copy");
   await source.stop(0);
   cpSync(source.dataDir(0), copy, { recursive: true });
   startAll(source);
@@ -175,7 +175,7 @@ test("a source below level 8 seeds nothing until its level has risen", async () 
 
 test("a wrong clock at the standby ends nothing early, and does not falsify the lag", async () => {
   await using sites = new Sites();
-  const ahead = join(sites.standby.folder, "ahead");
+  const ahead = join(sites.standby.directory, "ahead");
   writeFileSync(ahead, `${2 * 3_600_000}`);
   setVariables(sites.standby, { KVRAFT_TEST_CLOCK: ahead });
   const { atSource, atStandby } = await sites.start((client) =>
@@ -197,7 +197,7 @@ test("--force tells no age if the standby has restarted with a clock that is beh
   const { source, standby } = sites;
   await sites.start();
   await Promise.all([killAll(standby), killAll(source)]);
-  const behind = join(standby.folder, "behind");
+  const behind = join(standby.directory, "behind");
   writeFileSync(behind, `${-2 * 3_600_000}`);
   setVariables(standby, { KVRAFT_TEST_CLOCK: behind });
   startAll(standby);
@@ -215,15 +215,15 @@ test.each([
 ])("the check and the start refuse %s when the file is %s", async (setting, name, pattern) => {
   await using sites = new Sites();
   const {
-    folder,
+    directory,
     servers: [{ configPath, environment }],
   } = sites.standby;
   for (const [file, content] of Object.entries({ good: "secret", empty: "", lines: "secret\nsecret\n" }))
-    writeFileSync(join(folder, file), content);
+    writeFileSync(join(directory, file), content);
   const login = { KVRAFT_STANDBY_USER: "u", KVRAFT_STANDBY_PASSWORDFILE: "good" };
   const env = { ...environment, ...login, [`KVRAFT_STANDBY_${setting}`]: name };
   for (const flags of [["--check-config"], []]) {
-    const outcome = await kvraft(["server", configPath, ...flags], { env, cwd: folder });
+    const outcome = await kvraft(["server", configPath, ...flags], { env, cwd: directory });
     expect(outcome).toMatchObject(says(2, pattern));
     expect(outcome.stderr).not.toContain("secret");
   }

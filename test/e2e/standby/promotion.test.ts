@@ -70,7 +70,7 @@ test("it asks, loses no write, and the old primary follows and is promoted back"
     ["n", 1, "following"],
     ["y", 0, "primary"],
   ]) {
-    const terminal = new Terminal(["-e", standby.endpoints, "standby", "promote"], standby.folder);
+    const terminal = new Terminal(["-e", standby.endpoints, "standby", "promote"], standby.directory);
     await terminal.see("will be fenced");
     await terminal.see("[y/N]");
     await awaitWrites();
@@ -175,7 +175,7 @@ test("a timeout and Ctrl-C say how to go on, and after --abort only the source t
     [["--timeout", "3s"], 5],
     [[], 130],
   ]) {
-    const terminal = new Terminal([...args, ...flags], standby.folder);
+    const terminal = new Terminal([...args, ...flags], standby.directory);
     await terminal.see("[y/N]");
     link.cutAtFence(standby.endpoints);
     terminal.press("y\r");

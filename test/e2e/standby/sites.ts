@@ -115,7 +115,7 @@ export class Link {
 
   constructor(from: Cluster, to: Cluster, weather?: Weather) {
     this.#proxies = to.ports.map((port) => new FrameProxy(port, new Prng(1), weather));
-    const path = join(from.folder, "routes.json");
+    const path = join(from.directory, "routes.json");
     writeFileSync(
       path,
       JSON.stringify(Object.fromEntries(to.ports.map((port, at) => [port, this.#proxies[at].port]))),

@@ -4,7 +4,7 @@ import { cpSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Cluster } from "../cluster.ts";
 import { makeClusterCertificate } from "../cluster-security.ts";
-import { cleanUp, temporaryFolder } from "../processes.ts";
+import { cleanUp, temporaryDirectory } from "../processes.ts";
 import {
   awaitFollowing,
   awaitRole,
@@ -25,11 +25,11 @@ afterAll(cleanUp);
 
 const promote = (cluster, ...flags) => cluster.cli(["standby", "promote", "--yes", ...flags], patient);
 
-test("a primary whose standby is away is not told to empty its folders, and notices an old copy there", async () => {
+test("a primary whose standby is away is not told to empty its directories, and notices an old copy there", async () => {
   await using sites = new Sites();
   const { source, standby } = sites;
   const { atStandby } = await sites.start();
-  const copy = join(temporaryFolder(), "copy");
+  const copy = join(temporaryDirectory(), "copy");
   await source.stop(0);
   cpSync(source.dataDir(0), copy, { recursive: true });
   nameSource(source, standby);
@@ -85,7 +85,7 @@ test("--force beside a source that refuses the login warns, and the new primary 
   await using sites = new Sites();
   const { source, standby } = sites;
   const password = "the right password";
-  const file = join(standby.folder, "password");
+  const file = join(standby.directory, "password");
   writeFileSync(file, password);
   setVariables(standby, { KVRAFT_STANDBY_USER: "root", KVRAFT_STANDBY_PASSWORDFILE: file });
   const { atSource, atStandby } = await sites.start();

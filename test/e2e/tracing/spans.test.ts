@@ -3,7 +3,7 @@ import { TestCa } from "../../cluster/tls/certificates.ts";
 import { Cluster } from "../cluster.ts";
 import { failureOf, GrpcClient } from "../etcd/clients.ts";
 import { freePorts } from "../ports.ts";
-import { cleanUp, temporaryFolder } from "../processes.ts";
+import { cleanUp, temporaryDirectory } from "../processes.ts";
 import { until } from "../wait.ts";
 import { startReceiver } from "./receiver.ts";
 
@@ -72,7 +72,7 @@ test("calls of gRPC, the gateway and HTTP join their caller's trace, and a stop 
 });
 
 test("the sample rate decides unless a valid traceparent does, and the export can use TLS", async () => {
-  const tls = await (await TestCa.make(temporaryFolder())).server();
+  const tls = await (await TestCa.make(temporaryDirectory())).server();
   using receiver = await startReceiver({ tls });
   const variables = ["env", `NODE_EXTRA_CA_CERTS=${tls.ca}`, "KVRAFT_TRACING_SAMPLERATE=1.0"];
   await using cluster = await startTraced({ endpoint: `https://127.0.0.1:${receiver.port}` }, variables);

@@ -6,7 +6,7 @@ import { supportedLevel, testLevel } from "../../../src/kv/feature-level.ts";
 import { startKVServer } from "../../../src/server/kv-server.ts";
 import { kvraft } from "../binary.ts";
 import { freePorts } from "../ports.ts";
-import { cleanUp, temporaryFolder } from "../processes.ts";
+import { cleanUp, temporaryDirectory } from "../processes.ts";
 
 afterAll(cleanUp);
 
@@ -15,9 +15,9 @@ afterAll(cleanUp);
 
 const tooHigh = `it has level ${testLevel}, and this build supports levels up to ${supportedLevel}; use a newer build`;
 
-test("the binary does not join a newer cluster, and uses neither its data folder nor its state", async () => {
-  const folder = temporaryFolder();
-  const dataDir = join(folder, "newer");
+test("the binary does not join a newer cluster, and uses neither its data directory nor its state", async () => {
+  const directory = temporaryDirectory();
+  const dataDir = join(directory, "newer");
   const [port, otherPort] = freePorts(2) as [number, number];
   const rise = Promise.withResolvers<void>();
   const newer = await startKVServer(
@@ -34,11 +34,11 @@ test("the binary does not join a newer cluster, and uses neither its data folder
   );
   await rise.promise;
   const configOf = (name: string, port: number, dataDir: string) => {
-    const path = join(folder, name);
+    const path = join(directory, name);
     writeFileSync(path, JSON.stringify({ me: 0, servers: [{ ip: "127.0.0.1", port }], dataDir }));
     return path;
   };
-  const late = configOf("late.yml", otherPort, join(folder, "late"));
+  const late = configOf("late.yml", otherPort, join(directory, "late"));
   const joining = await kvraft(["server", late, "--join", `127.0.0.1:${port}`]);
   expect(joining.stderr).toContain(`Cannot join the cluster: the cluster has level ${testLevel}`);
   expect(joining.code).toBe(2);
@@ -47,7 +47,7 @@ test("the binary does not join a newer cluster, and uses neither its data folder
   const starting = await kvraft(["server", configOf("newer.yml", port, dataDir)]);
   expect(starting.stderr).toContain(`Cannot use the stored state: ${tooHigh}`);
   expect(starting.code).toBe(2);
-  const saving = await kvraft(["snapshot", "save", join(folder, "backup"), "--data-dir", dataDir]);
+  const saving = await kvraft(["snapshot", "save", join(directory, "backup"), "--data-dir", dataDir]);
   expect(saving.stderr).toContain(tooHigh);
   expect(saving.code).toBe(2);
 });

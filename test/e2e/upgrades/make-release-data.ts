@@ -1,5 +1,5 @@
 /**
- * `bun test/e2e/upgrades/make-release-data.ts` lets dist/kvraft write the data folders, the backup and the chains of the
+ * `bun test/e2e/upgrades/make-release-data.ts` lets dist/kvraft write the data directories, the backup and the chains of the
  * present version into `releases`. releases.test.ts says what they hold. Run it only until that version is released.
  */
 import { cpSync, mkdirSync, rmSync } from "node:fs";
@@ -7,13 +7,13 @@ import { join } from "node:path";
 import { version } from "../../../package.json";
 import { awaitSaved } from "../backups/saved.ts";
 import { Cluster } from "../cluster.ts";
-import { cleanUp, temporaryFolder } from "../processes.ts";
+import { cleanUp, temporaryDirectory } from "../processes.ts";
 import { releases } from "../release-data.ts";
 
 const tenYearsMs = 3650 * 86_400_000;
 
 try {
-  const made = temporaryFolder();
+  const made = temporaryDirectory();
   await using cluster = await Cluster.start({
     nodes: 1,
     backup: { to: join(made, "chain"), continuous: "1s" },

@@ -4,7 +4,7 @@ import { readFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import packageJson from "../../../package.json";
 import { supportedLevel, testLevel } from "../../../src/kv/feature-level.ts";
-import { temporaryFolder } from "../processes.ts";
+import { temporaryDirectory } from "../processes.ts";
 
 const root = resolve(import.meta.dir, "../../..");
 const [major, minor] = packageJson.version.split(".").map(Number);
@@ -28,7 +28,7 @@ const edits = {
 
 /** Builds the program, and returns its path. The sources do not change. */
 export async function buildNextRelease(): Promise<string> {
-  const folder = temporaryFolder();
+  const directory = temporaryDirectory();
   const edit = (build) => {
     for (const [path, [from, to]] of Object.entries(edits)) {
       const source = readFileSync(join(root, path), "utf8");
@@ -39,9 +39,9 @@ export async function buildNextRelease(): Promise<string> {
   };
   await Bun.build({
     entrypoints: [join(root, "src/main.ts")],
-    compile: { outfile: join(folder, "kvraft"), autoloadDotenv: false, autoloadBunfig: false },
+    compile: { outfile: join(directory, "kvraft"), autoloadDotenv: false, autoloadBunfig: false },
     define: { KVRAFT_VERSION: JSON.stringify(nextVersion) },
     plugins: [{ name: "the next release", setup: edit }],
   });
-  return join(folder, "kvraft");
+  return join(directory, "kvraft");
 }

@@ -4,18 +4,18 @@ import { join } from "node:path";
 import { clientEndsOf, makeKVClient } from "../../../src/client/kv-client.ts";
 import { kvraft } from "../binary.ts";
 import { freePorts } from "../ports.ts";
-import { cleanUp, temporaryFolder } from "../processes.ts";
+import { cleanUp, temporaryDirectory } from "../processes.ts";
 import { copyReleaseData, releases, runPrintedCommands, upgradableReleases } from "../release-data.ts";
 import { ServerProcess } from "../server-process.ts";
 import { until } from "../wait.ts";
 
 afterAll(cleanUp);
 
-// Goal: an update never makes data unreadable. Method: `releases` has a data folder and a backup of each release, which
-// that release has written. The present binary must read both. After the release of a version, add a folder for it, and
+// Goal: an update never makes data unreadable. Method: `releases` has a data directory and a backup of each release, which
+// that release has written. The present binary must read both. After the release of a version, add a directory for it, and
 // never change or delete an older one.
 //
-// The data folder belonged to a server that was killed with -9. Its last two writes are only in the log. The backup was
+// The data directory belonged to a server that was killed with -9. Its last two writes are only in the log. The backup was
 // made before these two writes. From 0.8.0 on, a chain has all writes. From 0.9.0 on, a standby was killed at the
 // moment of the backup, and its encrypted chain has all writes. make-release-data.ts makes all of them.
 
@@ -31,9 +31,9 @@ const inBackup = {
   key5: ["value5", 1],
   later: undefined,
 } as const;
-const inFolder = { ...inBackup, key5: undefined, later: ["only in the log", 1] } as const;
+const inDirectory = { ...inBackup, key5: undefined, later: ["only in the log", 1] } as const;
 
-async function expectContent(port: number, content: typeof inBackup | typeof inFolder): Promise<void> {
+async function expectContent(port: number, content: typeof inBackup | typeof inDirectory): Promise<void> {
   await using client = makeKVClient(clientEndsOf([{ host: "127.0.0.1", port }]), { timeoutMs: 20_000 });
   for (const [key, wanted] of Object.entries(content)) {
     const record = await client.getRecord(key);
@@ -49,28 +49,28 @@ async function expectLease(port: number, version: string): Promise<void> {
   expect(shown).toMatchObject({ code: 0, stdout: expect.stringContaining("leased") });
 }
 
-function serverWith(folder: string, port: number, dataDir: string, more = {}): ServerProcess {
-  const path = join(folder, `${port}.yml`);
+function serverWith(directory: string, port: number, dataDir: string, more = {}): ServerProcess {
+  const path = join(directory, `${port}.yml`);
   writeFileSync(path, JSON.stringify({ me: 0, servers: [{ ip: "127.0.0.1", port }], dataDir, ...more }));
-  return new ServerProcess(path, join(folder, `${port}.txt`));
+  return new ServerProcess(path, join(directory, `${port}.txt`));
 }
 
 for (const version of upgradableReleases)
-  test(`a data folder and a backup of version ${version} can be used`, async () => {
-    const folder = temporaryFolder();
+  test(`a data directory and a backup of version ${version} can be used`, async () => {
+    const directory = temporaryDirectory();
     const [port, otherPort] = freePorts(2) as [number, number];
-    const dataDir = join(folder, "old");
+    const dataDir = join(directory, "old");
     copyReleaseData(version, "folder", dataDir);
     const doctor = await kvraft(["doctor", dataDir]);
     expect([doctor.code, doctor.stderr]).toEqual([0, ""]);
-    const server = serverWith(folder, port, dataDir);
+    const server = serverWith(directory, port, dataDir);
     server.start();
-    await expectContent(port, inFolder);
+    await expectContent(port, inDirectory);
     await expectLease(port, version);
     expect(await kvraft(["-e", `127.0.0.1:${port}`, "scrub"])).toMatchObject({ code: 0 });
     expect(await server.stop()).toBe(0);
 
-    const restored = serverWith(folder, otherPort, join(folder, "restored"));
+    const restored = serverWith(directory, otherPort, join(directory, "restored"));
     const restore = ["snapshot", "restore", join(releases, version, "backup.kvraft"), restored.configPath];
     expect((await kvraft(restore)).code).toBe(0);
     restored.start();
@@ -84,14 +84,17 @@ const releasesFrom = (first: string) =>
 
 for (const version of releasesFrom("0.9.0"))
   test(`a standby of version ${version} goes on following its source, and is promoted`, async () => {
-    const [folder, ports] = [temporaryFolder(), freePorts(2)];
+    const [directory, ports] = [temporaryDirectory(), freePorts(2)];
     const settings = [{}, { standby: { of: `kvraft://127.0.0.1:${ports[0]}` } }];
     const [source, standby] = ["folder", "standby-folder"].map((name, at) => {
-      copyReleaseData(version, name, join(folder, name));
-      return serverWith(folder, ports[at], join(folder, name), settings[at]);
+      copyReleaseData(version, name, join(directory, name));
+      return serverWith(directory, ports[at], join(directory, name), settings[at]);
     });
     const ask = (...command) => kvraft(["-e", `127.0.0.1:${ports[1]}`, "--timeout", "60s", ...command]);
-    expect(await kvraft(["doctor", join(folder, "standby-folder")])).toMatchObject({ code: 0, stderr: "" });
+    expect(await kvraft(["doctor", join(directory, "standby-folder")])).toMatchObject({
+      code: 0,
+      stderr: "",
+    });
     standby.start();
     await until("it listens", async () => (await ask("get", "--stale", "key5")).stdout !== "");
     expect(await ask("get", "--stale", "key5")).toMatchObject({
@@ -99,7 +102,7 @@ for (const version of releasesFrom("0.9.0"))
       stdout: expect.stringContaining("value5"),
     });
     source.start();
-    await expectContent(ports[1], inFolder);
+    await expectContent(ports[1], inDirectory);
     expect(await ask("standby", "verify")).toMatchObject({ code: 0 });
     expect(await ask("standby", "promote", "--yes")).toMatchObject({ code: 0 });
     expect(await ask("put", "promoted", "1")).toMatchObject({ code: 0 });
@@ -120,9 +123,9 @@ for (const [version, chainName, flags] of chains)
   test(`the ${chainName} of version ${version} is restored to the revision of its backup, and to its end`, async () => {
     const [backup, chain] = ["backup.kvraft", chainName].map((name) => join(releases, version, name));
     const { revision } = JSON.parse((await kvraft(["snapshot", "inspect", backup, "-o", "json"])).stdout);
-    for (const [to, content] of Object.entries({ [revision]: inBackup, latest: inFolder })) {
-      const [folder, port] = [temporaryFolder(), freePorts(1)[0]!];
-      const server = serverWith(folder, port, join(folder, "restored"));
+    for (const [to, content] of Object.entries({ [revision]: inBackup, latest: inDirectory })) {
+      const [directory, port] = [temporaryDirectory(), freePorts(1)[0]!];
+      const server = serverWith(directory, port, join(directory, "restored"));
       expect(
         (await kvraft(["snapshot", "restore", chain, server.configPath, "--to", to, ...flags])).code,
       ).toBe(0);
@@ -140,23 +143,23 @@ test("a backup of version 0.1.0 is inspected and restored, also with --token", a
     code: 0,
     stdout: expect.stringMatching(/level 1\ncontent: 7 keys.*by kvraft 0\.1\.0/s),
   });
-  const [folder, port] = [temporaryFolder(), freePorts(1)[0]!];
-  const server = serverWith(folder, port, join(folder, "restored"));
+  const [directory, port] = [temporaryDirectory(), freePorts(1)[0]!];
+  const server = serverWith(directory, port, join(directory, "restored"));
   expect((await kvraft(["snapshot", "restore", backup, server.configPath, "--token", "drill"])).code).toBe(0);
   server.start();
   await expectContent(port, inBackup);
   expect(await server.stop()).toBe(0);
 });
 
-test("a server that meets a folder of version 0.1.0 prints commands that migrate it", async () => {
-  const [folder, port] = [temporaryFolder(), freePorts(1)[0]!];
-  const dataDir = join(folder, "it's $old");
+test("a server that meets a directory of version 0.1.0 prints commands that migrate it", async () => {
+  const [directory, port] = [temporaryDirectory(), freePorts(1)[0]!];
+  const dataDir = join(directory, "it's $old");
   cpSync(join(releases, "0.1.0", "folder"), dataDir, { recursive: true });
-  const server = serverWith(folder, port, dataDir);
+  const server = serverWith(directory, port, dataDir);
   const refusal = await kvraft(["server", server.configPath]);
   expect(refusal.code).toBe(2);
   await runPrintedCommands(refusal.stderr, 3);
   server.start();
-  await expectContent(port, inFolder);
+  await expectContent(port, inDirectory);
   expect(await server.stop()).toBe(0);
 });

@@ -29,7 +29,7 @@ const saveBackup: Fault = {
   name: "save a backup",
   weight: 6,
   begin: async ({ nodes }) => {
-    const path = join(nodes.cluster.folder, `backup${nodes.backupCount++}.kvraft`);
+    const path = join(nodes.cluster.directory, `backup${nodes.backupCount++}.kvraft`);
     const start = performance.now();
     const command = ["--timeout", saveTimeout, "snapshot", "save", path];
     const { code, stderr, stdout } = await nodes.cluster.cli(command);
@@ -50,31 +50,31 @@ export const backupFaults: readonly Fault[] = [saveBackup];
 
 /**
  * Restores the last backup into the place of one member of the living cluster, as a mistaken operator would. The server must
- * be refused, or stay outside of the cluster. Then the member gets its true folder back. Returns the number of such
+ * be refused, or stay outside of the cluster. Then the member gets its true directory back. Returns the number of such
  * restores.
  */
 export async function restoreOneMember(nodes: Nodes, client: KVClient): Promise<number> {
   const { backup, cluster } = nodes;
   if (backup === undefined) return 0;
   const index = nodes.members[0]!;
-  const [folder, server] = [cluster.dataDir(index), cluster.servers[index]!];
+  const [directory, server] = [cluster.dataDir(index), cluster.servers[index]!];
   await nodes.kill(index);
-  renameSync(folder, `${folder}-aside`);
+  renameSync(directory, `${directory}-aside`);
   const { code, stderr } = await kvraft(["snapshot", "restore", backup.path, server.configPath]);
   if (code !== 0) throw new Error(`kvraft snapshot restore ended with ${code}: ${stderr}`);
   server.start();
-  await client.put("what the restored folder does not know", "1");
+  await client.put("what the restored directory does not know", "1");
   for (const untilMs = performance.now() + watchedMs; server.isRunning && performance.now() < untilMs; )
     if ((await cluster.status())[index]!.clusterId === client.clusterId)
       throw new Error(
-        `Node ${index + 1} is in the cluster with a restored folder:\n${server.log.slice(-3000)}`,
+        `Node ${index + 1} is in the cluster with a restored directory:\n${server.log.slice(-3000)}`,
       );
     else await Bun.sleep(100);
   if (server.isRunning) await server.kill9();
   else if (server.status !== 2)
     throw new Error(`A restored server ended with ${server.status}:\n${server.log.slice(-3000)}`);
-  rmSync(folder, { recursive: true });
-  renameSync(`${folder}-aside`, folder);
+  rmSync(directory, { recursive: true });
+  renameSync(`${directory}-aside`, directory);
   nodes.start(index);
   await cluster.awaitEqual(formMsMax, nodes.members);
   return 1;

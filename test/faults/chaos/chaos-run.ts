@@ -7,7 +7,7 @@ import { messageOf } from "../../../src/lib/error.ts";
 import { Cluster, type Overrides } from "../../e2e/cluster.ts";
 import { enableUsers, makeClusterCertificate, worker } from "../../e2e/cluster-security.ts";
 import { DirectReads } from "../../e2e/direct-reads.ts";
-import { atEnd, keepFolder } from "../../e2e/processes.ts";
+import { atEnd, keepDirectory } from "../../e2e/processes.ts";
 import { type Proxies, startProxied } from "../../e2e/proxied-cluster.ts";
 import { FrameProxy, RoutedNet } from "../../e2e/proxy.ts";
 import { putMany } from "../../e2e/put-many.ts";
@@ -21,12 +21,12 @@ import { ChaosLeases } from "./chaos-leases.ts";
 import { ChaosPrograms } from "./chaos-program.ts";
 import { ChaosWatchers } from "./chaos-watchers.ts";
 import { DirectReader } from "./direct-reader.ts";
+import { directoryFaults } from "./directory-faults.ts";
 import { EtcdClient } from "./etcd-client.ts";
 import { EtcdReaders } from "./etcd-readers.ts";
 import type { Fault } from "./fault.ts";
 import { FaultStatistics } from "./fault-statistics.ts";
 import { FaultTrack } from "./fault-track.ts";
-import { folderFaults } from "./folder-faults.ts";
 import { hangFaults } from "./hang-faults.ts";
 import { KeySpace } from "./key-space.ts";
 import { Links } from "./links.ts";
@@ -54,7 +54,7 @@ export interface ChaosOptions {
   readonly nodes: number;
   /** Whether all connections use mutual TLS, and users are on. */
   readonly isSecure?: boolean;
-  /** Whether the servers have `rejoin`. Folders are lost then, and no person changes the members. */
+  /** Whether the servers have `rejoin`. Directories are lost then, and no person changes the members. */
   readonly rejoins?: boolean;
   readonly print: (line: string) => void;
 }
@@ -67,8 +67,8 @@ export interface ChaosReport {
   readonly events: ChaosEvents;
   /** Faults that had no effect in the whole run, and other expected events that did not happen. */
   readonly idle: readonly string[];
-  /** The folder with data, logs and the history. It is removed after a good run. */
-  readonly folder: string;
+  /** The directory with data, logs and the history. It is removed after a good run. */
+  readonly directory: string;
   /** One line with all numbers. */
   readonly summary: string;
 }
@@ -98,7 +98,7 @@ const beatMenu = [...quickProcessFaults, ...partitions];
 const slowMenu = [...slowProcessFaults, ...slowNetworkFaults, cutTransferShort];
 const fieldMenuOf = ({ rejoins }: ChaosOptions) => [
   ...[...silenceFaults, ...hangFaults, ...strangerFaults],
-  ...(rejoins === true ? [] : [...operatorFaults, ...folderFaults]),
+  ...(rejoins === true ? [] : [...operatorFaults, ...directoryFaults]),
   ...backupFaults,
 ];
 const rejoinSettings = { rejoin: true, rejoinsPerDay: 1000, scrub: { every: "1s" } };
@@ -457,10 +457,10 @@ class ChaosRun {
   }
 
   #report(): ChaosReport {
-    const { folder } = this.#cluster;
+    const { directory } = this.#cluster;
     if (this.#problems.length > 0) {
-      keepFolder(folder);
-      writeFileSync(join(folder, "history.jsonl"), this.#recorder.history.map(toJsonLine).join("\n"));
+      keepDirectory(directory);
+      writeFileSync(join(directory, "history.jsonl"), this.#recorder.history.map(toJsonLine).join("\n"));
     }
     const seconds = (ms: number) => `${(ms / 1000).toFixed(1)} s`;
     const { watchedEvents, resumedWatches, compactedWatches } = this.#watchers.counts;
@@ -469,9 +469,9 @@ class ChaosRun {
       `faults: ${this.#faults.describe()}`,
       `frames: ${this.#links.framesLost} lost, ${this.#links.framesDelayed} delayed; ${this.#links.silenced} packets silenced`,
       `a full disk stopped a node ${this.#nodes.stoppedByDisk} times`,
-      `${this.#nodes.setBack} folders set back in the end, and refused; ${this.#nodes.copiesBeside} copies ran beside their originals`,
+      `${this.#nodes.setBack} directories set back in the end, and refused; ${this.#nodes.copiesBeside} copies ran beside their originals`,
       `${this.#nodes.restoredKeys} keys read from the last of ${this.#nodes.backupCount} backups, restored`,
-      `${this.#nodes.restoredMembers} restored folders kept out of the living cluster`,
+      `${this.#nodes.restoredMembers} restored directories kept out of the living cluster`,
       `programs: ${this.#programs.counts.done} operations on many keys, ${this.#programs.counts.past} of them at earlier revisions`,
       `watches: ${this.#watchers.revision} revisions recorded, ${watchedEvents} events compared, ${resumedWatches} resumed, ${compactedWatches} compacted`,
       this.#describeEvents(),
@@ -487,7 +487,7 @@ class ChaosRun {
       faults: this.#faults,
       events: this.#events(),
       idle: this.#idle(),
-      folder,
+      directory,
       summary,
     };
   }
@@ -540,8 +540,8 @@ class ChaosRun {
   /** Describes the work that the small limits have caused in logs and stores. */
   #describeFiles(): string {
     const filesIn = (index: number, part: string) => {
-      const folder = join(this.#cluster.dataDir(index), part);
-      return existsSync(folder) ? readdirSync(folder) : [];
+      const directory = join(this.#cluster.dataDir(index), part);
+      return existsSync(directory) ? readdirSync(directory) : [];
     };
     const counts = this.#nodes.present.map((index) => {
       const runs = filesIn(index, "store").filter((name) => name.endsWith(".run"));

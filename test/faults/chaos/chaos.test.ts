@@ -27,7 +27,7 @@ test("20 s of faults: what the clients saw is linearizable, and nothing was lost
     print: (line) => lines.push(line),
   });
   process.stdout.write(`SEED=${seed}: ${report.summary}\n`);
-  expect(report.problems, `SEED=${seed}, kept in ${report.folder}\n${lines.join("\n")}`).toEqual([]);
+  expect(report.problems, `SEED=${seed}, kept in ${report.directory}\n${lines.join("\n")}`).toEqual([]);
   expect(report.recorder.counts.ok).toBeGreaterThan(500);
   expect(report.faults.beats).toBeGreaterThanOrEqual(7);
   expect(report.events.snapshotsBegun).toBeGreaterThanOrEqual(1);

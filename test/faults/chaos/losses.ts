@@ -1,6 +1,6 @@
 import { cpSync, existsSync, renameSync } from "node:fs";
 import type { Prng } from "../../../src/env/prng.ts";
-import { awaitRepaired, damageLog, damageManifest, damageTables, wipe } from "../../e2e/folder-losses.ts";
+import { awaitRepaired, damageLog, damageManifest, damageTables, wipe } from "../../e2e/directory-losses.ts";
 import { until } from "../../e2e/wait.ts";
 import { namesOf } from "./fault.ts";
 import type { Nodes } from "./nodes.ts";
@@ -10,7 +10,7 @@ const repairMsMax = 150_000;
 const restAfterMs = 8_000;
 const kinds = ["wipe", "wipe twice", "tables", "log", "MANIFEST", "old volume"] as const;
 
-/** In a cluster with `rejoin`, loses one folder after the other, beside the other faults. No command repairs it. */
+/** In a cluster with `rejoin`, loses one directory after the other, beside the other faults. No command repairs it. */
 export class Losses {
   begun = 0;
   done = 0;
@@ -42,7 +42,7 @@ export class Losses {
       }
       this.begun++;
       this.#lostAtMs = performance.now();
-      this.#tell(`lose a folder, ${kind}: ${namesOf([victim])}`);
+      this.#tell(`lose a directory, ${kind}: ${namesOf([victim])}`);
       await sleep(this.#prng.int(100, 1500), signal);
       if (kind === "wipe twice") await this.#lose(victim, "wipe");
       await this.#awaitReplaced(victim, oldId, kind === "tables");
@@ -54,19 +54,19 @@ export class Losses {
 
   async #lose(victim: number, kind: (typeof kinds)[number]): Promise<boolean> {
     const nodes = this.#nodes;
-    const folder = nodes.cluster.dataDir(victim);
-    const volume = `${folder}-old`;
+    const directory = nodes.cluster.dataDir(victim);
+    const volume = `${directory}-old`;
     if ((kind === "old volume" && !existsSync(volume)) || !nodes.take([victim])) return false;
     await nodes.kill(victim);
     if (kind === "wipe twice") {
       wipe(volume);
-      cpSync(folder, volume, { recursive: true });
+      cpSync(directory, volume, { recursive: true });
     }
-    if (kind === "tables") damageTables(folder);
-    else if (kind === "log") damageLog(folder);
-    else if (kind === "MANIFEST") damageManifest(folder);
-    else wipe(folder);
-    if (kind === "old volume") renameSync(volume, folder);
+    if (kind === "tables") damageTables(directory);
+    else if (kind === "log") damageLog(directory);
+    else if (kind === "MANIFEST") damageManifest(directory);
+    else wipe(directory);
+    if (kind === "old volume") renameSync(volume, directory);
     nodes.start(victim);
     nodes.giveBack([victim]);
     return true;

@@ -3,7 +3,7 @@
  * work meanwhile. At the end, their history is checked for linearizability. See DESIGN.md.
  *
  * Options in the environment: MINUTES [10], SEED [random], NODES [3], HISTORY (a file for the history, in JSON lines),
- * KVRAFT_BINARY (the binary under test) [dist/kvraft], SECURE=1 (mutual TLS and users), REJOIN=1 (lost folders).
+ * KVRAFT_BINARY (the binary under test) [dist/kvraft], SECURE=1 (mutual TLS and users), REJOIN=1 (lost directories).
  */
 import { writeFileSync } from "node:fs";
 import { cleanUp } from "../../e2e/processes.ts";
@@ -56,10 +56,10 @@ else {
   end(report.problems.length === 0 && !isThin ? 0 : 1);
 }
 
-function tell({ problems, folder, summary }: ChaosReport): void {
+function tell({ problems, directory, summary }: ChaosReport): void {
   for (const problem of problems) console.log(`\n${problem}`);
   if (problems.length > 0) {
-    console.log(`\nData folders, logs and history.jsonl are kept in ${folder}`);
+    console.log(`\nData directories, logs and history.jsonl are kept in ${directory}`);
     console.log(
       `To repeat: make chaos SEED=${seed} MINUTES=${minutes} NODES=${nodes}${isSecure ? " SECURE=1" : ""}${REJOIN === "1" ? " REJOIN=1" : ""}`,
     );

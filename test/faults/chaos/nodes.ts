@@ -42,25 +42,25 @@ const statusMsMax = 250;
  */
 export const limitedWrapper = ["sh", "-c", `trap "" XFSZ; ulimit -n ${descriptorsMax}; exec "$@"`, "sh"];
 
-/** Returns the folder whose files make a node's disk hang, see `test/e2e/injection/faults.ts`. */
-export function hangsFolderOf(cluster: Cluster, index: number): string {
-  return join(cluster.folder, `hangs${index + 1}`);
+/** Returns the directory whose files make a node's disk hang, see `test/e2e/injection/faults.ts`. */
+export function hangsDirectoryOf(cluster: Cluster, index: number): string {
+  return join(cluster.directory, `hangs${index + 1}`);
 }
 
-/** Makes the next starts of a node obey that folder. */
+/** Makes the next starts of a node obey that directory. */
 export function prepareHangs(cluster: Cluster, index: number): void {
   const server = cluster.servers[index]!;
-  mkdirSync(hangsFolderOf(cluster, index), { recursive: true });
+  mkdirSync(hangsDirectoryOf(cluster, index), { recursive: true });
   server.environment = {
     ...server.environment,
-    KVRAFT_TEST_HANGS: hangsFolderOf(cluster, index),
+    KVRAFT_TEST_HANGS: hangsDirectoryOf(cluster, index),
   };
 }
 
 /** The store syncs only when a memtable is full, which takes some seconds between the other faults. */
 const hangWaitMs = 15_000;
 
-/** The exit statuses of a node that was removed from the cluster, and of a node whose folder was set back. */
+/** The exit statuses of a node that was removed from the cluster, and of a node whose directory was set back. */
 const [removedStatus, refusedStatus] = [2, 2];
 const saysRemoved = "was removed from the cluster";
 
@@ -77,15 +77,15 @@ export class Nodes {
   stoppedByDisk = 0;
   /** The number of snapshot transfers that a fault has interrupted. */
   transfersHit = 0;
-  /** The number of folders that were set back to a copy at the end, and were refused. */
+  /** The number of directories that were set back to a copy at the end, and were refused. */
   setBack = 0;
-  /** The number of servers that ran on a copied folder beside the original, and were not admitted. */
+  /** The number of servers that ran on a copied directory beside the original, and were not admitted. */
   copiesBeside = 0;
   /** The number of backups that were begun, the last complete one, and the number of keys that were read from it. */
   backupCount = 0;
   backup: Backup | undefined = undefined;
   restoredKeys = 0;
-  /** The number of members whose folder was replaced by a restored one, and stayed outside of the cluster. */
+  /** The number of members whose directory was replaced by a restored one, and stayed outside of the cluster. */
   restoredMembers = 0;
   /** The number of leaders that transferred their leadership on request. */
   handedOver = 0;
@@ -203,11 +203,11 @@ export class Nodes {
   }
 
   /**
-   * Makes a server with a copy of a node's folder at a new port, and returns it with the flags for its start. Does not
+   * Makes a server with a copy of a node's directory at a new port, and returns it with the flags for its start. Does not
    * start it.
    */
   copyOf(index: number, dataDir: string): { readonly server: ServerProcess; readonly flags: string[] } {
-    const path = join(this.cluster.folder, `copy of ${index + 1}`);
+    const path = join(this.cluster.directory, `copy of ${index + 1}`);
     const { configPath } = this.cluster.servers[index]!;
     const config = JSON.parse(readFileSync(configPath, "utf8"));
     config.servers[config.me].port = freePorts(1)[0];
@@ -256,9 +256,9 @@ export class Nodes {
   }
 
   /**
-   * Starts a node whose folder was set back, and stops it again. Returns whether the others refused it. A refused node
+   * Starts a node whose directory was set back, and stops it again. Returns whether the others refused it. A refused node
    * ends by itself or logs the refusal. It only logs the refusal when its list of members is too old to find a leader
-   * that could quarantine its folder.
+   * that could quarantine its directory.
    */
   async isRefused(index: number, timeoutMs: number): Promise<boolean> {
     const server = this.cluster.servers[index]!;
@@ -335,7 +335,7 @@ export class Nodes {
    * `hangWaitMs`.
    */
   async hang(index: number, what: "store" | "log"): Promise<void> {
-    const path = join(hangsFolderOf(this.cluster, index), what);
+    const path = join(hangsDirectoryOf(this.cluster, index), what);
     writeFileSync(path, "");
     const endMs = performance.now() + hangWaitMs;
     while (!existsSync(`${path}-held`) && performance.now() < endMs) await Bun.sleep(50);
@@ -343,9 +343,9 @@ export class Nodes {
 
   /** Ends the hanging calls of a node. Returns whether there were any. */
   endHangs(index: number): boolean {
-    const folder = hangsFolderOf(this.cluster, index);
-    for (const what of ["store", "log"]) rmSync(join(folder, what), { force: true });
-    const held = ["store-held", "log-held"].map((name) => join(folder, name)).filter(existsSync);
+    const directory = hangsDirectoryOf(this.cluster, index);
+    for (const what of ["store", "log"]) rmSync(join(directory, what), { force: true });
+    const held = ["store-held", "log-held"].map((name) => join(directory, name)).filter(existsSync);
     for (const path of held) rmSync(path);
     return held.length > 0;
   }

@@ -2,7 +2,7 @@ import type { KVClient } from "../../../src/client/kv-client.ts";
 import { until } from "../../e2e/wait.ts";
 import { readRestored, restoreOneMember } from "./backup-faults.ts";
 import { runOperation } from "./chaos-client.ts";
-import { runCopiesBeside, setFoldersBack } from "./folder-faults.ts";
+import { runCopiesBeside, setDirectoriesBack } from "./directory-faults.ts";
 import type { Nodes } from "./nodes.ts";
 import type { Recorder } from "./recorder.ts";
 import type { VersionLedger } from "./version-ledger.ts";
@@ -33,7 +33,7 @@ export async function settle(
   await cluster.awaitLeader(settleMsMax);
   await cluster.awaitEqual(settleMsMax, await membersOf(nodes, client));
   if (!rejoins) {
-    nodes.setBack = await setFoldersBack(nodes, client);
+    nodes.setBack = await setDirectoriesBack(nodes, client);
     nodes.copiesBeside = await runCopiesBeside(nodes);
     nodes.restoredMembers = await restoreOneMember(nodes, client);
   }

@@ -93,13 +93,13 @@ export class SwitchoverRun {
     if (this.problems.length === 0) await this.#check();
   }
 
-  /** Writes the history beside the logs of the first cluster, and returns the folders of both. */
+  /** Writes the history beside the logs of the first cluster, and returns the directories of both. */
   keep(): string[] {
     writeFileSync(
-      join(this.#clusters[0].folder, "history.jsonl"),
+      join(this.#clusters[0].directory, "history.jsonl"),
       this.recorder.history.map(toJsonLine).join("\n"),
     );
-    return this.#clusters.map(({ folder }) => folder);
+    return this.#clusters.map(({ directory }) => directory);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

@@ -1,5 +1,5 @@
 import { afterAll, expect, test } from "bun:test";
-import { cleanUp, keepFolder } from "../../e2e/processes.ts";
+import { cleanUp, keepDirectory } from "../../e2e/processes.ts";
 import { repetitions } from "../repetitions.ts";
 import { SwitchoverRun } from "./switchover-run.ts";
 
@@ -17,7 +17,7 @@ test(
     const { counts, problems, recorder } = run;
     process.stdout.write(`SEED=${seed}: ${JSON.stringify({ ...counts, ...recorder.counts })}\n`);
     const kept = problems.length > 0 ? run.keep() : [];
-    for (const folder of kept) keepFolder(folder);
+    for (const directory of kept) keepDirectory(directory);
     expect(problems, `SEED=${seed}, kept in ${kept}\n${lines.join("\n")}`).toEqual([]);
     expect(counts.promotions).toBe(2 * roundTrips);
     for (const name of ["aborted", "refusals", "locks", "watched"])

@@ -19,7 +19,7 @@ import { KvraftError } from "../../../src/lib/error.ts";
 import { World } from "../../unit/cli/world.ts";
 import { bytesTarget, ensure, ensureEqual, type FuzzTarget, withinMemory } from "./fuzzer.ts";
 import { mutate, randomBytes, randomNumber, randomText } from "./mutate.ts";
-import { scratchFolder } from "./scratch.ts";
+import { scratchDirectory } from "./scratch.ts";
 
 /**
  * Control characters, line separators, and marks that change the direction of writing. None of them may reach a
@@ -296,7 +296,7 @@ function drawHistory(prng: Prng): Bytes {
 
 function checkHistory(content: Bytes): void {
   checkForeign(content);
-  const path = join(scratchFolder(), "history");
+  const path = join(scratchDirectory(), "history");
   writeFileSync(path, `${historyMark}\n`);
   appendFileSync(path, content);
   const warnings: string[] = [];
@@ -317,7 +317,7 @@ function checkHistory(content: Bytes): void {
 /** A file without the first line of a history belongs to another program, and must not change. */
 function checkForeign(content: Bytes): void {
   if (fromUtf8(content).startsWith(`${historyMark}\n`)) return;
-  const path = join(scratchFolder(), "foreign");
+  const path = join(scratchDirectory(), "foreign");
   writeFileSync(path, content);
   const history = new PromptHistory(path, () => {});
   ensureEqual(history.load(), [], "another's file has no lines for the prompt");

@@ -2,14 +2,14 @@ import { afterAll, expect, test } from "bun:test";
 import { cpSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { outputOf } from "../../e2e/outside/programs.ts";
-import { cleanUp, temporaryFolder } from "../../e2e/processes.ts";
+import { cleanUp, temporaryDirectory } from "../../e2e/processes.ts";
 
 afterAll(cleanUp);
 
 test.if(process.env.SLOW === "1")(
   "the fuzz targets give the same results compiled ahead of time as from source",
   async () => {
-    const [cwd, main] = [temporaryFolder(), "test/faults/fuzz/digest-main.ts"];
+    const [cwd, main] = [temporaryDirectory(), "test/faults/fuzz/digest-main.ts"];
     for (const name of ["src", "test", "package.json", "tsconfig.json"])
       cpSync(name, join(cwd, name), { recursive: true });
     for (const name of ["node_modules", "dist"]) symlinkSync(resolve(name), join(cwd, name));

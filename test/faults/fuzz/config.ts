@@ -16,11 +16,11 @@ import { KvraftError } from "../../../src/lib/error.ts";
 import { bytesTarget, ensure, ensureEqual } from "./fuzzer.ts";
 import { mutate, randomBytes } from "./mutate.ts";
 
-const folder = Bun.pathToFileURL("config/");
-const everyOption = readFileSync(new URL("every-option.yml", folder), "utf8");
+const directory = Bun.pathToFileURL("config/");
+const everyOption = readFileSync(new URL("every-option.yml", directory), "utf8");
 const wholeFiles: readonly Bytes[] = [
-  readFileSync(new URL("server1.yml", folder), "utf8"),
-  readFileSync(new URL("client.yml", folder), "utf8"),
+  readFileSync(new URL("server1.yml", directory), "utf8"),
+  readFileSync(new URL("client.yml", directory), "utf8"),
   everyOption,
   // The file shows optional settings in comments. Here they are set.
   everyOption

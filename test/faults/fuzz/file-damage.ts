@@ -1,4 +1,4 @@
-/** Damage to files, as disks, file systems and people cause it. */
+/** Corruption of files, as disks, file systems and people cause it. */
 import type { Prng } from "../../../src/env/prng.ts";
 import { type Bytes, copyBytes } from "../../../src/lib/bytes.ts";
 import { mutate, overwrite, randomBytes, randomNumber } from "./mutate.ts";
@@ -39,7 +39,7 @@ const kinds: readonly Damage[] = [
 ];
 
 /**
- * Damages the files once or twice. Returns them with a text about the damage. `rename` returns the name for the copy of
+ * Damages the files once or twice. Returns them with a text about the corruption. `rename` returns the name for the copy of
  * a file.
  */
 export function damage(

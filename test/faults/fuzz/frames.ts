@@ -1,5 +1,5 @@
 /**
- * Streams of frames, with damage, in random pieces. A simple parser gets the whole stream at once. The real parser must
+ * Streams of frames, with corruption, in random pieces. A simple parser gets the whole stream at once. The real parser must
  * find the same frames and the same error, however the stream is cut.
  */
 import { Prng } from "../../../src/env/prng.ts";

@@ -13,7 +13,7 @@ const { SEED } = process.env;
 const fixedSeed = 20_260_722;
 /** A new seed for each run. A failure prints the seed of its case. */
 const newSeed = crypto.getRandomValues(new Uint32Array(1))[0] ?? 0;
-const casesFolder = join(import.meta.dir, "cases");
+const casesDirectory = join(import.meta.dir, "cases");
 const bounds = { casesMax: 400, secondsMax: 0.2 };
 
 afterAll(removeScratch);
@@ -68,10 +68,10 @@ describe("the fuzzer itself", () => {
 });
 
 describe("inputs that failed before", () => {
-  for (const file of readdirSync(casesFolder).toSorted())
+  for (const file of readdirSync(casesDirectory).toSorted())
     test(file, async () => {
       const target = targets.find(({ name }) => file.startsWith(`${name}-`));
-      const input = fromHex(readFileSync(join(casesFolder, file), "utf8").trim());
+      const input = fromHex(readFileSync(join(casesDirectory, file), "utf8").trim());
       if (target?.check === undefined || input === undefined)
         throw new Error(`"${file}" is named <target>-<what>.hex and holds hexadecimal digits`);
       // The fuzzer enforces the time limit, and allows for a pause of the machine.

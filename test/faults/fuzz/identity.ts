@@ -1,47 +1,51 @@
-/** The identity file. A damaged file must be refused without a change, and must never be read as another identity. */
+/** The identity file. A corrupt file must be refused without a change, and must never be read as another identity. */
 import type { Prng } from "../../../src/env/prng.ts";
 import { type Bytes, concatBytes } from "../../../src/lib/bytes.ts";
 import { crc32 } from "../../../src/lib/checksum.ts";
 import { readU32 } from "../../../src/lib/codec.ts";
 import { KvraftError } from "../../../src/lib/error.ts";
-import { type FolderIdentity, readIdentity, writeIdentity } from "../../../src/replica/datadir/identity.ts";
+import {
+  type DirectoryIdentity,
+  readIdentity,
+  writeIdentity,
+} from "../../../src/replica/datadir/identity.ts";
 import { MemoryDisk } from "../../unit/leveldb/memory-disk.ts";
 import { ensure, ensureEqual, type FuzzTarget, withinMemory } from "./fuzzer.ts";
 import { mutate, randomOrMutated } from "./mutate.ts";
 import { encoded, randomIdentity } from "./values.ts";
 
-const folder = "data";
-const path = `${folder}/identity`;
+const directory = "data";
+const path = `${directory}/identity`;
 
 function diskWith(content: Bytes): MemoryDisk {
   const disk = new MemoryDisk();
-  disk.createFolder(folder);
+  disk.createFolder(directory);
   disk.open(path, "create").write(0, content);
   return disk;
 }
 
 /** Reads a file with this content. Returns undefined when it is refused with the documented error. */
-function read(content: Bytes): FolderIdentity | undefined {
+function read(content: Bytes): DirectoryIdentity | undefined {
   const disk = diskWith(content);
   const steps = disk.steps;
-  let identity: FolderIdentity | undefined;
+  let identity: DirectoryIdentity | undefined;
   try {
     withinMemory(content.length, () => {
-      identity = readIdentity(disk, folder);
+      identity = readIdentity(disk, directory);
     });
   } catch (error) {
     if (!(error instanceof KvraftError)) throw error;
     ensure(["CORRUPTION", "FORMAT"].includes(error.code), `an identity is refused as ${error.code}`);
-    ensure(error.message.includes(folder), "a refusal names the folder");
+    ensure(error.message.includes(directory), "a refusal names the directory");
   }
   ensure(disk.steps === steps, "reading an identity changes nothing");
   return identity;
 }
 
-function written(identity: FolderIdentity): Bytes {
+function written(identity: DirectoryIdentity): Bytes {
   const disk = new MemoryDisk();
-  disk.createFolder(folder);
-  writeIdentity(disk, folder, identity);
+  disk.createFolder(directory);
+  writeIdentity(disk, directory, identity);
   return disk.read(path) ?? new Uint8Array(0);
 }
 
@@ -61,7 +65,7 @@ export const identityTarget: FuzzTarget = {
     const damaged = randomOrMutated(prng, () => whole);
     note(damaged);
     const found = read(damaged);
-    if (found !== undefined) ensureEqual(found, identity, "a damaged identity is never another one");
+    if (found !== undefined) ensureEqual(found, identity, "a corrupt identity is never another one");
     const forged = resealed(mutate(prng, whole));
     note(forged);
     const other = read(forged);

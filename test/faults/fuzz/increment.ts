@@ -1,4 +1,4 @@
-/** Increments of a continuous backup. A damaged one must be refused, and a forged one must not crash the reader. */
+/** Increments of a continuous backup. A corrupt one must be refused, and a forged one must not crash the reader. */
 
 import {
   changesOfIncrement,
@@ -91,7 +91,7 @@ export const incrementTarget: FuzzTarget = {
     note(damaged);
     ensure(
       (await read(damaged, prng)) === undefined || equalBytes(damaged, whole),
-      "a damaged increment is refused",
+      "a corrupt increment is refused",
     );
     const content = mutate(prng, whole.subarray(0, -32));
     for (const forged of [

@@ -577,7 +577,7 @@ function randomBootMessage(prng: Prng): BootMessage {
   const nodeId = randomId(prng) as NodeId;
   const process = { nodeId: randomId(prng) as NodeId, bootId: randomId(prng) };
   return prng.pick<BootMessage>([
-    { kind: "ask-folder", boots: some(boot) },
+    { kind: "ask-directory", boots: some(boot) },
     { kind: "ask-release", ...process },
     {
       ...{ kind: "release-answer", ...process, isReleased: prng.chance(1, 2) },
@@ -588,7 +588,7 @@ function randomBootMessage(prng: Prng): BootMessage {
         index: prng.int(0, 100),
       },
     },
-    { kind: "folder-answer", answers: some(() => ({ boot: boot(), isHeld: prng.chance(1, 2) })) },
+    { kind: "directory-answer", answers: some(() => ({ boot: boot(), isHeld: prng.chance(1, 2) })) },
     { kind: "ask-member", nodeId },
     {
       ...{ kind: "member-answer", nodeId },
@@ -598,7 +598,7 @@ function randomBootMessage(prng: Prng): BootMessage {
       },
     },
     { kind: "waiting" },
-    { kind: "refused", text: "its folder went back" },
+    { kind: "refused", text: "its directory went back" },
   ]);
 }
 

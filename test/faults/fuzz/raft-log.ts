@@ -1,6 +1,6 @@
 /**
- * The damaged files of a Raft log. The log may refuse to open, and then it must not change a file. Otherwise it must
- * show one of its earlier states, and only batches that the damage has touched may be missing.
+ * The corrupt files of a Raft log. The log may refuse to open, and then it must not change a file. Otherwise it must
+ * show one of its earlier states, and only batches that the corruption has touched may be missing.
  */
 import type { Prng } from "../../../src/env/prng.ts";
 import { type Bytes, copyBytes } from "../../../src/lib/bytes.ts";
@@ -15,8 +15,8 @@ import { segmentHeaderBytes } from "../../../src/raftlog/segment.ts";
 import { CrashDisk } from "../../unit/raftlog/crash-disk.ts";
 import {
   contentOf,
+  directory,
   entries,
-  folder,
   openLog,
   owner,
   peer,
@@ -112,7 +112,7 @@ function writeLog(prng: Prng): Written {
 
 function filesOf(disk: CrashDisk): Map<string, Bytes> {
   return new Map(
-    disk.list(folder).map((name) => [`${folder}/${name}`, copyBytes(disk.raw(`${folder}/${name}`))]),
+    disk.list(directory).map((name) => [`${directory}/${name}`, copyBytes(disk.raw(`${directory}/${name}`))]),
   );
 }
 
@@ -162,7 +162,7 @@ function open(files: Files, story: string): { disk: CrashDisk; log: Persister } 
   return log === undefined ? undefined : { disk, log };
 }
 
-/** Checks that the log shows one of its earlier states, and that only damaged batches are missing. */
+/** Checks that the log shows one of its earlier states, and that only corrupt batches are missing. */
 function judge(log: Persister, written: Written, files: Files, story: string): void {
   const found = contentNow(log);
   const numbers = [...written.batches.keys()].toReversed();
@@ -262,5 +262,5 @@ export const raftLogTarget: FuzzTarget = {
 /** Returns the name of a copy: a name with .bak, or the name of another segment. */
 function copyName(prng: Prng, path: string): string {
   const digits = (): string => String(prng.int(0, 20)).padStart(20, "0");
-  return prng.chance(1, 2) ? `${path}.bak` : `${folder}/${digits()}-${digits()}.log`;
+  return prng.chance(1, 2) ? `${path}.bak` : `${directory}/${digits()}-${digits()}.log`;
 }

@@ -1,5 +1,5 @@
 /**
- * A damaged MANIFEST and damaged runs of a store, on a memory disk and in real SQLite files, at rest and during merges.
+ * A corrupt MANIFEST and corrupt runs of a store, on a memory disk and in real SQLite files, at rest and during merges.
  * Every answer must be correct or refused. The store can do this because each block names its place.
  */
 
@@ -14,7 +14,7 @@ import type { Applied } from "../../../src/leveldb/manifest.ts";
 import type { StoreOptions } from "../../../src/leveldb/options.ts";
 import { repairStore } from "../../../src/leveldb/repair/repair-store.ts";
 import { holdsRun } from "../../../src/leveldb/run/own-runs.ts";
-import type { StoreEnv } from "../../../src/leveldb/run/run-folder.ts";
+import type { StoreEnv } from "../../../src/leveldb/run/run-directory.ts";
 import { Store } from "../../../src/leveldb/store.ts";
 import { type Bytes, compareBytes, equalBytes, toHex } from "../../../src/lib/bytes.ts";
 import { KvraftError } from "../../../src/lib/error.ts";
@@ -24,12 +24,12 @@ import { MemoryWorkers } from "../../unit/leveldb/memory-workers.ts";
 import { damage, type Files } from "./file-damage.ts";
 import { ensure, ensureEqual, type FuzzTarget, withinMemory } from "./fuzzer.ts";
 import { randomBytes } from "./mutate.ts";
-import { scratchFolder } from "./scratch.ts";
+import { scratchDirectory } from "./scratch.ts";
 
 /** The place of a store: it can be filled with files, and its files can be read. */
 interface Place {
   readonly env: StoreEnv & { readonly workers: MemoryWorkers };
-  readonly folder: string;
+  readonly directory: string;
   files(): Map<string, Bytes>;
   remove(): void;
 }
@@ -51,18 +51,18 @@ function envOf(disk: Disk, tables: Tables): Place["env"] {
 
 function memoryPlace(files: Files): Place {
   const disk = new MemoryDisk();
-  const folder = "store";
-  disk.createFolder(folder);
-  for (const [name, bytes] of files) disk.open(`${folder}/${name}`, "create").write(0, bytes);
+  const directory = "store";
+  disk.createFolder(directory);
+  for (const [name, bytes] of files) disk.open(`${directory}/${name}`, "create").write(0, bytes);
   return {
     env: envOf(disk, new MemoryTables(disk)),
-    folder,
+    directory,
     files: () =>
       new Map(
         disk
-          .list(folder)
+          .list(directory)
           .filter((name) => name !== "LOCK")
-          .map((name) => [name, disk.read(`${folder}/${name}`) ?? new Uint8Array(0)]),
+          .map((name) => [name, disk.read(`${directory}/${name}`) ?? new Uint8Array(0)]),
       ),
     remove: () => {},
   };
@@ -71,19 +71,19 @@ function memoryPlace(files: Files): Place {
 let placeCount = 0;
 
 function realPlace(files: Files): Place {
-  const folder = join(scratchFolder(), String(placeCount++));
-  mkdirSync(folder);
-  for (const [name, bytes] of files) writeFileSync(join(folder, name), bytes);
+  const directory = join(scratchDirectory(), String(placeCount++));
+  mkdirSync(directory);
+  for (const [name, bytes] of files) writeFileSync(join(directory, name), bytes);
   return {
     env: envOf(new BunDisk(), new SqliteTables()),
-    folder,
+    directory,
     files: () =>
       new Map(
-        readdirSync(folder)
+        readdirSync(directory)
           .filter((name) => !name.startsWith("LOCK"))
-          .map((name) => [name, new Uint8Array(readFileSync(join(folder, name)))]),
+          .map((name) => [name, new Uint8Array(readFileSync(join(directory, name)))]),
       ),
-    remove: () => rmSync(folder, { recursive: true, force: true }),
+    remove: () => rmSync(directory, { recursive: true, force: true }),
   };
 }
 
@@ -93,7 +93,7 @@ function writeStore(prng: Prng, place: Place): Written {
   const keys = Array.from({ length: prng.int(1, 30) }, (_, at) =>
     Uint8Array.of(at, ...randomBytes(prng, prng.pick([0, 3, 200]))),
   );
-  const store = Store.open(place.env, place.folder, {
+  const store = Store.open(place.env, place.directory, {
     createIfMissing: true,
     runsMax: prng.int(2, 6),
     compression: prng.pick(["none", "zstd"] as const),
@@ -119,9 +119,9 @@ function writeStore(prng: Prng, place: Place): Written {
   return { history, applied, sequence };
 }
 
-/** Opens a damaged store, reads every key, and merges all runs at the end. */
+/** Opens a corrupt store, reads every key, and merges all runs at the end. */
 function readStore(place: Place, { history, applied, sequence }: Written): void {
-  const store = Store.open(place.env, place.folder, { runsMax: 1, tableBytesMax: 3000 });
+  const store = Store.open(place.env, place.directory, { runsMax: 1, tableBytesMax: 3000 });
   try {
     ensureEqual(store.applied, applied, "a store knows up to where the log is applied");
     ensure(store.sequence === sequence, "a store knows its last sequence number");
@@ -170,12 +170,12 @@ function judge(key: Bytes, found: Bytes | undefined, history: History): void {
   ensure(Bun.deepEquals(values.at(-1), found), `the key ${toHex(key)} has the value that was written last`);
 }
 
-/** After a repair the store has no damage, no old bytes are gone, and only the reported keys have changed. */
+/** After a repair the store has no corruption, no old bytes are gone, and only the reported keys have changed. */
 function checkRepair(place: Place, { history }: Written, story: string): void {
   const before = place.files();
   // A file without any block may belong to another program.
-  if (!before.has("MANIFEST") && !holdsRun(place.env, place.folder)) return place.remove();
-  const report = repairStore(place.env, place.folder);
+  if (!before.has("MANIFEST") && !holdsRun(place.env, place.directory)) return place.remove();
+  const report = repairStore(place.env, place.directory);
   const after = [...place.files().values()];
   for (const [name, bytes] of before)
     ensure(
@@ -183,7 +183,7 @@ function checkRepair(place: Place, { history }: Written, story: string): void {
       `a repair keeps ${name} (${story})`,
     );
   const lost = report.damagedFiles.flatMap(({ lostKeys }) => lostKeys);
-  const store = Store.open(place.env, place.folder, { acceptsRepaired: true, paranoidChecks: true });
+  const store = Store.open(place.env, place.directory, { acceptsRepaired: true, paranoidChecks: true });
   store.compactRange();
   for (const { key, values } of history.values()) {
     const isAffected = lost.some(
@@ -210,7 +210,7 @@ function runCase(prng: Prng, makePlace: (files: Files) => Place, rounds: number)
     const { files, story } = damage(prng, pristine, () => copyName(prng));
     if (round % 2 === 0) checkRepair(makePlace(files), written, story);
     const place = makePlace(files);
-    const isRefused = refusalOf(story, () => Store.open(place.env, place.folder, quiet).close());
+    const isRefused = refusalOf(story, () => Store.open(place.env, place.directory, quiet).close());
     if (isRefused) {
       ensureEqual(place.files(), files, `a store that is refused is left as it is (${story})`);
       place.remove();
@@ -246,13 +246,13 @@ function copyName(prng: Prng): string {
   return prng.pick(["MANIFEST.new", "MANIFEST.bak", `00000${prng.int(0, 9)}.run`]);
 }
 
-/** Damaged stores on a memory disk. */
+/** Corrupt stores on a memory disk. */
 export const storeTarget: FuzzTarget = {
   name: "store",
   run: (prng) => runCase(prng, memoryPlace, 6),
 };
 
-/** Damaged stores on the real disk. */
+/** Corrupt stores on the real disk. */
 export const sqliteTarget: FuzzTarget = {
   name: "sqlite",
   run: (prng) => runCase(prng, realPlace, 2),

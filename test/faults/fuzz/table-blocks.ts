@@ -41,7 +41,7 @@ import { mutate, randomBytes, randomNumber, randomOrMutated } from "./mutate.ts"
 import { encoded } from "./values.ts";
 
 const fileNumber = 3;
-const folder = "store";
+const directory = "store";
 
 interface Row {
   readonly key: Bytes;
@@ -190,16 +190,16 @@ function checkFile(
   keys: readonly Bytes[],
 ): void {
   const disk = new MemoryDisk();
-  disk.createFolder(folder);
+  disk.createFolder(directory);
   const tables = new MemoryTables(disk);
-  const builder = tables.begin(`${folder}/00000${fileNumber}.run`);
+  const builder = tables.begin(`${directory}/00000${fileNumber}.run`);
   for (const [number, payload] of blocks.entries()) builder.add(sealed(payload, number));
   builder.finish();
   const last = sealed(blocks.at(-1)!, blocks.length - 1);
   const known = { ...file, checksum: readU32(last, last.length - 4), blocks: blocks.length };
   const bytes = blocks.reduce((sum, block) => sum + block.length, 0);
   refusing(() => {
-    const table = new Table(tables, folder, known, undefined);
+    const table = new Table(tables, directory, known, undefined);
     try {
       for (const key of keys) withinMemory(2 * bytes, () => refusing(() => void readKey(table, key)));
     } finally {
@@ -222,9 +222,9 @@ function readKey(table: Table, key: Bytes): void {
  */
 function someFile(prng: Prng): { blocks: Bytes[]; file: Omit<TableFile, "checksum">; rows: Row[] } {
   const disk = new MemoryDisk();
-  disk.createFolder(folder);
+  disk.createFolder(directory);
   const tables = new MemoryTables(disk);
-  const path = `${folder}/00000${fileNumber}.run`;
+  const path = `${directory}/00000${fileNumber}.run`;
   const writer = new TableWriter(fileNumber, tables.begin(path));
   const rows = randomRows(prng);
   for (const { key, sequence, record } of rows) {
@@ -233,7 +233,7 @@ function someFile(prng: Prng): { blocks: Bytes[]; file: Omit<TableFile, "checksu
   }
   const { sample: _, ...rest } = writer.finish();
   const file = { ...rest, bytes: disk.read(path)!.length };
-  const table = new Table(tables, folder, file, undefined);
+  const table = new Table(tables, directory, file, undefined);
   for (const { key, sequence, record } of rows) {
     ensureEqual(
       versionIn(table, key, sequence),

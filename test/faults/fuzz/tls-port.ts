@@ -1,5 +1,5 @@
 /**
- * A real server with TLS on both ports and a cluster key, on real sockets. It gets damaged handshakes, frames from a client
+ * A real server with TLS on both ports and a cluster key, on real sockets. It gets corrupted handshakes, frames from a client
  * without a certificate, from one with a certificate, and from an authenticated peer. It must go on answering.
  */
 import { once } from "node:events";
@@ -29,8 +29,8 @@ let scene: Awaited<ReturnType<typeof startScene>>;
 
 async function startScene() {
   const stage = new Stage();
-  const own = await (await TestCa.make(stage.folder)).server();
-  const clusterKey = `${stage.folder}/cluster.key`;
+  const own = await (await TestCa.make(stage.directory)).server();
+  const clusterKey = `${stage.directory}/cluster.key`;
   writeFileSync(clusterKey, "k".repeat(32));
   const node = stage.start({
     tls: { cert: own.cert, key: own.key, clientCa: own.ca },

@@ -15,7 +15,7 @@ import {
   type NodeId,
   type RaftMessage,
 } from "../../../src/raft/types.ts";
-import type { FolderIdentity } from "../../../src/replica/datadir/identity.ts";
+import type { DirectoryIdentity } from "../../../src/replica/datadir/identity.ts";
 import { type Member, type Members, membersOf } from "../../../src/replica/members/members.ts";
 import { beginFrame, endFrame, type FrameKind } from "../../../src/rpc/frame.ts";
 import { type Hello, type HelloReply, timeMsMax } from "../../../src/rpc/hello.ts";
@@ -306,7 +306,7 @@ export function randomFormReply(prng: Prng): FormReply {
   };
 }
 
-export function randomIdentity(prng: Prng): FolderIdentity {
+export function randomIdentity(prng: Prng): DirectoryIdentity {
   return {
     state: prng.pick(["alone", "forming", "formed", "joined", "restoring", "prepared"]),
     place: randomNumber(prng),

@@ -1,8 +1,8 @@
-/** The log of the embedded database. A damaged log must be refused, or give the writes up to some number. */
+/** The log of the embedded database. A corrupt log must be refused, or give the writes up to some number. */
 import { logFilesIn, writeRecord } from "../../../src/leveldb/embedded/log-record.ts";
 import { ByteWriter } from "../../../src/lib/codec.ts";
 import { KvraftError } from "../../../src/lib/error.ts";
-import { entriesOf, folder, Machine } from "../../unit/embedded/machine.ts";
+import { directory, entriesOf, Machine } from "../../unit/embedded/machine.ts";
 import { batchOf, entriesAfter } from "../../unit/embedded/numbered-writes.ts";
 import { ensure, ensureEqual, type FuzzTarget } from "./fuzzer.ts";
 import { mutate } from "./mutate.ts";
@@ -14,7 +14,7 @@ export const writeAheadLogTarget: FuzzTarget = {
     const database = machine.open();
     for (let number = 1; number <= 5; number++) database.write(batchOf(number), { sync: prng.chance(1, 4) });
     machine.crash("kept");
-    const { path, salt } = prng.pick(logFilesIn(machine.env.disk, folder));
+    const { path, salt } = prng.pick(logFilesIn(machine.env.disk, directory));
     // A forged record has right checksums, so the reader decodes its payload.
     const isForged = prng.chance(1, 3);
     const writer = new ByteWriter();
@@ -27,7 +27,7 @@ export const writeAheadLogTarget: FuzzTarget = {
       const entries = entriesOf(machine.open());
       if (isForged) return;
       const last = Number(new Map(entries).get("last") ?? 0);
-      ensureEqual(entries, entriesAfter(Array(last).fill("")), "a damaged log loses only its last writes");
+      ensureEqual(entries, entriesAfter(Array(last).fill("")), "a corrupt log loses only its last writes");
     } catch (error) {
       if (!(error instanceof KvraftError)) throw error;
       ensure(error.code === "CORRUPTION", `a log is refused as ${error.code}`);

@@ -2,8 +2,8 @@ import type { SimDisk } from "./sim-disk.ts";
 import { dataDir } from "./sim-machine.ts";
 
 /**
- * Flips one bit in a file of the node. The file is one whose damage the node can notice, so the newest segment of the
- * log is spared: when the last batch there has wrong bytes, no checksum can tell damage from a torn write, and the node
+ * Flips one bit in a file of the node. The file is one whose corruption the node can notice, so the newest segment of the
+ * log is spared: when the last batch there has wrong bytes, no checksum can tell corruption from a torn write, and the node
  * cuts the batch off. Returns the place of the bit, or undefined when the node has no such file.
  */
 export function rot(disk: SimDisk, chance: number, only?: RegExp): string | undefined {
@@ -22,7 +22,7 @@ export function rot(disk: SimDisk, chance: number, only?: RegExp): string | unde
   return `${path} at ${offset}`;
 }
 
-/** Half of the damage hits the log. */
+/** Half of the corruption hits the log. */
 const parts = ["log", "log", "store", ""] as const;
 
 /** The name of a segment begins with its first index and its first batch. */

@@ -19,11 +19,11 @@ export interface Coverage
   /** Reserved members that were claimed, and how many of them became voters by themselves. */
   claims: number;
   claimedVoters: number;
-  /** How many of these got a folder from the same backup again. */
+  /** How many of these got a directory from the same backup again. */
   restoredAgain: number;
-  /** Founders that were forgotten when the other folders were prepared from the backup. */
+  /** Founders that were forgotten when the other directories were prepared from the backup. */
   forgotten: number;
-  /** Folders that were replaced by an earlier copy, and how many of them were quarantined by the members. */
+  /** Directories that were replaced by an earlier copy, and how many of them were quarantined by the members. */
   setBack: number;
   condemned: number;
   /** Members that reported a copy beside the original. */

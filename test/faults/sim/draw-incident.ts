@@ -131,7 +131,7 @@ function drawSilence(prng: Prng): { readonly direction: "both" | "in" | "out"; r
 /** Draws an operation of a disk, and the fate of the data that was not synced. */
 function drawMoment(prng: Prng): { readonly text: string; readonly operations: number; readonly fate: Fate } {
   return {
-    text: prng.pick(["/store", "/log", "", "sync-folder", "sync-folder data/store", "rename"]),
+    text: prng.pick(["/store", "/log", "", "sync-directory", "sync-directory data/store", "rename"]),
     operations: prng.int(0, 12),
     fate: prng.pick(["torn", "torn", "lost", "kept"]),
   };
@@ -155,10 +155,10 @@ function drawLagCrash(prng: Prng) {
 const installMoments = [
   "rename data/store/MANIFEST",
   "rename data/store/MANIFEST",
-  "sync-folder data/store",
+  "sync-directory data/store",
   "data/log/",
   "rename data/log/",
-  "sync-folder data/log",
+  "sync-directory data/log",
   "remove data/log/",
   "write data/store/0",
 ];

@@ -24,7 +24,7 @@ const companions: readonly IncidentKind[] = [
   "disk-slow",
 ];
 
-/** Returns a world of three to five servers with `rejoin`, in which folders are lost and no person changes the members. */
+/** Returns a world of three to five servers with `rejoin`, in which directories are lost and no person changes the members. */
 export function withLosses(plan: Plan, prng: Prng, wanted: readonly LossKind[] | undefined): Plan {
   const { faultsMs, founders } = plan;
   const loss = (kind: LossKind, atMs = prng.int(500, faultsMs - 500)): Loss => ({
@@ -47,11 +47,11 @@ export function withLosses(plan: Plan, prng: Prng, wanted: readonly LossKind[] |
     ["wipe-all"],
   ] as const);
   const kinds = wanted ?? (rare.length > 0 ? rare : [...some, "wipe" as const]);
-  // A set-back folder is recognised only while the members that remember it are present.
+  // A set-back directory is recognised only while the members that remember it are present.
   const isIdle = kinds.includes("old-copy");
   const count = kinds.some((kind) => !usual.includes(kind)) ? 1 : prng.int(1, 5);
   const losses = Array.from({ length: count }, () => loss(prng.pick(kinds)));
-  // Of two damaged members that restart, both may be unable to open their stores. They cannot vote then.
+  // Of two corrupt members that restart, both may be unable to open their stores. They cannot vote then.
   const mayRestart = !kinds.includes("two-rots");
   const own = [...companions, ...(mayRestart ? restarts : [])].filter(() => !isIdle && prng.chance(1, 3));
   const incidents = Array.from({ length: own.length === 0 ? 0 : prng.int(1, 6) }, (): Incident => {

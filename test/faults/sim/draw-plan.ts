@@ -179,7 +179,7 @@ function drawLevels(seed: number, options: DrawOptions): Plan {
   const isLater = options.isStandard || options.isStatic || options.isFoundedEmpty;
   const isMixed = options.kinds?.includes("upgrade") ?? (!isLater && prng.chance(1, 5));
   // A copy of an old machine is never upgraded, and would be refused. And an upgrade takes a member away, which may be the
-  // only one that remembers what a set-back folder has forgotten.
+  // only one that remembers what a set-back directory has forgotten.
   const hasCopies = plan.incidents.some(({ kind }) => kind === "copy-beside" || kind === "set-back");
   return isMixed && !hasCopies ? withUpgrades(plan, prng) : plan;
 }
@@ -233,8 +233,8 @@ function drawWorld(seed: number, options: DrawOptions): Plan {
     withFieldFaults(extended, new Prng(seed ^ fieldStream)),
     new Prng(seed ^ hangStream),
   );
-  const copied = copyFolders(
-    setBackFolders(field, new Prng(seed ^ setBackStream)),
+  const copied = copyDirectories(
+    setBackDirectories(field, new Prng(seed ^ setBackStream)),
     new Prng(seed ^ copyStream),
   );
   return narrowClients(addForeigners(copied, new Prng(seed ^ foreignStream)), new Prng(seed ^ narrowStream));
@@ -274,8 +274,8 @@ const besideNoForeigner = new Set<IncidentKind>([
   "mistake",
 ]);
 
-/** In some worlds, copies of folders are started beside the originals, which run all the time. */
-function copyFolders(plan: Plan, prng: Prng): Plan {
+/** In some worlds, copies of directories are started beside the originals, which run all the time. */
+function copyDirectories(plan: Plan, prng: Prng): Plan {
   if (!prng.chance(1, 16) || plan.isFormationDisturbed) return plan;
   const drawn = Array.from({ length: prng.int(1, 3) }, (): Incident => {
     const atMs = prng.int(0, plan.faultsMs - 1000);
@@ -292,10 +292,10 @@ function copyFolders(plan: Plan, prng: Prng): Plan {
 const besideCopy = new Set<IncidentKind>(["transfer", "client-cut", "clock-jump"]);
 
 /**
- * In some worlds, folders are copied, and the copies replace the folders later. The members that remember what the copy
+ * In some worlds, directories are copied, and the copies replace the directories later. The members that remember what the copy
  * has forgotten must be present then. So no node is away or silent for long in such a world.
  */
-function setBackFolders(plan: Plan, prng: Prng): Plan {
+function setBackDirectories(plan: Plan, prng: Prng): Plan {
   if (!prng.chance(1, 12) || plan.isFormationDisturbed) return plan;
   const drawn = Array.from({ length: prng.int(1, 3) }, (): Incident => {
     const atMs = prng.int(0, plan.faultsMs - 1000);
@@ -326,7 +326,7 @@ function aimAtStore(plan: Plan, prng: Prng): Plan {
 }
 
 /**
- * In some worlds, the folders of the founders were prepared from a backup. In some of these, one founder was forgotten,
+ * In some worlds, the directories of the founders were prepared from a backup. In some of these, one founder was forgotten,
  * or a member that lost its disk is restored from the same backup again.
  */
 function foundFromBackup(plan: Plan, prng: Prng): Plan {
@@ -442,7 +442,7 @@ const storeMoments = [
   "create data/store/0",
   "write data/store/0",
   "sync data/store/0",
-  "sync-folder data/store",
+  "sync-directory data/store",
   "rename data/store/MANIFEST",
   "remove data/store/0",
 ];

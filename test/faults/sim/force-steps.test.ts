@@ -72,8 +72,8 @@ async function force(machine, keepRevision = false) {
 }
 
 /** Leaves out the rows of events, the new members, and what only counts the size of the history. */
-function stateOf(machine, folder = "data") {
-  using node = StoppedNode.open({ env: envOf(machine), folder, withUncommitted: true, report: () => {} });
+function stateOf(machine, directory = "data") {
+  using node = StoppedNode.open({ env: envOf(machine), directory, withUncommitted: true, report: () => {} });
   Array.from(node.replay());
   return [...node.rows()].flatMap(({ key, value, ...life }) => {
     if (key[0] === eventPrefix || key[0] === "c".charCodeAt(0)) return [];
@@ -82,7 +82,7 @@ function stateOf(machine, folder = "data") {
   });
 }
 
-const oldFolderOf = ({ disk }) =>
+const oldDirectoryOf = ({ disk }) =>
   `data/${disk.listFolders("data").find((name) => name.startsWith("before-force-") && disk.exists(`data/${name}/identity`))}`;
 const runsOf = (files) => [...files.keys()].filter((path) => /^data\/store\/\d+\.run$/.test(path));
 
@@ -104,9 +104,9 @@ test.each([false, true])(
         await force(survivor, keeps);
         states.push(stateOf(survivor));
         const isShared = (path) =>
-          survivor.disk.find(path) === survivor.disk.find(path.replace("data", oldFolderOf(survivor)));
+          survivor.disk.find(path) === survivor.disk.find(path.replace("data", oldDirectoryOf(survivor)));
         expect(runsOf(files).some(isShared)).toBe(hasLinks);
-        expect(stateOf(survivor, oldFolderOf(survivor))).toEqual(old);
+        expect(stateOf(survivor, oldDirectoryOf(survivor))).toEqual(old);
       }
       expect(states[1]).toEqual(states[0]);
       expect(states[1].map(({ key }) => key)).not.toContain(toHex(signingKeysKey));
@@ -131,7 +131,7 @@ test.each(["kill", "lost", "kept", "torn"])(
         if (!isDone) await force(survivor);
         survivor.disk.powerCut("lost");
         expect(stateOf(survivor), `step ${step}`).toEqual(wanted);
-        expect(stateOf(survivor, oldFolderOf(survivor)), `step ${step}`).toEqual(old);
+        expect(stateOf(survivor, oldDirectoryOf(survivor)), `step ${step}`).toEqual(old);
       }
       expect(step).toBeGreaterThan(80);
     });
@@ -151,7 +151,7 @@ test("a copy that was never synced survives a power cut after its force", () => 
   });
 });
 
-test("damage anywhere in a table is refused or left behind, and never linked", () => {
+test("corruption anywhere in a table is refused or left behind, and never linked", () => {
   withSurvivor(async ({ survivor, files, reset }) => {
     await force(survivor);
     const wanted = stateOf(survivor);

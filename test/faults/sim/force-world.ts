@@ -31,7 +31,7 @@ const crashPoints = {
   "": 90,
   force: 70,
   "before-force": 12,
-  "sync-folder data": 30,
+  "sync-directory data": 30,
   "rename data/force-": 12,
 };
 
@@ -106,7 +106,7 @@ class Machine {
   /** What `kvraft doctor` shows. */
   get lastEntry() {
     const env = this.envOf(new SimProcess(this.world.timeline, { name: "doctor" }));
-    using node = StoppedNode.open({ env, folder: "data", withUncommitted: true, report: () => {} });
+    using node = StoppedNode.open({ env, directory: "data", withUncommitted: true, report: () => {} });
     return node.last;
   }
 }

@@ -14,7 +14,7 @@ export interface EffectWorld {
   readonly machines: readonly SimMachine[];
   /** How often the operator made the change that this kind of incident requests. */
   done(kind: IncidentKind): number;
-  /** How many copies of folders were started. */
+  /** How many copies of directories were started. */
   copies(): number;
   /** How many foreign clusters were started. */
   foreigners(): number;

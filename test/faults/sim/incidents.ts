@@ -29,7 +29,7 @@ export interface IncidentWorld {
    * find each other by their list of addresses.
    */
   mayMove(): boolean;
-  /** Whether the data of this machine may be damaged. The node can notice this damage. */
+  /** Whether the data of this machine may be corrupted. The node can notice this corruption. */
   mayDamage(machine: SimMachine): boolean;
   /** Whether another member is present that can recognise a copy of this machine. */
   mayCopy(machine: SimMachine): boolean;
@@ -495,7 +495,7 @@ export class Incidents {
     operator.replace(machine, spare);
   }
 
-  /** Replaces the folder by an earlier copy. The copy was made while the node ran, or while it was down. */
+  /** Replaces the directory by an earlier copy. The copy was made while the node ran, or while it was down. */
   #setBack(machine: SimMachine, forMs: number, downMs: number): void {
     const id = this.#world.idOf(machine);
     const copy = filesOf(machine);
@@ -510,7 +510,7 @@ export class Incidents {
     });
   }
 
-  /** Starts a copy of the machine's folder on another machine. */
+  /** Starts a copy of the machine's directory on another machine. */
   #copy(machine: SimMachine, forMs: number, cutMs: number): void {
     const { idOf, mayCopy, startCopy } = this.#world;
     const id = idOf(machine);
@@ -577,7 +577,7 @@ export class Incidents {
     });
   }
 
-  /** Damages the disk, unless the other members might not have the damaged data. */
+  /** Damages the disk, unless the other members might not have the corrupt data. */
   #rot(machine: SimMachine, incident: Extract<Incident, { kind: "bit-rot" }>): void {
     if (!this.#world.mayDamage(machine)) return;
     const place = rot(machine.disk, incident.chance);

@@ -15,8 +15,8 @@ import { toUtf8 } from "../../../src/lib/bytes.ts";
 import { KvraftError } from "../../../src/lib/error.ts";
 import { swapNodes } from "../../../src/offline/forced-swap.ts";
 import { inspectDirectory } from "../../../src/offline/inspect.ts";
-import { findFolder, finishInterrupted, openDirectory } from "../../../src/offline/open.ts";
-import { prepareFolder } from "../../../src/offline/restore.ts";
+import { findDirectory, finishInterrupted, openDirectory } from "../../../src/offline/open.ts";
+import { restoreIntoDirectory } from "../../../src/offline/restore.ts";
 import { writeMark } from "../../../src/offline/set-aside.ts";
 import { KVServer } from "../../../src/server/kv-server.ts";
 import { prepareDirectory } from "../../../src/server/start/data-directory.ts";
@@ -48,7 +48,7 @@ const config = {
 const text = toUtf8("text");
 const inMember = [["data/member/wal/README", text]];
 
-const under = (folder, files) => [...files].map(([path, bytes]) => [`${folder}/${path}`, bytes]);
+const under = (directory, files) => [...files].map(([path, bytes]) => [`${directory}/${path}`, bytes]);
 /** Leaves out what holds no data. */
 const listing = (files) =>
   [...files]
@@ -108,7 +108,7 @@ export class LayoutWorld {
     return {
       name: "a move",
       files: [...under("data", own), ["data/member", text]],
-      crashPoints: { "": 60, "sync-folder": 30 },
+      crashPoints: { "": 60, "sync-directory": 30 },
       afterCrash: () => {
         const copy = this.#newTree(under("copy/member", this.#tree.files("data/member")));
         const { kind, objection } = inspectDirectory(copy.of(this.#operator), "copy", config.etcd);
@@ -119,7 +119,7 @@ export class LayoutWorld {
         );
       },
       atEnd: () => {
-        assert(listing(this.#tree.files(db)) === listing(own), "all files are in the data folder");
+        assert(listing(this.#tree.files(db)) === listing(own), "all files are in the data directory");
         this.#expectOnlyMember();
       },
       serves: true,
@@ -134,7 +134,7 @@ export class LayoutWorld {
         [db, text],
         [walFile, text],
       ],
-      crashPoints: { "": earlier ? 30 : 60, "sync-folder": 16, remove: 8, rename: 8 },
+      crashPoints: { "": earlier ? 30 : 60, "sync-directory": 16, remove: 8, rename: 8 },
       // 0.7.0 imports beside `member`.
       ...(earlier && { before: (env) => this.#fill(env, "data") }),
       afterCrash: () => {
@@ -155,12 +155,12 @@ export class LayoutWorld {
     return {
       name: "a swap",
       files: [...inMember, ...under(db, node), ...under(`${db}/force-new`, forced)],
-      crashPoints: { "": 45, "sync-folder": 20 },
+      crashPoints: { "": 45, "sync-directory": 20 },
       begin: (disk) => swapNodes(disk, db, "id"),
       atEnd: () =>
         assert(
           outcomes.includes(listing(this.#tree.files(db))),
-          "the folder has one whole node, and the old files",
+          "the directory has one whole node, and the old files",
         ),
       serves: false,
     };
@@ -176,7 +176,7 @@ export class LayoutWorld {
     return {
       name: "setting aside",
       files: [...inMember, ...under(db, node), ...earlier],
-      crashPoints: { "": 40, "sync-folder": 13 },
+      crashPoints: { "": 40, "sync-directory": 13 },
       before: ({ disk }) => {
         writeMark(disk, db, mark);
         disk.open(`${db}/${unsynced}`, "create").close();
@@ -225,13 +225,13 @@ export class LayoutWorld {
 
   /** What a server does before it opens its log and its store. Only the reading of etcd's files is left out. */
   async #start(env) {
-    const isOfEtcd = findFolder(env.disk, "data", "use", config.etcd).kind === "etcd";
+    const isOfEtcd = findDirectory(env.disk, "data", "use", config.etcd).kind === "etcd";
     if (isOfEtcd)
-      await replaceEtcdFiles(env, config, { check() {}, fill: (folder) => this.#fill(env, folder) });
-    const folder = await prepareDirectory(env, config, () => {});
-    assert(folder === db, "the data folder is in member");
-    using _opened = openDirectory(env.disk, folder, "use");
-    finishInterrupted(env.disk, folder);
+      await replaceEtcdFiles(env, config, { check() {}, fill: (directory) => this.#fill(env, directory) });
+    const directory = await prepareDirectory(env, config, () => {});
+    assert(directory === db, "the data directory is in member");
+    using _opened = openDirectory(env.disk, directory, "use");
+    finishInterrupted(env.disk, directory);
   }
 
   async #fill(env, dataDir) {
@@ -239,7 +239,7 @@ export class LayoutWorld {
     const founders = { clusterId: "00000000000000c1", servers: [{ ...address, nodeId: "00000000000000a1" }] };
     const origin = { checksum: checked.checksum, servers: "l1:5001", level: 1, founders };
     const options = { env, config: { ...config, dataDir }, progress() {} };
-    await prepareFolder(checked, rows, { revision: checked.revision, place: 0, origin }, options);
+    await restoreIntoDirectory(checked, rows, { revision: checked.revision, place: 0, origin }, options);
   }
 
   async #makeNode() {
@@ -292,8 +292,8 @@ export class LayoutWorld {
   }
 
   #isSettled(): boolean {
-    const { kind, folder } = this.#inspect();
-    return folder === db && !["etcd", "moving", "importing", "swapping", "setting aside"].includes(kind);
+    const { kind, directory } = this.#inspect();
+    return directory === db && !["etcd", "moving", "importing", "swapping", "setting aside"].includes(kind);
   }
 
   /** etcdutl restores only into an empty directory. */

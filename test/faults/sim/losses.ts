@@ -23,7 +23,7 @@ export const lossKinds = [
 ] as const;
 export type LossKind = (typeof lossKinds)[number];
 
-/** Something that happens to a data folder, in a world with `rejoin`. */
+/** Something that happens to a data directory, in a world with `rejoin`. */
 export interface Loss {
   readonly atMs: number;
   readonly kind: LossKind;
@@ -50,7 +50,7 @@ export interface LossWorld {
 export class Losses {
   /** The kinds that have happened. */
   readonly done = new Set<LossKind>();
-  /** A majority of the folders is gone for good. */
+  /** A majority of the directories is gone for good. */
   isHopeless = false;
   readonly #world: LossWorld;
   #isOver = false;
@@ -142,7 +142,7 @@ export class Losses {
     return true;
   }
 
-  /** Without `only`, the machine is often restarted, so that the start finds the damage instead of the scrub. */
+  /** Without `only`, the machine is often restarted, so that the start finds the corruption instead of the scrub. */
   #rot(machine: SimMachine, { chance, downMs }: Loss, only?: RegExp): boolean {
     const place = rot(machine.disk, chance, only);
     if (place === undefined) return false;

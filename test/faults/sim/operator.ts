@@ -28,7 +28,7 @@ export interface OperatorWorld {
   readonly login: LoginOptions;
   /** All addresses at which servers may be. */
   readonly addresses: readonly Address[];
-  /** The id of the node to which a machine's folder belongs. Undefined until the node is a member. */
+  /** The id of the node to which a machine's directory belongs. Undefined until the node is a member. */
   idOf(machine: SimMachine): string | undefined;
   /** Called before a change is requested. */
   asked(change: MemberChange): void;

@@ -137,10 +137,10 @@ export type Happening =
   | { readonly kind: "disk-slow"; readonly target: Target; readonly writeMs: number; readonly forMs: number }
   | { readonly kind: "disk-full"; readonly target: Target; readonly forMs: number }
   | { readonly kind: "disk-fails"; readonly target: Target; readonly forMs: number }
-  /** The folder of the machine is copied. The copy replaces the folder `forMs` later. */
+  /** The directory of the machine is copied. The copy replaces the directory `forMs` later. */
   | { readonly kind: "set-back"; readonly target: Target; readonly forMs: number; readonly downMs: number }
   /**
-   * The folder of the machine is copied. `forMs` later, a server starts on the copy at another address, beside the
+   * The directory of the machine is copied. `forMs` later, a server starts on the copy at another address, beside the
    * original. For `cutMs`, one other member then has no link to the original, while the rest reach both.
    */
   | { readonly kind: "copy-beside"; readonly target: Target; readonly forMs: number; readonly cutMs?: number }
@@ -361,14 +361,14 @@ export interface Plan {
   >;
   readonly weather: Weather;
   /**
-   * Undefined when the founders start with empty folders. A founder that loses its disk gets a folder from the same
+   * Undefined when the founders start with empty directories. A founder that loses its disk gets a directory from the same
    * backup again.
    */
   readonly restored: RestoredFounders | undefined;
   /** Whether faults begin while the cluster is being formed. Then all machines survive in the second phase. */
   readonly isFormationDisturbed: boolean;
   /**
-   * Whether more data may be damaged than can be repaired. Then the cluster cannot continue at the end, but it must not
+   * Whether more data may be corrupted than can be repaired. Then the cluster cannot continue at the end, but it must not
    * give a wrong answer.
    */
   readonly isCareless: boolean;
@@ -418,7 +418,7 @@ export function describePlan(plan: Plan): string[] {
       `${plan.restored?.forgotten === undefined ? "" : `, but for n${plan.restored.forgotten + 1}`}` +
       `${plan.isFormationDisturbed ? "; disturbed while it is formed" : ""}` +
       `${plan.startsMs ? `; formed by a majority, with starts at ${plan.startsMs.join(", ")} ms` : ""}` +
-      `${plan.isCareless ? "; a majority may be damaged" : ""}` +
+      `${plan.isCareless ? "; a majority may be corrupted" : ""}` +
       `${lastSilence === undefined ? "" : `; in the end ${lastSilence.forMs} ms of silence between ${lastSilence.between}`}`,
     ...plan.incidents.map((incident) => `  ${describeIncident(incident)}`),
     ...(plan.losses ?? []).map((loss) => `  with rejoin, ${describeIncident(loss)}`),

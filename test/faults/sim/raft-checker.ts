@@ -53,7 +53,7 @@ export interface RaftCoverage {
   asked: number;
   handedOver: number;
   leaders: number;
-  /** How many processes ran on a folder that was set back and had lost something. */
+  /** How many processes ran on a directory that was set back and had lost something. */
   forgetful: number;
 }
 
@@ -75,7 +75,7 @@ export class RaftChecker {
   readonly #configurations: { readonly index: Index; readonly members: Members }[] = [];
   /** Nodes that lost their disks. These nodes must never come back. */
   readonly #wiped = new Set<NodeId>();
-  /** Nodes whose folder was replaced by an earlier copy, and the cores that ran on such copies. */
+  /** Nodes whose directory was replaced by an earlier copy, and the cores that ran on such copies. */
   readonly #setBack = new Set<NodeId>();
   readonly #forgetful = new WeakSet<Raft>();
   /**
@@ -84,7 +84,7 @@ export class RaftChecker {
    */
   readonly #toldHeld = new Map<NodeId, { readonly last: Index; readonly before: Index }>();
   /**
-   * A leader's folder lost entries that the leader had counted for itself since its last heartbeats. The database does
+   * A leader's directory lost entries that the leader had counted for itself since its last heartbeats. The database does
    * not promise to survive this.
    */
   #isUntoldLost = false;
@@ -172,7 +172,7 @@ export class RaftChecker {
   }
 
   /**
-   * The folder of this node was set back. Its earlier promises still count, as for a lost disk. The checker does not
+   * The directory of this node was set back. Its earlier promises still count, as for a lost disk. The checker does not
    * record what the node says from now on, because no member may count it.
    */
   setBack(id: NodeId): void {
@@ -209,7 +209,7 @@ export class RaftChecker {
 
   stepped(raft: Raft): void {
     if (this.#forgetful.has(raft)) {
-      assert(!raft.isLeader, "a node whose folder was set back never leads");
+      assert(!raft.isLeader, "a node whose directory was set back never leads");
       return;
     }
     const life = this.#lifeOf(raft);
@@ -386,7 +386,7 @@ export class RaftChecker {
     const former = this.#current.get(id);
     const wasLeader = former !== undefined && this.#lives.get(former)?.before.role === "leader";
     if (former !== undefined) this.#lives.delete(former);
-    // The copy may be as good as the folder that it replaced.
+    // The copy may be as good as the directory that it replaced.
     if (this.#setBack.has(id) && !this.#diskOf(id).isKept(raft, state)) {
       this.coverage.forgetful++;
       const isTermKept = state.term >= this.#diskOf(id).term;

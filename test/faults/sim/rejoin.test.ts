@@ -16,8 +16,8 @@ for (const kind of lossKinds)
     expect(happened).toBe(4);
   });
 
-test("when the only two stores that have some writes are damaged, the members wait safely", async () => {
-  // The third member is away until after the damage, and the others compact their logs meanwhile.
+test("when the only two stores that have some writes are corrupt, the members wait safely", async () => {
+  // The third member is away until after the corruption, and the others compact their logs meanwhile.
   const incidents = [{ kind: "kill", target: 1, atMs: 1500, forMs: 3500 }];
   const losses = [{ kind: "two-rots", target: 2, atMs: 4500, chance: 814583, downMs: 50 }];
   let hopeless = 0;

@@ -2,16 +2,16 @@ import type { CheckedBackup } from "../../../src/backup/backup-reader.ts";
 import { restoredRevision, restoredState } from "../../../src/backup/restored-state.ts";
 import { Store } from "../../../src/leveldb/store.ts";
 import type { Bytes } from "../../../src/lib/bytes.ts";
-import { restoredEntry } from "../../../src/replica/datadir/data-folder.ts";
+import { restoredEntry } from "../../../src/replica/datadir/data-directory.ts";
 import { unstartedIdentity, writeIdentity } from "../../../src/replica/datadir/identity.ts";
 import { bornAheadMsMax } from "../../../src/replica/replica-limits.ts";
 import { MemoryTables } from "../../unit/leveldb/memory-tables.ts";
 import { MemoryWorkers } from "../../unit/leveldb/memory-workers.ts";
 import { CrashDisk } from "../../unit/raftlog/crash-disk.ts";
 
-/** Founders whose folders were prepared from a backup, and mistakes that people make with them. */
+/** Founders whose directories were prepared from a backup, and mistakes that people make with them. */
 export interface RestoredFounders {
-  /** The founder that was forgotten. It starts with an empty folder, and a person notices this later. */
+  /** The founder that was forgotten. It starts with an empty directory, and a person notices this later. */
   readonly forgotten: number | undefined;
   readonly seenAfterMs: number;
 }
@@ -39,7 +39,7 @@ export const restoredBase = {
 };
 
 /**
- * Returns the files of a prepared folder, as the restore command makes them. The files are made at once, because no
+ * Returns the files of a prepared directory, as the restore command makes them. The files are made at once, because no
  * time passes before a world begins.
  */
 export function preparedFiles(dataDir: string, place: number, servers: string): Map<string, Bytes> {
@@ -72,7 +72,9 @@ export function preparedFiles(dataDir: string, place: number, servers: string): 
       level: 1,
     }),
   );
-  const folders = [dataDir, `${dataDir}/store`];
-  const paths = folders.flatMap((folder) => disk.list(folder).map((name) => `${folder}/${name}`));
+  const directories = [dataDir, `${dataDir}/store`];
+  const paths = directories.flatMap((directory) =>
+    disk.list(directory).map((name) => `${directory}/${name}`),
+  );
   return new Map(paths.filter((path) => !path.endsWith("LOCK")).map((path) => [path, disk.read(path)!]));
 }

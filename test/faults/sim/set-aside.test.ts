@@ -35,7 +35,7 @@ function newMachine(seed) {
   return { disk, run };
 }
 
-function markedFolder(seed = 1) {
+function markedDirectory(seed = 1) {
   const { disk, run } = newMachine(seed);
   disk.load(new Map(["data/log/1.log", "data/set-aside/log/9.log"].map((path) => [path, Uint8Array.of(1)])));
   run((own) =>
@@ -46,9 +46,9 @@ function markedFolder(seed = 1) {
 
 const finish = (own: Disk): void => void finishSettingAside(own, "data");
 
-test("a segment whose name was not synced when the folder was set aside does not come back", () => {
+test("a segment whose name was not synced when the directory was set aside does not come back", () => {
   for (let seed = 1; seed <= 30; seed++) {
-    const { disk, run } = markedFolder(seed);
+    const { disk, run } = markedDirectory(seed);
     run((own) => own.open("data/log/2.log", "create").close());
     run(finish);
     disk.powerCut("torn");
@@ -59,7 +59,7 @@ test("a segment whose name was not synced when the folder was set aside does not
 test("a kill and then a power cut do not mix the files of two nodes that were set aside", () => {
   for (let killedAt = 0; killedAt < 12; killedAt++)
     for (let cutAt = 0; cutAt < 20; cutAt++) {
-      const { disk, run } = markedFolder();
+      const { disk, run } = markedDirectory();
       run(finish, killedAt);
       run(finish, cutAt);
       disk.powerCut("lost");
@@ -68,9 +68,9 @@ test("a kill and then a power cut do not mix the files of two nodes that were se
     }
 });
 
-test("after a kill and then a power cut at any steps of a force, the folder has one whole node, and the old files", () => {
-  const filesOf = (folder, byte) =>
-    ["identity", "log/1.log", "store/1.run"].map((name) => [`${folder}/${name}`, byte]);
+test("after a kill and then a power cut at any steps of a force, the directory has one whole node, and the old files", () => {
+  const filesOf = (directory, byte) =>
+    ["identity", "log/1.log", "store/1.run"].map((name) => [`${directory}/${name}`, byte]);
   const [before, after] = [
     filesOf("data", 1),
     [...filesOf("data/before-force-id", 1), ...filesOf("data", 2)],

@@ -80,7 +80,7 @@ test("bytes that were not synced survive a kill, and are lost in a power cut", (
   expect(bench.text("d/a")).toBe("old");
 });
 
-test("a file name is durable only after a sync of its folder, even if the content was synced", () => {
+test("a file name is durable only after a sync of its directory, even if the content was synced", () => {
   const bench = new Bench();
   const file = bench.disk.open("d/a", "create");
   file.write(0, toUtf8("x"));

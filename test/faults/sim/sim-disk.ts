@@ -48,7 +48,7 @@ type NameChange = (names: Map<string, SimFile>) => void;
 
 /**
  * The disk of a machine. It outlives the processes on the machine, and forgets like a real disk: bytes that were not
- * synced, and names whose folder was not synced. Folders themselves are durable as soon as they exist (see
+ * synced, and names whose directory was not synced. Directories themselves are durable as soon as they exist (see
  * Disk.createFolder). After a kill, the next process sees everything that was written, but nothing becomes durable
  * through this.
  */
@@ -57,7 +57,7 @@ export class SimDisk {
     writes: 0,
     durableWrites: 0,
     syncs: 0,
-    folderSyncs: 0,
+    directorySyncs: 0,
     /** How many operations were delayed or refused because the disk hung, was full or failed. */
     hindered: 0,
     /** How many processes were stopped at an operation. */
@@ -65,7 +65,7 @@ export class SimDisk {
     flips: 0,
     wipes: 0,
   };
-  /** Whether only the sync of the target folder makes a move durable. Otherwise that of either folder does. */
+  /** Whether only the sync of the target directory makes a move durable. Otherwise that of either directory does. */
   movesNeedTargetSync = false;
   hasLinks = true;
   /** Gives the disk a capacity. */
@@ -79,8 +79,8 @@ export class SimDisk {
   readonly #weather: DiskWeather;
   #names = new Map<string, SimFile>();
   #durableNames = new Map<string, SimFile>();
-  readonly #folders = new Set<string>();
-  /** For each folder, the changes of names since its last sync, oldest first. */
+  readonly #directories = new Set<string>();
+  /** For each directory, the changes of names since its last sync, oldest first. */
   readonly #unsyncedNames = new Map<string, NameChange[]>();
   readonly #locks = new Map<string, SimProcess>();
   #stop: { readonly text: string; operations: number; readonly stop: () => void } | undefined;
@@ -116,7 +116,7 @@ export class SimDisk {
   /** Replaces the disk by an empty one. No process may use the disk. */
   wipe(): void {
     this.counts.wipes++;
-    this.#folders.clear();
+    this.#directories.clear();
     this.#unsyncedNames.clear();
     this.#names = new Map();
     this.#durableNames = new Map();
@@ -131,7 +131,7 @@ export class SimDisk {
       file.sync();
       this.#names.set(path, file);
       this.#durableNames.set(path, file);
-      this.createFolder(folderOf(path));
+      this.createFolder(directoryOf(path));
     }
   }
 
@@ -167,26 +167,32 @@ export class SimDisk {
     if (!process.isAlive) throw new PowerCut(`${process.name} loses power before it can ${operation}`);
   }
 
-  list(folder: string): string[] {
+  list(directory: string): string[] {
     const names: string[] = [];
     for (const path of this.#names.keys())
-      if (path[folder.length] === "/" && path.startsWith(folder) && !path.includes("/", folder.length + 1))
-        names.push(path.slice(folder.length + 1));
+      if (
+        path[directory.length] === "/" &&
+        path.startsWith(directory) &&
+        !path.includes("/", directory.length + 1)
+      )
+        names.push(path.slice(directory.length + 1));
     return names.sort();
   }
 
-  listFolders(folder: string): string[] {
-    const inside = [...this.#folders].filter((path) => path.includes("/") && folderOf(path) === folder);
-    return inside.map((path) => path.slice(folder.length + 1)).sort();
+  listFolders(directory: string): string[] {
+    const inside = [...this.#directories].filter(
+      (path) => path.includes("/") && directoryOf(path) === directory,
+    );
+    return inside.map((path) => path.slice(directory.length + 1)).sort();
   }
 
   createFolder(path: string): void {
-    this.#folders.add(path);
-    if (path.includes("/")) this.createFolder(folderOf(path));
+    this.#directories.add(path);
+    if (path.includes("/")) this.createFolder(directoryOf(path));
   }
 
   exists(path: string): boolean {
-    return this.#names.has(path) || this.#folders.has(path.replace(/\/\.$/, ""));
+    return this.#names.has(path) || this.#directories.has(path.replace(/\/\.$/, ""));
   }
 
   find(path: string): SimFile | undefined {
@@ -224,7 +230,7 @@ export class SimDisk {
     this.#change(to, move);
     // The move is atomic: the old name goes only if the new one is there.
     const leave: NameChange = (names) => names.get(to) === file && names.delete(from);
-    if (folderOf(from) !== folderOf(to)) this.#change(from, this.movesNeedTargetSync ? leave : move);
+    if (directoryOf(from) !== directoryOf(to)) this.#change(from, this.movesNeedTargetSync ? leave : move);
   }
 
   link(from: string, to: string): boolean {
@@ -242,19 +248,19 @@ export class SimDisk {
   }
 
   syncFolder(process: SimProcess, path: string): void {
-    this.counts.folderSyncs++;
+    this.counts.directorySyncs++;
     this.#stall(process);
-    if (this.#weather.failSyncs) throw this.#failed("sync the folder", path);
+    if (this.#weather.failSyncs) throw this.#failed("sync the directory", path);
     for (const change of this.#unsyncedNames.get(path) ?? []) change(this.#durableNames);
     this.#unsyncedNames.delete(path);
   }
 
   /** Only the changes from before the call become durable. */
   beginSyncFolder(process: SimProcess, path: string, done: (error?: Error) => void): void {
-    this.counts.folderSyncs++;
+    this.counts.directorySyncs++;
     const earlier = new Set(this.#unsyncedNames.get(path));
     this.#timeline.at(process.nowMs + this.#between("writeMs"), process, () => {
-      if (this.#weather.failSyncs) return done(this.#failed("sync the folder", path));
+      if (this.#weather.failSyncs) return done(this.#failed("sync the directory", path));
       const changes = this.#unsyncedNames.get(path) ?? [];
       while (changes.length > 0 && earlier.has(changes[0]!)) changes.shift()!(this.#durableNames);
       if (changes.length === 0) this.#unsyncedNames.delete(path);
@@ -368,9 +374,9 @@ export class SimDisk {
   #change(path: string, change: NameChange): void {
     change(this.#names);
     this.#recount();
-    const folder = folderOf(path);
-    const changes = this.#unsyncedNames.get(folder);
-    if (changes === undefined) this.#unsyncedNames.set(folder, [change]);
+    const directory = directoryOf(path);
+    const changes = this.#unsyncedNames.get(directory);
+    if (changes === undefined) this.#unsyncedNames.set(directory, [change]);
     else changes.push(change);
   }
 
@@ -478,12 +484,12 @@ class ProcessDisk implements Disk {
   }
 
   syncFolder(path: string): void {
-    this.#disk.operate(this.#process, `sync-folder ${path}`);
+    this.#disk.operate(this.#process, `sync-directory ${path}`);
     this.#disk.syncFolder(this.#process, path);
   }
 
   beginSyncFolder(path: string, done: (error?: Error) => void): void {
-    this.#disk.operate(this.#process, `sync-folder ${path}`);
+    this.#disk.operate(this.#process, `sync-directory ${path}`);
     this.#disk.beginSyncFolder(this.#process, path, done);
   }
 
@@ -556,6 +562,6 @@ function failed(action: string, path: string): KvraftError {
   });
 }
 
-function folderOf(path: string): string {
+function directoryOf(path: string): string {
   return path.slice(0, path.lastIndexOf("/"));
 }

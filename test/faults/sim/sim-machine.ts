@@ -58,7 +58,7 @@ export class SimMachine {
   skewMsMax: number;
   /** The machine must stay down until a person starts it again. */
   isHeldDown = false;
-  /** The node cannot repair its damaged data by itself. An operator would replace it. */
+  /** The node cannot repair its corrupt data by itself. An operator would replace it. */
   isBroken = false;
   /** The disk was made to fail or to be full, so the process may end by itself. */
   mayFail = false;
@@ -67,7 +67,7 @@ export class SimMachine {
   isSpare: boolean;
   /** The disk was lost, and the node that was on it is still a member. */
   isWiped = false;
-  /** How many times the lost folder was prepared from the backup again. */
+  /** How many times the lost directory was prepared from the backup again. */
   restoredAgain = 0;
   /** The node learned that it is no longer a member, and has ended. */
   isRemoved = false;
@@ -92,11 +92,11 @@ export class SimMachine {
   lostId: string | undefined;
   /** Called when all data on the disk is lost. */
   onWiped: (machine: SimMachine) => void = () => {};
-  /** Called when the server sets its folder aside. */
+  /** Called when the server sets its directory aside. */
   onSetAside: (machine: SimMachine) => void = () => {};
   /** Called when an update of a peer URL is refused, because the cluster's level is too low. */
   onLevelNeeded: () => void = () => {};
-  /** A copy has replaced the folder. */
+  /** A copy has replaced the directory. */
   wasSetBack = false;
   /** Called when the disk has been set back to an earlier state. */
   onSetBack: (machine: SimMachine) => void = () => {};
@@ -311,10 +311,10 @@ export class SimMachine {
     this.disk.powerCut(fate);
   }
 
-  /** Replaces the folder by a copy. The machine is down, and stays down until it is started. */
+  /** Replaces the directory by a copy. The machine is down, and stays down until it is started. */
   setBack(files: ReadonlyMap<string, Bytes>): void {
     this.kill();
-    this.#world.trace.add(`${this.name} is set back to a copy of its folder`);
+    this.#world.trace.add(`${this.name} is set back to a copy of its directory`);
     this.disk.wipe();
     this.disk.load(files);
     this.isDamaged = true;
@@ -323,10 +323,10 @@ export class SimMachine {
   }
 
   /**
-   * Replaces the folder by a copy of another machine's folder. The machine is down, and stays down until it is started.
+   * Replaces the directory by a copy of another machine's directory. The machine is down, and stays down until it is started.
    */
   becomeCopy(of: SimMachine, files: ReadonlyMap<string, Bytes>): void {
-    this.#world.trace.add(`${this.name} has a copy of the folder of ${of.name}`);
+    this.#world.trace.add(`${this.name} has a copy of the directory of ${of.name}`);
     this.disk.load(files);
     this.isSpare = false;
     this.joinVia = of.joinVia;
@@ -349,13 +349,13 @@ export class SimMachine {
     this.onWiped(this);
   }
 
-  /** Prepares the folder from the backup, as for a founder. The machine is down. */
+  /** Prepares the directory from the backup, as for a founder. The machine is down. */
   prepare(): void {
-    this.#world.trace.add(`${this.name} has a folder that was prepared from the backup`);
+    this.#world.trace.add(`${this.name} has a directory that was prepared from the backup`);
     this.disk.load(preparedFiles(dataDir, this.place, formatAddresses(this.#founders)));
   }
 
-  /** A person restores the lost folder of a single member from the backup. This is a mistake. */
+  /** A person restores the lost directory of a single member from the backup. This is a mistake. */
   restoreAgain(): void {
     if (this.#world.plan.restored === undefined || this.joinVia !== undefined) return;
     this.prepare();

@@ -5,7 +5,7 @@ import type { SimDisk } from "./sim-disk.ts";
 import type { SimProcess } from "./sim-process.ts";
 
 /**
- * A disk whose folders can be renamed and removed, which a power cut may undo. On the disk below, each folder has an id and
+ * A disk whose directories can be renamed and removed, which a power cut may undo. On the disk below, each directory has an id and
  * holds its files as `ID/name`. Its own name is the empty file `PARENT/name#ID`.
  */
 export class SimTree {
@@ -25,13 +25,13 @@ export class SimTree {
     }
   }
 
-  /** Returns the files in and below a folder, by their paths from there. */
-  files(folder: string): Map<string, Bytes> {
-    const id = this.#idOf(folder);
+  /** Returns the files in and below a directory, by their paths from there. */
+  files(directory: string): Map<string, Bytes> {
+    const id = this.#idOf(directory);
     return new Map([
       ...this.#filesIn(id).map((name) => [name, this.below.find(`${id}/${name}`).bytes]),
-      ...[...this.#foldersIn(id).keys()].flatMap((name) =>
-        [...this.files(`${folder}/${name}`)].map(([path, bytes]) => [`${name}/${path}`, bytes]),
+      ...[...this.#directoriesIn(id).keys()].flatMap((name) =>
+        [...this.files(`${directory}/${name}`)].map(([path, bytes]) => [`${name}/${path}`, bytes]),
       ),
     ]);
   }
@@ -39,10 +39,10 @@ export class SimTree {
   of(process: SimProcess): Disk {
     const disk = this.below.of(process);
     const tree: Disk = {
-      // As on the real disk, a new folder is made durable by a sync of its parent.
+      // As on the real disk, a new directory is made durable by a sync of its parent.
       createFolder: (path) => this.#createFolder(path, (parent) => disk.syncFolder(parent)),
       list: (path) => this.#filesIn(this.#idOf(path)),
-      listFolders: (path) => [...this.#foldersIn(this.#idOf(path)).keys()],
+      listFolders: (path) => [...this.#directoriesIn(this.#idOf(path)).keys()],
       exists: (path) => this.#idOf(path) !== undefined || this.#isFile(path),
       read: (path) => (this.#isFile(path) ? disk.read(this.#placeOf(path)) : undefined),
       open: (path, mode) => disk.open(this.#placeOf(path), mode),
@@ -75,17 +75,17 @@ export class SimTree {
 
   #idOf(path: string): string | undefined {
     const steps = path.split("/").filter((name) => name !== "" && name !== ".");
-    return steps.reduce((id, name) => this.#foldersIn(id).get(name), "root");
+    return steps.reduce((id, name) => this.#directoriesIn(id).get(name), "root");
   }
 
-  #need(folder: string): string {
-    const id = this.#idOf(folder);
+  #need(directory: string): string {
+    const id = this.#idOf(directory);
     if (id === undefined)
-      throw new KvraftError("NOT_FOUND", `Cannot use "${folder}": there is no such folder`);
+      throw new KvraftError("NOT_FOUND", `Cannot use "${directory}": there is no such directory`);
     return id;
   }
 
-  /** With `id`, the path is that of a folder. */
+  /** With `id`, the path is that of a directory. */
   #placeOf(path: string, id?: string): string {
     const [parent, name] = split(path);
     return `${this.#need(parent)}/${name}${id === undefined ? "" : `#${id}`}`;
@@ -96,17 +96,17 @@ export class SimTree {
     return this.#filesIn(this.#idOf(parent)).includes(name);
   }
 
-  #foldersIn(id: string | undefined): Map<string, string> {
+  #directoriesIn(id: string | undefined): Map<string, string> {
     const names = id === undefined ? [] : this.below.list(id);
     return new Map(names.filter((name) => name.includes("#")).map((name) => name.split("#")));
   }
 
-  /** A folder has replaced a file of its name, if a power cut has undone only the file's move away. */
+  /** A directory has replaced a file of its name, if a power cut has undone only the file's move away. */
   #filesIn(id: string | undefined): string[] {
-    const folders = this.#foldersIn(id);
+    const directories = this.#directoriesIn(id);
     return id === undefined
       ? []
-      : this.below.list(id).filter((name) => !name.includes("#") && !folders.has(name));
+      : this.below.list(id).filter((name) => !name.includes("#") && !directories.has(name));
   }
 }
 

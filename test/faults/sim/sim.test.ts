@@ -167,7 +167,7 @@ test("seed 781817724126: a machine that was emptied before it claimed a voter su
   await mustPass(781817724126);
 });
 
-test("seed 134535304331771: two copies of a folder do not evict the connections of its original", async () => {
+test("seed 134535304331771: two copies of a directory do not evict the connections of its original", async () => {
   await mustPassAgain(134535304331771);
 });
 
@@ -196,7 +196,7 @@ test("reserved members are claimed and become voters while servers crash", async
   expect(sum.claims).toBeGreaterThan(sum.claimedVoters);
 });
 
-test("seed 196020402686810: a log segment comes back after its folder was set aside", async () => {
+test("seed 196020402686810: a log segment comes back after its directory was set aside", async () => {
   await mustPassAgain(196020402686810);
 });
 
@@ -255,7 +255,7 @@ test("a seed is a number or a commit hash", () => {
   expect(() => seedOf("xyz")).toThrow('Cannot read the seed "xyz"');
 });
 
-test("damage that a server with rejoin meets while it stops is repaired after its next start", async () => {
+test("corruption that a server with rejoin meets while it stops is repaired after its next start", async () => {
   await mustPassAgain(144555119435689);
 });
 

@@ -138,7 +138,7 @@ export class Simulation implements Observer {
   #survivors: SimMachine[] | undefined;
   #incidents: Incidents | undefined;
   #losses: Losses | undefined;
-  /** The voters that have set their folders aside. */
+  /** The voters that have set their directories aside. */
   readonly #gaveUp = new Set<NodeId>();
   #toldRemoved = 0;
   #wiped = 0;
@@ -148,7 +148,7 @@ export class Simulation implements Observer {
   #hopeless = 0;
   #forwarded = 0;
   #indexesAsked = 0;
-  /** Machines with a copy of another machine's folder, and the original machines. */
+  /** Machines with a copy of another machine's directory, and the original machines. */
   readonly #copies = new Map<SimMachine, SimMachine>();
   /** Machines of other clusters. */
   readonly #foreigners: SimMachine[] = [];
@@ -343,7 +343,7 @@ export class Simulation implements Observer {
     if (restored?.forgotten === undefined) return;
     const forgotten = this.machines[restored.forgotten]!;
     this.timeline.after(restored.seenAfterMs, undefined, () => {
-      assert(this.#raft.members === undefined, "an empty folder and prepared folders form no cluster");
+      assert(this.#raft.members === undefined, "an empty directory and prepared directories form no cluster");
       this.#forgotten++;
       forgotten.kill();
       forgotten.disk.wipe();
@@ -363,7 +363,7 @@ export class Simulation implements Observer {
     this.#loop.until("all servers are members", formationMsMax, () => this.#repaired() !== undefined);
   }
 
-  /** Returns the machines of the voters, if no folder is lost and no rejoin is under way. */
+  /** Returns the machines of the voters, if no directory is lost and no rejoin is under way. */
   #repaired(): SimMachine[] | undefined {
     const { members } = this.#raft;
     if (members === undefined || members.outgoing.length > 0) return undefined;
@@ -396,7 +396,7 @@ export class Simulation implements Observer {
     return new Losses({ timeline, net, trace, machines, mayLose, idOf, returned, startTwin }, losses);
   }
 
-  /** Whether some writes exist only in the damaged stores of a majority: in no log, and on no other machine. */
+  /** Whether some writes exist only in the corrupt stores of a majority: in no log, and on no other machine. */
   get #hasNoSoundCopy(): boolean {
     const statesOf = (isDamaged: boolean) =>
       [...this.#cores]
@@ -418,10 +418,10 @@ export class Simulation implements Observer {
       this.#hopeless++;
       return;
     }
-    // A damaged machine gets the time for a whole scrub.
+    // A corrupt machine gets the time for a whole scrub.
     let scrubbedMs = 0;
     const patientUntilMs = this.timeline.nowMs + 2 * this.#calmMsMax;
-    this.#loop.until("all folders are repaired", 3 * this.#calmMsMax, () => {
+    this.#loop.until("all directories are repaired", 3 * this.#calmMsMax, () => {
       if (this.timeline.nowMs > patientUntilMs && this.#hasNoSoundCopy) return true;
       if (this.#repaired() === undefined) scrubbedMs = 0;
       else
@@ -436,14 +436,14 @@ export class Simulation implements Observer {
     for (const machine of this.machines) if (!this.#survivors.includes(machine)) machine.kill();
   }
 
-  /** A folder may be set aside only if the other voters hold all that is decided, and can go on without it. */
+  /** A directory may be set aside only if the other voters hold all that is decided, and can go on without it. */
   #setAside(machine: SimMachine): void {
     const id = this.#idOf(machine);
     const { incoming } = this.#raft.members!;
     if (id !== undefined && incoming.includes(id)) {
       assert(
         isBearable([this.#raft.members!], new Set([...this.#gaveUp, id])),
-        `${machine.name} sets its folder aside, and so did a member that is not replaced yet`,
+        `${machine.name} sets its directory aside, and so did a member that is not replaced yet`,
       );
       this.#gaveUp.add(id);
     }
@@ -555,7 +555,7 @@ export class Simulation implements Observer {
   }
 
   /**
-   * Returns the machines that survive: as few voters as necessary, with undamaged disks, and all machines without a
+   * Returns the machines that survive: as few voters as necessary, with intact disks, and all machines without a
    * vote. These are learners, new servers that wait, and removed servers that do not know of their removal.
    */
   #core(): SimMachine[] | undefined {
@@ -885,7 +885,7 @@ export class Simulation implements Observer {
   }
 
   /**
-   * Whether the node can decide nothing alone, by any list of members in its folder. Then another member can recognise
+   * Whether the node can decide nothing alone, by any list of members in its directory. Then another member can recognise
    * its copy.
    */
   #hasJudge(machine: SimMachine): boolean {

@@ -10,10 +10,10 @@ const diskBytes = 8 * 1024 * 1024;
 
 /** The replicas by their members' services. A server does not show its replica. */
 const replicas = new WeakMap();
-const { turnBegins } = Node.prototype;
-const turns = spyOn(Node.prototype, "turnBegins").mockImplementation(function (this: Node) {
+const { iterationBegins } = Node.prototype;
+const turns = spyOn(Node.prototype, "iterationBegins").mockImplementation(function (this: Node) {
   replicas.set(this.services, this.replica);
-  turnBegins.call(this);
+  iterationBegins.call(this);
 });
 afterAll(() => turns.mockRestore());
 

@@ -20,10 +20,12 @@ const sites: Record<string, { readonly canary: string } | { readonly because: st
   "src/cli/snapshot/keygen.ts: new BunDisk().syncFolder(dirname(file));": {
     because: "no server makes a key",
   },
-  "src/env/storage/folder-storage.ts: await folder.sync();": {
+  "src/env/storage/directory-storage.ts: await directory.sync();": {
     because: "no simulated server makes backups",
   },
-  "src/env/storage/folder-storage.ts: await file.sync();": { because: "no simulated server makes backups" },
+  "src/env/storage/directory-storage.ts: await file.sync();": {
+    because: "no simulated server makes backups",
+  },
   "src/env/disk/write-behind.ts: file.sync();": { because: "it only spreads the work of the last sync" },
   "src/env/disk/write-behind.ts: file.beginSync((error) => {": {
     because: "it only spreads the work of the last sync",
@@ -31,16 +33,16 @@ const sites: Record<string, { readonly canary: string } | { readonly because: st
   "src/backup/spooled-state.ts: this.#file.sync();": { because: "the file is temporary" },
   "src/etcd-format/snapshot/export.ts: file.sync();": { because: "no simulated server makes backups" },
   "src/offline/etcd-swap.ts: disk.syncFolder(snap);": { canary: "sync-import-mark-removed" },
-  "src/offline/etcd-swap.ts: disk.syncFolder(folder);": { canary: "sync-etcd-log-removed" },
-  "src/offline/flat-move.ts: for (const folder of [dataDir, snap]) if (disk.exists(folder)) disk.syncFolder(folder);":
+  "src/offline/etcd-swap.ts: disk.syncFolder(directory);": { canary: "sync-etcd-log-removed" },
+  "src/offline/flat-move.ts: for (const directory of [dataDir, snap]) if (disk.exists(directory)) disk.syncFolder(directory);":
     { canary: "sync-move-resumed-removed" },
   "src/offline/flat-move.ts: disk.syncFolder(dataDir);": { canary: "sync-move-end-removed" },
-  "src/offline/node-files.ts: disk.syncFolder(folder);": { canary: "sync-removal-removed" },
+  "src/offline/node-files.ts: disk.syncFolder(directory);": { canary: "sync-removal-removed" },
   "src/offline/node-files.ts: disk.syncFolder(to + part);": { canary: "sync-moved-to-removed" },
   "src/offline/node-files.ts: if (disk.exists(from + part)) disk.syncFolder(from + part);": {
     canary: "sync-moved-from-removed",
   },
-  "src/offline/node-files.ts: if (disk.exists(folder + part)) disk.syncFolder(folder + part);": {
+  "src/offline/node-files.ts: if (disk.exists(directory + part)) disk.syncFolder(directory + part);": {
     canary: "sync-deleted-node-removed",
   },
   "src/offline/set-aside.ts: if (mark !== undefined) disk.syncFolder(dataDir);": {
@@ -51,55 +53,59 @@ const sites: Record<string, { readonly canary: string } | { readonly because: st
     canary: "sync-rename-removed",
   },
   "src/env/disk/replace-file.ts: file.sync();": { canary: "sync-replaced-file-removed" },
-  "src/env/disk/replace-file.ts: disk.syncFolder(folder);": { canary: "sync-replaced-name-removed" },
-  "src/leveldb/embedded/log-replay.ts: disk.syncFolder(folder);": embeddedOnly,
+  "src/env/disk/replace-file.ts: disk.syncFolder(directory);": { canary: "sync-replaced-name-removed" },
+  "src/leveldb/embedded/log-replay.ts: disk.syncFolder(directory);": embeddedOnly,
   "src/leveldb/embedded/log-replay.ts: log.sync();": embeddedOnly,
   "src/leveldb/embedded/logged-store.ts: this.#log.sync();": embeddedOnly,
   "src/leveldb/embedded/write-ahead-log.ts: for (const { file } of this.#prepareSync()) file.sync();":
     embeddedOnly,
   "src/leveldb/embedded/write-ahead-log.ts: for (const { file } of files) file.beginSync(ended);":
     embeddedOnly,
-  "src/leveldb/embedded/write-ahead-log.ts: if (!this.#areNamesSynced) this.#env.disk.syncFolder(this.#folder);":
+  "src/leveldb/embedded/write-ahead-log.ts: if (!this.#areNamesSynced) this.#env.disk.syncFolder(this.#directory);":
     embeddedOnly,
-  "src/leveldb/run/run-folder.ts: env.disk.syncFolder(folder);": { canary: "sync-store-at-open-removed" },
-  "src/leveldb/run/run-folder.ts: disk.syncFolder(folder);": {
+  "src/leveldb/run/run-directory.ts: env.disk.syncFolder(directory);": {
+    canary: "sync-store-at-open-removed",
+  },
+  "src/leveldb/run/run-directory.ts: disk.syncFolder(directory);": {
     because: "it belongs to the removal of a whole store, which no node does; test/unit/leveldb/open.test.ts",
   },
-  "src/leveldb/run/run-folder.ts: if (runs.length > 0) disk.syncFolder(folder);": {
+  "src/leveldb/run/run-directory.ts: if (runs.length > 0) disk.syncFolder(directory);": {
     because: "it also belongs to the removal of a whole store; test/unit/leveldb/open.test.ts",
   },
   "src/leveldb/linked-copy.ts: file.sync();": {
     because:
       "a server has synced its files, and only a person's copy may not be; test/faults/sim/force-steps.test.ts",
   },
-  "src/leveldb/repair/repair-files.ts: this.#disk.syncFolder(this.#folder);": {
+  "src/leveldb/repair/repair-files.ts: this.#disk.syncFolder(this.#directory);": {
     because: "no node repairs its store; test/unit/leveldb/repair.test.ts",
   },
   "src/leveldb/run/table-writer.ts: this.#table.finish();": { canary: "sync-run-removed" },
-  "src/leveldb/compaction/compactor.ts: if (build.outputs.length > 0) this.#env.disk.syncFolder(this.#folder);":
+  "src/leveldb/compaction/compactor.ts: if (build.outputs.length > 0) this.#env.disk.syncFolder(this.#directory);":
     {
-      canary: "sync-run-folder-removed",
+      canary: "sync-run-directory-removed",
     },
-  "src/replica/datadir/data-folder.ts: env.disk.syncFolder(dataDir);": {
+  "src/replica/datadir/data-directory.ts: env.disk.syncFolder(dataDir);": {
     because:
-      "the process must die between the rename of a file and the sync of its folder, and a power cut must follow soon; " +
+      "the process must die between the rename of a file and the sync of its directory, and a power cut must follow soon; " +
       "test/faults/sim/sim.test.ts, seed 133955846442085",
   },
   "src/raftlog/log-writer.ts: file.sync();": { canary: "tail-trusted-unsynced" },
   "src/raftlog/log-writer.ts: file.writeDurably(0, bytes, (error) => {": { canary: "sync-segment-removed" },
-  "src/raftlog/log-writer.ts: this.#disk.syncFolder(this.#folder);": { canary: "sync-log-folder-removed" },
-  "src/raftlog/log-writer.ts: syncFolderBeside(this.#disk, this.#folder, synced);": {
-    canary: "sync-log-folder-removed",
+  "src/raftlog/log-writer.ts: this.#disk.syncFolder(this.#directory);": {
+    canary: "sync-log-directory-removed",
   },
-  "src/raftlog/segment-files.ts: syncFolderBeside(this.#disk, folder, done);": {
+  "src/raftlog/log-writer.ts: syncDirectoryBeside(this.#disk, this.#directory, synced);": {
+    canary: "sync-log-directory-removed",
+  },
+  "src/raftlog/segment-files.ts: syncDirectoryBeside(this.#disk, directory, done);": {
     because: "a power cut must follow two removals; test/unit/raftlog/compaction-crash.search.test.ts",
   },
-  "src/raftlog/leftovers.ts: disk.syncFolder(folder);": {
+  "src/raftlog/leftovers.ts: disk.syncFolder(directory);": {
     because:
-      "the process must die between the rename of a segment and the sync of its folder, and a power cut must follow soon; " +
+      "the process must die between the rename of a segment and the sync of its directory, and a power cut must follow soon; " +
       "test/unit/raftlog/leftovers.test.ts",
   },
-  "src/raftlog/segment-files.ts: if (paths.length > 0) this.#disk.syncFolder(folder);": {
+  "src/raftlog/segment-files.ts: if (paths.length > 0) this.#disk.syncFolder(directory);": {
     because:
       "a replaced segment that comes back is removed again; test/unit/raftlog/compaction-crash.search.test.ts tests the segments that " +
       "compaction removes",
@@ -125,7 +131,7 @@ const sites: Record<string, { readonly canary: string } | { readonly because: st
   },
   "src/replica/boots/boot-memory.ts: this.#file.writeDurably(offset, bytes, (error) => {": {
     because:
-      "a member must lose its memory of a folder in a power cut while this folder is set back, and the simulator does only " +
+      "a member must lose its memory of a directory in a power cut while this directory is set back, and the simulator does only " +
       "one of these at a time; test/unit/replica/boot-files.test.ts",
   },
 };
@@ -142,14 +148,15 @@ const steps: Record<string, string> = {
   "the tombstones that still hide older rows": "tombstone-dropped-above-bottom",
 };
 
-const site = /\.sync\(\)|file\.beginSync\(|\bsyncFolder(Beside)?\(|\.writeDurably\(|#table\.finish\(/;
+const site =
+  /\.sync\(\)|file\.beginSync\(|\bsync(Folder|DirectoryBeside)\(|\.writeDurably\(|#table\.finish\(/;
 
 test("every place that makes something durable has a canary or a reason", async () => {
   const places: string[] = [];
   for (const file of [...new Glob("src/**/*.ts").scanSync(".")].sort()) {
     // The simulator replaces or does not use these files. test/unit/env and test/unit/backup test them.
     if (
-      /^src\/env\/\w+\/(bun-disk|sqlite-tables|sqlite-backup|overlay-disk|disk|tables|sync-folder-beside)\.ts$/.test(
+      /^src\/env\/\w+\/(bun-disk|sqlite-tables|sqlite-backup|overlay-disk|disk|tables|sync-directory-beside)\.ts$/.test(
         file,
       )
     )

@@ -96,7 +96,7 @@ test("each problem of a server before 0.10.0 becomes one condition", () => {
   };
   expect(conditionsOf(nodeOf("a:1", fields)).map(({ code, message }) => `${code} ${message}`)).toEqual([
     "OverQuota quota",
-    "Corrupt damage",
+    "Corrupt corruption",
     "OtherError stall",
     "OtherWarning soon",
   ]);

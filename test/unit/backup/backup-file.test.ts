@@ -1,4 +1,4 @@
-/** A backup contains everything that was saved, every SQLite tool can read it, and damage is always found. */
+/** A backup contains everything that was saved, every SQLite tool can read it, and corruption is always found. */
 
 import { Database } from "bun:sqlite";
 import { afterAll, expect, test } from "bun:test";
@@ -23,7 +23,7 @@ import { encodeRecord } from "../../../src/leveldb/record.ts";
 import { toUtf8 } from "../../../src/lib/bytes.ts";
 import { ByteWriter } from "../../../src/lib/codec.ts";
 import { KvraftError } from "../../../src/lib/error.ts";
-import { cleanUp, origin, stateOf, temporaryFolder, userRow, writeBackup } from "./folders.ts";
+import { cleanUp, origin, stateOf, temporaryDirectory, userRow, writeBackup } from "./directories.ts";
 
 afterAll(cleanUp);
 
@@ -55,7 +55,7 @@ function codeOf(run: () => unknown): string {
 }
 
 test("a backup contains the user keys with their revisions, and a description of the state", () => {
-  const path = join(temporaryFolder(), "a b%.kvraft");
+  const path = join(temporaryDirectory(), "a b%.kvraft");
   const backup = writeBackup(path, users);
   expect(backup).toEqual({ ...origin, level: 1, revision: 100, clockMs: 1_000_000, keys: 4, bytes: 20 });
   expect(check(path)).toMatchObject(backup);
@@ -66,7 +66,7 @@ test("a backup contains the user keys with their revisions, and a description of
 });
 
 test("any SQLite tool can read a backup and compute its checksum from the content", () => {
-  const path = join(temporaryFolder(), "one");
+  const path = join(temporaryDirectory(), "one");
   writeBackup(path, users);
   using database = new Database(path, { readonly: true });
   const rows = database.query("SELECT * FROM kv ORDER BY key").all() as {
@@ -137,17 +137,17 @@ test("the checksum does not depend on the size of the buffer", () => {
 });
 
 test("an existing file is never overwritten, and an unfinished backup leaves no file", () => {
-  const folder = temporaryFolder();
-  const path = join(folder, "file");
+  const directory = temporaryDirectory();
+  const path = join(directory, "file");
   writeFileSync(path, "mine");
   expect(codeOf(() => new BackupWriter(path))).toBe("EXISTS");
-  const other = join(folder, "other");
+  const other = join(directory, "other");
   const writer = new BackupWriter(other);
   writer.add(users[0]!);
-  expect(readdirSync(folder)).toEqual(["file", "other.part"]);
+  expect(readdirSync(directory)).toEqual(["file", "other.part"]);
   expect(codeOf(() => new BackupWriter(other))).toBe("LOCKED");
   writer.abandon();
-  expect(readdirSync(folder)).toEqual(["file"]);
+  expect(readdirSync(directory)).toEqual(["file"]);
   // Another process makes the file before the backup is complete.
   const late = new BackupWriter(other);
   for (const row of stateOf(users)) late.add(row);
@@ -158,7 +158,7 @@ test("an existing file is never overwritten, and an unfinished backup leaves no 
 });
 
 test("the file of an interrupted backup is replaced", () => {
-  const path = join(temporaryFolder(), "file");
+  const path = join(temporaryDirectory(), "file");
   for (const content of ["", new Uint8Array(20_000)]) {
     writeFileSync(`${path}.part`, content);
     new BackupWriter(path).abandon();
@@ -171,7 +171,7 @@ test("the file of an interrupted backup is replaced", () => {
 });
 
 test("a file that only has the name of an unfinished backup is never removed", () => {
-  const path = join(temporaryFolder(), "file");
+  const path = join(temporaryDirectory(), "file");
   const database = new Database(`${path}.part`);
   database.run("CREATE TABLE t (x)");
   database.close();
@@ -184,14 +184,14 @@ test("a file that only has the name of an unfinished backup is never removed", (
 });
 
 test("of several that begin at the same moment exactly one writes the backup, and the others say why not", async () => {
-  const folder = temporaryFolder();
+  const directory = temporaryDirectory();
   const [program, rounds] = [join(import.meta.dir, "write-at-once.ts"), 150];
-  // An interrupted backup has left a damaged file for every second round.
-  writeBackup(join(folder, "whole"), users);
-  const damaged = readFileSync(join(folder, "whole")).fill(7, 100);
-  rmSync(join(folder, "whole"));
-  for (let round = 0; round < rounds; round += 2) writeFileSync(join(folder, `${round}.part`), damaged);
-  const command = [process.execPath, program, folder, String(Date.now() + 500), String(rounds)];
+  // An interrupted backup has left a corrupt file for every second round.
+  writeBackup(join(directory, "whole"), users);
+  const damaged = readFileSync(join(directory, "whole")).fill(7, 100);
+  rmSync(join(directory, "whole"));
+  for (let round = 0; round < rounds; round += 2) writeFileSync(join(directory, `${round}.part`), damaged);
+  const command = [process.execPath, program, directory, String(Date.now() + 500), String(rounds)];
   const told = await Promise.all(
     [1, 2, 3].map(async () => JSON.parse(await Bun.spawn(command).stdout.text()) as string[]),
   );
@@ -200,11 +200,11 @@ test("of several that begin at the same moment exactly one writes the backup, an
     expect([round, others.length]).toEqual([round, 2]);
     for (const other of others) expect(["EXISTS", "LOCKED"]).toContain(other);
   }
-  expect(readdirSync(folder).filter((name) => name.includes("."))).toEqual([]);
+  expect(readdirSync(directory).filter((name) => name.includes("."))).toEqual([]);
 });
 
 test("a journal that somebody has beside the name of a part is not SQLite's to remove", () => {
-  const path = join(temporaryFolder(), "file");
+  const path = join(temporaryDirectory(), "file");
   for (const suffix of ["-journal", "-wal"]) {
     writeFileSync(`${path}.part${suffix}`, "mine");
     expect(codeOf(() => writeBackup(path, users))).toBe("EXISTS");
@@ -213,23 +213,23 @@ test("a journal that somebody has beside the name of a part is not SQLite's to r
   }
 });
 
-test("the error for a missing folder names the folder", () => {
-  const path = join(temporaryFolder(), "no", "file");
+test("the error for a missing directory names the directory", () => {
+  const path = join(temporaryDirectory(), "no", "file");
   expect(() => new BackupWriter(path)).toThrow(`Cannot write the backup "${path}": `);
   expect(codeOf(() => new BackupReader(path))).toBe("NOT_FOUND");
 });
 
 test("a state without a meta record, or with rows of an unknown kind, cannot be backed up", () => {
-  const folder = temporaryFolder();
-  const writer = new BackupWriter(join(folder, "a"));
+  const directory = temporaryDirectory();
+  const writer = new BackupWriter(join(directory, "a"));
   expect(codeOf(() => writer.add({ ...users[0]!, key: Uint8Array.of(0x7a) }))).toBe("FORMAT");
   writer.abandon();
-  expect(readdirSync(folder)).toEqual([]);
+  expect(readdirSync(directory)).toEqual([]);
 });
 
 test("a changed byte anywhere is found, unless SQLite does not use it", () => {
-  const folder = temporaryFolder();
-  const path = join(folder, "whole");
+  const directory = temporaryDirectory();
+  const path = join(directory, "whole");
   const many = Array.from({ length: 300 }, (_, at) =>
     userRow(`key${1000 + at}`, "x".repeat(at * 7), (at % 90) + 1),
   );
@@ -242,17 +242,17 @@ test("a changed byte anywhere is found, unless SQLite does not use it", () => {
     const damaged = Buffer.from(whole);
     const at = round < 100 ? round : prng.int(0, whole.length - 1);
     damaged[at]! ^= 1 << prng.int(0, 7);
-    const copy = join(folder, "damaged");
+    const copy = join(directory, "damaged");
     writeFileSync(copy, damaged);
     const code = codeOf(() => expect(check(copy)).toEqual(checked));
     found.set(code, (found.get(code) ?? 0) + 1);
   }
   for (let length = 0; length < whole.length; length += 4099) {
-    const copy = join(folder, "cut");
+    const copy = join(directory, "cut");
     writeFileSync(copy, whole.subarray(0, length));
     expect(codeOf(() => check(copy))).toBe("CORRUPTION");
   }
-  // Damage to bytes that SQLite does not use changes nothing ("none"). A changed format number gives FORMAT.
+  // Corruption of bytes that SQLite does not use changes nothing ("none"). A changed format number gives FORMAT.
   expect([...found.keys()].filter((code) => !["CORRUPTION", "none", "FORMAT"].includes(code))).toEqual([]);
   expect(found.get("CORRUPTION")).toBeGreaterThan(150);
 });
@@ -265,7 +265,7 @@ test("impossible rows are reported before the checksum is compared", () => {
     "UPDATE kv SET count = 0 WHERE key = x'61'",
   ];
   for (const change of changes) {
-    const path = join(temporaryFolder(), "file");
+    const path = join(temporaryDirectory(), "file");
     writeBackup(path, users);
     const database = new Database(path);
     database.run(change);
@@ -288,7 +288,7 @@ test("a file with other tables is refused and not read, because a view may have 
     [...loose, "INSERT INTO kv SELECT * FROM kv WHERE key = x'61'"],
   ];
   for (const steps of changes) {
-    const path = join(temporaryFolder(), "file");
+    const path = join(temporaryDirectory(), "file");
     writeBackup(path, users);
     const database = new Database(path);
     for (const step of steps) database.run(step);
@@ -304,7 +304,7 @@ test("a state with fewer or more rows than the node has counted is not backed up
   row.raw(toUtf8("k"));
   row.raw(record);
   for (const counted of [0, 2]) {
-    const folder = temporaryFolder();
+    const directory = temporaryDirectory();
     const source = {
       ...{ clusterId: origin.clusterId, index: 40, term: 3, bytes: row.length, rowCount: counted },
       async *[Symbol.asyncIterator]() {
@@ -313,12 +313,12 @@ test("a state with fewer or more rows than the node has counted is not backed up
     };
     const options = { createdAt: origin.createdAt, version: "0.1.0", progress: () => {} };
     const error: unknown = await saveSnapshot(
-      join(folder, "file"),
+      join(directory, "file"),
       () => Promise.resolve(source),
       options,
     ).catch((cause) => cause);
     expect(String(error)).toContain(`1 rows have come, and it has ${counted}`);
-    expect(readdirSync(folder)).toEqual([]);
+    expect(readdirSync(directory)).toEqual([]);
   }
 });
 
@@ -336,7 +336,7 @@ test("a value that was changed with SQLite is found", () => {
     "DROP TABLE backup",
   ];
   for (const change of changes) {
-    const path = join(temporaryFolder(), "file");
+    const path = join(temporaryDirectory(), "file");
     writeBackup(path, users);
     const database = new Database(path);
     database.run(change);
@@ -345,14 +345,14 @@ test("a value that was changed with SQLite is found", () => {
   }
 });
 
-test("a broken link, a pipe and a folder are neither read nor replaced", () => {
-  const folder = temporaryFolder();
-  const at = (name: string) => join(folder, name);
+test("a broken link, a pipe and a directory are neither read nor replaced", () => {
+  const directory = temporaryDirectory();
+  const at = (name: string) => join(directory, name);
   symlinkSync(at("nowhere"), at("link"));
   symlinkSync(at("elsewhere"), at("linked.part"));
   Bun.spawnSync(["mkfifo", at("pipe"), at("piped.part")]);
-  mkdirSync(at("folder"));
-  for (const name of ["link", "pipe", "folder"])
+  mkdirSync(at("directory"));
+  for (const name of ["link", "pipe", "directory"])
     expect(() => writeBackup(at(name), users)).toThrow("the file exists, and no backup is ever overwritten");
   for (const name of ["linked", "piped"])
     expect(() => writeBackup(at(name), users)).toThrow(
@@ -360,12 +360,12 @@ test("a broken link, a pipe and a folder are neither read nor replaced", () => {
     );
   expect(existsSync(at("elsewhere")) || existsSync(at("nowhere"))).toBe(false);
   expect(() => check(at("link"))).toThrow("there is no such file");
-  for (const name of ["pipe", "folder", "piped.part"])
+  for (const name of ["pipe", "directory", "piped.part"])
     expect(() => check(at(name))).toThrow("it is not an ordinary file");
 });
 
 test("only its owner can read a backup, which holds the hashes of the passwords", () => {
-  const path = join(temporaryFolder(), "private.kvraft");
+  const path = join(temporaryDirectory(), "private.kvraft");
   writeBackup(path, users);
   expect(statSync(path).mode & 0o777).toBe(0o600);
 });

@@ -9,10 +9,10 @@ import { latestPoint } from "../../../src/backup/chain/point.ts";
 import { stretchesOf } from "../../../src/backup/chain/spans.ts";
 import { SeenNames } from "../../../src/backup/schedule/seen-names.ts";
 import type { Prng } from "../../../src/env/prng.ts";
-import { FolderStorage } from "../../../src/env/storage/folder-storage.ts";
+import { DirectoryStorage } from "../../../src/env/storage/directory-storage.ts";
 import { repetitions } from "../../faults/repetitions.ts";
 import { eachSeed, eachSeedLater } from "../leveldb/seed.ts";
-import { cleanUp, temporaryFolder } from "./folders.ts";
+import { cleanUp, temporaryDirectory } from "./directories.ts";
 
 afterAll(cleanUp);
 
@@ -108,7 +108,7 @@ test("the names that were seen are exactly those that were added, also of branch
 });
 
 test("a large directory is listed whole, and in pages", async () => {
-  const storage = new FolderStorage(temporaryFolder());
+  const storage = new DirectoryStorage(temporaryDirectory());
   const names = Array.from({ length: 2_500 }, (_, at) =>
     `${at}`.padEnd(120, "é".repeat(at % 2) || "n"),
   ).sort();

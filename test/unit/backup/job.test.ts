@@ -1,14 +1,14 @@
-/** What an automatic backup makes in a real folder. */
+/** What an automatic backup makes in a real directory. */
 import { afterAll, expect, test } from "bun:test";
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { formatBackupName } from "../../../src/backup/backup-name.ts";
 import { FileHeads } from "../../../src/backup/file-heads.ts";
 import { runBackup } from "../../../src/backup/schedule/backup-job.ts";
 import { jobStorageOf } from "../../../src/backup/schedule/job-storage.ts";
-import { FolderStorage } from "../../../src/env/storage/folder-storage.ts";
+import { DirectoryStorage } from "../../../src/env/storage/directory-storage.ts";
 import { encodeRecord } from "../../../src/leveldb/record.ts";
 import { ByteWriter } from "../../../src/lib/codec.ts";
-import { cleanUp, origin, stateOf, temporaryFolder, userRow } from "./folders.ts";
+import { cleanUp, origin, stateOf, temporaryDirectory, userRow } from "./directories.ts";
 
 afterAll(cleanUp);
 
@@ -17,9 +17,9 @@ const nameOf = (revision: number, hoursAgo: number, clusterId = origin.clusterId
   formatBackupName({ clusterId, revision, timeMs: nowMs - hoursAgo * hourMs });
 const made = nameOf(100, 0);
 
-/** Backs up revision 100 into a folder with these files. `meanwhile` runs after the job has listed them. */
-async function backUp(names: string[], meanwhile = (_folder: string) => {}, writer = undefined) {
-  const to = temporaryFolder();
+/** Backs up revision 100 into a directory with these files. `meanwhile` runs after the job has listed them. */
+async function backUp(names: string[], meanwhile = (_directory: string) => {}, writer = undefined) {
+  const to = temporaryDirectory();
   for (const name of names) writeFileSync(`${to}/${name}`, "");
   const rows = stateOf([userRow("a", "1", 100)]);
   const source = {
@@ -41,7 +41,7 @@ async function backUp(names: string[], meanwhile = (_folder: string) => {}, writ
   const setup = {
     settings: { to },
     secretKeys: [],
-    spool: { dataDir: temporaryFolder(), bytes: 100 },
+    spool: { dataDir: temporaryDirectory(), bytes: 100 },
     version: "1",
   };
   const host = { openStorage: jobStorageOf(setup, () => {}), openSnapshot: async () => source, moved() {} };
@@ -58,7 +58,7 @@ test("only the leftovers of this cluster are removed", async () => {
 });
 
 test("a job whose name is taken meanwhile overwrites nothing", async () => {
-  const { result, left } = await backUp([], (folder) => writeFileSync(`${folder}/${made}`, ""));
+  const { result, left } = await backUp([], (directory) => writeFileSync(`${directory}/${made}`, ""));
   expect([result.code, left]).toEqual(["EXISTS", new Set([made])]);
 });
 
@@ -73,7 +73,7 @@ test("the first pages of a backup tell its writer, also the largest one, unless 
     },
   };
   const { result, to } = await backUp([], undefined, writer);
-  const head = () => new FileHeads(async () => new FolderStorage(to)).read(made);
+  const head = () => new FileHeads(async () => new DirectoryStorage(to)).read(made);
   expect(await head()).toMatchObject({ writer, revision: 100, timeMs: nowMs, checksum: result.checksum });
   const bytes = readFileSync(`${to}/${made}`);
   writeFileSync(`${to}/${made}`, bytes.with(bytes.indexOf(writer.id), 0x62));

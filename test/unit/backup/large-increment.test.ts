@@ -11,9 +11,9 @@ import {
 import { currentMemoryLimit } from "../../../src/env/memory-limit.ts";
 import { newKeyFile, noKeys, readKeyFile } from "../../../src/env/storage/backup-keys.ts";
 import { BlockSpool } from "../../../src/env/storage/block-spool.ts";
+import { DirectoryStorage } from "../../../src/env/storage/directory-storage.ts";
 import { EncryptedStorage } from "../../../src/env/storage/encrypted-storage.ts";
-import { FolderStorage } from "../../../src/env/storage/folder-storage.ts";
-import { cleanUp, temporaryFolder } from "./folders.ts";
+import { cleanUp, temporaryDirectory } from "./directories.ts";
 
 afterAll(cleanUp);
 
@@ -22,18 +22,18 @@ const head = { ...links, stamp: 1, timeMs: 2, index: 3, term: 4, level: 7, clock
 const blocks = [1, 300_000, 127, 128, 700_000].map((bytes) => new Uint8Array(randomBytes(bytes)));
 
 async function stored(isEncrypted: boolean) {
-  const [folder, keyPath] = [temporaryFolder(), `${temporaryFolder()}/key`];
+  const [directory, keyPath] = [temporaryDirectory(), `${temporaryDirectory()}/key`];
   writeFileSync(keyPath, (await newKeyFile()).text);
   const keys = isEncrypted ? await readKeyFile(keyPath) : noKeys;
-  const storage = new EncryptedStorage(new FolderStorage(folder), keys, undefined, () => {});
+  const storage = new EncryptedStorage(new DirectoryStorage(directory), keys, undefined, () => {});
   const { checksum, ...content } = encodeIncrement(head, () => blocks);
   const bytes = await storage.write("file", content);
   const flipByte = (): void => {
-    const file = readFileSync(`${folder}/file`);
+    const file = readFileSync(`${directory}/file`);
     file[500_000] ^= 1;
-    writeFileSync(`${folder}/file`, file);
+    writeFileSync(`${directory}/file`, file);
   };
-  return { storage, checksum, bytes, path: `${folder}/file`, flipByte };
+  return { storage, checksum, bytes, path: `${directory}/file`, flipByte };
 }
 
 test.each([false, true])(
@@ -62,7 +62,7 @@ test.each([
 );
 
 test("a spool without disk space takes at most an eighth of the memory", async () => {
-  using spool = new BlockSpool(temporaryFolder(), { memoryBytes: 1, diskBytes: 0 });
+  using spool = new BlockSpool(temporaryDirectory(), { memoryBytes: 1, diskBytes: 0 });
   const block = new Uint8Array(2 ** 20);
   for (let count = Math.floor(currentMemoryLimit() / 8 / block.length); count > 0; count--)
     await spool.add(1, block);
@@ -70,7 +70,7 @@ test("a spool without disk space takes at most an eighth of the memory", async (
 });
 
 test("a block on its way to the disk outlasts the removal of the only other list", async () => {
-  using spool = new BlockSpool(temporaryFolder(), { memoryBytes: 4096, diskBytes: 2 ** 24 });
+  using spool = new BlockSpool(temporaryDirectory(), { memoryBytes: 4096, diskBytes: 2 ** 24 });
   await spool.add(1, blocks[0]);
   const added = spool.add(2, blocks[1]);
   spool.remove(1);

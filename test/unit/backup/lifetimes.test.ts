@@ -15,7 +15,7 @@ import { concatBytes, toHex, toUtf8 } from "../../../src/lib/bytes.ts";
 import { quickHash } from "../../cluster/server/quick-passwords.ts";
 import { MapStore } from "../kv/map-store.ts";
 import { grant, leaseId, put, TimedReplica } from "../kv/timed-replica.ts";
-import { cleanUp, origin, temporaryFolder } from "./folders.ts";
+import { cleanUp, origin, temporaryDirectory } from "./directories.ts";
 
 afterAll(cleanUp);
 
@@ -36,7 +36,7 @@ function timedState(): TimedReplica {
 }
 
 function save(replica: TimedReplica): string {
-  const path = join(temporaryFolder(), "backup");
+  const path = join(temporaryDirectory(), "backup");
   const writer = new BackupWriter(path);
   replica.flush();
   const scan = replica.db.scanDurable();
@@ -114,7 +114,7 @@ test("each change of a saved lease or expiry is found", () => {
     const database = new Database(`${path}2`);
     database.run(change);
     database.close();
-    expect(() => restored(`${path}2`), change).toThrow("it is damaged");
+    expect(() => restored(`${path}2`), change).toThrow("it is corrupt");
   }
 });
 

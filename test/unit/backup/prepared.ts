@@ -7,7 +7,7 @@ import { toUtf8 } from "../../../src/lib/bytes.ts";
 import { restore } from "../../../src/offline/restore.ts";
 import { MemoryTables } from "../leveldb/memory-tables.ts";
 import { MemoryWorkers } from "../leveldb/memory-workers.ts";
-import { origin } from "./folders.ts";
+import { origin } from "./directories.ts";
 
 /** Returns a backup of ten keys, without a file. Another letter gives another backup. */
 export function backupOf(letter: string): { readonly checked: CheckedBackup; readonly rows: BackupRow[] } {

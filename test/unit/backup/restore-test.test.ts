@@ -9,7 +9,7 @@ import { toEnd } from "../../../src/backup/schedule/backup-job.ts";
 import { backupMemberSideOf } from "../../../src/backup/schedule/backup-member-calls.ts";
 import { runRestoreTest } from "../../../src/backup/schedule/restore-test.ts";
 import { stateRowOf } from "../../../src/backup/state-row.ts";
-import { FolderStorage } from "../../../src/env/storage/folder-storage.ts";
+import { DirectoryStorage } from "../../../src/env/storage/directory-storage.ts";
 import { KeyMissing } from "../../../src/env/storage/storage.ts";
 import { encodeStateChange } from "../../../src/kv/history/change-codec.ts";
 import { decodeRows } from "../../../src/leveldb/install/row-chunk.ts";
@@ -17,7 +17,7 @@ import { toUtf8 } from "../../../src/lib/bytes.ts";
 import { ByteWriter } from "../../../src/lib/codec.ts";
 import { KvraftError } from "../../../src/lib/error.ts";
 import { grant, leaseId, put, TimedReplica } from "../kv/timed-replica.ts";
-import { cleanUp, origin, temporaryFolder } from "./folders.ts";
+import { cleanUp, origin, temporaryDirectory } from "./directories.ts";
 
 afterAll(cleanUp);
 
@@ -25,13 +25,13 @@ const [one, two] = [leaseId(1), leaseId(2)];
 const remove = (key) => ({ type: "delete", key: toUtf8(key) });
 
 /** Saves the state after these writes, each of which makes a revision. */
-function saveAfter(folder, writes, timeMs) {
+function saveAfter(directory, writes, timeMs) {
   const replica = new TimedReplica();
   replica.run(grant(one, 10_000), grant(two, 10_000));
   for (const write of writes) replica.run(write);
   replica.flush();
   const full = { clusterId: origin.clusterId, revision: replica.machine.revision, timeMs };
-  const path = `${folder}/${formatBackupName(full)}`;
+  const path = `${directory}/${formatBackupName(full)}`;
   const [writer, scan] = [new BackupWriter(path), replica.db.scanDurable()];
   for (const row of decodeRows(scan.read(1 << 20))) writer.add(stateRowOf(row));
   scan.close();
@@ -45,11 +45,11 @@ function saveAfter(folder, writes, timeMs) {
 
 /** Tests a chain that ends with the state after `chained`, and a next full backup of the state after `next`. */
 async function testRestore(chained, next) {
-  const folder = temporaryFolder();
-  const storage = new FolderStorage(folder);
-  const { full, backup } = saveAfter(folder, chained, 1_000);
+  const directory = temporaryDirectory();
+  const storage = new DirectoryStorage(directory);
+  const { full, backup } = saveAfter(directory, chained, 1_000);
   using side = backupMemberSideOf(
-    temporaryFolder(),
+    temporaryDirectory(),
     async () => storage,
     () => 0,
   );
@@ -59,8 +59,8 @@ async function testRestore(chained, next) {
   const { checksum, revision, index, term, level, clockMs } = backup;
   const tip = { full, chain: checksum, checksum, number: 0, revision, bytes: 0 };
   await side.writer.append([1], tip, { revision, index, term, level, clockMs, stamp: 0, timeMs: 2_000 }, {});
-  const order = { full: saveAfter(folder, next, 3_000).full, keep: 3, damaged: [], keyRevision: 0 };
-  const setup = { spool: { dataDir: temporaryFolder(), bytes: 0 } };
+  const order = { full: saveAfter(directory, next, 3_000).full, keep: 3, damaged: [], keyRevision: 0 };
+  const setup = { spool: { dataDir: temporaryDirectory(), bytes: 0 } };
   return runRestoreTest(setup, order, { openStorage: async () => storage, moved() {} });
 }
 
@@ -86,14 +86,14 @@ test.each([
 
 /** Tests the last of two full backups. The one before them is gone, although the listing may still show it. */
 function testAfterRemoval(orderOf, isListed = false) {
-  const folder = temporaryFolder();
-  const storage = new FolderStorage(folder);
-  const [, { full }] = [2_000, 3_000].map((timeMs) => saveAfter(folder, [put("a")], timeMs));
+  const directory = temporaryDirectory();
+  const storage = new DirectoryStorage(directory);
+  const [, { full }] = [2_000, 3_000].map((timeMs) => saveAfter(directory, [put("a")], timeMs));
   const name = formatBackupName({ ...full, timeMs: 1_000 });
   const list = storage.list.bind(storage);
   if (isListed) storage.list = async (...given) => [{ name, bytes: 1 }, ...(await list(...given))];
   const order = { full, keep: 3, damaged: [], keyRevision: 0, ...orderOf({ name, end: name }) };
-  const setup = { spool: { dataDir: temporaryFolder(), bytes: 0 } };
+  const setup = { spool: { dataDir: temporaryDirectory(), bytes: 0 } };
   return runRestoreTest(setup, order, { openStorage: async () => storage, moved() {} });
 }
 

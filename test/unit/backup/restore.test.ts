@@ -17,13 +17,13 @@ import { realEnv } from "../../../src/env/real-env.ts";
 import { SqliteTables } from "../../../src/env/tables/sqlite-tables.ts";
 import { localPrefix } from "../../../src/kv/keys.ts";
 import { Store } from "../../../src/leveldb/store.ts";
-import { examineDataFolder } from "../../../src/offline/examination.ts";
-import { findFolder } from "../../../src/offline/open.ts";
+import { examineDataDirectory } from "../../../src/offline/examination.ts";
+import { findDirectory } from "../../../src/offline/open.ts";
 import { restore } from "../../../src/offline/restore.ts";
 import { StoppedNode } from "../../../src/offline/stopped-node.ts";
 import { type KVServer, startKVServer } from "../../../src/server/kv-server.ts";
 import { World } from "../cli/world.ts";
-import { cleanUp, temporaryFolder, userRow, writeBackup } from "./folders.ts";
+import { cleanUp, temporaryDirectory, userRow, writeBackup } from "./directories.ts";
 
 const servers = new Set<KVServer>();
 
@@ -42,11 +42,11 @@ function freeAddresses(count: number): Address[] {
   return acceptors.map(({ port }) => ({ host: "127.0.0.1", port }));
 }
 
-function configOf(folder: string, addresses: readonly Address[], me: number): ServerConfig {
+function configOf(directory: string, addresses: readonly Address[], me: number): ServerConfig {
   return {
     me,
     servers: addresses,
-    dataDir: join(folder, `n${me}`),
+    dataDir: join(directory, `n${me}`),
     timings: defaultTimings,
     limits: defaultLimits,
     history: defaultHistory,
@@ -58,7 +58,7 @@ async function restoreFrom(path: string, config: ServerConfig): Promise<number> 
   const reader = new BackupReader(path);
   const env = realEnv();
   try {
-    findFolder(env.disk, config.dataDir, "restore into");
+    findDirectory(env.disk, config.dataDir, "restore into");
     return await restore(finish(reader.check()), reader.rows(), { env, config, progress: () => {} });
   } finally {
     reader.close();
@@ -101,15 +101,15 @@ const users = [
 ];
 
 test("three servers with the same backup form one cluster with its keys and revisions", async () => {
-  const folder = temporaryFolder();
-  const path = join(folder, "backup");
+  const directory = temporaryDirectory();
+  const path = join(directory, "backup");
   writeBackup(path, users);
   const addresses = freeAddresses(3);
-  const configs = addresses.map((_, me) => configOf(folder, addresses, me));
+  const configs = addresses.map((_, me) => configOf(directory, addresses, me));
   for (const config of configs) expect(await restoreFrom(path, config)).toBe(100 + 2 ** 32);
   for (const { dataDir } of configs) {
     const env = { disk: new BunDisk(), tables: new SqliteTables() };
-    expect(finish(examineDataFolder(env, dataDir))).toMatchObject({ ok: true, notes: [] });
+    expect(finish(examineDataDirectory(env, dataDir))).toMatchObject({ ok: true, notes: [] });
   }
   await Promise.all(configs.map(start));
   await using client = clientOf(addresses);
@@ -127,16 +127,16 @@ test("three servers with the same backup form one cluster with its keys and revi
 }, 30_000);
 
 test("a server that joins a restored cluster gets the restored keys, not only the later writes", async () => {
-  const folder = temporaryFolder();
-  const path = join(folder, "backup");
+  const directory = temporaryDirectory();
+  const path = join(directory, "backup");
   writeBackup(path, users);
   const [first, second] = freeAddresses(2) as [Address, Address];
-  const config = configOf(folder, [first], 0);
+  const config = configOf(directory, [first], 0);
   await restoreFrom(path, config);
   await start(config);
   await using client = clientOf([first]);
   await client.put("after", "1");
-  const joining = { ...configOf(folder, [second], 0), dataDir: join(folder, "joining") };
+  const joining = { ...configOf(directory, [second], 0), dataDir: join(directory, "joining") };
   servers.add(await startKVServer(joining, { join: first }));
   let learner: string | undefined;
   while (learner === undefined) {
@@ -151,15 +151,15 @@ test("a server that joins a restored cluster gets the restored keys, not only th
   expect(await client.get("after")).toBe("1");
 }, 30_000);
 
-test("a restore does not change a folder that is not empty, and an empty backup can be restored", async () => {
-  const folder = temporaryFolder();
-  const path = join(folder, "backup");
+test("a restore does not change a directory that is not empty, and an empty backup can be restored", async () => {
+  const directory = temporaryDirectory();
+  const path = join(directory, "backup");
   writeBackup(path, []);
-  const config = configOf(folder, freeAddresses(1), 0);
+  const config = configOf(directory, freeAddresses(1), 0);
   mkdirSync(join(config.dataDir, "sub"), { recursive: true });
   await expect(restoreFrom(path, config)).rejects.toMatchObject({ code: "EXISTS" });
   expect(readdirSync(config.dataDir)).toEqual(["sub"]);
-  const other = { ...config, dataDir: join(folder, "deep", "er") };
+  const other = { ...config, dataDir: join(directory, "deep", "er") };
   await restoreFrom(path, other);
   const server = await start(other);
   await using client = clientOf(other.servers);
@@ -170,9 +170,9 @@ test("a restore does not change a folder that is not empty, and an empty backup 
   await expect(restoreFrom(path, other)).rejects.toMatchObject({ code: "EXISTS" });
 }, 20_000);
 
-test("a backup of a stopped node contains the writes in its log, and its folder does not change", async () => {
-  const folder = temporaryFolder();
-  const config = configOf(folder, freeAddresses(1), 0);
+test("a backup of a stopped node contains the writes in its log, and its directory does not change", async () => {
+  const directory = temporaryDirectory();
+  const config = configOf(directory, freeAddresses(1), 0);
   const server = await start(config);
   const client = clientOf(config.servers);
   for (let at = 0; at < 50; at++) await client.put(`k${at % 20}`, `${at}`);
@@ -180,8 +180,8 @@ test("a backup of a stopped node contains the writes in its log, and its folder 
   const revision = (await client.status())[0]!.revision!;
   const records = new Map<string, unknown>();
   for (let at = 0; at < 20; at++) records.set(`k${at}`, await client.getRecord(`k${at}`));
-  // The copy looks like the folder after kill -9: the store has nothing of the last writes.
-  const copy = join(folder, "copy");
+  // The copy looks like the directory after kill -9: the store has nothing of the last writes.
+  const copy = join(directory, "copy");
   Bun.spawnSync(["cp", "-r", config.dataDir, copy]);
   await client.close();
   await stop(server);
@@ -197,18 +197,18 @@ test("a backup of a stopped node contains the writes in its log, and its folder 
     const before = listing();
     const node = StoppedNode.open({
       env,
-      folder: dataDir,
+      directory: dataDir,
       withUncommitted: true,
       report: (line) => lines.push(line),
     });
     finish(node.replay());
-    const path = join(folder, `of-${dataDir === copy ? "copy" : "stopped"}`);
+    const path = join(directory, `of-${dataDir === copy ? "copy" : "stopped"}`);
     const options = { createdAt: "now", version: "test", progress: () => {} };
     const backup = await saveStopped(path, node, options);
     node.close();
     expect(listing()).toBe(before);
     expect(backup).toMatchObject({ revision, keys: 19 });
-    const restored = configOf(join(folder, `new-${backup.index}-${dataDir.length}`), freeAddresses(1), 0);
+    const restored = configOf(join(directory, `new-${backup.index}-${dataDir.length}`), freeAddresses(1), 0);
     await restoreFrom(path, restored);
     expect(checkedOf(path).revision).toBe(revision);
     const next = await start(restored);
@@ -219,10 +219,10 @@ test("a backup of a stopped node contains the writes in its log, and its folder 
 }, 30_000);
 
 test("a node that crashed during the installation of a snapshot can be backed up with the state that a start would have", async () => {
-  const folder = temporaryFolder();
-  const path = join(folder, "backup");
+  const directory = temporaryDirectory();
+  const path = join(directory, "backup");
   writeBackup(path, users);
-  const config = configOf(folder, freeAddresses(1), 0);
+  const config = configOf(directory, freeAddresses(1), 0);
   await restoreFrom(path, config);
   const first = await start(config);
   await using firstClient = clientOf(config.servers);
@@ -238,7 +238,7 @@ test("a node that crashed during the installation of a snapshot can be backed up
   });
   scan.close();
   store.close();
-  const node = StoppedNode.open({ env, folder: config.dataDir, withUncommitted: false, report: () => {} });
+  const node = StoppedNode.open({ env, directory: config.dataDir, withUncommitted: false, report: () => {} });
   finish(node.replay());
   expect(node).toMatchObject({ index: 70, term: 4, revision: 2 ** 32 + 100, uncommitted: undefined });
   node.close();
@@ -249,20 +249,20 @@ test("a node that crashed during the installation of a snapshot can be backed up
 }, 20_000);
 
 test("entries that may not be committed are reported, and are left out unless the user asks for them", async () => {
-  const folder = temporaryFolder();
-  const config = configOf(folder, freeAddresses(1), 0);
+  const directory = temporaryDirectory();
+  const config = configOf(directory, freeAddresses(1), 0);
   const server = await start(config);
   const client = clientOf(config.servers);
   // The leader records its boot by an entry, which must not follow the last put.
   while (server.gateway.member?.changes.cluster === undefined) await Bun.sleep(5);
   for (let at = 0; at < 5; at++) await client.put(`k${at}`, "v");
-  const copy = join(folder, "copy");
+  const copy = join(directory, "copy");
   Bun.spawnSync(["cp", "-r", config.dataDir, copy]);
   await client.close();
   await stop(server);
   const env = { disk: new BunDisk(), tables: new SqliteTables() };
   const open = (withUncommitted: boolean) => {
-    const node = StoppedNode.open({ env, folder: copy, withUncommitted, report: () => {} });
+    const node = StoppedNode.open({ env, directory: copy, withUncommitted, report: () => {} });
     finish(node.replay());
     const { revision, index, uncommitted } = node;
     node.close();
@@ -277,10 +277,10 @@ test("entries that may not be committed are reported, and are left out unless th
 });
 
 test("a restore into the top of a disk of its own is not held up by lost+found", async () => {
-  const folder = temporaryFolder();
-  const path = join(folder, "backup");
+  const directory = temporaryDirectory();
+  const path = join(directory, "backup");
   writeBackup(path, users);
-  const config = configOf(folder, freeAddresses(1), 0);
+  const config = configOf(directory, freeAddresses(1), 0);
   mkdirSync(join(config.dataDir, "lost+found"), { recursive: true });
   await restoreFrom(path, config);
   const server = await start(config);
@@ -289,19 +289,25 @@ test("a restore into the top of a disk of its own is not held up by lost+found",
   await stop(server);
 }, 20_000);
 
-test("a folder that no server would start on is backed up with a warning that says what the backup may lack", async () => {
-  const folder = temporaryFolder();
-  const config = configOf(folder, freeAddresses(1), 0);
+test("a directory that no server would start on is backed up with a warning that says what the backup may lack", async () => {
+  const directory = temporaryDirectory();
+  const config = configOf(directory, freeAddresses(1), 0);
   const server = await start(config);
   const client = clientOf(config.servers);
   await client.put("early", "1");
-  const copy = join(folder, "copy");
+  const copy = join(directory, "copy");
   Bun.spawnSync(["cp", "-r", config.dataDir, copy]);
   for (let at = 0; at < 20; at++) await client.put(`late ${at}`, "1");
   await client.close();
   await stop(server);
   const save = async (name: string) => {
-    const saved = await new World().run("snapshot", "save", join(folder, name), "--data-dir", config.dataDir);
+    const saved = await new World().run(
+      "snapshot",
+      "save",
+      join(directory, name),
+      "--data-dir",
+      config.dataDir,
+    );
     expect(saved.status).toBe(0);
     return saved.err;
   };
@@ -312,7 +318,7 @@ test("a folder that no server would start on is backed up with a warning that sa
   ] as const) {
     writeFileSync(join(config.dataDir, name), "why");
     expect(await save(`of ${name}`)).toContain(
-      `warning: "${config.dataDir}" was given up, because ${what}: use another node's folder if there is one`,
+      `warning: "${config.dataDir}" was given up, because ${what}: use another node's directory if there is one`,
     );
     rmSync(join(config.dataDir, name));
   }
@@ -323,10 +329,10 @@ test("a folder that no server would start on is backed up with a warning that sa
   expect(await save("of a part")).toContain(`warning: the log in "${config.dataDir}" was longer`);
 }, 20_000);
 
-test("a folder whose store is ahead of its log is not backed up", async () => {
-  const folder = temporaryFolder();
-  const config = configOf(folder, freeAddresses(1), 0);
-  const [log, copy] = [join(config.dataDir, "log"), join(folder, "copy")];
+test("a directory whose store is ahead of its log is not backed up", async () => {
+  const directory = temporaryDirectory();
+  const config = configOf(directory, freeAddresses(1), 0);
+  const [log, copy] = [join(config.dataDir, "log"), join(directory, "copy")];
   for (const key of ["early", "late"]) {
     const server = await start(config);
     const client = clientOf(config.servers);
@@ -337,7 +343,13 @@ test("a folder whose store is ahead of its log is not backed up", async () => {
   }
   rmSync(log, { recursive: true });
   renameSync(copy, log);
-  const saved = await new World().run("snapshot", "save", join(folder, "file"), "--data-dir", config.dataDir);
+  const saved = await new World().run(
+    "snapshot",
+    "save",
+    join(directory, "file"),
+    "--data-dir",
+    config.dataDir,
+  );
   expect(saved.err).toMatch(
     /the store has applied entry \d+ of term \d+, and the log ends at \d+; use another/,
   );
@@ -345,15 +357,15 @@ test("a folder whose store is ahead of its log is not backed up", async () => {
 }, 20_000);
 
 test("a node that never made its store is backed up from its log alone", async () => {
-  const folder = temporaryFolder();
-  const config = configOf(folder, freeAddresses(1), 0);
+  const directory = temporaryDirectory();
+  const config = configOf(directory, freeAddresses(1), 0);
   const server = await start(config);
   const client = clientOf(config.servers);
   await client.put("key", "value");
   await client.close();
   await stop(server);
   rmSync(join(config.dataDir, "store"), { recursive: true });
-  const path = join(folder, "file");
+  const path = join(directory, "file");
   const saved = await new World().run(
     "snapshot",
     "save",
@@ -366,12 +378,12 @@ test("a node that never made its store is backed up from its log alone", async (
   expect(existsSync(join(config.dataDir, "store"))).toBe(false);
 }, 20_000);
 
-test("a folder that is missing, is in use, or has no cluster yet is refused with its name", () => {
-  const folder = temporaryFolder();
+test("a directory that is missing, is in use, or has no cluster yet is refused with its name", () => {
+  const directory = temporaryDirectory();
   const env = { disk: new BunDisk(), tables: new SqliteTables() };
   const open = (path: string) => () =>
-    StoppedNode.open({ env, folder: path, withUncommitted: false, report: () => {} });
-  expect(open(join(folder, "no"))).toThrow(`Cannot back up "${folder}/no": there is no such folder`);
-  writeFileSync(join(folder, "file"), "");
-  expect(open(folder)).toThrow("it holds no identity");
+    StoppedNode.open({ env, directory: path, withUncommitted: false, report: () => {} });
+  expect(open(join(directory, "no"))).toThrow(`Cannot back up "${directory}/no": there is no such directory`);
+  writeFileSync(join(directory, "file"), "");
+  expect(open(directory)).toThrow("it holds no identity");
 });

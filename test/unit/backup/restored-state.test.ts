@@ -15,7 +15,7 @@ import { decodeRows } from "../../../src/leveldb/install/row-chunk.ts";
 import { concatBytes, toHex, toUtf8 } from "../../../src/lib/bytes.ts";
 import { bornAheadMsMax } from "../../../src/replica/replica-limits.ts";
 import { MapStore } from "../kv/map-store.ts";
-import { origin } from "./folders.ts";
+import { origin } from "./directories.ts";
 
 const backup = { ...origin, level: 1, revision: 100, clockMs: 1_000_000, keys: 3, bytes: 0 };
 const users: BackupRow[] = ["", "a", "b"].map((key, at) => ({

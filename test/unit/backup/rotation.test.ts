@@ -57,7 +57,7 @@ test("a clock that is ahead ages no backup, and only those without a writer go b
   expect(await going(2, chains({ writer: undefined }), { wallMs: nowMs + 24 * hourMs })).toEqual([1]);
 });
 
-test("a damaged chain neither counts nor covers the window", async () => {
+test("a corrupt chain neither counts nor covers the window", async () => {
   const chains = [
     [1, 3],
     [2, 2],

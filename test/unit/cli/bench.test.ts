@@ -8,7 +8,7 @@ import { until } from "../../e2e/wait.ts";
 import { World } from "./world.ts";
 
 const stage = new Stage();
-const { ca, cert, key } = await (await TestCa.make(`${stage.folder}/ca`)).server();
+const { ca, cert, key } = await (await TestCa.make(`${stage.directory}/ca`)).server();
 const { port } = stage.start({ tls: { cert, key }, limits: { valueBytes: "4KiB" } });
 const password = "a long password";
 const foreignKeys = ["kvraft-bench/", "kvraft-bench/000000000000", "kvraft-bench/z", "other"];

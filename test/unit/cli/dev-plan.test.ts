@@ -13,13 +13,13 @@ import { World } from "./world.ts";
 
 const portsOf = (plan: { servers: readonly { port: number }[] }) => plan.servers.map(({ port }) => port);
 
-/** Makes a machine with these free ports, where the folders in `formed` belong to a cluster. */
+/** Makes a machine with these free ports, where the directories in `formed` belong to a cluster. */
 const machine = (
   isFree: (port: number) => boolean = () => true,
   formed: readonly string[] = [],
 ): DevWorld => ({
   isFree,
-  clusterOf: (folder) => (formed.includes(folder) ? "00000000000000c1" : undefined),
+  clusterOf: (directory) => (formed.includes(directory) ? "00000000000000c1" : undefined),
 });
 
 test("a new cluster has three servers from port 5001 upwards, and skips ports that are in use", async () => {
@@ -51,7 +51,7 @@ async function keep(world: World): Promise<DevPlan> {
   return plan;
 }
 
-test("the next run continues the cluster in the folder, with the same servers and ports", async () => {
+test("the next run continues the cluster in the directory, with the same servers and ports", async () => {
   const world = new World();
   const plan = await keep(world);
   expect(portsOf(plan)).toEqual([6001, 6002, 6003, 6004, 6005]);
@@ -66,7 +66,7 @@ test("the next run continues the cluster in the folder, with the same servers an
   world.files.delete("d/server1.yml");
   expect(portsOf(await planDevCluster(world, "d", undefined, machine()))).toEqual(portsOf(plan));
   expect(planDevCluster(world, "d", 3, machine())).rejects.toThrow(
-    'Cannot run 3 nodes in "d": the folder holds a cluster of 5; leave out --nodes, or choose another --data-dir',
+    'Cannot run 3 nodes in "d": the directory holds a cluster of 5; leave out --nodes, or choose another --data-dir',
   );
 });
 
@@ -83,7 +83,7 @@ test("a formed cluster keeps its ports; a cluster that is not formed yet may get
   expect(portsOf(unformed)).toEqual([6001, 6003, 6005, 6006, 6007]);
 });
 
-test("dev refuses a folder with a file like server2.yml that dev did not write", async () => {
+test("dev refuses a directory with a file like server2.yml that dev did not write", async () => {
   const world = new World();
   world.files.set("d/server2.yml", toUtf8("me: 1\nservers: []\n"));
   expect(planDevCluster(world, "d", undefined, machine())).rejects.toThrow(

@@ -4,8 +4,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { BunDisk } from "../../../src/env/disk/bun-disk.ts";
 
-const folder = mkdtempSync(join(tmpdir(), "kvraft-dev-"));
-afterAll(() => rmSync(folder, { recursive: true, force: true }));
+const directory = mkdtempSync(join(tmpdir(), "kvraft-dev-"));
+afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
 const main = join(import.meta.dir, "../../../src/main.ts");
 
@@ -27,7 +27,7 @@ async function readUntil(stream: ReadableStream<Uint8Array>, text: string): Prom
   throw new Error(`wanted ${JSON.stringify(text)}, found ${JSON.stringify(seen)}`);
 }
 
-/** Waits at most two seconds until the server has ended, so that its data folder can be locked. */
+/** Waits at most two seconds until the server has ended, so that its data directory can be locked. */
 async function hasEnded(dataDir: string): Promise<boolean> {
   for (let round = 0; round < 200; round++) {
     const lock = new BunDisk().lock(`${dataDir}/server1/LOCK`);
@@ -40,7 +40,7 @@ async function hasEnded(dataDir: string): Promise<boolean> {
 
 describe("dev", () => {
   test("runs the commands from a pipe, stops its servers, and keeps the data for the next run", async () => {
-    const dataDir = join(folder, "kept");
+    const dataDir = join(directory, "kept");
     const first = startDev(dataDir);
     first.stdin.write("put a 1\nget a\n");
     first.stdin.end();
@@ -54,7 +54,7 @@ describe("dev", () => {
   });
 
   test("a full disk or a crash leaves the configurations whole, and the cluster starts again", async () => {
-    const dataDir = join(folder, "full");
+    const dataDir = join(directory, "full");
     const run = async (limit: string, line: string) => {
       const command = `ulimit -f ${limit}; exec "$0" "$1" dev --nodes 1 --data-dir "$2"`;
       const child = Bun.spawn(["sh", "-c", command, process.execPath, main, dataDir], {
@@ -73,8 +73,8 @@ describe("dev", () => {
     ["SIGKILL", 137],
     ["SIGTERM", 143],
   ] as const)
-    test(`leaves no server behind after ${signal}, and runs once in a folder`, async () => {
-      const dataDir = join(folder, signal);
+    test(`leaves no server behind after ${signal}, and runs once in a directory`, async () => {
+      const dataDir = join(directory, signal);
       const dev = startDev(dataDir);
       await readUntil(dev.stderr, "Leader:");
       const other = startDev(dataDir);

@@ -1,4 +1,4 @@
-/** Runs `kvraft doctor` on real folders. Goal: it finds all damage, and changes nothing. */
+/** Runs `kvraft doctor` on real directories. Goal: it finds all corruption, and changes nothing. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import {
   cpSync,
@@ -21,9 +21,9 @@ import { advice as pieces } from "../../../src/lib/advice.ts";
 import { toUtf8 } from "../../../src/lib/bytes.ts";
 import type { NodeId } from "../../../src/raft/types.ts";
 import { Persister } from "../../../src/raftlog/persister.ts";
-import { createBoots, DataFolder } from "../../../src/replica/datadir/data-folder.ts";
+import { createBoots, DataDirectory } from "../../../src/replica/datadir/data-directory.ts";
 import {
-  type FolderIdentity,
+  type DirectoryIdentity,
   type Identity,
   unstartedIdentity,
   writeIdentity,
@@ -46,7 +46,7 @@ const identity: Identity = {
   origin: undefined,
 };
 
-/** Makes the data folder of a node with one log entry and one flushed store file. */
+/** Makes the data directory of a node with one log entry and one flushed store file. */
 beforeAll(async () => {
   const tables = new SqliteTables();
   const config = { dataDir: whole, limits: defaultLimits, timings: defaultTimings } as ServerConfig;
@@ -54,8 +54,8 @@ beforeAll(async () => {
   disk.createFolder(whole);
   createBoots(disk, whole);
   writeIdentity(disk, whole, identity);
-  const data = new DataFolder(
-    env as unknown as ConstructorParameters<typeof DataFolder>[0],
+  const data = new DataDirectory(
+    env as unknown as ConstructorParameters<typeof DataDirectory>[0],
     config,
     identity,
     () => {},
@@ -64,16 +64,16 @@ beforeAll(async () => {
     data.bootstrap(identity, (error) => (error ? reject(error) : resolve())),
   );
   data.close(true);
-  const store = Store.open(env, data.storeFolder, { createIfMissing: true });
+  const store = Store.open(env, data.storeDirectory, { createIfMissing: true });
   for (let at = 0; at < 50; at++) store.put(toUtf8(`kkey ${at}`), new Uint8Array(300).fill(at), 1);
   store.flush({ index: 1, term: 1 });
   store.close();
 });
 
 function copyOf(name: string): string {
-  const folder = join(root, name);
-  cpSync(whole, folder, { recursive: true });
-  return folder;
+  const directory = join(root, name);
+  cpSync(whole, directory, { recursive: true });
+  return directory;
 }
 
 function flip(path: string, offset: number): void {
@@ -83,18 +83,18 @@ function flip(path: string, offset: number): void {
 }
 
 /** Returns the names, sizes, times and contents of all files. */
-function stateOf(folder: string): unknown[] {
-  return (readdirSync(folder, { recursive: true }) as string[]).sort().map((name) => {
-    const stat = statSync(join(folder, name));
-    return [name, stat.size, stat.mtimeMs, stat.isFile() ? Bun.hash(readFileSync(join(folder, name))) : 0];
+function stateOf(directory: string): unknown[] {
+  return (readdirSync(directory, { recursive: true }) as string[]).sort().map((name) => {
+    const stat = statSync(join(directory, name));
+    return [name, stat.size, stat.mtimeMs, stat.isFile() ? Bun.hash(readFileSync(join(directory, name))) : 0];
   });
 }
 
-test("doctor prints a summary of a whole folder, and does not change it", async () => {
-  const folder = copyOf("summary");
-  writeFileSync(join(folder, "LOCK"), "");
-  const before = stateOf(folder);
-  const { status, out, err } = await new World().run("doctor", `${folder}//`);
+test("doctor prints a summary of a whole directory, and does not change it", async () => {
+  const directory = copyOf("summary");
+  writeFileSync(join(directory, "LOCK"), "");
+  const before = stateOf(directory);
+  const { status, out, err } = await new World().run("doctor", `${directory}//`);
   expect([status, err]).toEqual([0, ""]);
   expect(out).toMatch(
     new RegExp(
@@ -102,18 +102,18 @@ test("doctor prints a summary of a whole folder, and does not change it", async 
         "^identity: node 00000000000000a1 of cluster 00000000000000c1, formed, place 0 of 1",
         "log: entries 1 to 1, term 1, 1 segment, \\d+ bytes",
         "store: sequence 1, applied entry 1 of term 1, 1 run, 1 file, 50 rows, \\d+ bytes",
-        `"${folder}" is whole\n$`,
+        `"${directory}" is whole\n$`,
       ].join("\n"),
     ),
   );
-  expect(stateOf(folder)).toEqual(before);
+  expect(stateOf(directory)).toEqual(before);
 });
 
-test("doctor describes the identity of a joined server, and of a folder that was restored from a backup", async () => {
-  const folder = copyOf("identities");
-  const lineOf = async (changed: FolderIdentity) => {
-    writeIdentity(disk, folder, changed);
-    return (await new World().run("doctor", folder)).out.split("\n")[0];
+test("doctor describes the identity of a joined server, and of a directory that was restored from a backup", async () => {
+  const directory = copyOf("identities");
+  const lineOf = async (changed: DirectoryIdentity) => {
+    writeIdentity(disk, directory, changed);
+    return (await new World().run("doctor", directory)).out.split("\n")[0];
   };
   expect(await lineOf({ ...identity, state: "joined", members: noMembers })).toBe(
     "identity: node 00000000000000a1 of cluster 00000000000000c1, joined",
@@ -124,40 +124,40 @@ test("doctor describes the identity of a joined server, and of a folder that was
 });
 
 test("doctor shows the term of the last log entry, not the later term of a vote", async () => {
-  const folder = copyOf("voted");
-  const log = Persister.open(disk, join(folder, "log"), identity, { segmentBytesMax: 65_536 }, () => {});
+  const directory = copyOf("voted");
+  const log = Persister.open(disk, join(directory, "log"), identity, { segmentBytesMax: 65_536 }, () => {});
   const hardState = { term: 9, vote: "00000000000000a2" as NodeId, commit: 1 };
   await new Promise<void>((resolve, reject) =>
     log.saveRaftState({ hardState, entries: [] }, (error) => (error ? reject(error) : resolve())),
   );
   log.close();
-  const { status, out } = await new World().run("doctor", folder);
+  const { status, out } = await new World().run("doctor", directory);
   expect(status).toBe(0);
   expect(out).toContain("log: entries 1 to 1, term 1, ");
 });
 
 test("doctor prints every problem to stdout, with status 1", async () => {
-  const folder = copyOf("damaged");
-  const run = join(folder, "store/000001.run");
+  const directory = copyOf("damaged");
+  const run = join(directory, "store/000001.run");
   flip(run, readFileSync(run).lastIndexOf(new Uint8Array(300).fill(7)) + 20);
-  flip(join(folder, "identity"), 20);
-  const { status, out, err } = await new World().run("doctor", folder);
+  flip(join(directory, "identity"), 20);
+  const { status, out, err } = await new World().run("doctor", directory);
   expect([status, err]).toEqual([1, ""]);
   const advice = pieces.replaceNode.kvraft;
   expect(out).toContain(
-    `wrong: "${folder}/identity"; found: its checksum fails; wanted: a whole identity; ${advice}\n`,
+    `wrong: "${directory}/identity"; found: its checksum fails; wanted: a whole identity; ${advice}\n`,
   );
   expect(out).toMatch(
     new RegExp(
       `wrong: "${run}" block \\d+; found: the checksum does not match; wanted: the block as it was written; ${advice}\n`,
     ),
   );
-  expect(out).toEndWith(`2 findings in "${folder}"; nothing was changed\n`);
+  expect(out).toEndWith(`2 findings in "${directory}"; nothing was changed\n`);
 });
 
 test("-o json prints the same as one object", async () => {
-  const folder = copyOf("json");
-  const before = await new World().run("doctor", "-o", "json", folder);
+  const directory = copyOf("json");
+  const before = await new World().run("doctor", "-o", "json", directory);
   expect(before).toMatchObject({ status: 0, err: "" });
   expect(JSON.parse(before.out)).toMatchObject({
     ok: true,
@@ -167,35 +167,35 @@ test("-o json prints the same as one object", async () => {
     log: { firstIndex: 1, lastIndex: 1, segments: 1 },
     store: { applied: { index: 1, term: 1 }, rows: 50 },
   });
-  rmSync(join(folder, "identity"));
-  rmSync(join(folder, "store/000001.run"));
-  const { status, out } = await new World().run("doctor", "-o", "json", folder);
+  rmSync(join(directory, "identity"));
+  rmSync(join(directory, "store/000001.run"));
+  const { status, out } = await new World().run("doctor", "-o", "json", directory);
   expect([status, out.indexOf("\n")]).toEqual([1, out.length - 1]);
   expect(JSON.parse(out)).toMatchObject({
     ok: false,
     findings: [
-      { code: "IDENTITY", file: `${folder}/identity`, found: "no such file" },
-      { code: "CORRUPTION", file: `${folder}/store/000001.run`, found: "no such file" },
+      { code: "IDENTITY", file: `${directory}/identity`, found: "no such file" },
+      { code: "CORRUPTION", file: `${directory}/store/000001.run`, found: "no such file" },
     ],
     identity: null,
     store: { rows: 50 },
   });
 });
 
-test("a folder that is in use, is missing, or is not a data folder is refused with status 2", async () => {
-  const folder = copyOf("locked");
-  const lock = disk.lock(join(folder, "LOCK"))!;
-  const locked = await new World().run("doctor", folder);
+test("a directory that is in use, is missing, or is not a data directory is refused with status 2", async () => {
+  const directory = copyOf("locked");
+  const lock = disk.lock(join(directory, "LOCK"))!;
+  const locked = await new World().run("doctor", directory);
   lock.release();
   expect(locked).toEqual({
     status: 2,
     out: "",
-    err: `kvraft: Cannot check "${folder}": another process uses it; stop the server that has it as its dataDir, and try again\n`,
+    err: `kvraft: Cannot check "${directory}": another process uses it; stop the server that has it as its dataDir, and try again\n`,
   });
-  expect((await new World().run("doctor", folder)).status).toBe(0);
+  expect((await new World().run("doctor", directory)).status).toBe(0);
   const missing = await new World().run("doctor", join(root, "no"));
   expect([missing.status, missing.out]).toEqual([2, ""]);
-  expect(missing.err).toStartWith(`kvraft: Cannot check "${root}/no": there is no such folder; `);
+  expect(missing.err).toStartWith(`kvraft: Cannot check "${root}/no": there is no such directory; `);
   const other = join(root, "other");
   mkdirSync(other);
   const none = await new World().run("doctor", other);

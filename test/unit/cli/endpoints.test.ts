@@ -10,7 +10,7 @@ async function openedBy(world: World, ...args: string[]) {
   return world.opened;
 }
 
-test("the servers come from -e, -c, KVRAFT_ENDPOINTS, the current folder, the user's folder, and the default, in this order", async () => {
+test("the servers come from -e, -c, KVRAFT_ENDPOINTS, the current directory, the user's directory, and the default, in this order", async () => {
   const world = new World();
   const userPath = "/home/u/.config/kvraft/client.yml";
   const local = ["127.0.0.1:5001", "127.0.0.1:5002", "127.0.0.1:5003"];

@@ -1,6 +1,6 @@
 import { afterAll, expect, test } from "bun:test";
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
-import { cleanUp, temporaryFolder } from "../backup/folders.ts";
+import { cleanUp, temporaryDirectory } from "../backup/directories.ts";
 import { World } from "./world.ts";
 
 // Goal: a snapshot of etcd brings no key that the servers cannot read or delete.
@@ -9,16 +9,16 @@ import { World } from "./world.ts";
 afterAll(cleanUp);
 
 async function restore(name, limits = "{}") {
-  const folder = temporaryFolder();
+  const directory = temporaryDirectory();
   writeFileSync(
-    `${folder}/s.db`,
+    `${directory}/s.db`,
     Bun.gunzipSync(readFileSync(`${import.meta.dir}/../../e2e/etcd/snapshots/${name}.db.gz`)),
   );
   const world = new World();
-  const config = `me: 0\nservers: [{ip: 127.0.0.1, port: 5001}]\ndataDir: ${folder}/data\nlimits: ${limits}\n`;
+  const config = `me: 0\nservers: [{ip: 127.0.0.1, port: 5001}]\ndataDir: ${directory}/data\nlimits: ${limits}\n`;
   world.files.set("c.yml", Buffer.from(config));
-  const { status, err } = await world.run("snapshot", "restore", `${folder}/s.db`, "c.yml");
-  return [status, existsSync(`${folder}/data`), err];
+  const { status, err } = await world.run("snapshot", "restore", `${directory}/s.db`, "c.yml");
+  return [status, existsSync(`${directory}/data`), err];
 }
 
 test("a key above limits.keyBytes is refused before anything is written, until the limit is raised", async () => {

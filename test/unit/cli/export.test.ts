@@ -6,12 +6,12 @@ import { KVError } from "../../../src/client/kv-error.ts";
 import { fromUtf8, toHex, toUtf8 } from "../../../src/lib/bytes.ts";
 import { World } from "./world.ts";
 
-let folder = mkdtempSync(join(tmpdir(), "kvraft-export-"));
+let directory = mkdtempSync(join(tmpdir(), "kvraft-export-"));
 beforeEach(() => {
-  rmSync(folder, { recursive: true, force: true });
-  folder = mkdtempSync(join(tmpdir(), "kvraft-export-"));
+  rmSync(directory, { recursive: true, force: true });
+  directory = mkdtempSync(join(tmpdir(), "kvraft-export-"));
 });
-afterAll(() => rmSync(folder, { recursive: true, force: true }));
+afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
 const records = [
   [toUtf8("a"), toUtf8('"quoted"\n\u2028')],
@@ -34,28 +34,28 @@ describe("export", () => {
     test(`and import keep any bytes ${flags}`, async () => {
       const [from, to] = [await filled(), new World()];
       expect((await from.run("export", ...flags)).status).toBe(0);
-      await from.run("export", ...flags, join(folder, "all"));
-      to.input = [new Uint8Array(readFileSync(join(folder, "all")))];
+      await from.run("export", ...flags, join(directory, "all"));
+      to.input = [new Uint8Array(readFileSync(join(directory, "all")))];
       expect(await to.run("import", "-")).toEqual({ status: 0, out: "imported 4 keys\n", err: "" });
       expect(contentOf(to)).toEqual(contentOf(from));
     });
 
   test("writes a new file, and says how many keys it has", async () => {
     const world = await filled();
-    const path = join(folder, "all");
+    const path = join(directory, "all");
     expect(await world.run("export", path)).toEqual({ status: 0, out: "exported 4 keys\n", err: "" });
     const { out } = await world.run("export");
     expect(readFileSync(path, "utf8")).toBe(out);
     expect(out).toContain('{"key":"a","value":"\\"quoted\\"\\n\u2028","created":1,"modified":1,"count":1}\n');
-    expect((await world.run("export", "--prefix", "a", "-o", "json", join(folder, "part"))).out).toBe(
-      `{"file":"${join(folder, "part")}","exported":1}\n`,
+    expect((await world.run("export", "--prefix", "a", "-o", "json", join(directory, "part"))).out).toBe(
+      `{"file":"${join(directory, "part")}","exported":1}\n`,
     );
-    expect(readdirSync(folder).sort()).toEqual(["all", "part"]);
+    expect(readdirSync(directory).sort()).toEqual(["all", "part"]);
   });
 
   test("overwrites no file, and leaves no part of one", async () => {
     const world = await filled();
-    const path = join(folder, "all");
+    const path = join(directory, "all");
     writeFileSync(path, "precious");
     expect(await world.run("export", path)).toEqual({
       status: 2,
@@ -63,15 +63,15 @@ describe("export", () => {
       err: `kvraft: Cannot write "${path}": the file exists, and is not overwritten; choose another name\n`,
     });
     expect(readFileSync(path, "utf8")).toBe("precious");
-    expect((await world.run("export", join(folder, "no/all"))).status).toBe(2);
+    expect((await world.run("export", join(directory, "no/all"))).status).toBe(2);
     const scan = world.client.scan.bind(world.client);
     world.client.scan = ((options: object) =>
       (async function* () {
         yield* scan({ ...options, limit: 2 });
         throw new KVError("not-done", "Deadline", "no answer");
       })()) as never;
-    expect(await world.run("export", join(folder, "new"))).toMatchObject({ status: 3, out: "" });
-    expect(readdirSync(folder)).toEqual(["all"]);
+    expect(await world.run("export", join(directory, "new"))).toMatchObject({ status: 3, out: "" });
+    expect(readdirSync(directory)).toEqual(["all"]);
   });
 
   test("that Ctrl-C ends leaves no file", async () => {
@@ -84,12 +84,12 @@ describe("export", () => {
         isReading.resolve();
         await new Promise(() => {});
       })()) as never;
-    const outcome = world.run("export", join(folder, "all"));
+    const outcome = world.run("export", join(directory, "all"));
     await isReading.promise;
-    expect(readdirSync(folder)).toHaveLength(1);
+    expect(readdirSync(directory)).toHaveLength(1);
     world.interrupt!(143);
     expect(await outcome).toEqual({ status: 143, out: "", err: "kvraft: interrupted\n" });
-    expect(readdirSync(folder)).toEqual([]);
+    expect(readdirSync(directory)).toEqual([]);
   });
 });
 
@@ -131,7 +131,7 @@ describe("import", () => {
     ['{"key":"a","valueBase64":"A"}', 'Cannot read the value "A": wanted base64 digits'],
   ];
   for (const [line, problem] of damage)
-    test(`names a damaged line, after it has stored the lines before it: ${line}`, async () => {
+    test(`names a corrupt line, after it has stored the lines before it: ${line}`, async () => {
       const world = new World();
       world.files.set("all", toUtf8(`${lines(1, 1234)}${line}\n${lines(1236, 1300)}`));
       const { status, out, err } = await world.run("import", "all");

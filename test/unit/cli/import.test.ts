@@ -191,7 +191,7 @@ test.each<[string | Bytes, string, ...string[]]>([
     "line 2: found bytes that are not UTF-8 text; name their encoding",
   ],
   [Buffer.from("A=Möwe\n", "latin1"), "--encoding"],
-  [gzipSync(rows).subarray(0, 40), "damaged or cut off"],
+  [gzipSync(rows).subarray(0, 40), "corrupt or cut off"],
   ["PK\x03\x04", "save it as CSV"],
 ])("%j is refused", async (content, text, ...flags) => {
   const { err, ...rest } = await imported(content, ...flags);
@@ -358,7 +358,7 @@ describe.each<[string, string, (n: number) => string, string]>([
   const count = 12_000;
   const text = start + Array.from({ length: count }, (_, n) => lineOf(n)).join("");
 
-  test("is stored while it is read, and continues after a damaged line", async () => {
+  test("is stored while it is read, and continues after a corrupt line", async () => {
     const world = new World();
     const keys = new Set<string>();
     let keysBeforeEnd = 0;

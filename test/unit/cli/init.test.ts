@@ -6,7 +6,7 @@ import { parse } from "yaml";
 import { parseClientConfig } from "../../../src/config/client-config.ts";
 import { GivenSettings } from "../../../src/config/given-settings.ts";
 import { parseServerConfig } from "../../../src/config/server-config.ts";
-import { cleanUp, temporaryFolder } from "../../e2e/processes.ts";
+import { cleanUp, temporaryDirectory } from "../../e2e/processes.ts";
 import { World } from "./world.ts";
 
 afterAll(cleanUp);
@@ -21,7 +21,7 @@ function terminal(...answers: string[]): World {
 }
 
 test("init asks four questions, repeats one after a wrong answer, and overwrites nothing", async () => {
-  const path = join(temporaryFolder(), "kvraft.yml");
+  const path = join(temporaryDirectory(), "kvraft.yml");
   const { status, err } = await terminal("db1, db2:7000 db3", "db4", "db2", "/srv/a: #b", "").run(
     "init",
     path,
@@ -45,7 +45,7 @@ test("init asks four questions, repeats one after a wrong answer, and overwrites
   });
 });
 
-test("init finds this machine in the list, and gives servers on one machine their own folders and ports", async () => {
+test("init finds this machine in the list, and gives servers on one machine their own directories and ports", async () => {
   expect((await written("--servers", `a.test,b.test,${hostname()}`)).me).toBe(2);
   const { servers: _, ...second } = await written("--servers", "[::1]:1,[::1]:2,[::1]:3", "--me", "[::1]:2");
   expect(second).toEqual({ me: 1, dataDir: "data/server2", http: { listen: "127.0.0.1:8002" } });
@@ -60,10 +60,10 @@ test.each([
   ["--servers a --data-dir ~/x", "without ~"],
   ["--servers a --http a:5001", "another port"],
 ])("init %s is refused and leaves no file", async (flags, text) => {
-  const folder = temporaryFolder();
-  const outcome = await new World().run("init", join(folder, "a.yml"), ...flags.split(" "));
+  const directory = temporaryDirectory();
+  const outcome = await new World().run("init", join(directory, "a.yml"), ...flags.split(" "));
   expect(outcome).toMatchObject({ status: 2, err: expect.stringContaining(text) });
-  expect(readdirSync(folder)).toEqual([]);
+  expect(readdirSync(directory)).toEqual([]);
 });
 
 test("with me: hostname, exactly one server must match the host name", async () => {
@@ -83,9 +83,16 @@ test("with me: hostname, exactly one server must match the host name", async () 
   for (const name of ["db", "db1.north", ""]) expect(() => placeOn(name)).toThrow("found 0 servers");
 });
 
-test("init names a folder that does not exist", async () => {
-  const folder = join(temporaryFolder(), "missing");
-  const { status, err } = await new World().run("init", join(folder, "n.yml"), "--servers", "a", "--me", "a");
+test("init names a directory that does not exist", async () => {
+  const directory = join(temporaryDirectory(), "missing");
+  const { status, err } = await new World().run(
+    "init",
+    join(directory, "n.yml"),
+    "--servers",
+    "a",
+    "--me",
+    "a",
+  );
   expect(status).toBe(2);
-  expect(err).toContain(`there is no folder "${folder}"`);
+  expect(err).toContain(`there is no directory "${directory}"`);
 });

@@ -7,14 +7,14 @@ import { freePorts } from "../../e2e/ports.ts";
 // Goal: a failed assertion ends the server, so that it does not continue with a wrong state. Bun continues after an
 // uncaught exception while an await is pending at the top level of the program.
 
-const folder = mkdtempSync(join(tmpdir(), "kvraft-main-"));
-afterAll(() => rmSync(folder, { recursive: true, force: true }));
+const directory = mkdtempSync(join(tmpdir(), "kvraft-main-"));
+afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
 test.each(["exception", "rejection"])("an uncaught %s ends a server at once, with status 1", async (how) => {
-  const config = join(folder, `${how}.yml`);
+  const config = join(directory, `${how}.yml`);
   writeFileSync(
     config,
-    `me: 0\nservers:\n  - ip: 127.0.0.1\n    port: ${freePorts(1)[0]}\ndataDir: ${join(folder, how)}\n`,
+    `me: 0\nservers:\n  - ip: 127.0.0.1\n    port: ${freePorts(1)[0]}\ndataDir: ${join(directory, how)}\n`,
   );
   const child = Bun.spawn([process.execPath, "test/unit/cli/throwing-main.ts", "server", config], {
     env: { ...process.env, KVRAFT_THROW: how },

@@ -2,7 +2,7 @@ import { afterAll, describe, expect, test } from "bun:test";
 import { writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { commands } from "../../../src/cli/commands.ts";
-import { cleanUp, temporaryFolder, track } from "../../e2e/processes.ts";
+import { cleanUp, temporaryDirectory, track } from "../../e2e/processes.ts";
 import { until } from "../../e2e/wait.ts";
 import { World } from "./world.ts";
 
@@ -52,7 +52,7 @@ describe("completion", () => {
     ["fish", "-N", "source ./script"],
   ] as const)
     test.skipIf(Bun.which(shell) === null)(`completes a command and a file name in ${shell}`, async () => {
-      const cwd = temporaryFolder();
+      const cwd = temporaryDirectory();
       writeFileSync(join(cwd, "script"), (await new World().run("completion", shell)).out);
       // This kvraft shows the line that the shell has completed.
       const real = `exec '${process.execPath}' '${resolve("src/main.ts")}' "$@"`;

@@ -134,7 +134,7 @@ describe("member add", () => {
       status: 2,
       out: "",
       err:
-        `kvraft: Cannot make a voter of 127.0.0.1:5004 (${id4}): it was removed from the cluster; empty its folder and start ` +
+        `kvraft: Cannot make a voter of 127.0.0.1:5004 (${id4}): it was removed from the cluster; empty its directory and start ` +
         "it with --join\n",
     });
     world.client.memberList.push({ ...memberOf(5, "learner", 0), address: "127.0.0.1:5003" });
@@ -318,7 +318,7 @@ describe("member replace", () => {
     );
   });
 
-  test("needs ids when a server that lost its folder has the same address as its old node", async () => {
+  test("needs ids when a server that lost its directory has the same address as its old node", async () => {
     const world = new World();
     world.client.memberList.push({ ...memberOf(4, "learner", 0), address: "127.0.0.1:5003" });
     expect(await world.run("member", "replace", "127.0.0.1:5003=127.0.0.1:5003")).toMatchObject({

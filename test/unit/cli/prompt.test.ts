@@ -15,8 +15,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { historyPath, PromptHistory } from "../../../src/cli/prompt/history-file.ts";
 
-const folder = mkdtempSync(join(tmpdir(), "kvraft-prompt-"));
-afterAll(() => rmSync(folder, { recursive: true, force: true }));
+const directory = mkdtempSync(join(tmpdir(), "kvraft-prompt-"));
+afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
 const promptMain = join(import.meta.dir, "prompt-main.ts");
 
@@ -69,7 +69,7 @@ class Terminal {
 
 describe("at a terminal", () => {
   test("the prompt runs commands, answers in words, completes and remembers them, and Ctrl-D leaves", async () => {
-    const historyFile = join(folder, "a/b/history");
+    const historyFile = join(directory, "a/b/history");
     const first = new Terminal(historyFile);
     await first.see(">> ");
     first.press("put a 'hello, world'\r");
@@ -101,7 +101,7 @@ describe("at a terminal", () => {
       "#kvraft-history\nput a 'hello, world'\nget a\nget b\ndelete a\ngte a\n",
     );
     expect(statSync(historyFile).mode & 0o777).toBe(0o600);
-    expect(statSync(join(folder, "a/b")).mode & 0o777).toBe(0o700);
+    expect(statSync(join(directory, "a/b")).mode & 0o777).toBe(0o700);
 
     const second = new Terminal(historyFile);
     await second.see(">> ");
@@ -137,7 +137,7 @@ describe("at a terminal", () => {
   });
 
   test("the prompt warns when no server answers, takes values of several lines, and shortens a value of 1 MB", async () => {
-    const [historyFile, large] = [join(folder, "several"), join(folder, "large")];
+    const [historyFile, large] = [join(directory, "several"), join(directory, "large")];
     const terminal = new Terminal(historyFile);
     await terminal.see("a:1 (leader) >> ");
     terminal.press("put down 'one\r");
@@ -158,7 +158,7 @@ describe("at a terminal", () => {
   });
 
   test("Ctrl-R finds older and older lines, which Enter runs and other keys edit, and Ctrl-G gives up", async () => {
-    const historyFile = join(folder, "searched");
+    const historyFile = join(directory, "searched");
     writeFileSync(historyFile, "#kvraft-history\nincrement n 100\nget a\nincrement n 7\nget b\n");
     const terminal = new Terminal(historyFile);
     for (const [keys, ...shown] of [
@@ -270,7 +270,7 @@ describe("at a terminal", () => {
 
   test("Ctrl-C ends only an import or an export, and the prompt continues", async () => {
     const terminal = new Terminal("");
-    const path = join(folder, "lines");
+    const path = join(directory, "lines");
     writeFileSync(path, '{"key":"a","value":"1"}\n{"key":"slow","value":"1"}\n');
     await terminal.see(">> ");
     terminal.press(`import ${path}\r`);
@@ -288,7 +288,7 @@ describe("at a terminal", () => {
     await terminal.see("\r\nOK\r\n");
     terminal.press("exit\r");
     expect(await terminal.ended()).toBe(0);
-    expect(readdirSync(folder).filter((name) => name.startsWith("lines"))).toEqual(["lines"]);
+    expect(readdirSync(directory).filter((name) => name.startsWith("lines"))).toEqual(["lines"]);
   });
 
   test("lines that are pasted together run one after the other", async () => {
@@ -302,7 +302,7 @@ describe("at a terminal", () => {
 });
 
 test("when the terminal closes in the middle of a line, the line does not run, and the prompt ends with status 0", async () => {
-  const [out, err] = [join(folder, "out"), join(folder, "err")];
+  const [out, err] = [join(directory, "out"), join(directory, "err")];
   const child = Bun.spawn(
     ["sh", "-c", `trap '' HUP; exec "$0" "$1" > "$2" 2> "$3"`, process.execPath, promptMain, out, err],
     { env: { ...process.env, KVRAFT_HISTFILE: "", TERM: "xterm" }, terminal: { cols: 80, rows: 24 } },
@@ -335,7 +335,7 @@ describe("the history", () => {
     expect(historyPath({ environment: {}, homeDir: "" })).toBeUndefined();
   });
 
-  test("makes no folder named ~, and ignores a relative XDG_STATE_HOME", () => {
+  test("makes no directory named ~, and ignores a relative XDG_STATE_HOME", () => {
     const homeDir = "/home/u";
     for (const XDG_STATE_HOME of ["~/.local/state", "state"])
       expect(historyPath({ environment: { XDG_STATE_HOME }, homeDir })).toBe(
@@ -352,7 +352,7 @@ describe("the history", () => {
   });
 
   test("keeps the newest thousand lines and the mode of the file, and no line twice in a row", () => {
-    const path = join(folder, "long");
+    const path = join(directory, "long");
     new PromptHistory(path, noWarning).add("get first");
     expect(statSync(path).mode & 0o777).toBe(0o600);
     appendFileSync(path, Array.from({ length: 1500 }, (_, index) => `get ${index}\n`).join(""));
@@ -366,7 +366,7 @@ describe("the history", () => {
   });
 
   test("continues on a new line when the last line of the file has no line feed", () => {
-    const path = join(folder, "unfinished");
+    const path = join(directory, "unfinished");
     writeFileSync(path, "#kvraft-history\nget a\nget b");
     const history = new PromptHistory(path, noWarning);
     expect(history.load()).toEqual(["get b", "get a"]);
@@ -375,19 +375,19 @@ describe("the history", () => {
   });
 
   test("changes no file that kvraft did not make, follows no link, and waits for no pipe", () => {
-    const mine = join(folder, "mine");
+    const mine = join(directory, "mine");
     const [text, mode] = ["x\n".repeat(5000), 0o644];
     writeFileSync(mine, text, { mode });
-    const link = join(folder, "link");
-    const history = join(folder, "history of another");
+    const link = join(directory, "link");
+    const history = join(directory, "history of another");
     new PromptHistory(history, noWarning).add("get a");
     symlinkSync(history, link);
-    const pipe = join(folder, "pipe");
+    const pipe = join(directory, "pipe");
     Bun.spawnSync(["mkfifo", pipe]);
-    const empty = join(folder, "empty");
+    const empty = join(directory, "empty");
     writeFileSync(empty, "");
     const told: string[] = [];
-    for (const path of [mine, link, pipe, empty, folder, "/dev/zero"]) {
+    for (const path of [mine, link, pipe, empty, directory, "/dev/zero"]) {
       const one = new PromptHistory(path, (warning) => told.push(warning));
       expect(one.load()).toEqual([]);
       one.add("get b");
@@ -407,7 +407,7 @@ describe("the history", () => {
   });
 
   test("leaves no file without its first line on a full disk, and works later", () => {
-    const path = join(folder, "on a full disk");
+    const path = join(directory, "on a full disk");
     const program = `
       const { PromptHistory } = await import(${JSON.stringify(join(import.meta.dir, "../../../src/cli/prompt/history-file.ts"))});
       new PromptHistory(${JSON.stringify(path)}, () => process.exit(7)).add("get a");`;
@@ -421,7 +421,7 @@ describe("the history", () => {
 
   test("reports its first failure only, and the prompt continues", () => {
     const warnings: string[] = [];
-    const history = new PromptHistory(join(folder, "long/below-a-file"), (text) => warnings.push(text));
+    const history = new PromptHistory(join(directory, "long/below-a-file"), (text) => warnings.push(text));
     expect(history.load()).toEqual([]);
     history.add("x");
     history.add("y");

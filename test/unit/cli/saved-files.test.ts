@@ -145,7 +145,7 @@ http: {listen: ":9001"}
   });
 
   test.each(["$\x7bHOME}/db", "$HOME/db", "/srv/%USER%"])(
-    "warns of a variable in a path, and keeps the folder: %s",
+    "warns of a variable in a path, and keeps the directory: %s",
     async (dataDir) => {
       expect(await configOf(`${start}dataDir: ${dataDir}\n`)).toMatchObject({
         dataDir,

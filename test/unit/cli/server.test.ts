@@ -14,14 +14,14 @@ function freePort(): number {
   return port;
 }
 
-/** Starts a cluster of one server in a new folder, and waits until its log contains `text`. */
+/** Starts a cluster of one server in a new directory, and waits until its log contains `text`. */
 async function startServer(text: string) {
-  const folder = mkdtempSync(join(tmpdir(), "kvraft-server-"));
-  const configPath = join(folder, "n.yml");
+  const directory = mkdtempSync(join(tmpdir(), "kvraft-server-"));
+  const configPath = join(directory, "n.yml");
   const port = freePort();
   writeFileSync(
     configPath,
-    `me: 0\nservers: [{ip: 127.0.0.1, port: ${port}}]\ndataDir: ${JSON.stringify(join(folder, "d"))}\n`,
+    `me: 0\nservers: [{ip: 127.0.0.1, port: ${port}}]\ndataDir: ${JSON.stringify(join(directory, "d"))}\n`,
   );
   const child = Bun.spawn([process.execPath, main, "server", configPath], {
     stdin: "ignore",
@@ -40,10 +40,10 @@ async function startServer(text: string) {
   const ended = async () => {
     const status = await child.exited;
     await reading;
-    rmSync(folder, { recursive: true, force: true });
+    rmSync(directory, { recursive: true, force: true });
     return { status, log: log.text };
   };
-  return { child, folder, port, ended };
+  return { child, directory, port, ended };
 }
 
 test("a server that gets a signal to stop ends with status 0, and logs the reason", async () => {
@@ -56,12 +56,12 @@ test("a server that gets a signal to stop ends with status 0, and logs the reaso
   }
 });
 
-test("a server whose folder was removed ends with status 1 at its stop, and prints the reason", async () => {
-  const { child, folder, port, ended } = await startServer("→leader");
+test("a server whose directory was removed ends with status 1 at its stop, and prints the reason", async () => {
+  const { child, directory, port, ended } = await startServer("→leader");
   // So the server has something to store.
   const put = [process.execPath, main, "put", "a", "1", "-e", `127.0.0.1:${port}`, "--timeout", "1m"];
   expect(await Bun.spawn(put).exited).toBe(0);
-  rmSync(join(folder, "d"), { recursive: true });
+  rmSync(join(directory, "d"), { recursive: true });
   child.kill("SIGTERM");
   const { status, log } = await ended();
   expect(log).toMatch(/^\S+Z error Cannot go on with .*: it was removed/m);

@@ -4,7 +4,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { gunzipSync } from "node:zlib";
 import { parseServerConfig } from "../../../src/config/server-config.ts";
-import { cleanUp, temporaryFolder } from "../../e2e/processes.ts";
+import { cleanUp, temporaryDirectory } from "../../e2e/processes.ts";
 import { World } from "./world.ts";
 
 afterAll(cleanUp);
@@ -55,10 +55,10 @@ test("a setting without a value gets a warning", () => {
 });
 
 test("an export into a name with .gz is compressed, and another compression gets a warning", async () => {
-  const [world, folder] = [new World(), temporaryFolder()];
+  const [world, directory] = [new World(), temporaryDirectory()];
   const exported = async (name: string) => {
-    expect(await world.run("export", join(folder, name))).toMatchObject({ status: 0, err: "" });
-    return readFileSync(join(folder, name));
+    expect(await world.run("export", join(directory, name))).toMatchObject({ status: 0, err: "" });
+    return readFileSync(join(directory, name));
   };
   expect(gunzipSync(await exported("empty.gz"))).toHaveLength(0);
   for (let number = 0; number < 300; number++) await world.run("put", `k${number}`, "v".repeat(1000));
@@ -69,7 +69,7 @@ test("an export into a name with .gz is compressed, and another compression gets
   other.files.set("all.gz", packed);
   expect((await other.run("import", "all.gz")).status).toBe(0);
   expect(other.client.records.size).toBe(300);
-  expect((await world.run("export", join(folder, "all.zst"))).err).toContain("the file is not compressed");
+  expect((await world.run("export", join(directory, "all.zst"))).err).toContain("the file is not compressed");
 });
 
 test("etcdctl's ways to delete all keys delete none, and suggest no such command", async () => {

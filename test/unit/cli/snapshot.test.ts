@@ -7,7 +7,7 @@ import { runCommandLine } from "../../../src/cli/commands.ts";
 import { encodeRecord } from "../../../src/leveldb/record.ts";
 import { type Bytes, toUtf8 } from "../../../src/lib/bytes.ts";
 import { ByteWriter } from "../../../src/lib/codec.ts";
-import { cleanUp, stateOf, temporaryFolder, userRow, writeBackup } from "../backup/folders.ts";
+import { cleanUp, stateOf, temporaryDirectory, userRow, writeBackup } from "../backup/directories.ts";
 import { FakeKvError, World } from "./world.ts";
 
 afterAll(cleanUp);
@@ -54,14 +54,14 @@ const chunks = [chunkOf(stateOf(users).slice(0, 2)), chunkOf([]), chunkOf(stateO
 
 describe("snapshot save", () => {
   test("with - writes a whole backup or nothing to a pipe, and leaves no temporary file", async () => {
-    const [folder, before] = [temporaryFolder(), process.env["TMPDIR"] ?? ""];
+    const [directory, before] = [temporaryDirectory(), process.env["TMPDIR"] ?? ""];
     const args = ["snapshot", "save", "-"];
-    process.env["TMPDIR"] = folder;
+    process.env["TMPDIR"] = directory;
     try {
       const world = worldWith(chunks, 5);
       expect(await runCommandLine(world, args)).toBe(0);
-      writeFileSync(join(folder, "piped"), world.takeBytes());
-      expect((await world.run("snapshot", "inspect", join(folder, "piped"))).out).toContain(
+      writeFileSync(join(directory, "piped"), world.takeBytes());
+      expect((await world.run("snapshot", "inspect", join(directory, "piped"))).out).toContain(
         "content: 2 keys",
       );
       world.isReaderGone = true;
@@ -70,14 +70,14 @@ describe("snapshot save", () => {
       expect(await world.run(...args)).toMatchObject({ status: 2, out: "" });
       const broken = worldWith(chunks, 5, new FakeKvError("not-done", "lost"));
       expect(await broken.run(...args)).toMatchObject({ status: 3, out: "" });
-      expect(readdirSync(folder)).toEqual(["piped"]);
+      expect(readdirSync(directory)).toEqual(["piped"]);
     } finally {
       process.env["TMPDIR"] = before;
     }
   });
 
   test("writes the present state of the leader into a file, and prints what it contains", async () => {
-    const path = join(temporaryFolder(), "file");
+    const path = join(temporaryDirectory(), "file");
     const world = worldWith(chunks, 5);
     expect(await world.run("snapshot", "save", path)).toEqual({
       status: 0,
@@ -102,7 +102,7 @@ describe("snapshot save", () => {
   });
 
   test("reads the named server, and shows the progress at a terminal", async () => {
-    const path = join(temporaryFolder(), "file");
+    const path = join(temporaryDirectory(), "file");
     const world = worldWith(chunks, 5);
     world.stderr.isTerminal = true;
     const { out, err } = await world.run("snapshot", "save", path, "--server", "h:7", "-o", "json");
@@ -113,7 +113,7 @@ describe("snapshot save", () => {
   });
 
   test("overwrites no file, and asks no server before", async () => {
-    const path = join(temporaryFolder(), "file");
+    const path = join(temporaryDirectory(), "file");
     writeFileSync(path, "mine");
     const world = worldWith(chunks, 5);
     expect(await world.run("snapshot", "save", path)).toEqual({
@@ -138,10 +138,10 @@ describe("snapshot save", () => {
   ];
   for (const [name, makeWorld, status, message] of failing)
     test(`leaves nothing when ${name}: status ${status}`, async () => {
-      const folder = temporaryFolder();
-      const result = await makeWorld().run("snapshot", "save", join(folder, "file"));
+      const directory = temporaryDirectory();
+      const result = await makeWorld().run("snapshot", "save", join(directory, "file"));
       expect(result).toMatchObject({ status, out: "", err: expect.stringContaining(message) });
-      expect(readdirSync(folder)).toEqual([]);
+      expect(readdirSync(directory)).toEqual([]);
     });
 
   test("refuses wrong arguments, and tells how to correct them", async () => {
@@ -151,7 +151,7 @@ describe("snapshot save", () => {
       [["f", "--server", "h:1", "--data-dir", "d"], "--server and --data-dir cannot be used together"],
       [["f", "--uncommitted"], "--uncommitted needs --data-dir"],
       [[""], 'snapshot save found "", wanted the name of a file'],
-      [["f", "--data-dir", "/no/such"], 'Cannot back up "/no/such": there is no such folder'],
+      [["f", "--data-dir", "/no/such"], 'Cannot back up "/no/such": there is no such directory'],
     ] as const) {
       const { status, err } = await world.run("snapshot", "save", ...args);
       expect([status, err]).toEqual([2, expect.stringContaining(message)]);
@@ -164,8 +164,8 @@ describe("snapshot inspect and restore", () => {
     toUtf8(`{me: 0, servers: [{ip: 127.0.0.1, port: 5991}], dataDir: ${JSON.stringify(dataDir)}}`);
 
   test("restore takes its settings from the environment when there is no file", async () => {
-    const folder = temporaryFolder();
-    const path = join(folder, "file");
+    const directory = temporaryDirectory();
+    const path = join(directory, "file");
     writeBackup(path, users);
     const world = new World();
     const missing = await world.run("snapshot", "restore", path);
@@ -175,32 +175,32 @@ describe("snapshot inspect and restore", () => {
     ]);
     world.environment = {
       ...{ KVRAFT_ME: "0", KVRAFT_SERVERS: "[{ip: 127.0.0.1, port: 5991}]" },
-      KVRAFT_DATADIR: join(folder, "data"),
+      KVRAFT_DATADIR: join(directory, "data"),
     };
     const made = await world.run("snapshot", "restore", path);
     expect([made.status, made.err]).toEqual([0, ""]);
-    expect(made.out).toContain(`prepared "${folder}/data" with 2 keys`);
+    expect(made.out).toContain(`prepared "${directory}/data" with 2 keys`);
   });
 
-  test("restore makes a folder, and refuses one that is not empty", async () => {
-    const folder = temporaryFolder();
-    const path = join(folder, "file");
+  test("restore makes a directory, and refuses one that is not empty", async () => {
+    const directory = temporaryDirectory();
+    const path = join(directory, "file");
     writeBackup(path, users);
     const world = new World();
-    world.files.set("n.yml", config(join(folder, "data")));
+    world.files.set("n.yml", config(join(directory, "data")));
     const made = await world.run("snapshot", "restore", path, "n.yml");
     expect(made).toMatchObject({ status: 0, err: "" });
     expect(made.out).toMatch(
       /^prepared ".*data" with 2 keys at revision 4294967396, for place 0 of 1; start the server\n$/,
     );
-    expect(await world.run("snapshot", "restore", path, "n.yml", "--data-dir", folder)).toMatchObject({
+    expect(await world.run("snapshot", "restore", path, "n.yml", "--data-dir", directory)).toMatchObject({
       status: 2,
-      err: `kvraft: Cannot restore into "${folder}": the folder is not empty; move what is there away, or name another one by --data-dir. One server of a cluster that lives is never restored: empty its folder and start it with --join\n`,
+      err: `kvraft: Cannot restore into "${directory}": the directory is not empty; move what is there away, or name another one by --data-dir. One server of a cluster that lives is never restored: empty its directory and start it with --join\n`,
     });
-    const other = [`--data-dir=${folder}/other/`, "-o", "json"];
+    const other = [`--data-dir=${directory}/other/`, "-o", "json"];
     const { out } = await world.run("snapshot", "restore", path, "n.yml", ...other);
     expect(JSON.parse(out)).toMatchObject({
-      dataDir: `${folder}/other`,
+      dataDir: `${directory}/other`,
       me: 0,
       servers: 1,
       keys: 2,
@@ -220,30 +220,30 @@ describe("snapshot inspect and restore", () => {
     });
   });
 
-  test("a damaged backup ends with status 1, and nothing is written", async () => {
-    const folder = temporaryFolder();
-    const path = join(folder, "file");
+  test("a corrupt backup ends with status 1, and nothing is written", async () => {
+    const directory = temporaryDirectory();
+    const path = join(directory, "file");
     writeBackup(path, users);
     const bytes = readFileSync(path);
     const at = bytes.lastIndexOf("22");
     bytes.write("23", at);
     writeFileSync(path, bytes);
     const world = new World();
-    world.files.set("n.yml", config(join(folder, "data")));
-    const err = `kvraft: Cannot use the backup "${path}": its checksum fails; it is damaged, use another one\n`;
+    world.files.set("n.yml", config(join(directory, "data")));
+    const err = `kvraft: Cannot use the backup "${path}": its checksum fails; it is corrupt, use another one\n`;
     expect(await world.run("snapshot", "inspect", path)).toEqual({ status: 1, out: "", err });
     expect(await world.run("snapshot", "restore", path, "n.yml")).toEqual({ status: 1, out: "", err });
     writeFileSync(path, "text");
     expect(await world.run("snapshot", "inspect", path)).toMatchObject({
       status: 1,
-      err: `kvraft: Cannot read the backup "${path}": it is damaged, or not a backup (file is not a database); use another one\n`,
+      err: `kvraft: Cannot read the backup "${path}": it is corrupt, or not a backup (file is not a database); use another one\n`,
     });
-    expect(existsSync(join(folder, "data"))).toBe(false);
+    expect(existsSync(join(directory, "data"))).toBe(false);
   });
 
-  test("a backup that is compressed, or given as the configuration, is not called damaged", async () => {
+  test("a backup that is compressed, or given as the configuration, is not called corrupt", async () => {
     const world = new World();
-    const path = join(temporaryFolder(), "backup.gz");
+    const path = join(temporaryDirectory(), "backup.gz");
     writeFileSync(path, Bun.gzipSync("SQLite format 3"));
     expect(await world.run("snapshot", "inspect", path)).toMatchObject({
       status: 2,

@@ -9,7 +9,7 @@ import { freePort, RealCluster } from "./real-cluster.ts";
 // Three real nodes run in this process, on real sockets and disks. The test imports the library as a user does.
 
 const cluster = new RealCluster();
-const { addresses, folder, servers } = cluster;
+const { addresses, directory, servers } = cluster;
 const start = (me: number) => cluster.start(me);
 const stop = (me: number) => cluster.stop(me);
 const leader = () => cluster.leader();
@@ -37,7 +37,7 @@ test("a cluster of three servers puts, gets and deletes, and returns bytes and t
 }, 120_000);
 
 test("getClientEnds() reads the client configuration of the example", async () => {
-  const path = join(folder, "client.yml");
+  const path = join(directory, "client.yml");
   const list = addresses.map(({ host, port }) => `  - ip: ${host}\n    port: ${port}\n`).join("");
   writeFileSync(path, `servers:\n${list}`);
   await using client = makeKVClient(getClientEnds(path));
@@ -46,7 +46,7 @@ test("getClientEnds() reads the client configuration of the example", async () =
 });
 
 test("a client uses the timeout of its configuration file, unless its options have one", () => {
-  const path = join(folder, "timeout.yml");
+  const path = join(directory, "timeout.yml");
   writeFileSync(path, "servers: [{ip: 127.0.0.1, port: 1}]\ntimeout: 1m\n");
   const timeoutOf = (options: object) => new ClientCore(getClientEnds(path), options).timeoutMs;
   expect([timeoutOf({}), timeoutOf({ timeoutMs: 45 })]).toEqual([60_000, 45]);

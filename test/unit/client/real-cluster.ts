@@ -9,7 +9,7 @@ import { freePorts } from "../../e2e/ports.ts";
 
 /** Three real servers that run in this process, on real sockets and disks. */
 export class RealCluster {
-  readonly folder = mkdtempSync(join(tmpdir(), "kvraft-cluster-"));
+  readonly directory = mkdtempSync(join(tmpdir(), "kvraft-cluster-"));
   readonly addresses: readonly Address[] = [0, 1, 2].map(() => ({ host: "127.0.0.1", port: freePort() }));
   readonly servers = new Map<number, KVServer>();
 
@@ -17,7 +17,7 @@ export class RealCluster {
     return {
       me,
       servers: this.addresses,
-      dataDir: join(this.folder, `n${me}`),
+      dataDir: join(this.directory, `n${me}`),
       timings: defaultTimings,
       limits: defaultLimits,
       history: defaultHistory,
@@ -49,7 +49,7 @@ export class RealCluster {
   /** Stops all servers and deletes their data. */
   async end(): Promise<void> {
     await Promise.all([...this.servers.values()].map((server) => server.stop()));
-    rmSync(this.folder, { recursive: true });
+    rmSync(this.directory, { recursive: true });
   }
 }
 

@@ -155,7 +155,7 @@ const failures: [name: string, behaviour: Behaviour, code: string, message: stri
     "Cannot read the snapshot of fake:5001: fake:5001 did not answer within",
   ],
   [
-    "is damaged on the way",
+    "is corrupt on the way",
     { crc: 1 },
     "Damaged",
     "Cannot read the snapshot of fake:5001: found the checksum 09e1c092, wanted 00000001; open a new snapshot",

@@ -131,7 +131,7 @@ test("a program may change its buffers right after a call", async () => {
   expect((await world.wait(db.iterator().all())).join()).toBe("a,a,b,b");
 });
 
-test("a folder is refused as a cluster", () => {
+test("a directory is refused as a cluster", () => {
   expect(() => new KvraftClusterLevel("./data")).toThrow("a URL looks like kvraft://");
   expect(() => new KvraftClusterLevel({} as never)).toThrow("wanted a URL such as");
 });

@@ -317,14 +317,14 @@ describe("a configuration with a problem", () => {
       "n.yml:3: servers[0].<<: found the alias *a without an earlier anchor; wanted a mapping, such as the alias of one",
     ],
     [
-      "a data folder without a name",
+      "a data directory without a name",
       `me: 0\n${three}dataDir: ""\n`,
       'n.yml:6: dataDir: found ""; wanted a path as text',
     ],
     [
-      "a data folder that begins with ~name",
+      "a data directory that begins with ~name",
       `me: 0\n${three}dataDir: ~anna/kvraft\n`,
-      'n.yml:6: dataDir: found "~anna/kvraft"; wanted a full path, because ~ stands only for the home folder of this process, as in ~/data (./~ is a folder of that name)',
+      'n.yml:6: dataDir: found "~anna/kvraft"; wanted a full path, because ~ stands only for the home directory of this process, as in ~/data (./~ is a directory of that name)',
     ],
     [
       "a section that is not a mapping",

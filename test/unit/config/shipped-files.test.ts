@@ -10,8 +10,8 @@ import {
 } from "../../../src/config/defaults.ts";
 import { parseServerConfig } from "../../../src/config/server-config.ts";
 
-const folder = join(import.meta.dir, "../../../config");
-const read = (name: string) => readFileSync(join(folder, name), "utf8");
+const directory = join(import.meta.dir, "../../../config");
+const read = (name: string) => readFileSync(join(directory, name), "utf8");
 
 const local = [5001, 5002, 5003].map((port) => ({ host: "127.0.0.1", port }));
 

@@ -4,8 +4,8 @@ import { afterAll, afterEach, expect, mock, spyOn, test } from "bun:test";
 import * as fs from "node:fs";
 import { BunDisk } from "../../../src/env/disk/bun-disk.ts";
 import { LevelDB } from "../../../src/leveldb/embedded/embedded-level-db.ts";
-import { UnreadableFile } from "../../../src/lib/damage.ts";
-import { cleanUp, temporaryFolder } from "../../e2e/processes.ts";
+import { UnreadableFile } from "../../../src/lib/corrupt-file.ts";
+import { cleanUp, temporaryDirectory } from "../../e2e/processes.ts";
 import { entriesOf } from "./machine.ts";
 
 afterAll(cleanUp);
@@ -14,14 +14,17 @@ afterEach(() => mock.restore());
 const { readSync, readFileSync } = fs;
 const keys = Array.from({ length: 40 }, (_, at) => `key ${at + 10}`);
 
-/** Makes a closed database, and returns its folder and the path of the file with this ending. */
-function filled(ending: string): { folder: string; path: string } {
-  const folder = temporaryFolder();
-  const database = LevelDB.open(folder, { createIfMissing: true });
+/** Makes a closed database, and returns its directory and the path of the file with this ending. */
+function filled(ending: string): { directory: string; path: string } {
+  const directory = temporaryDirectory();
+  const database = LevelDB.open(directory, { createIfMissing: true });
   for (const key of keys) database.put(key, "v".repeat(1000));
   if (ending === ".run") database.compactRange();
   database.close();
-  return { folder, path: `${folder}/${fs.readdirSync(folder).find((name) => name.endsWith(ending))}` };
+  return {
+    directory,
+    path: `${directory}/${fs.readdirSync(directory).find((name) => name.endsWith(ending))}`,
+  };
 }
 
 /** Lets the reads fail that include this byte of the file. `fails` gets the number of such a read, from 1 on. */
@@ -51,8 +54,8 @@ function spoil(
   }) as typeof readFileSync);
 }
 
-function missingKeys(folder: string): string[] {
-  using database = LevelDB.open(folder, { paranoidChecks: true });
+function missingKeys(directory: string): string[] {
+  using database = LevelDB.open(directory, { paranoidChecks: true });
   const found = new Map(entriesOf(database));
   return keys.filter((key) => !found.has(key));
 }
@@ -61,51 +64,51 @@ test.each([
   [0, 0],
   [20_000, 3],
 ])("a bad sector at byte %d of a run costs %d rows", (byte, rowsLost) => {
-  const { folder, path } = filled(".run");
+  const { directory, path } = filled(".run");
   spoil(path, byte);
-  expect(LevelDB.repair(folder).damagedFiles).toMatchObject([{ rowsLost }]);
-  expect(missingKeys(folder)).toHaveLength(rowsLost);
+  expect(LevelDB.repair(directory).damagedFiles).toMatchObject([{ rowsLost }]);
+  expect(missingKeys(directory)).toHaveLength(rowsLost);
 });
 
 test("a bad sector in the log costs only its writes", () => {
-  const { folder, path } = filled(".wal");
+  const { directory, path } = filled(".wal");
   spoil(path, 20_000);
-  expect(() => LevelDB.open(folder)).toThrow("EIO");
+  expect(() => LevelDB.open(directory)).toThrow("EIO");
   expect(() => new BunDisk().read(path)).toThrow(UnreadableFile);
-  expect(LevelDB.repair(folder).lostWrites).toEqual([{ first: 16, last: 20 }]);
-  expect(missingKeys(folder)).toEqual(keys.slice(15, 20));
+  expect(LevelDB.repair(directory).lostWrites).toEqual([{ first: 16, last: 20 }]);
+  expect(missingKeys(directory)).toEqual(keys.slice(15, 20));
 });
 
 test("a bad sector at the end of the log is reported, although no later write shows a gap", () => {
-  const { folder, path } = filled(".wal");
+  const { directory, path } = filled(".wal");
   spoil(path, fs.statSync(path).size - 1);
-  const { unreadableLogFiles, text } = LevelDB.repair(folder);
-  expect(unreadableLogFiles.map((name) => `${folder}/${name}`)).toEqual([path]);
+  const { unreadableLogFiles, text } = LevelDB.repair(directory);
+  expect(unreadableLogFiles.map((name) => `${directory}/${name}`)).toEqual([path]);
   expect(text).toContain("The last writes may be lost");
-  expect(missingKeys(folder)).toEqual(keys.slice(-1));
+  expect(missingKeys(directory)).toEqual(keys.slice(-1));
 });
 
 test("a bad sector in MANIFEST costs no key", () => {
-  const { folder, path } = filled("MANIFEST");
+  const { directory, path } = filled("MANIFEST");
   spoil(path, 0);
-  expect(LevelDB.repair(folder).isManifestLost).toBe(true);
-  expect(missingKeys(folder)).toEqual([]);
+  expect(LevelDB.repair(directory).isManifestLost).toBe(true);
+  expect(missingKeys(directory)).toEqual([]);
 });
 
 test.each([1, 2])("a repair does not give up a sound MANIFEST because its read %d fails", (failing) => {
-  const { folder, path } = filled("MANIFEST");
+  const { directory, path } = filled("MANIFEST");
   spoil(path, 0, { fails: (read) => read === failing });
-  expect(() => LevelDB.repair(folder)).toThrow("call repair again");
-  expect(LevelDB.repair(folder).isChanged).toBe(false);
+  expect(() => LevelDB.repair(directory)).toThrow("call repair again");
+  expect(LevelDB.repair(directory).isChanged).toBe(false);
 });
 
 test.each(["MANIFEST", ".wal", ".run"])(
-  "a repair does not take a missing right to read %s for damage",
+  "a repair does not take a missing right to read %s for corruption",
   (ending) => {
-    const { folder, path } = filled(ending);
-    const names = fs.readdirSync(folder);
+    const { directory, path } = filled(ending);
+    const names = fs.readdirSync(directory);
     spoil(path, ending === "MANIFEST" ? 0 : 20_000, { code: "EACCES" });
-    expect(() => LevelDB.repair(folder)).toThrow("EACCES");
-    expect(fs.readdirSync(folder)).toEqual(names);
+    expect(() => LevelDB.repair(directory)).toThrow("EACCES");
+    expect(fs.readdirSync(directory)).toEqual(names);
   },
 );

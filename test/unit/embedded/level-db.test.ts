@@ -3,7 +3,7 @@ import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { ClassicLevel } from "classic-level";
 import { LevelDB, WriteBatch } from "../../../src/leveldb/embedded/embedded-level-db.ts";
 import { KvraftLevel } from "../../../src/leveldb/embedded/kvraft-level.ts";
-import { cleanUp, temporaryFolder } from "../../e2e/processes.ts";
+import { cleanUp, temporaryDirectory } from "../../e2e/processes.ts";
 import { failureOf } from "../leveldb/text-store.ts";
 import { entriesOf, Machine } from "./machine.ts";
 
@@ -18,34 +18,34 @@ const rejectionOf = (promise: Promise<unknown>) =>
   );
 
 test("open and destroy respect the lock, and destroy keeps other files", () => {
-  const folder = temporaryFolder();
-  expect(codeOf(() => LevelDB.open(folder))).toBe("NOT_FOUND");
-  const database = LevelDB.open(folder, create);
+  const directory = temporaryDirectory();
+  expect(codeOf(() => LevelDB.open(directory))).toBe("NOT_FOUND");
+  const database = LevelDB.open(directory, create);
   database.put("k", "v");
-  const names = readdirSync(folder);
-  expect([codeOf(() => LevelDB.open(folder)), codeOf(() => LevelDB.destroy(folder))]).toEqual([
+  const names = readdirSync(directory);
+  expect([codeOf(() => LevelDB.open(directory)), codeOf(() => LevelDB.destroy(directory))]).toEqual([
     "LOCKED",
     "LOCKED",
   ]);
-  expect(readdirSync(folder)).toEqual(names);
+  expect(readdirSync(directory)).toEqual(names);
   database.close();
-  expect(codeOf(() => LevelDB.open(folder, { errorIfExists: true }))).toBe("EXISTS");
-  writeFileSync(`${folder}/other.wal`, "");
-  LevelDB.destroy(folder);
-  expect(readdirSync(folder)).toEqual(["other.wal"]);
+  expect(codeOf(() => LevelDB.open(directory, { errorIfExists: true }))).toBe("EXISTS");
+  writeFileSync(`${directory}/other.wal`, "");
+  LevelDB.destroy(directory);
+  expect(readdirSync(directory)).toEqual(["other.wal"]);
 });
 
-test("a folder of Google's LevelDB stays as it is", async () => {
-  const folder = temporaryFolder();
-  const classic = new ClassicLevel(folder);
+test("a directory of Google's LevelDB stays as it is", async () => {
+  const directory = temporaryDirectory();
+  const classic = new ClassicLevel(directory);
   await classic.put("k", "v");
   await classic.close();
-  const names = readdirSync(folder);
-  expect([codeOf(() => LevelDB.open(folder, create)), codeOf(() => LevelDB.destroy(folder))]).toEqual([
+  const names = readdirSync(directory);
+  expect([codeOf(() => LevelDB.open(directory, create)), codeOf(() => LevelDB.destroy(directory))]).toEqual([
     "FORMAT",
     "FORMAT",
   ]);
-  expect(readdirSync(folder)).toEqual(names);
+  expect(readdirSync(directory)).toEqual(names);
 });
 
 test.each([
@@ -116,7 +116,7 @@ test("a large key and a large value survive the log and a flush", () => {
 });
 
 async function filledLevel(): Promise<KvraftLevel> {
-  const level = new KvraftLevel(temporaryFolder());
+  const level = new KvraftLevel(temporaryDirectory());
   await level.batch(
     Array.from({ length: 5000 }, (_, at) => ({
       type: "put",
@@ -129,7 +129,7 @@ async function filledLevel(): Promise<KvraftLevel> {
 }
 
 test("KvraftLevel supports what its page says, and reports the lock as classic-level does", async () => {
-  await using level = new KvraftLevel(temporaryFolder());
+  await using level = new KvraftLevel(temporaryDirectory());
   const flags =
     "permanence seek implicitSnapshots explicitSnapshots has getSync createIfMissing errorIfExists deferredOpen streams";
   expect(level.supports).toMatchObject({
@@ -151,7 +151,7 @@ test("close waits for clear, and compactRange then frees the space", async () =>
   expect(await level.approximateSize("a", "z")).toBe(0);
 });
 
-test("a damaged file is LEVEL_CORRUPTION for a get and for each further read of an iterator", async () => {
+test("a corrupt file is LEVEL_CORRUPTION for a get and for each further read of an iterator", async () => {
   await using level = await filledLevel();
   await level.close();
   const path = `${level.location}/${readdirSync(level.location).find((name) => name.endsWith(".run"))}`;
@@ -184,30 +184,30 @@ test("a loop of awaited calls lets the event loop turn", async () => {
 test("destroy, repair and open keep a file of another program whose name looks like a run", () => {
   for (const content of ["", "#!/bin/sh\n".repeat(1000)])
     for (const state of ["no database", "whole", "no MANIFEST", "foreign MANIFEST"]) {
-      const folder = temporaryFolder();
+      const directory = temporaryDirectory();
       const hasDatabase = state === "whole" || state === "no MANIFEST";
       if (hasDatabase) {
-        using database = LevelDB.open(folder, create);
+        using database = LevelDB.open(directory, create);
         database.put("k", "v");
         database.compactRange();
       }
-      writeFileSync(`${folder}/20260101.run`, content);
-      if (state === "whole") LevelDB.open(folder).close();
-      if (state === "no MANIFEST") rmSync(`${folder}/MANIFEST`);
-      if (state === "no database") expect(codeOf(() => LevelDB.repair(folder))).toBe("NOT_FOUND");
+      writeFileSync(`${directory}/20260101.run`, content);
+      if (state === "whole") LevelDB.open(directory).close();
+      if (state === "no MANIFEST") rmSync(`${directory}/MANIFEST`);
+      if (state === "no database") expect(codeOf(() => LevelDB.repair(directory))).toBe("NOT_FOUND");
       if (state === "foreign MANIFEST") {
-        writeFileSync(`${folder}/MANIFEST`, "lib/Example.pm\n");
-        expect(codeOf(() => LevelDB.destroy(folder))).toBe("FORMAT");
-        rmSync(`${folder}/MANIFEST`);
+        writeFileSync(`${directory}/MANIFEST`, "lib/Example.pm\n");
+        expect(codeOf(() => LevelDB.destroy(directory))).toBe("FORMAT");
+        rmSync(`${directory}/MANIFEST`);
       }
-      LevelDB.destroy(folder);
-      expect(readdirSync(folder), state).toEqual(["20260101.run"]);
+      LevelDB.destroy(directory);
+      expect(readdirSync(directory), state).toEqual(["20260101.run"]);
     }
 });
 
 test("clear is ordered with the writes before and after it, although none is awaited", async () => {
-  const folder = temporaryFolder();
-  const database = new KvraftLevel(folder);
+  const directory = temporaryDirectory();
+  const database = new KvraftLevel(directory);
   const keys = Array.from({ length: 30_000 }, (_, at) => `key${String(at).padStart(20, "0")}`);
   await database.batch(keys.map((key) => ({ type: "put", key, value: "old" })));
   const last = keys.at(-1)!;

@@ -6,7 +6,7 @@ import { crc32 } from "../../../src/lib/checksum.ts";
 import { ByteWriter } from "../../../src/lib/codec.ts";
 import { eachSeed } from "../leveldb/seed.ts";
 import { failureOf } from "../leveldb/text-store.ts";
-import { entriesOf, folder, Machine } from "./machine.ts";
+import { directory, entriesOf, Machine } from "./machine.ts";
 
 const sync = { sync: true };
 const putOf = (key: string, value = "") => new WriteBatch().put(key, value);
@@ -46,7 +46,7 @@ test.each(["MANIFEST", "the oldest file of the log"])("the loss of %s is CORRUPT
   const database = machine.open();
   for (const key of "ab") database.put(key, key.repeat(2000), sync);
   machine.crash("kill");
-  machine.env.disk.remove(lost === "MANIFEST" ? `${folder}/MANIFEST` : machine.logPaths[0]!);
+  machine.env.disk.remove(lost === "MANIFEST" ? `${directory}/MANIFEST` : machine.logPaths[0]!);
   expect(failureOf(() => machine.open()).code).toBe("CORRUPTION");
 });
 
@@ -153,7 +153,7 @@ test("a small database opens without a flush, and an open on a full disk leaves 
   expect([entriesOf(database).length, database.getProperty("kvraft.runs")]).toEqual([3, "0"]);
 });
 
-test("whichever of two copies of a log is damaged, a repair keeps all writes", () => {
+test("whichever of two copies of a log is corrupt, a repair keeps all writes", () => {
   for (const damaged of [0, 1]) {
     const machine = new Machine();
     const database = machine.open();
@@ -163,7 +163,7 @@ test("whichever of two copies of a log is damaged, a repair keeps all writes", (
     machine.open().close();
     machine.disk.load(original);
     machine.disk.flip(machine.logPaths[damaged]!, 0, 0);
-    LevelDB.repair(folder, { env: machine.env });
+    LevelDB.repair(directory, { env: machine.env });
     expect(entriesOf(machine.open())).toHaveLength(3);
   }
 });

@@ -11,7 +11,7 @@ import { MemoryWorkers } from "../leveldb/memory-workers.ts";
 /** A `kill -9`, or a power cut with this fate of the bytes that were not synced. */
 export type Crash = "kill" | Fate;
 
-export const folder = "database";
+export const directory = "database";
 
 /** A machine with the disk and the time of the simulator, on which one process after the other uses a database. */
 export class Machine {
@@ -47,7 +47,7 @@ export class Machine {
   /** Opens the database with the smallest write buffer, so that a few writes cause a flush. */
   open(options: Options = {}): LevelDB {
     const sizes = { writeBufferSize: 1024, maxFileSize: 65_536 };
-    return LevelDB.open(folder, { createIfMissing: true, ...sizes, ...options, env: this.env });
+    return LevelDB.open(directory, { createIfMissing: true, ...sizes, ...options, env: this.env });
   }
 
   /** Ends the process, and starts the next one. */

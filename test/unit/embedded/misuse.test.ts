@@ -3,34 +3,34 @@ import { expect, test } from "bun:test";
 import { replaceFile } from "../../../src/env/disk/replace-file.ts";
 import { LevelDB, WriteBatch } from "../../../src/leveldb/embedded/embedded-level-db.ts";
 import { toUtf8 } from "../../../src/lib/bytes.ts";
-import { contentOf } from "../leveldb/folder-content.ts";
+import { contentOf } from "../leveldb/directory-content.ts";
 import { failureOf } from "../leveldb/text-store.ts";
-import { entriesOf, folder, Machine } from "./machine.ts";
+import { directory, entriesOf, Machine } from "./machine.ts";
 
 test("destroy, repair and open leave the MANIFEST of another program alone", () => {
   const { env } = new Machine();
-  env.disk.createFolder(folder);
-  replaceFile(env.disk, folder, "MANIFEST", toUtf8("lib/Example.pm\n"));
+  env.disk.createFolder(directory);
+  replaceFile(env.disk, directory, "MANIFEST", toUtf8("lib/Example.pm\n"));
   for (const use of [LevelDB.destroy, LevelDB.repair, LevelDB.open])
-    expect(failureOf(() => use(folder, { env })).code).toBe("FORMAT");
-  expect(env.disk.list(folder)).toEqual(["MANIFEST"]);
+    expect(failureOf(() => use(directory, { env })).code).toBe("FORMAT");
+  expect(env.disk.list(directory)).toEqual(["MANIFEST"]);
 });
 
 test("an open that refuses an old copy of MANIFEST does not remove the newer files first", () => {
   const machine = new Machine();
   const { env } = machine;
   const database = machine.open();
-  const old = env.disk.read(`${folder}/MANIFEST`)!;
+  const old = env.disk.read(`${directory}/MANIFEST`)!;
   database.put("flushed", "1");
   database.compactRange();
   database.put("logged", "2");
   database.close();
-  replaceFile(env.disk, folder, "MANIFEST", old);
-  const before = contentOf(env.disk, folder);
+  replaceFile(env.disk, directory, "MANIFEST", old);
+  const before = contentOf(env.disk, directory);
   expect(failureOf(() => machine.open()).code).toBe("CORRUPTION");
-  expect(contentOf(env.disk, folder)).toEqual(before);
-  env.disk.remove(`${folder}/MANIFEST`);
-  LevelDB.repair(folder, { env });
+  expect(contentOf(env.disk, directory)).toEqual(before);
+  env.disk.remove(`${directory}/MANIFEST`);
+  LevelDB.repair(directory, { env });
   expect(entriesOf(machine.open())).toHaveLength(2);
 });
 

@@ -1,11 +1,11 @@
 import { afterAll, expect, test } from "bun:test";
-import { cleanUp, temporaryFolder, track } from "../../e2e/processes.ts";
+import { cleanUp, temporaryDirectory, track } from "../../e2e/processes.ts";
 import type { SuiteResult } from "./official-suite.ts";
 
 afterAll(cleanUp);
 
 async function runSuite(...flags: string[]): Promise<SuiteResult> {
-  const command = [process.execPath, ...flags, `${import.meta.dir}/suite-main.ts`, temporaryFolder()];
+  const command = [process.execPath, ...flags, `${import.meta.dir}/suite-main.ts`, temporaryDirectory()];
   const child = track(Bun.spawn(command, { stdout: "pipe", stderr: "inherit" }));
   const output = await child.stdout.text();
   expect(await child.exited).toBe(0);

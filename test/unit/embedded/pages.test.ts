@@ -2,7 +2,7 @@
 import { afterAll, expect, test } from "bun:test";
 import { readFileSync, writeFileSync } from "node:fs";
 import { resolve } from "node:path";
-import { cleanUp, temporaryFolder, track } from "../../e2e/processes.ts";
+import { cleanUp, temporaryDirectory, track } from "../../e2e/processes.ts";
 
 afterAll(cleanUp);
 
@@ -17,7 +17,7 @@ test.each(["docs/level.md", "docs/reference/embedded.md"])(
   async (page) => {
     const programs = [...readFileSync(page, "utf8").matchAll(/```ts\n([^`]*"kvraft\/level[\s\S]*?)```/g)];
     expect(programs.length).toBeGreaterThan(0);
-    const cwd = temporaryFolder();
+    const cwd = temporaryDirectory();
     for (const [, program] of programs) {
       writeFileSync(
         `${cwd}/example.ts`,

@@ -3,7 +3,7 @@ import { afterAll, expect, test } from "bun:test";
 import { ClassicLevel } from "classic-level";
 import { MemoryLevel } from "memory-level";
 import { KvraftLevel } from "../../../src/leveldb/embedded/kvraft-level.ts";
-import { cleanUp, temporaryFolder, track } from "../../e2e/processes.ts";
+import { cleanUp, temporaryDirectory, track } from "../../e2e/processes.ts";
 import { canMount, mountTmpfs, resizeTmpfs } from "../../e2e/tmpfs.ts";
 import { eachSeedLater } from "../leveldb/seed.ts";
 import { entriesAfter, operationsOf } from "./numbered-writes.ts";
@@ -11,11 +11,11 @@ import { entriesAfter, operationsOf } from "./numbered-writes.ts";
 afterAll(cleanUp);
 
 /** Runs writer-main.ts, and kills it when it has acknowledged the write `killAt`. */
-async function runWriter(folder: string, { writes = 20_000, bufferBytes = 65_536, killAt = Infinity }) {
+async function runWriter(directory: string, { writes = 20_000, bufferBytes = 65_536, killAt = Infinity }) {
   const command = [
     process.execPath,
     `${import.meta.dir}/writer-main.ts`,
-    folder,
+    directory,
     `${writes}`,
     `${bufferBytes}`,
   ];
@@ -30,21 +30,21 @@ async function runWriter(folder: string, { writes = 20_000, bufferBytes = 65_536
   return { acknowledged, status: await child.exited, errors: await child.stderr.text() };
 }
 
-async function entriesIn(folder: string): Promise<[string, string][]> {
-  await using database = new KvraftLevel(folder, { createIfMissing: false });
+async function entriesIn(directory: string): Promise<[string, string][]> {
+  await using database = new KvraftLevel(directory, { createIfMissing: false });
   return await database.iterator().all();
 }
 
 test("after each kill -9 the database equals twins that got all acknowledged writes, or one more", () =>
   eachSeedLater(1, async (prng) => {
-    const folder = temporaryFolder();
-    await using classic = new ClassicLevel(temporaryFolder());
+    const directory = temporaryDirectory();
+    await using classic = new ClassicLevel(temporaryDirectory());
     await using memory = new MemoryLevel();
     let written = 0;
     for (let kill = 0; kill < 5; kill++) {
-      const { acknowledged, errors } = await runWriter(folder, { killAt: written + prng.int(1, 1000) });
+      const { acknowledged, errors } = await runWriter(directory, { killAt: written + prng.int(1, 1000) });
       expect(errors).toBe("");
-      const entries = await entriesIn(folder);
+      const entries = await entriesIn(directory);
       const last = Number(new Map(entries).get("last"));
       expect([acknowledged, acknowledged + 1]).toContain(last);
       const operations = Array.from({ length: last - written }, (_, at) =>
@@ -58,15 +58,15 @@ test("after each kill -9 the database equals twins that got all acknowledged wri
   }));
 
 test("a program that has a worker and does not close its database ends, and keeps its writes", async () => {
-  const folder = temporaryFolder();
-  expect(await runWriter(folder, { writes: 1000 })).toEqual({ acknowledged: 1000, status: 0, errors: "" });
-  expect(await entriesIn(folder)).toEqual(entriesAfter(Array(1000).fill("")));
+  const directory = temporaryDirectory();
+  expect(await runWriter(directory, { writes: 1000 })).toEqual({ acknowledged: 1000, status: 0, errors: "" });
+  expect(await entriesIn(directory)).toEqual(entriesAfter(Array(1000).fill("")));
 });
 
 test.if(canMount)("a full disk refuses writes, allows reads, and loses nothing", async () => {
-  const folder = mountTmpfs("512k")!;
-  const { acknowledged, status, errors } = await runWriter(folder, { bufferBytes: 1 << 24 });
+  const directory = mountTmpfs("512k")!;
+  const { acknowledged, status, errors } = await runWriter(directory, { bufferBytes: 1 << 24 });
   expect([status, errors]).toEqual([0, `LEVEL_IO_ERROR NO_SPACE ${acknowledged}\n`]);
-  expect(resizeTmpfs(folder, "16m")).toBe(true);
-  expect(await entriesIn(folder)).toEqual(entriesAfter(Array(acknowledged).fill("")));
+  expect(resizeTmpfs(directory, "16m")).toBe(true);
+  expect(await entriesIn(directory)).toEqual(entriesAfter(Array(acknowledged).fill("")));
 });

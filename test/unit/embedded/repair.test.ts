@@ -2,15 +2,15 @@ import { afterAll, expect, test } from "bun:test";
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { LevelDB } from "../../../src/leveldb/embedded/embedded-level-db.ts";
 import { KvraftLevel } from "../../../src/leveldb/embedded/kvraft-level.ts";
-import { cleanUp, temporaryFolder } from "../../e2e/processes.ts";
-import { entriesOf, folder, Machine } from "./machine.ts";
+import { cleanUp, temporaryDirectory } from "../../e2e/processes.ts";
+import { directory, entriesOf, Machine } from "./machine.ts";
 
 afterAll(cleanUp);
 
 test.each([1, 2, 3])(
-  "a repair keeps the other writes of a log in which write %d is damaged",
+  "a repair keeps the other writes of a log in which write %d is corrupt",
   async (lost) => {
-    const location = temporaryFolder();
+    const location = temporaryDirectory();
     const database = LevelDB.open(location, { createIfMissing: true });
     const keys = ["key 1", "key 2", "key 3"];
     for (const key of keys) database.put(key, "value");
@@ -47,8 +47,8 @@ test("without MANIFEST a repair finds all writes, wherever a flush was interrupt
     machine.dieAfter(steps);
     expect(() => database.compactRange()).toThrow();
     machine.crash("kill");
-    machine.env.disk.remove(`${folder}/MANIFEST`);
-    expect(LevelDB.repair(folder, { env: machine.env })).toMatchObject({
+    machine.env.disk.remove(`${directory}/MANIFEST`);
+    expect(LevelDB.repair(directory, { env: machine.env })).toMatchObject({
       isManifestLost: true,
       lostWrites: [],
     });
@@ -67,6 +67,6 @@ test("without MANIFEST a repair does not claim that compacted deletions are lost
   database.compactRange();
   database.put("c", "value");
   database.close();
-  machine.env.disk.remove(`${folder}/MANIFEST`);
-  expect(LevelDB.repair(folder, { env: machine.env }).text).toContain("may be no loss");
+  machine.env.disk.remove(`${directory}/MANIFEST`);
+  expect(LevelDB.repair(directory, { env: machine.env }).text).toContain("may be no loss");
 });

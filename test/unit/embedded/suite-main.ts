@@ -1,5 +1,5 @@
 /**
- * Runs the official suite on KvraftLevel, below the folder that the argument names, and prints the result as JSON. It has
+ * Runs the official suite on KvraftLevel, below the directory that the argument names, and prints the result as JSON. It has
  * a process of its own, because the suite leaves hundreds of databases open. It ends at the first failure.
  */
 import { KvraftLevel } from "../../../src/leveldb/embedded/kvraft-level.ts";

@@ -3,10 +3,10 @@ import { afterAll, expect, test } from "bun:test";
 import { ClassicLevel } from "classic-level";
 import { MemoryLevel } from "memory-level";
 import { KvraftLevel } from "../../../src/leveldb/embedded/kvraft-level.ts";
-import { atEnd, cleanUp, temporaryFolder } from "../../e2e/processes.ts";
+import { atEnd, cleanUp, temporaryDirectory } from "../../e2e/processes.ts";
 import { repetitions } from "../../faults/repetitions.ts";
 import { eachSeedLater } from "../leveldb/seed.ts";
-import { folder, Machine } from "./machine.ts";
+import { directory, Machine } from "./machine.ts";
 import {
   type Database,
   drawOperations,
@@ -24,7 +24,7 @@ const steps = Number(process.env["STEPS"] ?? 1500);
 const small = { ...encodings, writeBufferSize: 16_384, maxFileSize: 32_768, cacheSize: 16_384 };
 
 function references(): Database[] {
-  const classic = new ClassicLevel(temporaryFolder(), encodings);
+  const classic = new ClassicLevel(temporaryDirectory(), encodings);
   // After a failed test, the garbage collection of an open classic-level would abort the process.
   atEnd(() => classic.close());
   return [classic, new MemoryLevel(encodings)] as unknown as Database[];
@@ -32,7 +32,7 @@ function references(): Database[] {
 
 test("twins agree across flushes, compactions, and opens with other compression", () =>
   eachSeedLater(repetitions(1, 2), async (prng) => {
-    const own = new KvraftLevel<Buffer, Buffer>(temporaryFolder(), small);
+    const own = new KvraftLevel<Buffer, Buffer>(temporaryDirectory(), small);
     const others = references();
     const twins = () => [own, ...others].map((database: Database) => ({ database }));
     await own.close();
@@ -58,7 +58,7 @@ test("twins agree across kills and power cuts of the simulated disk", () =>
     const writes: Operation[][] = [];
     let [copied, safe, lost] = [0, 0, 0];
     for (let life = 0; life < steps / 50; life++) {
-      const own = new KvraftLevel<Buffer, Buffer>(folder, { ...small, env: machine.env });
+      const own = new KvraftLevel<Buffer, Buffer>(directory, { ...small, env: machine.env });
       const survived = Number((await own.get(key))?.toString() ?? 0);
       expect(survived).toBeGreaterThanOrEqual(safe);
       lost += writes.splice(survived).length;

@@ -1,7 +1,7 @@
 import { afterAll, expect, test } from "bun:test";
 import { writeFileSync } from "node:fs";
 import { newKeyFile, readKeyFile } from "../../../src/env/storage/backup-keys.ts";
-import { cleanUp, temporaryFolder } from "../backup/folders.ts";
+import { cleanUp, temporaryDirectory } from "../backup/directories.ts";
 
 afterAll(cleanUp);
 
@@ -9,7 +9,7 @@ const [{ text, publicKey }, other] = [await newKeyFile(), await newKeyFile()];
 const secret = /AGE-SECRET\S+/.exec(text)[0];
 
 function read(content) {
-  const path = `${temporaryFolder()}/key`;
+  const path = `${temporaryDirectory()}/key`;
   writeFileSync(path, content);
   return readKeyFile(path).catch(({ message }) => message);
 }

@@ -62,7 +62,7 @@ test("bytes that were written at offsets are read back, and a read stops at the 
   expect(Buffer.from(disk.read(path)!).subarray(0, 5).toString()).toBe("hello");
 });
 
-test("createFolder syncs the names of the new folder and of all new parents", () => {
+test("createFolder syncs the names of the new directory and of all new parents", () => {
   const spied = spyOn(fs, "fsyncSync");
   const opened = spyOn(fs, "openSync");
   try {
@@ -79,25 +79,25 @@ test("createFolder syncs the names of the new folder and of all new parents", ()
   }
 });
 
-test("a list has only files, in order, and a missing folder or file is not an error", () => {
-  const folder = join(root, "list");
-  expect(disk.list(folder)).toEqual([]);
-  disk.createFolder(join(folder, "inner"));
-  for (const name of ["b", "a", "C"]) disk.open(join(folder, name), "create").close();
-  expect(disk.list(folder)).toEqual(["C", "a", "b"]);
-  disk.rename(join(folder, "a"), join(folder, "d"));
-  disk.remove(join(folder, "b"), "soon");
-  expect(disk.exists(join(folder, "b"))).toBe(false);
-  disk.remove(join(folder, "b"), "soon");
-  disk.remove(join(folder, "b"));
-  expect(disk.list(folder)).toEqual(["C", "d"]);
-  expect(disk.exists(join(folder, "d"))).toBe(true);
-  expect(disk.exists(join(folder, "a"))).toBe(false);
-  expect(disk.read(join(folder, "a"))).toBeUndefined();
+test("a list has only files, in order, and a missing directory or file is not an error", () => {
+  const directory = join(root, "list");
+  expect(disk.list(directory)).toEqual([]);
+  disk.createFolder(join(directory, "inner"));
+  for (const name of ["b", "a", "C"]) disk.open(join(directory, name), "create").close();
+  expect(disk.list(directory)).toEqual(["C", "a", "b"]);
+  disk.rename(join(directory, "a"), join(directory, "d"));
+  disk.remove(join(directory, "b"), "soon");
+  expect(disk.exists(join(directory, "b"))).toBe(false);
+  disk.remove(join(directory, "b"), "soon");
+  disk.remove(join(directory, "b"));
+  expect(disk.list(directory)).toEqual(["C", "d"]);
+  expect(disk.exists(join(directory, "d"))).toBe(true);
+  expect(disk.exists(join(directory, "a"))).toBe(false);
+  expect(disk.read(join(directory, "a"))).toBeUndefined();
 });
 
 describe("an error names the action, the path and the solution", () => {
-  test("for a missing file, an existing file and a folder", () => {
+  test("for a missing file, an existing file and a directory", () => {
     const missing = join(root, "none/file");
     for (const run of [
       () => disk.open(missing, "write"),
@@ -229,18 +229,18 @@ describe("a lock", () => {
     lock!.release();
   });
 
-  test("on a link, a folder, a pipe or a file with content fails, because it would exclude no other process", () => {
+  test("on a link, a directory, a pipe or a file with content fails, because it would exclude no other process", () => {
     const path = (name: string) => join(root, `LOCK-${name}`);
     fs.writeFileSync(path("target"), "");
     fs.symlinkSync(path("target"), path("link"));
     fs.symlinkSync(path("nowhere"), path("dangling"));
-    fs.mkdirSync(path("folder"));
+    fs.mkdirSync(path("directory"));
     execFileSync("mkfifo", [path("pipe")]);
     fs.writeFileSync(path("written"), "1234\n");
     const found = {
       link: "it is a symbolic link",
       dangling: "it is a symbolic link",
-      folder: "it is a folder",
+      directory: "it is a directory",
       pipe: "it is a named pipe",
       written: "it has 5 bytes",
     };
@@ -255,18 +255,18 @@ describe("a lock", () => {
   });
 
   test("makes no other file, because a full disk has no space for it", () => {
-    const folder = fs.mkdtempSync(join(root, "alone-"));
-    const lock = disk.lock(join(folder, "LOCK"));
-    expect(fs.readdirSync(folder)).toEqual(["LOCK"]);
+    const directory = fs.mkdtempSync(join(root, "alone-"));
+    const lock = disk.lock(join(directory, "LOCK"));
+    expect(fs.readdirSync(directory)).toEqual(["LOCK"]);
     lock!.release();
   });
 
   test("stays when the same process tries to lock the file again, also through another path", () => {
-    const folder = fs.mkdtempSync(join(root, "held-"));
-    const path = join(folder, "LOCK");
+    const directory = fs.mkdtempSync(join(root, "held-"));
+    const path = join(directory, "LOCK");
     const lock = disk.lock(path);
-    fs.symlinkSync(folder, `${folder}-link`);
-    expect(disk.lock(`${folder}-link/LOCK`)).toBeUndefined();
+    fs.symlinkSync(directory, `${directory}-link`);
+    expect(disk.lock(`${directory}-link/LOCK`)).toBeUndefined();
     const script = join(root, "second.ts");
     fs.writeFileSync(
       script,
@@ -277,7 +277,7 @@ describe("a lock", () => {
     lock!.release();
   });
 
-  test("in a missing folder is an error, and does not look like a lock of another process", () => {
+  test("in a missing directory is an error, and does not look like a lock of another process", () => {
     const error = errorOf(() => disk.lock(join(root, "none/LOCK")));
     expect(error.message).toContain(`Cannot lock "${join(root, "none/LOCK")}"`);
   });

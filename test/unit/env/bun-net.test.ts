@@ -325,14 +325,14 @@ test.skipIf(!hasSilentNetwork)("a cancelled dial to a silent host holds no descr
 test.skipIf(!hasSilentNetwork)(
   "hanging lookups delay neither the event loop, nor files, nor other dials",
   () => {
-    const folder = mkdtempSync(join(tmpdir(), "kvraft-resolver-"));
+    const directory = mkdtempSync(join(tmpdir(), "kvraft-resolver-"));
     try {
-      expect(inSilentNetwork("hanging-lookups.ts", folder)).toBe(
+      expect(inSilentNetwork("hanging-lookups.ts", directory)).toBe(
         "40 lookups hang: the loop goes on, files are written, an address and localhost are reached, " +
           "8 dials failed with: too many lookups of host names are under way\n",
       );
     } finally {
-      rmSync(folder, { recursive: true });
+      rmSync(directory, { recursive: true });
     }
   },
 );

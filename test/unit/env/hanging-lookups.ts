@@ -1,17 +1,17 @@
 /**
  * bun-net.test.ts runs this program in its own network and with its own mounts. The program installs a resolver that
  * never answers, looks up names, and hangs if anything waits for a lookup, which takes 150 s.
- * The argument is a folder for files.
+ * The argument is a directory for files.
  */
 import { spawnSync } from "node:child_process";
 import { fdatasync, openSync, write, writeFileSync } from "node:fs";
 import { BunNet } from "../../../src/env/net/bun-net.ts";
 import { lookupsMax } from "../../../src/env/net/host-names.ts";
 
-const [folder = ""] = process.argv.slice(2);
+const [directory = ""] = process.argv.slice(2);
 
-writeFileSync(`${folder}/resolv.conf`, "nameserver 127.0.0.77\noptions timeout:30 attempts:5\n");
-spawnSync("mount", ["--bind", `${folder}/resolv.conf`, "/etc/resolv.conf"], { stdio: "inherit" });
+writeFileSync(`${directory}/resolv.conf`, "nameserver 127.0.0.77\noptions timeout:30 attempts:5\n");
+spawnSync("mount", ["--bind", `${directory}/resolv.conf`, "/etc/resolv.conf"], { stdio: "inherit" });
 const received: number[] = [];
 await Bun.udpSocket({
   hostname: "127.0.0.77",
@@ -43,7 +43,7 @@ const hanging = lookupsMax + 8;
 for (let number = 0; number < hanging; number++) void dial(`dead${number}.example`, 5001);
 do await Bun.sleep(100);
 while (received.length < lookupsMax);
-const file = openSync(`${folder}/file`, "w");
+const file = openSync(`${directory}/file`, "w");
 const stored = new Promise<void>((resolve) => write(file, "bytes", () => fdatasync(file, () => resolve())));
 await stored;
 await dial("127.0.0.1", acceptor.port);

@@ -1,15 +1,18 @@
 import { afterAll, expect, test } from "bun:test";
 import { cgroupLimitReader } from "../../../src/env/memory-limit.ts";
-import { cleanUp, temporaryFolder } from "../../e2e/processes.ts";
+import { cleanUp, temporaryDirectory } from "../../e2e/processes.ts";
 
 afterAll(cleanUp);
 
 async function limitWith(groups, root, kind, files) {
-  const folder = temporaryFolder();
-  await Bun.write(`${folder}/cgroup`, `${groups}\n`);
-  await Bun.write(`${folder}/mountinfo`, `40 36 0:36 ${root} ${folder}/a\\040b rw shared:9 - ${kind}\n`);
-  for (const [path, text] of Object.entries(files)) await Bun.write(`${folder}/a b/${path}`, `${text}\n`);
-  return cgroupLimitReader(folder)();
+  const directory = temporaryDirectory();
+  await Bun.write(`${directory}/cgroup`, `${groups}\n`);
+  await Bun.write(
+    `${directory}/mountinfo`,
+    `40 36 0:36 ${root} ${directory}/a\\040b rw shared:9 - ${kind}\n`,
+  );
+  for (const [path, text] of Object.entries(files)) await Bun.write(`${directory}/a b/${path}`, `${text}\n`);
+  return cgroupLimitReader(directory)();
 }
 
 test.each([
@@ -29,5 +32,5 @@ test("cgroup v1 beside v2: a unit in a container", async () => {
 });
 
 test("without /proc there is no limit", () => {
-  expect(cgroupLimitReader(temporaryFolder())()).toBe(Infinity);
+  expect(cgroupLimitReader(temporaryDirectory())()).toBe(Infinity);
 });

@@ -6,11 +6,11 @@ import { cachedRead } from "../../../src/env/tables/cached-read.ts";
 import { systemCalls } from "../../../src/env/tables/page-reads.ts";
 import { SqliteTables } from "../../../src/env/tables/sqlite-tables.ts";
 import { ColdRead } from "../../../src/lib/cold-read.ts";
-import { isDamage } from "../../../src/lib/damage.ts";
+import { isCorruption } from "../../../src/lib/corrupt-file.ts";
 
-const folder = mkdtempSync(join(tmpdir(), "kvraft-page-reads-"));
-afterAll(() => rmSync(folder, { recursive: true }));
-const path = join(folder, "1.run");
+const directory = mkdtempSync(join(tmpdir(), "kvraft-page-reads-"));
+afterAll(() => rmSync(directory, { recursive: true }));
+const path = join(directory, "1.run");
 const blocks = Array.from({ length: 40 }, (_, at) => new Uint8Array(at === 20 ? 900_000 : 4000).fill(at));
 const builder = new SqliteTables().begin(path);
 for (const block of blocks) builder.add(block);
@@ -74,7 +74,7 @@ test("a fetch that fails is repeated on this thread, which reports the error", a
   });
   isBroken = true;
   const error = await whenWarm(() => table.block(3)).catch((thrown) => thrown);
-  expect([error.code, isDamage(error)]).toEqual(["IO_ERROR", true]);
+  expect([error.code, isCorruption(error)]).toEqual(["IO_ERROR", true]);
   table.close();
 });
 

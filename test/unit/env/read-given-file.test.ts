@@ -23,14 +23,14 @@ test("a missing file gives undefined, and so does a path below a file", () => {
     expect(readGivenFile(path, 7)).toBeUndefined();
 });
 
-test("a named pipe, a folder, an endless device and a circle of links are refused at once", () => {
+test("a named pipe, a directory, an endless device and a circle of links are refused at once", () => {
   const pipe = join(root, "pipe");
   expect(Bun.spawnSync(["mkfifo", pipe]).exitCode).toBe(0);
-  mkdirSync(join(root, "folder"));
+  mkdirSync(join(root, "directory"));
   symlinkSync(join(root, "circle"), join(root, "circle"));
   for (const [path, why] of [
     [pipe, "it is a named pipe, not an ordinary file"],
-    [join(root, "folder"), "it is a folder, not an ordinary file"],
+    [join(root, "directory"), "it is a directory, not an ordinary file"],
     ["/dev/zero", "it is a device, not an ordinary file"],
     [join(root, "circle"), "ELOOP"],
   ] as const)

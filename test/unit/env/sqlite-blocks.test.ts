@@ -4,12 +4,12 @@ import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { PageReads } from "../../../src/env/tables/page-reads.ts";
 import { SqliteBlocks, schema } from "../../../src/env/tables/sqlite-blocks.ts";
 import { LevelDB } from "../../../src/leveldb/embedded/embedded-level-db.ts";
-import { cleanUp, temporaryFolder } from "../../e2e/processes.ts";
+import { cleanUp, temporaryDirectory } from "../../e2e/processes.ts";
 
 afterAll(cleanUp);
 
 test("long blocks are read correctly when their pages are scattered over the file", () => {
-  const path = `${temporaryFolder()}/table`;
+  const path = `${temporaryDirectory()}/table`;
   const blocks = [300_000, 5000, 140_000].map((bytes) => crypto.getRandomValues(new Uint8Array(bytes)));
   const database = new Database(path);
   database.run(`PRAGMA synchronous = OFF; ${schema}`);
@@ -39,7 +39,7 @@ function reserve(path: string, bytes: number): void {
 test.each([0, 1, 12, 32, 255])(
   "pages with %d reserved bytes are read, and salvaged without the header",
   (reserved) => {
-    const path = `${temporaryFolder()}/table`;
+    const path = `${temporaryDirectory()}/table`;
     // All lengths around those at which a row gets its first and its second overflow page.
     const around = (length) => Array.from({ length: 40 }, (_, at) => length - 20 + at);
     const lengths = [0, 1, 4056, 200_000, ...around(4058 - reserved), ...around(8150 - 2 * reserved), 7];
@@ -64,20 +64,20 @@ test.each([0, 1, 12, 32, 255])(
 );
 
 test("a store whose files have 12 reserved bytes a page opens, and has all its keys", () => {
-  const folder = `${temporaryFolder()}/store`;
+  const directory = `${temporaryDirectory()}/store`;
   const valueAt = (at) =>
     Bun.hash(`${at}`)
       .toString(36)
       .repeat(at % 100 === 0 ? 900 : 3);
   const numbers = Array.from({ length: 3000 }, (_, at) => at);
-  const written = LevelDB.open(folder, { createIfMissing: true });
+  const written = LevelDB.open(directory, { createIfMissing: true });
   for (const at of numbers) written.put(`key${at}`, valueAt(at));
   written.compactRange();
   written.close();
-  const runs = readdirSync(folder).filter((name) => name.endsWith(".run"));
+  const runs = readdirSync(directory).filter((name) => name.endsWith(".run"));
   expect(runs).not.toEqual([]);
-  for (const name of runs) reserve(`${folder}/${name}`, 12);
-  const store = LevelDB.open(folder);
+  for (const name of runs) reserve(`${directory}/${name}`, 12);
+  const store = LevelDB.open(directory);
   const values = numbers.map((at) => Buffer.from(store.get(`key${at}`)!).toString());
   store.close();
   expect(values).toEqual(numbers.map(valueAt));

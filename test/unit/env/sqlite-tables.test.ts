@@ -15,14 +15,14 @@ import { KvraftError } from "../../../src/lib/error.ts";
 import { buildRun } from "./build-run.ts";
 import { failureOf, someBlocks, tablesConformance } from "./tables-conformance.ts";
 
-const folder = mkdtempSync(join(tmpdir(), "kvraft-tables-"));
+const directory = mkdtempSync(join(tmpdir(), "kvraft-tables-"));
 const tables = new SqliteTables();
 const disk = new BunDisk();
 const sources = join(import.meta.dir, "../../../src");
 let files = 0;
 
 function newPath(): string {
-  return join(folder, `${++files}.run`);
+  return join(directory, `${++files}.run`);
 }
 
 tablesConformance("SqliteTables", () => ({ tables, disk, path: newPath() }));
@@ -57,7 +57,7 @@ function descriptorsBelow(path: string): string[] {
  * Runs code in another process, whose files may have at most this number of blocks of 1024 bytes. Returns its output.
  */
 function runLimited(blocks: number, code: string): string {
-  const script = join(folder, `limited-${++files}.ts`);
+  const script = join(directory, `limited-${++files}.ts`);
   writeFileSync(
     script,
     `import { BunDisk } from ${JSON.stringify(join(sources, "env/disk/bun-disk.ts"))};
@@ -74,7 +74,7 @@ function measured(code: string): number {
   const path = newPath();
   const blocks = Array.from({ length: 2000 }, () => new Uint8Array(pageBlockBytes));
   buildRun(tables, path, blocks);
-  const script = join(folder, `measured-${++files}.ts`);
+  const script = join(directory, `measured-${++files}.ts`);
   writeFileSync(
     script,
     `import { SqliteTables } from ${JSON.stringify(join(sources, "env/tables/sqlite-tables.ts"))};
@@ -87,7 +87,7 @@ ${code}`,
 
 /** Mounts a file system of this size. Returns undefined when this user may not do that. */
 function mountTmpfs(size: string): string | undefined {
-  const place = join(folder, `small-${++files}`);
+  const place = join(directory, `small-${++files}`);
   mkdirSync(place);
   const mounted = Bun.spawnSync(["mount", "-t", "tmpfs", "-o", `size=${size}`, "tmpfs", place]);
   return mounted.exitCode === 0 ? place : undefined;
@@ -96,13 +96,13 @@ function mountTmpfs(size: string): string | undefined {
 const smallDisk = mountTmpfs("1m");
 afterAll(() => {
   if (smallDisk !== undefined) Bun.spawnSync(["umount", "-l", smallDisk]);
-  rmSync(folder, { recursive: true, force: true });
+  rmSync(directory, { recursive: true, force: true });
 });
 if (smallDisk === undefined) process.stdout.write("Skipped: a full disk; mounting a tmpfs takes root\n");
 
 describe("SqliteTables on real files", () => {
-  test("can read from a folder whose name has the special characters of a URI", () => {
-    const odd = join(folder, "a b?immutable=0&x#y%41;é");
+  test("can read from a directory whose name has the special characters of a URI", () => {
+    const odd = join(directory, "a b?immutable=0&x#y%41;é");
     mkdirSync(odd);
     const path = join(odd, "1.run");
     buildRun(tables, path, someBlocks(3));
@@ -127,7 +127,7 @@ describe("SqliteTables on real files", () => {
   });
 
   test("the error of a failed build names the file, and no file is left", () => {
-    const path = join(folder, "no such folder", "1.run");
+    const path = join(directory, "no such directory", "1.run");
     const failure = failureOf(() => buildRun(tables, path, someBlocks(1)));
     expect(failure.code).toBe("IO_ERROR");
     expect(failure.message).toContain(`Cannot build run "${path}": `);
@@ -137,7 +137,7 @@ describe("SqliteTables on real files", () => {
       throw new KvraftError("CORRUPTION", "Cannot read the source");
     }
     expect(failureOf(() => buildRun(tables, half, broken())).message).toBe("Cannot read the source");
-    expect([...new Bun.Glob(`${files}.run*`).scanSync(folder)]).toEqual([]);
+    expect([...new Bun.Glob(`${files}.run*`).scanSync(directory)]).toEqual([]);
   });
 
   test.if(process.platform === "linux")(
@@ -225,7 +225,7 @@ try {
 }`,
     );
     expect(told.trim()).toStartWith(`IO_ERROR Cannot build run "${path}": EFBIG`);
-    expect([...new Bun.Glob(`${path.split("/").at(-1)}*`).scanSync(folder)]).toEqual([]);
+    expect([...new Bun.Glob(`${path.split("/").at(-1)}*`).scanSync(directory)]).toEqual([]);
   });
 
   test("a write error that has passed counts as a lack of space, unless it keeps coming", () => {
@@ -270,7 +270,7 @@ try {
         }
       });
       expect(failure.code, shape).toBe("CORRUPTION");
-      expect(failure.message).toContain(`run "${path}": the file is damaged (`);
+      expect(failure.message).toContain(`run "${path}": the file is corrupt (`);
     }
   });
 });
@@ -306,7 +306,7 @@ console.log(String(count));`);
 describe("open files", () => {
   test("are at most the allowed number, and every table can still be read", () => {
     const some = new SqliteTables(3);
-    const place = join(folder, `${++files}-open`);
+    const place = join(directory, `${++files}-open`);
     mkdirSync(place);
     const opened = Array.from({ length: 12 }, (_, at) => {
       const path = join(place, `${at}.run`);
@@ -326,7 +326,7 @@ describe("open files", () => {
 
   test("are the files that were read last", () => {
     const some = new SqliteTables(2);
-    const place = join(folder, `${++files}-last`);
+    const place = join(directory, `${++files}-last`);
     mkdirSync(place);
     const [one, two, three] = ["one", "two", "three"].map((name) => {
       buildRun(some, join(place, name), [toUtf8(name)]);
@@ -340,7 +340,7 @@ describe("open files", () => {
   });
 
   test("are closed when the system has no descriptor left for a read or a build", () => {
-    const path = join(folder, `${++files}-few`);
+    const path = join(directory, `${++files}-few`);
     mkdirSync(path);
     const printed = runWithDescriptors(
       64,
@@ -367,7 +367,7 @@ console.log(read.join() === ["late", ...names].join());`,
 
 /** Runs code in another process that may open at most this number of files. Returns its output. */
 function runWithDescriptors(count: number, code: string): string {
-  const script = join(folder, `few-${++files}.ts`);
+  const script = join(directory, `few-${++files}.ts`);
   const place = JSON.stringify(join(sources, "env/tables/sqlite-tables.ts"));
   writeFileSync(script, `import { SqliteTables } from ${place};\n${code}`);
   const shell = `ulimit -n ${count}; exec "$0" "$1"`;

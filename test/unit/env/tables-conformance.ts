@@ -7,7 +7,7 @@ import { type Bytes, equalBytes, toUtf8 } from "../../../src/lib/bytes.ts";
 import { KvraftError } from "../../../src/lib/error.ts";
 import { buildRun } from "./build-run.ts";
 
-/** An implementation of Tables, the disk with its files, and the path of a new file in an existing folder. */
+/** An implementation of Tables, the disk with its files, and the path of a new file in an existing directory. */
 export interface TablesPlace {
   readonly tables: Tables;
   readonly disk: Disk;
@@ -171,7 +171,7 @@ export function tablesConformance(name: string, newPlace: () => TablesPlace): vo
       }
     });
 
-    test("damage in the middle gives CORRUPTION or other bytes, and never a crash", () => {
+    test("corruption in the middle gives CORRUPTION or other bytes, and never a crash", () => {
       const place = newPlace();
       const blocks = someBlocks(60);
       buildRun(place.tables, place.path, blocks);
@@ -253,7 +253,7 @@ function nameOf(path: string): string {
   return path.slice(path.lastIndexOf("/") + 1);
 }
 
-/** Returns the names in the folder that begin with the name of the file. */
+/** Returns the names in the directory that begin with the name of the file. */
 function namesBeside(disk: Disk, path: string): string[] {
   return disk.list(path.slice(0, path.lastIndexOf("/"))).filter((name) => name.startsWith(nameOf(path)));
 }

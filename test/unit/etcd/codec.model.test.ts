@@ -9,7 +9,7 @@ import { DecodeError } from "../../../src/lib/codec.ts";
 import { repetitions } from "../../faults/repetitions.ts";
 import { randomValue } from "./random-message.ts";
 
-// Goal: our codec and @bufbuild/protobuf read each other's bytes alike, also joined and damaged ones.
+// Goal: our codec and @bufbuild/protobuf read each other's bytes alike, also joined and corrupt ones.
 
 const seed = Number(process.env["SEED"] ?? 20_261_227);
 

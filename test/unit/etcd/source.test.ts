@@ -59,7 +59,7 @@ test("a long revision is read in steps", () => {
   expect([steps.length > 4, steps.at(-1).changes.length]).toEqual([true, 5000]);
 });
 
-test("damaged events are refused", () => {
+test("corrupt events are refused", () => {
   const whole = eventsOf([put(2, "a")]);
   for (const bytes of [whole.subarray(0, -1), eventsOf([{}]), Uint8Array.of(...whole, 8, 1)])
     expect(() => [...revisionsIn(bytes)]).toThrow(DecodeError);

@@ -53,8 +53,8 @@ test("a port that other machines can reach takes writes only with users or with 
 });
 
 test("the audit log records a request without credentials", async () => {
-  const folder = mkdtempSync(`${tmpdir()}/kvraft-audit-`);
-  const auditLog = `${folder}/audit`;
+  const directory = mkdtempSync(`${tmpdir()}/kvraft-audit-`);
+  const auditLog = `${directory}/audit`;
   const world = new HttpWorld(1);
   world.serve(world.machines[0]!, {}, { auditLog });
   const { users, auth } = world.client();
@@ -67,7 +67,7 @@ test("the audit log records a request without credentials", async () => {
     () => readFileSync(auditLog, "utf8").includes('"event":"refusal","request":"http"'),
     5000,
   );
-  rmSync(folder, { recursive: true });
+  rmSync(directory, { recursive: true });
 });
 
 test("a member that has not applied the users yet answers the right password with 503, not with 401", async () => {

@@ -44,13 +44,13 @@ async function fuzz(hasUsers: boolean): Promise<boolean> {
       else if (/^(key|value|operand)$/.test(field) && !required.includes(field)) required.push(field);
   // The fuzzer reuses the names that it sees, and would lock itself out.
   if (hasUsers) delete document.paths["/v1/users/{user}/password"];
-  await Bun.write(`${cluster.folder}/openapi.json`, JSON.stringify(document));
+  await Bun.write(`${cluster.directory}/openapi.json`, JSON.stringify(document));
   const flags = `--url ${url} --max-time ${seconds} --seed ${seed} --checks ${checks.join()} --request-timeout 60`;
   const quiet =
     "--suppress-health-check all --warnings off --generation-database none --phases examples,fuzzing,stateful";
   const login = Object.entries(headers).flatMap((header) => ["--header", header.join(": ")]);
   const command = [program, "run", "openapi.json", ...`${flags} ${quiet}`.split(" "), ...login];
-  const status = await Bun.spawn(command, { cwd: cluster.folder, stdout: "inherit" }).exited;
+  const status = await Bun.spawn(command, { cwd: cluster.directory, stdout: "inherit" }).exited;
   const metrics = await (await fetch(`${url}/metrics`, { headers })).text();
   const errors = cluster.servers.flatMap(({ log }) => log.match(/^\S+ error .*/gm) ?? []);
   console.log([...(metrics.match(/^kvraft_http_responses_total.*/gm) ?? []), ...errors].join("\n"));

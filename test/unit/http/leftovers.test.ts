@@ -3,8 +3,8 @@ import { mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { type Bytes, toUtf8 } from "../../../src/lib/bytes.ts";
 import { Exchange } from "../../../src/protocols/http1/exchange.ts";
+import { IterationBudget } from "../../../src/protocols/http1/iteration-budget.ts";
 import { SocketStream } from "../../../src/protocols/http1/socket-stream.ts";
-import { TurnBudget } from "../../../src/protocols/http1/turn-budget.ts";
 import { Account } from "../../../src/rpc/memory/ledger.ts";
 
 // Goal: the memory of a response is counted exactly as long as it is used, and a backup leaves no file behind.
@@ -22,7 +22,7 @@ async function exchangeWith(roomBytes: number) {
   };
   const socket = { remote: "client", write, shutdown() {}, terminate() {} };
   const stream = new SocketStream(socket, { clock, account, use() {}, rest() {}, gone() {} });
-  const exchange = new Exchange(stream, clock, new TurnBudget(clock));
+  const exchange = new Exchange(stream, clock, new IterationBudget(clock));
   stream.data(toUtf8("GET / HTTP/1.1\r\nHost: a\r\n\r\n"));
   await exchange.readHead();
   return { exchange, account, offered };
@@ -47,14 +47,14 @@ test("an idle connection does not count the memory of its last streamed response
   expect(account.bytes).toBe(0);
 });
 
-test("a process that exits during a backup removes the temporary folder", async () => {
-  const folder = mkdtempSync(`${tmpdir()}/kvraft-exit-`);
+test("a process that exits during a backup removes the temporary directory", async () => {
+  const directory = mkdtempSync(`${tmpdir()}/kvraft-exit-`);
   const program = `
     import { saveInThread } from "${import.meta.dir}/../../../src/backup/download.ts";
-    const host = { dataDir: "${folder}", build: { version: "0" } };
+    const host = { dataDir: "${directory}", build: { version: "0" } };
     await saveInThread({ bytes: 0, [Symbol.asyncIterator]: () => process.exit(7) }, host, new AbortController().signal);`;
   const status = await Bun.spawn([process.execPath, "-e", program]).exited;
-  const left = readdirSync(folder);
-  rmSync(folder, { recursive: true });
+  const left = readdirSync(directory);
+  rmSync(directory, { recursive: true });
   expect([status, left]).toEqual([7, []]);
 }, 60_000);

@@ -6,7 +6,7 @@ import { openEtcdPort } from "../../../src/server/assembly/etcd-port.ts";
 import { HttpWorld, RawHttp } from "./http-world.ts";
 
 // Goal: the HTTP port and the etcd port outlive the node that a rejoin replaces. Method: servers with a cluster key in
-// virtual time. A voter is away, so that the damaged one waits for its approval as long as a test likes.
+// virtual time. A voter is away, so that the corrupt one waits for its approval as long as a test likes.
 
 const settings = { rejoin: { perDay: 5 }, clusterKey: ["key"] };
 const root = { user: "root", password: "secret of root" };
@@ -47,7 +47,7 @@ async function damage() {
   await away.stop();
   damaged.disk.replace("data/identity", toUtf8("spoiled"));
   damaged.server.scrub();
-  await world.until(() => !isReady(damaged), "the damage is found");
+  await world.until(() => !isReady(damaged), "the corruption is found");
 }
 
 async function repaired() {

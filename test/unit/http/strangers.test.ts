@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
+import { IterationBudget } from "../../../src/protocols/http1/iteration-budget.ts";
 import { parseRequestHead } from "../../../src/protocols/http1/request-head.ts";
-import { TurnBudget } from "../../../src/protocols/http1/turn-budget.ts";
 import { HttpWorld } from "./http-world.ts";
 
 // Goal: wrong, slow and many clients get a clear end, and cost neither unbounded memory nor the health checks.
@@ -118,17 +118,17 @@ test("unfinished bodies together cannot hold more than limits.clientBytes", asyn
 });
 
 test("steps beyond the time of a turn wait for later turns, in order, but a short step passes them", () => {
-  const [done, turnEnds]: [number[], (() => void)[]] = [[], []];
+  const [done, iterationEnds]: [number[], (() => void)[]] = [[], []];
   const after = () => ({ cancel() {} });
-  const turns = new TurnBudget({
+  const turns = new IterationBudget({
     monotonicMs: () => done.length,
     wallMs: () => 0,
     after,
-    soon: (run) => turnEnds.push(run),
+    soon: (run) => iterationEnds.push(run),
   });
   for (let n = 0; n < 5; n++) void turns.run(() => done.push(n));
   expect(done).toEqual([0, 1]);
-  turnEnds.shift()!();
+  iterationEnds.shift()!();
   expect(done).toEqual([0, 1, 2, 3]);
   void turns.run(() => done.push(9), 100);
   expect(done).toEqual([0, 1, 2, 3, 9]);

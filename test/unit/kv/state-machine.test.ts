@@ -115,7 +115,7 @@ test("the store returns the exact name of a session, also with a byte order mark
     });
 });
 
-test("a damaged stored state is reported as a damaged folder, with advice", () => {
+test("a corrupt stored state is reported as a corrupt directory, with advice", () => {
   const broken = (key: Bytes, value: Bytes) => {
     const store = new MapStore();
     new StateMachine(store, 0).save();

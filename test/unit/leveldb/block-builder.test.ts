@@ -9,8 +9,8 @@ import { TableWriter } from "../../../src/leveldb/run/table-writer.ts";
 import { addRow, put, RunFiles } from "./rows.ts";
 
 const layout = { ...defaultLayout, fillsPages: true };
-const folder = mkdtempSync(join(tmpdir(), "kvraft-blocks-"));
-afterAll(() => rmSync(folder, { recursive: true }));
+const directory = mkdtempSync(join(tmpdir(), "kvraft-blocks-"));
+afterAll(() => rmSync(directory, { recursive: true }));
 
 test.each([
   [1400, 1400],
@@ -18,7 +18,7 @@ test.each([
   [1800, 3000],
   [100, 4000],
 ])("values of %d to %d bytes take less than 1.25 times their size in a file", (least, most) => {
-  const [path, prng] = [join(folder, `${least}.run`), new Prng(least)];
+  const [path, prng] = [join(directory, `${least}.run`), new Prng(least)];
   const writer = new TableWriter(1, new SqliteTables().begin(path), undefined, layout);
   const sizes = Array.from({ length: 1000 }, () => prng.int(least, most));
   for (const [at, size] of sizes.entries())

@@ -1,4 +1,4 @@
-/** The check of a store that is not open: a whole store has no findings, and every damage is a finding. */
+/** The check of a store that is not open: a whole store has no findings, and every corruption is a finding. */
 import { afterAll, describe, expect, test } from "bun:test";
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { BunDisk } from "../../../src/env/disk/bun-disk.ts";
 import { SqliteTables } from "../../../src/env/tables/sqlite-tables.ts";
 import { type CheckEnv, checkStore, type StoreCheck } from "../../../src/leveldb/check/check-store.ts";
-import { runName, runPath } from "../../../src/leveldb/folder-names.ts";
+import { runName, runPath } from "../../../src/leveldb/directory-names.ts";
 import {
   emptyManifest,
   filesOf,
@@ -25,12 +25,12 @@ import { MemoryDisk } from "./memory-disk.ts";
 import { MemoryTables } from "./memory-tables.ts";
 import { MemoryWorkers } from "./memory-workers.ts";
 import { addRow, put, putBytes } from "./rows.ts";
-import { folder, TextStore } from "./text-store.ts";
+import { directory, TextStore } from "./text-store.ts";
 
 const root = mkdtempSync(join(tmpdir(), "kvraft-check-"));
 afterAll(() => rmSync(root, { recursive: true, force: true }));
 
-function check(env: CheckEnv, at = folder): StoreCheck {
+function check(env: CheckEnv, at = directory): StoreCheck {
   const steps = checkStore(env, at);
   let before = 0;
   for (let step = steps.next(); ; step = steps.next()) {
@@ -48,7 +48,7 @@ function brief({ file, block, lastBlock, key, found }: Finding): string {
   return `${file.slice(file.lastIndexOf("/") + 1)} ${place}: ${found}`;
 }
 
-function briefly(env: CheckEnv, at = folder): string[] {
+function briefly(env: CheckEnv, at = directory): string[] {
   return check(env, at).findings.map(brief);
 }
 
@@ -71,7 +71,7 @@ function filledStore(): TextStore {
 describe("a whole store", () => {
   test("has no findings, and the summary agrees with MANIFEST", () => {
     const db = filledStore();
-    const manifest = readManifest(db.disk, folder);
+    const manifest = readManifest(db.disk, directory);
     const files = filesOf(manifest);
     expect(files.length).toBeGreaterThan(3);
     const { findings, leftovers, strangers, store } = check(db);
@@ -106,7 +106,7 @@ describe("a whole store", () => {
     db.store.close();
   });
 
-  test("that is new is empty, and a folder without a store has no summary", () => {
+  test("that is new is empty, and a directory without a store has no summary", () => {
     const db = new TextStore();
     db.store.close();
     expect(check(db)).toMatchObject({
@@ -119,12 +119,12 @@ describe("a whole store", () => {
   test("may have leftovers and unknown files, which are listed and stay", () => {
     const db = filledStore();
     for (const name of ["000999.run", "MANIFEST.new", "notes.txt"])
-      db.disk.open(`${folder}/${name}`, "create");
+      db.disk.open(`${directory}/${name}`, "create");
     const steps = db.disk.steps;
     const { findings, leftovers, strangers } = check(db);
     expect(findings).toEqual([]);
-    expect(leftovers).toEqual([`${folder}/000999.run`, `${folder}/MANIFEST.new`]);
-    expect(strangers).toEqual([`${folder}/notes.txt`]);
+    expect(leftovers).toEqual([`${directory}/000999.run`, `${directory}/MANIFEST.new`]);
+    expect(strangers).toEqual([`${directory}/notes.txt`]);
     expect(db.disk.steps).toBe(steps);
   });
 });
@@ -132,7 +132,7 @@ describe("a whole store", () => {
 describe("every flipped bit", () => {
   test("in MANIFEST is a finding", () => {
     const db = filledStore();
-    const path = `${folder}/MANIFEST`;
+    const path = `${directory}/MANIFEST`;
     const whole = db.disk.read(path)!;
     for (let offset = 0; offset < whole.length; offset++) {
       const bytes = whole.slice();
@@ -151,9 +151,9 @@ describe("every flipped bit", () => {
     for (let at = 0; at < 60; at++) db.put(`key ${at}`, "v".repeat(150));
     db.flushOnly();
     db.store.close();
-    const path = `${folder}/000001.run`;
+    const path = `${directory}/000001.run`;
     const whole = db.disk.read(path)!;
-    const blocks = filesOf(readManifest(db.disk, folder))[0]!.blocks;
+    const blocks = filesOf(readManifest(db.disk, directory))[0]!.blocks;
     expect(blocks).toBeGreaterThan(metaBlocks + 1);
     for (let offset = 0; offset < whole.length; offset += 3) {
       const bytes = whole.slice();
@@ -222,10 +222,10 @@ function contentOf(env: Parameters<typeof Store.open>[0], at: string): string[] 
 }
 
 describe("several damages", () => {
-  test("in several files are all found, and adjacent damaged blocks are one finding", () => {
+  test("in several files are all found, and adjacent corrupt blocks are one finding", () => {
     const db = filledStore();
-    const files = filesOf(readManifest(db.disk, folder)).toSorted((a, b) => a.number - b.number);
-    const [first, second, third, fourth] = files.map(({ number }) => runPath(folder, number));
+    const files = filesOf(readManifest(db.disk, directory)).toSorted((a, b) => a.number - b.number);
+    const [first, second, third, fourth] = files.map(({ number }) => runPath(directory, number));
     const blocks = blocksOf(db, first!);
     for (const at of [1, 2, blocks.length - 2]) blocks[at]![9]! ^= 0x10;
     rewrite(db, first!, blocks);
@@ -245,15 +245,15 @@ describe("several damages", () => {
 
   test("a missing MANIFEST beside runs is a finding", () => {
     const db = filledStore();
-    db.disk.remove(`${folder}/MANIFEST`);
+    db.disk.remove(`${directory}/MANIFEST`);
     const { findings, leftovers, store } = check(db);
     expect(findings.map(brief)).toEqual(["MANIFEST : no such file"]);
     expect({ leftovers, store }).toEqual({ leftovers: [], store: undefined });
   });
 
-  test("a MANIFEST of another format is FORMAT, not damage", () => {
+  test("a MANIFEST of another format is FORMAT, not corrupt", () => {
     const db = filledStore();
-    const path = `${folder}/MANIFEST`;
+    const path = `${directory}/MANIFEST`;
     const bytes = db.disk.read(path)!;
     // Changes the format, and computes the checksum of magic, format, length and body again.
     bytes[8] = 99;
@@ -270,7 +270,7 @@ describe("several damages", () => {
 /** The blocks of a file of `MemoryTables`. */
 function blocksOf(db: TextStore, path: string): Uint8Array[] {
   const number = Number(path.slice(-10, -4));
-  const { blocks } = filesOf(readManifest(db.disk, folder)).find((file) => file.number === number)!;
+  const { blocks } = filesOf(readManifest(db.disk, directory)).find((file) => file.number === number)!;
   const table = db.tables.open(path);
   const found = Array.from({ length: blocks }, (_, at) => table.block(at));
   table.close();
@@ -293,8 +293,8 @@ function forged(options: {
 }): string[] {
   const disk = new MemoryDisk();
   const tables = new MemoryTables(disk);
-  disk.createFolder(folder);
-  const path = `${folder}/000001.run`;
+  disk.createFolder(directory);
+  const path = `${directory}/000001.run`;
   const writer = new TableWriter(1, tables.begin(path));
   options.add(writer);
   const { sample, ...made } = writer.finish();
@@ -311,7 +311,7 @@ function forged(options: {
     nextNumber: 3,
     runs: [{ id: 2, parts: [{ file, from: undefined }] }],
   };
-  writeManifest(disk, folder, options.manifest?.(manifest) ?? manifest);
+  writeManifest(disk, directory, options.manifest?.(manifest) ?? manifest);
   return briefly({ disk, tables });
 }
 
@@ -372,7 +372,7 @@ describe("contradictions that no store would write", () => {
     ]);
   });
 
-  test("damaged records, and sequence numbers that are too large", () => {
+  test("corrupt records, and sequence numbers that are too large", () => {
     const found = forged({
       add: (writer) => {
         addRow(writer, put("a", 5));
@@ -413,7 +413,7 @@ describe("contradictions that no store would write", () => {
       db.flushOnly();
     }
     db.store.close();
-    db.disk.damage(`${folder}/000003.run`, db.disk.read(`${folder}/000001.run`)!);
+    db.disk.damage(`${directory}/000003.run`, db.disk.read(`${directory}/000001.run`)!);
     const found = briefly(db);
     expect(found.length).toBeGreaterThan(0);
     for (const line of found) expect(line).toStartWith("000003.run ");

@@ -12,7 +12,7 @@ import type { Prng } from "../../../src/env/prng.ts";
 import { realEnv } from "../../../src/env/real-env.ts";
 import type { StoreSnapshot } from "../../../src/leveldb/options.ts";
 import type { MergingIterator } from "../../../src/leveldb/read/merging-iterator.ts";
-import type { StoreEnv } from "../../../src/leveldb/run/run-folder.ts";
+import type { StoreEnv } from "../../../src/leveldb/run/run-directory.ts";
 import { Store } from "../../../src/leveldb/store.ts";
 import { WriteBatch } from "../../../src/leveldb/write-batch.ts";
 import { type Bytes, compareBytes } from "../../../src/lib/bytes.ts";
@@ -22,8 +22,8 @@ import { MemoryTables } from "./memory-tables.ts";
 import { MemoryWorkers } from "./memory-workers.ts";
 import { eachSeedLater } from "./seed.ts";
 
-const folder = mkdtempSync(join(tmpdir(), "kvraft-classic-level-"));
-afterAll(() => rmSync(folder, { recursive: true, force: true }));
+const directory = mkdtempSync(join(tmpdir(), "kvraft-classic-level-"));
+afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
 type Classic = ClassicLevel<Bytes, Bytes>;
 type ClassicSnapshot = ReturnType<Classic["snapshot"]>;
@@ -58,15 +58,15 @@ test("a store gives the same answers as LevelDB, during any flushes and merges",
       for (let slices = prng.int(1, 20); slices > 0; slices--) workers.step();
     };
     const env = { disk, tables, workers };
-    await new Twins(env, "data/store", join(folder, `memory-${seed}`), prng, work).run(500);
+    await new Twins(env, "data/store", join(directory, `memory-${seed}`), prng, work).run(500);
     expect(tables.openCount).toBe(0);
   });
 });
 
 test("a store on real files with a worker thread gives the same answers as LevelDB", async () => {
   await eachSeedLater(repetitions(1, 2), async (prng, seed) => {
-    const path = join(folder, `files-${seed}`);
-    await new Twins(realEnv(), path, join(folder, `theirs-${seed}`), prng, () => Bun.sleep(1)).run(500);
+    const path = join(directory, `files-${seed}`);
+    await new Twins(realEnv(), path, join(directory, `theirs-${seed}`), prng, () => Bun.sleep(1)).run(500);
   });
 });
 

@@ -5,7 +5,7 @@ import { fromUtf8, toUtf8 } from "../../../src/lib/bytes.ts";
 import type { MemoryDisk } from "./memory-disk.ts";
 import { MemoryTables } from "./memory-tables.ts";
 import { MemoryWorkers } from "./memory-workers.ts";
-import { folder, TextStore } from "./text-store.ts";
+import { directory, TextStore } from "./text-store.ts";
 
 const [begin, end] = [toUtf8("140"), toUtf8("160")];
 
@@ -21,7 +21,7 @@ function halfDeleted(): TextStore {
 
 test("compactRange drops all garbage of its range, and leaves the files outside of it alone", () => {
   const db = halfDeleted();
-  const files = () => filesOf(readManifest(db.disk, folder));
+  const files = () => filesOf(readManifest(db.disk, directory));
   const outside = files().filter(
     ({ smallest, largest }) => fromUtf8(largest) < "140" || fromUtf8(smallest) > "160",
   );
@@ -48,7 +48,7 @@ test("a power cut at any step of compactRange leaves the same content", () => {
   expect(images.size).toBeGreaterThan(50);
   for (const disk of images.values()) {
     const tables = new MemoryTables(disk);
-    const store = Store.open({ disk, tables, workers: new MemoryWorkers({ disk, tables }) }, folder, {
+    const store = Store.open({ disk, tables, workers: new MemoryWorkers({ disk, tables }) }, directory, {
       paranoidChecks: true,
     });
     store.compactRange(toUtf8("150"), toUtf8("170"));

@@ -2,7 +2,7 @@
 import { describe, expect, test } from "bun:test";
 import { toUtf8 } from "../../../src/lib/bytes.ts";
 import { KvraftError } from "../../../src/lib/error.ts";
-import { failureOf, folder, TextStore } from "./text-store.ts";
+import { directory, failureOf, TextStore } from "./text-store.ts";
 import { keyOf, type TwinStore, unmergedStore } from "./twin-store.ts";
 
 const full = new KvraftError("NO_SPACE", "Cannot write: the disk is full");
@@ -77,15 +77,15 @@ describe("a failed disk operation", () => {
       expect(db.failures.length).toBe(what.startsWith("remove") ? 0 : 1);
     }
     expect([...stories].sort()).toEqual([
-      `create ${folder}/MANIFEST.new`,
-      `create ${folder}/N.run`,
-      `remove ${folder}/N.run`,
-      `rename ${folder}/MANIFEST.new`,
-      `sync ${folder}/MANIFEST.new`,
-      `sync ${folder}/N.run`,
-      `sync the folder ${folder}`,
-      `write ${folder}/MANIFEST.new`,
-      `write ${folder}/N.run`,
+      `create ${directory}/MANIFEST.new`,
+      `create ${directory}/N.run`,
+      `remove ${directory}/N.run`,
+      `rename ${directory}/MANIFEST.new`,
+      `sync ${directory}/MANIFEST.new`,
+      `sync ${directory}/N.run`,
+      `sync the directory ${directory}`,
+      `write ${directory}/MANIFEST.new`,
+      `write ${directory}/N.run`,
     ]);
   });
 

@@ -13,7 +13,7 @@ import { MemoryTables } from "./memory-tables.ts";
 import { MemoryWorkers } from "./memory-workers.ts";
 import { describeIterator, describeState, StoreModel } from "./store-model.ts";
 
-export const folder = "data/store";
+export const directory = "data/store";
 
 /** A moment at which the machine may lose power. */
 export interface Moment {
@@ -69,7 +69,7 @@ function eachWrite(story: Story, round: number, write: (write: Write, sequence: 
 export function openStore(story: Story, disk: MemoryDisk, createIfMissing: boolean): OpenStore {
   const env = { disk, tables: new MemoryTables(disk) };
   const workers = new MemoryWorkers(env);
-  const store = Store.open({ ...env, workers }, folder, { ...story.options, createIfMissing });
+  const store = Store.open({ ...env, workers }, directory, { ...story.options, createIfMissing });
   return { store, workers };
 }
 
@@ -187,7 +187,7 @@ export class Stage {
 
   /** The present MANIFEST. */
   get manifest(): Manifest {
-    return readManifest(this.disk, folder);
+    return readManifest(this.disk, directory);
   }
 
   #note(): void {

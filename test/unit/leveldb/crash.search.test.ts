@@ -18,8 +18,8 @@ import { isThorough, repetitions } from "../../faults/repetitions.ts";
 import { imagesOf } from "./crash-images.ts";
 import {
   aboveColdRun,
+  directory,
   floorOf,
-  folder,
   lastSequenceOf,
   type Moment,
   modelOf,
@@ -302,10 +302,10 @@ class Recovery {
 
   /** Checks that no merge is left, and no file that MANIFEST does not name. */
   #expectTidy(disk: MemoryDisk, where: string): void {
-    const manifest = readManifest(disk, folder);
+    const manifest = readManifest(disk, directory);
     expect(manifest.merges, where).toEqual([]);
     expect(manifest.runs.length, where).toBeLessThanOrEqual(this.#story.options.runsMax!);
     const files = filesOf(manifest).map(({ number }) => `${String(number).padStart(6, "0")}.run`);
-    expect(disk.list(folder), where).toEqual([...files.sort(), "MANIFEST"]);
+    expect(disk.list(directory), where).toEqual([...files.sort(), "MANIFEST"]);
   }
 }

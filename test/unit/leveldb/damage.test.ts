@@ -17,11 +17,11 @@ const root = mkdtempSync(join(tmpdir(), "kvraft-damage-"));
 afterAll(() => rmSync(root, { recursive: true, force: true }));
 const files = { disk: new BunDisk(), tables: new SqliteTables() };
 const env = { ...files, workers: new MemoryWorkers(files) };
-const folder = join(root, "store");
+const directory = join(root, "store");
 const kept = join(root, "kept");
-const run = join(folder, "000001.run");
+const run = join(directory, "000001.run");
 const keyCount = 2000;
-const damaged = `run "${run}": the file is damaged (`;
+const damaged = `run "${run}": the file is corrupt (`;
 
 function keyOf(place: number): Uint8Array {
   return toUtf8(String(place).padStart(6, "0"));
@@ -34,7 +34,7 @@ function valueAt(place: number): Uint8Array {
 /** Opens the store and uses it. Returns the error, if there is one. */
 function failureOf(use: (store: Store) => unknown): KvraftError | undefined {
   try {
-    const store = Store.open(env, folder);
+    const store = Store.open(env, directory);
     try {
       use(store);
     } finally {
@@ -49,16 +49,16 @@ function failureOf(use: (store: Store) => unknown): KvraftError | undefined {
 
 /** A store with one run of many blocks, and a copy of it. */
 beforeAll(() => {
-  const store = Store.open(env, folder, { createIfMissing: true });
+  const store = Store.open(env, directory, { createIfMissing: true });
   for (let place = 0; place < keyCount; place++) store.put(keyOf(place), valueAt(place));
   store.flush({ index: 1, term: 1 });
   store.close();
   files.disk.createFolder(kept);
-  for (const name of readdirSync(folder)) copyFileSync(join(folder, name), join(kept, name));
+  for (const name of readdirSync(directory)) copyFileSync(join(directory, name), join(kept, name));
 });
 
 beforeEach(() => {
-  for (const name of readdirSync(kept)) copyFileSync(join(kept, name), join(folder, name));
+  for (const name of readdirSync(kept)) copyFileSync(join(kept, name), join(directory, name));
 });
 
 /** Reads everything and checks each answer. Returns the number of answers. */
@@ -103,8 +103,8 @@ const uses: [string, (store: Store) => unknown][] = [
   ["seekToLast", (store) => store.newIterator().seekToLast()],
 ];
 
-describe("a damaged run", () => {
-  test("a damaged filter does not fail the read of a key before the file's range", () => {
+describe("a corrupt run", () => {
+  test("a corrupt filter does not fail the read of a key before the file's range", () => {
     const blocks = blocksOf(run);
     blocks.at(-3)![0]! ^= 1;
     writeBlocks(run, blocks);
@@ -142,7 +142,7 @@ describe("a damaged run", () => {
     }
   });
 
-  test("a damaged byte anywhere is an error that names the file, or every read is still right", () => {
+  test("a corrupt byte anywhere is an error that names the file, or every read is still right", () => {
     const whole = readFileSync(run);
     let errors = 0;
     for (let offset = 0; offset < whole.length; offset += 2503) {
@@ -168,7 +168,7 @@ describe("a damaged run", () => {
     expect(place).toBeGreaterThan(4096);
     bytes[place] = bytes[place]! ^ 0x10;
     writeFileSync(run, bytes);
-    const expected = `Cannot read run "${run}": the file is damaged (the checksum of block 0 does not match)`;
+    const expected = `Cannot read run "${run}": the file is corrupt (the checksum of block 0 does not match)`;
     for (const use of [
       (store: Store) => store.get(keyOf(5)),
       (store: Store) => store.getRecord(keyOf(5)),
@@ -240,7 +240,7 @@ describe("a damaged run", () => {
     const [first, second] = [join(other, "000001.run"), join(other, "000003.run")];
     expect(readFileSync(first).length).toBe(readFileSync(second).length);
     copyFileSync(first, second);
-    expect(() => Store.open(env, other)).toThrow(`Cannot read run "${second}": the file is damaged (`);
+    expect(() => Store.open(env, other)).toThrow(`Cannot read run "${second}": the file is corrupt (`);
   });
 
   test("is CORRUPTION for a merge, which is not tried again and removes nothing", () => {
@@ -249,7 +249,7 @@ describe("a damaged run", () => {
     bytes[place] = bytes[place]! ^ 0x10;
     writeFileSync(run, bytes);
     const failures: KvraftError[] = [];
-    const store = Store.open(env, folder, { runsMax: 1, failed: (error) => failures.push(error) });
+    const store = Store.open(env, directory, { runsMax: 1, failed: (error) => failures.push(error) });
     store.put(keyOf(1), toUtf8("new"));
     store.flush({ index: 2, term: 1 });
     env.workers.settle();
@@ -260,13 +260,13 @@ describe("a damaged run", () => {
     expect(store.get(keyOf(1000))).toEqual(valueAt(1000));
     store.close();
     expect(readFileSync(run)).toEqual(bytes);
-    const again = Store.open(env, folder);
+    const again = Store.open(env, directory);
     expect(again.applied.index).toBe(2);
     again.close();
   });
 });
 
-test("a damaged record in a valid block is CORRUPTION for reads of its key, and harms no other key", () => {
+test("a corrupt record in a valid block is CORRUPTION for reads of its key, and harms no other key", () => {
   const other = join(root, "other");
   files.disk.createFolder(other);
   const path = join(other, "000001.run");
@@ -280,7 +280,7 @@ test("a damaged record in a valid block is CORRUPTION for reads of its key, and 
   const runs = [{ id: 2, parts: [{ file: whole, from: undefined }] }];
   writeManifest(files.disk, other, { ...emptyManifest, nextNumber: 3, sequence: 1, runs });
   const store = Store.open(env, other);
-  const expected = `Cannot read run "${path}": the file is damaged (record format 110 is unknown)`;
+  const expected = `Cannot read run "${path}": the file is corrupt (record format 110 is unknown)`;
   expect(() => store.get(keyOf(5))).toThrow(expected);
   expect(() => store.getRecord(keyOf(5))).toThrow(expected);
   expect(() => store.newIterator().seek(keyOf(5))).toThrow(expected);

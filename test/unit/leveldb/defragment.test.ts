@@ -6,7 +6,7 @@ import { Store } from "../../../src/leveldb/store.ts";
 import { fromUtf8, toUtf8 } from "../../../src/lib/bytes.ts";
 import { MemoryTables } from "./memory-tables.ts";
 import { MemoryWorkers } from "./memory-workers.ts";
-import { folder, TextStore } from "./text-store.ts";
+import { directory, TextStore } from "./text-store.ts";
 
 const versioned = { start: toUtf8("0") };
 
@@ -21,9 +21,9 @@ function filled(early = (_db) => {}) {
   return db;
 }
 
-const numbersOf = (db) => filesOf(readManifest(db.disk, folder)).map(({ number }) => number);
+const numbersOf = (db) => filesOf(readManifest(db.disk, directory)).map(({ number }) => number);
 const hasOnDisk = (db, text) =>
-  db.runFiles.some((name) => fromUtf8(db.disk.read(`${folder}/${name}`)).includes(text));
+  db.runFiles.some((name) => fromUtf8(db.disk.read(`${directory}/${name}`)).includes(text));
 
 /** Returns how many of the earlier files are gone. */
 function defragment(db, floor = db.store.sequence) {
@@ -55,12 +55,12 @@ test("a file with tombstones is not clean, although it has no overwritten versio
   const db = filled();
   for (let key = 10_000; key < 14_000; key++) db.delete(`${key}`);
   db.flushOnly();
-  const open = (file) => new Table(db.tables, folder, file, undefined);
+  const open = (file) => new Table(db.tables, directory, file, undefined);
   const cleanIn = (run) => {
     const search = findCleanFiles([run], db.store.sequence, open);
     for (let step = search.next(); ; step = search.next()) if (step.done) return step.value.size;
   };
-  const [tombstones, values] = readManifest(db.disk, folder).runs;
+  const [tombstones, values] = readManifest(db.disk, directory).runs;
   expect(tombstones.parts.flatMap(({ file }) => file.aging)).toEqual([]);
   expect(cleanIn(values)).toBe(values.parts.length);
   // Only every 256th key is sampled, so a small file may have none.
@@ -102,7 +102,7 @@ test("a power cut at any step of a defragmentation leaves the same content", () 
   for (const disk of images.values()) {
     const tables = new MemoryTables(disk);
     const workers = new MemoryWorkers({ disk, tables });
-    const store = Store.open({ disk, tables, workers }, folder, { versioned, paranoidChecks: true });
+    const store = Store.open({ disk, tables, workers }, directory, { versioned, paranoidChecks: true });
     store.beginDefragment();
     workers.settle();
     expect(db.all(store.newIterator())).toBe(content);

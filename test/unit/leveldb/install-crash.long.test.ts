@@ -16,7 +16,7 @@ import { MemoryDisk } from "./memory-disk.ts";
 import { MemoryTables } from "./memory-tables.ts";
 import { MemoryWorkers } from "./memory-workers.ts";
 import { describeIterator } from "./store-model.ts";
-import { folder, TextStore } from "./text-store.ts";
+import { directory, TextStore } from "./text-store.ts";
 import { keyOf } from "./twin-store.ts";
 
 const options = { tableBytesMax: 150, runsMax: 3 };
@@ -45,7 +45,7 @@ function open(disk: MemoryDisk, createIfMissing = false): { store: Store; worker
   const workers = new MemoryWorkers(env);
   const report = (line: string) => lines.push(line);
   return {
-    store: Store.open({ ...env, workers }, folder, { ...options, createIfMissing, report }),
+    store: Store.open({ ...env, workers }, directory, { ...options, createIfMissing, report }),
     workers,
   };
 }
@@ -116,7 +116,7 @@ class Play {
       this.write();
       this.flush(index);
     }
-    this.stepUntil(() => readManifest(this.disk, folder).merges.length > 0);
+    this.stepUntil(() => readManifest(this.disk, directory).merges.length > 0);
     const snapshot = store.getSnapshot();
     const shown = states.at(-1)!.shown;
     const told: string[] = [];
@@ -176,10 +176,10 @@ function expectState(disk: MemoryDisk, store: Store, { applied: known }: Moment,
   const place = states.findIndex(({ applied }) => applied.index === store.applied.index);
   expect([from, from + 1], where).toContain(place);
   expect(stateOf(store), where).toEqual(states[place]!);
-  const files = filesOf(readManifest(disk, folder)).map(
+  const files = filesOf(readManifest(disk, directory)).map(
     ({ number }) => `${String(number).padStart(6, "0")}.run`,
   );
-  expect(disk.list(folder), where).toEqual([...files.sort(), "MANIFEST"]);
+  expect(disk.list(directory), where).toEqual([...files.sort(), "MANIFEST"]);
   return place;
 }
 

@@ -12,7 +12,7 @@ import { decodeRows } from "../../../src/leveldb/install/row-chunk.ts";
 import type { StoreOptions, StoreSnapshot } from "../../../src/leveldb/options.ts";
 import type { MergingIterator } from "../../../src/leveldb/read/merging-iterator.ts";
 import { decodeRecord } from "../../../src/leveldb/record.ts";
-import type { StoreEnv } from "../../../src/leveldb/run/run-folder.ts";
+import type { StoreEnv } from "../../../src/leveldb/run/run-directory.ts";
 import { Store } from "../../../src/leveldb/store.ts";
 import { type Bytes, compareBytes, concatBytes, toUtf8 } from "../../../src/lib/bytes.ts";
 import { describeIterator, describeState, StoreModel } from "./store-model.ts";
@@ -49,14 +49,14 @@ class Side {
   changes: Change[] = [];
   model = new StoreModel();
   readonly #env: StoreEnv;
-  readonly #folder: string;
+  readonly #directory: string;
   readonly #prng: Prng;
   readonly #options: StoreOptions;
   readonly #readers: Reader[] = [];
 
-  constructor(env: StoreEnv, folder: string, prng: Prng) {
+  constructor(env: StoreEnv, directory: string, prng: Prng) {
     this.#env = env;
-    this.#folder = folder;
+    this.#directory = directory;
     this.#prng = prng;
     this.#options = {
       createIfMissing: true,
@@ -68,7 +68,7 @@ class Side {
         throw error;
       },
     };
-    this.store = Store.open(env, folder, this.#options);
+    this.store = Store.open(env, directory, this.#options);
     if (prng.chance(1, 2)) this.store.splitFiles();
   }
 
@@ -180,7 +180,7 @@ class Side {
   reopen(coming?: Stored): void {
     const { index } = this.store.applied;
     this.close();
-    this.store = Store.open(this.#env, this.#folder, this.#options);
+    this.store = Store.open(this.#env, this.#directory, this.#options);
     if (this.#prng.chance(1, 2)) this.store.splitFiles();
     const applied = this.store.applied.index;
     expect(applied).toBeGreaterThanOrEqual(index);
@@ -219,13 +219,13 @@ export class InstallWalk {
   /** `work` gives the workers some time. */
   constructor(
     envs: readonly [StoreEnv, StoreEnv],
-    folder: string,
+    directory: string,
     prng: Prng,
     work: () => Promise<void> | void,
   ) {
     this.#prng = prng;
-    this.#source = new Side(envs[0], `${folder}-source`, prng);
-    this.#target = new Side(envs[1], `${folder}-target`, prng);
+    this.#source = new Side(envs[0], `${directory}-source`, prng);
+    this.#target = new Side(envs[1], `${directory}-target`, prng);
     this.#work = work;
   }
 

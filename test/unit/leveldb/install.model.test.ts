@@ -11,8 +11,8 @@ import { MemoryTables } from "./memory-tables.ts";
 import { MemoryWorkers } from "./memory-workers.ts";
 import { eachSeedLater } from "./seed.ts";
 
-const folder = mkdtempSync(join(tmpdir(), "kvraft-install-"));
-afterAll(() => rmSync(folder, { recursive: true, force: true }));
+const directory = mkdtempSync(join(tmpdir(), "kvraft-install-"));
+afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
 function memoryEnv() {
   const disk = new MemoryDisk();
@@ -45,6 +45,6 @@ test("an installed state replaces the content of a store on real files with a wo
     // The walk must not depend on the progress of the worker, so the worker has its own random numbers.
     const pauses = new Prng(seed);
     const work = () => Bun.sleep(pauses.pick([0, 0, 1, 5]));
-    await new InstallWalk([realEnv(), realEnv()], join(folder, String(seed)), prng, work).run(400);
+    await new InstallWalk([realEnv(), realEnv()], join(directory, String(seed)), prng, work).run(400);
   });
 });

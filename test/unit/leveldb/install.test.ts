@@ -7,7 +7,7 @@ import type { StoreOptions } from "../../../src/leveldb/options.ts";
 import { AssertionError } from "../../../src/lib/assert.ts";
 import { type Bytes, concatBytes, fromUtf8, toUtf8 } from "../../../src/lib/bytes.ts";
 import { KvraftError } from "../../../src/lib/error.ts";
-import { failureOf, folder, TextStore } from "./text-store.ts";
+import { directory, failureOf, TextStore } from "./text-store.ts";
 import { keyOf, manifestOf, unmergedStore } from "./twin-store.ts";
 
 /** The calls that the install has made so far. */
@@ -138,12 +138,12 @@ describe("a scan", () => {
     expect(chunks.map((chunk) => [...decodeRows(chunk)].length)).toEqual([0, 0, 100]);
   });
 
-  test("of a damaged file is CORRUPTION that names the file, and releases all files on close", () => {
+  test("of a corrupt file is CORRUPTION that names the file, and releases all files on close", () => {
     // One place is in the first block of rows, which the scan reads at its start, and one is in a later block.
     for (const at of [20, 6000]) {
       const { db } = unmergedStore(4, 1000);
       db.store.close();
-      const path = `${folder}/${db.runFiles[0]!}`;
+      const path = `${directory}/${db.runFiles[0]!}`;
       db.disk.damage(path, db.disk.read(path)!.fill(0xff, at, at + 10));
       db.store = db.open();
       const scan = db.store.scanDurable();
@@ -259,7 +259,7 @@ describe("an install", () => {
     expect(db.all()).toBe(from.all());
   });
 
-  test("is refused if rows are damaged, in any chunk, and the store is unchanged", () => {
+  test("is refused if rows are corrupt, in any chunk, and the store is unchanged", () => {
     const chunks = chunksOf(source(), 2000);
     for (const damaged of chunks.keys()) {
       const db = target();
@@ -457,7 +457,7 @@ describe("an install", () => {
 });
 
 describe("a failed disk operation in an install", () => {
-  test("is reported once, leaves the old state readable, and leaves either the old or the new state in the folder", () => {
+  test("is reported once, leaves the old state readable, and leaves either the old or the new state in the directory", () => {
     const from = source();
     const chunks = chunksOf(from, 500);
     const full = new KvraftError("NO_SPACE", "Cannot write: the disk is full");
@@ -491,15 +491,15 @@ describe("a failed disk operation in an install", () => {
       );
     }
     expect([...failed].sort()).toEqual([
-      `create ${folder}/MANIFEST.new`,
-      `create ${folder}/N.run`,
-      `remove ${folder}/N.run`,
-      `rename ${folder}/MANIFEST.new`,
-      `sync ${folder}/MANIFEST.new`,
-      `sync ${folder}/N.run`,
-      `sync the folder ${folder}`,
-      `write ${folder}/MANIFEST.new`,
-      `write ${folder}/N.run`,
+      `create ${directory}/MANIFEST.new`,
+      `create ${directory}/N.run`,
+      `remove ${directory}/N.run`,
+      `rename ${directory}/MANIFEST.new`,
+      `sync ${directory}/MANIFEST.new`,
+      `sync ${directory}/N.run`,
+      `sync the directory ${directory}`,
+      `write ${directory}/MANIFEST.new`,
+      `write ${directory}/N.run`,
     ]);
   });
 

@@ -1,5 +1,5 @@
 /**
- * A process that writes to a store until it is killed: `bun kill-writer.ts <folder> <seed>`.
+ * A process that writes to a store until it is killed: `bun kill-writer.ts <directory> <seed>`.
  *
  * It continues from the content that it finds. On stdout it prints one line when the store is open, and one line for
  * each durable write number. Sometimes it skips some hundred writes and installs the state after them.
@@ -67,9 +67,9 @@ async function install(store: Store, content: Content, sequence: number): Promis
   });
 }
 
-async function main(folder: string, seed: number): Promise<void> {
+async function main(directory: string, seed: number): Promise<void> {
   const prng = new Prng(seed);
-  const store = Store.open(realEnv(), folder, options);
+  const store = Store.open(realEnv(), directory, options);
   writeSync(1, "open\n");
   const content = new Content();
   for (let number = 1; number <= store.sequence; number++) content.add(number);

@@ -1,7 +1,7 @@
 /**
  * Goal: after a kill the store has all writes that it called durable, and of the later writes only the first ones,
  * without a gap. Method: kill a process that writes numbered pairs (kill-writer.ts) at random moments, again and again
- * in the same folder, on a real disk and with a real worker.
+ * in the same directory, on a real disk and with a real worker.
  */
 import { afterAll, expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
@@ -14,8 +14,8 @@ import { options, writeOf } from "./kill-writer.ts";
 import { eachSeedLater } from "./seed.ts";
 import { describeIterator, describeState, StoreModel } from "./store-model.ts";
 
-const folder = mkdtempSync(join(tmpdir(), "kvraft-kill-"));
-afterAll(() => rmSync(folder, { recursive: true, force: true }));
+const directory = mkdtempSync(join(tmpdir(), "kvraft-kill-"));
+afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
 const rounds = 6;
 /** A writer that prints too few lines is killed after this time. On a busy machine, its start alone can take seconds. */
@@ -24,7 +24,7 @@ const roundMsMax = 10_000;
 test("after a kill at any moment the store has its first writes, and at least all that were durable", async () => {
   await eachSeedLater(1, async (prng, seed) => {
     console.log(`SEED=${seed}`);
-    const path = join(folder, String(seed));
+    const path = join(directory, String(seed));
     const model = new StoreModel();
     let flushes = 0;
     for (let round = 1; round <= rounds; round++) {

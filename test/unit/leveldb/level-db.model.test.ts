@@ -11,8 +11,8 @@ import { MemoryWorkers } from "./memory-workers.ts";
 import { eachSeedLater } from "./seed.ts";
 import { StoreWalk } from "./store-walk.ts";
 
-const folder = mkdtempSync(join(tmpdir(), "kvraft-model-"));
-afterAll(() => rmSync(folder, { recursive: true, force: true }));
+const directory = mkdtempSync(join(tmpdir(), "kvraft-model-"));
+afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
 test("a store in memory gives the same answers as the model, during flushes, merges and reads", async () => {
   let merges = 0;
@@ -37,6 +37,6 @@ test("a store on real files with a worker thread gives the same answers as the m
     // The walk must not depend on the progress of the worker, so the worker has its own random numbers.
     const pauses = new Prng(seed);
     const work = () => Bun.sleep(pauses.pick([0, 0, 1, 5]));
-    await new StoreWalk(realEnv(), join(folder, String(seed)), prng, work).run(500);
+    await new StoreWalk(realEnv(), join(directory, String(seed)), prng, work).run(500);
   });
 });

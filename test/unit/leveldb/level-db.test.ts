@@ -5,7 +5,7 @@ import { describe, expect, test } from "bun:test";
 import { WriteBatch } from "../../../src/leveldb/write-batch.ts";
 import { AssertionError } from "../../../src/lib/assert.ts";
 import { fromUtf8, toUtf8 } from "../../../src/lib/bytes.ts";
-import { folder, TextStore, text } from "./text-store.ts";
+import { directory, TextStore, text } from "./text-store.ts";
 
 describe("single keys", () => {
   test("an empty store has no keys", () => {
@@ -235,7 +235,7 @@ describe("flushes", () => {
       for (let place = 0; place < 10; place++) db.put("key", "x".repeat(1000));
       db.flush();
     }
-    const bytes = db.runFiles.reduce((sum, name) => sum + db.disk.read(`${folder}/${name}`)!.length, 0);
+    const bytes = db.runFiles.reduce((sum, name) => sum + db.disk.read(`${directory}/${name}`)!.length, 0);
     expect(bytes).toBeLessThan(4 * 1100);
     expect(db.store.getRecord(toUtf8("key"))?.count).toBe(500);
   });

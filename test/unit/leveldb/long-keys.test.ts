@@ -52,7 +52,7 @@ test("the index of the versions of a long key takes a small part of the file, an
 
 test("a file ends when its index has 2 MiB, however large the files of its merge are", () => {
   const options = {
-    folder: "store",
+    directory: "store",
     nextNumber: () => 1,
     dropped: undefined,
     layout: defaultLayout,

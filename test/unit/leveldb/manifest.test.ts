@@ -91,7 +91,7 @@ test("a store without history has format 3, which version 0.2.0 can read", () =>
   expect(encodeManifest(manifest)[8]).toBe(4);
 });
 
-test("every single damaged byte is CORRUPTION that names the file", () => {
+test("every single corrupt byte is CORRUPTION that names the file", () => {
   const whole = encodeManifest(manifest);
   for (let offset = 0; offset < whole.length; offset++) {
     for (const flip of [0x01, 0x80, 0xff]) {
@@ -99,7 +99,7 @@ test("every single damaged byte is CORRUPTION that names the file", () => {
       bytes[offset] = bytes[offset]! ^ flip;
       const failure = failureOf(bytes);
       expect(failure.code, `byte ${offset}`).toBe("CORRUPTION");
-      expect(failure.message).toContain(`Cannot read "${path}": the file is damaged (`);
+      expect(failure.message).toContain(`Cannot read "${path}": the file is corrupt (`);
     }
   }
 });
@@ -120,7 +120,7 @@ test.each([
   expect(failure.message).toContain(`it has format ${format}, this program knows formats 3 to 7`);
 });
 
-test("a valid MANIFEST of a newer format is refused as an unknown format, and not as damage", () => {
+test("a valid MANIFEST of a newer format is refused as an unknown format, and not as corruption", () => {
   const bytes = encodeManifest(manifest);
   bytes[8] = 8;
   const checksum = crc32(bytes.subarray(18), crc32(bytes.subarray(0, 14), 0x6d616e66));

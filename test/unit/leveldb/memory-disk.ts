@@ -9,14 +9,14 @@ export class PowerCut extends Error {
 }
 
 interface Inode {
-  isFolder: boolean;
+  isDirectory: boolean;
   written: Bytes;
   synced: Bytes;
 }
 
-/** A change of file names. A crash may lose it until the folder is synced. A rename is one change. */
+/** A change of file names. A crash may lose it until the directory is synced. A rename is one change. */
 interface NameChange {
-  readonly folder: string;
+  readonly directory: string;
   readonly lost: string | undefined;
   readonly got: { readonly path: string; readonly inode: Inode } | undefined;
 }
@@ -46,8 +46,8 @@ export class MemoryDisk implements Disk {
 
   createFolder(path: string): void {
     if (this.#names.has(path)) return;
-    this.#step("create the folder", path);
-    const inode = { isFolder: true, written: emptyBytes, synced: emptyBytes };
+    this.#step("create the directory", path);
+    const inode = { isDirectory: true, written: emptyBytes, synced: emptyBytes };
     this.#names.set(path, inode);
     this.#durable.set(path, inode);
   }
@@ -56,7 +56,7 @@ export class MemoryDisk implements Disk {
     const prefix = `${path}/`;
     const names: string[] = [];
     for (const [name, inode] of this.#names)
-      if (!inode.isFolder && name.startsWith(prefix)) names.push(name.slice(prefix.length));
+      if (!inode.isDirectory && name.startsWith(prefix)) names.push(name.slice(prefix.length));
     return names.sort();
   }
 
@@ -76,30 +76,30 @@ export class MemoryDisk implements Disk {
       return this.#file(path, found);
     }
     if (found !== undefined) throw new KvraftError("IO_ERROR", `Cannot create "${path}": it exists`);
-    assert(this.#names.has(parent(path)), `the folder of "${path}" exists`);
+    assert(this.#names.has(parent(path)), `the directory of "${path}" exists`);
     this.#step("create", path);
-    const inode = { isFolder: false, written: emptyBytes, synced: emptyBytes };
-    this.#change({ folder: parent(path), lost: undefined, got: { path, inode } });
+    const inode = { isDirectory: false, written: emptyBytes, synced: emptyBytes };
+    this.#change({ directory: parent(path), lost: undefined, got: { path, inode } });
     return this.#file(path, inode);
   }
 
   rename(from: string, to: string): void {
     this.#step("rename", from);
     const inode = this.#names.get(from);
-    assert(inode !== undefined && parent(from) === parent(to), "a rename inside a folder");
-    this.#change({ folder: parent(to), lost: from, got: { path: to, inode } });
+    assert(inode !== undefined && parent(from) === parent(to), "a rename inside a directory");
+    this.#change({ directory: parent(to), lost: from, got: { path: to, inode } });
   }
 
   remove(path: string): void {
     if (!this.#names.has(path)) return;
     this.#step("remove", path);
-    this.#change({ folder: parent(path), lost: path, got: undefined });
+    this.#change({ directory: parent(path), lost: path, got: undefined });
   }
 
   syncFolder(path: string): void {
-    this.#step("sync the folder", path);
-    for (const change of this.#pending) if (change.folder === path) apply(change, this.#durable);
-    this.#pending = this.#pending.filter((change) => change.folder !== path);
+    this.#step("sync the directory", path);
+    for (const change of this.#pending) if (change.directory === path) apply(change, this.#durable);
+    this.#pending = this.#pending.filter((change) => change.directory !== path);
   }
 
   lock(path: string): DiskLock | undefined {
@@ -244,13 +244,13 @@ function apply({ lost, got }: NameChange, names: Map<string, Inode>): void {
 function survivors(names: ReadonlyMap<string, Inode>, lost: "all" | "half" | "nothing"): Map<string, Inode> {
   const kept = new Map<string, Inode>();
   for (const [path, inode] of names) {
-    const folder = parent(path);
-    if (folder !== "." && !names.has(folder)) continue;
+    const directory = parent(path);
+    if (directory !== "." && !names.has(directory)) continue;
     let content = inode.synced;
     if (lost === "nothing") content = inode.written;
     else if (lost === "half" && inode.written !== inode.synced)
       content = inode.written.slice(0, inode.written.length >> 1);
-    kept.set(path, { isFolder: inode.isFolder, written: content, synced: content });
+    kept.set(path, { isDirectory: inode.isDirectory, written: content, synced: content });
   }
   return kept;
 }

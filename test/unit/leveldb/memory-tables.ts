@@ -147,7 +147,7 @@ function decodeBlocks(bytes: Bytes, path: string): Bytes[] {
 function damaged(path: string, what: string): KvraftError {
   return new KvraftError("CORRUPTION", {
     action: `read run "${path}"`,
-    problem: "the file is damaged",
+    problem: "the file is corrupt",
     damage: what,
   });
 }

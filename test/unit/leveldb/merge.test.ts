@@ -160,7 +160,7 @@ describe("a merge", () => {
     expect(merged(layers, present).map(({ key }) => fromUtf8(key))).toEqual(keys);
   });
 
-  test("reports damage if an older layer has a newer version, or if a record cannot be decoded", () => {
+  test("reports corruption if an older layer has a newer version, or if a record cannot be decoded", () => {
     expect(() => merged([[put("a", 1)], [put("a", 2)]], present)).toThrow(DecodeError);
     expect(() => merged([[{ ...put("a", 2), record: toUtf8("none") }], [put("a", 1)]], present)).toThrow(
       DecodeError,

@@ -1,6 +1,6 @@
 /**
- * Facts that LevelDB's own tests (db_test and others) check, as far as they apply: open, close, destroy, and damaged
- * folders.
+ * Facts that LevelDB's own tests (db_test and others) check, as far as they apply: open, close, destroy, and corrupt
+ * directories.
  */
 import { describe, expect, test } from "bun:test";
 import { Store } from "../../../src/leveldb/store.ts";
@@ -9,7 +9,7 @@ import { toUtf8 } from "../../../src/lib/bytes.ts";
 import { MemoryDisk } from "./memory-disk.ts";
 import { MemoryTables } from "./memory-tables.ts";
 import { MemoryWorkers } from "./memory-workers.ts";
-import { failureOf, folder, TextStore } from "./text-store.ts";
+import { directory, failureOf, TextStore } from "./text-store.ts";
 
 describe("open, close and destroy", () => {
   test("the options decide whether a store may or must exist", () => {
@@ -17,18 +17,20 @@ describe("open, close and destroy", () => {
     disk.createFolder("data");
     const files = { disk, tables: new MemoryTables(disk) };
     const env = { ...files, workers: new MemoryWorkers(files) };
-    const missing = failureOf(() => Store.open(env, folder));
+    const missing = failureOf(() => Store.open(env, directory));
     expect(missing.code).toBe("NOT_FOUND");
     expect(missing.message).toBe(
-      `Cannot open "${folder}": the database does not exist (createIfMissing is false)`,
+      `Cannot open "${directory}": the database does not exist (createIfMissing is false)`,
     );
-    expect(disk.exists(folder)).toBe(false);
-    Store.open(env, folder, { createIfMissing: true, errorIfExists: true }).close();
-    Store.open(env, folder).close();
-    Store.open(env, folder, { createIfMissing: true }).close();
-    const exists = failureOf(() => Store.open(env, folder, { createIfMissing: true, errorIfExists: true }));
+    expect(disk.exists(directory)).toBe(false);
+    Store.open(env, directory, { createIfMissing: true, errorIfExists: true }).close();
+    Store.open(env, directory).close();
+    Store.open(env, directory, { createIfMissing: true }).close();
+    const exists = failureOf(() =>
+      Store.open(env, directory, { createIfMissing: true, errorIfExists: true }),
+    );
     expect(exists.code).toBe("EXISTS");
-    expect(exists.message).toBe(`Cannot open "${folder}": the database exists (errorIfExists is true)`);
+    expect(exists.message).toBe(`Cannot open "${directory}": the database exists (errorIfExists is true)`);
   });
 
   test("a store can be open only once, and a failed open releases the lock", () => {
@@ -37,10 +39,10 @@ describe("open, close and destroy", () => {
     db.put("a", "1");
     db.flush();
     db.store.close();
-    const run = db.disk.read(`${folder}/000001.run`)!;
-    db.disk.damage(`${folder}/000001.run`, run.slice(1));
+    const run = db.disk.read(`${directory}/000001.run`)!;
+    db.disk.damage(`${directory}/000001.run`, run.slice(1));
     expect(failureOf(() => db.open()).code).toBe("CORRUPTION");
-    db.disk.damage(`${folder}/000001.run`, run);
+    db.disk.damage(`${directory}/000001.run`, run);
     db.store = db.open();
     expect(db.get("a")).toBe("1");
   });
@@ -80,8 +82,8 @@ describe("open, close and destroy", () => {
     db.store.close();
     const moments: MemoryDisk[] = [];
     db.disk.beforeStep = () => void moments.push(db.disk.fork());
-    Store.destroy(db, folder);
-    const listings = moments.flatMap((disk) => [...disk.images()]).map((image) => image.list(folder));
+    Store.destroy(db, directory);
+    const listings = moments.flatMap((disk) => [...disk.images()]).map((image) => image.list(directory));
     const withRuns = listings.filter((names) => names.some((name) => name.endsWith(".run")));
     expect(withRuns.length).toBeGreaterThan(0);
     for (const names of withRuns) expect(names).toContain("MANIFEST");
@@ -91,19 +93,19 @@ describe("open, close and destroy", () => {
     const db = new TextStore();
     db.put("a", "1");
     db.flush();
-    expect(failureOf(() => Store.destroy(db, folder)).code).toBe("LOCKED");
+    expect(failureOf(() => Store.destroy(db, directory)).code).toBe("LOCKED");
     db.store.close();
-    db.disk.open(`${folder}/notes.txt`, "create");
-    Store.destroy(db, folder);
-    expect(db.disk.list(folder)).toEqual(["notes.txt"]);
+    db.disk.open(`${directory}/notes.txt`, "create");
+    Store.destroy(db, directory);
+    expect(db.disk.list(directory)).toEqual(["notes.txt"]);
     expect(failureOf(() => db.open()).code).toBe("NOT_FOUND");
-    Store.destroy(db, folder);
+    Store.destroy(db, directory);
     Store.destroy(db, "data/never there");
     expect(db.disk.exists("data/never there")).toBe(false);
   });
 });
 
-describe("a damaged folder", () => {
+describe("a corrupt directory", () => {
   test("a missing run is CORRUPTION, and nothing is removed", () => {
     const db = new TextStore();
     db.put("a", "1");
@@ -112,10 +114,10 @@ describe("a damaged folder", () => {
     db.flushOnly();
     db.store.close();
     expect(db.runFiles).toEqual(["000001.run", "000003.run"]);
-    db.disk.remove(`${folder}/000001.run`);
+    db.disk.remove(`${directory}/000001.run`);
     const failure = failureOf(() => db.open());
     expect(failure.code).toBe("CORRUPTION");
-    expect(failure.message).toContain(`Cannot open run "${folder}/000001.run": it is missing`);
+    expect(failure.message).toContain(`Cannot open run "${directory}/000001.run": it is missing`);
     expect(db.runFiles).toEqual(["000003.run"]);
   });
 
@@ -124,12 +126,12 @@ describe("a damaged folder", () => {
     db.put("a", "1");
     db.flush();
     db.store.close();
-    db.disk.remove(`${folder}/MANIFEST`);
+    db.disk.remove(`${directory}/MANIFEST`);
     for (const options of [{}, { createIfMissing: true }]) {
       const failure = failureOf(() => db.open(options));
       expect(failure.code).toBe("CORRUPTION");
       expect(failure.message).toContain(
-        `Cannot open "${folder}": it holds runs ("000001.run") but no MANIFEST`,
+        `Cannot open "${directory}": it holds runs ("000001.run") but no MANIFEST`,
       );
     }
     expect(db.runFiles).toEqual(["000001.run"]);
@@ -140,13 +142,13 @@ describe("a damaged folder", () => {
     db.put("a", "1");
     db.flush();
     db.store.close();
-    const path = `${folder}/000001.run`;
+    const path = `${directory}/000001.run`;
     const whole = db.disk.read(path)!;
     for (const bytes of [whole.slice(0, -1), new Uint8Array([...whole, 0]), new Uint8Array(0)]) {
       db.disk.damage(path, bytes);
       const failure = failureOf(() => db.open());
       expect(failure.code).toBe("CORRUPTION");
-      expect(failure.message).toContain(`Cannot open run "${path}": the file is damaged`);
+      expect(failure.message).toContain(`Cannot open run "${path}": the file is corrupt`);
     }
   });
 
@@ -156,10 +158,12 @@ describe("a damaged folder", () => {
     db.flush();
     db.store.close();
     for (const name of ["000009.run", "MANIFEST.new", "notes.txt"])
-      db.disk.open(`${folder}/${name}`, "create");
+      db.disk.open(`${directory}/${name}`, "create");
     db.store = db.open();
-    expect(db.disk.list(folder)).toEqual(["000001.run", "MANIFEST", "notes.txt"]);
-    expect(db.lines).toEqual([`Removed "${folder}/000009.run": a crash has left it unfinished or unneeded`]);
+    expect(db.disk.list(directory)).toEqual(["000001.run", "MANIFEST", "notes.txt"]);
+    expect(db.lines).toEqual([
+      `Removed "${directory}/000009.run": a crash has left it unfinished or unneeded`,
+    ]);
     expect(db.get("a")).toBe("1");
   });
 });

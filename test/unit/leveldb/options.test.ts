@@ -5,14 +5,14 @@ import { packRows } from "../../../src/leveldb/run/packed-block.ts";
 import { defaultLayout } from "../../../src/leveldb/run/table-layout.ts";
 import { fromHex, toHex, toUtf8 } from "../../../src/lib/bytes.ts";
 import { ByteWriter } from "../../../src/lib/codec.ts";
-import { contentOf } from "./folder-content.ts";
+import { contentOf } from "./directory-content.ts";
 import { eachSeed } from "./seed.ts";
-import { at, failureOf, folder, TextStore } from "./text-store.ts";
+import { at, directory, failureOf, TextStore } from "./text-store.ts";
 
 const keyOf = (number: number) => `customers/europe/orders/${1000 + number}`;
 const bytesOf = (db: TextStore) => Number(db.store.getProperty("kvraft.file-bytes"));
-const formatOf = (db: TextStore) => db.disk.read(`${folder}/MANIFEST`)![8];
-const firstFile = (db: TextStore) => filesOf(readManifest(db.disk, folder))[0]!;
+const formatOf = (db: TextStore) => db.disk.read(`${directory}/MANIFEST`)![8];
+const firstFile = (db: TextStore) => filesOf(readManifest(db.disk, directory))[0]!;
 
 function filled(options: StoreOptions = {}): TextStore {
   const db = new TextStore(options);
@@ -29,7 +29,7 @@ function blocksReadBy(db: TextStore, read: () => void): number {
 }
 
 test("the default options write the same bytes as version 0.3.0", () => {
-  expect(contentOf(filled().disk, folder)).toEqual({
+  expect(contentOf(filled().disk, directory)).toEqual({
     "000001.run": "8764990014033028267",
     MANIFEST: "4425510542439059310",
   });
@@ -71,7 +71,7 @@ test("a packed block fits its page when the rows suddenly compress worse", () =>
     const content = db.all();
     db.flush();
     expect(db.all()).toBe(content);
-    const blocks = [...db.tables.salvage(`${folder}/000001.run`)].slice(0, -3);
+    const blocks = [...db.tables.salvage(`${directory}/000001.run`)].slice(0, -3);
     expect(Math.max(...blocks.map(({ bytes }) => bytes.length))).toBeWithin(3800, 4057);
   });
 });
@@ -123,10 +123,13 @@ test.each([
   ]);
 });
 
-test("paranoid checks find a damaged block at the open; otherwise it ends an iterator, with a status", () => {
+test("paranoid checks find a corrupt block at the open; otherwise it ends an iterator, with a status", () => {
   const db = filled();
   db.store.close();
-  db.disk.damage(`${folder}/000001.run`, db.disk.read(`${folder}/000001.run`)!.fill(255, 10_000, 10_004));
+  db.disk.damage(
+    `${directory}/000001.run`,
+    db.disk.read(`${directory}/000001.run`)!.fill(255, 10_000, 10_004),
+  );
   expect(failureOf(() => db.open({ paranoidChecks: true })).message).toContain(
     '000001.run": block 2: the checksum',
   );

@@ -24,10 +24,10 @@ async function until(isDone: () => boolean): Promise<void> {
 }
 
 test("memtables are stored and merged beside the event loop during reads, and a reopened store has everything", async () => {
-  const folder = join(root, "store");
+  const directory = join(root, "store");
   const lines: string[] = [];
   const options = { memtableBytesMax: 200_000, runsMax: 4, report: (line: string) => lines.push(line) };
-  const store = Store.open(env, folder, { createIfMissing: true, ...options });
+  const store = Store.open(env, directory, { createIfMissing: true, ...options });
   const values = new Map<string, string>();
   const snapshots = [];
   for (let round = 0; round < 12; round++) {
@@ -64,41 +64,44 @@ test("memtables are stored and merged beside the event loop during reads, and a 
     expect([...found]).toEqual([...values].sort(([a], [b]) => (a < b ? -1 : 1)));
   };
   check(store);
-  await until(() => runFiles(folder).length === Number(store.getProperty("kvraft.files")));
+  await until(() => runFiles(directory).length === Number(store.getProperty("kvraft.files")));
   store.close();
-  const again = Store.open(env, folder, options);
+  const again = Store.open(env, directory, options);
   check(again);
   again.close();
 });
 
 test("with autoFlush a store limits writers that are faster than its worker, and keeps all writes", () => {
-  const folder = join(root, "auto");
+  const directory = join(root, "auto");
   const options = { createIfMissing: true, autoFlush: true, memtableBytesMax: 50_000 };
-  const store = Store.open(env, folder, options);
+  const store = Store.open(env, directory, options);
   for (let place = 0; place < 5000; place++) {
     store.put(toUtf8(keyOf(place)), toUtf8("x".repeat(100)));
     if (place % 100 === 0)
       expect(Number(store.getProperty("kvraft.sealed-memtables"))).toBeLessThanOrEqual(2);
   }
   store.close();
-  const again = Store.open(env, folder, options);
+  const again = Store.open(env, directory, options);
   for (let place = 0; place < 5000; place++) expect(again.get(toUtf8(keyOf(place)))?.length).toBe(100);
   again.close();
 });
 
 test("a failed disk is reported to the owner once, in its own event loop turn, and by every later flush", async () => {
-  const folder = join(root, "gone");
+  const directory = join(root, "gone");
   const failures: KvraftError[] = [];
-  const store = Store.open(env, folder, { createIfMissing: true, failed: (error) => failures.push(error) });
+  const store = Store.open(env, directory, {
+    createIfMissing: true,
+    failed: (error) => failures.push(error),
+  });
   store.put(toUtf8("a"), toUtf8("1"));
   store.flush({ index: 1, term: 1 });
-  renameSync(folder, `${folder} elsewhere`);
+  renameSync(directory, `${directory} elsewhere`);
   store.put(toUtf8("b"), toUtf8("2"));
   store.seal({ index: 2, term: 1 });
   expect(failures).toEqual([]);
   await until(() => failures.length > 0);
   expect(failures[0]?.code).toBe("IO_ERROR");
-  expect(failures[0]?.message).toContain(`Cannot write to "${folder}": the folder`);
+  expect(failures[0]?.message).toContain(`Cannot write to "${directory}": the directory`);
   expect(store.failure).toBe(failures[0]!);
   for (const use of [
     () => store.flushSealed(),
@@ -108,8 +111,8 @@ test("a failed disk is reported to the owner once, in its own event loop turn, a
     expect(use).toThrow(failures[0]!);
   expect([store.get(toUtf8("a")), store.get(toUtf8("b"))].map(text)).toEqual(["1", "2"]);
   store.close();
-  renameSync(`${folder} elsewhere`, folder);
-  const again = Store.open(env, folder);
+  renameSync(`${directory} elsewhere`, directory);
+  const again = Store.open(env, directory);
   expect(again.applied.index).toBe(1);
   expect([again.get(toUtf8("a")), again.get(toUtf8("b"))].map(text)).toEqual(["1", undefined]);
   expect(failures.length).toBe(1);
@@ -182,19 +185,19 @@ test("one store's state is copied into another in chunks, beside the event loop,
 });
 
 test("an abandoned or refused install leaves no files, even if the store has not heard of them", async () => {
-  const folder = join(root, "given up");
-  const store = Store.open(env, folder, { createIfMissing: true, tableBytesMax: 10_000 });
+  const directory = join(root, "given up");
+  const store = Store.open(env, directory, { createIfMissing: true, tableBytesMax: 10_000 });
   for (let place = 0; place < 2000; place++) store.put(toUtf8(keyOf(place)), toUtf8("x".repeat(100)));
   store.flush({ index: 1, term: 1 });
   const scan = store.scanDurable();
   const chunk = scan.read(60_000)!;
   scan.close();
-  const files = runFiles(folder).length;
+  const files = runFiles(directory).length;
   let isRefused = false;
   const begin = () =>
     store.beginInstall({ consumed: () => {}, installed: () => {}, refused: () => (isRefused = true) });
-  const isTidy = () => runFiles(folder).length === files;
-  const built = () => runFiles(folder).length > files + 2;
+  const isTidy = () => runFiles(directory).length === files;
+  const built = () => runFiles(directory).length > files + 2;
   const install = begin();
   install.add(chunk);
   // The reports of the worker wait for a turn of the event loop.
@@ -210,6 +213,6 @@ test("an abandoned or refused install leaves no files, even if the store has not
   store.close();
 });
 
-function runFiles(folder: string): string[] {
-  return readdirSync(folder).filter((name) => name.endsWith(".run"));
+function runFiles(directory: string): string[] {
+  return readdirSync(directory).filter((name) => name.endsWith(".run"));
 }

@@ -9,16 +9,16 @@ import { checkStore } from "../../../src/leveldb/check/check-store.ts";
 import { readManifest } from "../../../src/leveldb/manifest.ts";
 import type { StoreOptions } from "../../../src/leveldb/options.ts";
 import { repairStore } from "../../../src/leveldb/repair/repair-store.ts";
-import type { StoreEnv } from "../../../src/leveldb/run/run-folder.ts";
+import type { StoreEnv } from "../../../src/leveldb/run/run-directory.ts";
 import { Store } from "../../../src/leveldb/store.ts";
 import { fromUtf8, toUtf8 } from "../../../src/lib/bytes.ts";
 import { crc32 } from "../../../src/lib/checksum.ts";
 import { KvraftError } from "../../../src/lib/error.ts";
-import { contentOf } from "./folder-content.ts";
+import { contentOf } from "./directory-content.ts";
 import type { MemoryDisk } from "./memory-disk.ts";
 import { MemoryTables } from "./memory-tables.ts";
 import { MemoryWorkers } from "./memory-workers.ts";
-import { at, failureOf, folder, TextStore } from "./text-store.ts";
+import { at, directory, failureOf, TextStore } from "./text-store.ts";
 
 const root = mkdtempSync(`${tmpdir()}/kvraft-repair-`);
 afterAll(() => rmSync(root, { recursive: true, force: true }));
@@ -27,7 +27,7 @@ function envOf(disk: Disk, tables: Tables = new MemoryTables(disk)): StoreEnv {
   return { disk, tables, workers: new MemoryWorkers({ disk, tables }) };
 }
 
-function pairsOf(env: StoreEnv, path = folder): string[] {
+function pairsOf(env: StoreEnv, path = directory): string[] {
   const store = Store.open(env, path, { acceptsRepaired: true, paranoidChecks: true });
   const pairs: string[] = [];
   const iterator = store.newIterator();
@@ -38,7 +38,7 @@ function pairsOf(env: StoreEnv, path = folder): string[] {
 
 const real = envOf(new BunDisk(), new SqliteTables());
 
-/** Makes a store on the real disk with 2,000 rows in 000001.run. Returns its folder. */
+/** Makes a store on the real disk with 2,000 rows in 000001.run. Returns its directory. */
 function realStore(options: StoreOptions = {}, seed = 0): string {
   const path = mkdtempSync(`${root}/`);
   const store = Store.open(real, path, { createIfMissing: true, autoFlush: true, ...options });
@@ -96,11 +96,11 @@ function twoRuns(): TextStore {
   return db;
 }
 
-/** Returns the disk of `twoRuns`, on which the row of "c" is damaged. */
+/** Returns the disk of `twoRuns`, on which the row of "c" is corrupt. */
 function damagedDisk(hasManifest: boolean): MemoryDisk {
   const { disk } = twoRuns();
-  disk.damage(`${folder}/000001.run`, disk.read(`${folder}/000001.run`)!.fill(0, 1500, 1501));
-  if (!hasManifest) disk.remove(`${folder}/MANIFEST`);
+  disk.damage(`${directory}/000001.run`, disk.read(`${directory}/000001.run`)!.fill(0, 1500, 1501));
+  if (!hasManifest) disk.remove(`${directory}/MANIFEST`);
   return disk.afterShutdown();
 }
 const survivors = ["a=new", `d=${"d".repeat(600)}`];
@@ -109,26 +109,26 @@ test("a repair leaves a store alone that is sound, open, missing, or of a newer 
   const db = twoRuns();
   const store = db.open();
   const { steps } = db.disk;
-  expect(failureOf(() => repairStore(db, folder)).code).toBe("LOCKED");
+  expect(failureOf(() => repairStore(db, directory)).code).toBe("LOCKED");
   store.close();
-  expect(repairStore(db, folder).isChanged).toBe(false);
+  expect(repairStore(db, directory).isChanged).toBe(false);
   expect(failureOf(() => repairStore(db, "elsewhere")).code).toBe("NOT_FOUND");
-  const newer = Buffer.from(db.disk.read(`${folder}/MANIFEST`)!).fill(99, 8, 9);
+  const newer = Buffer.from(db.disk.read(`${directory}/MANIFEST`)!).fill(99, 8, 9);
   newer.writeUInt32LE(crc32(newer.subarray(18), crc32(newer.subarray(0, 14), 0x6d616e66)), 14);
-  db.disk.damage(`${folder}/MANIFEST`, newer);
-  expect(failureOf(() => repairStore(db, folder)).code).toBe("FORMAT");
+  db.disk.damage(`${directory}/MANIFEST`, newer);
+  expect(failureOf(() => repairStore(db, directory)).code).toBe("FORMAT");
   expect(db.disk.steps).toBe(steps);
 });
 
 test("a repaired store is refused with the options of a server, also after later writes and merges", () => {
   const env = envOf(damagedDisk(true));
-  repairStore(env, folder);
-  const store = Store.open(env, folder, { acceptsRepaired: true, autoFlush: true });
+  repairStore(env, directory);
+  const store = Store.open(env, directory, { acceptsRepaired: true, autoFlush: true });
   store.put(toUtf8("e"), toUtf8("5"));
   store.compactRange();
   store.close();
-  expect(failureOf(() => Store.open(env, folder)).message).toContain("the store was repaired");
-  const check = checkStore(env, folder);
+  expect(failureOf(() => Store.open(env, directory)).message).toContain("the store was repaired");
+  const check = checkStore(env, directory);
   let step = check.next();
   while (step.done !== true) step = check.next();
   expect(step.value.findings).toMatchObject([{ found: "a store that was repaired" }]);
@@ -136,18 +136,18 @@ test("a repaired store is refused with the options of a server, also after later
 
 test("a second repair keeps the files of the first, and destroy removes all of them", () => {
   const env = envOf(damagedDisk(true));
-  const first = repairStore(env, folder);
-  env.disk.remove(`${folder}/MANIFEST`);
-  const second = repairStore(env, folder);
+  const first = repairStore(env, directory);
+  env.disk.remove(`${directory}/MANIFEST`);
+  const second = repairStore(env, directory);
   expect(second).toMatchObject({ isManifestLost: true, damagedFiles: [] });
   // The file with the older rows now has the higher number.
   expect(pairsOf(env)).toEqual(survivors);
-  expect(readManifest(env.disk, folder).sequence).toBe(6);
-  expect(env.disk.list(folder).filter((name) => name.includes(".lost-"))).toEqual(
+  expect(readManifest(env.disk, directory).sequence).toBe(6);
+  expect(env.disk.list(directory).filter((name) => name.includes(".lost-"))).toEqual(
     [...first.keptFiles, ...second.keptFiles].sort(),
   );
-  Store.destroy(env, folder);
-  expect(env.disk.list(folder)).toEqual([]);
+  Store.destroy(env, directory);
+  expect(env.disk.list(directory)).toEqual([]);
 });
 
 test("a repair in the middle of a merge does not bring back the rows that the merge has dropped", () => {
@@ -159,10 +159,10 @@ test("a repair in the middle of a merge does not bring back the rows that the me
   db.store.close();
   const store = db.open({ tableBytesMax: 1 });
   store.beginCompactRange();
-  while (readManifest(db.disk, folder).merges.length === 0) db.workers.step();
+  while (readManifest(db.disk, directory).merges.length === 0) db.workers.step();
   store.close();
-  db.disk.damage(`${folder}/000001.run`, db.disk.read(`${folder}/000001.run`)!.fill(0, 2800, 2801));
-  repairStore(db, folder);
+  db.disk.damage(`${directory}/000001.run`, db.disk.read(`${directory}/000001.run`)!.fill(0, 2800, 2801));
+  repairStore(db, directory);
   expect(pairsOf(db).map((pair) => pair[0])).toEqual([..."bcd"]);
 });
 
@@ -172,7 +172,7 @@ function crashesOfRepair(disk: MemoryDisk, subsetsMax: number): MemoryDisk[] {
   disk.beforeStep = () => {
     for (const image of disk.images(subsetsMax)) images.set(image.fingerprint(), image);
   };
-  repairStore(envOf(disk), folder);
+  repairStore(envOf(disk), directory);
   disk.beforeStep = undefined;
   return [...images.values()];
 }
@@ -182,32 +182,32 @@ test.each([true, false])(
   (hasManifest) => {
     const disk = damagedDisk(hasManifest);
     const images = crashesOfRepair(disk, 40);
-    const wanted = contentOf(disk, folder);
+    const wanted = contentOf(disk, directory);
     for (const image of disk.images()) expect(pairsOf(envOf(image))).toEqual(survivors);
     const isUnfinished = (image: MemoryDisk) =>
-      image.list(folder).some((name) => name.startsWith("REPAIRING"));
+      image.list(directory).some((name) => name.startsWith("REPAIRING"));
     const again = crashesOfRepair(images.findLast(isUnfinished)!.fork(), 40);
     expect(images.length).toBeGreaterThan(30);
     for (const image of [...images, ...again]) {
       const env = envOf(image);
       if (isUnfinished(image))
         expect(
-          failureOf(() => Store.open(env, folder, { acceptsRepaired: true, createIfMissing: true })).code,
+          failureOf(() => Store.open(env, directory, { acceptsRepaired: true, createIfMissing: true })).code,
         ).toBe("CORRUPTION");
-      repairStore(env, folder);
-      expect(contentOf(image, folder)).toEqual(wanted);
+      repairStore(env, directory);
+      expect(contentOf(image, directory)).toEqual(wanted);
     }
   },
 );
 
-test("a repair that fills the disk leaves the folder as it was", () => {
+test("a repair that fills the disk leaves the directory as it was", () => {
   const disk = damagedDisk(true);
-  const before = contentOf(disk, folder);
+  const before = contentOf(disk, directory);
   for (const name of [".run", "REPAIR-"]) {
     disk.beforeStep = (action, path) => {
       if (action === "write" && path.includes(name)) throw new KvraftError("NO_SPACE", "the disk is full");
     };
-    expect(failureOf(() => repairStore(envOf(disk), folder)).code).toBe("NO_SPACE");
-    expect(contentOf(disk, folder)).toEqual(before);
+    expect(failureOf(() => repairStore(envOf(disk), directory)).code).toBe("NO_SPACE");
+    expect(contentOf(disk, directory)).toEqual(before);
   }
 });

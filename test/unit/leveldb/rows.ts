@@ -1,6 +1,6 @@
 /** Rows for tests: encodes them, sorts them, and writes them into the files of a run. */
 
-import { runPath } from "../../../src/leveldb/folder-names.ts";
+import { runPath } from "../../../src/leveldb/directory-names.ts";
 import type { TableFile } from "../../../src/leveldb/manifest.ts";
 import { encodeRecord, type StoredRecord, tombstoneRecord } from "../../../src/leveldb/record.ts";
 import { BlockCache } from "../../../src/leveldb/run/block-cache.ts";
@@ -44,7 +44,7 @@ export function addRow(writer: TableWriter, { key, record, sequence }: Row): voi
   writer.add(bytes, 3, 3 + key.length, 3 + key.length + record.length, sequence);
 }
 
-/** A folder for the files of runs. */
+/** A directory for the files of runs. */
 export class RunFiles {
   readonly disk = new MemoryDisk();
   readonly tables = new MemoryTables(this.disk);

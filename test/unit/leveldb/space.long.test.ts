@@ -7,7 +7,7 @@ import { MemoryTables } from "./memory-tables.ts";
 import { MemoryWorkers } from "./memory-workers.ts";
 import { eachSeed } from "./seed.ts";
 
-const folder = "data/store";
+const directory = "data/store";
 const keys = 20_000;
 const valueBytes = 200;
 /**
@@ -23,7 +23,7 @@ test.each([0, 12])(
       disk.createFolder("data");
       const tables = new MemoryTables(disk);
       const workers = new MemoryWorkers({ disk, tables });
-      const store = Store.open({ disk, tables, workers }, folder, {
+      const store = Store.open({ disk, tables, workers }, directory, {
         createIfMissing: true,
         memtableBytesMax: 1_000_000,
       });

@@ -3,7 +3,7 @@ import { checkStore } from "../../../src/leveldb/check/check-store.ts";
 import { HiddenRows } from "../../../src/leveldb/compaction/hidden-rows.ts";
 import { repairStore } from "../../../src/leveldb/repair/repair-store.ts";
 import { toUtf8 } from "../../../src/lib/bytes.ts";
-import { failureOf, folder, TextStore } from "./text-store.ts";
+import { directory, failureOf, TextStore } from "./text-store.ts";
 
 const versioned = { start: toUtf8("k"), end: toUtf8("l") };
 
@@ -19,7 +19,7 @@ function splitStore() {
 }
 
 function findingsOf(db) {
-  const steps = checkStore(db, folder);
+  const steps = checkStore(db, directory);
   for (let step = steps.next(); ; step = steps.next()) if (step.done) return step.value.findings;
 }
 
@@ -31,7 +31,7 @@ function flipBit(db, path, number) {
   builder.finish();
 }
 
-test("the check and the scrub find damage in each block, and a repair keeps the rows of all others", () => {
+test("the check and the scrub find corruption in each block, and a repair keeps the rows of all others", () => {
   const sound = splitStore();
   const { file, footer, path, rows, heads } = sound.table;
   expect(footer.split.extents.map(({ section }) => section)).toEqual(["newest", "deleted", "older"]);
@@ -50,7 +50,7 @@ test("the check and the scrub find damage in each block, and a repair keeps the 
     expect(failureOf(() => scrub(db)).code).toBe("CORRUPTION");
     db.store.close();
     expect(findingsOf(db).map(({ block }) => block)).toEqual([number]);
-    expect(repairStore(db, folder).damagedFiles).toMatchObject([{ rowsLost: counts[number] ?? 0 }]);
+    expect(repairStore(db, directory).damagedFiles).toMatchObject([{ rowsLost: counts[number] ?? 0 }]);
     db.store = db.open({ acceptsRepaired: true });
     if (number >= rows.newest.blocks + rows.deleted.blocks) expect(db.all()).toBe(content);
   }

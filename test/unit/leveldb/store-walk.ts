@@ -10,7 +10,7 @@ import type { StoreOptions, StoreReadOptions, StoreSnapshot } from "../../../src
 import type { MergingIterator } from "../../../src/leveldb/read/merging-iterator.ts";
 import type { StoreRecord } from "../../../src/leveldb/record.ts";
 import { isKeyBetween, type VersionedRange } from "../../../src/leveldb/retention.ts";
-import type { StoreEnv } from "../../../src/leveldb/run/run-folder.ts";
+import type { StoreEnv } from "../../../src/leveldb/run/run-directory.ts";
 import { Store } from "../../../src/leveldb/store.ts";
 import { WriteBatch } from "../../../src/leveldb/write-batch.ts";
 import { type Bytes, compareBytes, toUtf8 } from "../../../src/lib/bytes.ts";
@@ -46,7 +46,7 @@ export class StoreWalk {
   /** The lines that the store has reported. */
   readonly lines: string[] = [];
   readonly #env: StoreEnv;
-  readonly #folder: string;
+  readonly #directory: string;
   readonly #prng: Prng;
   readonly #work: () => Promise<void> | void;
   readonly #autoFlush: boolean;
@@ -64,9 +64,9 @@ export class StoreWalk {
   #flushed: Flushed[] = [{ applied: 0, length: 0, floor: 0 }];
 
   /** `work` gives the worker some time. */
-  constructor(env: StoreEnv, folder: string, prng: Prng, work: () => Promise<void> | void) {
+  constructor(env: StoreEnv, directory: string, prng: Prng, work: () => Promise<void> | void) {
     this.#env = env;
-    this.#folder = folder;
+    this.#directory = directory;
     this.#prng = prng;
     this.#work = work;
     this.#autoFlush = prng.chance(1, 6);
@@ -74,7 +74,7 @@ export class StoreWalk {
     const [start, end] = [prng.pick(this.#keys), prng.pick(this.#keys)].sort(compareBytes);
     this.#versioned = prng.pick([undefined, { start: new Uint8Array(0) }, { start: start!, end }]);
     this.#options = this.#randomOptions();
-    this.#store = Store.open(env, folder, this.#options);
+    this.#store = Store.open(env, directory, this.#options);
     if (prng.chance(1, 2)) this.#store.splitFiles();
   }
 
@@ -338,7 +338,7 @@ export class StoreWalk {
     this.#snapshots.length = 0;
     this.#iterators.length = 0;
     this.#options = this.#randomOptions();
-    this.#store = Store.open(this.#env, this.#folder, this.#options);
+    this.#store = Store.open(this.#env, this.#directory, this.#options);
     if (this.#prng.chance(1, 2)) this.#store.splitFiles();
     const applied = this.#store.applied.index;
     expect(applied).toBeGreaterThanOrEqual(known);

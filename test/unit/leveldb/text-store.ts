@@ -7,8 +7,8 @@ import { MemoryDisk } from "./memory-disk.ts";
 import { MemoryTables } from "./memory-tables.ts";
 import { MemoryWorkers } from "./memory-workers.ts";
 
-/** The folder of the store. */
-export const folder = "data/store";
+/** The directory of the store. */
+export const directory = "data/store";
 
 /**
  * A store for tests: keys and values are text, and each flush has the next applied entry. Its worker works only when
@@ -31,7 +31,7 @@ export class TextStore {
   }
 
   open(options: StoreOptions = {}): Store {
-    return Store.open(this, folder, {
+    return Store.open(this, directory, {
       report: (line) => this.lines.push(line),
       failed: (error) => this.failures.push(error),
       ...this.#options,
@@ -79,7 +79,7 @@ export class TextStore {
   }
 
   get runFiles(): string[] {
-    return this.disk.list(folder).filter((name) => name.endsWith(".run"));
+    return this.disk.list(directory).filter((name) => name.endsWith(".run"));
   }
 }
 

@@ -1,14 +1,14 @@
 import { expect } from "bun:test";
 import { type Manifest, readManifest } from "../../../src/leveldb/manifest.ts";
 import type { StoreOptions } from "../../../src/leveldb/options.ts";
-import { folder, TextStore } from "./text-store.ts";
+import { directory, TextStore } from "./text-store.ts";
 
 export function keyOf(place: number): string {
   return `key${String(place).padStart(4, "0")}`;
 }
 
 export function manifestOf(db: TextStore): Manifest {
-  return readManifest(db.disk, folder);
+  return readManifest(db.disk, directory);
 }
 
 /** A store and its model. Writes go to both. */

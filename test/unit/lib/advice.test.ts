@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { advice, joined } from "../../../src/lib/advice.ts";
 import { explanationOf, inDialect, KvraftError } from "../../../src/lib/error.ts";
-import { folderAdvice } from "../../../src/replica/boots/set-back-advice.ts";
+import { directoryAdvice } from "../../../src/replica/boots/set-back-advice.ts";
 
 test("each piece of advice has a wording for etcd", () => {
   for (const piece of Object.values(advice)) {
@@ -10,21 +10,21 @@ test("each piece of advice has a wording for etcd", () => {
       expect(text).not.toBe(kvraft);
       expect(text).not.toMatch(/kvraft|--join|"me"|dataDir|limits\.|empty (?!its --data-dir)/);
     }
-    expect(etcdFlat).not.toContain('folder "member"');
+    expect(etcdFlat).not.toContain('directory "member"');
   }
 });
 
 test("a set-back member is wiped as its layout needs, and the warnings stay", () => {
-  expect(folderAdvice("ab12", "/var/lib/etcd; old", "etcd")).toMatch(
-    /have a leader, replace member ab12: remove the folder "member".*keep every folder$/,
+  expect(directoryAdvice("ab12", "/var/lib/etcd; old", "etcd")).toMatch(
+    /have a leader, replace member ab12: remove the directory "member".*keep every directory$/,
   );
-  expect(folderAdvice("ab12", "data", "etcdFlat")).toContain("empty its --data-dir");
-  expect(folderAdvice("ab12", undefined, "etcd")).toContain("empty its --data-dir");
+  expect(directoryAdvice("ab12", "data", "etcdFlat")).toContain("empty its --data-dir");
+  expect(directoryAdvice("ab12", undefined, "etcd")).toContain("empty its --data-dir");
 });
 
 test("an error keeps its advice on the way to another thread, and a user's text is never taken for advice", () => {
-  const problem = `the key "${advice.otherFolder.kvraft}" is wrong`;
-  const sent = new KvraftError("LOCKED", { problem, advice: joined("stop it, or ", advice.otherFolder) });
+  const problem = `the key "${advice.otherDirectory.kvraft}" is wrong`;
+  const sent = new KvraftError("LOCKED", { problem, advice: joined("stop it, or ", advice.otherDirectory) });
   const error = new KvraftError(sent.code, structuredClone(explanationOf(sent)));
   expect(error.message).toBe(`${problem}; stop it, or choose another dataDir`);
   expect(inDialect(error, undefined)).toBe(error);

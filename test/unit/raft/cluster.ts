@@ -69,7 +69,7 @@ export interface ClusterOptions {
   readonly chance?: (id: NodeId) => Randomness;
   /** Whether the test itself sends the messages of some nodes. These messages need not match the disks of the nodes. */
   readonly isManual?: boolean;
-  /** Whether a node may refuse messages. Needed by tests that damage the state of a node. */
+  /** Whether a node may refuse messages. Needed by tests that corrupt the state of a node. */
   readonly mayRefuse?: boolean;
   /** Called with one line for each event that is not a message. */
   readonly onEvent?: (line: () => string) => void;

@@ -72,7 +72,7 @@ function holds(raft: Raft, { index, term }: EntryId): boolean {
   try {
     return index <= last.index && raft.entries(index, 0)[0]!.term === term;
   } catch (error) {
-    // The simulator may have damaged this log. The error must not reach the other node that is running now.
+    // The simulator may have corrupted this log. The error must not reach the other node that is running now.
     if (error instanceof KvraftError && error.code === "CORRUPTION") return false;
     throw error;
   }

@@ -727,30 +727,31 @@ if (import.meta.main) {
   const chosen = mutations.filter(([name]) => name.includes(process.argv[2] ?? ""));
   if (chosen.length === 0)
     throw new Error(`No mutation has "${process.argv[2]}" in its name; to mutate a file, begin with src/`);
-  const folder = mkdtempSync(join(tmpdir(), "kvraft-mutations-"));
+  const directory = mkdtempSync(join(tmpdir(), "kvraft-mutations-"));
   const parts = ["src/lib", "src/env", "src/raft", "test/unit/raft", "test/faults/repetitions.ts"];
   for (const part of [...parts, "package.json", "tsconfig.json"])
-    cpSync(part, join(folder, part), { recursive: true });
-  symlinkSync(resolve("node_modules"), join(folder, "node_modules"));
+    cpSync(part, join(directory, part), { recursive: true });
+  symlinkSync(resolve("node_modules"), join(directory, "node_modules"));
   try {
-    if (failing(folder).length > 0) throw new Error("Cannot judge the mutations: the tests fail without any");
+    if (failing(directory).length > 0)
+      throw new Error("Cannot judge the mutations: the tests fail without any");
     for (const [name, file, from, to] of chosen) {
-      const path = join(folder, "src/raft", file);
+      const path = join(directory, "src/raft", file);
       writeFileSync(path, editedTexts({ edits: [{ file: path, from, to }] }).get(path));
-      const red = failing(folder);
+      const red = failing(directory);
       cpSync(join("src/raft", file), path);
       if (red.length === 0) process.exitCode = 1;
       console.log(red.length === 0 ? `NOT NOTICED: ${name}` : `${name}: ${red.length} red, first ${red[0]}`);
     }
   } finally {
-    rmSync(folder, { recursive: true });
+    rmSync(directory, { recursive: true });
   }
 }
 
 /** Returns the names of the tests that fail. */
-function failing(folder: string): string[] {
+function failing(directory: string): string[] {
   const run = Bun.spawnSync([process.execPath, "test", "test/unit/raft/"], {
-    cwd: folder,
+    cwd: directory,
     env: { RUNS: "0", ...process.env },
     timeout: 120_000,
   });

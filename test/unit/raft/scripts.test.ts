@@ -7,11 +7,11 @@ import { runScript } from "./script.ts";
  * `UPDATE=1 bun test test/unit/raft/scripts.test.ts` replaces the expected output. Read the difference before you commit it.
  */
 const { UPDATE } = process.env;
-const folder = join(import.meta.dir, "scripts");
+const directory = join(import.meta.dir, "scripts");
 
-for (const name of readdirSync(folder).sort()) {
+for (const name of readdirSync(directory).sort()) {
   test(`script ${name}`, () => {
-    const path = join(folder, name);
+    const path = join(directory, name);
     const written = readFileSync(path, "utf8");
     const now = runScript(written);
     if (UPDATE !== undefined) writeFileSync(path, now);

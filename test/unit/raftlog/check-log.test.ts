@@ -1,5 +1,5 @@
 /**
- * Examines closed logs. The check agrees with a start of the node, and continues after the damage at which a start
+ * Examines closed logs. The check agrees with a start of the node, and continues after the corruption at which a start
  * ends.
  */
 import { describe, expect, test } from "bun:test";
@@ -10,9 +10,9 @@ import type { LogOwner } from "../../../src/raftlog/log-options.ts";
 import { segmentHeaderBytes } from "../../../src/raftlog/segment.ts";
 import { CrashDisk } from "./crash-disk.ts";
 import {
+  directory,
   entries,
   errorOf,
-  folder,
   openLog,
   owner,
   peer,
@@ -41,7 +41,7 @@ function smallLog(): CrashDisk {
 }
 
 function check(disk: CrashDisk, whose: LogOwner = owner): LogCheck {
-  const steps = checkLog(disk, folder, whose);
+  const steps = checkLog(disk, directory, whose);
   for (let step = steps.next(); ; step = steps.next()) {
     if (step.done) return step.value;
     expect(step.value.done).toBeLessThanOrEqual(step.value.total);
@@ -55,8 +55,8 @@ interface Place {
 }
 
 function batchesOf(disk: CrashDisk): Place[] {
-  return disk.list(folder).flatMap((name) => {
-    const path = `${folder}/${name}`;
+  return disk.list(directory).flatMap((name) => {
+    const path = `${directory}/${name}`;
     const file = disk.open(path, "read");
     const reader = new BatchReader(file, path, segmentHeaderBytes, file.size(), batchSeed(owner), 4096);
     const places: Place[] = [];
@@ -74,7 +74,7 @@ function placesOf({ findings }: LogCheck): string[] {
   return findings.map(({ file, offset }) => `${file} ${offset}`);
 }
 
-describe("an undamaged log", () => {
+describe("an intact log", () => {
   test("has no findings, and the check shows the same log as a start", () => {
     const disk = smallLog();
     const before = disk.snapshot();
@@ -108,8 +108,8 @@ describe("an undamaged log", () => {
 
   test("may be missing", () => {
     expect(check(new CrashDisk())).toMatchObject({ findings: [], log: undefined, firstEntry: undefined });
-    expect(ownerOfLog(new CrashDisk(), folder)).toBeUndefined();
-    expect(ownerOfLog(smallLog(), folder)).toEqual(owner);
+    expect(ownerOfLog(new CrashDisk(), directory)).toBeUndefined();
+    expect(ownerOfLog(smallLog(), directory)).toEqual(owner);
   });
 
   test("may have been compacted, or may have begun anew", () => {
@@ -124,7 +124,7 @@ describe("an undamaged log", () => {
       expect(log.firstIndex).toBeGreaterThan(1);
       const { findings, torn, leftovers, log: found, firstEntry, termOf } = check(disk);
       expect({ findings, torn, leftovers }).toEqual({ findings: [], torn: undefined, leftovers: [] });
-      expect(found).toMatchObject({ ...log.readRaftState(), segments: disk.list(folder).length });
+      expect(found).toMatchObject({ ...log.readRaftState(), segments: disk.list(directory).length });
       const { firstIndex, lastIndex } = found!;
       expect(firstEntry?.index).toBe(lastIndex < firstIndex ? undefined : firstIndex);
       for (let index = 0; index <= log.lastIndex + 1; index++) expect(termOf(index)).toBe(log.term(index));
@@ -134,13 +134,15 @@ describe("an undamaged log", () => {
   test("may still have files from before it began anew, which the next start removes", () => {
     const disk = smallLog();
     const { log } = openLog(disk, options);
-    const old = disk.list(folder).map((name) => ({ name, content: disk.raw(`${folder}/${name}`).slice() }));
+    const old = disk
+      .list(directory)
+      .map((name) => ({ name, content: disk.raw(`${directory}/${name}`).slice() }));
     save(disk, log, { start: { term: 2, index: 99 }, entries: entries(100, 102, 2) });
     log.close();
-    for (const { name, content } of old) disk.replace(`${folder}/${name}`, content);
+    for (const { name, content } of old) disk.replace(`${directory}/${name}`, content);
     const { findings, leftovers, log: found } = check(disk);
     expect(findings).toEqual([]);
-    expect(leftovers.toSorted()).toEqual(old.map(({ name }) => `${folder}/${name}`));
+    expect(leftovers.toSorted()).toEqual(old.map(({ name }) => `${directory}/${name}`));
     expect(found).toMatchObject({ firstIndex: 100, lastIndex: 101, segments: 1 });
     expect(openLog(disk, options).log.readRaftState()).toMatchObject({ firstIndex: 100, lastIndex: 101 });
     expect(check(disk).leftovers).toEqual([]);
@@ -159,13 +161,13 @@ describe("an undamaged log", () => {
 
   test("may have unfinished segments, and files that kvraft did not write", () => {
     const disk = smallLog();
-    const name = disk.list(folder)[0]!;
-    for (const other of [`${name}.tmp`, "notes.txt"]) disk.open(`${folder}/${other}`, "create");
+    const name = disk.list(directory)[0]!;
+    for (const other of [`${name}.tmp`, "notes.txt"]) disk.open(`${directory}/${other}`, "create");
     const { findings, leftovers, strangers } = check(disk);
     expect({ findings, leftovers, strangers }).toEqual({
       findings: [],
-      leftovers: [`${folder}/${name}.tmp`],
-      strangers: [`${folder}/notes.txt`],
+      leftovers: [`${directory}/${name}.tmp`],
+      strangers: [`${directory}/notes.txt`],
     });
   });
 });
@@ -188,8 +190,8 @@ test("a flipped bit is a finding exactly when a start refuses the log", () => {
 });
 
 function flipEverywhere(disk: CrashDisk): void {
-  for (const name of disk.list(folder)) {
-    const path = `${folder}/${name}`;
+  for (const name of disk.list(directory)) {
+    const path = `${directory}/${name}`;
     const { length } = disk.raw(path);
     for (let offset = 0; offset < length; offset += offset < 100 || offset >= segmentHeaderBytes ? 5 : 499) {
       const copy = disk.copy();
@@ -205,21 +207,21 @@ function flipEverywhere(disk: CrashDisk): void {
   }
 }
 
-describe("several damaged places", () => {
+describe("several corrupt places", () => {
   test("in one segment and in several segments are all reported", () => {
     const disk = smallLog();
     const batches = batchesOf(disk);
-    const path = disk.list(folder).map((name) => `${folder}/${name}`);
+    const path = disk.list(directory).map((name) => `${directory}/${name}`);
     const [first, , third] = path.map((one) => batches.filter((batch) => batch.path === one));
     const damaged = [first![1]!, first![3]!, third![0]!];
     for (const { path, offset } of damaged) flip(disk, path, offset + 40);
     expect(placesOf(check(disk))).toEqual(damaged.map(({ path, offset }) => `${path} ${offset}`));
   });
 
-  test("a damaged header hides neither the damage in its segment nor the damage after it", () => {
+  test("a corrupt header hides neither the corruption in its segment nor the corruption after it", () => {
     const disk = smallLog();
     const batches = batchesOf(disk);
-    const [first, second, third] = disk.list(folder).map((name) => `${folder}/${name}`);
+    const [first, second, third] = disk.list(directory).map((name) => `${directory}/${name}`);
     const inSecond = batches.filter(({ path }) => path === second)[1]!;
     const inThird = batches.filter(({ path }) => path === third)[1]!;
     flip(disk, second!, 77);
@@ -235,7 +237,7 @@ describe("several damaged places", () => {
 
   test("a missing segment is reported, and the segments after it are examined", () => {
     const disk = smallLog();
-    const [first, second, third] = disk.list(folder).map((name) => `${folder}/${name}`);
+    const [first, second, third] = disk.list(directory).map((name) => `${directory}/${name}`);
     const inThird = batchesOf(disk).filter(({ path }) => path === third)[1]!;
     disk.remove(second!);
     flip(disk, third!, inThird.offset + 40);
@@ -249,15 +251,15 @@ describe("several damaged places", () => {
     const other = { ...owner, nodeId: "00000000000000ff" };
     const foreign = check(disk, other).findings;
     expect(foreign.map(({ code, file }) => [code, file])).toEqual(
-      disk.list(folder).map((name) => ["IDENTITY", `${folder}/${name}`]),
+      disk.list(directory).map((name) => ["IDENTITY", `${directory}/${name}`]),
     );
-    const [first] = disk.list(folder).map((name) => `${folder}/${name}`);
+    const [first] = disk.list(directory).map((name) => `${directory}/${name}`);
     disk.raw(first!)[4] = 9;
-    disk.replace(`${folder}/copy of it.log`, disk.raw(first!).slice());
+    disk.replace(`${directory}/copy of it.log`, disk.raw(first!).slice());
     const { findings } = check(disk);
     expect(findings.map(({ code, file }) => [code, file])).toEqual([
       ["FORMAT", first!],
-      ["CORRUPTION", `${folder}/copy of it.log`],
+      ["CORRUPTION", `${directory}/copy of it.log`],
     ]);
   });
 });

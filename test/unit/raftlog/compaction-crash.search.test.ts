@@ -12,9 +12,9 @@ import { repetitions } from "../../faults/repetitions.ts";
 import { CrashDisk, type Fate, PowerCut } from "./crash-disk.ts";
 import {
   contentOf,
+  directory,
   entries,
   entry,
-  folder,
   openLog,
   peer,
   print,
@@ -331,7 +331,7 @@ class Walk {
     const twin = pair.found(disk.copy(), story);
     this.#pair = new Pair(disk, twin);
     if (!twin.holds(this.#pair.log)) throw new Error(`${story}: two starts find two logs`);
-    expect(disk.list(folder).some((name) => name.endsWith(".tmp"))).toBe(false);
+    expect(disk.list(directory).some((name) => name.endsWith(".tmp"))).toBe(false);
   }
 
   #read(story: string): void {

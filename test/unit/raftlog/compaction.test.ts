@@ -9,10 +9,10 @@ import { StoredSegment } from "../../../src/raftlog/stored-segment.ts";
 import { CrashDisk } from "./crash-disk.ts";
 import {
   contentOf,
+  directory,
   entries,
   entry,
   errorOf,
-  folder,
   openLog,
   peer,
   print,
@@ -31,13 +31,13 @@ function longLog(disk: CrashDisk, options = smallOptions): Persister {
     const term = 1 + index;
     save(disk, log, { hardState: state(term, index - 1), entries: entries(index, index + 20, term, 100) });
   }
-  expect(disk.list(folder).length).toBeGreaterThan(3);
+  expect(disk.list(directory).length).toBeGreaterThan(3);
   return log;
 }
 
 /** Returns the first index of each segment, from the names of the files. */
 function firstIndexes(disk: CrashDisk): Index[] {
-  return disk.list(folder).map((name) => Number(name.slice(0, 20)));
+  return disk.list(directory).map((name) => Number(name.slice(0, 20)));
 }
 
 function compactAll(log: Persister, keep: Keep): number {
@@ -60,11 +60,11 @@ test("a removal whose sync finds no free descriptor is repeated before the next 
   expect(log.firstIndex).toBeGreaterThan(before[1]!);
 });
 
-test("a segment that has gone counts as damage when it is read", () => {
+test("a segment that has gone counts as corruption when it is read", () => {
   const disk = new CrashDisk();
   const log = longLog(disk);
   log.evict(199);
-  disk.remove(`${folder}/${disk.list(folder)[0]}`);
+  disk.remove(`${directory}/${disk.list(directory)[0]}`);
   expect(errorOf(() => log.slice(1, 2, 0)).code).toBe("CORRUPTION");
 });
 
@@ -145,7 +145,7 @@ test("a compacted log can be opened again, written, and compacted further", () =
     );
   }
   expect(log.firstIndex).toBeGreaterThan(500);
-  expect(disk.list(folder).length).toBeLessThan(8);
+  expect(disk.list(directory).length).toBeLessThan(8);
 });
 
 test("a compaction works during a save that appends, begins a segment, or replaces entries", () => {
@@ -289,7 +289,7 @@ describe("old segments are dropped at open if the store has their entries", () =
     longLog(disk).close();
     let names: string[] | undefined;
     disk.failure = (action) => {
-      if (action === "create") names ??= disk.list(folder);
+      if (action === "create") names ??= disk.list(directory);
       return undefined;
     };
     const { log } = openLog(disk, {
@@ -305,7 +305,7 @@ describe("old segments are dropped at open if the store has their entries", () =
   test("before anything is written, because a full disk may have no other space", () => {
     const disk = new CrashDisk();
     longLog(disk).close();
-    const all = disk.list(folder);
+    const all = disk.list(directory);
     expect(filesAtFirstWrite({ index: 200, term: 182 })).toEqual(all.slice(-1));
     expect(filesAtFirstWrite({ index: 200, term: 182 }, 1000)).toEqual(all);
   });
@@ -313,7 +313,7 @@ describe("old segments are dropped at open if the store has their entries", () =
   test("unless the store was made from another log, or has fewer entries", () => {
     const disk = new CrashDisk();
     longLog(disk).close();
-    const all = disk.list(folder);
+    const all = disk.list(directory);
     for (const applied of [
       { index: 200, term: 181 },
       { index: 300, term: 182 },

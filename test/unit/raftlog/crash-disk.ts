@@ -92,7 +92,7 @@ interface Pending {
 }
 
 /**
- * A disk in memory that loses data as a real disk does: bytes that were not synced, and names whose folder was not
+ * A disk in memory that loses data as a real disk does: bytes that were not synced, and names whose directory was not
  * synced. A test decides when each durable write ends. The disk counts all operations, and a test can let any
  * operation fail or be the last one.
  */
@@ -113,7 +113,7 @@ export class CrashDisk implements Disk {
   largestRead = 0;
   #names = new Map<string, Inode>();
   #durableNames = new Map<string, Inode>();
-  /** The changes of names in each folder since its last sync. */
+  /** The changes of names in each directory since its last sync. */
   readonly #unsyncedNames = new Map<string, NameChange[]>();
   #pending: Pending[] = [];
 
@@ -179,22 +179,22 @@ export class CrashDisk implements Disk {
     const next = new CrashDisk();
     next.#names = this.#names;
     next.#durableNames = this.#durableNames;
-    for (const [folder, changes] of this.#unsyncedNames) next.#unsyncedNames.set(folder, changes);
+    for (const [directory, changes] of this.#unsyncedNames) next.#unsyncedNames.set(directory, changes);
     this.#pending = [];
     this.powerCutAt = 0;
     return next;
   }
 
-  /** Returns the content of a file. A test can damage the file by changing these bytes. */
+  /** Returns the content of a file. A test can corrupt the file by changing these bytes. */
   raw(path: string): Bytes {
     return this.#inode("open", path).content.lend();
   }
 
-  /** Replaces the content of a file durably. A test uses this to damage a file. */
+  /** Replaces the content of a file durably. A test uses this to corrupt a file. */
   replace(path: string, content: Bytes): void {
     this.remove(path);
     this.#change(path, (names) => names.set(path, Inode.of(content)));
-    this.syncFolder(folderOf(path));
+    this.syncFolder(directoryOf(path));
   }
 
   /** Returns all file names with a hash of the content, to compare two states of the disk. */
@@ -204,7 +204,7 @@ export class CrashDisk implements Disk {
     return files;
   }
 
-  /** Returns a disk with the same durable content. Damage to the copy does not change this disk. */
+  /** Returns a disk with the same durable content. Corruption of the copy does not change this disk. */
   copy(): CrashDisk {
     const next = new CrashDisk();
     for (const [path, inode] of this.#names) {
@@ -222,14 +222,14 @@ export class CrashDisk implements Disk {
   list(path: string): string[] {
     const names: string[] = [];
     for (const name of this.#names.keys()) {
-      if (folderOf(name) === path) names.push(name.slice(path.length + 1));
+      if (directoryOf(name) === path) names.push(name.slice(path.length + 1));
     }
     return names.sort();
   }
 
   listFolders(path: string): string[] {
     const below = [...this.#names.keys()].filter(
-      (name) => name.startsWith(`${path}/`) && folderOf(name) !== path,
+      (name) => name.startsWith(`${path}/`) && directoryOf(name) !== path,
     );
     return [...new Set(below.map((name) => name.slice(path.length + 1).split("/")[0]))].sort();
   }
@@ -323,10 +323,10 @@ export class CrashDisk implements Disk {
 
   #change(path: string, change: NameChange): void {
     change(this.#names);
-    const folder = folderOf(path);
-    const changes = this.#unsyncedNames.get(folder) ?? [];
+    const directory = directoryOf(path);
+    const changes = this.#unsyncedNames.get(directory) ?? [];
     changes.push(change);
-    this.#unsyncedNames.set(folder, changes);
+    this.#unsyncedNames.set(directory, changes);
   }
 
   #inode(action: string, path: string): Inode {
@@ -386,7 +386,7 @@ class CrashFile implements DiskFile {
   }
 }
 
-function folderOf(path: string): string {
+function directoryOf(path: string): string {
   return path.slice(0, path.lastIndexOf("/"));
 }
 

@@ -10,10 +10,10 @@ import { segmentHeaderBytes } from "../../../src/raftlog/segment.ts";
 import { CrashDisk } from "./crash-disk.ts";
 import {
   contentOf,
+  directory,
   entries,
   entry,
   errorOf,
-  folder,
   openLog,
   owner,
   peer,
@@ -47,7 +47,7 @@ function smallLog(): { disk: CrashDisk; contents: string[][] } {
 }
 
 function pathsOf(disk: CrashDisk): string[] {
-  return disk.list(folder).map((name) => `${folder}/${name}`);
+  return disk.list(directory).map((name) => `${directory}/${name}`);
 }
 
 /** Returns the offsets of all batches in a file, and the end of the last batch. */
@@ -96,7 +96,7 @@ test("a last batch that is cut at any byte is removed, and a line reports this",
   }
 });
 
-/** Opens a damaged copy of a log. The start must refuse it without a change, or must lose at most the last batch. */
+/** Opens a corrupt copy of a log. The start must refuse it without a change, or must lose at most the last batch. */
 function judge(
   copy: CrashDisk,
   path: string,
@@ -150,7 +150,7 @@ test("a flipped bit at any byte is found, and costs at most the last batch", () 
   expect(counts.cut).toBeGreaterThan(130);
 });
 
-test("zeros over any batch but the last are damage, not a shorter log", () => {
+test("zeros over any batch but the last are corruption, not a shorter log", () => {
   const { disk, contents } = smallLog();
   for (const [file, path] of pathsOf(disk).entries()) {
     const offsets = batchOffsets(disk, path);
@@ -163,7 +163,7 @@ test("zeros over any batch but the last are damage, not a shorter log", () => {
   }
 });
 
-test("a valid batch of another log is damage, because it does not follow the batch before it", () => {
+test("a valid batch of another log is corruption, because it does not follow the batch before it", () => {
   const histories = [1, 2].map((term) => {
     const disk = new CrashDisk();
     const { log } = openLog(disk, options);
@@ -206,7 +206,7 @@ test("the search for later batches finds a header at any byte, also between two 
   file.close();
 });
 
-test("a bad first batch of a segment is damage and never a torn write", () => {
+test("a bad first batch of a segment is corruption and never a torn write", () => {
   const disk = new CrashDisk();
   const { log } = openLog(disk, options);
   save(disk, log, { entries: entries(1, 4, 1) });
@@ -216,7 +216,7 @@ test("a bad first batch of a segment is damage and never a torn write", () => {
   disk.raw(path)[segmentHeaderBytes + 40]! ^= 1;
   const error = errorOf(() => openLog(disk, options));
   expect(error?.code).toBe("CORRUPTION");
-  expect(error?.message).toContain(`"${path}" is damaged at byte ${segmentHeaderBytes}: expected batch 3`);
+  expect(error?.message).toContain(`"${path}" is corrupt at byte ${segmentHeaderBytes}: expected batch 3`);
 });
 
 describe("a wrong set of segments is refused", () => {
@@ -227,7 +227,7 @@ describe("a wrong set of segments is refused", () => {
     for (let index = 1; index < 41; index += 4)
       save(disk, log, { entries: entries(index, index + 4, 1, 100) });
     log.close();
-    expect(disk.list(folder).length).toBeGreaterThan(3);
+    expect(disk.list(directory).length).toBeGreaterThan(3);
     return disk;
   }
 
@@ -237,26 +237,26 @@ describe("a wrong set of segments is refused", () => {
     disk.remove(paths[1]!);
     const error = errorOf(() => openLog(disk, options));
     expect(error?.code).toBe("CORRUPTION");
-    expect(error?.message).toContain(`"${paths[0]}" is damaged at byte`);
+    expect(error?.message).toContain(`"${paths[0]}" is corrupt at byte`);
     expect(error?.message).toContain(`expected batch 4, which "${paths[2]}" follows`);
   });
 
   test("with a segment under another name, or with another file that ends in .log", () => {
     const disk = longLog();
     const paths = pathsOf(disk);
-    disk.rename(paths[1]!, `${folder}/${"0".repeat(19)}7-${"0".repeat(19)}3.log`);
+    disk.rename(paths[1]!, `${directory}/${"0".repeat(19)}7-${"0".repeat(19)}3.log`);
     expect(errorOf(() => openLog(disk, options))?.message).toContain(
-      `the header of "${paths[1]!.slice(folder.length + 1)}"`,
+      `the header of "${paths[1]!.slice(directory.length + 1)}"`,
     );
     const other = longLog();
-    other.open(`${folder}/copy.log`, "create");
-    expect(errorOf(() => openLog(other, options))?.message).toContain(`"${folder}/copy.log" is damaged`);
+    other.open(`${directory}/copy.log`, "create");
+    expect(errorOf(() => openLog(other, options))?.message).toContain(`"${directory}/copy.log" is corrupt`);
   });
 
   test("with a segment of another node or cluster", () => {
     const disk = longLog();
     const open = (clusterId: string, nodeId: string) => () =>
-      Persister.open(disk, folder, { clusterId, nodeId }, options, () => {});
+      Persister.open(disk, directory, { clusterId, nodeId }, options, () => {});
     const node = errorOf(open(owner.clusterId, "00000000000000a9"));
     expect(node?.code).toBe("IDENTITY");
     expect(node?.message).toContain("belongs to node 00000000000000a1, this node is 00000000000000a9");
@@ -281,7 +281,7 @@ describe("a wrong set of segments is refused", () => {
 test("a value that contains a copy of a log does not look like batches", () => {
   const stranger = new CrashDisk();
   const strangerOwner = { clusterId: owner.clusterId, nodeId: "00000000000000ee" };
-  const other = Persister.open(stranger, folder, strangerOwner, defaultLogOptions, () => {});
+  const other = Persister.open(stranger, directory, strangerOwner, defaultLogOptions, () => {});
   for (let index = 1; index < 30; index++) save(stranger, other, { entries: entries(index, index + 1, 1) });
   const foreign = stranger.raw(pathsOf(stranger)[0]!).slice(segmentHeaderBytes, segmentHeaderBytes + 1500);
   const { disk, contents } = smallLog();
@@ -301,7 +301,7 @@ test("a value that contains a copy of a log does not look like batches", () => {
   }
 });
 
-test("an entry that is damaged while the node runs is not returned", () => {
+test("an entry that is corrupt while the node runs is not returned", () => {
   const disk = new CrashDisk();
   const { log } = openLog(disk, { ...options, tailBytesMax: 0 });
   save(disk, log, { entries: entries(1, 6, 1, 100) });
@@ -328,7 +328,7 @@ describe("a log that was compacted, or that began anew", () => {
       if (how === "dropped") log.compact({ upTo: 20, tailEntries: 0, tailBytes: 0 });
       expect(log.firstIndex).toBeGreaterThan(1);
       log.close();
-      expect(disk.list(folder).length).toBeGreaterThan(2);
+      expect(disk.list(directory).length).toBeGreaterThan(2);
       return disk;
     });
   }
@@ -392,7 +392,7 @@ describe("a log that was compacted, or that began anew", () => {
       for (const { path, content } of [old[at]!, old.at(-1)!]) copy.replace(path, content);
       const again = openLog(copy, options).log;
       expect({ ...contentOf(again), ...again.readRaftState() }).toEqual(wanted);
-      expect(copy.list(folder).some((name) => old.some(({ path }) => path.endsWith(name)))).toBe(false);
+      expect(copy.list(directory).some((name) => old.some(({ path }) => path.endsWith(name)))).toBe(false);
     }
   });
 });

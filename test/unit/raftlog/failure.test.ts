@@ -5,9 +5,9 @@ import type { Persister } from "../../../src/raftlog/persister.ts";
 import { CrashDisk } from "./crash-disk.ts";
 import {
   contentOf,
+  directory,
   entries,
   errorOf,
-  folder,
   openLog,
   print,
   save,
@@ -93,7 +93,7 @@ test("a full segment grows while there is no inode for the next one", () => {
   disk.failure = (now) => (now === "create" ? noSpace : undefined);
   for (let index = 1; index < 20; index++)
     save(disk, log, { hardState: state(1), entries: entries(index, index + 1, 1, 800) });
-  expect(disk.list(folder)).toHaveLength(1);
+  expect(disk.list(directory)).toHaveLength(1);
   expect(openLog(disk.crash("lost", new Prng(seedOfRun))).log.lastIndex).toBe(19);
 });
 
@@ -102,7 +102,7 @@ test("if a step of a new segment fails, the log accepts nothing more, and the ne
     const disk = new CrashDisk();
     const { log } = openLog(disk, { ...smallOptions, aheadBytes: 0 });
     save(disk, log, { hardState: state(1), entries: entries(1, 5, 1, 800) });
-    const filesBefore = disk.list(folder).length;
+    const filesBefore = disk.list(directory).length;
     const failure = action === "syncFolder" ? noSpace : new KvraftError("IO_ERROR", "Cannot write");
     disk.failure = (now) => (now === action ? failure : undefined);
     const error = errorOf(() => save(disk, log, { entries: entries(5, 7, 1, 600) }));
@@ -129,7 +129,7 @@ test("a start on a full disk fails, and works when there is space again", () => 
   }
   const again = openLog(disk).log;
   expect({ ...contentOf(again), ...again.readRaftState() }).toEqual(before);
-  expect(disk.list(folder).filter((name) => name.endsWith(".tmp"))).toEqual([]);
+  expect(disk.list(directory).filter((name) => name.endsWith(".tmp"))).toEqual([]);
 });
 
 test("a save that is not finished at close calls nothing and writes nothing afterwards", () => {

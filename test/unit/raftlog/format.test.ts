@@ -23,9 +23,9 @@ import { TermTable } from "../../../src/raftlog/term-table.ts";
 import { CrashDisk } from "./crash-disk.ts";
 import {
   contentOf,
+  directory,
   entries,
   entry,
-  folder,
   openLog,
   owner,
   peer,
@@ -42,8 +42,8 @@ function spaced(bytes: Uint8Array): string {
 describe("the bytes on disk are those of the examples", () => {
   const disk = new CrashDisk();
   openLog(disk, { aheadBytes: 0 }).log.close();
-  const [name] = disk.list(folder) as [string];
-  const bytes = disk.raw(`${folder}/${name}`);
+  const [name] = disk.list(directory) as [string];
+  const bytes = disk.raw(`${directory}/${name}`);
 
   test("of segment.ts", () => {
     expect(name).toBe("00000000000000000001-00000000000000000001.log");
@@ -59,10 +59,10 @@ describe("the bytes on disk are those of the examples", () => {
     const { log } = openLog(another, { aheadBytes: 0 });
     save(another, log, { hardState: state(7, 0, peer), entries: entries(1, 3, 6) });
     save(another, log, { start: { term: 7, index: 300 } });
-    const [onlyName, ...others] = another.list(folder);
+    const [onlyName, ...others] = another.list(directory);
     expect(others).toEqual([]);
     expect(onlyName).toBe("00000000000000000301-00000000000000000003.log");
-    const file = another.raw(`${folder}/${onlyName}`);
+    const file = another.raw(`${directory}/${onlyName}`);
     expect(spaced(file.subarray(24, 85))).toBe(
       "03 00 00 00 00 00 00 00 00 00 00 00 00 00 00 00 00 00 00 00 " +
         "2D 01 00 00 00 00 00 00 07 00 00 00 00 00 00 00 " +
@@ -98,8 +98,8 @@ test("a log of format 1 can be read, and continues in format 2", () => {
     save(disk, log, { hardState: state(2, 0, peer), entries: entries(index, index + 10, 2, 300) });
   const before = { ...contentOf(log), ...log.readRaftState() };
   log.close();
-  for (const name of disk.list(folder)) {
-    const header = disk.raw(`${folder}/${name}`).subarray(0, segmentHeaderBytes);
+  for (const name of disk.list(directory)) {
+    const header = disk.raw(`${directory}/${name}`).subarray(0, segmentHeaderBytes);
     header[4] = 1;
     new DataView(header.buffer, header.byteOffset).setUint32(
       segmentHeaderBytes - 4,
@@ -109,7 +109,7 @@ test("a log of format 1 can be read, and continues in format 2", () => {
   }
   const again = openLog(disk).log;
   expect({ ...contentOf(again), ...again.readRaftState() }).toEqual(before);
-  const formats = disk.list(folder).map((name) => disk.raw(`${folder}/${name}`)[4]);
+  const formats = disk.list(directory).map((name) => disk.raw(`${directory}/${name}`)[4]);
   expect(new Set(formats.slice(0, -1))).toEqual(new Set([1]));
   expect(formats.at(-1)).toBe(2);
 });

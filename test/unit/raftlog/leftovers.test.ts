@@ -3,9 +3,9 @@ import { Prng } from "../../../src/env/prng.ts";
 import { KvraftError } from "../../../src/lib/error.ts";
 import { removeLogLeftovers } from "../../../src/raftlog/leftovers.ts";
 import { CrashDisk } from "./crash-disk.ts";
-import { entries, folder, openLog, owner, save, state } from "./log-fixture.ts";
+import { directory, entries, openLog, owner, save, state } from "./log-fixture.ts";
 
-const noSpace = new KvraftError("NO_SPACE", "Cannot sync the folder");
+const noSpace = new KvraftError("NO_SPACE", "Cannot sync the directory");
 
 test("unneeded files are removed without reading the log, and a power cut then loses no segment that counts", () => {
   for (const fate of ["lost", "kept", "torn"] as const) {
@@ -18,10 +18,10 @@ test("unneeded files are removed without reading the log, and a power cut then l
     expect(() => log.restartSync({ index: 9, term: 1 })).toThrow(noSpace);
     log.close();
     disk.failure = undefined;
-    expect(disk.list(folder).length).toBe(2);
+    expect(disk.list(directory).length).toBe(2);
     const lines: string[] = [];
-    removeLogLeftovers(disk, folder, owner, (line) => lines.push(line));
-    expect(disk.list(folder).length).toBe(1);
+    removeLogLeftovers(disk, directory, owner, (line) => lines.push(line));
+    expect(disk.list(directory).length).toBe(1);
     disk = disk.crash(fate, new Prng(1));
     expect(openLog(disk).log.readRaftState()).toEqual({
       hardState: state(1, 9),

@@ -6,7 +6,7 @@ import type { LogOptions } from "../../../src/raftlog/log-options.ts";
 import { Persister, type SavedState } from "../../../src/raftlog/persister.ts";
 import type { CrashDisk } from "./crash-disk.ts";
 
-export const folder = "data/raftlog";
+export const directory = "data/raftlog";
 export const owner = { clusterId: "00000000000000c1", nodeId: "00000000000000a1" };
 export const peer = "00000000000000b2" as NodeId;
 const { SEED } = process.env;
@@ -31,7 +31,7 @@ export interface Opened {
   readonly lines: string[];
 }
 
-export function openLog(disk: Disk, options: Partial<LogOptions> = smallOptions, at = folder): Opened {
+export function openLog(disk: Disk, options: Partial<LogOptions> = smallOptions, at = directory): Opened {
   const lines: string[] = [];
   return { log: Persister.open(disk, at, owner, options, (line) => lines.push(line)), lines };
 }

@@ -21,8 +21,8 @@ function save(log: Persister, part: Partial<SavedState>): Promise<void> {
 }
 
 test("a log on a real disk has all saved entries after many segments and restarts", async () => {
-  const folder = join(root, "many");
-  let { log } = openLog(disk, smallOptions, folder);
+  const directory = join(root, "many");
+  let { log } = openLog(disk, smallOptions, directory);
   const wanted = [];
   for (let round = 1; round <= 30; round++) {
     const list = entries(wanted.length + 1, wanted.length + 21, round, 100);
@@ -31,7 +31,7 @@ test("a log on a real disk has all saved entries after many segments and restart
     expect(log.slice(1, 9, 1e9).map(print)).toEqual(wanted.slice(0, 8).map(print));
     if (round % 7 !== 0) continue;
     log.close();
-    ({ log } = openLog(disk, smallOptions, folder));
+    ({ log } = openLog(disk, smallOptions, directory));
   }
   expect(contentOf(log).entries).toEqual(wanted.map(print));
   expect(log.readRaftState().hardState).toEqual(state(30, 580, peer));
@@ -39,8 +39,8 @@ test("a log on a real disk has all saved entries after many segments and restart
 });
 
 test("a log on a real disk frees the space of dropped segments, also when it begins anew", async () => {
-  const folder = join(root, "shrinks");
-  let { log } = openLog(disk, smallOptions, folder);
+  const directory = join(root, "shrinks");
+  let { log } = openLog(disk, smallOptions, directory);
   for (let index = 1; index < 400; index += 20) {
     await save(log, { hardState: state(1, index, peer), entries: entries(index, index + 20, 1, 100) });
     expect(log.slice(log.firstIndex, log.firstIndex + 1, 1)[0]!.index).toBe(log.firstIndex);
@@ -50,23 +50,23 @@ test("a log on a real disk frees the space of dropped segments, also when it beg
   const before = contentOf(log);
   expect(before.firstIndex).toBeGreaterThan(200);
   log.close();
-  ({ log } = openLog(disk, smallOptions, folder));
+  ({ log } = openLog(disk, smallOptions, directory));
   expect(contentOf(log)).toEqual(before);
   await save(log, { start: { term: 1, index: 900 }, entries: entries(901, 905, 1) });
-  expect(disk.list(folder).length).toBe(1);
+  expect(disk.list(directory).length).toBe(1);
   log.restartSync({ term: 2, index: 990 });
   await save(log, { entries: entries(991, 993, 2) });
   log.close();
-  ({ log } = openLog(disk, smallOptions, folder));
+  ({ log } = openLog(disk, smallOptions, directory));
   expect(log.readRaftState()).toEqual({ hardState: state(1, 990, peer), firstIndex: 991, lastIndex: 992 });
   log.close();
 });
 
 test("the size of the log is the size of its files, and the zeros ahead grow only with the log", async () => {
-  const folder = join(root, "size");
-  const { log } = openLog(disk, {}, folder);
+  const directory = join(root, "size");
+  const { log } = openLog(disk, {}, directory);
   const bytesOfFiles = () =>
-    disk.list(folder).reduce((sum, name) => sum + fs.statSync(join(folder, name)).size, 0);
+    disk.list(directory).reduce((sum, name) => sum + fs.statSync(join(directory, name)).size, 0);
   expect(log.bytes).toBe(bytesOfFiles());
   await save(log, { entries: entries(1, 10, 1) });
   await save(log, { entries: entries(10, 20, 1) });
@@ -79,14 +79,14 @@ test("the size of the log is the size of its files, and the zeros ahead grow onl
 });
 
 test("a process that is killed during a write leaves a log that can be opened", async () => {
-  const folder = join(root, "killed");
+  const directory = join(root, "killed");
   const script = join(root, "writer.ts");
   const here = import.meta.dir;
   fs.writeFileSync(
     script,
     `import { BunDisk } from ${JSON.stringify(join(here, "../../../src/env/disk/bun-disk.ts"))};
      import { entries, openLog } from ${JSON.stringify(join(here, "log-fixture.ts"))};
-     const { log } = openLog(new BunDisk(), { segmentBytesMax: 200_000 }, ${JSON.stringify(folder)});
+     const { log } = openLog(new BunDisk(), { segmentBytesMax: 200_000 }, ${JSON.stringify(directory)});
      const next = () => {
        const from = log.lastIndex + 1;
        log.saveRaftState({ hardState: undefined, entries: entries(from, from + 10, 1, 300) }, (error) => {
@@ -108,7 +108,7 @@ test("a process that is killed during a write leaves a log that can be opened", 
     await writer.exited;
     acknowledged = Math.max(acknowledged, ...text.split("\n").slice(0, -1).map(Number));
   }
-  const { log } = openLog(disk, {}, folder);
+  const { log } = openLog(disk, {}, directory);
   expect(acknowledged).toBeGreaterThan(4000);
   expect(log.lastIndex).toBeGreaterThanOrEqual(acknowledged);
   const found = log.slice(1, log.lastIndex + 1, 1e9);

@@ -5,9 +5,9 @@ import type { Persister } from "../../../src/raftlog/persister.ts";
 import { CrashDisk } from "./crash-disk.ts";
 import {
   contentOf,
+  directory,
   entries,
   entry,
-  folder,
   openLog,
   peer,
   print,
@@ -27,7 +27,7 @@ function reopened(disk: CrashDisk, log: Persister, options: Partial<LogOptions> 
   return again.log;
 }
 
-test("a missing folder becomes an empty log", () => {
+test("a missing directory becomes an empty log", () => {
   const disk = new CrashDisk();
   const { log } = openLog(disk);
   expect(log.readRaftState()).toEqual({ hardState: state(0), firstIndex: 1, lastIndex: 0 });
@@ -35,7 +35,7 @@ test("a missing folder becomes an empty log", () => {
   expect(log.term(1)).toBeUndefined();
   expect(log.slice(1, 100, 1000)).toEqual([]);
   const again = reopened(disk, reopened(disk, log));
-  expect(disk.list(folder).length).toBe(1);
+  expect(disk.list(directory).length).toBe(1);
   save(disk, again, { entries: entries(1, 3, 1) });
   reopened(disk, again);
 });
@@ -82,7 +82,7 @@ describe("saved entries are read back", () => {
       });
       expect(log.lastIndex).toBe(index + 39);
     }
-    expect(disk.list(folder).length).toBeGreaterThan(3);
+    expect(disk.list(directory).length).toBeGreaterThan(3);
     log = reopened(disk, log);
     expect(log.slice(1, 201, 1e9).map(print)).toEqual(
       [1, 41, 81, 121, 161].flatMap((from) => entries(from, from + 40, from, 100)).map(print),
@@ -163,10 +163,10 @@ test("the vote and the previous term stay when old segments are dropped", () => 
     save(disk, log, { entries: entries(index, index + 20, 5, 100) });
   const whole = contentOf(log).entries;
   log.close();
-  const names = disk.list(folder);
+  const names = disk.list(directory);
   expect(names.length).toBeGreaterThan(3);
   for (let dropped = 1; dropped < names.length; dropped++) {
-    disk.remove(`${folder}/${names[dropped - 1]}`);
+    disk.remove(`${directory}/${names[dropped - 1]}`);
     const copy = disk.copy();
     const again = openLog(copy).log;
     const firstIndex = Number(names[dropped]!.slice(0, 20));
@@ -185,7 +185,7 @@ test("many restarts leave few files", () => {
   let { log } = openLog(disk);
   save(disk, log, { hardState: state(1), entries: entries(1, 10, 1) });
   for (let round = 0; round < 20; round++) log = reopened(disk, log);
-  expect(disk.list(folder).length).toBeLessThanOrEqual(2);
+  expect(disk.list(directory).length).toBeLessThanOrEqual(2);
 });
 
 describe("nothing grows with the log", () => {
@@ -232,22 +232,22 @@ test("a log that has lost a durable batch is refused at each start, and is not c
   const batchMin = first.lastBatch;
   first.close();
   expect(batchMin).toBeGreaterThan(1);
-  const older = disk.list(folder);
+  const older = disk.list(directory);
   const { log } = openLog(disk, { ...smallOptions, batchMin });
   // The start wrote the last batch again, with the next number.
   expect(log.lastBatch).toBe(batchMin + 1);
   log.close();
-  const [newest] = disk.list(folder).filter((name) => !older.includes(name));
+  const [newest] = disk.list(directory).filter((name) => !older.includes(name));
   const options = { ...smallOptions, batchMin: batchMin + 1 };
   openLog(disk, options).log.close();
-  for (const name of disk.list(folder)) if (!older.includes(name)) disk.remove(`${folder}/${name}`);
+  for (const name of disk.list(directory)) if (!older.includes(name)) disk.remove(`${directory}/${name}`);
   expect(newest).toBeDefined();
-  const before = disk.list(folder);
+  const before = disk.list(directory);
   for (let attempt = 0; attempt < 3; attempt++)
     expect(() => openLog(disk, { ...smallOptions, batchMin: batchMin + 2 })).toThrow(
       /was set back to an earlier state, or has lost its end: wanted batch \d+, which was written and synced/,
     );
-  expect(disk.list(folder)).toEqual(before);
+  expect(disk.list(directory)).toEqual(before);
 });
 
 test("a missing log is refused if it had a durable batch", () => {

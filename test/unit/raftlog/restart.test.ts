@@ -6,10 +6,10 @@ import type { Persister } from "../../../src/raftlog/persister.ts";
 import { CrashDisk } from "./crash-disk.ts";
 import {
   contentOf,
+  directory,
   entries,
   entry,
   errorOf,
-  folder,
   openLog,
   peer,
   print,
@@ -25,7 +25,7 @@ function oldLog(disk: CrashDisk): Persister {
   const { log } = openLog(disk);
   for (let index = 1; index <= 60; index += 20)
     save(disk, log, { hardState: state(5, 30, peer), entries: entries(index, index + 20, 1, 200) });
-  expect(disk.list(folder).length).toBeGreaterThan(1);
+  expect(disk.list(directory).length).toBeGreaterThan(1);
   return log;
 }
 
@@ -67,7 +67,7 @@ for (const [way, restart] of Object.entries(ways))
         for (let round = 0; round < 3; round++) {
           restart(disk, log, { term: 4, index });
           expectAnew(log, { term: 4, index });
-          expect(disk.list(folder).length).toBe(1);
+          expect(disk.list(directory).length).toBe(1);
           log = reopened(disk, log);
           expectAnew(log, { term: 4, index });
         }
@@ -156,7 +156,7 @@ describe("a save with a start", () => {
     const log = oldLog(disk);
     const list = [{ ...entry(71, 6), kind: "config" as const }, ...entries(72, 150, 6, 300)];
     save(disk, log, { hardState: state(6, 90), entries: list, start: { term: 4, index: 70 } });
-    expect(disk.list(folder).length).toBeGreaterThan(2);
+    expect(disk.list(directory).length).toBeGreaterThan(2);
     const again = reopened(disk, log);
     expect(contentOf(again).entries).toEqual(list.map(print));
     expect(again.readRaftState()).toEqual({ hardState: state(6, 90), firstIndex: 71, lastIndex: 149 });

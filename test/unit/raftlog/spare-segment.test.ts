@@ -6,8 +6,8 @@ import { spareName } from "../../../src/raftlog/spare-segment.ts";
 import { CrashDisk, PowerCut } from "./crash-disk.ts";
 import {
   contentOf,
+  directory,
   entries,
-  folder,
   openLog,
   print,
   save,
@@ -17,7 +17,7 @@ import {
 } from "./log-fixture.ts";
 
 const noSpace = new KvraftError("NO_SPACE", "Cannot write: the disk is full");
-const [sparePath, spareBytes] = [`${folder}/${spareName}`, 30_000];
+const [sparePath, spareBytes] = [`${directory}/${spareName}`, 30_000];
 
 function allocating(disk: CrashDisk) {
   const allocate = (path: string) => {
@@ -50,12 +50,12 @@ test("the log stays in the spare segment beyond the usual size, even if a new fi
   expect([outcomes, disk.exists(sparePath)]).toEqual([[undefined], false]);
   disk.failure = undefined;
   for (let index = 6; index < 26; index++) save(disk, log, { entries: entries(index, index + 1, 1, 1000) });
-  const segments = () => disk.list(folder).filter((name) => name.endsWith(".log"));
+  const segments = () => disk.list(directory).filter((name) => name.endsWith(".log"));
   const files = segments();
   expect(files).toHaveLength(2);
   // No zeros were written, which might have gone beyond the allocated blocks.
   expect([log.heldBytes, log.written.zeros]).toEqual([
-    spareBytes - disk.read(`${folder}/${files[1]}`).length,
+    spareBytes - disk.read(`${directory}/${files[1]}`).length,
     0,
   ]);
   log.spare.allocate(spareBytes);

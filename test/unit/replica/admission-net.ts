@@ -11,8 +11,8 @@ import { ManualClock } from "../rpc/memory-net.ts";
 
 const silenceMs = 1200;
 
-/** The parts of a data folder that an admission reads. `structuredClone` copies the folder. */
-export interface Folder {
+/** The parts of a data directory that an admission reads. `structuredClone` copies the directory. */
+export interface Directory {
   readonly boots: Boot[];
   /** The last index of the log. */
   index: number;
@@ -23,7 +23,7 @@ export interface Folder {
 export class Process {
   readonly nodeId: NodeId;
   readonly id: string;
-  readonly folder: Folder;
+  readonly directory: Directory;
   readonly start: ProcessStart;
   readonly admission: Admission;
   isUp = true;
@@ -33,14 +33,14 @@ export class Process {
   readonly #net: AdmissionNet;
   #durableAtMs = 0;
 
-  constructor(net: AdmissionNet, nodeId: string, id: string, folder: Folder) {
-    const boot = { number: folder.boots.length + 1, id };
-    folder.boots.push(boot);
+  constructor(net: AdmissionNet, nodeId: string, id: string, directory: Directory) {
+    const boot = { number: directory.boots.length + 1, id };
+    directory.boots.push(boot);
     this.#net = net;
     this.nodeId = nodeId as NodeId;
     this.id = id;
-    this.folder = folder;
-    this.start = { boot, term: 5, index: folder.index };
+    this.directory = directory;
+    this.start = { boot, term: 5, index: directory.index };
     this.admission = new Admission(this.#options());
   }
 
@@ -61,9 +61,9 @@ export class Process {
     const close = (id: string) => net.close(this, net.byId(id));
     const say = (text: string) => void net.log.push(`${this.id} ${text}`);
     const memory = {
-      of: (nodeId: string) => this.folder.known.get(nodeId),
+      of: (nodeId: string) => this.directory.known.get(nodeId),
       admit: (nodeId: string, boot: Boot | undefined, _: unknown, run: () => void) => {
-        this.folder.known.set(nodeId, { term: 0, index: 0, ...this.folder.known.get(nodeId), boot });
+        this.directory.known.set(nodeId, { term: 0, index: 0, ...this.directory.known.get(nodeId), boot });
         this.#durableAtMs = Math.max(this.#durableAtMs, net.nowMs + 1 + net.prng.int(0, net.syncMs));
         this.after(this.#durableAtMs - net.nowMs, run);
       },
@@ -71,7 +71,7 @@ export class Process {
     return {
       silenceMs,
       clock: { monotonicMs: () => net.nowMs, soon: (run: () => void) => this.after(0, run) } as ManualClock,
-      boots: { holds: ({ number, id }: Boot) => this.folder.boots[number - 1]?.id === id } as BootList,
+      boots: { holds: ({ number, id }: Boot) => this.directory.boots[number - 1]?.id === id } as BootList,
       memory: memory as unknown as BootMemory,
       replicated: () => undefined,
       isMember: () => true,
@@ -125,8 +125,12 @@ export class AdmissionNet {
     return this.processes.find((each) => each.id === id)!;
   }
 
-  start(nodeId: string, id: string, folder: Folder = { boots: [], index: 50, known: new Map() }): Process {
-    const process = new Process(this, nodeId, id, folder);
+  start(
+    nodeId: string,
+    id: string,
+    directory: Directory = { boots: [], index: 50, known: new Map() },
+  ): Process {
+    const process = new Process(this, nodeId, id, directory);
     for (const other of this.processes) this.#dialLater(process, other);
     this.processes.push(process);
     const every = (ms: number, run: () => void) => {

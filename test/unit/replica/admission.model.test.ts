@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import { eachSeed } from "../leveldb/seed.ts";
 import { AdmissionNet, type Process } from "./admission-net.ts";
 
-// Goal: members that reach each other count one process of a node, and neither a copy nor a restart costs the true folder
+// Goal: members that reach each other count one process of a node, and neither a copy nor a restart costs the true directory
 // its place. Method: the admissions of several members talk to each other, with races that one admission cannot show.
 
 /** The process `m` leads, and `n` follows. `a` is the original process of the node X. */
@@ -10,11 +10,11 @@ function cluster(seed = 1) {
   const net = new AdmissionNet(seed);
   const [m, n, a] = [net.start("M", "m"), net.start("N", "n"), net.start("X", "a")];
   net.clock.run(500);
-  const copy = structuredClone(a.folder);
+  const copy = structuredClone(a.directory);
   /** Makes `copy` lack an entry that `a` has acknowledged. */
   const acknowledge = () => {
-    a.folder.index = 60;
-    m.folder.known.get("X")!.index = 60;
+    a.directory.index = 60;
+    m.directory.known.get("X")!.index = 60;
   };
   return { net, m, n, a, copy, acknowledge, run: (ms: number) => net.clock.run(ms) };
 }
@@ -39,7 +39,7 @@ test("the restart of a follower does not refuse the original beside a waiting co
     acknowledge();
     run(500);
     net.kill(n);
-    net.start("N", "n2", n.folder);
+    net.start("N", "n2", n.directory);
     run(2000);
     expect(net.log.filter((line) => line.endsWith("refused a"))).toEqual([]);
   });
@@ -87,7 +87,7 @@ test.each(["stopped", "restarted"])(
   },
 );
 
-test("the true folder is admitted after an old copy was admitted and then refused", () => {
+test("the true directory is admitted after an old copy was admitted and then refused", () => {
   const { net, m, n, a, copy, acknowledge, run } = cluster();
   net.dialMs = 0;
   acknowledge();
@@ -96,7 +96,7 @@ test("the true folder is admitted after an old copy was admitted and then refuse
   net.cut(m, n);
   net.cut(net.start("X", "d", copy), m);
   run(200);
-  net.cut(net.start("X", "b", a.folder), m);
+  net.cut(net.start("X", "b", a.directory), m);
   run(200);
   net.heal(m, n);
   run(8000);
@@ -105,7 +105,7 @@ test("the true folder is admitted after an old copy was admitted and then refuse
 
 test("a ping that was lost long ago does not make a living process look silent", () => {
   const { net, a, copy, run } = cluster();
-  net.isLost = (_, to, { kind }) => to === a && kind === "ask-folder";
+  net.isLost = (_, to, { kind }) => to === a && kind === "ask-directory";
   const d = net.start("X", "d", copy);
   run(300);
   net.kill(d);
@@ -121,7 +121,7 @@ test.each(["is held", "waits"])(
   (how) => {
     const { net, n, a, run } = cluster();
     net.powerOff(a);
-    const b = net.start("X", "b", a.folder);
+    const b = net.start("X", "b", a.directory);
     if (how === "is held") {
       net.close(a, n);
       net.cut(b, n);
@@ -130,7 +130,7 @@ test.each(["is held", "waits"])(
     }
     run(400);
     net.powerOff(b);
-    net.start("X", "c", a.folder);
+    net.start("X", "c", a.directory);
     run(4000);
     expect(n.counted("X")).toBe("c");
   },
@@ -143,16 +143,16 @@ test("beside a waiting copy, cuts and pauses never displace an original that one
     const members = [..."MNOP"].slice(0, prng.pick([2, 4])).map((name) => net.start(name, `${name}0`));
     const a = net.start("X", "a");
     net.clock.run(400);
-    net.start("X", "d", structuredClone(a.folder));
+    net.start("X", "d", structuredClone(a.directory));
     net.clock.run(200);
     for (let step = 1; step <= 3; step++) {
       const at = prng.int(1, members.length - 1);
       const member = members[at]!;
       const fault = prng.pick(["restart", "cut", "cut", "pause"]);
       // A member that crashes while it has saved the boot of the copy keeps that boot (see DESIGN.md).
-      if (fault === "restart" && member.folder.known.get("X")?.boot?.id === "a") {
+      if (fault === "restart" && member.directory.known.get("X")?.boot?.id === "a") {
         net.kill(member);
-        members[at] = net.start(member.nodeId, `${member.nodeId}${step}`, member.folder);
+        members[at] = net.start(member.nodeId, `${member.nodeId}${step}`, member.directory);
       } else if (fault === "cut") {
         net.cut(a, member);
         net.clock.after(prng.int(0, 2000), () => net.heal(a, member));
@@ -182,7 +182,7 @@ test("after kills, power cuts, pauses and resets, all members of old and new bui
       else if (fault === "reset") for (const other of members) net.close(member, other);
       else {
         net[fault](member);
-        members[at] = start(member.nodeId, `${member.nodeId}${step}`, member.folder);
+        members[at] = start(member.nodeId, `${member.nodeId}${step}`, member.directory);
       }
     }
     net.clock.run(8000);

@@ -96,9 +96,9 @@ class World {
     this.clock.run(0);
   }
 
-  answerFolder(nodeId: NodeId, from: Boot, held: Boot | undefined, isHeld = true): void {
+  answerDirectory(nodeId: NodeId, from: Boot, held: Boot | undefined, isHeld = true): void {
     const answers = held === undefined ? [] : [{ boot: held, isHeld }];
-    this.hear(nodeId, from, { kind: "folder-answer", answers });
+    this.hear(nodeId, from, { kind: "directory-answer", answers });
   }
 
   /** Answers the last question to the member `from` about the node `about`. */
@@ -126,7 +126,7 @@ class World {
   /** Returns the events and the sent messages since the last call. */
   take(): string[] {
     const sent = this.#sent.splice(0).map(({ to, message }) => {
-      if (message.kind === "ask-folder")
+      if (message.kind === "ask-directory")
         return `${to}: holds ${message.boots.map(({ id }) => id[0]).join("") || "-"}?`;
       if (message.kind === "ask-member" || message.kind === "ask-release")
         return `${to}: about ${message.nodeId[0]}?`;
@@ -156,7 +156,7 @@ test("a new process waits while the earlier one answers, and is admitted when th
   world.admit(n2, startOf(a));
   world.meet(n2, startOf(b));
   for (let round = 0; round < 20; round++) {
-    world.answerFolder(n2, a, undefined);
+    world.answerDirectory(n2, a, undefined);
     world.pass(300);
   }
   const seen = world.take();
@@ -169,7 +169,7 @@ test("a new process waits while the earlier one answers, and is admitted when th
   world.pass(50);
   expect(world.take()).toEqual(["ended 2", "b: holds a?"]);
   expect(world.admission.isAdmitted(n2, a.id)).toBe(false);
-  world.answerFolder(n2, b, a);
+  world.answerDirectory(n2, b, a);
   world.sync();
   expect(world.take()).toEqual(["admitted 2 b"]);
 });
@@ -183,7 +183,7 @@ test("a new process that reconnects often does not make the earlier one look sil
   for (let count = 0; count < 3; count++) world.meet(n2, startOf(b));
   expect(world.take()).toEqual([]);
   expect(world.admission.isAdmitted(n2, a.id)).toBe(true);
-  world.answerFolder(n2, a, undefined);
+  world.answerDirectory(n2, a, undefined);
   expect(world.take()).toEqual(["two are 2", "b: waiting"]);
 });
 
@@ -207,11 +207,11 @@ test("an earlier process that stays silent loses its admission, and late answers
   expect(world.take()).toEqual(["a: holds -?"]);
   world.pass(200);
   expect(world.take()).toEqual(["ended 2", "b: holds a?", "b: holds -?"]);
-  world.answerFolder(n2, a, undefined);
-  world.answerFolder(n2, a, a);
+  world.answerDirectory(n2, a, undefined);
+  world.answerDirectory(n2, a, a);
   world.pass(100);
   expect(world.take()).toEqual([]);
-  world.answerFolder(n2, b, a);
+  world.answerDirectory(n2, b, a);
   world.sync();
   expect(world.take()).toEqual(["admitted 2 b"]);
 });
@@ -219,27 +219,27 @@ test("an earlier process that stays silent loses its admission, and late answers
 test("answers to no question and answers of unknown processes change nothing", () => {
   const world = new World();
   world.known.set(n2, { boot: a, term: 0, index: 0 });
-  world.answerFolder(n2, b, a);
+  world.answerDirectory(n2, b, a);
   world.answerMember(n3, c, n2, { term: 99 });
   expect(world.take()).toEqual([]);
   world.meet(n2, startOf(b));
   expect(world.take()).toEqual(["b: holds a?"]);
   // These answers are about another boot, from another process, and from a process that is not admitted.
-  world.answerFolder(n2, b, c, false);
-  world.answerFolder(n2, c, a);
-  world.answerFolder(n3, b, a);
+  world.answerDirectory(n2, b, c, false);
+  world.answerDirectory(n2, c, a);
+  world.answerDirectory(n3, b, a);
   world.answerMember(n3, c, n2, { term: 99 });
   world.pass(100);
   expect([world.take(), world.syncs.length]).toEqual([[], 0]);
-  world.answerFolder(n2, b, a);
+  world.answerDirectory(n2, b, a);
   expect(world.syncs.length).toBe(1);
   world.sync();
-  world.answerFolder(n2, b, a, false);
+  world.answerDirectory(n2, b, a, false);
   world.answerMember(n3, c, n2, { term: 99 });
   expect(world.take()).toEqual(["admitted 2 b"]);
 });
 
-test("a folder is refused when its list lacks a boot that the member or the replicated state remembers", () => {
+test("a directory is refused when its list lacks a boot that the member or the replicated state remembers", () => {
   for (const source of ["memory", "state"]) {
     const world = new World();
     if (source === "memory") world.known.set(n2, { boot: a, term: 0, index: 0 });
@@ -249,7 +249,7 @@ test("a folder is refused when its list lacks a boot that the member or the repl
     // The member asks again, because a question may be lost.
     world.pass(silenceMs + 50);
     expect(world.take()).toEqual(["b: holds a?"]);
-    world.answerFolder(n2, b, a, false);
+    world.answerDirectory(n2, b, a, false);
     expect(world.take()).toEqual(["refused 2 b"]);
     expect(world.admission.refusalOf(n2, b.id)).toContain(`does not know its start 1 (${a.id})`);
     expect(world.admission.refusalOf(n2, c.id)).toBeUndefined();
@@ -290,7 +290,7 @@ test("after the sync the admitted members are asked, and their memory can refuse
     }
     world.pass(50);
     expect(world.take()).toEqual(["b: holds a?"]);
-    world.answerFolder(n2, b, a, what === "held");
+    world.answerDirectory(n2, b, a, what === "held");
     // After its admission the process is asked about the members that were admitted before it.
     expect(world.take()).toEqual(what === "held" ? ["admitted 2 b", "b: about 3?"] : ["refused 2 b"]);
   }
@@ -308,7 +308,7 @@ test("a silent member delays an admission for a limited time, and its late answe
   expect(world.take()).toEqual(["admitted 2 b", "b: about 3?", "d: about 2?"]);
   world.answerMember(n3, d, n2, { admitted: a });
   expect(world.take()).toEqual(["b: holds a?"]);
-  world.answerFolder(n2, b, a, false);
+  world.answerDirectory(n2, b, a, false);
   expect(world.take()).toEqual(["ended 2", "refused 2 b"]);
   expect(world.admission.isAdmitted(n2, b.id)).toBe(false);
 });
@@ -324,7 +324,7 @@ test("a proof that one member asks for does not end the wait for a slower member
   world.sync();
   world.take();
   world.answerMember(n3, d, n2, { admitted: a });
-  world.answerFolder(n2, b, a);
+  world.answerDirectory(n2, b, a);
   expect(world.take()).toEqual(["b: holds a?"]);
   world.answerMember(n1, e, n2, { index: 51 });
   expect(world.take()).toEqual(["refused 2 b"]);
@@ -338,7 +338,7 @@ test("a lost question to an admitted process is repeated until the process answe
   expect(world.take()).toEqual(["b: holds a?"]);
   world.pass(silenceMs + 50);
   expect(world.take()).toEqual(["b: holds a?"]);
-  world.answerFolder(n2, b, a);
+  world.answerDirectory(n2, b, a);
   world.pass(2 * silenceMs);
   expect(world.take()).toEqual([]);
 });
@@ -377,24 +377,24 @@ test("a refused process is not admitted again when its successor is refused, too
   world.replicated.set(n2, a);
   world.admission.replicatedChanged(n2);
   world.meet(n2, startOf(c));
-  world.answerFolder(n2, b, a, false);
+  world.answerDirectory(n2, b, a, false);
   world.pass(silenceMs + 100);
-  world.answerFolder(n2, c, a, false);
+  world.answerDirectory(n2, c, a, false);
   expect(world.events).toEqual(["ended 2", "refused 2 b", "refused 2 c"]);
   expect(world.admission.admittedBoot(n2)).toBeUndefined();
 });
 
-test("the boot of a copy that was never admitted does not lock out the true folder", () => {
+test("the boot of a copy that was never admitted does not lock out the true directory", () => {
   const world = new World();
   const [d, original] = [boot(1, "d"), boot(2, "f")];
   world.known.set(n2, { boot: a, term: 0, index: 0 });
   world.admit(n3, startOf(d));
   for (const start of [startOf(b), startOf(original, 5, 60)]) {
     world.meet(n2, start);
-    world.answerFolder(n2, start.boot, a);
+    world.answerDirectory(n2, start.boot, a);
     world.sync();
     world.answerMember(n3, d, n2, { admitted: a, index: 60 });
-    world.answerFolder(n2, start.boot, a);
+    world.answerDirectory(n2, start.boot, a);
     world.sync();
   }
   expect(world.events).toEqual(["refused 2 b", "admitted 2 f"]);
@@ -406,7 +406,7 @@ test.each([a, boot(2, "f"), c])("a boot that is replicated during a check counts
   world.replicated.set(n2, replicated);
   world.admission.replicatedChanged(n2);
   world.sync();
-  world.answerFolder(n2, b, replicated, false);
+  world.answerDirectory(n2, b, replicated, false);
   expect(world.events).toEqual(["refused 2 b"]);
 });
 
@@ -466,7 +466,7 @@ function withHeldCopy(): World {
   world.answerMember(n2, a, n3, {});
   world.connected.delete(a.id);
   world.meet(n2, startOf(b));
-  world.answerFolder(n2, b, a);
+  world.answerDirectory(n2, b, a);
   world.sync();
   world.take();
   world.answerMember(n3, third, n2, { admitted: a }, false);
@@ -485,11 +485,11 @@ test("a copy waits as long as another member still hears the original, and its b
   expect([world.events, world.known.get(n2)!.boot]).toEqual([["two are 2"], a]);
   expect(world.take()).toContain("b: waiting");
   world.answerMember(n3, third, n2, { admitted: a });
-  world.answerFolder(n2, b, a);
+  world.answerDirectory(n2, b, a);
   world.sync();
   expect(world.admission.isAdmitted(n2, b.id)).toBe(false);
   world.answerMember(n3, third, n2, { admitted: a });
-  world.answerFolder(n2, b, a);
+  world.answerDirectory(n2, b, a);
   expect(world.admission.isAdmitted(n2, b.id)).toBe(true);
 });
 
@@ -531,7 +531,7 @@ test("a member gives up a process for another member only when it is silent, and
   expect(ask(a)).toEqual(["d: released"]);
   for (let round = 0; round < 5; round++) {
     expect(ask(b)).toEqual(["a: holds -?", "d: held"]);
-    world.answerFolder(n2, a, undefined);
+    world.answerDirectory(n2, a, undefined);
     world.pass(silenceMs);
   }
   ask(b);
@@ -575,7 +575,7 @@ test.each([false, true])(
     const world = new World();
     world.known.set(n2, { boot: a, term: 0, index: 0 });
     world.meet(n2, startOf(b));
-    world.answerFolder(n2, b, a);
+    world.answerDirectory(n2, b, a);
     world.sync();
     world.meet(n3, startOf(third));
     world.sync();
@@ -592,11 +592,11 @@ test("a member answers questions about its own list and its memory", () => {
   world.known.set(n2, { boot: a, term: 7, index: 70 });
   world.replicated.set(n2, b);
   world.connected.add(c.id);
-  world.hear(n3, c, { kind: "ask-folder", boots: [] });
+  world.hear(n3, c, { kind: "ask-directory", boots: [] });
   world.hear(n3, c, { kind: "ask-member", nodeId: n2 });
   expect(world.lastSent).toMatchObject({ remembered: { admitted: a, replicated: b, term: 7, index: 70 } });
   world.hear(n3, c, { kind: "waiting" });
-  expect(world.take()).toEqual(["told to wait by 3", "c: folder-answer", "c: member-answer"]);
+  expect(world.take()).toEqual(["told to wait by 3", "c: directory-answer", "c: member-answer"]);
 });
 
 test("the number of remembered unknown nodes is limited, and members are never forgotten", () => {

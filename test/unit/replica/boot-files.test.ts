@@ -16,44 +16,44 @@ afterAll(() => rmSync(root, { recursive: true }));
 
 const idOf = (number: number) => number.toString(16).padStart(16, "0");
 
-function newFolder(): string {
-  return mkdtempSync(join(root, "folder-"));
+function newDirectory(): string {
+  return mkdtempSync(join(root, "directory-"));
 }
 
-function start(folder: string, number: number): BootList {
-  const list = BootList.begin(disk, folder, idOf(number));
+function start(directory: string, number: number): BootList {
+  const list = BootList.begin(disk, directory, idOf(number));
   list.close();
   return list;
 }
 
 test("a list holds each boot at its place, and no other boot", () => {
-  const folder = newFolder();
-  expect(() => BootList.begin(disk, folder, idOf(1))).toThrow("is missing");
-  BootList.create(disk, folder);
-  for (const number of [1, 2, 3]) expect(start(folder, number).boot).toEqual({ number, id: idOf(number) });
-  BootList.create(disk, folder);
-  const list = BootList.begin(disk, folder, idOf(4));
+  const directory = newDirectory();
+  expect(() => BootList.begin(disk, directory, idOf(1))).toThrow("is missing");
+  BootList.create(disk, directory);
+  for (const number of [1, 2, 3]) expect(start(directory, number).boot).toEqual({ number, id: idOf(number) });
+  BootList.create(disk, directory);
+  const list = BootList.begin(disk, directory, idOf(4));
   for (const number of [1, 2, 3, 4]) expect(list.holds({ number, id: idOf(number) })).toBe(true);
   expect(list.holds({ number: 2, id: idOf(3) })).toBe(false);
   for (const number of [0, 5, 2 ** 50]) expect(list.holds({ number, id: idOf(number) })).toBe(false);
   list.close();
 });
 
-test("half a boot after a crash is overwritten, and earlier damage is reported", () => {
-  const folder = newFolder();
-  BootList.create(disk, folder);
-  for (const number of [1, 2]) start(folder, number);
-  const path = join(folder, "boots");
+test("half a boot after a crash is overwritten, and earlier corruption is reported", () => {
+  const directory = newDirectory();
+  BootList.create(disk, directory);
+  for (const number of [1, 2]) start(directory, number);
+  const path = join(directory, "boots");
   const whole = readFileSync(path);
   writeFileSync(path, whole.subarray(0, whole.length - 5));
-  expect(start(folder, 7).boot).toEqual({ number: 2, id: idOf(7) });
+  expect(start(directory, 7).boot).toEqual({ number: 2, id: idOf(7) });
   const wrong = Buffer.from(whole);
   for (const at of [20, 30]) wrong[at]! ^= 1;
   writeFileSync(path, wrong);
-  expect(() => BootList.begin(disk, folder, idOf(8))).toThrow("start 1 is damaged");
+  expect(() => BootList.begin(disk, directory, idOf(8))).toThrow("start 1 is corrupt");
 });
 
-test("after many failed syncs a power cut can damage at most one boot", () => {
+test("after many failed syncs a power cut can corrupt at most one boot", () => {
   const full = new MemoryDisk();
   full.createFolder("data");
   BootList.create(full, "data");
@@ -71,8 +71,8 @@ test("after many failed syncs a power cut can damage at most one boot", () => {
 const nodeId = "00000000000000aa" as NodeId;
 const boot = { number: 3, id: idOf(3) };
 
-async function remember(folder: string, term: number): Promise<void> {
-  const memory = BootMemory.open(disk, folder, (error) => {
+async function remember(directory: string, term: number): Promise<void> {
+  const memory = BootMemory.open(disk, directory, (error) => {
     throw error;
   });
   await new Promise<void>((resolve) => memory.admit(nodeId, boot, () => true, resolve));
@@ -83,25 +83,25 @@ async function remember(folder: string, term: number): Promise<void> {
 }
 
 test("the memory of boots survives a torn write of either slot", async () => {
-  const folder = newFolder();
-  expect(() => BootMemory.check(disk, folder)).toThrow("is missing");
-  BootMemory.create(disk, folder);
-  for (const term of [5, 6]) await remember(folder, term);
-  const path = join(folder, "admitted");
+  const directory = newDirectory();
+  expect(() => BootMemory.check(disk, directory)).toThrow("is missing");
+  BootMemory.create(disk, directory);
+  for (const term of [5, 6]) await remember(directory, term);
+  const path = join(directory, "admitted");
   const bytes = readFileSync(path);
   const terms: (number | undefined)[] = [];
   for (const slot of [0, 1]) {
     const torn = Buffer.from(bytes);
     torn[slot * 8192 + 30]! ^= 1;
     writeFileSync(path, torn);
-    const known = BootMemory.check(disk, folder).nodes.get(nodeId);
+    const known = BootMemory.check(disk, directory).nodes.get(nodeId);
     expect(known?.boot).toEqual(boot);
     terms.push(known?.term);
   }
-  // One slot is damaged. The other one holds the last write or the one before it.
+  // One slot is corrupt. The other one holds the last write or the one before it.
   expect(terms.toSorted()).toEqual([5, 6]);
   writeFileSync(path, Buffer.alloc(2 * 8192));
-  expect(() => BootMemory.check(disk, folder)).toThrow("both of its slots are damaged");
+  expect(() => BootMemory.check(disk, directory)).toThrow("both of its slots are corrupt");
 });
 
 /** Returns a disk whose durable writes finish when the test says so. */
@@ -126,14 +126,14 @@ function heldDisk(): { readonly held: Disk; readonly writes: (() => void)[] } {
 }
 
 test("an admission and a term take effect only when they are durable, also if noted during a write", () => {
-  const folder = newFolder();
-  BootMemory.create(disk, folder);
+  const directory = newDirectory();
+  BootMemory.create(disk, directory);
   const { held, writes } = heldDisk();
-  const memory = BootMemory.open(held, folder, (error) => {
+  const memory = BootMemory.open(held, directory, (error) => {
     throw error;
   });
   const ran: string[] = [];
-  const onDisk = () => BootMemory.check(disk, folder).nodes.get(nodeId);
+  const onDisk = () => BootMemory.check(disk, directory).nodes.get(nodeId);
   memory.admit(
     nodeId,
     boot,
@@ -158,8 +158,8 @@ test("an admission and a term take effect only when they are durable, also if no
 });
 
 test("a write that finds no space is repeated in the same slot, and its admission waits for that", () => {
-  const folder = newFolder();
-  BootMemory.create(disk, folder);
+  const directory = newDirectory();
+  BootMemory.create(disk, directory);
   const writes = [];
   const open = (path, mode) =>
     Object.assign(disk.open(path, mode), {
@@ -167,7 +167,7 @@ test("a write that finds no space is repeated in the same slot, and its admissio
     });
   const held = Object.assign(Object.create(disk), { open, read: (path) => disk.read(path) });
   const events = [];
-  const memory = BootMemory.open(held, folder, () => events.push("failed"));
+  const memory = BootMemory.open(held, directory, () => events.push("failed"));
   memory.admit(
     nodeId,
     boot,
@@ -184,13 +184,13 @@ test("a write that finds no space is repeated in the same slot, and its admissio
 });
 
 test("each write and an orderly stop store how far the log goes, and the number never falls", async () => {
-  const folder = newFolder();
-  BootMemory.create(disk, folder);
+  const directory = newDirectory();
+  BootMemory.create(disk, directory);
   const open = () =>
-    BootMemory.open(disk, folder, (error) => {
+    BootMemory.open(disk, directory, (error) => {
       throw error;
     });
-  const stored = () => BootMemory.check(disk, folder).logBatch;
+  const stored = () => BootMemory.check(disk, directory).logBatch;
   let lastBatch = 5;
   const memory = open();
   memory.followLog(() => lastBatch);
@@ -217,9 +217,9 @@ test("each write and an orderly stop store how far the log goes, and the number 
 });
 
 test("a file of version 1 can be read, and says nothing about the log", () => {
-  const folder = newFolder();
-  BootMemory.create(disk, folder);
-  const path = join(folder, "admitted");
+  const directory = newDirectory();
+  BootMemory.create(disk, directory);
+  const path = join(directory, "admitted");
   const bytes = readFileSync(path);
   const slot = Buffer.alloc(8192);
   slot.writeUInt32LE(0x4441_564b, 0);
@@ -228,9 +228,9 @@ test("a file of version 1 can be read, and says nothing about the log", () => {
   slot[9] = 7;
   slot.writeUInt32LE(Bun.hash.crc32(slot.subarray(8), 0x4441_564b), 4);
   writeFileSync(path, Buffer.concat([bytes.subarray(0, 8192), slot]));
-  expect(BootMemory.check(disk, folder)).toEqual({ write: 7, logBatch: 0, nodes: new Map() });
+  expect(BootMemory.check(disk, directory)).toEqual({ write: 7, logBatch: 0, nodes: new Map() });
   slot[8] = 3;
   slot.writeUInt32LE(Bun.hash.crc32(slot.subarray(8), 0x4441_564b), 4);
   writeFileSync(path, Buffer.concat([bytes.subarray(0, 8192), slot]));
-  expect(() => BootMemory.check(disk, folder)).toThrow("format 3");
+  expect(() => BootMemory.check(disk, directory)).toThrow("format 3");
 });

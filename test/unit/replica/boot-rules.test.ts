@@ -29,7 +29,7 @@ test("the rules of admission, as a table", () => {
     expect(problemOfStart(process, { ...nothing, ...remembered })?.kind, what).toBe(problem as never);
 });
 
-test("the folder must prove each remembered boot except its own, once", () => {
+test("the directory must prove each remembered boot except its own, once", () => {
   const own = boot(3, "c");
   expect(bootsToProve(start(own), nothing)).toEqual([]);
   expect(bootsToProve(start(own), { ...nothing, admitted: own, replicated: own })).toEqual([]);

@@ -25,7 +25,7 @@ class Scene {
           this.told.push(`${reader.varint()} ${reader.u32()}`);
         },
       },
-      folder: { quarantine() {} },
+      directory: { quarantine() {} },
       failed: (error: KvraftError) => this.differences.push(error.message),
     });
   }

@@ -40,7 +40,7 @@ export class Bench {
   readonly raft: Raft;
   readonly machine: StateMachine;
   /** Called when the driver has finished a turn. */
-  turnEnded = (): void => {};
+  iterationEnded = (): void => {};
   readonly driver: Driver;
   /** The callbacks that the driver has called, in order. */
   readonly events: string[] = [];
@@ -111,10 +111,10 @@ export class Bench {
         configurationApplied: () => {},
         reached: () => {},
         snapshotOffered: () => {},
-        turnBegins: () => {},
+        iterationBegins: () => {},
         isDueWithin: () => false,
         messagesSent: () => {},
-        turnEnds: () => {},
+        iterationEnds: () => {},
         failed: (error) => {
           this.failure = error;
         },
@@ -124,10 +124,10 @@ export class Bench {
       { applied: (id: EntryId, result: Result) => this.events.push(`applied ${id.index} ${result.status}`) },
       {
         readable: (context) => this.events.push(`readable ${context}`),
-        turnBegins: () => {},
-        turnEnds: () => {
+        iterationBegins: () => {},
+        iterationEnds: () => {
           this.events.push("turn");
-          this.turnEnded();
+          this.iterationEnded();
         },
       },
     );

@@ -210,7 +210,7 @@ test("many sessions are saved in many turns, and a restart finds the state of th
     storePut.call(bench.store, key, value, sequence);
   };
   const perTurn: number[] = [];
-  bench.turnEnded = () => perTurn.push(saved - perTurn.reduce((sum, count) => sum + count, 0));
+  bench.iterationEnded = () => perTurn.push(saved - perTurn.reduce((sum, count) => sum + count, 0));
   const open = (at: number) =>
     bench.driver.propose(put(`k${at % 10}`, 0, { name: `s${at}`, sequence: 1, acknowledged: 0, bornMs: at }));
   let at = 0;

@@ -86,7 +86,7 @@ test("with commits of 4 s, a key ends about a second after its time in the log, 
       propose(commandOf([put("key", { expiry: { ttlMs: 10 } })]));
       expiry.commandProposed();
     }
-    expiry.turnBegins();
+    expiry.iterationBegins();
     expiry.tick();
   }
   expect(endedMs - beganMs).toBe(1000);

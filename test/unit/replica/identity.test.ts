@@ -6,7 +6,7 @@ import { KvraftError } from "../../../src/lib/error.ts";
 import type { NodeId } from "../../../src/raft/types.ts";
 import {
   aloneIdentity,
-  type FolderIdentity,
+  type DirectoryIdentity,
   type Identity,
   isStarted,
   readIdentity,
@@ -32,7 +32,7 @@ const formed: Identity = {
   origin: undefined,
 };
 
-function diskWith(identity: FolderIdentity): MemoryDisk {
+function diskWith(identity: DirectoryIdentity): MemoryDisk {
   const disk = new MemoryDisk();
   disk.createFolder("data");
   disk.syncFolder(".");
@@ -62,7 +62,7 @@ test("an identity has the bytes of its grammar, and can be read back", () => {
   expect(readIdentity(new MemoryDisk(), "data")).toBeUndefined();
 });
 
-test("a folder prepared from a backup has an origin and no id, like the example of the grammar", () => {
+test("a directory prepared from a backup has an origin and no id, like the example of the grammar", () => {
   const origin = { checksum: "a1b2", servers: "a:1 b:1", level: 1 };
   const prepared = unstartedIdentity("prepared", 1, origin);
   const disk = diskWith(prepared);
@@ -127,7 +127,7 @@ test("after a crash at any step of a replacement the old or the new identity is 
     for (const image of disk.images()) {
       const found = readIdentity(image, "data")!;
       if (isDone) expect(found).toEqual(formed);
-      else expect<FolderIdentity[]>([aloneIdentity(1, nodeId), formed]).toContainEqual(found);
+      else expect<DirectoryIdentity[]>([aloneIdentity(1, nodeId), formed]).toContainEqual(found);
       seen.add(found.state);
     }
     if (isDone) break;

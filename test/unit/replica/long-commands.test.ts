@@ -55,7 +55,7 @@ test("a long transaction takes several turns, and what stands behind it in the l
   const bench = benchWithLongCommand();
   const { index } = bench.driver.applied;
   let turns = 0;
-  bench.turnEnded = () => {
+  bench.iterationEnded = () => {
     if (bench.driver.applied.index > index) return;
     turns++;
     expect(bench.machine.get(toUtf8("k0"))).toBeDefined();
@@ -72,11 +72,11 @@ test("a long transaction takes several turns, and what stands behind it in the l
 /** Lets a few turns pass, so that the long command has begun. */
 function runTurns(bench: Bench, count: number): void {
   let turns = 0;
-  bench.turnEnded = () => {
+  bench.iterationEnded = () => {
     if (++turns >= count) bench.driver.beginInstall(Number.MAX_SAFE_INTEGER);
   };
   bench.run(20);
-  bench.turnEnded = () => {};
+  bench.iterationEnded = () => {};
 }
 
 test("a long transaction waits while another state is swapped in, and goes on when nothing comes of it", () => {
@@ -127,7 +127,7 @@ test("a node that stops during a long transaction stores the state before it, an
   const bench = benchWithLongCommand();
   const { index } = bench.driver.applied;
   let turns = 0;
-  bench.turnEnded = () => {
+  bench.iterationEnded = () => {
     if (++turns === 3) bench.driver.stop();
   };
   bench.run(20);
@@ -150,7 +150,7 @@ function benchWithLargeDeletion(meanwhile: (bench: Bench) => void): Bench {
   bench.run(20);
   bench.clock.costMs = 4;
   let turns = 0;
-  bench.turnEnded = () => {
+  bench.iterationEnded = () => {
     if (bench.machine.isWriting && ++turns === 3) meanwhile(bench);
   };
   bench.driver.propose(
@@ -226,7 +226,7 @@ test("a large deletion spills, waits for a slow worker, and shows no part of its
     scan.close();
     return rows.filter(({ key }) => key.length > 10_000).length;
   };
-  bench.turnEnded = () => {
+  bench.iterationEnded = () => {
     bench.isWorkerHeld ||= store.state.runs.spillCount >= 3;
   };
   bench.run(1_000);
@@ -239,7 +239,7 @@ test("a large deletion spills, waits for a slow worker, and shows no part of its
   ]);
   expect(memtableBytes + sealedBytes).toBeLessThan(3 * (smallMemtableBytes + 2 ** 20));
   expect(runs.preparedBytes).toBeGreaterThan(3 * smallMemtableBytes);
-  bench.turnEnded = () => {};
+  bench.iterationEnded = () => {};
   bench.releaseWorker();
   bench.run(3_000);
   expectDeleted(bench);
@@ -248,7 +248,7 @@ test("a large deletion spills, waits for a slow worker, and shows no part of its
 test("a node that is killed at any step of a deletion that spills gets the same hash, and keeps no spill", () => {
   const whole = benchThatSpills();
   let steps = 0;
-  whole.turnEnded = () => {
+  whole.iterationEnded = () => {
     if (whole.machine.isWriting || whole.store.state.runs.spillCount > 0) steps++;
   };
   whole.run(3_000);
@@ -258,7 +258,7 @@ test("a node that is killed at any step of a deletion that spills gets the same 
   for (let step = 1; step <= steps; step += step < steps - 2 ? Math.ceil(steps / repetitions(4, 100)) : 1) {
     const bench = benchThatSpills();
     let left = step;
-    bench.turnEnded = () => {
+    bench.iterationEnded = () => {
       if ((bench.machine.isWriting || bench.store.state.runs.spillCount > 0) && --left === 0) {
         bench.driver.stop();
         bench.isWorkerHeld = true;
@@ -278,9 +278,9 @@ test("a spill that finds no space keeps the earlier ones, and the deletion ends 
   const bench = benchThatSpills();
   const allow = (bytes: number): void =>
     bench.store.allowSpace({ bytes, fileBytes: Infinity, isTight: false });
-  bench.turnEnded = () => void (bench.store.state.runs.spillCount === 2 && allow(0));
+  bench.iterationEnded = () => void (bench.store.state.runs.spillCount === 2 && allow(0));
   bench.run(1_000);
-  bench.turnEnded = () => {};
+  bench.iterationEnded = () => {};
   expect([bench.machine.isWriting, bench.store.waitsForSpace.has("flush")]).toEqual([true, true]);
   expect(bench.store.state.runs.spillCount).toBeGreaterThan(0);
   for (let round = 0; round < 20 && bench.store.applied.index < 4; round++) {

@@ -7,8 +7,8 @@ import { MemberBoots, type MemberBootsOptions } from "../../../src/replica/boots
 import type { Boot, ProcessStart } from "../../../src/rpc/hello.ts";
 import { ManualClock } from "../rpc/memory-net.ts";
 
-// Goal: one wrong member cannot quarantine a folder, no message takes effect before its term is durable, and the log tells
-// people when too few voters are left. Method: the `MemberBoots` of one member with a real core and folder. The
+// Goal: one wrong member cannot quarantine a directory, no message takes effect before its term is durable, and the log tells
+// people when too few voters are left. Method: the `MemberBoots` of one member with a real core and directory. The
 // connections belong to the test.
 
 const idOf = (name: string) => name.repeat(16) as NodeId;
@@ -33,7 +33,7 @@ function newMember() {
   const configuration = { incoming: [n1, n2, n3], outgoing: [], learners: [n4] };
   const options = {
     ...{ clock, scope: new Scope(clock), nodeId: n1, dataDir: "data", silenceMs: 1000 },
-    folder: { boots: { boot: boot(1, "a"), holds: () => true }, memory, quarantine: () => {} },
+    directory: { boots: { boot: boot(1, "a"), holds: () => true }, memory, quarantine: () => {} },
     raft: {
       ...{ configuration, progress: new Map(), isLeader: false, term: 5, forget: () => {} },
       getState: () => ({ term: 5, last: { index: 50, term: 5 }, commit: 50 }),
@@ -55,7 +55,7 @@ function newMember() {
   return { boots, failures, lines, known, clock, durable };
 }
 
-test("a leader or a majority of the voters can condemn a folder, and one follower or a learner cannot", () => {
+test("a leader or a majority of the voters can condemn a directory, and one follower or a learner cannot", () => {
   const one = newMember();
   for (let round = 0; round < 3; round++) one.boots.refusedBy(n2, false, "it is wrong");
   one.boots.refusedBy(n4, true, "it is wrong, and no voter");
@@ -96,7 +96,7 @@ test("a vote or an acceptance takes effect, and leaves, only when its term is du
   }
 });
 
-test("a process gives no vote in the term of its start, because a folder that was set back may have forgotten one", () => {
+test("a process gives no vote in the term of its start, because a directory that was set back may have forgotten one", () => {
   const { boots, clock } = newMember();
   boots.met(n2, startOf(boot(1, "b")));
   clock.run(0);

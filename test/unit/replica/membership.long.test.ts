@@ -6,7 +6,7 @@ import { supportedLevel } from "../../../src/kv/feature-level.ts";
 import { statusOf } from "../../../src/kv/result-status.ts";
 import { StateMachine } from "../../../src/kv/state-machine.ts";
 import type { ByteWriter } from "../../../src/lib/codec.ts";
-import { examineDataFolder } from "../../../src/offline/examination.ts";
+import { examineDataDirectory } from "../../../src/offline/examination.ts";
 import { readIdentity } from "../../../src/replica/datadir/identity.ts";
 import { ClientEnd } from "../../../src/rpc/client-end.ts";
 import { makeHello, noId } from "../../../src/rpc/hello.ts";
@@ -299,7 +299,7 @@ test("clients stay connected with many members and long addresses, and the numbe
   await world.stop();
 });
 
-test("neither a copy of its folder nor an unknown node can change the address of a connected member", async () => {
+test("neither a copy of its directory nor an unknown node can change the address of a connected member", async () => {
   const world = await started(3);
   const hello = makeHello({ clusterId: noId, nodeId: noId, role: "client", purpose: "client" });
   const end = new ClientEnd(world, world.addresses[world.machines.indexOf(world.leader!)]!, hello);
@@ -316,7 +316,7 @@ test("neither a copy of its folder nor an unknown node can change the address of
 
 /** Returns the codes of the problems that the doctor finds. */
 function codesOf({ disk }: Machine): string[] {
-  const steps = examineDataFolder({ disk, tables: new MemoryTables(disk) }, "data");
+  const steps = examineDataDirectory({ disk, tables: new MemoryTables(disk) }, "data");
   for (let step = steps.next(); ; step = steps.next())
     if (step.done) return step.value.findings.map(({ code }) => code);
 }

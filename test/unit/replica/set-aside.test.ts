@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import { replaceFile } from "../../../src/env/disk/replace-file.ts";
 import { Prng } from "../../../src/env/prng.ts";
 import { fromUtf8, toUtf8 } from "../../../src/lib/bytes.ts";
-import { deleteSpareFolders, finishSettingAside, writeMark } from "../../../src/offline/set-aside.ts";
+import { deleteSpareDirectories, finishSettingAside, writeMark } from "../../../src/offline/set-aside.ts";
 import { CrashDisk } from "../raftlog/crash-disk.ts";
 
 const own = ["identity", "boots", "log/1.log", "log/2.log", "store/MANIFEST", "store/1.run"];
@@ -49,7 +49,7 @@ test("a full disk deletes only files that all other voters have", () => {
   for (const isSpare of [false, true]) {
     const disk = markedDisk(isSpare);
     finishSettingAside(disk, "data");
-    expect(deleteSpareFolders(disk, "data")).toEqual(isSpare ? ["data/set-aside"] : []);
+    expect(deleteSpareDirectories(disk, "data")).toEqual(isSpare ? ["data/set-aside"] : []);
     expect(contentOf(disk).length).toBe(isSpare ? 1 : 1 + own.length);
   }
 });

@@ -64,13 +64,13 @@ function fetching(write: (number: number, body: ByteWriter) => void) {
   return { asked, lines, events, offer };
 }
 
-test("a damaged state is requested less and less often, but another source is asked at once", async () => {
+test("a corrupt state is requested less and less often, but another source is asked at once", async () => {
   const { asked, lines, offer } = fetching((_, body) =>
     encodeRefusal(body, statusNumber("ErrLevelDB"), {
       retryable: false,
       wasProposed: false,
       leader: "",
-      text: "a run is damaged",
+      text: "a run is corrupt",
     }),
   );
   await offer(one, 60_000);

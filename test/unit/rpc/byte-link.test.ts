@@ -4,7 +4,7 @@ import { Prng } from "../../../src/env/prng.ts";
 import { type Bytes, concatBytes, emptyBytes, fromUtf8, toUtf8 } from "../../../src/lib/bytes.ts";
 import { ByteLink, type Closing, type LinkOwner } from "../../../src/rpc/byte-link.ts";
 import { Account } from "../../../src/rpc/memory/ledger.ts";
-import { ReadTurns } from "../../../src/rpc/read-turns.ts";
+import { ReadBudget } from "../../../src/rpc/read-budget.ts";
 import { ManualClock, MemoryNet, type MemorySocket } from "./memory-net.ts";
 
 // These tests run a byte link with a protocol of lines. Each line is a request, and its answer is the line in capitals.
@@ -60,7 +60,7 @@ class LineServer implements LinkOwner {
 function connect(openRequestsMax?: number) {
   const clock = new ManualClock();
   const net = new MemoryNet(clock, new Prng(seed));
-  const turns = new ReadTurns(clock, {
+  const turns = new ReadBudget(clock, {
     ms: 4,
     bytesMax: 1_000_000,
     ...(openRequestsMax !== undefined && { openRequestsMax: () => openRequestsMax }),

@@ -134,7 +134,7 @@ test.each([
     /: a frame claims 25165825 bytes, at most 25165824 are allowed$/,
   ],
   [
-    "a damaged frame",
+    "a corrupt frame",
     (() => {
       const bytes = frame(frameKind.request, 1, 1, (body) => body.raw(toUtf8("hello")));
       bytes[18]! ^= 4;

@@ -169,7 +169,7 @@ export class GrpcStream implements StreamHandler, Transport {
     if (isThrottled === this.#isThrottled) return;
     this.#isThrottled = isThrottled;
     if (isThrottled) this.#stream.pause();
-    // A later turn, so that a window full of tiny requests does not block the event loop.
+    // A later iteration, so that a window full of tiny requests does not block the event loop.
     else this.#call!.clock.soon(() => this.#deliver(this.#call!));
   }
 

@@ -4,8 +4,8 @@ import { ByteWriter } from "../../../lib/codec.ts";
 import type { Reservation } from "../../../rpc/memory/reservation.ts";
 import type { ConnectionUse } from "../../http1/connection-table.ts";
 import { receiveMsMax } from "../../http1/http-limits.ts";
+import type { IterationBudget } from "../../http1/iteration-budget.ts";
 import type { SocketStream } from "../../http1/socket-stream.ts";
-import type { TurnBudget } from "../../http1/turn-budget.ts";
 import { errorCode } from "../../http2/frames.ts";
 import type { RequestHeaders } from "../../http2/header-fields.ts";
 import { Http2Session, type SessionHandler } from "../../http2/session.ts";
@@ -18,7 +18,7 @@ import { type GrpcConnection, GrpcStream } from "./grpc-stream.ts";
 import { PlainStream } from "./plain-stream.ts";
 
 const writeBytesMax = 256 * 1024;
-/** A connection gets so many writes in one turn of the event loop. */
+/** A connection gets so many writes in one iteration of the event loop. */
 const writesMax = 2;
 /** Nothing is read from a client that has not taken this many bytes of acknowledgements. */
 const controlBytesMax = 64 * 1024;
@@ -63,7 +63,7 @@ export class Http2Connection implements SessionHandler, GrpcConnection, Consumer
   }
 
   /** Feeds the session until the connection ends. May reject with ClientGone. */
-  async run(turns: TurnBudget): Promise<void> {
+  async run(turns: IterationBudget): Promise<void> {
     const { session, calls } = this;
     const socket = this.#socket;
     const { clock } = calls.host.env;

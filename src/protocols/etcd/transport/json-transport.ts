@@ -15,7 +15,7 @@ import { Backlog, type Consumer, callBytesMax } from "../output-budget.ts";
 import type { RunningCall, Transport } from "../running-call.ts";
 import type { PlainRequest } from "./plain-request.ts";
 
-/** A single answer is translated in pieces of about this many characters, one in a turn of the event loop. */
+/** A single answer is translated in pieces of about this many characters, one in an iteration of the event loop. */
 const pieceLength = 256 * 1024;
 
 /** Carries a call of the gateway. It translates each part of a response to JSON when the client has room for it. */

@@ -2,14 +2,14 @@ import { alarmsOf, type HealthCheck } from "../../../api/conditions.ts";
 import { withTimeout } from "../../../env/tasks/waits.ts";
 import { isListedAsLearner } from "../../../service/members/listed-role.ts";
 import type { PortHost, PortMonitor } from "../../../service/port-host.ts";
+import type { IterationBudget } from "../../http1/iteration-budget.ts";
 import { type HttpResponse, jsonResponse } from "../../http1/response.ts";
-import type { TurnBudget } from "../../http1/turn-budget.ts";
 import { membersOverQuota } from "../admin/maintenance-methods.ts";
 
 export interface Probed {
   readonly host: PortHost<unknown>;
   readonly readiness: Pick<PortMonitor, "checks">;
-  readonly turns: TurnBudget;
+  readonly turns: IterationBudget;
 }
 
 type ProbePage = (

@@ -10,7 +10,7 @@ export function messageBytesMax({ requestBytes }: EtcdSettings): number {
   return requestBytes + slackBytes;
 }
 
-/** Decoding takes one turn of the event loop. A million empty fields fit into a request, and would cost an election. */
+/** Decoding takes one iteration of the event loop. A million empty fields fit into a request, and would cost an election. */
 export function fieldsMaxOf({ transactionOperations }: EtcdSettings): number {
   return Math.max(32_768, 32 * transactionOperations);
 }

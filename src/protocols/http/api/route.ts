@@ -3,8 +3,8 @@ import type { Bytes } from "../../../lib/bytes.ts";
 import type { MeteredRequest } from "../../../service/activity/metered-request.ts";
 import type { HttpHost } from "../../../service/port-host.ts";
 import type { Exchange } from "../../http1/exchange.ts";
+import type { IterationBudget } from "../../http1/iteration-budget.ts";
 import type { HttpResponse } from "../../http1/response.ts";
-import type { TurnBudget } from "../../http1/turn-budget.ts";
 import type { ConnectionShare, RequestGuard } from "../request-guard.ts";
 import type { GivenParameters, ParameterName } from "./parameters.ts";
 import type { SchemaName } from "./schemas.ts";
@@ -17,7 +17,7 @@ export interface ApiCall {
   readonly body: Bytes;
   readonly exchange: Exchange;
   readonly guard: RequestGuard;
-  readonly turns: TurnBudget;
+  readonly turns: IterationBudget;
   readonly metered: MeteredRequest;
   /** A KVClient connected to this server, logged in as the request's user. It is opened on first access. */
   readonly client: KVClient;

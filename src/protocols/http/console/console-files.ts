@@ -1,4 +1,4 @@
-// `make dist/console` generates these files from the folder `web`.
+// `make dist/console` generates these files from the directory `web`.
 import editor from "../../../dist/console/editor.txt";
 import page from "../../../dist/console/page.txt";
 import script from "../../../dist/console/script.txt";

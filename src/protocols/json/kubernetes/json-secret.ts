@@ -10,7 +10,7 @@ const depthMax = 4;
 
 const textOf = (bytes: Uint8Array): string => new TextDecoder().decode(bytes);
 
-/** Returns undefined for any other value. A Secret that is damaged or cut off has only its kind. */
+/** Returns undefined for any other value. A Secret that is corrupt or cut off has only its kind. */
 export function jsonSecretOf(value: Uint8Array): Readonly<Record<string, unknown>> | undefined {
   const text = /^\s*\{/.test(textOf(value.subarray(0, 64))) ? textOf(value) : "";
   if (!secretKind.test(text)) return undefined;

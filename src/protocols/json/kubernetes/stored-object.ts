@@ -1,5 +1,5 @@
 /**
- * Reads what Kubernetes' API server stores. The console uses this folder too, so it imports nothing from outside of it.
+ * Reads what Kubernetes' API server stores. The console uses this directory too, so it imports nothing from outside of it.
  *
  *     object    = "k8s\0", protobuf { 1: { 1: apiVersion, 2: kind }, 2: { 1: metadata, ... } }
  *     encrypted = "k8s:enc:" provider ":" version ":" name of the key ":" ...
@@ -22,7 +22,7 @@ const utf8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 const startOf = (value: Uint8Array, length: number): string =>
   String.fromCharCode(...value.subarray(0, length));
 
-/** Also true for a damaged Secret, whose bytes are no less secret. */
+/** Also true for a corrupt Secret, whose bytes are no less secret. */
 export function isKubernetesSecret(value: Uint8Array): boolean {
   if (startOf(value, magic.length) !== magic) return jsonSecretOf(value) !== undefined;
   return startOf(value, 24).includes("\x12\x06Secret");

@@ -1,6 +1,6 @@
 // A key-value server around the Raft library dragonboat, with a map as its state.
 //
-//	dragonboat-host NUMBER FOLDER CLIENT_ADDRESS RAFT_ADDRESS...
+//	dragonboat-host NUMBER DIR CLIENT_ADDRESS RAFT_ADDRESS...
 //
 // It does the least work that a server can do: no snapshots, no sessions, no checksums for clients.
 // The log is synced, and gets are linearizable. The protocol, with numbers in little endian:

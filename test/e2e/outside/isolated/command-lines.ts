@@ -2,7 +2,7 @@ import { afterAll, beforeAll, expect, test } from "bun:test";
 import { $ } from "bun";
 import { stringify } from "yaml";
 import { linkAsEtcd, startLogged } from "../../etcd/as-etcd.ts";
-import { cleanUp, temporaryFolder } from "../../processes.ts";
+import { cleanUp, temporaryDirectory } from "../../processes.ts";
 import { outputOf } from "../programs.ts";
 import { connectMachines, etcdctl, filesOf, machines } from "./control-plane.ts";
 import { assertIsolated } from "./isolation.ts";
@@ -40,14 +40,14 @@ test("Cilium's tests: flags with one dash, which advertise 0.0.0.0", async () =>
   const flags = `-name etcd0 -advertise-client-urls http://0.0.0.0:4001 -listen-client-urls http://0.0.0.0:4001
     -listen-peer-urls http://0.0.0.0:2380 -initial-cluster-token etcd-cluster-1 -initial-cluster-state new`;
   const command = node.inside("env", "ETCD_UNSUPPORTED_ARCH=amd64", etcd, ...flags.split(/\s+/));
-  await using server = startLogged(command, { cwd: temporaryFolder() });
+  await using server = startLogged(command, { cwd: temporaryDirectory() });
   await server.ready();
   expect(await ask(`http://${node.ip}:4001`, "put cilium/a 1")).toBe("OK\n");
 });
 
 // pkg/etcd/etcd.go, and ETCDConfig in pkg/daemons/executor/executor.go.
 test("k3s: a file in the data directory, for a new cluster, a restart, a temporary copy and --cluster-reset", async () => {
-  const dataDir = temporaryFolder();
+  const dataDir = temporaryDirectory();
   const trust = ({ ca, cert, key }) => ({
     "cert-file": cert,
     "key-file": key,
@@ -108,7 +108,7 @@ test("k3s: a file in the data directory, for a new cluster, a restart, a tempora
   const noTrust = () => ({ ...trust({ ca: "", cert: "", key: "" }), "client-cert-auth": false });
   const copy = {
     ...forced("http"),
-    "data-dir": `${temporaryFolder()}/etcd-tmp`,
+    "data-dir": `${temporaryDirectory()}/etcd-tmp`,
     "initial-advertise-peer-urls": "http://127.0.0.1:2380",
     "listen-metrics-urls": undefined,
     "client-transport-security": noTrust(),

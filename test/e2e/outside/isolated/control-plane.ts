@@ -4,7 +4,7 @@ import { dirname } from "node:path";
 import { $ } from "bun";
 import { parse } from "yaml";
 import { linkAsEtcd, startLogged } from "../../etcd/as-etcd.ts";
-import { temporaryFolder } from "../../processes.ts";
+import { temporaryDirectory } from "../../processes.ts";
 import { until } from "../../wait.ts";
 import { outputOf, run } from "../programs.ts";
 
@@ -13,7 +13,7 @@ const kvraftAsEtcd = linkAsEtcd();
 
 /** A node of the control plane, with its own network, /etc/kubernetes and /var/lib. */
 class Machine {
-  readonly folder = temporaryFolder();
+  readonly directory = temporaryDirectory();
   readonly name;
   readonly ip;
   readonly url;
@@ -27,8 +27,8 @@ class Machine {
   }
 
   async connect() {
-    const { name, ip, folder } = this;
-    await $`mkdir -p ${folder}/kubernetes/pki/etcd ${folder}/lib && ip netns add ${name}`;
+    const { name, ip, directory } = this;
+    await $`mkdir -p ${directory}/kubernetes/pki/etcd ${directory}/lib && ip netns add ${name}`;
     await $`ip link add ${name} type veth peer name eth0 netns ${name} && ip link set ${name} master switch up`;
     await $`ip -n ${name} address add ${ip}/24 dev eth0 && ip -n ${name} link set eth0 up && ip -n ${name} link set lo up`;
     await $`ip -n ${name} route add default via 10.0.0.100`;
@@ -45,7 +45,7 @@ class Machine {
       "sh",
       "-c",
       mounts,
-      this.folder,
+      this.directory,
       ...command,
     ];
   }
@@ -68,14 +68,14 @@ class Machine {
         etcd: { local: { extraArgs } },
       },
     ];
-    const path = `${this.folder}/kubeadm.yml`;
+    const path = `${this.directory}/kubeadm.yml`;
     writeFileSync(path, documents.map((each) => JSON.stringify(each)).join("\n---\n"));
     for (const phase of phases)
       await outputOf(this.inside(KUBEADM, "init", "phase", ...phase.split(" "), `--config=${path}`));
   }
 
   manifestPath(name) {
-    return `${this.folder}/kubernetes/manifests/${name}.yaml`;
+    return `${this.directory}/kubernetes/manifests/${name}.yaml`;
   }
 
   /** `program` stands for the image's `etcd`. Returns the pod, which the probes ask from then on. */
@@ -90,7 +90,7 @@ class Machine {
 
   /** Does what `kubeadm join` does. */
   async join(program?) {
-    await $`cp ${pki}/etcd/ca.crt ${pki}/etcd/ca.key ${this.folder}/kubernetes/pki/etcd`;
+    await $`cp ${pki}/etcd/ca.crt ${pki}/etcd/ca.key ${this.directory}/kubernetes/pki/etcd`;
     const added = await etcdctl(`member add ${this.name} --learner --peer-urls=${this.peerUrl}`);
     const flags = {
       "initial-cluster": /ETCD_INITIAL_CLUSTER="(.*)"/.exec(added)[1],
@@ -126,7 +126,7 @@ class Machine {
 
 export const machines = [1, 2, 3].map((number) => new Machine(number));
 const [first] = machines;
-const pki = `${first.folder}/kubernetes/pki`;
+const pki = `${first.directory}/kubernetes/pki`;
 export const filesOf = (name) => ({
   ca: `${pki}/etcd/ca.crt`,
   cert: `${pki}/${name}.crt`,

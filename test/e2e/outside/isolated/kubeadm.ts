@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { renameSync } from "node:fs";
-import { cleanUp, temporaryFolder } from "../../processes.ts";
+import { cleanUp, temporaryDirectory } from "../../processes.ts";
 import { until } from "../../wait.ts";
 import { configMap, Kubernetes } from "../kubernetes.ts";
 import { outputOf } from "../programs.ts";
@@ -57,14 +57,14 @@ test("the first pod restarts as one of three, although its manifest lists only i
 });
 
 test("etcdutl restores a snapshot under the same three manifests", async () => {
-  const snapshot = `${temporaryFolder()}/etcd.db`;
+  const snapshot = `${temporaryDirectory()}/etcd.db`;
   await etcdctl(`snapshot save ${snapshot}`);
   await until("the API server has reconnected", () => maps().catch(() => false), 60_000);
   await kube.create(configMap("too-late"));
   await apiServer.kill();
   await Promise.all(machines.map(({ pod }) => pod.kill("SIGTERM")));
   for (const machine of machines) {
-    renameSync(`${machine.folder}/lib/etcd`, `${machine.folder}/lib/etcd.old`);
+    renameSync(`${machine.directory}/lib/etcd`, `${machine.directory}/lib/etcd.old`);
     const flags = [
       `--name=${machine.name}`,
       `--initial-advertise-peer-urls=${machine.peerUrl}`,

@@ -2,41 +2,41 @@
 import { chmodSync, chownSync, copyFileSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { binary } from "../../binary.ts";
-import { temporaryFolder } from "../../processes.ts";
+import { temporaryDirectory } from "../../processes.ts";
 
-/** Each container has its own version of these folders. The rest of its files are the machine's. */
-const ownFolders = ["etc", "var", "usr/local", "tmp"];
+/** Each container has its own version of these directories. The rest of its files are the machine's. */
+const ownDirectories = ["etc", "var", "usr/local", "tmp"];
 
 const containerfile = readFileSync(join(import.meta.dir, "../../../../ops/container/Containerfile"), "utf8");
 const instruction = (name) => new RegExp(`^${name} (.*)`, "m").exec(containerfile)[1];
 
-/** Returns the folder that is /usr/local in an image. It has the binary under test, or a `release` from `programOf`. */
+/** Returns the directory that is /usr/local in an image. It has the binary under test, or a `release` from `programOf`. */
 export function makeImage(release?: string): string {
-  const folder = temporaryFolder();
-  const program = join(folder, "bin/kvraft");
-  mkdirSync(join(folder, "bin"));
+  const directory = temporaryDirectory();
+  const program = join(directory, "bin/kvraft");
+  mkdirSync(join(directory, "bin"));
   if (release === undefined) copyFileSync(binary, program);
   else {
-    copyFileSync(process.execPath, join(folder, "bin/bun"));
-    copyFileSync(join(release, "../main.js"), join(folder, "bin/main.js"));
-    writeFileSync(join(folder, "main.ts"), 'import "./bin/main.js";\n');
+    copyFileSync(process.execPath, join(directory, "bin/bun"));
+    copyFileSync(join(release, "../main.js"), join(directory, "bin/main.js"));
+    writeFileSync(join(directory, "main.ts"), 'import "./bin/main.js";\n');
     writeFileSync(program, '#!/bin/sh\nexec bun /usr/local/bin/main.js "$@"\n');
   }
-  Bun.spawnSync(["chmod", "-R", "a+rX", folder]);
+  Bun.spawnSync(["chmod", "-R", "a+rX", directory]);
   chmodSync(program, 0o755);
-  return folder;
+  return directory;
 }
 
-/** Makes the folder of a volume, with these files, as the kubelet does for a pod with `fsGroup`. */
+/** Makes the directory of a volume, with these files, as the kubelet does for a pod with `fsGroup`. */
 export function makeVolume(group: number, files = {}, mode = 0o644): string {
-  const folder = temporaryFolder();
-  chownSync(folder, 0, group);
-  chmodSync(folder, 0o2775);
+  const directory = temporaryDirectory();
+  chownSync(directory, 0, group);
+  chmodSync(directory, 0o2775);
   for (const [name, content] of Object.entries(files)) {
-    writeFileSync(join(folder, name), content);
-    chmodSync(join(folder, name), mode);
+    writeFileSync(join(directory, name), content);
+    chmodSync(join(directory, name), mode);
   }
-  return folder;
+  return directory;
 }
 
 /** Returns the pod's user and groups. Those that it leaves open are assigned as by OpenShift, and have no name. */
@@ -45,22 +45,22 @@ export function idsOf({ spec }) {
 }
 
 /**
- * Returns the start of a command that runs a program with the user and the mounts of the pod's container. `folders` has the
- * folder of each volume, and `files` further files by their place in the container.
+ * Returns the start of a command that runs a program with the user and the mounts of the pod's container. `directories` has the
+ * directory of each volume, and `files` further files by their place in the container.
  */
-export function enter({ metadata, spec }, image: string, folders, files): string[] {
+export function enter({ metadata, spec }, image: string, directories, files): string[] {
   const bind = (from, to, flags = "--bind") => `mount -n --no-canonicalize ${flags} '${from}' '${to}'`;
   const { runAsUser, runAsGroup, fsGroup } = idsOf({ spec });
   const steps = [
     `hostname ${spec.hostname ?? metadata.name}`,
-    `umask 022 && cd '${temporaryFolder()}' && mkdir -p ${ownFolders.join(" ")} .${instruction("WORKDIR")}`,
+    `umask 022 && cd '${temporaryDirectory()}' && mkdir -p ${ownDirectories.join(" ")} .${instruction("WORKDIR")}`,
     bind(image, "usr/local"),
     ...Object.entries(files).map(([place, file]) => `touch .${place} && ${bind(file, `.${place}`)}`),
     ...(spec.containers[0].volumeMounts ?? []).flatMap(({ name, mountPath, readOnly }) => [
       `mkdir -p .${mountPath}`,
-      bind(folders[name], `.${mountPath}`, readOnly ? "--bind -o ro" : "--bind"),
+      bind(directories[name], `.${mountPath}`, readOnly ? "--bind -o ro" : "--bind"),
     ]),
-    ...ownFolders.map((folder) => bind(folder, `/${folder}`, "--rbind")),
+    ...ownDirectories.map((directory) => bind(directory, `/${directory}`, "--rbind")),
     `cd ${instruction("WORKDIR")}`,
     `exec setpriv --reuid ${runAsUser} --regid ${runAsGroup} --groups ${fsGroup} --no-new-privs "$@"`,
   ];

@@ -1,6 +1,6 @@
 import { chmodSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { temporaryFolder } from "../../processes.ts";
+import { temporaryDirectory } from "../../processes.ts";
 import type { RoutedNetwork } from "../../routed-network.ts";
 import { until } from "../../wait.ts";
 import type { Kubernetes } from "../kubernetes.ts";
@@ -34,11 +34,11 @@ export class Kubelet {
   readonly #freeMachines: number[];
   /** The machine of each pod's name. A pod's successor has the same address, until `move`. */
   readonly #machines = new Map<string, number>();
-  /** The folder of each claim, by its uid. */
+  /** The directory of each claim, by its uid. */
   readonly #volumes = new Map<string, string>();
-  readonly #hosts = join(temporaryFolder(), "hosts");
-  readonly #resolvers = join(temporaryFolder(), "resolv.conf");
-  readonly #jobResolvers = join(temporaryFolder(), "resolv.conf");
+  readonly #hosts = join(temporaryDirectory(), "hosts");
+  readonly #resolvers = join(temporaryDirectory(), "resolv.conf");
+  readonly #jobResolvers = join(temporaryDirectory(), "resolv.conf");
   #isStopped = false;
   #loop: Promise<void> | undefined;
 
@@ -152,7 +152,7 @@ export class Kubelet {
     });
   }
 
-  async #folderOf({ emptyDir, configMap, secret, persistentVolumeClaim }, group) {
+  async #directoryOf({ emptyDir, configMap, secret, persistentVolumeClaim }, group) {
     if (emptyDir) return makeVolume(group);
     if (configMap) {
       const { data } = await this.#api("GET", `configmaps/${configMap.name}`);
@@ -172,13 +172,13 @@ export class Kubelet {
 
   /** Returns the start of a command that runs a program in the pod's container. */
   async #entranceOf(pod, machine, resolvers): Promise<string[]> {
-    const folders = {};
+    const directories = {};
     for (const volume of pod.spec.volumes ?? [])
-      folders[volume.name] = await this.#folderOf(volume, idsOf(pod).fsGroup);
+      directories[volume.name] = await this.#directoryOf(volume, idsOf(pod).fsGroup);
     const files = { "/etc/hosts": this.#hosts, "/etc/resolv.conf": resolvers };
     return [
       ...this.#network.on(machine),
-      ...enter(pod, this.#images[pod.spec.containers[0].image], folders, files),
+      ...enter(pod, this.#images[pod.spec.containers[0].image], directories, files),
       ...["env", "-i", ...Object.entries(environmentOf(pod)).map((variable) => variable.join("="))],
     ];
   }

@@ -1,7 +1,7 @@
 import { expect } from "bun:test";
 import { join } from "node:path";
 import { kvraft } from "../../binary.ts";
-import { atEnd, temporaryFolder, track } from "../../processes.ts";
+import { atEnd, temporaryDirectory, track } from "../../processes.ts";
 import { RoutedNetwork } from "../../routed-network.ts";
 import { until } from "../../wait.ts";
 import { installHelm, renderChart } from "../artifacts.ts";
@@ -44,7 +44,7 @@ export class Site {
   }
 
   async start(): Promise<void> {
-    const cwd = temporaryFolder();
+    const cwd = temporaryDirectory();
     expect((await kvraft(["cert", "key"], { cwd })).code).toBe(0);
     const labels = { "pod-security.kubernetes.io/enforce": "restricted" };
     await this.#kube.create({
@@ -103,7 +103,7 @@ export class Site {
     const env = {
       PATH: `${PATH}:${process.env.PATH}`,
       KUBECONFIG: this.#kube.config,
-      HOME: temporaryFolder(),
+      HOME: temporaryDirectory(),
     };
     return outputOf(["bash", "-e", "-o", "pipefail", "-c", script], { env });
   }

@@ -1,6 +1,6 @@
 import { afterAll, expect, test } from "bun:test";
 import { TestCa } from "../../../cluster/tls/certificates.ts";
-import { cleanUp, temporaryFolder } from "../../processes.ts";
+import { cleanUp, temporaryDirectory } from "../../processes.ts";
 import { until } from "../../wait.ts";
 import { configMap, Kubernetes } from "../kubernetes.ts";
 import { startPatroni, ttl } from "../patroni.ts";
@@ -70,7 +70,7 @@ async function listsOf(kube) {
 
 test("two API servers and Patroni move to kvraft without a loss", async () => {
   const step = (text) => console.log(`${(performance.now() / 1000).toFixed(1)} s: ${text}`);
-  const tls = await (await TestCa.make(temporaryFolder())).server(["localhost", "127.0.0.1"]);
+  const tls = await (await TestCa.make(temporaryDirectory())).server(["localhost", "127.0.0.1"]);
   const kubes = [await Kubernetes.make(), await Kubernetes.make()];
   const patroniAt = (hosts) => ({ hosts, protocol: "https", cacert: tls.ca, cert: tls.cert, key: tls.key });
   const start = (index, urls) => kubes[index].startApiServer(urls, tls, "--etcd-compaction-interval=20s");

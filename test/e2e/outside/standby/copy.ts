@@ -5,7 +5,7 @@ import { decode } from "../../../../src/etcd-format/wire/decode.ts";
 import { decodeUserRow } from "../../../../src/kv/users/user-rows.ts";
 import { EtcdSource } from "../../../../src/standby/etcd/etcd-source.ts";
 import { textOf } from "../../etcd/clients.ts";
-import { temporaryFolder } from "../../processes.ts";
+import { temporaryDirectory } from "../../processes.ts";
 import { until } from "../../wait.ts";
 
 /** Keeps what a feed tells, as a standby would. */
@@ -69,11 +69,11 @@ export class Copy {
     };
     const all = { of: `${etcd.urls}`, kind: "etcd", servers: etcd.servers, tls: etcd.tls, ...settings };
     const own = { ...env, grpc: { connect }, freeDiskBytes: () => this.freeBytes };
-    this.source = new EtcdSource(all, own, () => "pw-root", temporaryFolder());
+    this.source = new EtcdSource(all, own, () => "pw-root", temporaryDirectory());
   }
 
   async seed() {
-    using snapshot = await this.source.snapshot(temporaryFolder(), () => {});
+    using snapshot = await this.source.snapshot(temporaryDirectory(), () => {});
     this.start = { clusterId: snapshot.clusterId, revision: snapshot.revision, position: snapshot.position };
     this.keys = await this.keysAt(snapshot.revision);
     this.users = snapshot.users.rows;

@@ -5,7 +5,7 @@ import { kvraft } from "../../binary.ts";
 import { planMembers, receiveNotifications } from "../../etcd/as-etcd.ts";
 import { failureOf, GrpcClient } from "../../etcd/clients.ts";
 import { freePorts } from "../../ports.ts";
-import { cleanUp, temporaryFolder } from "../../processes.ts";
+import { cleanUp, temporaryDirectory } from "../../processes.ts";
 import { until } from "../../wait.ts";
 import { background, goProgram } from "../programs.ts";
 import { startMovableName } from "./movable-name.ts";
@@ -153,7 +153,7 @@ test.each([
   await using etcd = await RealEtcd.start({ version, flags: quick });
   if (version === undefined) await etcd.client().enableUsers();
   const [member] = planMembers(["standby"]);
-  const [passwordFile, socket] = ["password", "notify"].map((name) => join(temporaryFolder(), name));
+  const [passwordFile, socket] = ["password", "notify"].map((name) => join(temporaryDirectory(), name));
   await Bun.write(passwordFile, "pw-root");
   await using systemd = await receiveNotifications(socket);
   await using _ = member.start(

@@ -2,7 +2,7 @@ import { afterAll, expect, test } from "bun:test";
 import { Prng } from "../../../../src/env/prng.ts";
 import { TestCa } from "../../../cluster/tls/certificates.ts";
 import { failureOf, prefix, textOf } from "../../etcd/clients.ts";
-import { cleanUp, temporaryFolder } from "../../processes.ts";
+import { cleanUp, temporaryDirectory } from "../../processes.ts";
 import { startProxied } from "../../proxied-cluster.ts";
 import { until } from "../../wait.ts";
 import { startGrpcProxy } from "./grpc-proxy.ts";
@@ -87,7 +87,7 @@ test("writes, leases, locks and elections go to etcd, and are answered as kvraft
 });
 
 test("no caller becomes the user of the standby's certificate when etcd turns users on", async () => {
-  const ca = await TestCa.make(temporaryFolder());
+  const ca = await TestCa.make(temporaryDirectory());
   const tls = await ca.server(["root", "localhost", "127.0.0.1"]);
   await using etcd = await RealEtcd.start({ tls, flags: quick });
   await using standby = await EtcdStandby.of(etcd, forwarding);

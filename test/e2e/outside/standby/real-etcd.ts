@@ -3,7 +3,7 @@ import { connect, createServer } from "node:net";
 import { join } from "node:path";
 import { GrpcClient } from "../../etcd/clients.ts";
 import { freePorts } from "../../ports.ts";
-import { temporaryFolder } from "../../processes.ts";
+import { temporaryDirectory } from "../../processes.ts";
 import { until } from "../../wait.ts";
 import { etcdRelease, etcdutlRestore } from "../etcd-snapshots.ts";
 import { installDebianPackages } from "../install.ts";
@@ -18,7 +18,7 @@ async function programOf(version) {
 
 /** A cluster of real etcd, whose members a test can kill, pause, and cut off from each other. */
 export class RealEtcd {
-  readonly #folder = temporaryFolder();
+  readonly #directory = temporaryDirectory();
   readonly #members;
   readonly #options;
   readonly #peerSockets = new Set();
@@ -84,7 +84,7 @@ export class RealEtcd {
     member.process = background([
       member.program,
       ...this.#identityOf(member),
-      `--data-dir=${join(this.#folder, member.name)}`,
+      `--data-dir=${join(this.#directory, member.name)}`,
       `--listen-client-urls=${this.urls[index]}`,
       `--advertise-client-urls=${this.urls[index]}`,
       `--listen-peer-urls=http://127.0.0.1:${member.peerPort}`,
@@ -133,9 +133,9 @@ export class RealEtcd {
   async restore(snapshot, flags = []) {
     await Promise.all(this.#members.map((_, index) => this.kill(index)));
     for (const [index, member] of this.#members.entries()) {
-      const folder = join(this.#folder, member.name);
-      rmSync(folder, { recursive: true });
-      await etcdutlRestore(snapshot, folder, [...this.#identityOf(member), ...flags]);
+      const directory = join(this.#directory, member.name);
+      rmSync(directory, { recursive: true });
+      await etcdutlRestore(snapshot, directory, [...this.#identityOf(member), ...flags]);
       this.restart(index);
     }
     await this.awaitHealthy();

@@ -1,7 +1,7 @@
 import { afterAll, expect, test } from "bun:test";
 import { TestCa } from "../../../cluster/tls/certificates.ts";
 import { prefix, textOf } from "../../etcd/clients.ts";
-import { cleanUp, temporaryFolder } from "../../processes.ts";
+import { cleanUp, temporaryDirectory } from "../../processes.ts";
 import { until } from "../../wait.ts";
 import { newPath, olderReleases } from "../etcd-snapshots.ts";
 import { Copy } from "./copy.ts";
@@ -116,7 +116,7 @@ for (const version of [undefined, "debian", ...olderReleases]) {
 }
 
 test("a feed goes on through an election, a cut, a pause, a defragmentation and a restart, with mutual TLS", async () => {
-  const ca = await TestCa.make(temporaryFolder());
+  const ca = await TestCa.make(temporaryDirectory());
   await using etcd = await RealEtcd.start({
     size: 3,
     tls: await ca.server(["root", "localhost", "127.0.0.1"]),
@@ -148,10 +148,10 @@ test("a feed goes on through an election, a cut, a pause, a defragmentation and 
   }
 
   using forged = new Copy(etcd, {
-    tls: { ...(await (await TestCa.make(temporaryFolder())).client("root")), ca: ca.ca },
+    tls: { ...(await (await TestCa.make(temporaryDirectory())).client("root")), ca: ca.ca },
   });
   using plain = new Copy(etcd, { tls: undefined });
-  using trusting = new Copy(etcd, { tls: { ...etcd.tls, ca: (await TestCa.make(temporaryFolder())).ca } });
+  using trusting = new Copy(etcd, { tls: { ...etcd.tls, ca: (await TestCa.make(temporaryDirectory())).ca } });
   const failures = [forged, plain, trusting].map(({ source }) =>
     source.describe().catch(({ trouble }) => `${trouble.kind}: ${trouble.text}`),
   );

@@ -3,7 +3,7 @@ import { afterAll, describe, expect, test } from "bun:test";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { failureOf } from "../../etcd/clients.ts";
-import { cleanUp, temporaryFolder } from "../../processes.ts";
+import { cleanUp, temporaryDirectory } from "../../processes.ts";
 import { until } from "../../wait.ts";
 import { olderReleases } from "../etcd-snapshots.ts";
 import { RealEtcd } from "./real-etcd.ts";
@@ -93,7 +93,7 @@ test("the promotion warns if the fence opens etcd to its users", async () => {
   await using etcd = await RealEtcd.start({ version: "debian", flags: quick });
   for (const words of ["user add root:secret", "user grant-role root root", "auth enable"])
     await etcd.ctl(words);
-  const passwordFile = join(temporaryFolder(), "password");
+  const passwordFile = join(temporaryDirectory(), "password");
   writeFileSync(passwordFile, "secret");
   await using standby = new EtcdStandby(etcd, { standby: { user: "root", passwordFile } });
   standby.servers[0].start();

@@ -5,7 +5,7 @@ import { existsSync } from "node:fs";
 import { binary, kvraft } from "../../binary.ts";
 import { Cluster } from "../../cluster.ts";
 import { GrpcClient } from "../../etcd/clients.ts";
-import { cleanUp, temporaryFolder } from "../../processes.ts";
+import { cleanUp, temporaryDirectory } from "../../processes.ts";
 import { patient, recordsOf } from "../../standby/sites.ts";
 import { buildNextRelease, keyOfNewKind } from "../../upgrades/next-release.ts";
 import { until } from "../../wait.ts";
@@ -56,7 +56,7 @@ async function contentOf(cluster) {
 }
 
 async function saveWith(program, cluster) {
-  const path = `${temporaryFolder()}/backup`;
+  const path = `${temporaryDirectory()}/backup`;
   return {
     path,
     ...(await cluster.cli(["snapshot", "save", path, "--timeout", "60s"], { binary: program, env })),

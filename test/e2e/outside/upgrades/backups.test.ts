@@ -4,7 +4,7 @@ import { cpSync } from "node:fs";
 import { awaitSaved } from "../../backups/saved.ts";
 import { binary, kvraft } from "../../binary.ts";
 import { Cluster } from "../../cluster.ts";
-import { cleanUp, temporaryFolder } from "../../processes.ts";
+import { cleanUp, temporaryDirectory } from "../../processes.ts";
 import { run } from "../programs.ts";
 import { programOf } from "../release-programs.ts";
 
@@ -16,7 +16,7 @@ async function startOld(cluster) {
 }
 
 test("an upgrade under load leaves no gap, and the older command then fails loudly", async () => {
-  const to = temporaryFolder();
+  const to = temporaryDirectory();
   await using cluster = new Cluster({ backup: { to, every: "4s", keep: 1000, continuous: "200ms" } });
   const client = await startOld(cluster);
   await awaitSaved(client, 1);
@@ -55,7 +55,7 @@ test("an upgrade under load leaves no gap, and the older command then fails loud
 });
 
 test("a restore asks where a clone under 0.8.0 has continued production's chain", async () => {
-  const backup = { to: temporaryFolder(), continuous: "200ms" };
+  const backup = { to: temporaryDirectory(), continuous: "200ms" };
   await using production = new Cluster({ nodes: 1, backup });
   await using clone = new Cluster({ nodes: 1, backup });
   await awaitSaved(await startOld(production), 1);

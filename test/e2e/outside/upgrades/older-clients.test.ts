@@ -4,7 +4,7 @@ import { existsSync } from "node:fs";
 import { kvraft } from "../../binary.ts";
 import { Cluster } from "../../cluster.ts";
 import { GrpcClient } from "../../etcd/clients.ts";
-import { cleanUp, temporaryFolder } from "../../processes.ts";
+import { cleanUp, temporaryDirectory } from "../../processes.ts";
 import { compatibleReleases, programOf, rollbackReleases } from "../release-programs.ts";
 
 // Goal: the command of an earlier release keeps working after the servers were upgraded. Method: the program of each
@@ -114,7 +114,7 @@ for (const version of process.env.SLOW === "1"
 
 /** Saves a backup, and returns its path with the outcome. */
 async function saved(cluster, binary = undefined) {
-  const path = `${temporaryFolder()}/backup`;
+  const path = `${temporaryDirectory()}/backup`;
   return { path, ...(await cluster.cli(["snapshot", "save", path], { binary })) };
 }
 

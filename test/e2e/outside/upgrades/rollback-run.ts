@@ -16,7 +16,7 @@ import { awaitSaved } from "../../backups/saved.ts";
 import { binary, cleanEnvironment, kvraft } from "../../binary.ts";
 import { Cluster } from "../../cluster.ts";
 import { linkAsEtcd, planMembers, startLogged } from "../../etcd/as-etcd.ts";
-import { temporaryFolder } from "../../processes.ts";
+import { temporaryDirectory } from "../../processes.ts";
 import { recordsOf } from "../../standby/sites.ts";
 import { hangMs, until } from "../../wait.ts";
 import { previousRelease, programOf, rollbackReleases } from "../release-programs.ts";
@@ -147,8 +147,8 @@ export class RollbackRun {
   readonly #mode: Mode;
   readonly #oldVersion: string;
   readonly #print: (line: string) => void;
-  readonly #folder = temporaryFolder();
-  readonly #backups = temporaryFolder();
+  readonly #directory = temporaryDirectory();
+  readonly #backups = temporaryDirectory();
   readonly #ledger = new VersionLedger();
   readonly #stop = new AbortController();
   /** What was written under each release, and must be there ever after. */
@@ -216,7 +216,7 @@ export class RollbackRun {
 
   async #old(...args: string[]): Promise<string> {
     const env = { KVRAFT_USER: root.user, KVRAFT_PASSWORD: root.password };
-    const options = { binary: this.#programs.server.old, cwd: this.#folder, env };
+    const options = { binary: this.#programs.server.old, cwd: this.#directory, env };
     const { code, stdout, stderr } = await kvraft(args, options);
     expect(code, `${args.join(" ")}: ${stdout}${stderr}`).toBe(0);
     return stdout;
@@ -225,7 +225,7 @@ export class RollbackRun {
   async #start(): Promise<void> {
     this.#programs = await programsOf(this.#oldVersion);
     await this.#old("snapshot", "keygen", "backup.key");
-    writeFileSync(`${this.#folder}/password`, root.password, { mode: 0o600 });
+    writeFileSync(`${this.#directory}/password`, root.password, { mode: 0o600 });
     const [primary, standby] = [3, 1].map((size) => Site.plan(this.#mode, size, this.#programs));
     [this.#primary, this.#standby] = [primary, standby];
     Object.assign(primary.variables, {
@@ -233,12 +233,12 @@ export class RollbackRun {
       KVRAFT_BACKUP_EVERY: "1m",
       KVRAFT_BACKUP_KEEP: "1000",
       KVRAFT_BACKUP_CONTINUOUS: "1s",
-      KVRAFT_BACKUP_KEYFILE: `${this.#folder}/backup.key`,
+      KVRAFT_BACKUP_KEYFILE: `${this.#directory}/backup.key`,
     });
     Object.assign(standby.variables, {
       KVRAFT_STANDBY_OF: `kvraft://${primary.addresses}`,
       KVRAFT_STANDBY_USER: root.user,
-      KVRAFT_STANDBY_PASSWORDFILE: `${this.#folder}/password`,
+      KVRAFT_STANDBY_PASSWORDFILE: `${this.#directory}/password`,
     });
     for (const member of primary.members) member.start();
     await primary.awaitSettled();

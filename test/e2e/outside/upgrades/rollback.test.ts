@@ -7,7 +7,7 @@ import { version } from "../../../../package.json";
 import { binary, kvraft } from "../../binary.ts";
 import { Cluster } from "../../cluster.ts";
 import { planMembers } from "../../etcd/as-etcd.ts";
-import { cleanUp, temporaryFolder } from "../../processes.ts";
+import { cleanUp, temporaryDirectory } from "../../processes.ts";
 import { clientOf, directoryOf, refusalOf, serve, whileServing } from "../../recovery/members.ts";
 import { patient, recordsOf } from "../../standby/sites.ts";
 import { until } from "../../wait.ts";
@@ -63,7 +63,7 @@ describe.each(rollbackReleases)("with %s", async (oldVersion) => {
   ] as const)
     test(`kubeadm's backup is copied ${way} the directory ${isCompacted ? "after" : "before"} a compaction of the log, and nothing of it is lost`, async () => {
       const [member] = planMembers(["a"]);
-      const [data, backup] = [directoryOf(member), temporaryFolder()];
+      const [data, backup] = [directoryOf(member), temporaryDirectory()];
       const prepare = async (client) => {
         const lease = await client.leases.grant({ ttlMs: 3_600_000 });
         await client.put("held", "1", { lease });
@@ -190,7 +190,7 @@ test("0.9.0 restores into a directory that still has the reserve files, and its 
   await cluster.stop(0);
   for (const name of ["identity", "boots", "admitted", "log", "store"])
     rmSync(`${data}/${name}`, { recursive: true });
-  const restored = await kvraft(["snapshot", "restore", `${cluster.folder}/backup`, server.configPath], {
+  const restored = await kvraft(["snapshot", "restore", `${cluster.directory}/backup`, server.configPath], {
     binary: old,
   });
   expect(restored).toMatchObject({ code: 0, stderr: "" });

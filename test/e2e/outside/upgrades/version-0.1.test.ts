@@ -3,7 +3,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { binary, cleanEnvironment, kvraft } from "../../binary.ts";
 import { freePorts } from "../../ports.ts";
-import { cleanUp, temporaryFolder, track } from "../../processes.ts";
+import { cleanUp, temporaryDirectory, track } from "../../processes.ts";
 import { runPrintedCommands } from "../../release-data.ts";
 import { ServerProcess } from "../../server-process.ts";
 import { programOf } from "../release-programs.ts";
@@ -20,19 +20,19 @@ async function run(command: readonly string[], stdin = "") {
 }
 
 /** Returns servers with the configuration files that `kvraft dev` of 0.1.0 writes. */
-function devServers(folder: string, ports: readonly number[]): ServerProcess[] {
+function devServers(directory: string, ports: readonly number[]): ServerProcess[] {
   const servers = ports.map((port) => ({ ip: "127.0.0.1", port }));
   return ports.map((_, me) => {
-    const dataDir = join(folder, `server${me + 1}`);
+    const dataDir = join(directory, `server${me + 1}`);
     writeFileSync(`${dataDir}.yml`, `# Written by kvraft dev\n${JSON.stringify({ me, servers, dataDir })}`);
     return new ServerProcess(`${dataDir}.yml`, `${dataDir}.txt`);
   });
 }
 
 test("dev prints commands that migrate a killed cluster of 0.1, whose first server lacks writes", async () => {
-  const [folder, ports] = [temporaryFolder(), freePorts(3)];
+  const [directory, ports] = [temporaryDirectory(), freePorts(3)];
   const old = await programOf("0.1.0");
-  const servers = devServers(folder, ports);
+  const servers = devServers(directory, ports);
   for (const server of servers) {
     server.binary = old;
     server.start();
@@ -43,16 +43,16 @@ test("dev prints commands that migrate a killed cluster of 0.1, whose first serv
   expect((await run(repl, "put a 2\ndelete b\nput c 3\n")).code).toBe(0);
   await Promise.all(servers.slice(1).map((server) => server.kill9()));
 
-  const refusal = await kvraft(["dev", "--data-dir", folder]);
+  const refusal = await kvraft(["dev", "--data-dir", directory]);
   expect(refusal.code).toBe(2);
   await runPrintedCommands(refusal.stderr, 7);
-  const after = await kvraft(["dev", "--data-dir", folder], { stdin: "list\n", timeoutMs: 50_000 });
+  const after = await kvraft(["dev", "--data-dir", directory], { stdin: "list\n", timeoutMs: 50_000 });
   expect([after.code, after.stdout], after.stderr).toEqual([0, "a\t2\nc\t3\n"]);
 }, 90_000);
 
 test("a script's command waits for a server that starts later, and a client of 0.1 is told to upgrade", async () => {
-  const [folder, ports] = [temporaryFolder(), freePorts(1)];
-  const [server] = devServers(folder, ports) as [ServerProcess];
+  const [directory, ports] = [temporaryDirectory(), freePorts(1)];
+  const [server] = devServers(directory, ports) as [ServerProcess];
   const flags = ["-e", `127.0.0.1:${ports[0]}`, "--timeout", "30s"];
   const put = run([binary, ...flags, "put", "a", "1"]);
   await Bun.sleep(1000);

@@ -12,14 +12,14 @@ export function freePort(): number {
 }
 
 export class RealCluster {
-  readonly folder = mkdtempSync(join(process.cwd(), "cluster-"));
+  readonly directory = mkdtempSync(join(process.cwd(), "cluster-"));
   readonly addresses = [0, 1, 2].map(() => ({ host: "127.0.0.1", port: freePort() }));
   readonly servers = new Map<number, ChildProcess>();
 
   async start(me: number): Promise<void> {
     const servers = this.addresses.map(({ host, port }) => ({ ip: host, port }));
-    const path = join(this.folder, `n${me}.yml`);
-    writeFileSync(path, JSON.stringify({ me, servers, dataDir: join(this.folder, `n${me}`) }));
+    const path = join(this.directory, `n${me}.yml`);
+    writeFileSync(path, JSON.stringify({ me, servers, dataDir: join(this.directory, `n${me}`) }));
     const server = spawn(process.env["SERVER_BINARY"]!, ["server", "--exit-with-stdin", path]);
     this.servers.set(me, server);
     await new Promise<void>((resolve, reject) => {

@@ -1,16 +1,16 @@
 // Runs the tests that the package y-leveldb contains, unchanged. They get kvraft in place of the package `level`: the
-// cluster at the given URL, or else a folder.
+// cluster at the given URL, or else a directory.
 import { createRequire } from "node:module";
 import { join } from "node:path";
 import { KvraftClusterLevel } from "kvraft/cluster-level";
 
 const url = process.argv[2];
-const onFolder = url === undefined ? await import("kvraft/level") : undefined;
+const onDirectory = url === undefined ? await import("kvraft/level") : undefined;
 let opened = 0;
 
 function Level(location: string, options: object) {
   opened++;
-  if (onFolder !== undefined) return new onFolder.KvraftLevel(location, options);
+  if (onDirectory !== undefined) return new onDirectory.KvraftLevel(location, options);
   return new KvraftClusterLevel(url!, { ...options, prefix: `${location}/`, timeoutMs: 60_000 });
 }
 

@@ -2,7 +2,7 @@ import type { Canary } from "../canary.ts";
 
 export const canary: Canary = {
   fault:
-    "Members do not check whether a data folder remembers its earlier boots, and do not compare its term and log index.",
+    "Members do not check whether a data directory remembers its earlier boots, and do not compare its term and log index.",
   edits: [
     {
       file: "src/replica/boots/boot-rules.ts",

@@ -1,7 +1,7 @@
 import type { Canary } from "../canary.ts";
 
 export const canary: Canary = {
-  fault: "A second empty folder claims the id that another one has claimed.",
+  fault: "A second empty directory claims the id that another one has claimed.",
   edits: [
     {
       file: "src/service/members/joins.ts",

@@ -2,7 +2,7 @@ import type { Canary } from "../canary.ts";
 
 export const canary: Canary = {
   fault:
-    "A damaged batch in the middle of the log is cut off with all later batches, as if the last write were torn.",
+    "A corrupt batch in the middle of the log is cut off with all later batches, as if the last write were torn.",
   edits: [
     {
       file: "src/raftlog/recovery.ts",
@@ -34,7 +34,7 @@ export const canary: Canary = {
     {
       // A second protection would refuse such a log.
       file: "src/raftlog/persister.ts",
-      from: "    if (lastBatch < batchMin) throw setBackError(folder, batchMin, lastBatch);",
+      from: "    if (lastBatch < batchMin) throw setBackError(directory, batchMin, lastBatch);",
       to: "    void setBackError;\n    void lastBatch;\n    void batchMin;",
     },
   ],

@@ -1,7 +1,8 @@
 import type { Canary } from "../canary.ts";
 
 export const canary: Canary = {
-  fault: "A copy of a member's folder takes the place of the member, although the member runs and answers.",
+  fault:
+    "A copy of a member's directory takes the place of the member, although the member runs and answers.",
   edits: [
     {
       file: "src/replica/boots/life-check.ts",

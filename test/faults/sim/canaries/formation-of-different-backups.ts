@@ -1,7 +1,7 @@
 import type { Canary } from "../canary.ts";
 
 export const canary: Canary = {
-  fault: "Servers form a cluster although their folders come from different backups.",
+  fault: "Servers form a cluster although their directories come from different backups.",
   edits: [
     {
       file: "src/server/start/formation-answers.ts",

@@ -5,7 +5,7 @@ export const canary: Canary = {
   edits: [
     {
       file: "src/replica/replica.ts",
-      from: "this.expiry.turnBegins()",
+      from: "this.expiry.iterationBegins()",
       to: "{}",
     },
   ],

@@ -11,10 +11,10 @@ export const canary: Canary = {
     },
     {
       file: "src/leveldb/compaction/compactor.ts",
-      from: "    if (build.outputs.length > 0) this.#env.disk.syncFolder(this.#folder);",
+      from: "    if (build.outputs.length > 0) this.#env.disk.syncFolder(this.#directory);",
       to: `    if (install === undefined)
-      for (const { file } of build.outputs) this.#env.disk.open(runPath(this.#folder, file.number), "write").sync();
-    if (build.outputs.length > 0) this.#env.disk.syncFolder(this.#folder);`,
+      for (const { file } of build.outputs) this.#env.disk.open(runPath(this.#directory, file.number), "write").sync();
+    if (build.outputs.length > 0) this.#env.disk.syncFolder(this.#directory);`,
     },
   ],
   kinds: ["lag-crash"],

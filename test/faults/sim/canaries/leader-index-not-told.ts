@@ -2,7 +2,7 @@ import type { Canary } from "../canary.ts";
 
 export const canary: Canary = {
   fault:
-    "Members do not learn how much of the committed log the leader's own disk has, so they accept an old copy of its folder.",
+    "Members do not learn how much of the committed log the leader's own disk has, so they accept an old copy of its directory.",
   edits: [
     {
       file: "src/raft/leader.ts",

@@ -10,10 +10,10 @@ export const canary: Canary = {
     },
     {
       file: "src/leveldb/compaction/compactor.ts",
-      from: "    writeManifest(this.#env.disk, this.#folder, installed);\n",
-      to: `    writeManifest(this.#env.disk, this.#folder, installed);
+      from: "    writeManifest(this.#env.disk, this.#directory, installed);\n",
+      to: `    writeManifest(this.#env.disk, this.#directory, installed);
     for (const { file } of build.outputs)
-      this.#env.disk.open(runPath(this.#folder, file.number), "write").sync();
+      this.#env.disk.open(runPath(this.#directory, file.number), "write").sync();
 `,
     },
   ],

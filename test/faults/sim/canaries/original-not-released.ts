@@ -1,7 +1,7 @@
 import type { Canary } from "../canary.ts";
 
 export const canary: Canary = {
-  fault: "A member admits a copy of a folder, although the other members still count the original.",
+  fault: "A member admits a copy of a directory, although the other members still count the original.",
   edits: [
     {
       file: "src/replica/boots/member-boots.ts",

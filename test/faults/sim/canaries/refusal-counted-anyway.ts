@@ -2,7 +2,7 @@ import type { Canary } from "../canary.ts";
 
 export const canary: Canary = {
   fault:
-    "Members count the votes and acknowledgements of a process that they have refused, because its folder was set back.",
+    "Members count the votes and acknowledgements of a process that they have refused, because its directory was set back.",
   edits: [
     {
       file: "src/replica/boots/admission.ts",

@@ -5,7 +5,7 @@ export const canary: Canary = {
     "The ids of restored servers depend only on the backup and the place, so a lost member can be made a second time.",
   edits: [
     {
-      file: "src/replica/datadir/data-folder.ts",
+      file: "src/replica/datadir/data-directory.ts",
       from: "  const identity = aloneIdentity(place, nodeId, origin);",
       to: [
         "  const list = origin!.servers.split(' ').map((address, at) =>",
@@ -16,7 +16,7 @@ export const canary: Canary = {
       ].join("\n"),
     },
     {
-      file: "src/replica/datadir/data-folder.ts",
+      file: "src/replica/datadir/data-directory.ts",
       from: 'import { decodeMembers, encodeMembers, type Members } from "../members/members.ts";',
       to: 'import { decodeMembers, encodeMembers, type Members, membersOf } from "../members/members.ts";',
     },

@@ -5,7 +5,7 @@ export const canary: Canary = {
   edits: [
     {
       file: "src/offline/node-files.ts",
-      from: "if (disk.exists(folder + part)) disk.syncFolder(folder + part);",
+      from: "if (disk.exists(directory + part)) disk.syncFolder(directory + part);",
       to: "",
     },
   ],

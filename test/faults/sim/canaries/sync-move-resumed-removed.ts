@@ -5,7 +5,7 @@ export const canary: Canary = {
   edits: [
     {
       file: "src/offline/flat-move.ts",
-      from: "for (const folder of [dataDir, snap]) if (disk.exists(folder)) disk.syncFolder(folder);",
+      from: "for (const directory of [dataDir, snap]) if (disk.exists(directory)) disk.syncFolder(directory);",
       to: "",
     },
   ],

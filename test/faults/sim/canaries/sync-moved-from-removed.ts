@@ -1,7 +1,7 @@
 import type { Canary } from "../canary.ts";
 
 export const canary: Canary = {
-  fault: "The folder that a node's files have left is not synced.",
+  fault: "The directory that a node's files have left is not synced.",
   edits: [
     {
       file: "src/offline/node-files.ts",

@@ -5,7 +5,7 @@ export const canary: Canary = {
   edits: [
     {
       file: "src/env/disk/replace-file.ts",
-      from: `  disk.syncFolder(folder);
+      from: `  disk.syncFolder(directory);
 `,
       to: "",
     },

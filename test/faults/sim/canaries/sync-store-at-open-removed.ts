@@ -5,8 +5,8 @@ export const canary: Canary = {
     "A store that is opened removes files that an older MANIFEST names, before the new MANIFEST is durable.",
   edits: [
     {
-      file: "src/leveldb/run/run-folder.ts",
-      from: `      env.disk.syncFolder(folder);
+      file: "src/leveldb/run/run-directory.ts",
+      from: `      env.disk.syncFolder(directory);
       removeOrphans(`,
       to: "      removeOrphans(",
     },

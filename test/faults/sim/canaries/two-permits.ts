@@ -1,7 +1,7 @@
 import type { Canary } from "../canary.ts";
 
 export const canary: Canary = {
-  fault: "A second damaged member may set its folder aside before the first one is replaced.",
+  fault: "A second corrupt member may set its directory aside before the first one is replaced.",
   edits: [
     {
       file: "src/service/members/successions.ts",

@@ -11,7 +11,7 @@ export const canary: Canary = {
     {
       file: "src/raftlog/recovery.ts",
       from: `    if (hardState.term !== state.term || hardState.vote !== state.vote || hardState.commit !== state.commit)
-      throw damageError(segment.path, 0, "the hard state of the segment before", "another one");`,
+      throw corruptionError(segment.path, 0, "the hard state of the segment before", "another one");`,
       to: "    if (hardState !== state) this.hardState = hardState;",
     },
     {
