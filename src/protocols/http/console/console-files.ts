@@ -1,9 +1,9 @@
 // `make dist/console` generates these files from the directory `web`.
-import editor from "../../../dist/console/editor.txt";
-import page from "../../../dist/console/page.txt";
-import script from "../../../dist/console/script.txt";
-import styleHash from "../../../dist/console/styleHash.txt";
-import version from "../../../dist/console/version.txt";
+import editor from "../../../../dist/console/editor.txt";
+import page from "../../../../dist/console/page.txt";
+import script from "../../../../dist/console/script.txt";
+import styleHash from "../../../../dist/console/styleHash.txt";
+import version from "../../../../dist/console/version.txt";
 import type { HttpRequestHead } from "../../http1/request-head.ts";
 import { wrongMethod } from "../api-errors.ts";
 
