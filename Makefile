@@ -214,12 +214,13 @@ format: $(STAMP) ## Rewrite the sources in the house format
 
 .PHONY: bench bench-list bench-most bench-peers profile
 # Some shells export a NAME of their own.
-bench: bench-$(if $(filter command line,$(origin NAME)),$(NAME),most) ## One benchmark: NAME=store. NAME=list names them all. Without NAME, most of them run
+BENCH := bench-$(if $(filter command line,$(origin NAME)),$(NAME),most)
+bench: $(BENCH) ## One benchmark: NAME=store. NAME=list names them all. Without NAME, most of them run
 
 bench-list: $(STAMP)
 	@$(BUN) test/bench/main.ts list
 
-bench-%: dist/kvraft
+$(filter-out bench-list bench-most bench-peers,$(sort $(BENCH) bench-profile $(filter bench-%,$(MAKECMDGOALS)))): bench-%: dist/kvraft
 	@$(BUN) test/bench/main.ts $*
 
 # Of the peers, only those run that are built already.
