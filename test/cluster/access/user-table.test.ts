@@ -148,8 +148,8 @@ test("the leader makes a new signing key every day, and a token outlives one suc
   const propose = (caller: Caller, _: unknown, bytes: Bytes) => caller.done(replica.apply(bytes));
   const env = { clock: new ManualClock(), disk: replica.disk, random32: () => prng.u32() };
   const parts = [
-    { env, config: { dataDir: "data" } },
-    { machine, time: { isRunning: true } },
+    {},
+    { env, config: { dataDir: "data" }, machine, time: { isRunning: true } },
     { authorizer: {}, propose },
   ];
   const leader = new NodeUsers(...(parts as unknown as ConstructorParameters<typeof NodeUsers>));

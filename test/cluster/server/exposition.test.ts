@@ -82,7 +82,7 @@ test("the dashboard and the alert rules can be read, and each panel and rule is 
     DiskNearlyFull QuotaNearlyFull QuotaExceeded FastGrowth MuchGarbage FewDescriptors ClockOffset BackupOld
     BackupLagging BackupGap BackupForked RestoreTestFailed RestoreTestSkipped BackupRotationFails
     StandbyLagging StandbyMissing StandbyHalted StandbyNeedsAction TwoPrimaries Fenced RevocationListExpires
-    CertificateExpires RejoinWaits Rejoined Corrupt NotScrubbed`;
+    CertificateExpires RejoinWaits Rejoined Damaged NotScrubbed`;
   expect(rules.map(({ alert }) => alert)).toEqual(
     expect.arrayContaining(released.match(/\w+/g).map((name) => `Kvraft${name}`)),
   );
