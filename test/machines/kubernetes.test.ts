@@ -42,6 +42,29 @@ async function memberIds(): Promise<Record<string, string>> {
   return Object.fromEntries(members.map(({ name, nodeId }) => [name, nodeId]));
 }
 
+/** Each load has keys of its own, so that it cannot hide the loss of an earlier write. */
+const startLoad = (prefix: string) =>
+  run(`rm -f stop stopped; touch acknowledged
+    (for ((at = 0; at < 2000; at++)); do
+      [ ! -e stop ] || break
+      if ${client} put ${prefix}/$at 1; then echo ${prefix}/$at >> acknowledged; fi
+      sleep 5
+    done; touch stopped) > /dev/null 2>&1 &`);
+
+async function nextWrite(): Promise<void> {
+  await eventually(`[ $(wc -l < acknowledged) -gt ${await run("wc -l < acknowledged")} ]`);
+}
+
+async function stopLoadAndCheckWrites(): Promise<void> {
+  await run("touch stop");
+  await eventually("[ -e stopped ]");
+  const acknowledged = (await run("cat acknowledged")).split("\n");
+  const kept = (await run(`${client} list --keys 2> /dev/null`)).split("\n");
+  expect(acknowledged.length).toBeGreaterThan(1);
+  expect(["before", ...acknowledged].filter((key) => !kept.includes(key))).toEqual([]);
+  console.log(`${acknowledged.length} writes were acknowledged`);
+}
+
 beforeAll(async () => {
   const kube = await condaPrograms("kubernetes-server=1.34", "kubernetes-client=1.34");
   const network = await condaPrograms("coredns=1.8", "cni-plugins=1.3");
@@ -129,19 +152,15 @@ test("the manual's commands install three members with TLS, and those of the not
 
 test("helm upgrade replaces the image under load, and the members stay the same", async () => {
   const ids = await memberIds();
-  await run(`: > acknowledged
-    (for ((at = 0; at < 2000; at++)); do
-      [ ! -e stop ] || break
-      if ${client} put load/$at 1; then echo load/$at >> acknowledged; fi
-      sleep 5
-    done; touch stopped) > /dev/null 2>&1 &
-    ${upgrade(`image.tag=${version}`)}`);
+  await startLoad("upgrade");
+  await run(upgrade(`image.tag=${version}`));
   await settle();
   expect(await memberIds()).toEqual(ids);
   for (const pod of pods) expect(await run(`${kubectl} exec ${pod} -- kvraft version`)).toContain(version);
   await expect(run(upgrade("replicas=1,memberSync=false"))).rejects.toThrow(
     "the cluster could lose its quorum",
   );
+  await stopLoadAndCheckWrites();
 }, 3_600_000);
 
 test("replicas alone takes the cluster to 5, 3, 1 and 3 members under load, and rollbacks to 1 and 3", async () => {
@@ -153,6 +172,7 @@ test("replicas alone takes the cluster to 5, 3, 1 and 3 members under load, and 
     [1, rollback],
     [3, rollback],
   ];
+  await startLoad("scaling");
   for (const [count, command] of steps) {
     const staying = (await run(containers)).split("\n").slice(0, count);
     // The hook may take longer than the guest allows one script.
@@ -162,11 +182,14 @@ test("replicas alone takes the cluster to 5, 3, 1 and 3 members under load, and 
     await settle(count);
     await eventually(`[ "$(${containers} | wc -l)" = ${count} ]`);
     expect((await run(containers)).split("\n").slice(0, staying.length)).toEqual(staying);
+    await nextWrite();
   }
+  await stopLoadAndCheckWrites();
 }, 7_200_000);
 
 test("a deleted pod is the same member again, and a pod that loses its volume replaces its member", async () => {
   const ids = await memberIds();
+  await startLoad("losses");
   await run(`${kubectl} delete pod/kvraft-0`);
   await eventually(`${kubectl} wait --for=condition=Ready pod/kvraft-0 --timeout 1m`);
   expect(await memberIds()).toEqual(ids);
@@ -175,14 +198,7 @@ test("a deleted pod is the same member again, and a pod that loses its volume re
   await settle();
   const after = await memberIds();
   expect(pods.filter((pod) => after[pod] !== ids[pod])).toEqual(["kvraft-1"]);
-
-  await run("touch stop");
-  await eventually("[ -e stopped ]");
-  const acknowledged = (await run("cat acknowledged")).split("\n");
-  const kept = (await run(`${client} list --keys 2> /dev/null`)).split("\n");
-  expect(acknowledged.length).toBeGreaterThan(1);
-  expect(["before", ...acknowledged].filter((key) => !kept.includes(key))).toEqual([]);
-  console.log(`${acknowledged.length} writes were acknowledged`);
+  await stopLoadAndCheckWrites();
 }, 3_600_000);
 
 test("the pods of a fenced cluster stay Ready, so an upgrade restarts them all", async () => {
