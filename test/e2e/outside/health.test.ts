@@ -49,7 +49,7 @@ lagging        | Behind                             | degraded    | 2 of 3  | li
 without quorum | NoQuorum (Behind)                  | unavailable |         | live grpc               | NoLeader NotReady
 over the quota | OverQuota                          | degraded    | 0 of 1  | live ready primary grpc | QuotaExceeded
 stalled        | LogStalled                         | degraded    | 0 of 1  | live grpc               | NotReady
-corrupt        | Corrupt                            | degraded    | 0 of 1  | live ready primary grpc | Corrupt
+corrupt        | Corrupt                            | degraded    | 0 of 1  | live ready primary grpc | Damaged
 standby        |                                    | healthy     | 1 of 1  | live ready grpc         |
 cut off        | SourceUnreachable (StandbyLagging) | degraded    | 0 of 1  | live ready grpc         | StandbyLagging
 halted         | StandbyHalted (StandbyLagging)     | degraded    | 0 of 1  | live ready grpc         | StandbyLagging StandbyHalted
