@@ -89,7 +89,7 @@ test("a member of another term, and a cut-off member's outdated role, are shown 
 
 test("each problem of a server before 0.10.0 becomes one condition", () => {
   const fields = {
-    problems: ["stall", "quota", "damage"],
+    problems: ["stall", "quota", "corruption"],
     isOverQuota: true,
     isDamaged: true,
     warnings: ["soon"],
