@@ -111,7 +111,7 @@ const peerTls = {
 } satisfies SettingRows;
 
 const backup = {
-  to: { is: by(readBackupTarget), mistakes: ["path", "dir", "directory", "bucket"], unset: "no backups",
+  to: { is: by(readBackupTarget), mistakes: ["path", "dir", "folder", "bucket"], unset: "no backups",
     about: "A directory, or s3://bucket/prefix. Credentials come from AWS_ACCESS_KEY_ID and so on, or ~/.aws/credentials." },
   every: { is: duration(1000, 31 * day), preset: hour, mistakes: ["interval"], about: "The time between full backups." },
   keep: { is: whole(1, 100_000), preset: 48, mistakes: ["retain"],

@@ -4,7 +4,7 @@
  *     member/snap/db/       the data directory. etcd needs a file of this name, so it cannot start here
  *     member/wal/README     tools look for this directory, and some archivers drop an empty one
  *
- * A directory that is itself the data directory is called flat.
+ * A data directory that holds the node's files directly is called flat.
  */
 import type { Disk } from "../env/disk/disk.ts";
 import { isFile } from "../env/disk/path-kind.ts";

@@ -1,4 +1,4 @@
-/** The one way into a data directory: find the data directory, refuse what the purpose cannot use, and lock. */
+/** The one way into a data directory: find the node's files, refuse what the purpose cannot use, and lock. */
 import type { Disk, DiskLock } from "../env/disk/disk.ts";
 import { refuseEtcdDirectory } from "../env/disk/etcd-directory.ts";
 import { isDirectory, namesIn } from "../env/disk/path-kind.ts";

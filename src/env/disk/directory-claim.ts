@@ -23,7 +23,8 @@ export class ClaimingDisk extends BunDisk {
     try {
       const { dev, ino } = statSync(dirname(path), { bigint: true });
       const claim = Bun.listen({
-        unix: `\0kvraft-directory-${dev}-${ino}`,
+        // All releases must use this name, or they would not exclude each other.
+        unix: `\0kvraft-folder-${dev}-${ino}`,
         socket: { open: (socket) => socket.terminate(), data: () => {} },
       });
       claim.unref();

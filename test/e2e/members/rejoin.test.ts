@@ -168,7 +168,7 @@ test("scrub says which server is corrupt, and without rejoin changes nothing", a
   damageLog(cluster.dataDir(damaged));
   const found = await cluster.cli(["scrub"]);
   expect(found.code, found.stdout).toBe(1);
-  expect(found.stdout).toMatch(new RegExp(`${cluster.address(damaged)} +corrupt .*\\.log`));
+  expect(found.stdout).toMatch(new RegExp(`${cluster.address(damaged)} +damaged .*\\.log`));
   expect(existsSync(join(cluster.dataDir(damaged), "set-aside"))).toBe(false);
 });
 
