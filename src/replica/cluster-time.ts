@@ -395,6 +395,11 @@ export class ClusterTime {
     });
   }
 
+  /** Appends a `clock` command if possible. It changes no data, so it can test whether the voters' disks work. */
+  probe(): void {
+    if (this.isRunning && this.prepare()) this.#proposeOffset();
+  }
+
   #proposeOffset(): void {
     const { raft, clock, driver } = this.#replica;
     const nowMs = clock.monotonicMs();

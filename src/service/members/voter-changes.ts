@@ -14,6 +14,7 @@ import type { Reservations } from "./reservations.ts";
 const answerMsMax = 1_000;
 /** For voters that answer but lag, it waits this long, or half the request's time, so that the refusal arrives. */
 const catchUpMsMax = 10_000;
+const reportEveryMs = 200;
 
 /** Tests whether a member is alive: it must have replied to this leader recently, and after the change was requested. */
 export type IsHeard = (nodeId: NodeId) => boolean;
@@ -86,7 +87,7 @@ export class VoterChanges {
     const { clock } = this.#context;
     const beganMs = clock.monotonicMs();
     const catchUpMs = Math.min(catchUpMsMax, (deadlineMs - beganMs) / 2);
-    const keepsUp = this.#keepingUpSinceNow(request);
+    const keepsUp = this.#keepingUpSinceNow(request, catchUpMs / 2);
     const settle = () => {
       const plan = planChange(this.#context.replica.members.inForce, change);
       if (plan.kind === "change" && !this.#hasEnough(plan, keepsUp) && this.#mayGetEnough(plan)) {
@@ -101,16 +102,24 @@ export class VoterChanges {
 
   /**
    * A voter with a full or hung disk still answers heartbeats, but a joint configuration that needs it stops all writes.
-   * So a voter counts only once it has stored what was committed before the request. Learners have their own check.
+   * So before voters are removed, each remaining one must store a new entry, and must not report that it is left behind.
+   * A report that takes longer than `reportMs` is not awaited. Learners have their own check.
    */
-  #keepingUpSinceNow({ isHeard }: ChangeRequest): IsHeard {
-    const { raft, identity, members, clusterSpace } = this.#context.replica;
-    const { commit } = raft.getState();
-    const hasStored = (id: NodeId): boolean =>
-      (raft.progress.get(id)?.match ?? 0) >= commit &&
-      !clusterSpace.peers.all.get(id)?.report?.disk?.isLeftBehind;
-    return (id) =>
-      isHeard(id) && (id === identity.nodeId || !members.inForce.incoming.includes(id) || hasStored(id));
+  #keepingUpSinceNow({ change, isHeard }: ChangeRequest, reportMs: number): IsHeard {
+    const { clock, raft, identity, members, clusterSpace, time } = this.#context.replica;
+    const [plan, { incoming }] = [planChange(members.inForce, change), members.inForce];
+    if (plan.kind !== "change" || !plan.remove.some((id) => incoming.includes(id))) return isHeard;
+    time.probe();
+    const [{ index }, beganMs] = [raft.getState().last, clock.monotonicMs()];
+    const keepsUp = (id: NodeId): boolean => {
+      if (id === identity.nodeId) return raft.getState().durable >= index;
+      const nowMs = clock.monotonicMs();
+      clusterSpace.peers.refresh(id, reportEveryMs, nowMs);
+      const { atMs = -Infinity, disk } = clusterSpace.peers.all.get(id)?.report ?? {};
+      const isAsking = atMs < beganMs - reportEveryMs && nowMs < beganMs + reportMs;
+      return !isAsking && !disk?.isLeftBehind && (raft.progress.get(id)?.match ?? 0) >= index;
+    };
+    return (id) => (!incoming.includes(id) || keepsUp(id)) && isHeard(id);
   }
 
   /**

@@ -212,22 +212,39 @@ test("a reserve file that has found no space is written again", () => {
   });
 });
 
-test("the cluster does not shrink onto a member that is left behind, until that has space again", () => {
+test.each([0, 10])(
+  "after %d puts, the cluster does not shrink onto a full member, until that has space again",
+  (puts) => {
+    const world = newWorld(3);
+    world.run(async (client) => {
+      await world.sleep(2000);
+      const full = world.machines.find(({ server }) => !server.isLeader);
+      const remove = world.machines.filter((machine) => machine !== full).map(({ member }) => member.nodeId);
+      fill(full, 0);
+      await until(world, () => replicaOf(full).clusterSpace.isLeftBehind);
+      for (let at = 0; at < puts; at++) await client.put(`k${at}`, "v".repeat(50_000));
+      expect(await failureOf(client.changeMembers({ remove }))).toMatchObject({
+        message: expect.stringContaining(`needs ${full.address.host}:5001, which does not keep up`),
+      });
+      await client.put("still", "works");
+      full.volumes[0].taken = { bytes: 0 };
+      await until(world, () => !replicaOf(full).space.isFull);
+      const { nodeId } = world.machines.find(
+        (machine) => machine !== full && !machine.server.isLeader,
+      ).member;
+      await client.changeMembers({ remove: [nodeId] });
+    });
+  },
+);
+
+test("an idle cluster does not shrink onto a member whose disk hangs", () => {
   const world = newWorld(3);
   world.run(async (client) => {
     await world.sleep(2000);
-    const full = world.machines.find(({ server }) => !server.isLeader);
-    const remove = world.machines.filter((machine) => machine !== full).map(({ member }) => member.nodeId);
-    fill(full, 0);
-    await until(world, () => replicaOf(full).clusterSpace.isLeftBehind);
-    for (let at = 0; at < 10; at++) await client.put(`k${at}`, "v".repeat(50_000));
-    expect(await failureOf(client.changeMembers({ remove }))).toMatchObject({
-      message: expect.stringContaining(`needs ${full.address.host}:5001, which does not keep up`),
-    });
+    const hung = world.machines.find(({ server }) => !server.isLeader);
+    const remove = world.machines.filter((machine) => machine !== hung).map(({ member }) => member.nodeId);
+    replicaOf(hung).persister.saveRaftState = () => {};
+    expect(await failureOf(client.changeMembers({ remove }))).toMatchObject({ code: "ErrMembers" });
     await client.put("still", "works");
-    full.volumes[0].taken = { bytes: 0 };
-    await until(world, () => !replicaOf(full).space.isFull);
-    const { nodeId } = world.machines.find((machine) => machine !== full && !machine.server.isLeader).member;
-    await client.changeMembers({ remove: [nodeId] });
   });
 });
