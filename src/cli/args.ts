@@ -218,11 +218,14 @@ function tokenizeAsEtcdctl(
     !prefixFlags[0]!.isInline &&
     wordsOf(command, switched.positionals) > 0;
   const { given, ...rest } = isSwitch ? switched : usual;
-  const translated = given.map((flag) =>
-    flag === prefixFlags[0]
-      ? { ...flag, value: prefix, isInline: true }
-      : { ...flag, name: names.get(flag.name) ?? flag.name },
-  );
+  // For etcdctl, revision 0 is the latest one.
+  const translated = given
+    .filter(({ name, value }) => !(name === "rev" && value === "0" && names.has(name)))
+    .map((flag) =>
+      flag === prefixFlags[0]
+        ? { ...flag, value: prefix, isInline: true }
+        : { ...flag, name: names.get(flag.name) ?? flag.name },
+    );
   return { ...rest, given: translated };
 }
 

@@ -38,7 +38,7 @@ export async function runSync(context: Context, call: Call, command: Command): P
     return report(context, call, { ...nothing, warning: "no server's host name is known" });
   // An upgrade that only adds credentials brings their files after its hook.
   const files = [tls?.ca, tls?.cert, tls?.key, context.environment.KVRAFT_PASSWORD_FILE];
-  const isMissing = files.some((path) => path && !existsSync(path));
+  const isMissing = call.flags.has("optional-credentials") && files.some((path) => path && !existsSync(path));
   if (isMissing && !existing.some((address) => isSurplus(goal, address)))
     return report(context, call, {
       ...nothing,

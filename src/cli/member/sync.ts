@@ -9,6 +9,7 @@ export const memberSyncCommand: Command = {
   isShellOnly: true,
   flags: [
     { name: "within", value: "PATTERN", summary: "remove other members whose host:port matches this glob" },
+    { name: "optional-credentials", summary: "only warn if the password file or a file for TLS is missing" },
     { name: "dry-run", summary: "only print the changes" },
     { name: "yes", summary: "do not ask" },
   ],
@@ -17,8 +18,8 @@ export const memberSyncCommand: Command = {
     "It reserves a voter for each missing address, which an empty server there claims. The peer port of that server",
     "must be as far from its port as those of the voters are. It promotes no learner, and is safe to repeat.",
     "",
-    "So that it blocks no installation or recovery, it passes with a warning if no member answers, if a file with",
-    "credentials is missing, or if there is no leader and nothing to remove. But it fails if --endpoints then has a",
+    "So that it blocks no installation or recovery, it passes with a warning if no member answers, or if there is no",
+    "leader and nothing to remove. But it fails if --endpoints then has a",
     "surplus server that may be running. --timeout limits each step.",
     "",
     "Exit status:",

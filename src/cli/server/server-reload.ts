@@ -58,7 +58,8 @@ export class ServerReload {
       this.#config = config;
       this.#logSettings.logLevel = config.logLevel;
       this.#server?.reload(config);
-      const what = changed.length === 0 ? "nothing has changed" : changed.join(", ");
+      const what =
+        changed.join(", ") || (restart.length > 0 ? "no change takes effect now" : "nothing has changed");
       this.#log("warn", `SIGHUP: read ${this.#source.path ?? "the environment"} again: ${what}`);
       if (restart.length > 0)
         this.#log("warn", `SIGHUP: these settings take effect at the next start: ${restart.join(", ")}`);

@@ -75,13 +75,14 @@ test("it passes if nobody answers, unless a surplus server may be a voter", asyn
   });
 });
 
-test("a password file that does not exist yet blocks only a removal", async () => {
+test("with --optional-credentials, a missing password file blocks only a removal", async () => {
   const env = { KVRAFT_USER: "root", KVRAFT_PASSWORD_FILE: "absent" };
-  expect(await sync(3, patiently, env)).toMatchObject({
+  expect(await sync(3, patiently, env)).toMatchObject({ code: 2 });
+  expect(await sync(3, "--optional-credentials", env)).toMatchObject({
     code: 0,
     stderr: expect.stringContaining("does not exist"),
   });
-  expect(await sync(2, patiently, env)).toMatchObject({ code: 2 });
+  expect(await sync(2, "--optional-credentials", env)).toMatchObject({ code: 2 });
 });
 
 test("it needs --yes in a script, and addresses", async () => {

@@ -17,6 +17,7 @@ test.each([
   ["--endpoint a:1 member list", "member list -e a:1"],
   ["get --prefix --rev", "get --prefix=--rev"],
   ["--prefix app/ get", "get --prefix=app/"],
+  ["get a --rev 0", "get a"],
   ["get --prefix -5", "get --prefix=-5"],
 ])("%s means %s", (typed, meant) => expect(callOf(typed)).toEqual(callOf(meant)));
 

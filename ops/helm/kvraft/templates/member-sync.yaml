@@ -59,6 +59,7 @@ spec:
             - {{ . }}
             {{- end }}
             - --within={{ $name }}-{[0-9],1[0-4]}.{{ $domain }}:5001
+            - --optional-credentials
             - --timeout=30s
             - --yes
           env:
