@@ -1,7 +1,7 @@
 import { describe, expect, spyOn, test } from "bun:test";
 import { Alias } from "yaml";
 import { defaultHistory, defaultLimits, defaultTimings } from "../../../src/config/defaults.ts";
-import { parseServerConfig } from "../../../src/config/server-config.ts";
+import { parseServerConfig, serverKeys } from "../../../src/config/server-config.ts";
 import { KvraftError } from "../../../src/lib/error.ts";
 
 /** Returns the problems of a configuration as they are thrown, each on a line. */
@@ -209,12 +209,12 @@ describe("a configuration with a problem", () => {
     [
       "an unknown key that is similar to a known one",
       `me: 0\n${three}datadir: x\n`,
-      'n.yml:6: unknown key "datadir" (did you mean dataDir?); wanted one of me, servers, listen, peerListen, http, etcd, tls, peerTls, clusterKey, dataDir, auditLog, backup, standby, timings, limits, history, logLevel, logFormat, slowRequest, levelMax, upgrade, rejoin, rejoinsPerDay, forceNewCluster, scrub, membership, metrics, insecurePeers, bcryptCost, logTo, notifyWhen, keySeparators, tracing',
+      `n.yml:6: unknown key "datadir" (did you mean dataDir?); wanted one of ${serverKeys.join(", ")}`,
     ],
     [
       "an unknown key that is similar to no other",
       `me: 0\n${three}colour: red\n`,
-      'n.yml:6: unknown key "colour"; wanted one of me, servers, listen, peerListen, http, etcd, tls, peerTls, clusterKey, dataDir, auditLog, backup, standby, timings, limits, history, logLevel, logFormat, slowRequest, levelMax, upgrade, rejoin, rejoinsPerDay, forceNewCluster, scrub, membership, metrics, insecurePeers, bcryptCost, logTo, notifyWhen, keySeparators, tracing',
+      `n.yml:6: unknown key "colour"; wanted one of ${serverKeys.join(", ")}`,
     ],
     [
       "an unknown key of a section",
@@ -388,7 +388,7 @@ logLevel: loud
 `;
     expect(problemsOf(text)).toBe(
       [
-        'n.yml:1: unknown key "mee" (did you mean me?); wanted one of me, servers, listen, peerListen, http, etcd, tls, peerTls, clusterKey, dataDir, auditLog, backup, standby, timings, limits, history, logLevel, logFormat, slowRequest, levelMax, upgrade, rejoin, rejoinsPerDay, forceNewCluster, scrub, membership, metrics, insecurePeers, bcryptCost, logTo, notifyWhen, keySeparators, tracing',
+        `n.yml:1: unknown key "mee" (did you mean me?); wanted one of ${serverKeys.join(", ")}`,
         "n.yml:1: me: found nothing; wanted a whole number from 0 to 1",
         "n.yml:4: servers[0].port: found 0; wanted a port from 1 to 65535",
         'n.yml:5: servers[1].ip: found "no host!"; wanted an IP address or a host name',
@@ -403,7 +403,7 @@ logLevel: loud
   test("is refused with one line for each problem, also for control characters in the file", () => {
     expect(problemsOf('"a\\n\\e[2J": { x: 1 }\n"a\\n\\e[2J": 2\nme: 0\nservers: [{ ip: a, port: 1 }]')).toBe(
       [
-        'n.yml:1: unknown key "a\\n\\u001b[2J"; wanted one of me, servers, listen, peerListen, http, etcd, tls, peerTls, clusterKey, dataDir, auditLog, backup, standby, timings, limits, history, logLevel, logFormat, slowRequest, levelMax, upgrade, rejoin, rejoinsPerDay, forceNewCluster, scrub, membership, metrics, insecurePeers, bcryptCost, logTo, notifyWhen, keySeparators, tracing',
+        `n.yml:1: unknown key "a\\n\\u001b[2J"; wanted one of ${serverKeys.join(", ")}`,
         "n.yml:2: a??[2J: found the key a second time; wanted it once (it stands on line 1)",
       ].join("\n"),
     );

@@ -2,12 +2,8 @@ import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { parseClientConfig } from "../../../src/config/client-config.ts";
-import {
-  defaultFinalizeAfterMs,
-  defaultHistory,
-  defaultLimits,
-  defaultTimings,
-} from "../../../src/config/defaults.ts";
+import { defaultHistory, defaultLimits, defaultTimings } from "../../../src/config/defaults.ts";
+import { GivenSettings } from "../../../src/config/given-settings.ts";
 import { parseServerConfig } from "../../../src/config/server-config.ts";
 
 const directory = join(import.meta.dir, "../../../config");
@@ -41,18 +37,17 @@ test("the file of the client names the same servers", () => {
 
 test("the file of every option shows each key at its default", () => {
   const text = read("every-option.yml");
-  const asShipped = parseServerConfig(text, "every-option.yml").config;
+  const defaults = new GivenSettings({});
+  const asShipped = parseServerConfig(text, "every-option.yml", defaults).config;
   // These sections are off unless they are given.
   const usual = text.replaceAll(/^# (http|etcd|tls|peerTls|backup|standby):\n(#.*\n)*/gm, "");
   const uncommented = usual.replaceAll(/^# ( *[a-zA-Z]+:( |$))/gm, "$1");
-  const upgrade = { finalizeAfterMs: defaultFinalizeAfterMs };
-  const tracing = { sampleRate: 0, serviceName: "kvraft" };
-  expect(parseServerConfig(uncommented, "every-option.yml").config).toEqual({
-    ...asShipped,
-    upgrade,
-    tracing,
-    membership: { whenRemoved: "stop" },
-  });
+  const given = new GivenSettings({});
+  const { config } = parseServerConfig(uncommented, "every-option.yml", given);
+  // A setting that an earlier release refuses stays in the configuration, even with its default.
+  expect(config).toMatchObject(asShipped);
+  const valuesOf = ({ used }) => used.map(({ setting, value }) => `${setting}: ${value || null}`).sort();
+  expect(valuesOf(given)).toEqual(valuesOf(defaults));
 
   const keys = ["me", "servers", "dataDir", "timings", "limits", "logLevel", "levelMax"];
   keys.push("history", "revisions", "age", "bytes");
