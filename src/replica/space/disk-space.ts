@@ -15,6 +15,7 @@ import { edgeCopies, UsageGauge } from "./usage-gauge.ts";
 
 interface Neighbours extends MemberParts {
   readonly clusterSpace: { readonly peers: PeerDisks };
+  readonly quota: { readonly hasGarbage: boolean };
 }
 
 interface FileSystem {
@@ -66,7 +67,7 @@ export class DiskSpace {
     this.#gauge = new UsageGauge(replica);
     this.#reserves = new ReserveFiles(env.disk, config.dataDir, replica.persister);
     replica.persister.waitsOnFullDisk = true;
-    this.#ledger = new SpaceLedger(this.#measurement());
+    this.#ledger = new SpaceLedger(this.#measurement(true));
     this.#obey();
   }
 
@@ -221,16 +222,19 @@ export class DiskSpace {
   }
 
   #judge(): void {
-    const { raft, machine, persister } = this.#replica;
+    const { raft, machine, persister, quota } = this.#replica;
     const wasFull = this.isFull;
-    this.#ledger.judge(this.#measurement(), !raft.isLeader || machine.role.role === "following");
+    this.#ledger.judge(
+      this.#measurement(quota.hasGarbage),
+      !raft.isLeader || machine.role.role === "following",
+    );
     if (this.isFull && !wasFull) this.#becameFull();
     this.#obey();
     if (this.isShort) this.#freeSpace();
     persister.retry();
   }
 
-  #measurement(): Measurement {
+  #measurement(hasGarbage: boolean): Measurement {
     const { clock, persister, store, driver, raft } = this.#replica;
     const { peers } = this.#replica.clusterSpace;
     const usage = this.#gauge.usageAt(this.#fileSystems[0]?.space.freeBytes ?? Infinity);
@@ -254,12 +258,14 @@ export class DiskSpace {
     // An entry that could be applied only after a flush would hold up all reads.
     const needsFlush = store.waitsForSpace.size > 0 && store.pressure === 1;
     const isStoreBusy = store.isSealed || store.state.runs.manifest.merges.length > 0;
+    const canMerge = store.waitsForSpace.size === 0 && !driver.isRetired;
     return {
       nowMs: clock.monotonicMs(),
       budgets: this.#budgets,
       appendableBytes: persister.waitsForSpace || needsFlush ? 0 : appendableBytes,
       isWaiting: this.isWaiting,
       isStoreBusy: isStoreBusy && store.waitsForSpace.size === 0,
+      mayReclaim: canMerge && (hasGarbage || driver.applied.index < raft.getState().commit),
       pendingBytes: this.#pending.reduce((sum, { bytes }) => sum + bytes, 0),
       othersDeletableBytes: raft.isLeader ? deletableBytes : Infinity,
     };

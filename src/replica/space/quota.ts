@@ -54,6 +54,10 @@ export class Quota {
     return this.#reclaimer.isBusy;
   }
 
+  get hasGarbage(): boolean {
+    return this.#reclaimer.hasGarbage;
+  }
+
   get usedBytes(): number {
     return this.#replica.persister.bytes + fileBytesOf(this.#replica.store.state);
   }

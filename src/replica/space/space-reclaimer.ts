@@ -74,10 +74,13 @@ export class SpaceReclaimer {
   }
 
   get isBusy(): boolean {
-    const { historyFloor, isCompacting, waitsForSpace } = this.#replica.store;
-    return (
-      this.#isUrgent && waitsForSpace.size === 0 && (isCompacting || this.#defragmentedFloor < historyFloor)
-    );
+    return this.#isUrgent && this.#replica.store.waitsForSpace.size === 0 && this.hasGarbage;
+  }
+
+  /** Whether revisions were discarded that no finished defragmentation has freed. A full disk starts one. */
+  get hasGarbage(): boolean {
+    const { historyFloor, isCompacting } = this.#replica.store;
+    return isCompacting || this.#defragmentedFloor < historyFloor;
   }
 
   /**
@@ -120,8 +123,9 @@ export class SpaceReclaimer {
     // calls of this method: the first flushes the memtable, and a later one starts the defragmentation. Flushes go on
     // during a pause, because they show a large deletion to the automatic merges.
     const isResting = nowMs < this.#restsUntilMs;
-    const hasGarbage = store.historyFloor > this.#mergedFloor || machine.freedCount > this.#mergedFreedCount;
-    if ((hasGarbage || this.#needsFewerRuns) && (this.#mergeIndex === undefined || isResting)) {
+    const hasNewGarbage =
+      store.historyFloor > this.#mergedFloor || machine.freedCount > this.#mergedFreedCount;
+    if ((hasNewGarbage || this.#needsFewerRuns) && (this.#mergeIndex === undefined || isResting)) {
       this.#mergedFreedCount = machine.freedCount;
       this.#mergedFloor = store.historyFloor;
       this.#mergeIndex = driver.applied.index;

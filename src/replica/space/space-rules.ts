@@ -22,6 +22,8 @@ export interface Measurement {
   readonly isWaiting: boolean;
   /** Whether a flush or a merge is under way, and has space. */
   readonly isStoreBusy: boolean;
+  /** Whether the member may free space without further entries: it has garbage to merge, or entries to apply. */
+  readonly mayReclaim: boolean;
   /** What admitted commands will take beyond their size, once they are applied. */
   readonly pendingBytes: number;
   /** The least space for deletions among the other voters that are full. */
@@ -39,6 +41,7 @@ export interface SpaceState {
   readonly shortSinceMs: number | undefined;
   /** Whether a write has found no space, and the member has been short of space for a while. */
   readonly isStuck: boolean;
+  readonly mayReclaim: boolean;
   /** What fits now. "entry" is what a follower takes from its leader. */
   readonly limits: Readonly<Record<Work | "entry", number>>;
   /** What will fit once the space that is being freed has come back. */
@@ -98,14 +101,15 @@ export function judgeSpace(
     (wasFull || isStuck || shortMs >= shortMsMax || settled.data < Math.min(wantedBytes, wantedBytesMax));
   const isTight = budgets.some((each) => each.headroomBytes < Math.min(each.offeredBytes / 8, tightBytesMax));
   // A follower must reach the deletions behind the entries that exceed its budget. So it takes all that its log can hold,
-  // but only little at a time while that would take the space of a flush or a merge.
+  // but little at a time, because any entry may be the one that frees space, and no large one beside a flush or a merge.
   const isFreeing = !isWaiting && (isStoreBusy || settled.data > now.data);
-  const entry = Math.max(now.deletion, isFreeing ? graceBytesMax : Infinity);
+  const entry = Math.max(now.deletion, graceBytesMax, isFreeing ? 0 : refusedBytes);
   const fitting = (bytes: number): number => Math.min(bytes, appendableBytes);
   return {
     level: isFull ? "full" : isShort ? "short" : isTight ? "tight" : "ample",
     shortSinceMs,
     isStuck,
+    mayReclaim: measured.mayReclaim,
     limits: {
       data: isShort ? 0 : now.data,
       deletion: fitting(now.deletion),
@@ -171,7 +175,9 @@ export class SpaceLedger {
   /** Takes the space for one of the leader's entries. Its deletions spend the grace of all members, whoever leads next. */
   accept(cost: number, mayDelete: boolean): boolean {
     const { state } = this;
-    const isTaken = this.#take("entry", cost);
+    // A leader that has freed its space first sends new data, which must not take the space of this member's merge.
+    const isBeyondParts = this.#spentBytes + cost > state.limits.compaction && cost > state.graceBytes;
+    const isTaken = !(mayDelete && isBeyondParts && state.mayReclaim) && this.#take("entry", cost);
     this.#refusedBytes = isTaken ? 0 : cost;
     if (!isTaken) return false;
     if (mayDelete && state.limits.deletion < this.#spentBytes) state.graceBytes -= cost;

@@ -67,6 +67,26 @@ describe.if(canMount)("on small disks", () => {
     }
   }, 600_000);
 
+  test("a full follower that has missed a deletion frees its space before it takes the writes behind it", async () => {
+    const disks = [0, 1, 2].map(() => mountTmpfs("16m")!);
+    await using cluster = await Cluster.start({ dataDir: (index) => join(disks[index]!, "data") });
+    const client = cluster.client({ timeoutMs: hangMs });
+    await fill(client, 9 * mebibyte);
+    await cluster.awaitEqual();
+    // A full member defragments after a compaction. The samples of the one run that remains will not show its garbage.
+    await client.compact();
+    await Bun.sleep(6_000);
+    const follower = ((await cluster.awaitLeader()) + 1) % 3;
+    await cluster.stop(follower);
+    await client.deleteRange({ prefix: "k/" });
+    await client.compact();
+    for (let bytes = 0; bytes < 4 * mebibyte; bytes += value.length)
+      await untilItWrites(client, `again/${bytes}`);
+    cluster.restart(follower);
+    await cluster.awaitEqual();
+    expectAllRun(cluster);
+  }, 600_000);
+
   test("five voters and a learner fill their disks, stay in step, and all free them", async () => {
     const disks = Array.from({ length: 6 }, (_, index) => mountTmpfs(`${16_384 - 128 * index}k`)!);
     await using cluster = await Cluster.start({ nodes: 5, dataDir: (index) => join(disks[index]!, "data") });

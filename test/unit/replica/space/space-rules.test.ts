@@ -174,17 +174,28 @@ test("without space in the log, upkeep is never refused for good, and the grace 
 });
 
 test.each([
-  ["all that its log can hold, to reach the deletions", measured(-5000), 100_000],
+  ["the entry that it has refused, to reach the deletions", measured(-5000), 7000],
   ["only the grace while its store frees space", measured(-5000, { isStoreBusy: true }), 50],
   ["or while its log is being cut", measured(-5000, { passing: 1 }), 50],
   ["but at least what is within its budget", measured(100, { isStoreBusy: true }), 250],
-  ["and all if no space will come free", measured(-5000, { passing: 1, isWaiting: true }), 100_000],
+  ["and that entry if no space will come free", measured(-5000, { passing: 1, isWaiting: true }), 7000],
 ])("a follower takes %s", (_, measurement, bytes) => {
-  expect(judged(measurement).limits.entry).toBe(bytes);
+  expect(judgeSpace(undefined, measurement, 7000).limits.entry).toBe(bytes);
+});
+
+test("a follower with garbage takes no data into the space of its merge, but renewals and small deletions", () => {
+  const ledger = new SpaceLedger(measured(0));
+  const accepts = (cost, changesKeys, mayReclaim = true, headroom = -225) => {
+    ledger.judge(measured(headroom, { mayReclaim }), true);
+    return ledger.accept(cost, changesKeys);
+  };
+  expect([accepts(50, true), accepts(1, true), accepts(1, true)]).toEqual([true, false, false]);
+  expect([accepts(50, false), accepts(50, true, false)]).toEqual([true, true]);
+  expect([accepts(26, true, true, -200), accepts(25, true, true, -200)]).toEqual([false, true]);
 });
 
 test("a follower keeps half of its space for the next measurement", () => {
-  const ledger = new SpaceLedger(measured(0, { appendableBytes: 1000 }));
+  const ledger = new SpaceLedger(measured(5000, { appendableBytes: 1000 }));
   expect([300, 401, 400].map((cost) => ledger.accept(cost, false))).toEqual([true, false, true]);
 });
 
