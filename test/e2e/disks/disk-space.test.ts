@@ -75,7 +75,12 @@ describe.if(canMount)("on small disks", () => {
     await cluster.awaitEqual();
     // A full member defragments after a compaction. The samples of the one run that remains will not show its garbage.
     await client.compact();
-    await Bun.sleep(6_000);
+    const storeSizes = async () => (await cluster.status()).map(({ disk }) => disk?.storeBytes).join();
+    await until("the merges have ended", async () => {
+      const before = await storeSizes();
+      await Bun.sleep(4_000);
+      return before === (await storeSizes());
+    });
     const follower = ((await cluster.awaitLeader()) + 1) % 3;
     await cluster.stop(follower);
     await client.deleteRange({ prefix: "k/" });
