@@ -41,7 +41,11 @@ export interface SpaceState {
   readonly shortSinceMs: number | undefined;
   /** Whether a write has found no space, and the member has been short of space for a while. */
   readonly isStuck: boolean;
-  readonly mayReclaim: boolean;
+  /**
+   * What changes of keys may still spend beyond the part for deletions, while a follower may free space by itself. So a
+   * small one, such as the release of a lock, does not make the renewals behind it wait for a merge. Otherwise Infinity.
+   */
+  overdraftBytes: number;
   /** What fits now. "entry" is what a follower takes from its leader. */
   readonly limits: Readonly<Record<Work | "entry", number>>;
   /** What will fit once the space that is being freed has come back. */
@@ -86,12 +90,13 @@ export function judgeSpace(
   };
   const [now, settled] = [limitsWith(0, pendingBytes), limitsWith(1, 0)];
   const graceBytesMax = least(({ unitBytes }) => graceBytesOf(unitBytes));
+  const unitBytes = least((budget) => budget.unitBytes);
   const wantedBytesMax = Math.min(...budgets.map(({ offeredBytes }) => offeredBytes / 32));
   const wantedBytes = Math.max(before?.wantedBytes ?? 0, refusedBytes);
   const wasFull = before?.level === "full";
   const isWaiting = measured.isWaiting || appendableBytes <= refusedBytes;
   // A full member needs a margin before it takes writes again, so that it does not change its mind with each write.
-  const marginBytes = wasFull ? least(({ unitBytes }) => 2 * unitBytes) : 0;
+  const marginBytes = wasFull ? 2 * unitBytes : 0;
   const isShort = isWaiting || now.data < Math.max(wantedBytes, marginBytes);
   const shortSinceMs = isShort ? (before?.shortSinceMs ?? nowMs) : undefined;
   const shortMs = nowMs - (shortSinceMs ?? nowMs);
@@ -104,12 +109,13 @@ export function judgeSpace(
   // but little at a time, because any entry may be the one that frees space, and no large one beside a flush or a merge.
   const isFreeing = !isWaiting && (isStoreBusy || settled.data > now.data);
   const entry = Math.max(now.deletion, graceBytesMax, isFreeing ? 0 : refusedBytes);
+  const unspentBytes = before === undefined || now.deletion > 0 ? Infinity : before.overdraftBytes;
   const fitting = (bytes: number): number => Math.min(bytes, appendableBytes);
   return {
     level: isFull ? "full" : isShort ? "short" : isTight ? "tight" : "ample",
     shortSinceMs,
     isStuck,
-    mayReclaim: measured.mayReclaim,
+    overdraftBytes: measured.mayReclaim ? Math.min(unitBytes, unspentBytes) : Infinity,
     limits: {
       data: isShort ? 0 : now.data,
       deletion: fitting(now.deletion),
@@ -176,11 +182,14 @@ export class SpaceLedger {
   accept(cost: number, mayDelete: boolean): boolean {
     const { state } = this;
     // A leader that has freed its space first sends new data, which must not take the space of this member's merge.
-    const isBeyondParts = this.#spentBytes + cost > state.limits.compaction && cost > state.graceBytes;
-    const isTaken = !(mayDelete && isBeyondParts && state.mayReclaim) && this.#take("entry", cost);
+    const mustWait = this.#spentBytes + cost > state.limits.compaction && cost > state.overdraftBytes;
+    const isTaken = !(mayDelete && mustWait) && this.#take("entry", cost);
     this.#refusedBytes = isTaken ? 0 : cost;
     if (!isTaken) return false;
-    if (mayDelete && state.limits.deletion < this.#spentBytes) state.graceBytes -= cost;
+    if (mayDelete && state.limits.deletion < this.#spentBytes) {
+      state.graceBytes -= cost;
+      state.overdraftBytes -= cost;
+    }
     // Keep half of the space for the next measurement: the write cannot be undone, and other programs may take space.
     this.#spentBytes += cost;
     return true;

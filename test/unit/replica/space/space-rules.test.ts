@@ -184,14 +184,17 @@ test.each([
 });
 
 test("a follower with garbage takes no data into the space of its merge, but renewals and small deletions", () => {
-  const ledger = new SpaceLedger(measured(0));
+  const ledger = new SpaceLedger(measured(-225, { mayReclaim: true }));
   const accepts = (cost, changesKeys, mayReclaim = true, headroom = -225) => {
     ledger.judge(measured(headroom, { mayReclaim }), true);
     return ledger.accept(cost, changesKeys);
   };
   expect([accepts(50, true), accepts(1, true), accepts(1, true)]).toEqual([true, false, false]);
-  expect([accepts(50, false), accepts(50, true, false)]).toEqual([true, true]);
   expect([accepts(26, true, true, -200), accepts(25, true, true, -200)]).toEqual([false, true]);
+  expect(accepts(50, false)).toBe(true);
+  // The overdraft is renewed when the garbage is gone, and when there is space.
+  for (const renewal of [[false], [true, 0]])
+    expect([accepts(1, true, ...renewal), accepts(50, true), accepts(1, true)]).toEqual([true, true, false]);
 });
 
 test("a follower keeps half of its space for the next measurement", () => {
