@@ -98,12 +98,15 @@ export class ClusterSpace {
 
   /** Counts only the reports that were asked for at `sinceMs` or later. */
   #mayBeLeftBehind(sinceMs = -Infinity): boolean {
-    const { raft, identity, space, peers } = this.#replica;
+    const { raft, identity, space, peers, clock } = this.#replica;
     if (!isVoter(raft.configuration, identity.nodeId) || this.#needsSnapshot) return true;
     const own = space.status;
+    // Just after a start, a member that has not reported yet may well have space. Clients try again meanwhile.
+    const awaitsReports = clock.monotonicMs() - (space.shortSinceMs ?? -Infinity) < idleMeasureMs;
     return isQuorum(raft.configuration, (id) => {
       const { disk, applied, version, atMs = 0 } = this.peers.all.get(id)?.report ?? {};
-      if (applied === undefined || atMs < sinceMs || !peers.isMet(id)) return false;
+      if (id === identity.nodeId || atMs < sinceMs || !peers.isMet(id)) return false;
+      if (applied === undefined) return awaitsReports;
       // A release that reports no version reports no disk either, and knows no other way than to go on.
       return disk === undefined ? version === undefined : hasClearlyMore(disk, own);
     });
