@@ -139,3 +139,6 @@ require (
 )
 
 tool go.etcd.io/etcd/etcdutl/v3
+
+// Only the tests of go.etcd.io/etcd/tests/v3/common import this, so "go mod tidy" would drop it.
+require go.etcd.io/gofail v0.2.0 // indirect
