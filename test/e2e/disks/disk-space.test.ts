@@ -88,7 +88,8 @@ describe.if(canMount)("on small disks", () => {
     for (let bytes = 0; bytes < 4 * mebibyte; bytes += value.length)
       await untilItWrites(client, `again/${bytes}`);
     cluster.restart(follower);
-    await cluster.awaitEqual();
+    // It waits for merges, which have a low priority.
+    await cluster.awaitEqual(3 * hangMs);
     expectAllRun(cluster);
   }, 600_000);
 
