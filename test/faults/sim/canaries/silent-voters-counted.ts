@@ -8,6 +8,11 @@ export const canary: Canary = {
       from: `      if (id === nodeId) return true;`,
       to: `      if (id !== "") return true;`,
     },
+    {
+      file: "src/service/members/voter-changes.ts",
+      from: "if (id === identity.nodeId) return raft.getState().durable >= index;",
+      to: `if (id !== "") return true;`,
+    },
   ],
   kinds: ["remove", "replace", "join", "kill", "isolate"],
   runsMax: 100,
