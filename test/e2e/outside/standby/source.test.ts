@@ -23,6 +23,11 @@ for (const version of [undefined, "debian", ...olderReleases]) {
   test(`${name}: keys, leases and compactions arrive, and a fence completes them`, async () => {
     await using etcd = await RealEtcd.start({ version, flags: quick });
     const client = etcd.client();
+    // A new etcd may report this version for four seconds, and the standby then needs other calls to learn the real one.
+    await until(
+      "etcd has set its storage version",
+      async () => (await client.call("Status", {})).storageVersion !== "3.5.0",
+    );
     await client.call("Txn", { success: [put("b"), put("a")] });
     using copy = new Copy(etcd);
     await copy.seed();
