@@ -91,6 +91,10 @@ export class DiskSpace {
     return this.#ledger.state.level === "full";
   }
 
+  get holdsUpChanges(): boolean {
+    return this.#ledger.holdsUpChanges;
+  }
+
   /** Whether the log can take no more than an election needs. */
   get cannotAppend(): boolean {
     return this.#ledger.state.limits.upkeep <= 0;

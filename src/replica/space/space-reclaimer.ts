@@ -60,7 +60,8 @@ export class SpaceReclaimer {
   }
 
   tick(): void {
-    if (this.#quota.staysFull) this.#fullFloor = this.#replica.store.historyFloor;
+    const { space, store } = this.#replica;
+    if (this.#quota.staysFull || (space.isFull && space.holdsUpChanges)) this.#fullFloor = store.historyFloor;
     if (this.#quota.isNear || this.#isUrgent || this.#isIdleAndTight) this.#freeSpace();
     this.#limitGarbage();
   }
@@ -105,9 +106,10 @@ export class SpaceReclaimer {
   }
 
   #freeSpace(): void {
-    const { clock, store, persister, driver, config, machine } = this.#replica;
+    const { clock, store, persister, driver, config, machine, space } = this.#replica;
     const nowMs = clock.monotonicMs();
-    if (nowMs - this.#freedAtMs < freeEveryMs || driver.isInstalling || store.failure !== undefined) return;
+    const pauseMs = space.holdsUpChanges && this.isBusy ? 0 : freeEveryMs;
+    if (nowMs - this.#freedAtMs < pauseMs || driver.isInstalling || store.failure !== undefined) return;
     this.#freedAtMs = nowMs;
     // Flush the memtable, so that old Raft log segments can be deleted. A segment is needed until the store has written the
     // changes from all its entries to disk.

@@ -140,6 +140,11 @@ export class SpaceLedger {
     this.state = judgeSpace(undefined, measured);
   }
 
+  /** Whether a change of the leader or the source waits for space, and with it all that follows, such as renewals. */
+  get holdsUpChanges(): boolean {
+    return this.#refusedBytes > 0;
+  }
+
   /** `measured` must count all work that was admitted so far. Only followers and standbys wait for refused changes. */
   judge(measured: Measurement, isFollower: boolean): void {
     if (!isFollower) this.#refusedBytes = 0;

@@ -90,6 +90,27 @@ test("a full member that stops for good holds up writes no longer", () =>
     await world.insist(() => client.put("new", "value"));
   }));
 
+test("DiskFull does not flap while another program's files come and go at the limit", () => {
+  const world = newWorld(1);
+  const [machine] = world.machines;
+  world.run(async (client) => {
+    const { space } = replicaOf(machine);
+    const take = async (bytes: number) => {
+      const [volume] = machine.volumes;
+      volume.taken = { bytes: (volume.taken?.bytes ?? 0) + bytes };
+      await world.sleep(1500);
+      await failureOf(client.put("key", "value"));
+      return space.isFull;
+    };
+    await world.sleep(2000);
+    while (space.scarcest.writableBytes > 100_000) await take(Math.floor(space.scarcest.writableBytes / 2));
+    while (!(await take(10_000)));
+    for (let round = 0; round < 10; round++)
+      expect([await take(-40_000), await take(40_000)]).toEqual([true, true]);
+    expect(await take(-400_000)).toBe(false);
+  });
+});
+
 test("a deletion whose tombstones do not fit is refused, and a smaller one passes", () => {
   const world = newWorld(1);
   const [machine] = world.machines;

@@ -24,10 +24,10 @@ function reclaiming(staysFull: boolean) {
   };
   const quota = { bytesMax: 0, usedBytes: 0, staysFull };
   const reclaimer = new SpaceReclaimer(options, quota);
-  const callsOf = (seconds: number) => {
-    for (let second = 0; second < seconds; second++) {
+  const callsOf = (ticks: number, tickMs = 1_000) => {
+    for (let tick = 0; tick < ticks; tick++) {
       reclaimer.tick();
-      clock.run(1_000);
+      clock.run(tickMs);
     }
     return calls.splice(0);
   };
@@ -55,6 +55,13 @@ test("a defragmentation waits for a slow flush, without which it would free noth
 
 test("on a full disk, the next defragmentation begins without a pause", () => {
   expect(afterLongDefragmentation(true).callsOf(2)).toEqual(["flush 9", "defragment"]);
+});
+
+test("a full follower that holds up the leader's entries frees each compaction at once", () => {
+  const { store, space, callsOf } = reclaiming(false);
+  Object.assign(space, { isFull: true, holdsUpChanges: true });
+  for (store.applied.index = 9; store.historyFloor < 10; store.historyFloor++)
+    expect(callsOf(2, 50)).toEqual(["flush 9", "defragment"]);
 });
 
 test("on a tight disk, a pause delays the next defragmentation, but not the flush of a deletion", () => {
