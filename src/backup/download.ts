@@ -32,7 +32,7 @@ export async function saveInThread(
     if (cause instanceof Error && ("outcome" in cause || "status" in cause)) throw cause;
     if (cause instanceof KvraftError && cause.code === "FORMAT") throw cause;
     const advice =
-      'make room in the data directory or the TMPDIR of the server, or use "kvraft snapshot save"';
+      'free space in the data directory or the TMPDIR of the server, or use "kvraft snapshot save"';
     throw new KvraftError("IO_ERROR", `Cannot prepare the backup: ${messageOf(cause)}; ${advice}`, { cause });
   }
 }

@@ -173,7 +173,7 @@ class RestoreTest {
     if (bytes > freeBytes / 2)
       throw new Error(
         `it needs about ${bytes} bytes, more than half of the ${freeBytes} that are free; ` +
-          "make room in the data directory or in TMPDIR",
+          "free space in the data directory or in TMPDIR",
       );
   }
 

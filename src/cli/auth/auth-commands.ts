@@ -66,7 +66,7 @@ const status = showingCommand(
   {
     name: "auth status",
     foreignNames: ["whoami", "login", "auth login"],
-    summary: "Print whether users are on, and your own user",
+    summary: "Print whether authentication is enabled, and your own user",
     usage: "",
     details: "This command needs no login.",
     examples: ["kvraft auth status", "kvraft auth status --user alice"],

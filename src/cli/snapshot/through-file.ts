@@ -38,7 +38,7 @@ export function receiveThroughFile<T>(context: Context, use: (path: string) => P
     try {
       for await (const chunk of context.stdin.chunks()) {
         await appendFile(path, chunk, { mode: 0o600 }).catch((error: unknown) => {
-          throw refusal(messageOf(error), "set TMPDIR to a directory with room for it", "IO_ERROR");
+          throw refusal(messageOf(error), "set TMPDIR to a directory with space for it", "IO_ERROR");
         });
         bytes += chunk.length;
         line.show(() => `receiving: ${roundedSize(bytes)}`);

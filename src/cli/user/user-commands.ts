@@ -28,7 +28,7 @@ const remove = changingCommand(
     summary: "Delete a user",
     usage: "<user>",
     details:
-      "All logins, tokens and watches of the user end. While users are on, the last administrator must stay.",
+      "All logins, tokens and watches of the user end. While authentication is enabled, the last administrator must stay.",
     examples: ["kvraft user delete alice"],
   },
   ({ positionals }) => {

@@ -273,7 +273,7 @@ async function save(chunks: AsyncIterable<Bytes>, path: string, life?: "temporar
     if (cause instanceof KvraftError) throw cause;
     const advice =
       life === "temporary"
-        ? "set TMPDIR to a directory with room for it"
+        ? "set TMPDIR to a directory with space for it"
         : "check the disk and its free space";
     throw new KvraftError(
       "IO_ERROR",

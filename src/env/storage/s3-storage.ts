@@ -107,7 +107,7 @@ export class S3Storage implements BackupStorage {
         } catch (error) {
           if (error instanceof AwsFailure) this.#fail("read", name)(error);
           const text = `Cannot download "${address}": ${messageOf(error)}`;
-          throw new KvraftError("IO_ERROR", `${text}; set TMPDIR to a directory with room for it`);
+          throw new KvraftError("IO_ERROR", `${text}; set TMPDIR to a directory with space for it`);
         }
         return withCopy(path, address, use);
       },

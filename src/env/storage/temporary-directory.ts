@@ -83,7 +83,7 @@ function makeDirectory(prefix: string, parent: string | undefined): string {
   } catch (error) {
     const advice =
       parent === undefined
-        ? "set TMPDIR to a directory with room for the backup"
+        ? "set TMPDIR to a directory with space for the backup"
         : "check the disk and the path";
     throw new KvraftError("IO_ERROR", `Cannot make a temporary file: ${messageOf(error)}; ${advice}`);
   }

@@ -82,8 +82,8 @@ export class ScratchMap<Value> {
     if (!(cause instanceof SQLiteError)) return cause;
     const advice =
       this.#directory === undefined
-        ? "set TMPDIR to a directory with room"
-        : `make room in "${this.#directory}"`;
+        ? "set TMPDIR to a directory with space"
+        : `free space in "${this.#directory}"`;
     return new KvraftError("IO_ERROR", `Cannot sort in a temporary file: ${cause.message}; ${advice}`, {
       cause,
     });

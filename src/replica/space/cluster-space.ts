@@ -147,7 +147,7 @@ export class ClusterSpace {
       if (full === undefined) continue;
       if (report !== undefined && report.atMs >= full.sinceMs && report.disk === undefined)
         this.retiredRefusal =
-          `The corrupt member ${members.addressOf(id)} has no room for more log while it waits for its repair; bring all ` +
+          `The corrupt member ${members.addressOf(id)} has no space for more log while it waits for its repair; bring all ` +
           "other members back, or give it more disk space or quota";
       this.refusal ||= this.retiredRefusal || `${fullText(id)}; ${worded(advice.freeDisk, config.dialect)}`;
     }

@@ -86,9 +86,9 @@ export class Defragmentation {
       keptBytes === 0 ? "" : ", because a snapshot that is being read or a hard link keeps the old files";
     return (
       `a defragmentation needs about ${Math.ceil(neededBytes / mebibyte)} MiB of free space${cause}, and the disk has ` +
-      `${Math.floor(freeBytes / mebibyte)} MiB; make room there, and try again`
+      `${Math.floor(freeBytes / mebibyte)} MiB; free space there, and try again`
     );
   }
 }
 
-const ranOut = "the disk is full, so the defragmentation goes on only when there is space; make room there";
+const ranOut = "the disk is full, so the defragmentation goes on only when there is space; free space there";

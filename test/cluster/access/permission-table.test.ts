@@ -80,7 +80,7 @@ const requests: Record<Request["type"], string | Record<string, object>> = {
   "renew-lease": { "each lease of a renewal": { lease } },
   login: "log in",
   "is-leader": "ask which node leads",
-  "users-status": "ask whether users are on, and see the own roles",
+  "users-status": "ask whether authentication is enabled, and see the own roles",
   join: "join as a server, which the cluster key or peer TLS restricts",
   status: "status of a node",
   "revision-before": "ask for the revision of some time ago",

@@ -131,7 +131,7 @@ test.skipIf(!canMount)(
     await cluster.stop(0);
     cluster.configure(0, undefined, { backup: { to: temporaryDirectory(), every: "1h", testEvery: "1s" } });
     cluster.restart(0);
-    await statusSays(cluster, /restore test: skipped: it needs about \d+ bytes.*make room/);
+    await statusSays(cluster, /restore test: skipped: it needs about \d+ bytes.*free space/);
     expect((await client.status())[0].backup.gaps).toBe(0);
   },
   400_000,
