@@ -94,6 +94,6 @@ function shifted(text: string, offset: number): string {
   return address === undefined ? text : formatAddress({ ...address, port: address.port + offset });
 }
 
-function refusal(problem: string, advice: string): KvraftError {
+export function refusal(problem: string, advice: string): KvraftError {
   return new KvraftError("USAGE", `Cannot sync the members: ${problem}; nothing was changed; ${advice}`);
 }

@@ -25,7 +25,7 @@ export const memberSyncCommand: Command = {
     "Exit status:",
     "  0  the members match, or a warning says why they may not",
     "  1  the answer was no; nothing was changed",
-    "  2  none of the addresses is a voter, or the remaining voters would have no quorum; nothing was changed",
+    "  2  no address is a voter, or the remaining voters would have no quorum or a corrupt file; nothing was changed",
     "  3  a surplus member could not be removed; keep its server",
     "  4  the login was refused, or lacks the role admin",
     "  5  the outcome is unknown; run the command again",

@@ -1,21 +1,9 @@
-import type { NodeStatus } from "../../client/kv-client.ts";
-import { roundedSize } from "../../lib/text.ts";
-import type { Client, Command, Context } from "../context.ts";
+import type { Command } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
 import { alignColumns } from "../output/columns.ts";
 import { jsonLine } from "../output/output.ts";
-import { ProgressLine, percentOf } from "../output/progress-line.ts";
 import { withClient } from "../with-client.ts";
-import { problemsOf } from "./condition-lines.ts";
-
-const askEveryMs = 100;
-
-interface Verdict {
-  readonly address: string;
-  readonly result: "sound" | "damaged" | "unchecked";
-  readonly bytes: number;
-  readonly text: string;
-}
+import { scrubAll } from "./scrub-all.ts";
 
 export const scrubCommand: Command = {
   name: "scrub",
@@ -49,38 +37,3 @@ export const scrubCommand: Command = {
       return results.includes("unchecked") ? exitStatus.notDone : exitStatus.done;
     }),
 };
-
-async function scrubAll(context: Context, client: Client): Promise<Verdict[]> {
-  const line = new ProgressLine(context.stderr);
-  const begun = await client.scrub();
-  const verdicts = new Map<NodeStatus, Verdict>();
-  for (let nodes = begun; ; nodes = await client.status()) {
-    let [done, total] = [0, 0];
-    for (const first of begun) {
-      const now = nodes.find(({ address }) => address === first.address) ?? first;
-      const verdict = verdicts.get(first) ?? verdictOf(first, now);
-      if (verdict !== undefined) verdicts.set(first, verdict);
-      done += verdict?.bytes ?? now.scrubbedBytes ?? 0;
-      total += first.scrubBytes ?? 0;
-    }
-    if (verdicts.size === begun.length) break;
-    line.show(() => `checking: ${percentOf({ done, total })} of ${roundedSize(total)}`);
-    await Bun.sleep(askEveryMs);
-  }
-  line.clear();
-  return begun.map((first) => verdicts.get(first)!);
-}
-
-/** Returns undefined while the server checks. `first` is its answer to the request to begin. */
-function verdictOf(first: NodeStatus, now: NodeStatus): Verdict | undefined {
-  const { address, scrubs = 0, scrubBytes: bytes = 0 } = first;
-  const told = (now.problems ?? problemsOf(now)).join("; ");
-  const verdict = (result: Verdict["result"], text: string) => ({ address, result, bytes, text });
-  if (first.scrubBytes === undefined || !now.reachable) return verdict("unchecked", told);
-  if (now.role === "waiting" || now.nodeId !== first.nodeId)
-    return verdict("damaged", "it sets its data directory aside, and rejoins; its log names the file");
-  if (now.scrubBytes !== undefined) return undefined;
-  if (now.isDamaged === true) return verdict("damaged", told);
-  if ((now.scrubs ?? 0) > scrubs) return verdict("sound", roundedSize(bytes));
-  return verdict("unchecked", "the check has stopped; the server's log says why");
-}

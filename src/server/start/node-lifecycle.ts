@@ -594,18 +594,13 @@ export class NodeLifecycle {
     const known = [...config.servers.map(peerAddressOf), ...listed];
     const others = new Map(known.map((address) => [placeOf(address), address]));
     others.delete(placeOf(peerAddressOf(ownServer(config))));
+    // A learner that has received nothing must not replace the earlier files, which may be the last sound copy.
+    const folder = replica.driver.applied.index > 0 ? names.setAside : names.setAsideLearner;
     this.#leave("this server was removed from the cluster");
     log("warn", `${removedStage}. Node ${nodeId} of cluster ${clusterId} has stopped, and its files stay`);
     const why = withoutAdvice(removal);
     // The mark names no old node, because the leader would refuse its successor for good if the reservation is withdrawn.
-    const mark = {
-      stage: "clearing",
-      why,
-      oldId: noId,
-      clusterId,
-      folder: names.setAside,
-      isSpare: true,
-    } as const;
+    const mark = { stage: "clearing", why, oldId: noId, clusterId, folder, isSpare: true } as const;
     const wait = new ReservationWait({
       env,
       identity,

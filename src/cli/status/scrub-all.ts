@@ -1,0 +1,54 @@
+import type { NodeStatus } from "../../client/kv-client.ts";
+import { roundedSize } from "../../lib/text.ts";
+import type { Client, Context } from "../context.ts";
+import { ProgressLine, percentOf } from "../output/progress-line.ts";
+import { problemsOf } from "./condition-lines.ts";
+
+const askEveryMs = 100;
+
+interface Verdict {
+  readonly address: string;
+  readonly result: "sound" | "damaged" | "unchecked";
+  readonly bytes: number;
+  readonly text: string;
+}
+
+/** Scrubs all servers. One that is still checking after `timeoutMs` is judged by what it has found so far. */
+export async function scrubAll(context: Context, client: Client, timeoutMs = Infinity): Promise<Verdict[]> {
+  const line = new ProgressLine(context.stderr);
+  const endMs = performance.now() + timeoutMs;
+  const begun = await client.scrub();
+  const verdicts = new Map<NodeStatus, Verdict>();
+  for (let nodes = begun; ; nodes = await client.status()) {
+    let [done, total] = [0, 0];
+    for (const first of begun) {
+      const now = nodes.find(({ address }) => address === first.address) ?? first;
+      const verdict = verdicts.get(first) ?? verdictOf(first, now, performance.now() >= endMs);
+      if (verdict !== undefined) verdicts.set(first, verdict);
+      done += verdict?.bytes ?? now.scrubbedBytes ?? 0;
+      total += first.scrubBytes ?? 0;
+    }
+    if (verdicts.size === begun.length) break;
+    line.show(() => `checking: ${percentOf({ done, total })} of ${roundedSize(total)}`);
+    await Bun.sleep(askEveryMs);
+  }
+  line.clear();
+  return begun.map((first) => verdicts.get(first)!);
+}
+
+/** Returns undefined while the server checks. `first` is its answer to the request to begin. */
+function verdictOf(first: NodeStatus, now: NodeStatus, isLate: boolean): Verdict | undefined {
+  const { address, scrubs = 0, scrubBytes: bytes = 0 } = first;
+  const told = (now.problems ?? problemsOf(now)).join("; ");
+  const verdict = (result: Verdict["result"], text: string) => ({ address, result, bytes, text });
+  if (first.scrubBytes === undefined || !now.reachable) return verdict("unchecked", told);
+  if (now.role === "waiting" || now.nodeId !== first.nodeId)
+    return verdict("damaged", "it sets its data directory aside, and rejoins; its log names the file");
+  if (now.scrubBytes !== undefined && !isLate) return undefined;
+  if (now.isDamaged === true) return verdict("damaged", told);
+  if ((now.scrubs ?? 0) > scrubs) return verdict("sound", roundedSize(bytes));
+  return verdict(
+    "unchecked",
+    isLate ? "the check takes longer than --timeout" : "the check has stopped; the server's log says why",
+  );
+}

@@ -1,0 +1,44 @@
+// Goal: changes of the size never destroy the last sound copy of the data.
+import { afterAll, expect, test } from "bun:test";
+import { existsSync, readFileSync } from "node:fs";
+import { Cluster } from "../cluster.ts";
+import { damageTables } from "../directory-losses.ts";
+import { GrpcClient } from "../etcd/clients.ts";
+import { cleanUp } from "../processes.ts";
+import { putMany } from "../put-many.ts";
+import { smallLimits } from "../small-limits.ts";
+import { hangMs, until } from "../wait.ts";
+
+afterAll(cleanUp);
+
+test("a cluster does not shrink onto a corrupt member, and an empty learner replaces no set-aside files", async () => {
+  const settings = { membership: { whenRemoved: "wait" } };
+  await using cluster = await Cluster.start({ nodes: 2, limits: smallLimits, etcd: {}, settings });
+  const [kept, surplus] = [cluster.address(0), cluster.address(1)];
+  const sync = (...addresses) =>
+    cluster.cli(["member", "sync", ...addresses, "--within=*", "--yes", "--timeout=50s"]);
+  const logs = () => cluster.logOf(0) + cluster.logOf(1);
+  await putMany([cluster.client()], { count: 100, keys: 100, valueBytes: 10_000, name: "key" });
+  await cluster.awaitEqual();
+  using etcd = new GrpcClient(cluster.etcdAddress(0));
+  await etcd.call("Defragment", {});
+  expect(damageTables(cluster.dataDir(0))).toBeGreaterThan(0);
+  expect(await sync(kept)).toMatchObject({
+    code: 2,
+    stderr: expect.stringContaining(`${kept} would stay, and is corrupt`),
+  });
+
+  expect(await cluster.cli(["member", "remove", surplus, "--timeout=50s"])).toMatchObject({ code: 0 });
+  const logged = (text, times) =>
+    until(text, () => cluster.logOf(1).split(text).length > times, hangMs, logs);
+  const identities = [];
+  for (const times of [1, 2]) {
+    await logged("and its files stay", times);
+    expect(await sync(kept, surplus)).toMatchObject({ code: 0 });
+    await logged("has claimed the reserved member", times);
+    identities.push(readFileSync(`${cluster.dataDir(1)}/set-aside/identity`, "utf8"));
+    expect(await sync(kept)).toMatchObject({ code: 0 });
+  }
+  expect(identities[1]).toBe(identities[0]);
+  expect(existsSync(`${cluster.dataDir(1)}/set-aside-learner/identity`)).toBe(true);
+});
