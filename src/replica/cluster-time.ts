@@ -218,6 +218,11 @@ export class ClusterTime {
     return this.#replica.clock.monotonicMs() - this.#advanced.atMs;
   }
 
+  /** Whether no leader could commit for `diskStall`, as on full disks. */
+  get isStalled(): boolean {
+    return this.stalledMs >= this.#replica.config.timings.diskStallMs;
+  }
+
   /**
    * Returns the timestamp for the next command, in ms on the cluster's lease clock. Also remembers the timestamp, so that
    * `tick` can tell how long ago this leader last proposed a command. Call `prepare` first.

@@ -3,6 +3,7 @@ import type { Prng } from "../env/prng.ts";
 import { pollUntil } from "../env/tasks/waits.ts";
 import { approvalLevel } from "../kv/feature-level.ts";
 import { stateRetention } from "../kv/history/state-retention.ts";
+import type { RoleRecord } from "../kv/standby/role-record.ts";
 import { StateMachine } from "../kv/state-machine.ts";
 import { Store } from "../leveldb/store.ts";
 import { advice, etcdLines, joined } from "../lib/advice.ts";
@@ -119,6 +120,8 @@ export class Replica extends MemberContext {
   readonly keyCount: KeyCount;
   readonly scrub: Scrub;
   readonly memberMemory: MemberMemory;
+  /** The role record that this primary would commit if it could; see standby/due-fence.ts. */
+  dueFence: RoleRecord | undefined;
   readonly #workNote: WorkNote;
   readonly #snapshotFetch: SnapshotFetch;
   readonly #corruptionCheck: CorruptionCheck;
@@ -189,6 +192,11 @@ export class Replica extends MemberContext {
     };
     this.raft.reportArrived(identity.nodeId);
     if (this.members.isRemoved(identity.nodeId)) this.#wasRemoved("its own log says so");
+  }
+
+  /** The role by which this member answers reads, watches and probes. */
+  get servedRole(): RoleRecord {
+    return this.dueFence ?? this.machine.role;
   }
 
   /**

@@ -117,7 +117,7 @@ export class ReadProcessor {
     if (this.#askedUntilMs > 0 && !driver.isReady && clock.monotonicMs() < this.#askedUntilMs) return;
     const reads = this.#newReads;
     this.#newReads = [];
-    const { role } = this.#replica.machine.role;
+    const { role } = this.#replica.servedRole;
     if (role === "primary") return this.#confirm(reads, false);
     const [own, others] = [reads.filter(this.#skipsSource), reads.filter((read) => !this.#skipsSource(read))];
     if (own.length > 0) this.#confirm(own, false);
@@ -173,7 +173,7 @@ export class ReadProcessor {
   /** A fenced cluster still answers for its past revisions, so that its last writes can be exported. */
   readonly #skipsSource = (read: Read): boolean => {
     if (read.source === ownSource || read.skipsSource === true) return true;
-    const { role, revision } = this.#replica.machine;
+    const [role, { revision }] = [this.#replica.servedRole, this.#replica.machine];
     return (
       role.role === "fenced" &&
       read.type === "page" &&
@@ -184,7 +184,7 @@ export class ReadProcessor {
 
   /** Returns the reads that the role lets this cluster answer, and refuses the others. */
   #admitted(reads: readonly Read[], hasSource: boolean): readonly Read[] {
-    const { role } = this.#replica.machine;
+    const role = this.#replica.servedRole;
     if (role.role === "primary" || (role.role === "following" && hasSource)) return reads;
     const { status, text } = role.role === "fenced" ? roleRefusalOf(role) : roleChanged;
     for (const read of this.#countAsReady(reads.filter((read) => !this.#skipsSource(read))))
@@ -344,7 +344,7 @@ export class ReadProcessor {
     if (asked.length === 0) return;
     const { clock, driver } = this.#replica;
     this.#askedUntilMs = clock.monotonicMs() + askedMsMax;
-    const isOwn = this.#replica.machine.role.role !== "primary" && asked.every(this.#skipsSource);
+    const isOwn = this.#replica.servedRole.role !== "primary" && asked.every(this.#skipsSource);
     this.#requests.forwarder.readIndex((index, text, leaseMs = 0, status) => {
       this.#askedUntilMs = 0;
       if (this.#newReads.length > 0) driver.schedule();

@@ -86,7 +86,7 @@ export class Probing extends LeaderTask {
     }
     // A recorded split brain rules out a fence. A leader that cannot commit has allowed this failover, and may yet yield.
     const isNewSplit = fields.trouble?.kind === "two primaries" && record.trouble?.kind !== "two primaries";
-    if (isNewSplit && replica.time.stalledMs >= config.timings.diskStallMs) return urgentProbeEveryMs;
+    if (isNewSplit && replica.time.isStalled) return urgentProbeEveryMs;
     if (warning !== undefined && warning !== this.#warning) this.host.log("warn", warning);
     this.#warning = warning;
     // An answer from before a pause of this process says nothing about a failover during the pause.

@@ -48,7 +48,9 @@ export class Promotion {
     const { found, probes } =
       role === "primary" ? { found: undefined, probes: [] } : await this.#askSource(other!);
     const obstacle =
-      role === "primary" ? "This cluster is a primary already" : this.#obstacle(record, found, probes);
+      role === "primary"
+        ? "This cluster is a primary already"
+        : (this.#obstacle(record, found, probes) ?? (await this.#stallOfSource(record)));
     const isOtherRunning = role !== "primary" && obstacle !== undefined && this.#isRunning(found, probes);
     const risks = role === "following" && obstacle === undefined ? await this.#fenceRisks() : [];
     const lagMs = this.#parts.lagMs();
@@ -184,6 +186,17 @@ export class Promotion {
     return allProbes(found, probes).some(
       (probe) => probe.isRefused || (probe.clusterId ?? clusterId) !== clusterId,
     );
+  }
+
+  /** A source that cannot commit a fence must not stand in the way of a failover. */
+  async #stallOfSource({ role, other }: RoleRecord): Promise<string | undefined> {
+    if (role !== "following") return undefined;
+    const summary = await this.#parts.source!.summarize?.().catch((error: unknown) => {
+      if (!(error instanceof SourceError)) throw error;
+    });
+    return summary?.isStalled
+      ? `The source ${other!.address} cannot commit, as on full disks, so it cannot be fenced`
+      : undefined;
   }
 
   async #fenceRisks(): Promise<string[]> {

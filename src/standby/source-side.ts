@@ -4,7 +4,7 @@ import { ServiceError } from "../api/service-error.ts";
 import type { SeenStandby } from "../api/status.ts";
 import { printable } from "../rpc/printable.ts";
 import { HistoryReach } from "./history-reach.ts";
-import { changeRole, notLeading, type StandbyHost, withoutAttempt } from "./host.ts";
+import { changeRole, type StandbyHost, withoutAttempt } from "./host.ts";
 import { lostFeed, ServedFeed } from "./served-feed.ts";
 
 /** The most feeds that a member serves, because each feed may hold back history. A new feed evicts the longest idle feed. */
@@ -51,9 +51,7 @@ export class SourceSide {
 
   async describe(): Promise<DescribedCluster> {
     await this.#host.catchUp();
-    const { identity, machine, driver, time } = this.#host.replica;
-    // A leader on a full disk still serves reads. But it cannot be fenced, so it must not stand in the way of a failover.
-    if (time.stalledMs >= this.#host.config.timings.diskStallMs) throw notLeading();
+    const { identity, machine, driver } = this.#host.replica;
     const wallMs = this.#wallMs;
     return { clusterId: identity.clusterId, record: machine.role, index: driver.applied.index, wallMs };
   }

@@ -13,6 +13,7 @@ import type { Age } from "../replica/freshness.ts";
 import { ownServer } from "../replica/members/profile.ts";
 import { ClusterStart } from "./cluster-start.ts";
 import { compareRecords, readRecordPage } from "./comparison.ts";
+import { DueFence } from "./due-fence.ts";
 import { EtcdGuard } from "./etcd-guard.ts";
 import { Following } from "./following.ts";
 import { notLeading, type StandbyHost } from "./host.ts";
@@ -39,6 +40,7 @@ export class Standby {
   readonly #lagClock: LagClock;
   readonly #listeners = new Set<() => void>();
   readonly #start: ClusterStart;
+  readonly #dueFence: DueFence | undefined;
   readonly #reachability: Reachability;
   #leaderTask: LeaderTask | undefined;
   #spooled: SpooledFeed | undefined;
@@ -54,6 +56,8 @@ export class Standby {
     this.#lagClock = new LagClock(host.env.clock, host.replica);
     this.#reachability = new Reachability(host, source);
     this.#start = new ClusterStart(host);
+    this.#dueFence =
+      source && host.config.standby?.kind === "kvraft" ? new DueFence(host, source) : undefined;
     this.#sourceSide = new SourceSide(host);
     this.#promotion = new Promotion(host, {
       source,
@@ -74,6 +78,10 @@ export class Standby {
     return this.#host.replica.machine.role;
   }
 
+  get servedRole(): RoleRecord {
+    return this.#host.replica.servedRole;
+  }
+
   get settings(): StandbySettings | undefined {
     return this.#host.config.standby;
   }
@@ -90,7 +98,7 @@ export class Standby {
   /** How far a stale read may be out of date. */
   get ageMs(): Age {
     const { ageMs } = this.#host.replica.freshness;
-    const { role } = this.record;
+    const { role } = this.servedRole;
     if (role === "primary" || ageMs === "unknown") return ageMs;
     return role === "fenced" ? "unknown" : this.lagMs!;
   }
@@ -176,7 +184,7 @@ export class Standby {
         return readRecordPage(this.#host, request.revision, request.start);
       case "summary":
         await this.#host.catchUp();
-        return summarize(this.#host.replica.machine);
+        return { ...summarize(this.#host.replica.machine), isStalled: this.#host.replica.time.isStalled };
       case "probe":
         return this.#reachability.probe();
       case "start":
@@ -218,6 +226,7 @@ export class Standby {
   tick(): void {
     this.#review();
     this.#start.tick();
+    this.#dueFence?.tick();
     this.#sourceSide.tick();
     if (this.record.role !== "primary") this.#lagClock.tick();
   }

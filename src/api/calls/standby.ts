@@ -55,8 +55,10 @@ export interface SideSummary {
   readonly revision: number;
   /** The wall time of the last write. Absent if the history no longer has that revision. */
   readonly wallMs?: number | undefined;
-  /** Versions before 0.11.0 do not send it. */
+  /** Versions before 0.11.0 send neither this nor `isStalled`. */
   readonly compactRevision?: number;
+  /** Whether the cluster answers reads but cannot commit, as on full disks. */
+  readonly isStalled?: boolean;
 }
 
 /** What one member finds at `standby.of`. */

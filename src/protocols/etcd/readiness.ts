@@ -59,7 +59,7 @@ export class Readiness {
 
   /** The answer to all calls while the cluster is fenced, or while the member should forward and cannot. */
   get refusal(): string | undefined {
-    const record = this.#host.services.member?.standby.record;
+    const record = this.#host.services.member?.standby.servedRole;
     return record?.role === "fenced" ? roleRefusalOf(record).text : this.#forwarding.problem;
   }
 

@@ -58,7 +58,7 @@ export class HealthObserver {
   }
 
   checks(probe: Probe, conditions: readonly HealthCondition[] = this.conditions()): HealthCheck[] {
-    return checksOf(probe, conditions, this.#sources.lifecycle.node?.replica.machine.role.role ?? "primary");
+    return checksOf(probe, conditions, this.#sources.lifecycle.node?.replica.servedRole.role ?? "primary");
   }
 
   #observe(): Observations {
@@ -101,7 +101,7 @@ export class HealthObserver {
   }
 
   #foundIn({ replica, services: { standby, snapshots } }: Node): Messages {
-    const { raft, driver, scrub, machine } = replica;
+    const { raft, driver, scrub, servedRole } = replica;
     return {
       TakingOver:
         raft.isLeader && !driver.isReady && "This node was elected, and has not applied its log yet",
@@ -109,7 +109,7 @@ export class HealthObserver {
       MembersRefused: replica.boots.problem,
       VotersMissing: lateVoterProblemOf(replica),
       Corrupt: scrub.damage && inDialect(scrub.damage, this.#sources.config.dialect).message,
-      Fenced: machine.role.role === "fenced" && roleRefusalOf(machine.role).text,
+      Fenced: servedRole.role === "fenced" && roleRefusalOf(servedRole).text,
       StandbyMisconfigured: standby.misconfiguration,
       StandbyWarning: standby.warnings,
       SnapshotIncomplete: snapshots.warnings,

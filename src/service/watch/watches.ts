@@ -282,8 +282,8 @@ export class Watches implements HistoryListener {
     // If permissions have changed, recheck all watches before sending, so that no user gets events after losing access.
     if (this.#checkedRevision !== this.#access.authorizer.revision) this.#checkPermissions();
     // End all watches of a fenced cluster: it gets no more events, and clients would mistake the silence for unchanged keys.
-    if (this.#count > 0 && this.#replica.machine.role.role === "fenced")
-      this.#each((watcher) => this.#end(watcher, roleRefusalOf(this.#replica.machine.role)));
+    if (this.#count > 0 && this.#replica.servedRole.role === "fenced")
+      this.#each((watcher) => this.#end(watcher, roleRefusalOf(this.#replica.servedRole)));
     if (!this.#hasWork) return;
     const { driver } = this.#replica;
     this.#isServing = true;
@@ -543,7 +543,7 @@ export class Watches implements HistoryListener {
       const text = `A watch needs level ${historyLevel}, and this node has level ${featureLevel}; upgrade all servers`;
       return { status: "ErrLevel", text };
     }
-    if (machine.role.role === "fenced") return roleRefusalOf(machine.role);
+    if (this.#replica.servedRole.role === "fenced") return roleRefusalOf(this.#replica.servedRole);
     if (this.isStranded) return stranded;
     if (from > machine.revision && this.#halt !== undefined) return this.#halt;
     if (end !== undefined && compareBytes(start, end) >= 0)

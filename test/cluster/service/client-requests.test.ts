@@ -81,6 +81,7 @@ class Scene {
       },
       levelRaiser: { refusalOf: (level) => ({ status: "ErrLevel", text: `it needs level ${level}` }) },
       freshness: { isStranded: false },
+      servedRole: { role: "primary" },
       history: { inUse: { note: () => {} } },
     },
     this.forwarder,

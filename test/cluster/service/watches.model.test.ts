@@ -51,6 +51,7 @@ class Scene {
   readonly watches = new Watches(
     {
       freshness: { isStranded: false },
+      servedRole: { role: "primary" },
       ...{ clock: this.clock, machine: this.node.machine, config: { limits: { keyBytes: 1000 } } },
       driver: {
         schedule: () => {

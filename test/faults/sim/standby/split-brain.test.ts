@@ -187,16 +187,22 @@ test("a primary that regains its quorum after a failover fences itself, and has 
     expect(await write).toBe("ErrFenced");
   }));
 
-test("a primary that only serves reads on full disks allows a failover, and fences itself when it has space again", () =>
+test("a primary that only serves reads on full disks allows a failover, then serves no more, and fences itself when it has space again", () =>
   withPair(3, async ({ world, a, b, force }) => {
     await world.sleep(70_000);
     const { leader } = a;
+    await a.client().put("k", "old");
+    const watched = outcomeOf(Array.fromAsync(a.client(patient).watch({ key: "k" })));
+    await world.sleep(1000);
     for (const { weather } of a.machines) weather.isFull = true;
     void outcomeOf(a.client().put("large", "v".repeat(600_000)));
-    await world.sleep(3000);
+    await world.sleep(7000);
+    for (const site of [a, b]) expect(await site.client().get("k")).toBe("old");
     await force(b);
     await world.sleep(10_000);
     expect([a.leader === leader, a.record.role]).toEqual([true, "primary"]);
+    expect([await outcomeOf(a.client().get("k")), await watched]).toEqual(["ErrFenced", "ErrFenced"]);
+    for (const { member } of a.machines) expect(member.standby.servedRole.role).toBe("fenced");
     for (const { weather } of a.machines) weather.isFull = false;
     await world.until("it is fenced", () => a.record.role === "fenced");
   }));
