@@ -64,7 +64,7 @@ export async function runSync(context: Context, call: Call, command: Command): P
         return exitStatus.negative;
       }
     }
-    if (plan.remove.some(({ role }) => role === "voter"))
+    if (found.list.members.some(({ role, address }) => role === "voter" && isSurplus(goal, address)))
       await checkRemaining(context, client, goal, timeoutMs);
     return report(context, call, await carryOut(client, plan, tls === undefined ? "http" : "https"));
   });
