@@ -1,11 +1,17 @@
 /** Estimates the free space that the store needs in order to free space. */
+
+import { compareBytes, emptyBytes } from "../lib/bytes.ts";
 import { filesPerRun } from "./compaction/merge-policy.ts";
-import { approximateSize, type StoreRange } from "./properties.ts";
+import type { StoreRange } from "./properties.ts";
+import { isTombstoneAt } from "./record.ts";
+import { RowPointer } from "./run/block.ts";
 import type { Run } from "./run/run.ts";
+import type { Section } from "./run/section.ts";
 import type { Table } from "./run/table.ts";
 
 /** A deleted key is stored twice, as a tombstone and as an event. These are the bytes of both besides the key. */
 const deletionOverheadBytes = 24;
+const sampledBlocksMax = 64;
 
 /**
  * Returns the free space that a merge needs: it writes a file before it frees any, and keeps a partly read file of each run.
@@ -30,15 +36,55 @@ export function manifestBytesOf(runs: readonly Run[]): number {
   return bytes;
 }
 
-/** The bytes that a deletion of `range`, by default of all keys, adds to the files. A range may read their indexes. */
-export function deletionBytesOf(runs: readonly Run[], range?: StoreRange): number {
-  if (range !== undefined) return approximateSize(runs, range, deletionBytesIn);
-  return runs.reduce(
-    (sum, { parts }) => parts.reduce((bytes, { table }) => bytes + deletionBytesIn(table), sum),
-    0,
-  );
+/** Guesses what a deletion of all keys adds to the files, from the first and the last key of each. */
+export function deletionBytesOf(runs: readonly Run[]): number {
+  let bytes = 0;
+  for (const { parts } of runs)
+    for (const { file, footer } of parts.map(({ table }) => table))
+      bytes += footer.keys * (file.smallest.length + file.largest.length + deletionOverheadBytes);
+  return bytes;
 }
 
-function deletionBytesIn({ file, footer }: Table): number {
-  return footer.keys * (file.smallest.length + file.largest.length + deletionOverheadBytes);
+/**
+ * Estimates what a deletion of `ranges` adds to the files. No footer has the length of the keys, so it reads evenly spaced
+ * blocks, without values where a file has such blocks.
+ */
+export function tombstoneBytesOf(runs: readonly Run[], ranges: readonly StoreRange[]): number {
+  const spans = ranges.flatMap((range) =>
+    runs.flatMap(({ parts }) => parts.flatMap(({ table }) => spanOf(table, range) ?? [])),
+  );
+  const step = Math.max(1, spans.reduce((sum, { count }) => sum + count, 0) / sampledBlocksMax);
+  let [bytes, at] = [0, step / 2];
+  for (const { section, range, first, count } of spans) {
+    for (; at < count; at += step) bytes += step * tombstoneBytesIn(section, first + Math.floor(at), range);
+    at -= count;
+  }
+  return bytes;
+}
+
+/** The blocks of one file that may have keys of `range`. */
+interface BlockSpan {
+  readonly section: Section;
+  readonly range: StoreRange;
+  readonly first: number;
+  readonly count: number;
+}
+
+function spanOf({ file, heads: { newest: section } }: Table, range: StoreRange): BlockSpan | undefined {
+  const isOutside =
+    compareBytes(range.start, file.largest) > 0 || compareBytes(range.limit, file.smallest) <= 0;
+  if (isOutside || section.blocks === 0) return undefined;
+  const first = section.blockOf(range.start);
+  return { section, range, first, count: Math.max(0, section.blockOf(range.limit) - first + 1) };
+}
+
+function tombstoneBytesIn(section: Section, number: number, { start, limit }: StoreRange): number {
+  const [block, row] = [section.rows(number, false), new RowPointer(emptyBytes)];
+  let bytes = 0;
+  for (let at = 0; at < block.count; at++) {
+    section.load(row, block, at);
+    if (row.compareKey(start) >= 0 && row.compareKey(limit) < 0 && !isTombstoneAt(row.bytes, row.keyEnd))
+      bytes += 2 * (row.keyEnd - row.keyStart) + deletionOverheadBytes;
+  }
+  return bytes;
 }

@@ -19,7 +19,7 @@ import type { Caller, Proposer } from "./caller.ts";
 import { type KeyCommand, type Problem, sizeProblemOf } from "./command-limits.ts";
 import { LargeWrites } from "./large-writes.ts";
 import { LeaseAdmission } from "./lease-admission.ts";
-import { deletedRangesOf, longestNameOf, nameBytesOf, workOf } from "./needs-space.ts";
+import { longestNameOf, nameBytesOf, storedBytesOf, workOf } from "./needs-space.ts";
 import { RenewalBatch } from "./renewal-batch.ts";
 import { RenewalForecast } from "./renewal-forecast.ts";
 import { busyText, freeingSpace, type RequestContext, roleChanged } from "./request-context.ts";
@@ -278,8 +278,8 @@ export class WriteProcessor {
   #spaceProblemOf(command: KeyCommand, bytes: number): Problem | undefined {
     const { space, time, clusterSpace } = this.#replica;
     const work = workOf(command, time.wallMs);
-    const ranges = space.limitsDeletions ? deletedRangesOf(command) : undefined;
-    const verdict = space.admit(work, bytes, nameBytesOf(command), longestNameOf(command), ranges);
+    const storedBytes = storedBytesOf(command, work, space);
+    const verdict = space.admit(work, bytes, nameBytesOf(command), longestNameOf(command), storedBytes);
     if (verdict === "now") return undefined;
     const text = clusterSpace.refusalOf(work, verdict);
     return text === undefined ? freeingSpace : { status: "ErrQuota", text };

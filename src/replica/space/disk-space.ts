@@ -3,6 +3,7 @@ import type { FileSystemSpace } from "../../env/disk/file-systems.ts";
 import type { Env } from "../../env/env.ts";
 import { changesKeys } from "../../kv/command.ts";
 import type { KeyRange } from "../../kv/key-range.ts";
+import type { Bytes } from "../../lib/bytes.ts";
 import type { Entry } from "../../raft/types.ts";
 import { defaultLogOptions } from "../../raftlog/log-options.ts";
 import type { MemberParts } from "../member-parts.ts";
@@ -121,9 +122,15 @@ export class DiskSpace {
     return this.isTight && this.#replica.persister.bytes > 2 * this.#segmentBytes;
   }
 
-  /** Whether a deletion may be too large for its part of the space, so that its ranges must be measured. */
-  get limitsDeletions(): boolean {
-    return this.#ledger.state.limits.deletion < this.#gauge.deletionBytes;
+  /** Returns what a deletion of `ranges` writes. That takes reads, so it is 0 while a deletion of all keys would fit. */
+  tombstoneBytesOf(ranges: readonly KeyRange[]): number {
+    const fitsAnyway = this.#ledger.state.limits.deletion > 2 * this.#replica.store.state.runs.fileBytes;
+    return fitsAnyway ? 0 : this.#gauge.tombstoneBytesOf(ranges);
+  }
+
+  /** Returns what a put that keeps the value of `key` writes again. That takes a read, so it is 0 with plenty of space. */
+  copiedBytesOf(key: Bytes): number {
+    return this.#hasPlenty ? 0 : this.#gauge.valueBytesOf(key);
   }
 
   get lackingBytes(): number {
@@ -152,19 +159,12 @@ export class DiskSpace {
     };
   }
 
-  /** Takes the space for a command that is about to be proposed. Measuring `deleted` reads the indexes of files. */
-  admit(
-    work: Work,
-    bytes: number,
-    nameBytes = 0,
-    longestName = 0,
-    deleted?: readonly KeyRange[],
-  ): SpaceVerdict {
+  /** Takes the space for a command that is about to be proposed. `storedBytes` go to the store, but not to the log. */
+  admit(work: Work, bytes: number, nameBytes = 0, longestName = 0, storedBytes = 0): SpaceVerdict {
     // The longer a name is, the more often it is the first or last one of a file.
     const edgeBytes = edgeCopies * nameBytes * Math.min(1, longestName / this.#fileBytes);
-    const tombstoneBytes = deleted === undefined ? 0 : this.#gauge.tombstoneBytesOf(deleted);
     const costPerByte = this.#budgets[0]?.costPerByte ?? 1;
-    const moreBytes = nameBytes + (sizes.tombstoneFactor * tombstoneBytes) / costPerByte;
+    const moreBytes = nameBytes + (sizes.tombstoneFactor * storedBytes) / costPerByte;
     const verdict = this.#ledger.admit(
       work,
       bytes + commandOverheadBytes + moreBytes + edgeBytes / costPerByte,

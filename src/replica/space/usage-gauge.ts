@@ -2,7 +2,13 @@ import type { KeyRange } from "../../kv/key-range.ts";
 import { expiryPrefix, userKey, userKeysEnd } from "../../kv/keys.ts";
 import { approximateSize } from "../../leveldb/properties.ts";
 import type { Run } from "../../leveldb/run/run.ts";
-import { deletionBytesOf, manifestBytesOf, mergeBytesOf } from "../../leveldb/space-needs.ts";
+import {
+  deletionBytesOf,
+  manifestBytesOf,
+  mergeBytesOf,
+  tombstoneBytesOf,
+} from "../../leveldb/space-needs.ts";
+import type { Bytes } from "../../lib/bytes.ts";
 import { KvraftError } from "../../lib/error.ts";
 import type { MemberParts } from "../member-parts.ts";
 import type { SpaceUsage } from "./budget.ts";
@@ -27,11 +33,6 @@ export class UsageGauge {
 
   constructor(replica: MemberParts) {
     this.#replica = replica;
-  }
-
-  /** What the deletion of all keys would write. */
-  get deletionBytes(): number {
-    return this.#needs.deletionBytes;
   }
 
   usageAt(freeBytes: number): SpaceUsage {
@@ -86,9 +87,15 @@ export class UsageGauge {
 
   tombstoneBytesOf(ranges: readonly KeyRange[]): number {
     const { runs } = this.#replica.store.state.runs;
-    const bytesOf = ({ start, end }: KeyRange): number =>
-      deletionBytesOf(runs, { start: userKey(start), limit: end === undefined ? userKeysEnd : userKey(end) });
-    return orZeroIfCorrupt(() => ranges.reduce((sum, range) => sum + bytesOf(range), 0));
+    const stored = ranges.map(({ start, end }) => ({
+      start: userKey(start),
+      limit: end === undefined ? userKeysEnd : userKey(end),
+    }));
+    return orZeroIfCorrupt(() => tombstoneBytesOf(runs, stored));
+  }
+
+  valueBytesOf(key: Bytes): number {
+    return orZeroIfCorrupt(() => this.#replica.store.getHead(userKey(key))?.valueBytes ?? 0);
   }
 }
 

@@ -111,6 +111,36 @@ test("DiskFull does not flap while another program's files come and go at the li
   });
 });
 
+test("long names count for a deletion, although each file begins and ends with a short one", () => {
+  const world = newWorld(1);
+  const [machine] = world.machines;
+  world.run(async (client) => {
+    for (let group = 10; group < 50; group++)
+      await Promise.all([
+        client.put(`k/${group}/a`, ""),
+        ...Array.from({ length: 12 }, (_, at) => client.put(`k/${group}/i${at}`.padEnd(1000, "n"), "")),
+        client.put(`k/${group}/z`, "v".repeat(40_000)),
+      ]);
+    await new Promise((done) => replicaOf(machine).quota.reclaim(done));
+    await world.sleep(2000);
+    fill(machine, 700_000);
+    await world.sleep(2000);
+    expect(await failureOf(client.deleteRange({ prefix: "k/" }))).toMatchObject({ code: "ErrQuota" });
+    await client.deleteRange({ prefix: "k/10/" });
+  });
+});
+
+test("puts that keep their value are charged for it, and leave the reserve alone", () => {
+  const world = newWorld(1);
+  world.run(async (client) => {
+    await client.put("large", "v".repeat(200_000));
+    const touches = Array.from({ length: 100 }, () => failureOf(client.touch("large", { ttlMs: 3_600_000 })));
+    expect(await Promise.all(touches)).toContainEqual(expect.objectContaining({ code: "ErrQuota" }));
+    await world.sleep(3000);
+    expect(replicaOf(world.machines[0]).space.status.missingBytes).toBeUndefined();
+  });
+});
+
 test("a deletion whose tombstones do not fit is refused, and a smaller one passes", () => {
   const world = newWorld(1);
   const [machine] = world.machines;
