@@ -134,7 +134,7 @@ test("puts that keep their value are charged for it, and leave the reserve alone
   const world = newWorld(1);
   world.run(async (client) => {
     await client.put("large", "v".repeat(200_000));
-    const touches = Array.from({ length: 100 }, () => failureOf(client.touch("large", { ttlMs: 3_600_000 })));
+    const touches = Array.from({ length: 100 }, () => failureOf(client.expire("large", 3_600_000)));
     expect(await Promise.all(touches)).toContainEqual(expect.objectContaining({ code: "ErrQuota" }));
     await world.sleep(3000);
     expect(replicaOf(world.machines[0]).space.status.missingBytes).toBeUndefined();
