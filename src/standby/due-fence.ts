@@ -12,9 +12,11 @@ const probeEveryMs = 2_000;
 export class DueFence {
   readonly #host: StandbyHost;
   readonly #source: StandbySource;
+  readonly #becameDue: () => void;
   #probedAtMs = Number.NEGATIVE_INFINITY;
 
-  constructor(host: StandbyHost, source: StandbySource) {
+  constructor(host: StandbyHost, source: StandbySource, becameDue: () => void) {
+    this.#becameDue = becameDue;
     this.#host = host;
     this.#source = source;
   }
@@ -49,6 +51,7 @@ export class DueFence {
     if (fields.role !== "fenced") return;
     replica.dueFence = { ...record, ...fields };
     replica.driver.schedule();
+    this.#becameDue();
     log(
       "warn",
       `${settings.of} has replaced this cluster, which cannot commit; this member ends its reads and watches`,

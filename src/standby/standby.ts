@@ -57,7 +57,9 @@ export class Standby {
     this.#reachability = new Reachability(host, source);
     this.#start = new ClusterStart(host);
     this.#dueFence =
-      source && host.config.standby?.kind === "kvraft" ? new DueFence(host, source) : undefined;
+      source && host.config.standby?.kind === "kvraft"
+        ? new DueFence(host, source, () => this.#announce())
+        : undefined;
     this.#sourceSide = new SourceSide(host);
     this.#promotion = new Promotion(host, {
       source,
@@ -156,7 +158,7 @@ export class Standby {
     return [...(this.#leaderTask?.warnings ?? []), ...(warning === undefined ? [] : [warning])];
   }
 
-  /** Calls `run` after each change of `record`. Returns a function that unsubscribes. */
+  /** Calls `run` after each change of `record`, and when a fence becomes due. Returns a function that unsubscribes. */
   atChange(run: () => void): () => void {
     this.#listeners.add(run);
     return () => this.#listeners.delete(run);
@@ -287,6 +289,10 @@ export class Standby {
     const isForced = this.#seen.role === "fenced" && record.role === "primary" && record.other !== undefined;
     if (record.role === "following" || isForced) this.#sourceSide.forget();
     this.#seen = record;
+    this.#announce();
+  }
+
+  #announce(): void {
     for (const run of [...this.#listeners]) run();
   }
 

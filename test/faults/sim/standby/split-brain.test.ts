@@ -198,11 +198,14 @@ test("a primary that only serves reads on full disks allows a failover, then ser
     void outcomeOf(a.client().put("large", "v".repeat(600_000)));
     await world.sleep(7000);
     for (const site of [a, b]) expect(await site.client().get("k")).toBe("old");
+    const told = [];
+    for (const { member } of a.machines)
+      member.standby.atChange(() => told.push(member.standby.servedRole.role));
     await force(b);
     await world.sleep(10_000);
     expect([a.leader === leader, a.record.role]).toEqual([true, "primary"]);
     expect([await outcomeOf(a.client().get("k")), await watched]).toEqual(["ErrFenced", "ErrFenced"]);
-    for (const { member } of a.machines) expect(member.standby.servedRole.role).toBe("fenced");
+    expect(told).toEqual(["fenced", "fenced", "fenced"]);
     for (const { weather } of a.machines) weather.isFull = false;
     await world.until("it is fenced", () => a.record.role === "fenced");
   }));
