@@ -208,12 +208,15 @@ function tokenizeAsEtcdctl(
   const command = commands.find((each) => wordsOf(each, usual.positionals) > 0);
   const names = etcdctlFlags.get(command?.name ?? "");
   if (command === undefined || names === undefined) return undefined;
-  const switched = tokenize(args, [...flags, ...command.flags, { name: "prefix", summary: "" }]);
+  const known = [...flags, ...command.flags, { name: "prefix", summary: "" }];
+  const switched = tokenize(args, known);
+  // The value of an unknown flag looks like a second prefix, but the error should name the flag.
+  const hasUnknown = switched.given.some(({ name }) => !known.some((flag) => flag.name === name));
   const [prefix, ...more] = switched.positionals.splice(wordsOf(command, usual.positionals));
   const prefixFlags = switched.given.filter(({ name }) => name === "prefix");
   const isSwitch =
     prefix !== undefined &&
-    more.length === 0 &&
+    (more.length === 0 || hasUnknown) &&
     prefixFlags.length === 1 &&
     !prefixFlags[0]!.isInline &&
     wordsOf(command, switched.positionals) > 0;

@@ -124,6 +124,7 @@ export type Client = Pick<
   | "changeMembers"
   | "reserveVoter"
   | "announcedMembers"
+  | "tlsProblems"
   | "transferLeadership"
   | "close"
 > & {

@@ -525,6 +525,15 @@ export class KVClient extends KeyClient {
   }
 
   /**
+   * Why TLS fails, if no server is connected.
+   *
+   * @internal
+   */
+  tlsProblems(): string[] {
+    return this.#core.search.tlsProblems;
+  }
+
+  /**
    * Makes the leader transfer its leadership to the voter with the node id `to`, and resolves when that voter leads. Rejects
    * with a KVError.
    *

@@ -184,7 +184,7 @@ class Link {
       return await call(core);
     } catch (error) {
       if (this.#core === core) this.#core = undefined;
-      const problems = core !== undefined && hasCode(error, "Deadline") ? tlsProblemsOf(core) : [];
+      const problems = core !== undefined && hasCode(error, "Deadline") ? core.search.tlsProblems : [];
       throw problems.length > 0
         ? tlsFailure(this.#settings.of, problems)
         : asSourceError(error, this.#settings);
@@ -286,14 +286,6 @@ class KvraftFeed implements SourceFeed {
       })
       .finally(() => timer?.cancel());
   }
-}
-
-/**
- * Returns the TLS errors of the client's connections. If any server is connected, the list is empty, because the call has
- * then failed for another reason, such as an election.
- */
-function tlsProblemsOf({ search: { ends } }: ClientCore): string[] {
-  return ends.some((end) => end.isConnected) ? [] : ends.flatMap((end) => end.credentialsProblem ?? []);
 }
 
 function fencesOf({ role, attempt }: RoleRecord): string[] {

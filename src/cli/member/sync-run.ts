@@ -54,6 +54,8 @@ export async function runSync(context: Context, call: Call, command: Command): P
     });
   return withClient(context, call.settings, async (client) => {
     const found = await survey(client, goal, existing);
+    const [tlsProblem] = call.flags.has("optional-credentials") ? [] : client.tlsProblems();
+    if (tlsProblem !== undefined) throw refusal(tlsProblem, "correct the flags for TLS");
     if ("warning" in found) return report(context, call, { ...nothing, ...found });
     const plan = planMemberSync(goal, found.list);
     if (isDryRun || plan.remove.length + plan.reserve.length === 0) return report(context, call, plan);

@@ -9,7 +9,7 @@ export const memberSyncCommand: Command = {
   isShellOnly: true,
   flags: [
     { name: "within", value: "PATTERN", summary: "remove other members whose host:port matches this glob" },
-    { name: "optional-credentials", summary: "only warn if the password file or a file for TLS is missing" },
+    { name: "optional-credentials", summary: "only warn if the password file is missing, or TLS fails" },
     { name: "dry-run", summary: "only print the changes" },
     { name: "yes", summary: "do not ask" },
   ],
@@ -31,7 +31,7 @@ export const memberSyncCommand: Command = {
     "  5  the outcome is unknown; run the command again",
   ].join("\n"),
   examples: [
-    "kvraft member sync db1:5001 db2:5001 db3:5001 --within 'db*:5001' --dry-run -e db1:5001",
+    "kvraft member sync db1:5001 db2:5001 db3:5001 --within 'db*:5001' --dry-run",
     "kvraft member sync 127.0.0.1:5001 --within '127.0.0.1:*' --yes",
   ],
   run: async (context, call) => (await import("./sync-run.ts")).runSync(context, call, memberSyncCommand),

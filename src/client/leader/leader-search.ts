@@ -122,6 +122,12 @@ export class LeaderSearch {
     for (const end of ends) this.#watch(end);
   }
 
+  /** The TLS errors of the connections. Empty if any server is connected, because a call then fails for another reason. */
+  get tlsProblems(): string[] {
+    const { ends } = this;
+    return ends.some((end) => end.isConnected) ? [] : ends.flatMap((end) => end.credentialsProblem ?? []);
+  }
+
   /** All known servers: the configured ones in their original order, followed by those discovered later. */
   get ends(): readonly ClientEnd[] {
     return [...this.#configured, ...this.#ends.filter((end) => !this.#configured.includes(end))];

@@ -132,6 +132,12 @@ test("without a login it passes only if the size stays, and without --within it 
   });
 });
 
+test("a refused TLS connection is no silence, unless the credentials are optional", async () => {
+  const words = ["member", "sync", addresses[0], "--within=*", "--yes", "-e", addresses[0], patiently];
+  expect(await kvraft(words, { cwd })).toMatchObject({ code: 2, stderr: expect.stringContaining("TLS") });
+  expect(await kvraft([...words, "--optional-credentials"], { cwd })).toMatchObject({ code: 0 });
+});
+
 test("removed servers wait, also one that was down, and return when their addresses are reserved", async () => {
   await servers[2].kill9();
   const removal = await sync(1);
