@@ -12,7 +12,7 @@ export const certClientCommand: Command = {
   argumentsMax: 1,
   flags: [dirFlag, daysFlag(daysDefault)],
   details:
-    "Writes NAME.crt and NAME.key. While authentication is enabled, the holder is the user NAME. It can never act as a member.",
+    "Writes NAME.crt and NAME.key. With authentication, the holder is the user NAME. It can never act as a member.",
   examples: ["kvraft cert client alice"],
   async run(context, call) {
     const name = call.positionals[0]!;

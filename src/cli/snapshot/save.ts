@@ -54,7 +54,7 @@ export const snapshotSaveCommand: Command = {
     "So does a backup for S3. It is read back after the upload. The credentials come from AWS_ACCESS_KEY_ID and",
     "AWS_SECRET_ACCESS_KEY, or from ~/.aws/credentials.",
     "",
-    "With --backup-key, the file is encrypted with the first key of that file. The plain one needs space in $TMPDIR or /tmp.",
+    "With --backup-key, the file is encrypted with that file's first key. The plain one needs space in $TMPDIR or /tmp.",
     "",
     "With --format etcd, it is converted as by kvraft snapshot convert, which needs twice its space for a while.",
     "",

@@ -130,14 +130,19 @@ test("long names count for a deletion, although each file begins and ends with a
   });
 });
 
-test("puts that keep their value are charged for it, and leave the reserve alone", () => {
+test.each([1, 10])("a disk that puts have filled by keeping the values of %d keys can be freed", (keys) => {
   const world = newWorld(1);
   world.run(async (client) => {
-    await client.put("large", "v".repeat(200_000));
-    const touches = Array.from({ length: 100 }, () => failureOf(client.expire("large", 3_600_000)));
+    for (let at = 0; at < keys; at++) await client.put(`k/${at}`, "v".repeat(200_000));
+    const touches = Array.from({ length: 100 }, (_, at) =>
+      failureOf(client.expire(`k/${at % keys}`, 3_600_000)),
+    );
     expect(await Promise.all(touches)).toContainEqual(expect.objectContaining({ code: "ErrQuota" }));
     await world.sleep(3000);
-    expect(replicaOf(world.machines[0]).space.status.missingBytes).toBeUndefined();
+    await client.deleteRange({ prefix: "k/" });
+    await client.compact();
+    await world.sleep(10_000);
+    await client.put("new", "v".repeat(200_000));
   });
 });
 

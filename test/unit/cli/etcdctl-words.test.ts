@@ -25,9 +25,12 @@ test("etcdctl's words stay keys after --", () => {
   expect(callOf("get -- --rev --prefix").positionals).toEqual(["--rev", "--prefix"]);
 });
 
-test.each(["del app/ --prefix", "get a b --prefix", "status --rev 5", "snapshot list s3://b --endpoint a:1"])(
-  "%s is refused",
-  (line) => {
-    expect(() => callOf(line)).toThrow(/needs a value|Unknown flag/);
-  },
-);
+test.each([
+  "del app/ --prefix",
+  "get a b --prefix",
+  "get a --prefix -w json",
+  "status --rev 5",
+  "snapshot list s3://b --endpoint a:1",
+])("%s is refused", (line) => {
+  expect(() => callOf(line)).toThrow(/needs a value|Unknown flag/);
+});
