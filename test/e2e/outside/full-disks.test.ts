@@ -101,11 +101,14 @@ test.each([
     await expect(client.put("new", value)).rejects.toMatchObject({ code: "ErrQuota" });
 
     const quick = { timeoutMs: 2000 };
-    await until("a log is full", async () => {
-      while (await sendLargeUpkeep(client, 15_000, quick));
+    const fillLog = async () => {
+      // The holders go on renewing meanwhile, because filling 8 MiB outlasts their leases.
+      const untilMs = performance.now() + 2000;
+      while (performance.now() < untilMs && (await sendLargeUpkeep(client, 5_000, quick))) await Bun.sleep(20);
       await Promise.allSettled(leases.map((lease) => client.leases.renew(lease, quick)));
       return (await cluster.status()).some(({ disk }) => disk?.waits === "log");
-    });
+    };
+    await until("a log is full", fillLog, 500_000);
     // This outlasts `diskStall`, after which a leader whose write hangs steps down, and with SLOW the leases.
     await Bun.sleep(isThorough ? 20_000 : 6_000);
     expect(await client.get("held")).toBe("yes");
