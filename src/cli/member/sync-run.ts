@@ -10,16 +10,9 @@ import { exitStatus, failedOutcomeOf } from "../exit-status.ts";
 import { isYes } from "../kv/delete.ts";
 import { stderrFor } from "../output/messages.ts";
 import { jsonLine } from "../output/output.ts";
-import { scrubAll } from "../status/scrub-all.ts";
 import { withClient } from "../with-client.ts";
-import {
-  isSurplus,
-  isWanted,
-  type MemberSyncPlan,
-  planMemberSync,
-  refusal,
-  type SyncGoal,
-} from "./sync-plan.ts";
+import { isSurplus, type MemberSyncPlan, planMemberSync, refusal, type SyncGoal } from "./sync-plan.ts";
+import { scrubRemaining } from "./sync-scrub.ts";
 import { existingServers, survey } from "./sync-survey.ts";
 
 /** What the command has done, or with `--dry-run` would do. */
@@ -66,9 +59,12 @@ export async function runSync(context: Context, call: Call, command: Command): P
         return exitStatus.negative;
       }
     }
-    if (found.list.members.some(({ role, address }) => role === "voter" && isSurplus(goal, address)))
-      await checkRemaining(context, client, goal, timeoutMs);
-    return report(context, call, await carryOut(client, plan, tls === undefined ? "http" : "https"));
+    const notes = [...plan.notes, ...(await scrubRemaining(context, client, goal, found.list, timeoutMs))];
+    return report(
+      context,
+      call,
+      await carryOut(client, { ...plan, notes }, tls === undefined ? "http" : "https"),
+    );
   });
 }
 
@@ -86,22 +82,6 @@ function goalOf({ positionals, flags }: Call, command: Command): SyncGoal {
   const pattern = flags.get("within");
   const glob = typeof pattern === "string" ? new Bun.Glob(pattern.toLowerCase()) : undefined;
   return { wanted: [...wanted.values()], isWithin: (address) => glob?.match(address) === true };
-}
-
-/** The surplus voters may have the only sound copies of the data, so the members that stay must prove theirs. */
-async function checkRemaining(
-  context: Context,
-  client: Client,
-  goal: SyncGoal,
-  timeoutMs: number,
-): Promise<void> {
-  const verdicts = await scrubAll(context, client, timeoutMs);
-  const corrupt = verdicts.find(({ address, result }) => result === "damaged" && isWanted(goal, address));
-  if (corrupt !== undefined)
-    throw refusal(
-      `${corrupt.address} would stay, and is corrupt (${corrupt.text})`,
-      "repair that member first",
-    );
 }
 
 async function carryOut(client: Client, plan: MemberSyncPlan, scheme: string): Promise<Synced> {

@@ -5,24 +5,31 @@ import { ProgressLine, percentOf } from "../output/progress-line.ts";
 import { problemsOf } from "./condition-lines.ts";
 
 const askEveryMs = 100;
+/** A server that finds corruption closes its connections, and a busy one misses a call. */
+const missedCallsMax = 5;
 
-interface Verdict {
+export interface Verdict {
+  readonly nodeId: string | undefined;
   readonly address: string;
-  readonly result: "sound" | "damaged" | "unchecked";
+  /** "unfinished" says that the server had found nothing when the time was up. */
+  readonly result: "sound" | "damaged" | "unchecked" | "unfinished";
   readonly bytes: number;
   readonly text: string;
 }
 
-/** Scrubs all servers. One that is still checking after `timeoutMs` is judged by what it has found so far. */
+/** Scrubs all servers, and waits up to `timeoutMs` for the results. */
 export async function scrubAll(context: Context, client: Client, timeoutMs = Infinity): Promise<Verdict[]> {
   const line = new ProgressLine(context.stderr);
   const endMs = performance.now() + timeoutMs;
   const begun = await client.scrub();
   const verdicts = new Map<NodeStatus, Verdict>();
+  const missed = new Map<NodeStatus, number>();
   for (let nodes = begun; ; nodes = await client.status()) {
     let [done, total] = [0, 0];
     for (const first of begun) {
       const now = nodes.find(({ address }) => address === first.address) ?? first;
+      missed.set(first, now.reachable ? 0 : (missed.get(first) ?? 0) + 1);
+      if (first.reachable && !now.reachable && missed.get(first)! < missedCallsMax) continue;
       const verdict = verdicts.get(first) ?? verdictOf(first, now, performance.now() >= endMs);
       if (verdict !== undefined) verdicts.set(first, verdict);
       done += verdict?.bytes ?? now.scrubbedBytes ?? 0;
@@ -38,17 +45,15 @@ export async function scrubAll(context: Context, client: Client, timeoutMs = Inf
 
 /** Returns undefined while the server checks. `first` is its answer to the request to begin. */
 function verdictOf(first: NodeStatus, now: NodeStatus, isLate: boolean): Verdict | undefined {
-  const { address, scrubs = 0, scrubBytes: bytes = 0 } = first;
+  const { nodeId, address, scrubs = 0, scrubBytes: bytes = 0 } = first;
   const told = (now.problems ?? problemsOf(now)).join("; ");
-  const verdict = (result: Verdict["result"], text: string) => ({ address, result, bytes, text });
+  const verdict = (result: Verdict["result"], text: string) => ({ nodeId, address, result, bytes, text });
   if (first.scrubBytes === undefined || !now.reachable) return verdict("unchecked", told);
   if (now.role === "waiting" || now.nodeId !== first.nodeId)
     return verdict("damaged", "it sets its data directory aside, and rejoins; its log names the file");
   if (now.scrubBytes !== undefined && !isLate) return undefined;
   if (now.isDamaged === true) return verdict("damaged", told);
   if ((now.scrubs ?? 0) > scrubs) return verdict("sound", roundedSize(bytes));
-  return verdict(
-    "unchecked",
-    isLate ? "the check takes longer than --timeout" : "the check has stopped; the server's log says why",
-  );
+  if (now.scrubBytes !== undefined) return verdict("unfinished", "the check takes longer than --timeout");
+  return verdict("unchecked", "the check has stopped; the server's log says why");
 }

@@ -29,7 +29,9 @@ export const scrubCommand: Command = {
       const verdicts = await scrubAll(context, client);
       context.stdout.write(
         call.settings.format === "json"
-          ? jsonLine({ servers: verdicts })
+          ? jsonLine({
+              servers: verdicts.map(({ address, result, bytes, text }) => ({ address, result, bytes, text })),
+            })
           : alignColumns(verdicts.map(({ address, result, text }) => [address, result, text])),
       );
       const results = verdicts.map(({ result }) => result);

@@ -13,7 +13,7 @@ const validMs = 2_000;
 const pauseMsMax = 300;
 const statusMsMax = 1_000;
 
-type PeerReport = Pick<NodeStatus, "disk" | "applied" | "version">;
+type PeerReport = Pick<NodeStatus, "disk" | "applied" | "version" | "role">;
 
 export interface PeerDisk {
   readonly bootId: string;

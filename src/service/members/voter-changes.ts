@@ -185,7 +185,7 @@ export class VoterChanges {
    * Proposes the joint configuration for `change` if it is safe. Otherwise sends a refusal to `caller` and returns false.
    */
   #begin(caller: MemberCaller, change: VoterChange, isHeard: IsHeard, keepsUp: IsHeard): boolean {
-    const { members } = this.#context.replica;
+    const { members, clusterSpace } = this.#context.replica;
     const wanted = withVoters(members.inForce, change);
     const after = afterJoint(wanted).incoming;
     const progress = progressOfMembers(this.#context);
@@ -215,6 +215,13 @@ export class VoterChanges {
         "ErrMembers",
         `Cannot change the members: only ${active} of the ${after.length} voters after the change can be reached, so the ` +
           "cluster could decide nothing; start the others first",
+        { reason: "no-quorum" },
+      );
+    // A retired member votes and stores entries, but answers a status as a server without a node does.
+    else if (after.every((id) => clusterSpace.peers.all.get(id)?.report?.role === "waiting"))
+      caller.refused(
+        "ErrMembers",
+        "Cannot change the members: only corrupt voters would stay; keep a sound one until they are repaired",
         { reason: "no-quorum" },
       );
     else if (!this.#hasEnough(change, keepsUp)) {

@@ -42,3 +42,23 @@ test("a cluster does not shrink onto a corrupt member, and an empty learner repl
   expect(identities[1]).toBe(identities[0]);
   expect(existsSync(`${cluster.dataDir(1)}/set-aside-learner/identity`)).toBe(true);
 });
+
+test("no command leaves only a corrupt member that waits for its repair", async () => {
+  await using cluster = await Cluster.start({ limits: smallLimits });
+  await putMany([cluster.client()], { count: 100, keys: 100, valueBytes: 10_000, name: "key" });
+  await cluster.stop(0);
+  cluster.configure(0, undefined, { limits: smallLimits, settings: { rejoin: true } });
+  cluster.restart(0);
+  await cluster.awaitEqual();
+  await cluster.kill9(2);
+  await cluster.awaitLeader();
+  expect(damageTables(cluster.dataDir(0))).toBeGreaterThan(0);
+  for (const _attempt of ["finds the corruption", "meets a retired member"])
+    expect(
+      await cluster.cli(["member", "sync", cluster.address(0), "--within=*", "--yes", "--timeout=50s"]),
+    ).toMatchObject({ code: 2, stderr: expect.stringContaining("is corrupt") });
+  expect(
+    await cluster.cli(["member", "remove", cluster.address(1), cluster.address(2), "--timeout=50s"]),
+  ).toMatchObject({ code: 2, stderr: expect.stringContaining("only corrupt voters") });
+  await cluster.client({ timeoutMs: hangMs }).put("still", "works");
+});
