@@ -19,7 +19,7 @@ export interface MemberSyncPlan {
   readonly notes: readonly string[];
 }
 
-export function isWanted({ wanted }: SyncGoal, address: string): boolean {
+function isWanted({ wanted }: SyncGoal, address: string): boolean {
   return wanted.some((each) => isSameAddress(formatAddress(each), address));
 }
 
