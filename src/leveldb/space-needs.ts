@@ -1,8 +1,11 @@
 /** Estimates the free space that the store needs in order to free space. */
 
-import { compareBytes, emptyBytes } from "../lib/bytes.ts";
+import { type Bytes, compareBytes, emptyBytes } from "../lib/bytes.ts";
 import { filesPerRun } from "./compaction/merge-policy.ts";
+import { MemtableCursor } from "./memtable/memtable-cursor.ts";
 import type { StoreRange } from "./properties.ts";
+import type { KeyPlace } from "./read/cursor.ts";
+import type { Layers } from "./read/key-lookup.ts";
 import { isTombstoneAt } from "./record.ts";
 import { RowPointer } from "./run/block.ts";
 import type { Run } from "./run/run.ts";
@@ -49,7 +52,8 @@ export function deletionBytesOf(runs: readonly Run[]): number {
  * Estimates what a deletion of `ranges` adds to the files. No footer has the length of the keys, so it reads evenly spaced
  * blocks, without values where a file has such blocks.
  */
-export function tombstoneBytesOf(runs: readonly Run[], ranges: readonly StoreRange[]): number {
+export function tombstoneBytesOf({ memory, runs }: Layers, given: readonly StoreRange[]): number {
+  const ranges = unionOf(given);
   const spans = ranges.flatMap((range) =>
     runs.flatMap(({ parts }) => parts.flatMap(({ table }) => spanOf(table, range) ?? [])),
   );
@@ -59,7 +63,27 @@ export function tombstoneBytesOf(runs: readonly Run[], ranges: readonly StoreRan
     for (; at < count; at += step) bytes += step * tombstoneBytesIn(section, first + Math.floor(at), range);
     at -= count;
   }
+  for (const { memtable } of memory) {
+    const cursor = new MemtableCursor(memtable, Infinity, Infinity);
+    for (const { start, limit } of ranges)
+      for (cursor.seek(start); cursor.isValid && cursor.compareKey(limit) < 0; cursor.next())
+        if (!cursor.isTombstone()) bytes += tombstoneBytesAt(cursor.keyPlace);
+  }
   return bytes;
+}
+
+function tombstoneBytesAt({ keyStart, keyEnd }: KeyPlace): number {
+  return 2 * (keyEnd - keyStart) + deletionOverheadBytes;
+}
+
+function unionOf(ranges: readonly StoreRange[]): StoreRange[] {
+  const union: { readonly start: Bytes; limit: Bytes }[] = [];
+  for (const { start, limit } of ranges.toSorted((a, b) => compareBytes(a.start, b.start))) {
+    const last = union.at(-1);
+    if (last === undefined || compareBytes(last.limit, start) < 0) union.push({ start, limit });
+    else if (compareBytes(last.limit, limit) < 0) last.limit = limit;
+  }
+  return union;
 }
 
 /** The blocks of one file that may have keys of `range`. */
@@ -84,7 +108,7 @@ function tombstoneBytesIn(section: Section, number: number, { start, limit }: St
   for (let at = 0; at < block.count; at++) {
     section.load(row, block, at);
     if (row.compareKey(start) >= 0 && row.compareKey(limit) < 0 && !isTombstoneAt(row.bytes, row.keyEnd))
-      bytes += 2 * (row.keyEnd - row.keyStart) + deletionOverheadBytes;
+      bytes += tombstoneBytesAt(row);
   }
   return bytes;
 }

@@ -70,6 +70,7 @@ import { BlockCache } from "./run/block-cache.ts";
 import { RunDirectory, type StoreEnv } from "./run/run-directory.ts";
 import type { Table } from "./run/table.ts";
 import { type StoreSettings, settingsOf } from "./settings.ts";
+import { tombstoneBytesOf } from "./space-needs.ts";
 import { destroyDirectory, openStoreDirectory } from "./store-directory.ts";
 import type { WriteBatch } from "./write-batch.ts";
 
@@ -681,6 +682,11 @@ export class Store {
       spaceRatio,
       mergeDebtBytes,
     };
+  }
+
+  /** Estimates what a deletion of `ranges` writes. Throws as `get` does. */
+  tombstoneBytesOf(ranges: readonly StoreRange[]): number {
+    return tombstoneBytesOf(this.#layersOf(undefined), ranges);
   }
 
   /** Estimates the bytes on disk for each range of keys. Unflushed writes are not included. */

@@ -1,10 +1,7 @@
 import type { LogCommand } from "../kv/command.ts";
-import type { KeyRange } from "../kv/key-range.ts";
 import { mustFail } from "../kv/lease/lease-memory.ts";
-import { changedBytesMax } from "../kv/state-limits.ts";
 import type { Transaction, TxnOperation } from "../kv/transaction/transaction.ts";
 import { equalBytes, toUtf8 } from "../lib/bytes.ts";
-import type { DiskSpace } from "../replica/space/disk-space.ts";
 import type { Work } from "../replica/space/space-rules.ts";
 
 /** Kubernetes' API server puts a revision, as digits, under this key before each compaction, and stops if that fails. */
@@ -52,20 +49,8 @@ export function longestNameOf(command: LogCommand | TxnOperation): number {
   return longest;
 }
 
-/** Returns what a command writes from the present state: tombstones for ranges, and the values that its puts keep. */
-export function storedBytesOf(command: LogCommand, work: Work, space: DiskSpace): number {
-  if (command.type !== "transaction" || !writesFromState(command)) return 0;
-  const ranges: KeyRange[] = [];
-  let copiedBytes = 0;
-  for (const each of operationsOf(command.transaction))
-    if (each.type === "delete-range" || each.type === "clear") ranges.push(each.range);
-    else if (each.type === "put" && each.value === undefined && work === "data")
-      copiedBytes += space.copiedBytesOf(each.key);
-  return Math.min(copiedBytes, changedBytesMax) + space.tombstoneBytesOf(ranges);
-}
-
-/** Lets the usual transactions pass without an allocation. */
-function writesFromState(operation: TxnOperation): boolean {
+/** Whether an operation writes bytes that are not in it: tombstones for a range, or a value that a put keeps. */
+export function writesFromState(operation: TxnOperation): boolean {
   if (operation.type === "put") return operation.value === undefined;
   if (operation.type !== "transaction")
     return operation.type === "delete-range" || operation.type === "clear";
@@ -80,7 +65,7 @@ function precedesCompaction({ ifTrue, ifFalse }: Transaction): boolean {
   return onlyReads && put.value !== undefined && put.value.length <= compactionValueBytesMax;
 }
 
-function operationsOf({ ifTrue, ifFalse }: Transaction): TxnOperation[] {
+export function operationsOf({ ifTrue, ifFalse }: Transaction): TxnOperation[] {
   return [...ifTrue, ...ifFalse].flatMap((each) =>
     each.type === "transaction" ? operationsOf(each.transaction) : each,
   );

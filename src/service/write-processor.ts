@@ -19,10 +19,11 @@ import type { Caller, Proposer } from "./caller.ts";
 import { type KeyCommand, type Problem, sizeProblemOf } from "./command-limits.ts";
 import { LargeWrites } from "./large-writes.ts";
 import { LeaseAdmission } from "./lease-admission.ts";
-import { longestNameOf, nameBytesOf, storedBytesOf, workOf } from "./needs-space.ts";
+import { workOf } from "./needs-space.ts";
 import { RenewalBatch } from "./renewal-batch.ts";
 import { RenewalForecast } from "./renewal-forecast.ts";
-import { busyText, freeingSpace, type RequestContext, roleChanged } from "./request-context.ts";
+import { busyText, type RequestContext, roleChanged } from "./request-context.ts";
+import { SpaceAdmission } from "./space-admission.ts";
 import { type Waiter, Waiters } from "./waiters.ts";
 
 const leaderBusyText = "The leader transfers its leadership, or too many writes wait; try again in a moment";
@@ -35,6 +36,7 @@ export class WriteProcessor {
   readonly #forecast: RenewalForecast;
   readonly large: LargeWrites;
   readonly #leases: LeaseAdmission;
+  readonly #space: SpaceAdmission;
   /** The renewals of leases that have arrived in this iteration of the event loop, and are not proposed yet. */
   #renewals: RenewalBatch | undefined;
   /** The number of lease renewal requests that are not answered yet. */
@@ -47,6 +49,7 @@ export class WriteProcessor {
     this.#requests = requests;
     this.#forecast = new RenewalForecast(replica.machine);
     this.large = new LargeWrites(replica.clock, replica.driver);
+    this.#space = new SpaceAdmission(replica);
     this.#leases = new LeaseAdmission(replica);
   }
 
@@ -90,7 +93,7 @@ export class WriteProcessor {
       this.#roleProblemOf(command, login) ??
       this.#problemOf(command, bytes.length) ??
       this.#leases.problemOf(command) ??
-      this.#spaceProblemOf(command, bytes.length);
+      this.#space.problemOf(command, bytes.length);
     if (problem !== undefined) return caller.refused(problem.status, problem.text);
     if (command.type === "renew") return this.#renew(caller, command);
     // A revocation must not overtake the renewals that have arrived before it.
@@ -100,6 +103,7 @@ export class WriteProcessor {
     if (index === undefined) return;
     this.#forecast.commandProposed(index, command);
     this.#leases.proposed(index, command);
+    this.#space.proposed(index, bytes.length);
     if (command.type === "role" && command.record.role === "primary") this.#promotionIndex = index;
   }
 
@@ -272,17 +276,6 @@ export class WriteProcessor {
     if (quota.isExceeded && workOf(command, this.#replica.time.wallMs) === "data")
       return { status: "ErrQuota", text: quota.problem };
     return sizeProblemOf(command, bytes, config.limits);
-  }
-
-  /** Takes the disk space for a command that is about to be proposed, or returns why there is none. */
-  #spaceProblemOf(command: KeyCommand, bytes: number): Problem | undefined {
-    const { space, time, clusterSpace } = this.#replica;
-    const work = workOf(command, time.wallMs);
-    const storedBytes = storedBytesOf(command, work, space);
-    const verdict = space.admit(work, bytes, nameBytesOf(command), longestNameOf(command), storedBytes);
-    if (verdict === "now") return undefined;
-    const text = clusterSpace.refusalOf(work, verdict);
-    return text === undefined ? freeingSpace : { status: "ErrQuota", text };
   }
 
   /**

@@ -3,6 +3,8 @@ import type { FileSystemStatus } from "../../api/status.ts";
 
 const kibibyte = 1024;
 const mebibyte = 1024 * kibibyte;
+/** With this much headroom, a member measures seldom, and does not look up what a command will write. */
+export const plentyBytes = 4096 * mebibyte;
 /** A row takes this many times its size in a table file, because pages are not full. */
 const flushFactor = 1.25;
 /** A tombstone takes as much, and the part of the reserve for a merge grows with the store. */
@@ -68,7 +70,7 @@ export function budgetOf(share: Share, usage: SpaceUsage): Budget {
   const [log, store] = [Number(holds !== "store"), Number(holds !== "log")];
   const { logBytes, storeBytes, pinnedBytes, preparedBytes, unloggedBytes, unflushedBytes } = usage;
   const offeredBytes = freeBytes + log * logBytes + store * (storeBytes + pinnedBytes + preparedBytes);
-  const unitBytes = within(offeredBytes / 128, 32 * kibibyte, 128 * mebibyte);
+  const unitBytes = unitBytesOn(offeredBytes);
   const costPerByte = log + store * flushFactor;
   const flushBytes = store * Math.max(0, flushFactor * unflushedBytes - preparedBytes);
   const unpromisedBytes = freeBytes - flushBytes - costPerByte * unloggedBytes;
@@ -104,6 +106,10 @@ export function budgetOf(share: Share, usage: SpaceUsage): Budget {
 /** Whether a disk offers at least nine tenths of `offeredBytes`, and so does not count as smaller. */
 export function isEqualTo(offeredBytes: number): (otherBytes: number) => boolean {
   return (otherBytes) => otherBytes >= 0.9 * offeredBytes;
+}
+
+export function unitBytesOn(offeredBytes: number): number {
+  return within(offeredBytes / 128, 32 * kibibyte, 128 * mebibyte);
 }
 
 /** Returns what small deletions may spend once beyond their part. It must fit into a memtable that cannot be flushed. */

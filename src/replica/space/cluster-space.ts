@@ -7,6 +7,7 @@ import { method } from "../../rpc/method.ts";
 import { idleMeasureMs } from "./disk-space.ts";
 import { LogRetention, type LogRetentionParts } from "./log-retention.ts";
 import { logFullLevel, PeerDisks } from "./peer-disks.ts";
+import { SmallerVoters } from "./smaller-voters.ts";
 import type { SpaceVerdict, Work } from "./space-rules.ts";
 import { hasClearlyMore } from "./standing.ts";
 
@@ -37,6 +38,7 @@ export class ClusterSpace {
   isLeftBehind = false;
   readonly peers: PeerDisks;
   readonly retention: LogRetention;
+  readonly smallerVoters: SmallerVoters;
   readonly #replica: Neighbours;
   #toldAtMs = Number.NEGATIVE_INFINITY;
   #offeredAtMs = Number.NEGATIVE_INFINITY;
@@ -46,6 +48,7 @@ export class ClusterSpace {
     this.#replica = replica;
     this.peers = new PeerDisks(replica);
     this.retention = new LogRetention(replica, this.peers);
+    this.smallerVoters = new SmallerVoters(replica, this.peers);
   }
 
   get status(): DiskStatus {
@@ -82,7 +85,11 @@ export class ClusterSpace {
   tick(): void {
     const { space, driver } = this.#replica;
     this.peers.tick();
-    if (space.isMeasured) this.retention.tick(this.#replica.clock.monotonicMs());
+    if (space.isMeasured) {
+      const nowMs = this.#replica.clock.monotonicMs();
+      this.retention.tick(nowMs);
+      this.smallerVoters.tick(nowMs);
+    }
     const isOut = space.isShort && !driver.isRetired && this.#mayBeLeftBehind();
     // If all disks fill at once, an election may fail for good. So wait until the others have measured theirs again.
     driver.avoidsLeading = isOut && this.#mayBeLeftBehind(space.shortSinceMs! + idleMeasureMs);

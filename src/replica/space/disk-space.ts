@@ -2,8 +2,6 @@ import type { DiskStatus, FileSystemStatus } from "../../api/status.ts";
 import type { FileSystemSpace } from "../../env/disk/file-systems.ts";
 import type { Env } from "../../env/env.ts";
 import { changesKeys } from "../../kv/command.ts";
-import type { KeyRange } from "../../kv/key-range.ts";
-import type { Bytes } from "../../lib/bytes.ts";
 import type { Entry } from "../../raft/types.ts";
 import { defaultLogOptions } from "../../raftlog/log-options.ts";
 import type { MemberParts } from "../member-parts.ts";
@@ -15,7 +13,7 @@ import { heldBytesOn, shareOf } from "./standing.ts";
 import { edgeCopies, UsageGauge } from "./usage-gauge.ts";
 
 interface Neighbours extends MemberParts {
-  readonly clusterSpace: { readonly peers: PeerDisks };
+  readonly clusterSpace: { readonly peers: PeerDisks; readonly smallerVoters: { readonly areAny: boolean } };
   readonly quota: { readonly hasGarbage: boolean };
 }
 
@@ -31,8 +29,7 @@ interface FileSystem {
   count: number;
 }
 
-/** With this much headroom, or while nothing is written, free space is measured only once in `idleMeasureMs`. */
-const plentyBytes = 4 * 1024 ** 3;
+/** With plenty of headroom, or while nothing is written, free space is measured only once in `idleMeasureMs`. */
 export const idleMeasureMs = 1_000;
 /** What the log and the store add to each command. */
 const commandOverheadBytes = 64;
@@ -122,15 +119,9 @@ export class DiskSpace {
     return this.isTight && this.#replica.persister.bytes > 2 * this.#segmentBytes;
   }
 
-  /** Returns what a deletion of `ranges` writes. That takes reads, so it is 0 while a deletion of all keys would fit. */
-  tombstoneBytesOf(ranges: readonly KeyRange[]): number {
-    const fitsAnyway = this.#ledger.state.limits.deletion > 2 * this.#replica.store.state.runs.fileBytes;
-    return fitsAnyway ? 0 : this.#gauge.tombstoneBytesOf(ranges);
-  }
-
-  /** Returns what a put that keeps the value of `key` writes again. That takes a read, so it is 0 with plenty of space. */
-  copiedBytesOf(key: Bytes): number {
-    return this.#hasPlenty ? 0 : this.#gauge.valueBytesOf(key);
+  /** Whether `admit` needs `storedBytes`, which take reads to find. */
+  get needsStoredBytes(): boolean {
+    return !this.#hasPlenty || this.#replica.clusterSpace.smallerVoters.areAny;
   }
 
   get lackingBytes(): number {
@@ -282,7 +273,7 @@ export class DiskSpace {
   }
 
   get #hasPlenty(): boolean {
-    return this.#budgets.every(({ headroomBytes }) => headroomBytes > plentyBytes);
+    return this.#budgets.every(({ headroomBytes }) => headroomBytes > sizes.plentyBytes);
   }
 
   get #segmentBytes(): number {

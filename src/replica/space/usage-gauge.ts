@@ -1,14 +1,7 @@
-import type { KeyRange } from "../../kv/key-range.ts";
-import { expiryPrefix, userKey, userKeysEnd } from "../../kv/keys.ts";
+import { expiryPrefix } from "../../kv/keys.ts";
 import { approximateSize } from "../../leveldb/properties.ts";
 import type { Run } from "../../leveldb/run/run.ts";
-import {
-  deletionBytesOf,
-  manifestBytesOf,
-  mergeBytesOf,
-  tombstoneBytesOf,
-} from "../../leveldb/space-needs.ts";
-import type { Bytes } from "../../lib/bytes.ts";
+import { deletionBytesOf, manifestBytesOf, mergeBytesOf } from "../../leveldb/space-needs.ts";
 import { KvraftError } from "../../lib/error.ts";
 import type { MemberParts } from "../member-parts.ts";
 import type { SpaceUsage } from "./budget.ts";
@@ -84,23 +77,10 @@ export class UsageGauge {
     this.#edges = this.#edges.filter(({ index }) => index > store.applied.index);
     return this.#edges.reduce((sum, { bytes }) => sum + bytes, 0);
   }
-
-  tombstoneBytesOf(ranges: readonly KeyRange[]): number {
-    const { runs } = this.#replica.store.state.runs;
-    const stored = ranges.map(({ start, end }) => ({
-      start: userKey(start),
-      limit: end === undefined ? userKeysEnd : userKey(end),
-    }));
-    return orZeroIfCorrupt(() => tombstoneBytesOf(runs, stored));
-  }
-
-  valueBytesOf(key: Bytes): number {
-    return orZeroIfCorrupt(() => this.#replica.store.getHead(userKey(key))?.valueBytes ?? 0);
-  }
 }
 
 /** Returns the estimate, or 0 if a file is corrupt. The next command that reads that file reports the corruption. */
-function orZeroIfCorrupt(estimate: () => number): number {
+export function orZeroIfCorrupt(estimate: () => number): number {
   try {
     return estimate();
   } catch (error) {

@@ -146,6 +146,46 @@ test.each([1, 10])("a disk that puts have filled by keeping the values of %d key
   });
 });
 
+test("a put that keeps a value is charged for it before that value is applied", () => {
+  const world = newWorld(1);
+  world.run(async (client) => {
+    const calls = [
+      client.put("k", "v".repeat(200_000)),
+      ...Array.from({ length: 100 }, () => client.expire("k", 3_600_000)),
+    ];
+    expect(await Promise.all(calls.map(failureOf))).toContainEqual(
+      expect.objectContaining({ code: "ErrQuota" }),
+    );
+    await world.sleep(3000);
+    expect(replicaOf(world.machines[0]).store.waitsForSpace.has("flush")).toBe(false);
+  });
+});
+
+test("a leader with a larger disk admits only what its followers can write, also of names in its memtable", () => {
+  const world = new SpaceWorld(1, () => {}, { layout: "own disks", members: 3, diskBytes: 32 * diskBytes });
+  world.run(async (client) => {
+    await Promise.all(
+      Array.from({ length: 600 }, (_, at) => client.put(`k/${at % 30}/${at}`.padEnd(1000, "n"), "")),
+    );
+    await client.put("large", "v".repeat(900_000));
+    for (const machine of world.machines.filter(({ server }) => !server.isLeader)) {
+      await new Promise((done) => replicaOf(machine).quota.reclaim(done));
+      fill(machine, replicaOf(machine).store.state.runs.fileBytes + 1_200_000);
+      machine.restart("kill", 100);
+      await world.sleep(3000);
+    }
+    for (const call of [client.deleteRange({ prefix: "k/" }), client.expire("large", 3_600_000)].map(
+      failureOf,
+    ))
+      expect(await call).toMatchObject({
+        code: "ErrQuota",
+        message: expect.stringContaining("the other voters"),
+      });
+    await client.deleteRange({ prefix: "k/10/" });
+    await client.put("small", "value");
+  });
+});
+
 test("a deletion whose tombstones do not fit is refused, and a smaller one passes", () => {
   const world = newWorld(1);
   const [machine] = world.machines;

@@ -1,0 +1,77 @@
+import type { LogCommand } from "../kv/command.ts";
+import { userKey, userKeysEnd } from "../kv/keys.ts";
+import { changedBytesMax } from "../kv/state-limits.ts";
+import type { Transaction } from "../kv/transaction/transaction.ts";
+import type { StoreRange } from "../leveldb/properties.ts";
+import type { Index } from "../raft/types.ts";
+import type { Replica } from "../replica/replica.ts";
+import type { Work } from "../replica/space/space-rules.ts";
+import { orZeroIfCorrupt } from "../replica/space/usage-gauge.ts";
+import type { Problem } from "./command-limits.ts";
+import { longestNameOf, nameBytesOf, operationsOf, workOf, writesFromState } from "./needs-space.ts";
+import { freeingSpace } from "./request-context.ts";
+
+/** Smaller values are not worth tracking until they are applied. */
+const trackedBytesMin = 4096;
+
+const noSpaceAtVoters: Problem = {
+  status: "ErrQuota",
+  text: "The disks of the other voters have no space for this command; change fewer keys at a time, and compact in between",
+};
+
+/** Takes the disk space for the commands that a leader is about to propose. */
+export class SpaceAdmission {
+  readonly #replica: Replica;
+  /** What the last admitted command writes beyond its entry. */
+  #storedBytes = 0;
+  /** The largest value that a key may get from the entries up to `index`. The store does not show it yet. */
+  readonly #unapplied = { bytes: 0, index: 0 };
+
+  constructor(replica: Replica) {
+    this.#replica = replica;
+  }
+
+  /** Takes the space for a command of this size, or returns why there is none. */
+  problemOf(command: LogCommand, bytes: number): Problem | undefined {
+    const { space, time, clusterSpace } = this.#replica;
+    const work = workOf(command, time.wallMs);
+    this.#storedBytes = 0;
+    if (command.type === "transaction" && writesFromState(command) && space.needsStoredBytes) {
+      this.#storedBytes = this.#storedBytesOf(command.transaction, work);
+      const atVoters = clusterSpace.smallerVoters.verdictOn(work, this.#storedBytes);
+      if (atVoters !== "now") return atVoters === "soon" ? freeingSpace : noSpaceAtVoters;
+    }
+    const verdict = space.admit(work, bytes, nameBytesOf(command), longestNameOf(command), this.#storedBytes);
+    if (verdict === "now") return undefined;
+    const text = clusterSpace.refusalOf(work, verdict);
+    return text === undefined ? freeingSpace : { status: "ErrQuota", text };
+  }
+
+  /** Called when the command that `problemOf` has just admitted is in the log. */
+  proposed(index: Index, bytes: number): void {
+    if (this.#storedBytes > 0) this.#replica.clusterSpace.smallerVoters.proposed(index, this.#storedBytes);
+    if (bytes < trackedBytesMin) return;
+    this.#unapplied.bytes = Math.max(bytes, this.#unappliedBytes);
+    this.#unapplied.index = index;
+  }
+
+  get #unappliedBytes(): number {
+    return this.#unapplied.index > this.#replica.driver.applied.index ? this.#unapplied.bytes : 0;
+  }
+
+  #storedBytesOf(transaction: Transaction, work: Work): number {
+    const { store } = this.#replica;
+    const ranges: StoreRange[] = [];
+    let keptBytes = 0;
+    for (const each of operationsOf(transaction))
+      if (each.type === "delete-range" || each.type === "clear") {
+        const { start, end } = each.range;
+        ranges.push({ start: userKey(start), limit: end === undefined ? userKeysEnd : userKey(end) });
+      } else if (each.type === "put" && each.value === undefined && work === "data")
+        keptBytes += Math.max(
+          this.#unappliedBytes,
+          orZeroIfCorrupt(() => store.getHead(userKey(each.key))?.valueBytes ?? 0),
+        );
+    return Math.min(keptBytes, changedBytesMax) + orZeroIfCorrupt(() => store.tombstoneBytesOf(ranges));
+  }
+}
