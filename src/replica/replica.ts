@@ -194,7 +194,7 @@ export class Replica extends MemberContext {
     if (this.members.isRemoved(identity.nodeId)) this.#wasRemoved("its own log says so");
   }
 
-  /** The role by which this member answers reads, watches and probes. */
+  /** The role by which this member answers clients and probes. */
   get servedRole(): RoleRecord {
     return this.dueFence ?? this.machine.role;
   }

@@ -108,13 +108,13 @@ export class WriteProcessor {
   }
 
   #roleProblemOf(command: LogCommand, login: Login | undefined): Problem | undefined {
-    const { machine, driver } = this.#replica;
+    const { servedRole, driver } = this.#replica;
     if (!needsPrimary(command, login?.principal)) return undefined;
     // Lease renewals are exempt from `writeRefusal`, because a delayed renewal could lose its lease.
-    if (machine.role.role === "primary")
+    if (servedRole.role === "primary")
       return command.type === "renew" ? undefined : this.#requests.standby().writeRefusal;
     // A follower may have applied the promotion before this leader, and sends writes from then on.
-    return driver.applied.index < this.#promotionIndex ? roleChanged : roleRefusalOf(machine.role);
+    return driver.applied.index < this.#promotionIndex ? roleChanged : roleRefusalOf(servedRole);
   }
 
   /**

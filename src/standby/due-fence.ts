@@ -1,18 +1,21 @@
 import { singleFlight } from "../env/tasks/single-flight.ts";
 import type { StandbyHost } from "./host.ts";
 import { judgePrimary } from "./primary-verdict.ts";
-import { type StandbySource, stateOrFailureOf } from "./source.ts";
+import { SourceError, type SourceState, type StandbySource, stateOrFailureOf } from "./source.ts";
 
 const probeEveryMs = 2_000;
 
 /**
  * A primary on full disks serves reads and watches, but cannot commit its own fence after a failover. So each of its members
- * asks the other site itself, and acts as fenced until the cluster commits again. Then `Probing` decides.
+ * asks the other site itself, and acts as fenced from then on. As the leader, it
+ * commits that fence when it can (`Probing`).
  */
 export class DueFence {
   readonly #host: StandbyHost;
   readonly #source: StandbySource;
   readonly #becameDue: () => void;
+  /** The answer that has made the fence due. Only a newer answer or role record takes the fence back, never silence. */
+  #found: SourceState | undefined;
   #probedAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(host: StandbyHost, source: StandbySource, becameDue: () => void) {
@@ -22,23 +25,16 @@ export class DueFence {
   }
 
   tick(): void {
-    const { replica, env } = this.#host;
-    if (!this.#isStalledPrimary) replica.dueFence = undefined;
-    else if (!replica.dueFence && env.clock.monotonicMs() - this.#probedAtMs >= probeEveryMs)
+    this.judge();
+    if (this.#mustAsk && this.#host.env.clock.monotonicMs() - this.#probedAtMs >= probeEveryMs)
       void this.#probe();
   }
 
-  /** A member without a leader may just be cut off from a cluster that commits. */
-  get #isStalledPrimary(): boolean {
-    const { machine, raft, time } = this.#host.replica;
-    return machine.role.role === "primary" && raft.leader !== undefined && time.isStalled;
-  }
-
-  readonly #probe = singleFlight(async (): Promise<void> => {
-    const { replica, env, config, log, scope } = this.#host;
-    const found = await stateOrFailureOf(this.#source);
-    this.#probedAtMs = env.clock.monotonicMs();
-    if (scope.isClosed || !this.#isStalledPrimary) return;
+  /** Sets `Replica.dueFence`. Call this after each change of the role record. */
+  judge(): void {
+    const found = this.#found;
+    if (found === undefined) return;
+    const { replica, config, log } = this.#host;
     const [record, { clusterId }, settings] = [replica.machine.role, replica.identity, config.standby!];
     const { fields } = judgePrimary({
       clusterId,
@@ -48,13 +44,31 @@ export class DueFence {
       isStarting: true,
       isFollowed: false,
     });
-    if (fields.role !== "fenced") return;
-    replica.dueFence = { ...record, ...fields };
-    replica.driver.schedule();
-    this.#becameDue();
+    const wasDue = replica.dueFence !== undefined;
+    replica.dueFence =
+      record.role === "primary" && fields.role === "fenced" ? { ...record, ...fields } : undefined;
+    if (replica.dueFence === undefined) this.#found = undefined;
+    if (replica.dueFence === undefined || wasDue) return;
     log(
       "warn",
       `${settings.of} has replaced this cluster, which cannot commit; this member ends its reads and watches`,
     );
+    replica.driver.schedule();
+    this.#becameDue();
+  }
+
+  /** A member without a leader may just be cut off from a cluster that commits. */
+  get #mustAsk(): boolean {
+    const { machine, raft, time } = this.#host.replica;
+    if (this.#found !== undefined) return true;
+    return machine.role.role === "primary" && raft.leader !== undefined && time.isStalled;
+  }
+
+  readonly #probe = singleFlight(async (): Promise<void> => {
+    const found = await stateOrFailureOf(this.#source);
+    this.#probedAtMs = this.#host.env.clock.monotonicMs();
+    if (found instanceof SourceError || this.#host.scope.isClosed || !this.#mustAsk) return;
+    this.#found = found;
+    this.judge();
   });
 }

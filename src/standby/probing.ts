@@ -60,7 +60,11 @@ export class Probing extends LeaderTask {
       this.succeeded();
       return urgentProbeEveryMs;
     }
-    return this.#probeAsPrimary();
+    const { dueFence } = this.host.replica;
+    if (dueFence === undefined) return this.#probeAsPrimary();
+    const { role, other, attempt, trouble, version } = dueFence;
+    await this.#commit({ role, other, attempt, trouble }, version);
+    return urgentProbeEveryMs;
   }
 
   /** Probes the other site, and carries out the verdict. Resolves with the pause before the next probe. */
@@ -73,7 +77,7 @@ export class Probing extends LeaderTask {
     const isRefused = !isAnswered && found.trouble.kind !== "unreachable";
     if (!isRefused) this.#followedAtMs = this.scope.clock.monotonicMs();
     const isFollowed = isRefused && (await this.#isFollowed());
-    if (this.scope.isClosed) return probeEveryMs;
+    if (this.scope.isClosed || replica.dueFence !== undefined) return urgentProbeEveryMs;
     const { fields, warning } = judgePrimary({
       ...{ record, found, isFollowed },
       clusterId: replica.identity.clusterId,

@@ -289,6 +289,7 @@ export class Standby {
     const isForced = this.#seen.role === "fenced" && record.role === "primary" && record.other !== undefined;
     if (record.role === "following" || isForced) this.#sourceSide.forget();
     this.#seen = record;
+    this.#dueFence?.judge();
     this.#announce();
   }
 

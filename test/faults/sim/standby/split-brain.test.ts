@@ -210,6 +210,21 @@ test("a primary that only serves reads on full disks allows a failover, then ser
     await world.until("it is fenced", () => a.record.role === "fenced");
   }));
 
+test("a fence that could not be committed outlasts an election and the loss of the other site", () =>
+  withPair(3, async ({ world, a, b, force }) => {
+    await world.sleep(70_000);
+    for (const { weather } of a.machines) weather.isFull = true;
+    void outcomeOf(a.client().put("large", "v".repeat(600_000)));
+    await force(b);
+    await world.sleep(10_000);
+    b.crash();
+    a.leader.crash();
+    await world.sleep(3000);
+    for (const { weather } of a.machines) weather.isFull = false;
+    expect(await outcomeOf(a.client(patient).put("k", "v"))).toBe("ErrFenced");
+    await world.until("it is fenced", () => a.record.role === "fenced");
+  }));
+
 test.each([1, 3])("a primary of %d members that was paused during a failover fences itself", (size) =>
   withPair(size, async ({ world, a, b, force }) => {
     const client = a.client({ timeoutMs: 60_000 });
