@@ -42,7 +42,7 @@ export class Promotion {
   /** Builds the promotion plan. `isReached` is true if a voter reaches the other cluster although the leader does not. */
   async #examine(): Promise<{ readonly plan: PromotionPlan; readonly isReached: boolean }> {
     await this.#host.catchUp();
-    const { machine, members } = this.#host.replica;
+    const { machine, members, quota } = this.#host.replica;
     const record = this.#record;
     const { role, epoch, other, attempt } = record;
     const { found, probes } =
@@ -68,6 +68,9 @@ export class Promotion {
           ? [`${missing} of its servers have not become voters yet, so it bears fewer failures`]
           : []),
         ...(obstacle === undefined || role === "primary" ? [] : this.#warningsOfForce(record, found, probes)),
+        ...(role !== "primary" && quota.isExceeded
+          ? [`as the primary, it would refuse new data. ${quota.problem}`]
+          : []),
         ...risks,
       ],
     };

@@ -104,7 +104,8 @@ test.each([
     const fillLog = async () => {
       // The holders go on renewing meanwhile, because filling 8 MiB outlasts their leases.
       const untilMs = performance.now() + 2000;
-      while (performance.now() < untilMs && (await sendLargeUpkeep(client, 5_000, quick))) await Bun.sleep(20);
+      while (performance.now() < untilMs && (await sendLargeUpkeep(client, 5_000, quick)))
+        await Bun.sleep(20);
       await Promise.allSettled(leases.map((lease) => client.leases.renew(lease, quick)));
       return (await cluster.status()).some(({ disk }) => disk?.waits === "log");
     };

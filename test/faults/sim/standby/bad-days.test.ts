@@ -112,6 +112,9 @@ test("a standby over its quota applies what the source has committed, and so get
         Uint8Array.from({ length: 100_000 }, () => world.prng.int(0, 255)),
       );
     await world.until("it is over its quota", isOver);
+    expect((await b.leader.member.standby.ask({ type: "plan" })).warnings.join()).toContain(
+      "would refuse new data",
+    );
     await client.deleteRange({ prefix: "junk/" });
     await client.compact();
     await caughtUp();
