@@ -1,4 +1,5 @@
 import { singleFlight } from "../env/tasks/single-flight.ts";
+import type { ClusterStart } from "./cluster-start.ts";
 import type { StandbyHost } from "./host.ts";
 import { judgePrimary } from "./primary-verdict.ts";
 import { SourceError, type SourceState, type StandbySource, stateOrFailureOf } from "./source.ts";
@@ -13,12 +14,14 @@ const probeEveryMs = 2_000;
 export class DueFence {
   readonly #host: StandbyHost;
   readonly #source: StandbySource;
+  readonly #start: ClusterStart;
   readonly #becameDue: () => void;
   /** The answer that has made the fence due. Only a newer answer or role record takes the fence back, never silence. */
   #found: SourceState | undefined;
   #probedAtMs = Number.NEGATIVE_INFINITY;
 
-  constructor(host: StandbyHost, source: StandbySource, becameDue: () => void) {
+  constructor(host: StandbyHost, source: StandbySource, start: ClusterStart, becameDue: () => void) {
+    this.#start = start;
     this.#becameDue = becameDue;
     this.#host = host;
     this.#source = source;
@@ -67,7 +70,10 @@ export class DueFence {
   readonly #probe = singleFlight(async (): Promise<void> => {
     const found = await stateOrFailureOf(this.#source);
     this.#probedAtMs = this.#host.env.clock.monotonicMs();
-    if (found instanceof SourceError || this.#host.scope.isClosed || !this.#mustAsk) return;
+    if (found instanceof SourceError || this.#host.scope.isClosed) return;
+    // A member that was paused sees a stall too. As for any fence, no other member may have kept serving.
+    if (this.#found === undefined && !(await this.#start.isWholeCluster())) return;
+    if (this.#host.scope.isClosed) return;
     this.#found = found;
     this.judge();
   });

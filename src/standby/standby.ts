@@ -58,7 +58,7 @@ export class Standby {
     this.#start = new ClusterStart(host);
     this.#dueFence =
       source && host.config.standby?.kind === "kvraft"
-        ? new DueFence(host, source, () => this.#announce())
+        ? new DueFence(host, source, this.#start, () => this.#announce())
         : undefined;
     this.#sourceSide = new SourceSide(host);
     this.#promotion = new Promotion(host, {

@@ -225,6 +225,25 @@ test("a fence that could not be committed outlasts an election and the loss of t
     await world.until("it is fenced", () => a.record.role === "fenced");
   }));
 
+test("a paused follower that alone reaches the copy of a drill does not act as fenced", () =>
+  withPair(3, async ({ world, a, b, cut, force }) => {
+    await world.sleep(70_000);
+    cut("drop");
+    await force(b);
+    world.net.healAll();
+    const follower = a.machines.find((machine) => machine !== a.leader);
+    world.between(
+      a.machines.filter((machine) => machine !== follower),
+      b.machines,
+      (from, to) => world.net.cut(from, to, "drop"),
+    );
+    for (let pauseMs = 6000; pauseMs < 14_000; pauseMs += 1010) {
+      follower.process.pause(pauseMs);
+      await world.sleep(pauseMs + 3000);
+      expect(follower.member.standby.servedRole.role).toBe("primary");
+    }
+  }));
+
 test.each([1, 3])("a primary of %d members that was paused during a failover fences itself", (size) =>
   withPair(size, async ({ world, a, b, force }) => {
     const client = a.client({ timeoutMs: 60_000 });
