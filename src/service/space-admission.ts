@@ -5,6 +5,7 @@ import type { Transaction } from "../kv/transaction/transaction.ts";
 import type { StoreRange } from "../leveldb/properties.ts";
 import type { Index } from "../raft/types.ts";
 import type { Replica } from "../replica/replica.ts";
+import { tombstoneFactor } from "../replica/space/budget.ts";
 import type { Work } from "../replica/space/space-rules.ts";
 import { orZeroIfCorrupt } from "../replica/space/usage-gauge.ts";
 import type { Problem } from "./command-limits.ts";
@@ -16,14 +17,12 @@ const trackedBytesMin = 4096;
 
 const noSpaceAtVoters: Problem = {
   status: "ErrQuota",
-  text: "The disks of the other voters have no space for this command; change fewer keys at a time, and compact in between",
+  text: "The disks of the other voters have no space for this command; change less at a time, or delete keys and compact",
 };
 
 /** Takes the disk space for the commands that a leader is about to propose. */
 export class SpaceAdmission {
   readonly #replica: Replica;
-  /** What the last admitted command writes beyond its entry. */
-  #storedBytes = 0;
   /** The largest value that a key may get from the entries up to `index`. The store does not show it yet. */
   readonly #unapplied = { bytes: 0, index: 0 };
 
@@ -35,21 +34,24 @@ export class SpaceAdmission {
   problemOf(command: LogCommand, bytes: number): Problem | undefined {
     const { space, time, clusterSpace } = this.#replica;
     const work = workOf(command, time.wallMs);
-    this.#storedBytes = 0;
-    if (command.type === "transaction" && writesFromState(command) && space.needsStoredBytes) {
-      this.#storedBytes = this.#storedBytesOf(command.transaction, work);
-      const atVoters = clusterSpace.smallerVoters.verdictOn(work, this.#storedBytes);
-      if (atVoters !== "now") return atVoters === "soon" ? freeingSpace : noSpaceAtVoters;
-    }
-    const verdict = space.admit(work, bytes, nameBytesOf(command), longestNameOf(command), this.#storedBytes);
-    if (verdict === "now") return undefined;
+    const { smallerVoters } = clusterSpace;
+    const nameBytes = nameBytesOf(command);
+    const isIndirect = command.type === "transaction" && writesFromState(command) && space.needsStoredBytes;
+    const storedBytes = isIndirect ? this.#storedBytesOf(command.transaction, work) : 0;
+    // New data is in the log and in the store for a while.
+    const dataBytes = work === "data" ? bytes + tombstoneFactor * (bytes + nameBytes) : 0;
+    const votersBytes = smallerVoters.areNeeded ? dataBytes + tombstoneFactor * storedBytes : 0;
+    const atVoters =
+      votersBytes > 0 ? smallerVoters.verdictOn(work === "data" ? work : "deletion", votersBytes) : "now";
+    if (atVoters !== "now") return atVoters === "soon" ? freeingSpace : noSpaceAtVoters;
+    const verdict = space.admit(work, bytes, nameBytes, longestNameOf(command), storedBytes);
+    if (verdict === "now") return void smallerVoters.admitted(votersBytes);
     const text = clusterSpace.refusalOf(work, verdict);
     return text === undefined ? freeingSpace : { status: "ErrQuota", text };
   }
 
-  /** Called when the command that `problemOf` has just admitted is in the log. */
+  /** Called when a command of this size is in the log. */
   proposed(index: Index, bytes: number): void {
-    if (this.#storedBytes > 0) this.#replica.clusterSpace.smallerVoters.proposed(index, this.#storedBytes);
     if (bytes < trackedBytesMin) return;
     this.#unapplied.bytes = Math.max(bytes, this.#unappliedBytes);
     this.#unapplied.index = index;

@@ -13,7 +13,10 @@ import { heldBytesOn, shareOf } from "./standing.ts";
 import { edgeCopies, UsageGauge } from "./usage-gauge.ts";
 
 interface Neighbours extends MemberParts {
-  readonly clusterSpace: { readonly peers: PeerDisks; readonly smallerVoters: { readonly areAny: boolean } };
+  readonly clusterSpace: {
+    readonly peers: PeerDisks;
+    readonly smallerVoters: { readonly areNeeded: boolean };
+  };
   readonly quota: { readonly hasGarbage: boolean };
 }
 
@@ -121,7 +124,7 @@ export class DiskSpace {
 
   /** Whether `admit` needs `storedBytes`, which take reads to find. */
   get needsStoredBytes(): boolean {
-    return !this.#hasPlenty || this.#replica.clusterSpace.smallerVoters.areAny;
+    return !this.#hasPlenty || this.#replica.clusterSpace.smallerVoters.areNeeded;
   }
 
   get lackingBytes(): number {

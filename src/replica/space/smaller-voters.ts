@@ -1,84 +1,110 @@
-import { isQuorum, isVoter } from "../../raft/quorum.ts";
+import { isQuorum, voters } from "../../raft/quorum.ts";
 import type { Index, NodeId } from "../../raft/types.ts";
-import { isEqualTo, plentyBytes, tombstoneFactor, unitBytesOn } from "./budget.ts";
+import { isEqualTo, plentyBytes, unitBytesOn } from "./budget.ts";
 import type { LogRetentionParts } from "./log-retention.ts";
 import type { PeerDisks } from "./peer-disks.ts";
-import type { SpaceVerdict, Work } from "./space-rules.ts";
+import type { SpaceVerdict } from "./space-rules.ts";
 import { offerBeside } from "./standing.ts";
 
-const refreshEveryMs = 1_000;
-/** Bounds the list of admitted commands while a voter applies nothing. */
-const admittedMax = 1024;
+/** What a voter, or a quorum, can take on the disk of its store, in bytes. */
+interface Window {
+  /** What fits beside the commands that it has not reported yet. */
+  readonly open: number;
+  /** The largest command of each kind that fits once it has reported all others. */
+  readonly data: number;
+  readonly deletion: number;
+  /** How much of `#admittedBytes` its report counts. */
+  readonly reported: number;
+}
+
+const unlimited: Window = { open: Infinity, data: Infinity, deletion: Infinity, reported: Infinity };
+/** How often a leader asks a voter that has applied more, by how close that voter is to a full disk. */
+const refreshEveryMs = { plenty: 10_000, scarce: 1_000, limiting: 0 };
+/** Bounds the list of totals while a voter applies nothing. */
+const totalsMax = 1024;
 
 /**
- * A follower sees only the size of an entry, not the tombstones or the kept values that it will write. So a leader whose
- * disk is larger admits those bytes for its followers too, by their reports.
+ * Flow control for a quorum that needs disks which are clearly smaller than the leader's. Such a follower must take all that
+ * the leader has logged, and cannot see the tombstones or kept values that an entry will write. So the leader admits no more
+ * than the followers' reports allow.
  */
 export class SmallerVoters {
   readonly #replica: LogRetentionParts;
   readonly #peers: PeerDisks;
-  /** The voters with a clearly smaller disk that could fill, with what they could still write as of `applied`. */
-  readonly #voters = new Map<
-    NodeId,
-    { readonly applied: Index; readonly data: number; readonly deletion: number }
-  >();
-  #admitted: { readonly bytes: number; readonly index: Index }[] = [];
+  #window = unlimited;
+  #admittedBytes = 0;
+  /** `#admittedBytes` at each tick, with the end of the log then. */
+  readonly #totals: { readonly bytes: number; readonly index: Index }[] = [{ bytes: 0, index: 0 }];
 
   constructor(replica: LogRetentionParts, peers: PeerDisks) {
     this.#replica = replica;
     this.#peers = peers;
   }
 
-  get areAny(): boolean {
-    return this.#voters.size > 0;
+  get areNeeded(): boolean {
+    return this.#window.data < Infinity;
   }
 
-  /** Whether a quorum has space for `storedBytes`. */
-  verdictOn(work: Work, storedBytes: number): SpaceVerdict {
-    const { raft, peers, identity } = this.#replica;
-    const fits = (admitted: readonly { bytes: number; index: Index }[]): boolean =>
-      isQuorum(raft.configuration, (id) => {
-        const voter = this.#voters.get(id);
-        if (voter === undefined) return id === identity.nodeId || peers.isMet(id);
-        const bytes = admitted.reduce(
-          (sum, each) => sum + (each.index > voter.applied ? each.bytes : 0),
-          storedBytes,
-        );
-        return tombstoneFactor * bytes <= (work === "data" ? voter.data : voter.deletion);
-      });
-    return storedBytes === 0 || !this.areAny || fits(this.#admitted) ? "now" : fits([]) ? "soon" : "never";
+  verdictOn(work: "data" | "deletion", bytes: number): SpaceVerdict {
+    const window = this.#window;
+    if (bytes > window[work]) return "never";
+    const isOpen = this.#admittedBytes - this.#totals.at(-1)!.bytes + bytes <= window.open;
+    // One command at a time passes a closed window, so that the follower frees its log, or finds that it is full.
+    return isOpen || window.reported >= this.#admittedBytes ? "now" : "soon";
   }
 
-  proposed(index: Index, storedBytes: number): void {
-    if (storedBytes > 0 && this.areAny) this.#admitted.push({ bytes: storedBytes, index });
+  admitted(bytes: number): void {
+    this.#admittedBytes += bytes;
   }
 
   tick(nowMs: number): void {
-    const { raft, space, peers } = this.#replica;
-    const {
-      fileSystems: [own],
-      storeBytes,
-    } = space.status;
-    this.#voters.clear();
-    for (const [id, { report: { disk, applied = 0 } = {} }] of this.#peers.all) {
-      const offeredBytes = (disk && offerBeside(own!, disk)) ?? Infinity;
-      const mayFill =
-        !isEqualTo(own!.offeredBytes)(offeredBytes) && offeredBytes < plentyBytes + 2 * storeBytes;
-      if (!mayFill || !isVoter(raft.configuration, id) || !peers.isMet(id)) continue;
-      this.#peers.refresh(id, refreshEveryMs, nowMs);
-      const { freeBytes, rootBytes = 0, reservedBytes, writableBytes } = disk!.fileSystems[0]!;
-      const data = Math.max(0, Math.min(writableBytes, freeBytes + rootBytes - reservedBytes));
-      // A full voter that is in limits deletions through `PeerDisks.leastOfFull`.
-      const isLimiting = this.#peers.all.get(id)!.full !== undefined && disk!.deletableBytes !== undefined;
-      this.#voters.set(id, {
-        applied,
+    const { raft, peers, identity } = this.#replica;
+    this.#window = unlimited;
+    if (!raft.isLeader) return;
+    if (this.#admittedBytes > this.#totals.at(-1)!.bytes)
+      this.#totals.push({ bytes: this.#admittedBytes, index: raft.getState().last.index });
+    if (this.#totals.length > totalsMax) this.#totals.shift();
+    const met = voters(raft.configuration).filter((id) => id === identity.nodeId || peers.isMet(id));
+    const windows = new Map(met.map((id) => [id, this.#windowOf(id, nowMs)]));
+    const ofQuorum = (field: keyof Window): number =>
+      Array.from(windows.values(), (window) => window[field])
+        .sort((a, b) => b - a)
+        .find((bytes) =>
+          isQuorum(raft.configuration, (id) => (windows.get(id)?.[field] ?? -Infinity) >= bytes),
+        ) ?? Infinity;
+    const data = ofQuorum("data");
+    if (data < Infinity)
+      this.#window = {
         data,
-        deletion: isLimiting ? Infinity : data + unitBytesOn(offeredBytes),
-      });
+        open: ofQuorum("open"),
+        deletion: ofQuorum("deletion"),
+        reported: ofQuorum("reported"),
+      };
+  }
+
+  #windowOf(id: NodeId, nowMs: number): Window {
+    const { space, driver } = this.#replica;
+    const { report: { disk, applied = 0 } = {}, full } = this.#peers.all.get(id) ?? {};
+    const [own] = space.status.fileSystems;
+    const offeredBytes = (disk && offerBeside(own!, disk)) ?? Infinity;
+    if (disk === undefined || offeredBytes === Infinity) return unlimited;
+    const { freeBytes, rootBytes = 0, reservedBytes, writableBytes } = disk.fileSystems[0]!;
+    const isScarce = writableBytes < plentyBytes;
+    if (!isScarce || isEqualTo(own!.offeredBytes)(offeredBytes)) {
+      if (applied < driver.applied.index)
+        this.#peers.refresh(id, refreshEveryMs[isScarce ? "scarce" : "plenty"], nowMs);
+      return unlimited;
     }
-    const oldest = Math.min(...this.#voters.values().map(({ applied }) => applied));
-    this.#admitted = raft.isLeader
-      ? this.#admitted.filter(({ index }) => index > oldest).slice(-admittedMax)
-      : [];
+    const reported = (this.#totals.findLast(({ index }) => index <= applied) ?? this.#totals[0]!).bytes;
+    const [unitBytes, settled] = [unitBytesOn(offeredBytes), Math.max(0, writableBytes)];
+    const unreported = this.#admittedBytes - reported;
+    this.#peers.refresh(id, refreshEveryMs[unreported > 0 ? "limiting" : "scarce"], nowMs);
+    return {
+      open: Math.max(0, Math.min(settled, freeBytes + rootBytes - reservedBytes)) + unitBytes - unreported,
+      data: settled + 4 * unitBytes,
+      // A full voter that is in limits deletions through `PeerDisks.leastOfFull`.
+      deletion: full !== undefined && disk.deletableBytes !== undefined ? Infinity : settled + unitBytes,
+      reported,
+    };
   }
 }

@@ -107,7 +107,8 @@ export function judgeSpace(
   const isTight = budgets.some((each) => each.headroomBytes < Math.min(each.offeredBytes / 8, tightBytesMax));
   // A follower must reach the deletions behind the entries that exceed its budget. So it takes all that its log can hold,
   // but little at a time, because any entry may be the one that frees space, and no large one beside a flush or a merge.
-  const isFreeing = !isWaiting && (isStoreBusy || settled.data > now.data);
+  // The wait for the log to shrink is limited, because a large entry stays in the newest segment until another follows.
+  const isFreeing = !isWaiting && (isStoreBusy || (settled.data > now.data && shortMs < shortMsMax));
   const entry = Math.max(now.deletion, graceBytesMax, isFreeing ? 0 : refusedBytes);
   const unspentBytes = before === undefined || now.deletion > 0 ? Infinity : before.overdraftBytes;
   const fitting = (bytes: number): number => Math.min(bytes, appendableBytes);

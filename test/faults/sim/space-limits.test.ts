@@ -171,9 +171,10 @@ test("a leader with a larger disk admits only what its followers can write, also
     for (const machine of world.machines.filter(({ server }) => !server.isLeader)) {
       await new Promise((done) => replicaOf(machine).quota.reclaim(done));
       fill(machine, replicaOf(machine).store.state.runs.fileBytes + 1_200_000);
-      machine.restart("kill", 100);
-      await world.sleep(3000);
     }
+    await world.sleep(2000);
+    await client.put("small", "value");
+    await world.sleep(1000);
     for (const call of [client.deleteRange({ prefix: "k/" }), client.expire("large", 3_600_000)].map(
       failureOf,
     ))
@@ -183,6 +184,24 @@ test("a leader with a larger disk admits only what its followers can write, also
       });
     await client.deleteRange({ prefix: "k/10/" });
     await client.put("small", "value");
+  });
+});
+
+test.each([60_000, 400_000])("a burst of puts of %d bytes leaves smaller followers a way out", (bytes) => {
+  const world = new SpaceWorld(1, () => {}, { layout: "own disks", members: 3, diskBytes: 32 * diskBytes });
+  world.run(async (client) => {
+    for (const machine of world.machines) if (!machine.server.isLeader) fill(machine, diskBytes / 2);
+    await world.sleep(2000);
+    await client.put("small", "value");
+    await world.sleep(1000);
+    const puts = Array.from({ length: diskBytes / bytes }, (_, at) =>
+      failureOf(client.put(`k/${at}`, "v".repeat(bytes), { timeoutMs: 30_000 })),
+    );
+    expect(await Promise.all(puts)).toContainEqual(expect.objectContaining({ code: "ErrQuota" }));
+    await client.deleteRange({ prefix: "k/" }, { timeoutMs: 20_000 });
+    await client.compact();
+    await world.sleep(15_000);
+    await client.put("new", "v".repeat(bytes));
   });
 });
 

@@ -202,6 +202,12 @@ test("a follower keeps half of its space for the next measurement", () => {
   expect([300, 401, 400].map((cost) => ledger.accept(cost, false))).toEqual([true, false, true]);
 });
 
+test("a follower waits only 5 s for a log that does not shrink, and then takes the entry", () => {
+  const first = judgeSpace(undefined, measured(-5000, { passing: 1 }), 7000);
+  const limitAt = (nowMs) => judgeSpace(first, measured(-5000, { passing: 1, nowMs }), 7000).limits.entry;
+  expect([limitAt(14_999), limitAt(15_000)]).toEqual([50, 7000]);
+});
+
 test("a follower is stuck while its log has no space for the next entry, and not once it leads or has taken one", () => {
   for (const end of [(ledger) => ledger.accept(1, false), (ledger) => ledger.judge(at(11_000), false)]) {
     const ledger = new SpaceLedger(at(10_000));
