@@ -427,6 +427,15 @@ export class KVClient extends KeyClient {
   }
 
   /**
+   * Like `scrub`, but the other servers only tell their status.
+   *
+   * @internal
+   */
+  scrubOnly(isChosen: (address: string) => boolean): Promise<NodeStatus[]> {
+    return statusOfAll(this.#core, adminCalls.scrub, undefined, isChosen);
+  }
+
+  /**
    * Returns the busiest prefixes, keys and clients of all members and protocols, and the latest slow requests. It needs the
    * role `admin`, and no leader. A member that does not answer within a second has an `error`, and is not counted.
    */

@@ -1,5 +1,7 @@
 import { existsSync } from "node:fs";
 import { type Address, parseFindableAddress, placeOf } from "../../address/address.ts";
+import { isToldByLeader } from "../../client/cluster/member-list.ts";
+import { KVError } from "../../client/kv-error.ts";
 import { messageOf } from "../../lib/error.ts";
 import { newId } from "../../replica/datadir/ids.ts";
 import { titleOf } from "../../replica/members/profile.ts";
@@ -21,6 +23,7 @@ interface Synced extends MemberSyncPlan {
   readonly warning?: string;
 }
 
+const removalsMax = 5;
 const nothing: MemberSyncPlan = { remove: [], reserve: [], notes: [] };
 
 export async function runSync(context: Context, call: Call, command: Command): Promise<number> {
@@ -63,7 +66,7 @@ export async function runSync(context: Context, call: Call, command: Command): P
     return report(
       context,
       call,
-      await carryOut(client, { ...plan, notes }, tls === undefined ? "http" : "https"),
+      await carryOut(client, goal, { ...plan, notes }, tls === undefined ? "http" : "https"),
     );
   });
 }
@@ -84,9 +87,14 @@ function goalOf({ positionals, flags }: Call, command: Command): SyncGoal {
   return { wanted: [...wanted.values()], isWithin: (address) => glob?.match(address) === true };
 }
 
-async function carryOut(client: Client, plan: MemberSyncPlan, scheme: string): Promise<Synced> {
+async function carryOut(
+  client: Client,
+  goal: SyncGoal,
+  plan: MemberSyncPlan,
+  scheme: string,
+): Promise<Synced> {
   // The removal comes first, so that its refusal leaves everything as it was.
-  if (plan.remove.length > 0) await client.changeMembers({ remove: plan.remove.map(({ nodeId }) => nodeId) });
+  await removeSurplus(client, goal, plan);
   const random32 = (): number => crypto.getRandomValues(new Uint32Array(1))[0]!;
   for (const [at, { peerAddress }] of plan.reserve.entries()) {
     try {
@@ -99,6 +107,21 @@ async function carryOut(client: Client, plan: MemberSyncPlan, scheme: string): P
     }
   }
   return plan;
+}
+
+/** A surplus server may rejoin under a new id after the plan was made, so only the leader's list proves that it is gone. */
+async function removeSurplus(client: Client, goal: SyncGoal, { remove }: MemberSyncPlan): Promise<void> {
+  for (let [attempt, surplus] = [0, remove]; surplus.length > 0; attempt++) {
+    if (attempt === removalsMax)
+      throw new KVError(
+        "unknown",
+        "ErrMembers",
+        `Cannot confirm that ${surplus[0]!.address} is removed; run the command again`,
+      );
+    await client.changeMembers({ remove: surplus.map(({ nodeId }) => nodeId) });
+    const list = await client.members();
+    if (isToldByLeader(list)) surplus = planMemberSync(goal, list).remove;
+  }
 }
 
 function report(context: Context, { flags, settings }: Call, synced: Synced): number {

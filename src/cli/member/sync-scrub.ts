@@ -1,7 +1,7 @@
 import { isToldByLeader, type MemberList } from "../../client/cluster/member-list.ts";
 import { KVError } from "../../client/kv-error.ts";
 import type { Client, Context } from "../context.ts";
-import { scrubAll, type Verdict } from "../status/scrub-all.ts";
+import { awaitScrubs, type Verdict } from "../status/await-scrubs.ts";
 import { isSameAddress, isSurplus, refusal, type SyncGoal } from "./sync-plan.ts";
 
 /** The call that starts a scrub gets only a second, which a throttled process may miss. */
@@ -20,9 +20,13 @@ export async function scrubRemaining(
 ): Promise<string[]> {
   const voters = list.members.filter(({ role }) => role === "voter");
   const staying = voters.filter(({ address }) => !isSurplus(goal, address));
-  if (staying.length === voters.length) return [];
+  const leaving = voters.filter((voter) => !staying.includes(voter));
+  if (leaving.length === 0) return [];
   for (let attempt = 1; ; attempt++) {
-    const all = await scrubAll(context, client, timeoutMs);
+    // A surplus server that found corruption would begin to rejoin while it is being removed.
+    const stays = (address: string): boolean => !leaving.some((each) => isSameAddress(each.address, address));
+    const begun = (await client.scrubOnly(stays)).filter(({ address }) => stays(address));
+    const all = await awaitScrubs(context, client, begun, timeoutMs);
     const verdicts = staying.map(
       ({ nodeId, address }): Pick<Verdict, "address" | "result" | "text"> =>
         all.find((each) => each.nodeId === nodeId) ??

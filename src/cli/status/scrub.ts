@@ -3,7 +3,7 @@ import { exitStatus } from "../exit-status.ts";
 import { alignColumns } from "../output/columns.ts";
 import { jsonLine } from "../output/output.ts";
 import { withClient } from "../with-client.ts";
-import { scrubAll } from "./scrub-all.ts";
+import { awaitScrubs } from "./await-scrubs.ts";
 
 export const scrubCommand: Command = {
   name: "scrub",
@@ -26,7 +26,7 @@ export const scrubCommand: Command = {
   examples: ["kvraft scrub", "kvraft scrub -o json"],
   run: (context, call) =>
     withClient(context, call.settings, async (client) => {
-      const verdicts = await scrubAll(context, client);
+      const verdicts = await awaitScrubs(context, client, await client.scrub());
       context.stdout.write(
         call.settings.format === "json"
           ? jsonLine({

@@ -1,4 +1,5 @@
 import { formatAddress } from "../../address/address.ts";
+import { adminCalls } from "../../api/admin-calls.ts";
 import { type AdminCall, askOnce } from "../../api/call.ts";
 import { type AdminReply, isDenial } from "../../api/call-reply.ts";
 import { conditionsOf } from "../../api/conditions.ts";
@@ -13,11 +14,12 @@ import { KVError } from "../kv-error.ts";
 
 const action = "ask for the status";
 
-/** Sends `call` to every known server, and returns their status. Calls such as `scrub` also reply with a status. */
+/** Sends `call` to the chosen servers, and returns the status of all. Calls such as `scrub` also reply with a status. */
 export async function statusOfAll<Request>(
   core: ClientCore,
   call: AdminCall<Request, string>,
   request: Request,
+  isChosen = (_address: string): boolean => true,
 ): Promise<NodeStatus[]> {
   core.checkOpen(action);
   const { search, credentials, env } = core;
@@ -30,7 +32,9 @@ export async function statusOfAll<Request>(
   const statusOf = async (end: ClientEnd): Promise<NodeStatus> => {
     const node = statusOfReply(
       formatAddress(end.address),
-      await askOnce(end, call, request, timeoutMs),
+      await (isChosen(formatAddress(end.address))
+        ? askOnce(end, call, request, timeoutMs)
+        : askOnce(end, adminCalls.status, false, timeoutMs)),
       denials,
     );
     return end.isForeign ? { ...node, isForeign: true } : node;

@@ -125,6 +125,8 @@ export class NodeLifecycle {
   #joinErrors = new JoinErrors();
   /** A standby's first copy of its primary. Set from the start of the copy until the node runs. */
   #seed: Seed | undefined;
+  /** Where the last node knew members. The configuration may list only this server, as after a growth under Helm. */
+  #lastMembers: readonly Address[] = [];
   #timer: Timer | undefined;
   #isStopped = false;
 
@@ -307,7 +309,7 @@ export class NodeLifecycle {
     const all = [
       ...(join === undefined ? [] : [join]),
       ...config.servers.map((server) => joinAddressOf(own, server)),
-      ...(this.node?.replica.addresses.joinAddresses ?? []),
+      ...(this.node?.replica.addresses.joinAddresses ?? this.#lastMembers),
     ];
     return all.filter((address) => placeOf(address) !== placeOf(joinAddressOf(own, own)));
   }
@@ -719,6 +721,7 @@ export class NodeLifecycle {
   /** Stops the node, and closes the directory without writing to it. */
   #leave(why = "this server has lost its data directory"): void {
     const [node, directory] = [this.node, this.#directory];
+    this.#lastMembers = node?.replica.addresses.joinAddresses ?? this.#lastMembers;
     this.#stopAsking();
     this.#stopWaiting();
     this.#dropSeed();

@@ -2,11 +2,12 @@
 import { afterAll, expect, test } from "bun:test";
 import { existsSync, readFileSync } from "node:fs";
 import { Cluster } from "../cluster.ts";
-import { damageTables } from "../directory-losses.ts";
+import { awaitRepaired, damageTables, wipe } from "../directory-losses.ts";
 import { GrpcClient } from "../etcd/clients.ts";
 import { cleanUp } from "../processes.ts";
 import { putMany } from "../put-many.ts";
 import { smallLimits } from "../small-limits.ts";
+import { Terminal } from "../terminal.ts";
 import { hangMs, until } from "../wait.ts";
 
 afterAll(cleanUp);
@@ -61,4 +62,28 @@ test("no command leaves only a corrupt member that waits for its repair", async 
     await cluster.cli(["member", "remove", cluster.address(1), cluster.address(2), "--timeout=50s"]),
   ).toMatchObject({ code: 2, stderr: expect.stringContaining("only corrupt voters") });
   await cluster.client({ timeoutMs: hangMs }).put("still", "works");
+});
+
+test("a surplus server that rejoins after the plan was made is removed under its new id", async () => {
+  await using cluster = await Cluster.start();
+  const words = [
+    "member",
+    "sync",
+    cluster.address(0),
+    "--within=*",
+    "--timeout=50s",
+    "-e",
+    cluster.endpoints,
+  ];
+  const terminal = new Terminal(words, cluster.directory);
+  await terminal.see("[y/N]", hangMs);
+  await cluster.stop(2);
+  wipe(cluster.dataDir(2));
+  cluster.configure(2, undefined, { settings: { rejoin: true } });
+  cluster.restart(2);
+  await awaitRepaired(cluster);
+  terminal.press("y\r");
+  await terminal.see("removed ", hangMs);
+  const { members } = await cluster.client({ timeoutMs: hangMs }, [cluster.ports[0]]).members();
+  expect(members.map(({ address }) => address)).toEqual([cluster.address(0)]);
 });

@@ -17,11 +17,15 @@ export interface Verdict {
   readonly text: string;
 }
 
-/** Scrubs all servers, and waits up to `timeoutMs` for the results. */
-export async function scrubAll(context: Context, client: Client, timeoutMs = Infinity): Promise<Verdict[]> {
+/** Waits up to `timeoutMs` for the results. `begun` has the answers to the call that has started the scrubs. */
+export async function awaitScrubs(
+  context: Context,
+  client: Client,
+  begun: readonly NodeStatus[],
+  timeoutMs = Infinity,
+): Promise<Verdict[]> {
   const line = new ProgressLine(context.stderr);
   const endMs = performance.now() + timeoutMs;
-  const begun = await client.scrub();
   const verdicts = new Map<NodeStatus, Verdict>();
   const missed = new Map<NodeStatus, number>();
   for (let nodes = begun; ; nodes = await client.status()) {
