@@ -96,8 +96,8 @@ export const importCommand: Command = {
     "  0  all lines are stored",
     "  1  somebody changed the prefix during --sync, which has changed nothing",
     "  2  a line is corrupt or ambiguous; stderr names it, and the lines that are stored",
-    "  4  the key or the value of a line is too large; stderr names the line, and the lines before it are stored",
-    "     or --sync does not fit into one transaction",
+    "  4  a line is too large, or the cluster is full; stderr names the line, and the lines before it are stored.",
+    "     Or --sync does not fit into one transaction",
     "  5  the import ended early, after some lines were stored",
   ].join("\n"),
   examples: [

@@ -7,7 +7,7 @@ import { HttpListener } from "../http1/http-listener.ts";
 import { IterationBudget } from "../http1/iteration-budget.ts";
 import type { HttpRequestHead } from "../http1/request-head.ts";
 import type { HttpResponse } from "../http1/response.ts";
-import { type GivenParameters, parseParameters } from "./api/parameters.ts";
+import { checkUnusedBody, type GivenParameters, parseParameters } from "./api/parameters.ts";
 import { checkNoCondition } from "./api/preconditions.ts";
 import { findRoute } from "./api/routes.ts";
 import { busy, httpErrorOf, refusedStatusOf } from "./api-errors.ts";
@@ -101,6 +101,7 @@ export class HttpServer {
     checkNoCondition(route, head.headers);
     const bytesMax = route.body === "application/octet-stream" ? host.limits.valueBytes : jsonBytesMax;
     const body = await exchange.readBody(route.isPublic ? publicBodyBytesMax : bytesMax);
+    if (route.body === undefined && body.length > 0) checkUnusedBody(body, given, route.query ?? []);
     const counts = route.counts ?? "requests";
     const problem = exchange.use(connectionUses[counts]);
     if (problem !== undefined) throw busy(problem);

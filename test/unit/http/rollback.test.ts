@@ -26,6 +26,8 @@ test("changed and deleted keys return, new keys go, and what changes after the p
   const before = await all();
   const preview = await rollBack(`prefix=p/&to=${to}&dryRun=1`);
   expect(preview).toMatchObject({ to, counts: { restore: 2, revert: 3, delete: 1, skip: 0, conflict: 0 } });
+  for (const body of ["dryRun=1", '{"dryRun":true}'])
+    expect(await world.statusOf(`POST /v1/rollback?prefix=p/&to=${to}`, { body })).toBe(400);
   expect(await all()).toEqual(before);
 
   for (const key of ["p/late 1", "p/late 2", "p/late 4"]) await put(key, "late");

@@ -6,7 +6,7 @@ import { suggest } from "../../../config/suggest.ts";
 import { parseDuration } from "../../../config/units.ts";
 import { usageDepthMax } from "../../../kv/reports/usage-page.ts";
 import { ttlMsMax, ttlMsMin } from "../../../kv/state-limits.ts";
-import { type Bytes, fromHex, fromUtf8Strict } from "../../../lib/bytes.ts";
+import { type Bytes, fromHex, fromUtf8, fromUtf8Strict } from "../../../lib/bytes.ts";
 import { badRequest, quoted } from "../../http1/http-error.ts";
 import { listRowsDefault, listRowsMax, lockWaitMsMax } from "../api-limits.ts";
 
@@ -183,6 +183,16 @@ export function parseParameters(
       throw badRequest(`${key} is ${quoted(text)}, must be ${parameters[key].wanted}`);
   }
   return given;
+}
+
+/**
+ * Throws an HttpError if the body of a route that reads none names a parameter which the query lacks, as a form or as JSON.
+ * Otherwise `-d dryRun=1` would change keys. Other bodies pass, because some clients always send one.
+ */
+export function checkUnusedBody(body: Bytes, given: GivenParameters, known: readonly ParameterName[]): void {
+  const text = fromUtf8(body.subarray(0, 4096));
+  const name = known.find((each) => !(each in given) && new RegExp(`(^|&)${each}=|"${each}"`).test(text));
+  if (name !== undefined) throw badRequest(`the parameter ${name} is in the body; move it into the query`);
 }
 
 function hintFor(word: string, known: readonly string[]): string {
