@@ -2,7 +2,7 @@ import type { LogCommand } from "../kv/command.ts";
 import { userKey, userKeysEnd } from "../kv/keys.ts";
 import { changedBytesMax } from "../kv/state-limits.ts";
 import type { Transaction } from "../kv/transaction/transaction.ts";
-import type { StoreRange } from "../leveldb/properties.ts";
+import type { Bytes } from "../lib/bytes.ts";
 import type { Index } from "../raft/types.ts";
 import type { Replica } from "../replica/replica.ts";
 import { tombstoneFactor } from "../replica/space/budget.ts";
@@ -57,13 +57,17 @@ export class SpaceAdmission {
     this.#unapplied.index = index;
   }
 
+  lostLeadership(): void {
+    this.#unapplied.index = 0;
+  }
+
   get #unappliedBytes(): number {
     return this.#unapplied.index > this.#replica.driver.applied.index ? this.#unapplied.bytes : 0;
   }
 
   #storedBytesOf(transaction: Transaction, work: Work): number {
     const { store } = this.#replica;
-    const ranges: StoreRange[] = [];
+    const ranges: { start: Bytes; limit: Bytes }[] = [];
     let keptBytes = 0;
     for (const each of operationsOf(transaction))
       if (each.type === "delete-range" || each.type === "clear") {

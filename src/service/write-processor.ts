@@ -307,6 +307,7 @@ export class WriteProcessor {
     this.#renewals = undefined;
     this.#forecast.lostLeadership();
     this.#leases.lostLeadership();
+    this.#space.lostLeadership();
     this.#promotionIndex = 0;
     for (const chain of this.#waiters.takeAll())
       for (let waiter: Waiter<Proposer> | undefined = chain; waiter !== undefined; waiter = waiter.next)

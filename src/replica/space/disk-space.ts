@@ -248,9 +248,12 @@ export class DiskSpace {
       return sizes.budgetOf({ holds, freeBytes: space.lacksInodes ? 0 : freeBytes, otherOffers }, usage);
     });
     const { applied, deletableBytes } = peers.leastOfFull;
-    this.#pending.push({ bytes: this.#newlyPendingBytes, index: raft.getState().last.index });
+    const lastIndex = raft.getState().last.index;
+    this.#pending.push({ bytes: this.#newlyPendingBytes, index: lastIndex });
+    // Entries beyond the end of the log were discarded by another leader.
     this.#pending = this.#pending.filter(
-      ({ bytes, index }) => bytes > 0 && index > Math.min(driver.applied.index, applied),
+      ({ bytes, index }) =>
+        bytes > 0 && index > Math.min(driver.applied.index, applied) && index <= lastIndex,
     );
     this.#newlyPendingBytes = 0;
     // An entry that could be applied only after a flush would hold up all reads.

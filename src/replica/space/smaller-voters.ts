@@ -33,8 +33,9 @@ export class SmallerVoters {
   readonly #peers: PeerDisks;
   #window = unlimited;
   #admittedBytes = 0;
+  #term = 0;
   /** `#admittedBytes` at each tick, with the end of the log then. */
-  readonly #totals: { readonly bytes: number; readonly index: Index }[] = [{ bytes: 0, index: 0 }];
+  #totals: { readonly bytes: number; readonly index: Index }[] = [{ bytes: 0, index: 0 }];
 
   constructor(replica: LogRetentionParts, peers: PeerDisks) {
     this.#replica = replica;
@@ -61,6 +62,9 @@ export class SmallerVoters {
     const { raft, peers, identity } = this.#replica;
     this.#window = unlimited;
     if (!raft.isLeader) return;
+    // Another leader may have discarded the entries of an earlier term, and then no voter ever reports them.
+    if (this.#term !== raft.term) this.#totals = [{ bytes: this.#admittedBytes, index: 0 }];
+    this.#term = raft.term;
     if (this.#admittedBytes > this.#totals.at(-1)!.bytes)
       this.#totals.push({ bytes: this.#admittedBytes, index: raft.getState().last.index });
     if (this.#totals.length > totalsMax) this.#totals.shift();

@@ -74,7 +74,9 @@ export class UsageGauge {
       this.#edges.push({ bytes: this.newEdgeBytes, index: raft.getState().last.index });
       this.newEdgeBytes = 0;
     }
-    this.#edges = this.#edges.filter(({ index }) => index > store.applied.index);
+    this.#edges = this.#edges.filter(
+      ({ index }) => index > store.applied.index && index <= raft.getState().last.index,
+    );
     return this.#edges.reduce((sum, { bytes }) => sum + bytes, 0);
   }
 }
