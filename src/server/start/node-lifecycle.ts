@@ -370,7 +370,10 @@ export class NodeLifecycle {
   }
 
   #beginAnew(): void {
-    const { config, env, log } = this.#options;
+    const { config, env, join, log, failed } = this.#options;
+    // A list of one server finds no cluster, and would offer to form a second one. A restart may read a longer list.
+    const gone = config.servers.length === 1 && join === undefined ? this.whyGone : undefined;
+    if (gone !== undefined) return failed(gone);
     log(
       "error",
       `"${config.dataDir}" was removed, moved or replaced: this server begins anew with what is there now`,

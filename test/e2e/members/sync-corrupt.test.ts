@@ -87,3 +87,20 @@ test("a surplus server that rejoins after the plan was made is removed under its
   const { members } = await cluster.client({ timeoutMs: hangMs }, [cluster.ports[0]]).members();
   expect(members.map(({ address }) => address)).toEqual([cluster.address(0)]);
 });
+
+test("a server that lists only itself ends when its directory vanishes, and offers no second cluster", async () => {
+  await using cluster = await Cluster.start({ nodes: 1 });
+  await cluster.stop(0);
+  cluster.configure(0, undefined, { settings: { rejoin: true } });
+  cluster.restart(0);
+  cluster.join(cluster.add(), 0);
+  await cluster.awaitEqual();
+  wipe(cluster.dataDir(0));
+  await until(
+    "it ends",
+    () => !cluster.servers[0].isRunning,
+    hangMs,
+    () => cluster.logOf(0),
+  );
+  expect(cluster.logOf(0)).not.toContain("begins anew");
+});
