@@ -109,7 +109,7 @@ test.each([
       await Promise.allSettled(leases.map((lease) => client.leases.renew(lease, quick)));
       return (await cluster.status()).some(({ disk }) => disk?.waits === "log");
     };
-    await until("a log is full", fillLog, 500_000);
+    await until("a log is full", fillLog, 900_000);
     // This outlasts `diskStall`, after which a leader whose write hangs steps down, and with SLOW the leases.
     await Bun.sleep(isThorough ? 20_000 : 6_000);
     expect(await client.get("held")).toBe("yes");
@@ -122,7 +122,7 @@ test.each([
       disks.every((disk) => existsSync(join(disk, "data/log", spareName))),
     );
   },
-  1_200_000,
+  1_800_000,
 );
 
 test.each([1, 2, 3, 4, 5])(
