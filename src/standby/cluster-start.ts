@@ -54,6 +54,12 @@ export class ClusterStart {
     return nowMs < this.#holdsUntilMs;
   }
 
+  /** Whether a stall has lasted so long that all members count as starting, and would yield to a failover. */
+  get allowsFailover(): boolean {
+    const { time } = this.#host.replica;
+    return time.isStalled && time.stalledMs >= leaderlessMsMax + memberMsMax;
+  }
+
   /** Resolves with true if a majority of the voters is starting, and no member has kept running. */
   readonly isWholeCluster = singleFlight(() => this.#askMembers());
 

@@ -62,6 +62,7 @@ export class Probing extends LeaderTask {
     }
     const { dueFence } = this.host.replica;
     if (dueFence === undefined) return this.#probeAsPrimary();
+    this.#warning = undefined;
     const { role, other, attempt, trouble, version } = dueFence;
     await this.#commit({ role, other, attempt, trouble }, version);
     return urgentProbeEveryMs;
@@ -85,12 +86,16 @@ export class Probing extends LeaderTask {
       isStarting: this.#start.isStarting,
     });
     if (fields.role === "fenced") {
+      this.#warning = undefined;
       if (await this.#start.isWholeCluster()) await this.#commit(fields, record.version);
       return urgentProbeEveryMs;
     }
     // A recorded split brain rules out a fence. A leader that cannot commit has allowed this failover, and may yet yield.
     const isNewSplit = fields.trouble?.kind === "two primaries" && record.trouble?.kind !== "two primaries";
-    if (isNewSplit && replica.time.isStalled) return urgentProbeEveryMs;
+    if (isNewSplit && replica.time.isStalled) {
+      this.#warning = fields.trouble!.text;
+      return urgentProbeEveryMs;
+    }
     if (warning !== undefined && warning !== this.#warning) this.host.log("warn", warning);
     this.#warning = warning;
     // An answer from before a pause of this process says nothing about a failover during the pause.

@@ -186,7 +186,7 @@ export class Standby {
         return readRecordPage(this.#host, request.revision, request.start);
       case "summary":
         await this.#host.catchUp();
-        return { ...summarize(this.#host.replica.machine), isStalled: this.#host.replica.time.isStalled };
+        return { ...summarize(this.#host.replica.machine), isStalled: this.#start.allowsFailover };
       case "probe":
         return this.#reachability.probe();
       case "start":

@@ -210,6 +210,16 @@ test("a primary that only serves reads on full disks allows a failover, then ser
     await world.until("it is fenced", () => a.record.role === "fenced");
   }));
 
+test("a primary that gets space right after the earliest possible failover fences itself", () =>
+  withPair(3, async ({ world, a, b, force }) => {
+    await world.sleep(70_000);
+    for (const { weather } of a.machines) weather.isFull = true;
+    void outcomeOf(a.client().put("large", "v".repeat(600_000)));
+    await force(b);
+    for (const { weather } of a.machines) weather.isFull = false;
+    await world.until("it is fenced", () => a.record.role === "fenced");
+  }));
+
 test("a fence that could not be committed outlasts an election and the loss of the other site", () =>
   withPair(3, async ({ world, a, b, force }) => {
     await world.sleep(70_000);
