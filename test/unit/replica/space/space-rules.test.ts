@@ -245,3 +245,9 @@ test("a follower spends its grace with its leader, so that the next leader has n
   ledger.accept(200_000, true);
   expect(ledger.state.graceBytes).toBe(30);
 });
+
+test("a follower holds up changes from a refused entry until it takes one", () => {
+  const ledger = new SpaceLedger(measured(1000));
+  expect([ledger.accept(7000, true), ledger.holdsUpChanges]).toEqual([false, true]);
+  expect([ledger.accept(10, true), ledger.holdsUpChanges]).toEqual([true, false]);
+});
