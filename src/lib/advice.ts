@@ -38,7 +38,7 @@ const peerTls = "give all members https peer URLs with --peer-cert-file and --pe
 export const advice = {
   /** Never advise a copy of the directory: it lacks votes and entries that the node has confirmed to other members. */
   replaceNode: either(
-    "replace this node: empty its data directory, start the server with --join, then run kvraft member replace",
+    "replace this node: move its data directory aside, start the server with --join, then run kvraft member replace",
     "replace this member: ",
     wipe,
     `, ${addAgain}`,

@@ -148,7 +148,9 @@ const readers = [
       const [newcomer] = othersThan(leader);
       wipe(newcomer);
       await world.until(() => isReady(newcomer), "the newcomer is ready");
-      expect(newcomer.lines.filter((line) => /data\/store|empty its data directory/.test(line))).toEqual([]);
+      expect(
+        newcomer.lines.filter((line) => /data\/store|(empty|move) its data directory/.test(line)),
+      ).toEqual([]);
     },
   ],
 ];
