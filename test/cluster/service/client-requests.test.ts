@@ -82,6 +82,7 @@ class Scene {
       levelRaiser: { refusalOf: (level) => ({ status: "ErrLevel", text: `it needs level ${level}` }) },
       freshness: { isStranded: false },
       servedRole: { role: "primary" },
+      clusterSpace: { smallerVoters: { areNeeded: false, admitted() {} } },
       history: { inUse: { note: () => {} } },
     },
     this.forwarder,
