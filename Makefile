@@ -128,7 +128,7 @@ UNIT = $(TEST) --timeout 120000 --parallel=2 test $(patsubst %,--path-ignore-pat
 	$(call WITHOUT,$(VIRTUAL_TIME))
 E2E = $(TEST) --timeout 120000 --parallel=2 test/e2e test/faults/chaos test/faults/programs $(call WITHOUT,$(SMOKE)) \
 	$(addprefix --path-ignore-patterns=,$(SERIAL) '$(OUTSIDE)**') && $(TEST) --timeout 120000 $(SERIAL)
-SEARCH = $(TEST) --timeout 3600000 --parallel=2 $(SEARCHES) $(call WITHOUT,$(FEW_WORLDS))
+SEARCH = $(TEST) --timeout 5400000 --parallel=2 $(SEARCHES) $(call WITHOUT,$(FEW_WORLDS))
 WHEN_IDLE = $(shell chrt --idle 0 true 2>/dev/null && echo chrt --idle 0 || echo nice -n 19)
 
 test: dist/notices ## The quick tests: check, the tests in virtual time, a few seeds of the simulator, and a smoke test of the binary

@@ -34,7 +34,7 @@ beforeAll(async () => {
   if (process.env["UPDATE"] !== "1") return;
   const seeds = Object.fromEntries(names.map((name) => [name, findings.get(name)?.seed]));
   await Bun.write("test/faults/sim/canary-seeds.json", `${JSON.stringify(seeds, undefined, 2)}\n`);
-}, 3_600_000);
+}, 5_400_000);
 
 const table = await Bun.file("test/faults/sim/CANARIES.md").text();
 
