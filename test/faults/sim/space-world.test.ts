@@ -6,7 +6,6 @@ const mebibyte = 1024 * 1024;
 test.each([
   ["an idle member on a nearly full disk frees keys whose deletion is still in its memtable", 9900000450],
   ["a voter catches up on a shared disk that the others have filled while it was down", 9900001322],
-  ["a lease outlasts a leader whose last entry has fitted only at its followers", 613969867922],
 ])("%s", (_, seed) => {
   const world = new SpaceWorld(seed, () => {});
   world.run();

@@ -390,7 +390,6 @@ export class SpaceWorld {
     await this.insist(() => client.put("held", "yes", { lease }));
     await this.awaitInStep();
     const hasSpares = this.machines.every(({ disk }) => disk.exists(`data/log/${spareName}`));
-    const leader = this.machines.find(({ server }) => server.isLeader);
     for (const volume of volumes) volume.taken = how;
     const renews = () => client.leases.renew(lease).then(Boolean, () => false);
     let bytes = 0;
@@ -401,14 +400,8 @@ export class SpaceWorld {
     this.counts.lastingFills++;
     this.#begin("reads go on without a write, and the lease that cannot be renewed stays");
     await this.sleep(ttlMs - 2000);
-    // Without spare segments, the last entry may fit only at the followers. Then the leader steps down.
-    const { commit, applied } = leader?.member.status.indexes ?? {};
-    const checkHeld = async () =>
-      assert((await client.get("held")) === "yes", "a lease lasts while its renewals are refused");
-    const mayLackLeader = !volumes[0].keepsAllocations && commit > applied;
-    if (!mayLackLeader) await checkHeld();
+    assert((await client.get("held")) === "yes", "a lease lasts while its renewals are refused");
     for (const volume of volumes) volume.taken = undefined;
-    if (mayLackLeader) await this.insist(checkHeld);
     await this.insist(() => client.leases.revoke(lease).then(() => this.#put("resumed")));
     await this.awaitInStep();
   }
