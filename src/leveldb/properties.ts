@@ -8,7 +8,6 @@ import { type Bytes, compareBytes, fromUtf8Strict, toHex } from "../lib/bytes.ts
 import type { CompactorWork } from "./compaction/compactor-messages.ts";
 import type { Run } from "./run/run.ts";
 import type { RunDirectory } from "./run/run-directory.ts";
-import type { Table } from "./run/table.ts";
 
 /** Number of levels in LevelDB. This store has no levels, but its properties report this many for compatibility. */
 const levels = 7;
@@ -74,12 +73,8 @@ export function fileBytesOf({ runs }: StoreState): number {
   return runs.runs.reduce((sum, run) => sum + bytesOf(run), 0);
 }
 
-/** Estimates the bytes on disk for a range of keys. Unflushed writes are not included. `sizeOf` weighs a whole file. */
-export function approximateSize(
-  runs: readonly Run[],
-  range: StoreRange,
-  sizeOf = ({ file }: Table): number => file.bytes,
-): number {
+/** Estimates the bytes on disk for a range of keys. Unflushed writes are not included. */
+export function approximateSize(runs: readonly Run[], range: StoreRange): number {
   let bytes = 0;
   for (const run of runs)
     for (const { table } of run.parts) {
@@ -92,7 +87,7 @@ export function approximateSize(
         if (section.blocks === 0) continue;
         const from = compareBytes(range.start, file.smallest) <= 0 ? 0 : section.blockOf(range.start);
         const to = isToEnd ? section.blocks : section.blockOf(range.limit);
-        bytes += Math.round((sizeOf(table) * (to - from)) / footer.dataBlocks);
+        bytes += Math.round((file.bytes * (to - from)) / footer.dataBlocks);
       }
     }
   return bytes;
