@@ -5,6 +5,7 @@ import { isDirectory, namesIn } from "../env/disk/path-kind.ts";
 import { advice, joined } from "../lib/advice.ts";
 import { assert, unreachable } from "../lib/assert.ts";
 import { type ErrorCode, type Explanation, KvraftError } from "../lib/error.ts";
+import { syncLogEnd } from "../raftlog/recovery.ts";
 import { isSwapping, settleSwap } from "./forced-swap.ts";
 import { type DirectoryState, type EtcdLayoutSettings, inspectDirectory, inspectMember } from "./inspect.ts";
 import { createDataDirectory, layoutBelow, names, roleOf } from "./layout.ts";
@@ -68,15 +69,14 @@ export function openDirectory(disk: Disk, path: string, purpose: Purpose): OpenD
   if (purpose === "use" || purpose === "restore into") createDataDirectory(disk, directory);
   // A new LOCK would belong to this user, and could keep the server's user out.
   const isUnlocked = (): boolean => !namesIn(disk, directory).includes(names.lock);
-  const lock =
-    (purpose === "check" || purpose === "back up") && isUnlocked()
-      ? undefined
-      : lockDataDirectory(disk, directory, purpose);
+  const onlyReads = purpose === "check" || purpose === "back up";
+  const lock = onlyReads && isUnlocked() ? undefined : lockDataDirectory(disk, directory, purpose);
   const release = (): void => lock?.release();
   try {
     // Another process may have changed the directory before this one got the lock.
     const state = findDirectory(disk, path, purpose);
     if (state.directory !== directory) throw lockedError(directory, purpose);
+    if (onlyReads) syncLogEnd(disk, `${directory}/${names.log}`);
     const confirm = (): void => {
       if (lock === undefined && !isUnlocked()) throw lockedError(directory, purpose);
     };

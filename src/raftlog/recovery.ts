@@ -17,6 +17,7 @@ import type { Disk, DiskFile } from "../env/disk/disk.ts";
 import { assert } from "../lib/assert.ts";
 import type { Bytes } from "../lib/bytes.ts";
 import { DecodeError } from "../lib/codec.ts";
+import { KvraftError } from "../lib/error.ts";
 import type { HardState, Index } from "../raft/types.ts";
 import { batchHeaderBytes, batchSeed } from "./batch.ts";
 import { BatchReader, endOfContent, findBatch } from "./batch-reader.ts";
@@ -93,6 +94,28 @@ export function readSegments(disk: Disk, directory: string, owner: LogOwner): St
   for (const name of disk.list(directory))
     if (name.endsWith(".log")) segments.push(readSegment(disk, directory, name, owner));
   return segments.sort((a, b) => a.header.firstBatch - b.header.firstBatch);
+}
+
+/**
+ * Makes the last write of a killed server durable, as far as the disk allows. Otherwise a power cut could take the entry
+ * for which an operator has chosen this member as the furthest.
+ */
+export function syncLogEnd(disk: Disk, directory: string): void {
+  const batchOf = (name: string): number => firstBatchOfName(name) ?? -1;
+  try {
+    const [newest] = disk.list(directory).toSorted((a, b) => batchOf(b) - batchOf(a));
+    if (newest === undefined || batchOf(newest) < 0) return;
+    const file = disk.open(`${directory}/${newest}`, "read");
+    try {
+      file.sync();
+    } finally {
+      file.close();
+    }
+    disk.syncFolder(directory);
+  } catch (error) {
+    // A read-only or failing disk must stay readable, because it may hold the last copy.
+    if (!(error instanceof KvraftError)) throw error;
+  }
 }
 
 /** Reads the header of the segment file `name`. Throws CORRUPTION if `name` is not a valid segment file name. */

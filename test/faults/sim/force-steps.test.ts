@@ -195,3 +195,26 @@ test("a disk that is full for a moment ends the force, and leaves the old node",
     expect(disk.list("data/force-new/store")).toEqual([]);
   });
 });
+
+test("a power cut does not take the last entry that a check of the directory has shown", () => {
+  withSurvivor(async ({ survivor, files, reset }) => {
+    const path = [...files.keys()]
+      .filter((each) => each.endsWith(".log"))
+      .sort()
+      .at(-1);
+    const bytes = files.get(path);
+    const offset = bytes.findLastIndex((byte) => byte !== 0) - 8;
+    const whole = survivor.lastEntry;
+    const endAfterPowerCut = (isChecked) => {
+      reset(new Map(files).set(path, bytes.slice().fill(0, offset)));
+      const file = envOf(survivor).disk.open(path, "write");
+      file.write(offset, bytes.subarray(offset));
+      file.close();
+      if (isChecked) expect(survivor.lastEntry).toEqual(whole);
+      survivor.crash("lost");
+      return survivor.lastEntry.index;
+    };
+    expect(endAfterPowerCut(false)).toBeLessThan(whole.index);
+    expect(endAfterPowerCut(true)).toBe(whole.index);
+  });
+});
