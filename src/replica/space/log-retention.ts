@@ -75,7 +75,9 @@ export class LogRetention {
       if (voter.isAbandoned || quota.isNear || persister.bytesAfter(voter.index) >= keptBytesMax) continue;
       // A voter that cannot stay in step gets only space that no write needs, however it advances.
       const isOut =
-        space.isTight && disk !== undefined && (disk.isLeftBehind || hasClearlyMore(space.status, disk));
+        space.isTight &&
+        disk !== undefined &&
+        (disk.isLeftBehind || hasClearlyMore(space.status, disk, true));
       if (!isOut) this.#heldIndexIfTight = Math.min(this.#heldIndexIfTight, voter.index);
       // A voter that has not answered probably has as much space as this member.
       const freeBytes = Math.min(

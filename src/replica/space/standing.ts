@@ -45,8 +45,11 @@ export function offerBeside(
   return system?.id === own.id ? undefined : (system?.offeredBytes ?? Infinity);
 }
 
-/** Whether the member with the disk `other` could clearly go on where the one with `own` cannot. */
-export function hasClearlyMore(other: DiskStatus, own: DiskStatus): boolean {
+/**
+ * Whether the member with the disk `other` could clearly go on where the one with `own` cannot. The unfinished files of a
+ * merge make a disk look smaller, by at most its reserve. A decision that `isFinal` allows for that.
+ */
+export function hasClearlyMore(other: DiskStatus, own: DiskStatus, isFinal = false): boolean {
   if (cannotFreeSpace(other)) return false;
   const [scarcest] = own.fileSystems.toSorted((a, b) => a.writableBytes - b.writableBytes);
   const offeredBytes = scarcest === undefined ? Infinity : offerBeside(scarcest, other);
@@ -54,5 +57,6 @@ export function hasClearlyMore(other: DiskStatus, own: DiskStatus): boolean {
   // A full disk helps only with a real reserve. If all disks are taken, the few blocks that come and go must move no leader.
   const hasReserve = other.fileSystems.every(({ freeBytes, totalBytes }) => freeBytes >= totalBytes / 64);
   if (cannotFreeSpace(own)) return other.isFull !== true || hasReserve;
-  return other.isFull !== true && scarcest !== undefined && !isEqualTo(offeredBytes)(scarcest.offeredBytes);
+  if (other.isFull || scarcest === undefined) return false;
+  return !isEqualTo(offeredBytes)(scarcest.offeredBytes + (isFinal ? scarcest.reservedBytes : 0));
 }

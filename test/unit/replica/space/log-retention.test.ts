@@ -1,7 +1,9 @@
 import { expect, test } from "bun:test";
 import { LogRetention } from "../../../../src/replica/space/log-retention.ts";
 
-const diskOf = (id: string, offeredBytes: number) => ({ fileSystems: [{ id, offeredBytes, freeBytes: 0 }] });
+const diskOf = (id: string, offeredBytes: number, reservedBytes = 0) => ({
+  fileSystems: [{ id, offeredBytes, reservedBytes, freeBytes: 0 }],
+});
 
 /** A member on a disk that is short of space, with one other voter. Both have flushed entry 10. */
 function memberAs(role: "leader" | "follower") {
@@ -47,6 +49,8 @@ test.each([
   ["is left behind", { ...diskOf("other", 1000), isLeftBehind: true }, Infinity],
   ["has a clearly smaller disk", diskOf("other", 899), Infinity],
   ["has an equal disk", diskOf("other", 900), 11],
+  ["looks smaller by no more than its merge may take", diskOf("other", 850, 50), 11],
+  ["looks smaller by more than that", diskOf("other", 849, 50), Infinity],
 ])("the log for an advancing voter that %s is kept while no write needs the space", (_, disk, ifTight) => {
   const { space, applied, report, heldAt, advance } = memberAs("leader");
   [applied.index, report.disk, space.isTight, space.isShort] = [50, disk, false, false];
