@@ -35,6 +35,8 @@ export interface LeaderOptions {
    * were lost. It then asks the follower again where the two logs agree, and continues from there.
    */
   readonly stuckTicks: number;
+  /** Whether the leader commits only entries that are on its own disk, too. */
+  readonly awaitsOwnWrite: () => boolean;
   readonly send: (message: RaftMessage) => void;
 }
 
@@ -212,9 +214,10 @@ export class Leader {
    */
   maybeCommit(): boolean {
     const { configuration, log, id, term } = this.#options;
-    const index = quorumIndex(configuration(), (voter) =>
+    const replicated = quorumIndex(configuration(), (voter) =>
       voter === id ? log.durable : (this.#progress.get(voter)?.match ?? 0),
     );
+    const index = this.#options.awaitsOwnWrite() ? Math.min(replicated, log.durable) : replicated;
     if (index <= log.commit || log.term(index) !== term) return false;
     return log.commitTo(index);
   }

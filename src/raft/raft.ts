@@ -137,6 +137,11 @@ export class Raft {
     this.#stalls.isDiskFull = isFull;
   }
 
+  /** `isLow` is true if the disk has so little free space that another program may take it between two measurements. */
+  reportLowSpace(isLow: boolean): void {
+    this.#stalls.isSpaceLow = isLow;
+  }
+
   /** Call after the process was suspended for `ticks` ticks. A leader steps down if a new one may have been elected. */
   overslept(ticks: number): void {
     const voterCount = voters(this.configuration).length;
@@ -409,6 +414,8 @@ export class Raft {
     const why = this.#stalls.reasonToStepDown(leadership, voters(this.configuration).length);
     if (why !== undefined) return this.#becomeFollower(this.#term, undefined, why);
     leadership.tick(this.writeTicks);
+    // The wait for the leader's own write may have ended without that write.
+    if (this.#stalls.isSpaceLow && leadership.maybeCommit()) this.#noticeCommit();
   }
 
   // ---- Changing between follower, candidate and leader ----
@@ -480,6 +487,7 @@ export class Raft {
       configuration: () => this.#configurations.latest,
       log: this.#log,
       stuckTicks: this.#options.electionTicksMin,
+      awaitsOwnWrite: () => this.#stalls.mayFindNoSpace,
       send: (message) => this.#outbox.send(message),
     });
     this.#append("noop", emptyBytes);

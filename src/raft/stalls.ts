@@ -28,6 +28,7 @@ const steadilySlowerFactor = 2;
 export class Stalls {
   /** Whether the log write in flight waits for disk space. */
   isDiskFull = false;
+  isSpaceLow = false;
   readonly #options: StallOptions;
   readonly #log: RaftLog;
   readonly #write: WriteSlot;
@@ -73,6 +74,14 @@ export class Stalls {
     // Halve the commit time to estimate one write, because a commit waits for up to two writes.
     const quorumTicks = Math.floor((leadership?.commitTimer.usual.ticks ?? 0) / 2);
     return Math.min(Math.max(this.#write.usualTicks, quorumTicks), this.#options.diskStallTicks);
+  }
+
+  /**
+   * Whether the log write may fail for lack of space, or has. A leader then commits nothing that its own disk lacks: it would
+   * have to step down, and the other disks may have no space for an election. A write that takes long is merely slow.
+   */
+  get mayFindNoSpace(): boolean {
+    return this.isSpaceLow && (this.isDiskFull || !this.#write.hangsFor(this.#options.heartbeatTicks));
   }
 
   /** Whether this node may campaign. False if a log write or the store has been stalled for an election timeout. */

@@ -289,7 +289,7 @@ export class DiskSpace {
 
   /** Tells the log and the store what they may use, and keeps the reserve files. */
   #obey(): void {
-    const { persister, store } = this.#replica;
+    const { persister, store, raft } = this.#replica;
     const [ofStore, ofLog] = [this.#budgets[0], this.#budgets.at(-1)];
     const { freeBytes = Infinity, unitBytes = 0, offeredBytes } = ofStore ?? {};
     this.#fileBytes = offeredBytes === undefined ? Infinity : sizes.fileBytesOn(offeredBytes);
@@ -300,6 +300,7 @@ export class DiskSpace {
       isTight: this.isTight,
     });
     if (ofStore === undefined || ofLog === undefined) return;
+    raft.reportLowSpace(!this.#hasPlenty);
     persister.resize({
       segmentBytesMax: this.#segmentBytes,
       // A restart rewrites the log's last batch, so a batch must fit into the reserved space.

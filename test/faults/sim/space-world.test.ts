@@ -6,6 +6,8 @@ const mebibyte = 1024 * 1024;
 test.each([
   ["an idle member on a nearly full disk frees keys whose deletion is still in its memtable", 9900000450],
   ["a voter catches up on a shared disk that the others have filled while it was down", 9900001322],
+  ["the log is kept for a lagging voter whose disk looks smaller during a merge", 613969870762],
+  ["reads go on when an entry fits only at the followers, and then nothing fits anywhere", 613969867922],
 ])("%s", (_, seed) => {
   const world = new SpaceWorld(seed, () => {});
   world.run();

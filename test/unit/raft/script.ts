@@ -266,6 +266,7 @@ const commands = new Map<string, (script: Script, command: Command) => void>([
   ["replay", (script) => script.replay()],
   ["write-done", (script, { words }) => void script.cluster.finishWrite(words[0] as NodeId)],
   ["slow", (script, { words }) => script.slow(words)],
+  ["low-space", (script, { words }) => script.cluster.run(words[0], (raft) => raft.reportLowSpace(true))],
   ["full-disk", (script, { words }) => script.fullDisk(words)],
   ["hang-store", (script, { words }) => script.hangStore(words)],
   ["stabilize", (script, command) => script.stabilize(command)],
