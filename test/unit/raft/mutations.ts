@@ -452,8 +452,8 @@ export const mutations: readonly (readonly [name: string, file: string, from: st
   [
     "leader counts itself though it leaves",
     "leader.ts",
-    "const index = quorumIndex(configuration(), (voter) =>",
-    "const { incoming, outgoing, learners } = configuration();\n    const own = incoming.includes(id) ? incoming : [id, ...incoming.slice(1)];\n    const index = quorumIndex({ incoming: own, outgoing, learners }, (voter) =>",
+    "const replicated = quorumIndex(configuration(), (voter) =>",
+    "const { incoming, outgoing, learners } = configuration();\n    const own = incoming.includes(id) ? incoming : [id, ...incoming.slice(1)];\n    const replicated = quorumIndex({ incoming: own, outgoing, learners }, (voter) =>",
   ],
   ["removed leader stays", "raft.ts", "if (this.#leadership === undefined || !isOver) return;", "return;"],
   ["a removed leader asks no voter to campaign", "raft.ts", "    this.#leadership.resign();\n", ""],

@@ -5,10 +5,10 @@ export const canary: Canary = {
   edits: [
     {
       file: "src/raft/leader.ts",
-      from: "    const index = quorumIndex(configuration(), (voter) =>",
+      from: "    const replicated = quorumIndex(configuration(), (voter) =>",
       to: `    const own = configuration();
     const counted = { ...own, incoming: [...new Set([...own.incoming, id])] };
-    const index = quorumIndex(counted, (voter) =>`,
+    const replicated = quorumIndex(counted, (voter) =>`,
     },
   ],
   kinds: ["remove", "join", "replace"],
