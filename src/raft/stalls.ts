@@ -77,8 +77,8 @@ export class Stalls {
   }
 
   /**
-   * Whether the log write may fail for lack of space, or has. A leader then commits nothing that its own disk lacks: it would
-   * have to step down, and the other disks may have no space for an election. A write that takes long is merely slow.
+   * Whether the log write may fail for lack of space, or has. A leader then commits nothing that its own disk lacks: it
+   * would have to step down, and the other disks may have no space for an election. A long write is merely slow.
    */
   get mayFindNoSpace(): boolean {
     return this.isSpaceLow && (this.isDiskFull || !this.#write.hangsFor(this.#options.heartbeatTicks));

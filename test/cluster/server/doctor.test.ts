@@ -26,7 +26,8 @@ function examine(disk: CrashDisk): Diagnosis {
   for (let step = steps.next(); ; step = steps.next()) {
     if (!step.done) continue;
     expect(disk.snapshot()).toEqual(before);
-    expect(disk.operations).toBe(operations);
+    // The doctor only syncs the newest segment and its directory.
+    expect(disk.operations - operations).toBe(pathsOf(disk, "log", ".log").length > 0 ? 2 : 0);
     return step.value;
   }
 }
