@@ -51,6 +51,19 @@ test.each([
   ["a disk that is over a tenth larger", disk("b", 1000), disk("a", 899), true],
   ["a disk that is a tenth larger", disk("b", 1000), disk("a", 900), false],
   ["a larger share of the same disk", disk("a", 1000), disk("a", 100, { waits: "log" }), false],
+  [
+    "the same disk, beside a log that a quota stops",
+    { ...full(100), isFull: undefined },
+    disk("b", 100, { waits: "log" }),
+    true,
+  ],
+  [
+    "the same disk, beside a store that waits for its share",
+    { ...full(100), isFull: undefined },
+    disk("b", 100, { waits: "store" }),
+    false,
+  ],
+  ["the same disk, which is full for both", full(100), disk("b", 100, { waits: "log" }), false],
   ["a larger disk that is full", disk("b", 1000, { isFull: true }), disk("a", 100), false],
   [
     "a full disk with a reserve, beside one that cannot write",
