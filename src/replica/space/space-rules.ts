@@ -97,13 +97,17 @@ export function judgeSpace(
   const isWaiting = measured.isWaiting || appendableBytes <= refusedBytes;
   // A full member needs a margin before it takes writes again, so that it does not change its mind with each write.
   const marginBytes = wasFull ? 2 * unitBytes : 0;
-  const isShort = isWaiting || now.data < Math.max(wantedBytes, marginBytes);
+  const lacksHeadroom = now.data < Math.max(wantedBytes, marginBytes);
+  const isShort = isWaiting || lacksHeadroom;
   const shortSinceMs = isShort ? (before?.shortSinceMs ?? nowMs) : undefined;
   const shortMs = nowMs - (shortSinceMs ?? nowMs);
   const isStuck = isWaiting && shortMs >= waitMsMax;
   const isFull =
     isShort &&
-    (wasFull || isStuck || shortMs >= shortMsMax || settled.data < Math.min(wantedBytes, wantedBytesMax));
+    ((wasFull && lacksHeadroom) ||
+      isStuck ||
+      shortMs >= shortMsMax ||
+      settled.data < Math.min(wantedBytes, wantedBytesMax));
   const isTight = budgets.some((each) => each.headroomBytes < Math.min(each.offeredBytes / 8, tightBytesMax));
   // A follower must reach the deletions behind the entries that exceed its budget. So it takes all that its log can hold,
   // but little at a time, because any entry may be the one that frees space, and no large one beside a flush or a merge.

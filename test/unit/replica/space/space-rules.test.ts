@@ -65,7 +65,17 @@ test.each([
     "short",
   ],
   ["a full member needs a margin", [measured(-1), measured(99)], "full"],
-  ["of two units", [measured(-1), measured(100)], "tight"],
+  [
+    "a write that has not tried the freed space yet keeps no member full",
+    [measured(-1), measured(1000, { isWaiting: true })],
+    "short",
+  ],
+  [
+    "a write that stays refused does",
+    [measured(-1), measured(1000, { isWaiting: true, nowMs: 11_000 })],
+    "full",
+  ],
+  ["a full member's margin is two units", [measured(-1), measured(100)], "tight"],
 ])("%s", (_, measurements, level) => {
   expect(judged(...measurements).level).toBe(level);
 });
