@@ -49,6 +49,11 @@ export class Quota {
     return this.problem !== "";
   }
 
+  /** Whether the disk of this or another voter is full. */
+  get isFull(): boolean {
+    return this.#fullSinceMs !== undefined;
+  }
+
   /** Whether the space of a compaction is about to come free on a full disk. */
   get isReclaiming(): boolean {
     return this.#reclaimer.isBusy;

@@ -13,6 +13,7 @@ interface QuotaState {
   readonly usedBytes: number;
   readonly isNear: boolean;
   readonly staysExceeded: boolean;
+  readonly isFull: boolean;
   readonly staysFull: boolean;
 }
 
@@ -39,6 +40,8 @@ export class SpaceReclaimer {
   #defragmentedFloor = 0;
   /** `store.historyFloor` when a disk was last full. */
   #fullFloor = 0;
+  /** `store.historyFloor` when a disk last refused writes, until the next compaction. */
+  #refusedFloor = Infinity;
   /** Whether the store is idle on a nearly full disk. Then no further write would flush a deletion, or start a merge. */
   #isIdleAndTight = false;
   /**
@@ -61,7 +64,12 @@ export class SpaceReclaimer {
 
   tick(): void {
     const { space, store } = this.#replica;
-    if (this.#quota.staysFull || (space.isFull && space.holdsUpChanges)) this.#fullFloor = store.historyFloor;
+    // A full disk often takes a few writes again by itself. The compaction that answers its refusal is urgent all the same.
+    const isAnswer = store.historyFloor > this.#refusedFloor;
+    if (isAnswer || this.#quota.staysFull || (space.isFull && space.holdsUpChanges))
+      this.#fullFloor = store.historyFloor;
+    if (this.#quota.isFull) this.#refusedFloor = store.historyFloor;
+    else if (isAnswer || !space.isTight) this.#refusedFloor = Infinity;
     if (this.#quota.isNear || this.#isUrgent || this.#isIdleAndTight) this.#freeSpace();
     this.#limitGarbage();
   }

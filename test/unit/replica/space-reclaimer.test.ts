@@ -92,3 +92,15 @@ test("a full standby merges its runs although they have no garbage, and a full p
   store.state.runs.runs.pop();
   expect(callsOf(100)).toEqual([]);
 });
+
+test("the first compaction after a disk was briefly full is freed at once, and the next one is not", () => {
+  const { store, quota, callsOf } = reclaiming(false);
+  [store.applied.index, quota.isFull] = [9, true];
+  expect(callsOf(1, 50)).toEqual([]);
+  quota.isFull = false;
+  expect(callsOf(1, 50)).toEqual([]);
+  store.historyFloor++;
+  expect(callsOf(2)).toEqual(["flush 9", "defragment"]);
+  store.historyFloor++;
+  expect(callsOf(1)).toEqual([]);
+});
