@@ -8,7 +8,7 @@ import type { MemberParts } from "../member-parts.ts";
 import * as sizes from "./budget.ts";
 import type { PeerDisks } from "./peer-disks.ts";
 import { ReserveFiles } from "./reserve-file.ts";
-import { type Measurement, SpaceLedger, type SpaceVerdict, type Work } from "./space-rules.ts";
+import { type Measurement, SpaceLedger, type SpaceVerdict, shortMsMax, type Work } from "./space-rules.ts";
 import { heldBytesOn, shareOf } from "./standing.ts";
 import { edgeCopies, UsageGauge } from "./usage-gauge.ts";
 
@@ -57,6 +57,7 @@ export class DiskSpace {
   #pending: { readonly bytes: number; readonly index: number }[] = [];
   #newlyPendingBytes = 0;
   #fileBytes = Infinity;
+  #hadReserveAtMs = -Infinity;
   #measured: { readonly atMs: number; readonly lastBatch?: number; readonly runs?: unknown } = { atMs: 0 };
 
   /** Requires the replica's store, log, state machine and driver. Blocks for the first measurement. */
@@ -148,7 +149,7 @@ export class DiskSpace {
       pinnedBytes,
       ...(this.isFull && { isFull: true }),
       ...(this.isFull && this.isMeasured && { deletableBytes: Math.floor(limits.deletion) }),
-      ...(this.#budgets.some(({ isReserveTaken }) => isReserveTaken) && { missingBytes: this.lackingBytes }),
+      ...(this.#isReserveTaken && { missingBytes: this.lackingBytes }),
       ...(isStuck && { waits: store.waitsForSpace.has("flush") && !this.cannotAppend ? "store" : "log" }),
     };
   }
@@ -247,6 +248,8 @@ export class DiskSpace {
       const otherOffers = peers.offersBeside(system);
       return sizes.budgetOf({ holds, freeBytes: space.lacksInodes ? 0 : freeBytes, otherOffers }, usage);
     });
+    if (!this.#budgets.some(({ isReserveTaken }) => isReserveTaken))
+      this.#hadReserveAtMs = clock.monotonicMs();
     const { applied, deletableBytes } = peers.leastOfFull;
     const lastIndex = raft.getState().last.index;
     this.#pending.push({ bytes: this.#newlyPendingBytes, index: lastIndex });
@@ -276,6 +279,14 @@ export class DiskSpace {
   get isWaiting(): boolean {
     const { persister, store } = this.#replica;
     return persister.waitsForSpace || store.waitsForSpace.has("flush") || this.#reserves.isRefused;
+  }
+
+  /** The need of a merge is an upper bound that jumps with each flush, so a small lack counts only if it lasts. */
+  get #isReserveTaken(): boolean {
+    const hasLasted = this.#replica.clock.monotonicMs() - this.#hadReserveAtMs >= shortMsMax;
+    return this.#budgets.some(
+      (each) => each.isReserveTaken && (hasLasted || each.freeBytes < each.reservedBytes / 2),
+    );
   }
 
   get #hasPlenty(): boolean {

@@ -59,7 +59,7 @@ export interface SpaceState {
 }
 
 /** A member that is short of space for this long counts as full, whatever it still hopes to free. */
-const shortMsMax = 5_000;
+export const shortMsMax = 5_000;
 const waitMsMax = 1_000;
 const renewalBytesMax = 16 * 1024;
 const tightBytesMax = 1024 ** 3;

@@ -2,6 +2,7 @@
 import { afterAll, expect, spyOn, test } from "bun:test";
 import { EvictedRead } from "../../../src/kv/history/change-feed.ts";
 import { ReserveFile } from "../../../src/replica/space/reserve-file.ts";
+import { UsageGauge } from "../../../src/replica/space/usage-gauge.ts";
 import { Node } from "../../../src/server/node.ts";
 import { checkRoom } from "../../../src/standby/admission.ts";
 import { SpaceWorld } from "./space-world.ts";
@@ -361,5 +362,21 @@ test("an idle cluster does not shrink onto a member whose disk hangs", () => {
     replicaOf(hung).persister.saveRaftState = () => {};
     expect(await failureOf(client.changeMembers({ remove }))).toMatchObject({ code: "ErrMembers" });
     await client.put("still", "works");
+  });
+});
+
+test("a member that lacks a little space for a merge says so only once the lack has lasted", () => {
+  const world = newWorld(1);
+  world.run(async () => {
+    const { space } = replicaOf(world.machines[0]);
+    const { usageAt } = UsageGauge.prototype;
+    const mergeBytes = 1.1 * space.freeBytes;
+    using _ = spyOn(UsageGauge.prototype, "usageAt").mockImplementation(function (freeBytes) {
+      return { ...usageAt.call(this, freeBytes), mergeBytes, unbegunMergeBytes: mergeBytes };
+    });
+    await world.sleep(3000);
+    expect([space.isFull, space.status.missingBytes]).toEqual([true, undefined]);
+    await world.sleep(3000);
+    expect(space.status.missingBytes).toBeGreaterThan(0);
   });
 });
