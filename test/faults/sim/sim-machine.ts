@@ -49,6 +49,8 @@ export class SimMachine {
   readonly storeWork = noStoreWork();
   /** The highest level that the build supports with which it is started next. */
   level: number;
+  /** The same for its last process, which may end long after an upgrade has asked it to. */
+  startedLevel = 0;
   /** How often it got a build with a higher level. */
   upgrades = 0;
   upgradedAtMs = 0;
@@ -241,6 +243,7 @@ export class SimMachine {
       const isByUrl = reservations === "by URL";
       const join = this.joinVia && isByUrl ? { ...this.joinVia, port: peerPort } : this.joinVia;
       const { level } = this;
+      this.startedLevel = level;
       const config = {
         ...this.#config(),
         membership: {

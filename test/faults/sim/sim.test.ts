@@ -167,6 +167,10 @@ test("seed 781817724126: a machine that was emptied before it claimed a voter su
   await mustPass(781817724126);
 });
 
+test("seed 612077738699: a server that is too old to join may end after its machine was upgraded", async () => {
+  await mustPass(612077738699);
+});
+
 test("seed 134535304331771: two copies of a directory do not evict the connections of its original", async () => {
   await mustPassAgain(134535304331771);
 });

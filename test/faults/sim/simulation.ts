@@ -849,7 +849,7 @@ export class Simulation implements Observer {
       return;
     }
     // A server that is too old is not let in. A member must never become too old.
-    if (code === "LEVEL" && machine.level < testLevel && this.#idOf(machine) === undefined) return;
+    if (code === "LEVEL" && machine.startedLevel < testLevel && this.#idOf(machine) === undefined) return;
     const isExcused =
       (machine.mayFail && (code === "IO_ERROR" || code === "NO_SPACE")) ||
       (machine.isWiped && code === "IDENTITY");
