@@ -12,6 +12,8 @@ export class LeaderChangeChecker {
   readonly #rateMax: number;
   /** The last heartbeat of each term. A heartbeat gets its time after it has left the core. */
   readonly #heartbeats = new Map<Term, Heartbeat>();
+  /** The highest time of the heartbeats before that one. A deposed leader's last one may have an older time. */
+  readonly #toldMs = new Map<Term, number>();
   /** For each term, when its first entry was committed, and the lease time of the log before this entry. */
   readonly #starts = new Map<Term, { readonly atMs: number; readonly logMs: number }>();
   #lastIndex = 0;
@@ -24,8 +26,15 @@ export class LeaderChangeChecker {
   }
 
   sent(messages: readonly RaftMessage[]): void {
-    for (const message of messages)
-      if (message.kind === "heartbeat") this.#heartbeats.set(message.term, message);
+    for (const message of messages) {
+      if (message.kind !== "heartbeat") continue;
+      this.#toldMs.set(message.term, this.#highestMsOf(message.term));
+      this.#heartbeats.set(message.term, message);
+    }
+  }
+
+  #highestMsOf(term: Term): number {
+    return Math.max(this.#toldMs.get(term) ?? 0, this.#heartbeats.get(term)?.timeMs ?? 0);
   }
 
   committed(entries: readonly Entry[], nowMs: number): void {
@@ -43,7 +52,7 @@ export class LeaderChangeChecker {
     const { atMs, logMs } = this.#starts.get(term) ?? { atMs: nowMs, logMs: this.#logMs };
     let beforeMs = logMs;
     for (const last of this.#heartbeats.values())
-      if (last.term < term) beforeMs = Math.max(beforeMs, last.timeMs ?? 0);
+      if (last.term < term) beforeMs = Math.max(beforeMs, this.#highestMsOf(last.term));
     const costMs = Math.floor(timeMs - beforeMs - (nowMs - atMs) * this.#rateMax);
     if (costMs > 1) assert(false, `the change to the leader of term ${term} costs each lease ${costMs} ms`);
   }

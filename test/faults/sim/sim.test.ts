@@ -171,6 +171,10 @@ test("seed 612077738699: a server that is too old to join may end after its mach
   await mustPass(612077738699);
 });
 
+test("seed 612077740257: the last heartbeat of a deposed leader may have an older lease time", async () => {
+  await mustPass(612077740257);
+});
+
 test("seed 134535304331771: two copies of a directory do not evict the connections of its original", async () => {
   await mustPassAgain(134535304331771);
 });
