@@ -68,9 +68,9 @@ export class LifetimeChecker {
 
   /** The holder of a lease has got this many successful renewals, and now relies on the lease until this virtual time. */
   promised(id: string, renewals: number, untilMs: number): void {
-    const waiting = [...this.#unapplied.values()].filter(
-      (each) => each.leases.includes(id) && each.isDecided(),
-    );
+    const waiting = [...this.#unapplied.values()]
+      .filter((each) => each.leases.includes(id) && each.isDecided())
+      .flatMap(({ leases }) => leases.filter((lease) => lease === id));
     assert(
       renewals <= (this.#renewals.get(id) ?? 0) + waiting.length,
       "a renewal is answered only after it is committed",

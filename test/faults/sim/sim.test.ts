@@ -175,6 +175,10 @@ test("seed 612077740257: the last heartbeat of a deposed leader may have an olde
   await mustPass(612077740257);
 });
 
+test("seed 612077740575: one committed entry may answer several renewals of a lease", async () => {
+  await mustPass(612077740575);
+});
+
 test("seed 134535304331771: two copies of a directory do not evict the connections of its original", async () => {
   await mustPassAgain(134535304331771);
 });
