@@ -40,6 +40,11 @@ function withSurvivor(story) {
   }, 1e9);
 }
 
+const newestSegmentOf = (files) =>
+  [...files.keys()]
+    .filter((each) => each.endsWith(".log"))
+    .sort()
+    .at(-1);
 const envOf = (machine) => machine.envOf(new SimProcess(machine.world.timeline, { name: "reader" }));
 
 /** Forces without starting a server. Resolves with whether it got to its end. */
@@ -198,10 +203,7 @@ test("a disk that is full for a moment ends the force, and leaves the old node",
 
 test("a power cut does not take the last entry that a check of the directory has shown", () => {
   withSurvivor(async ({ survivor, files, reset }) => {
-    const path = [...files.keys()]
-      .filter((each) => each.endsWith(".log"))
-      .sort()
-      .at(-1);
+    const path = newestSegmentOf(files);
     const bytes = files.get(path);
     const offset = bytes.findLastIndex((byte) => byte !== 0) - 8;
     const whole = survivor.lastEntry;
@@ -216,5 +218,23 @@ test("a power cut does not take the last entry that a check of the directory has
     };
     expect(endAfterPowerCut(false)).toBeLessThan(whole.index);
     expect(endAfterPowerCut(true)).toBe(whole.index);
+  });
+});
+
+test("a power cut does not take a new segment that a check of the directory has shown", () => {
+  withSurvivor(async ({ survivor, files, reset }) => {
+    const path = newestSegmentOf(files);
+    const outlastsPowerCut = (isChecked) => {
+      reset(new Map([...files].filter(([each]) => each !== path)));
+      const file = envOf(survivor).disk.open(path, "create");
+      file.write(0, files.get(path));
+      file.sync();
+      file.close();
+      if (isChecked) expect(survivor.lastEntry.index).toBeGreaterThan(0);
+      survivor.crash("lost");
+      return survivor.disk.files().has(path);
+    };
+    expect(outlastsPowerCut(false)).toBe(false);
+    expect(outlastsPowerCut(true)).toBe(true);
   });
 });

@@ -8,6 +8,11 @@ import type { Canary } from "./canary.ts";
 // the table is an error. canaries.test.ts runs the canaries.
 
 const embeddedOnly = { because: "no server uses the embedded database; test/unit/embedded/crash.test.ts" };
+const checkedLogEnd = {
+  because:
+    "the furthest member must die during a write, and lose power between its check and the force, which happens in one " +
+    "world of thousands; test/faults/sim/force-steps.test.ts",
+};
 
 /** For each place, the canary that removes it, or the reason why the simulator cannot see its removal. */
 const sites: Record<string, { readonly canary: string } | { readonly because: string }> = {
@@ -100,6 +105,8 @@ const sites: Record<string, { readonly canary: string } | { readonly because: st
   "src/raftlog/segment-files.ts: syncDirectoryBeside(this.#disk, directory, done);": {
     because: "a power cut must follow two removals; test/unit/raftlog/compaction-crash.search.test.ts",
   },
+  "src/raftlog/recovery.ts: file.sync();": checkedLogEnd,
+  "src/raftlog/recovery.ts: disk.syncFolder(directory);": checkedLogEnd,
   "src/raftlog/leftovers.ts: disk.syncFolder(directory);": {
     because:
       "the process must die between the rename of a segment and the sync of its directory, and a power cut must follow soon; " +
