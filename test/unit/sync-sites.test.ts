@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { existsSync } from "node:fs";
 import { Glob } from "bun";
-import type { Canary } from "./canary.ts";
+import type { Canary } from "../faults/sim/canary.ts";
 
 // Goal: when a sync or a safety step of the protocol is removed, a test fails. Method: this table lists every place
 // where the production code makes something durable, with the canary that removes that place. A place that is not in
@@ -179,7 +179,9 @@ test("every place that makes something durable has a canary or a reason", async 
 for (const [place, how] of Object.entries(sites)) {
   if ("because" in how) continue;
   test(`${how.canary} breaks ${place}`, async () => {
-    const { canary } = (await import(`./canaries/${how.canary}.ts`)) as { readonly canary: Canary };
+    const { canary } = (await import(`../faults/sim/canaries/${how.canary}.ts`)) as {
+      readonly canary: Canary;
+    };
     const [file, code] = [place.slice(0, place.indexOf(": ")), place.slice(place.indexOf(": ") + 2)];
     const edit = canary.edits.find((each) => each.file === file && each.from.includes(code.split("\n")[0]!));
     expect(edit).toBeDefined();
