@@ -32,7 +32,7 @@ import { programOf } from "./release-programs.ts";
 
 afterAll(cleanUp);
 
-const { root, environment } = await installDebianPackages("e2fsprogs", "xfsprogs");
+const { root, environment } = await installDebianPackages("e2fsprogs", "xfsprogs", "btrfs-progs");
 const mebibyte = 1024 * 1024;
 const block = new Uint8Array(4096);
 const patient = { timeoutMs: hangMs };
@@ -216,3 +216,26 @@ test("a small member of this release does not hold up a quorum of 0.9.0", async 
   for (let number = 0; number < 200; number++) await client.put(`k/${number}`, value);
   await cluster.awaitStatus("a member that is left behind", ([node]) => node.disk?.isLeftBehind);
 });
+
+// btrfs copies on write, and only estimates its free space.
+test.if(isThorough)(
+  "a member fills btrfs again and again, and a deletion frees it, also after a restart",
+  async () => {
+    const disk = await mountImage("btrfs", 256);
+    const { bavail, bsize } = statfsSync(disk);
+    await using cluster = await Cluster.start({ nodes: 1, dataDir: () => join(disk, "data"), timings: {} });
+    const client = cluster.client(patient);
+    for (let round = 0; round < 3; round++) {
+      const keys = await fill(client, (bavail * bsize) / 2);
+      if (round === 1) {
+        await cluster.stop(0);
+        cluster.restart(0);
+      }
+      const found = await Array.fromAsync(client.scan({ prefix: "k/" }), ({ keyText }) => keyText);
+      expect(found).toEqual(expect.arrayContaining(keys));
+      await client.deleteRange({ prefix: "k/" });
+      await client.compact();
+      await untilItWrites(client);
+    }
+  },
+);
