@@ -53,10 +53,11 @@ export function hasClearlyMore(other: DiskStatus, own: DiskStatus, isFinal = fal
   if (cannotFreeSpace(other)) return false;
   const [scarcest] = own.fileSystems.toSorted((a, b) => a.writableBytes - b.writableBytes);
   const offeredBytes = scarcest === undefined ? Infinity : offerBeside(scarcest, other);
+  // On one file system, members differ only by the quota of a user or a project, which stops a write that has space.
+  if (offeredBytes === undefined)
+    return own.waits !== undefined && scarcest!.writableBytes > 0 && !other.isFull;
   // A full disk helps only with a real reserve. If all disks are taken, the few blocks that come and go must move no leader.
   const hasReserve = other.fileSystems.every(({ freeBytes, totalBytes }) => freeBytes >= totalBytes / 64);
-  // On one file system, only the quota of a user or a project can stop one log and leave space for another.
-  if (offeredBytes === undefined) return own.waits === "log" && other.isFull !== true && hasReserve;
   if (cannotFreeSpace(own)) return other.isFull !== true || hasReserve;
   if (other.isFull || scarcest === undefined) return false;
   return !isEqualTo(offeredBytes)(scarcest.offeredBytes + (isFinal ? scarcest.reservedBytes : 0));

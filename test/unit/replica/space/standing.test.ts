@@ -39,6 +39,7 @@ const full = (...free: number[]) => ({
   isFull: true,
   fileSystems: free.map((freeBytes) => ({ ...system("b", 100), freeBytes, totalBytes: 6400 })),
 });
+const atQuota = (waits) => ({ fileSystems: [system("b", 100, "data", 1)], waits });
 const unmeasured = { fileSystems: [] };
 
 test("an offer is compared with that for the same purpose, and not with one on the same file system", () => {
@@ -51,19 +52,16 @@ test.each([
   ["a disk that is over a tenth larger", disk("b", 1000), disk("a", 899), true],
   ["a disk that is a tenth larger", disk("b", 1000), disk("a", 900), false],
   ["a larger share of the same disk", disk("a", 1000), disk("a", 100, { waits: "log" }), false],
-  [
-    "the same disk, beside a log that a quota stops",
-    { ...full(100), isFull: undefined },
-    disk("b", 100, { waits: "log" }),
-    true,
-  ],
+  ["the same disk, beside a log that a quota stops", disk("b", 100), atQuota("log"), true],
+  ["the same disk, beside a store that a quota stops", disk("b", 100), atQuota("store"), true],
+  ["the same disk, beside a member that writes", disk("b", 100), atQuota(undefined), false],
   [
     "the same disk, beside a store that waits for its share",
-    { ...full(100), isFull: undefined },
+    disk("b", 100),
     disk("b", 100, { waits: "store" }),
     false,
   ],
-  ["the same disk, which is full for both", full(100), disk("b", 100, { waits: "log" }), false],
+  ["the same disk, which is full for both", full(100), atQuota("log"), false],
   ["a larger disk that is full", disk("b", 1000, { isFull: true }), disk("a", 100), false],
   [
     "a full disk with a reserve, beside one that cannot write",
