@@ -58,6 +58,7 @@ export class DiskSpace {
   #newlyPendingBytes = 0;
   #fileBytes = Infinity;
   #hadReserveAtMs = -Infinity;
+  #isReserveTaken = false;
   #measured: { readonly atMs: number; readonly lastBatch?: number; readonly runs?: unknown } = { atMs: 0 };
 
   /** Requires the replica's store, log, state machine and driver. Blocks for the first measurement. */
@@ -248,8 +249,6 @@ export class DiskSpace {
       const otherOffers = peers.offersBeside(system);
       return sizes.budgetOf({ holds, freeBytes: space.lacksInodes ? 0 : freeBytes, otherOffers }, usage);
     });
-    if (!this.#budgets.some(({ isReserveTaken }) => isReserveTaken))
-      this.#hadReserveAtMs = clock.monotonicMs();
     const { applied, deletableBytes } = peers.leastOfFull;
     const lastIndex = raft.getState().last.index;
     this.#pending.push({ bytes: this.#newlyPendingBytes, index: lastIndex });
@@ -261,14 +260,16 @@ export class DiskSpace {
     this.#newlyPendingBytes = 0;
     // An entry that could be applied only after a flush would hold up all reads.
     const needsFlush = store.waitsForSpace.size > 0 && store.pressure === 1;
-    const isStoreBusy = store.isSealed || store.state.runs.manifest.merges.length > 0;
+    const hasWork = store.isSealed || store.isCompacting || store.state.runs.manifest.merges.length > 0;
+    const isStoreBusy = hasWork && store.waitsForSpace.size === 0;
+    this.#judgeReserve(isStoreBusy, clock.monotonicMs());
     const canMerge = store.waitsForSpace.size === 0 && !driver.isRetired;
     return {
       nowMs: clock.monotonicMs(),
       budgets: this.#budgets,
       appendableBytes: persister.waitsForSpace || needsFlush ? 0 : appendableBytes,
       isWaiting: this.isWaiting,
-      isStoreBusy: isStoreBusy && store.waitsForSpace.size === 0,
+      isStoreBusy,
       mayReclaim: canMerge && (hasGarbage || driver.applied.index < raft.getState().commit),
       pendingBytes: this.#pending.reduce((sum, { bytes }) => sum + bytes, 0),
       othersDeletableBytes: raft.isLeader ? deletableBytes : Infinity,
@@ -281,12 +282,14 @@ export class DiskSpace {
     return persister.waitsForSpace || store.waitsForSpace.has("flush") || this.#reserves.isRefused;
   }
 
-  /** The need of a merge is an upper bound that jumps with each flush, so a small lack counts only if it lasts. */
-  get #isReserveTaken(): boolean {
-    const hasLasted = this.#replica.clock.monotonicMs() - this.#hadReserveAtMs >= shortMsMax;
-    return this.#budgets.some(
-      (each) => each.isReserveTaken && (hasLasted || each.freeBytes < each.reservedBytes / 2),
-    );
+  #judgeReserve(isStoreBusy: boolean, nowMs: number): void {
+    const lacking = this.#budgets.filter(({ isReserveTaken }) => isReserveTaken);
+    if (lacking.length === 0) [this.#isReserveTaken, this.#hadReserveAtMs] = [false, nowMs];
+    // The unfinished files of a flush or a merge look like those of another program.
+    if (isStoreBusy) return;
+    // The need of a merge is an upper bound that jumps with each flush, so a small lack counts only if it lasts.
+    const hasLasted = nowMs - this.#hadReserveAtMs >= shortMsMax;
+    this.#isReserveTaken ||= lacking.some((each) => hasLasted || each.freeBytes < each.reservedBytes / 2);
   }
 
   get #hasPlenty(): boolean {

@@ -380,3 +380,47 @@ test("a member that lacks a little space for a merge says so only once the lack 
     expect(space.status.missingBytes).toBeGreaterThan(0);
   });
 });
+
+test("the reserve does not count as taken while a merge still finds space", () => {
+  const world = newWorld(1);
+  world.run(async (client) => {
+    const [machine] = world.machines;
+    const { space, store, driver } = replicaOf(machine);
+    for (let at = 0; at < 210; at++) await client.put(`k/${(at * 19) % 200}`, "v".repeat(10_000));
+    await client.compact();
+    driver.sealUpTo(driver.applied.index);
+    await world.sleep(5000);
+    machine.weather.storeHangsUntilMs = world.timeline.nowMs + 3000;
+    store.beginDefragment();
+    await world.sleep(200);
+    // A member cannot tell the unfinished file of its merge from that of another program.
+    machine.volumes[0].taken = "blocks";
+    await world.sleep(2500);
+    expect([space.isFull, space.status.missingBytes]).toEqual([true, undefined]);
+    await world.sleep(2500);
+    expect(space.status.missingBytes).toBeGreaterThan(0);
+  });
+});
+
+test.each([
+  ["log", "leader"],
+  ["store", "leader"],
+  ["log", "follower"],
+  ["store", "follower"],
+])("a quorum on a shared disk goes on when a quota stops the %s of the %s", (part, role) => {
+  const world = newWorld(3, "one disk");
+  world.run(async (client) => {
+    await client.put("first", "value");
+    const machine = world.machines.find((each) => replicaOf(each).raft.isLeader === (role === "leader"));
+    const [volume] = machine.volumes;
+    const stopped = Object.create(volume, { taken: { value: "quota", writable: true } });
+    machine.disk.volumeOf = (path) => (path.startsWith(`data/${part}`) ? stopped : volume);
+    for (let at = 0; at < 60; at++) {
+      await client.put(`k/${at}`, "v".repeat(10_000));
+      await world.sleep(200);
+    }
+    expect(replicaOf(machine).clusterSpace.isLeftBehind).toBe(true);
+    stopped.taken = undefined;
+    await until(world, () => !replicaOf(machine).space.isFull);
+  });
+});

@@ -45,6 +45,7 @@ interface Shape {
 class Machine {
   readonly world: SpaceWorld;
   readonly address;
+  readonly weather;
   readonly disk: SimDisk;
   readonly volumes: SimVolume[];
   process: SimProcess | undefined;
@@ -54,16 +55,17 @@ class Machine {
 
   constructor(world: SpaceWorld, host: string, volumes: SimVolume[]) {
     const { prng, timeline } = world;
-    const weather = {
+    this.weather = {
       writeMsMin: 0.5,
       writeMsMax: prng.pick([2, 10, 30]),
       syncMsMin: 0.1,
       syncMsMax: prng.pick([1, 5]),
+      storeHangsUntilMs: 0,
     };
     this.world = world;
     this.address = { host, port: 5001 };
     this.volumes = volumes;
-    this.disk = new SimDisk(timeline, prng.fork(), { ...weather, storeHangsUntilMs: 0 });
+    this.disk = new SimDisk(timeline, prng.fork(), this.weather);
     this.disk.volumeOf = (path) => volumes.at(path.startsWith("data/log") ? -1 : 0);
   }
 
