@@ -482,7 +482,10 @@ export class Driver {
   #avoidLeading(): void {
     const { raft, tickMs, leaderlessMsMax } = this.#options;
     this.meter.storeHeldUpMs = 0;
-    this.#leaderlessMs = raft.leader === undefined ? this.#leaderlessMs + tickMs : 0;
+    // Retired members must take turns, because only one's log may reach back to a lagging voter. A leader that steps down
+    // knows so before the others do, and without a further delay it would win every election.
+    const delayMs = this.#isRetired && raft.isLeader ? leaderlessMsMax / 2 : 0;
+    this.#leaderlessMs = raft.leader === undefined ? this.#leaderlessMs + tickMs : -delayMs;
     raft.reportStore(this.#leaderlessMs < leaderlessMsMax);
     if (raft.isLeader && !raft.isTransferring) raft.transferLeadership();
   }

@@ -36,6 +36,7 @@ test("a successor that is dropped before it hears that it was let in goes on wai
 test.each([
   ["a volume that is back, and is wiped before its server starts, counts as lost", 250401808480301],
   ["a member moves once the wiped one that holds the level back is removed", 250401808480391],
+  ["two corrupt members take turns as leader, so the longer log reaches the third", 950588741218],
 ])("%s", async (_, seed) => {
   expect((await runPlan(drawPlan(seed))).reason).toBeUndefined();
 });
