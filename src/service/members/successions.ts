@@ -59,7 +59,7 @@ export class Successions {
 
   /**
    * Approves that a server sets its corrupt data directory aside. Answers once the other voters hold every entry that the
-   * server may have acknowledged, and know of the approval. A member that still votes asks with its own id as `nodeId`.
+   * server has acknowledged so far, and know of the approval. A member that still votes asks with its own id as `nodeId`.
    */
   approve(
     caller: MemberCaller<ApprovalAnswer>,
@@ -89,7 +89,9 @@ export class Successions {
     const { index } = raft.getState().last;
     const settle = (): boolean => {
       const { list, incoming } = members.inForce;
-      const holders = this.#othersThan(place, (id) => this.#heldIndexOf(id) >= index);
+      // A voter that needs a snapshot by now does not count: if its store is corrupt too, it can never install one.
+      const indexMin = Math.max(index, raft.getState().firstIndex - 1);
+      const holders = this.#othersThan(place, (id) => this.#heldIndexOf(id) >= indexMin);
       const isStill = list.some(({ nodeId, mayLeave }) => nodeId === place.nodeId && mayLeave);
       if (isStill && (this.#configurations.isChanging || holders <= incoming.length / 2)) return false;
       if (isStill) grant(true, holders === incoming.length - 1);

@@ -40,3 +40,8 @@ test.each([
 ])("%s", async (_, seed) => {
   expect((await runPlan(drawPlan(seed))).reason).toBeUndefined();
 });
+
+test("a corrupt member may not leave once the other corrupt one needs a snapshot", async () => {
+  const { reason, coverage } = await runPlan({ ...drawPlan(950588741218), seed: 7, hasSpace: false });
+  expect([reason, coverage.hopeless]).toEqual([undefined, 0]);
+});
