@@ -18,6 +18,7 @@ export const released: Readonly<Record<string, { commit: string; level: number }
   "0.8.0": { commit: "be45a33442ef1d8375d580e4c1de83b4bf01fad3", level: 7 },
   "0.9.0": { commit: "c0b360e62d7bf216629f3ff18dbcb6bfcdcf8d5d", level: 8 },
   "0.10.0": { commit: "ffa5a30981e4fae911ead89f6693cfa0b15992e4", level: 8 },
+  "0.11.0": { commit: "33fadc4943f8121a110885d157e47cbefe7afd18", level: 8 },
 };
 
 /** The releases whose servers work together with today's. */
