@@ -148,7 +148,7 @@ references: build ## Write the pages of docs/reference from the code
 	UPDATE=1 $(TEST) --timeout 120000 test/e2e/manual/references.test.ts
 
 .PHONY: test-outside
-test-outside: build ## kvraft with Kubernetes, etcd, Patroni, nginx, S3 and its earlier releases, installed below node_modules (needs Debian, Go, Python, micromamba): ONLY=nginx, LANES=2
+test-outside: build ## kvraft with Kubernetes, etcd, Patroni, nginx, S3 and its earlier releases, installed in the cache directory (needs Debian, Go, Python, micromamba): ONLY=nginx, LANES=2
 	@$(OUTSIDE)run-files '$(OUTSIDE)$(ONLY)' $(or $(LANES),2) env $(TEST) --timeout 600000
 
 .PHONY: test-machines

@@ -1,6 +1,6 @@
 /**
- * Installs the programs of others that a test file needs. They go below node_modules, so that the machine stays as it is
- * and nobody needs to be root. A program that cannot be installed fails its tests: they are never skipped.
+ * Installs the programs of others that a test file needs. They go into the user's cache directory, which all checkouts
+ * share and which may be deleted at any time. A program that cannot be installed fails its tests: they are never skipped.
  */
 import {
   closeSync,
@@ -13,9 +13,12 @@ import {
   rmSync,
   symlinkSync,
 } from "node:fs";
+import { homedir } from "node:os";
 import { dirname, join } from "node:path";
 
-const installations = join(import.meta.dir, "../../../node_modules/.outside");
+// Root's tests run some programs as other users, who cannot enter root's home directory.
+const defaultCache = process.getuid() === 0 ? "/var/cache" : join(homedir(), ".cache");
+const installations = join(process.env["XDG_CACHE_HOME"] || defaultCache, "kvraft-tests");
 
 /**
  * Returns the directory `name`, which `fill` fills once, however many processes ask for it at the same time. A name must
@@ -27,7 +30,7 @@ export async function installOnce(
   parent = installations,
 ): Promise<string> {
   mkdirSync(parent, { recursive: true });
-  // Some programs remember their path, which must outlive a checkout that only links to this directory.
+  // Some programs remember their path, which must outlive a symbolic link to this directory.
   const directory = join(realpathSync(parent), name);
   const mark = `${directory}.installed`;
   if (existsSync(mark)) return directory;

@@ -1,5 +1,5 @@
 /** The programs of earlier releases. Each is built once from its commit, with today's Bun and dependencies. */
-import { existsSync, symlinkSync, writeFileSync } from "node:fs";
+import { copyFileSync, existsSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { temporaryDirectory } from "../processes.ts";
 import { installOnce, runInstaller } from "./install.ts";
@@ -24,14 +24,26 @@ export const released: Readonly<Record<string, { commit: string; level: number }
 /** The releases whose servers work together with today's. */
 export const compatibleReleases = Object.keys(released).filter((version) => version !== "0.1.0");
 
+/** A hash of what a release is built from besides its commit: the dependencies, Bun among them, and this file. */
+const buildInputs = Bun.hash(
+  [join(root, "package-lock.json"), import.meta.path].map((path) => readFileSync(path, "utf8")).join(),
+).toString(36);
+
+/** The cache outlives this checkout, so it needs its own copy of Bun. */
+async function installBun(): Promise<string> {
+  const copy = async (directory) => copyFileSync(process.execPath, join(directory, "bun"));
+  return join(await installOnce(`bun-${Bun.revision}`, copy), "bun");
+}
+
 /** Returns the path of a script that runs the release. Beside it lie `etcd`, which runs it under that name, and `main.js`. */
 export async function programOf(version: string): Promise<string> {
   const { commit } = released[version]!;
-  const directory = await installOnce(`kvraft-${commit}`, async (directory) => {
+  const bun = await installBun();
+  const directory = await installOnce(`kvraft-${commit}-${buildInputs}`, async (directory) => {
     await build(version, commit, join(directory, "bin/main.js"));
     // The threads of some releases run this file.
     writeFileSync(join(directory, "main.ts"), 'import "./bin/main.js";\n');
-    const run = `#!/bin/sh\nexec "${process.execPath}" "${directory}/bin/main.js"`;
+    const run = `#!/bin/sh\nexec "${bun}" "${directory}/bin/main.js"`;
     writeFileSync(join(directory, "bin/kvraft"), `${run} "$@"\n`, { mode: 0o755 });
     writeFileSync(join(directory, "bin/etcd"), `${run} etcd "$@"\n`, { mode: 0o755 });
   });
