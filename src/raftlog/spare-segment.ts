@@ -42,7 +42,7 @@ export class SpareSegment {
     if (this.bytes >= bytes || this.isTaken) return true;
     try {
       const allocatedBytes = this.#disk.allocate?.(this.#path, bytes);
-      this.bytes = allocatedBytes ?? 0;
+      this.bytes = allocatedBytes ?? this.bytes;
       for (const path of paddingNames.map((name) => `${this.#directory}/${name}`))
         if (this.bytes > 0 && !this.#disk.exists(path)) this.#disk.open(path, "create").close();
       return allocatedBytes === undefined || allocatedBytes >= bytes;

@@ -1,8 +1,8 @@
 import { closeSync, openSync, statSync } from "node:fs";
+import { constants } from "node:os";
 
 /** FALLOC_FL_KEEP_SIZE of fallocate(2). */
 const keepSize = 1;
-const unsupported = [38, 95]; // ENOSYS, EOPNOTSUPP
 const blockBytes = 512;
 
 /** Returns 0, or the number of the error. */
@@ -17,7 +17,8 @@ export function allocate(path: string, bytes: number): number | undefined {
     const descriptor = openSync(path, "a", 0o644);
     const error = fallocate(descriptor, bytes);
     closeSync(descriptor);
-    if (unsupported.includes(error)) return undefined;
+    // Any other error, such as EPERM from a seccomp profile, says nothing about free space.
+    if (![0, constants.errno.ENOSPC, constants.errno.EDQUOT].includes(error)) return undefined;
   }
   return statSync(path).blocks * blockBytes;
 }
@@ -37,5 +38,5 @@ function loadFallocate(): Fallocate {
     } catch {
       // This is not the C library of this system.
     }
-  return () => unsupported[0]!;
+  return () => constants.errno.ENOSYS;
 }

@@ -83,6 +83,9 @@ const faults = {
   /** Each hard link fails with this error number. */
   KVRAFT_TEST_NO_LINKS: (number) => ({ link: () => -Number(number), linkat: () => -Number(number) }),
 
+  /** Each allocation of blocks fails with this error number. */
+  KVRAFT_TEST_NO_ALLOCATION: (number) => ({ fallocate: () => -Number(number) }),
+
   /** While the file exists, no thread can be started. */
   KVRAFT_TEST_NO_THREADS(path) {
     const refuse = () => (existsSync(path) ? tryAgain : undefined);

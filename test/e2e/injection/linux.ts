@@ -23,6 +23,7 @@ const numbers = {
   renameat: [264, 38],
   linkat: [265, 37],
   ppoll: [271, 73],
+  fallocate: [285, 47],
   seccomp: [317, 277],
   pidfdOpen: [434, 434],
   clone3: [435, 435],
