@@ -17,8 +17,9 @@ export class CommitTimer {
     this.#index = log.lastIndex + 1;
   }
 
-  tick(): void {
-    const { commit, lastIndex } = this.#log;
+  /** `commit` is the last entry that a quorum has stored, also if the leader delays its commit. */
+  tick(commit: Index): void {
+    const { lastIndex } = this.#log;
     if (commit >= this.#index) {
       this.usual.add(this.#ticks);
       this.lastTicks = this.#ticks;

@@ -54,6 +54,8 @@ const transferWrites = acknowledgementWrites + 2;
  */
 export class Leader {
   readonly commitTimer: CommitTimer;
+  /** The last entry that a quorum has stored. The commit index is lower while the leader awaits its own write. */
+  replicated: Index = 0;
   readonly #options: LeaderOptions;
   readonly #progress = new Map<NodeId, Progress>();
   readonly #reads = new ReadRounds();
@@ -217,6 +219,7 @@ export class Leader {
     const replicated = quorumIndex(configuration(), (voter) =>
       voter === id ? log.durable : (this.#progress.get(voter)?.match ?? 0),
     );
+    this.replicated = replicated;
     const index = this.#options.awaitsOwnWrite() ? Math.min(replicated, log.durable) : replicated;
     if (index <= log.commit || log.term(index) !== term) return false;
     return log.commitTo(index);

@@ -410,7 +410,7 @@ export class Raft {
       if (!leadership.checkQuorum())
         return this.#becomeFollower(this.#term, undefined, "heard from no quorum");
     }
-    leadership.commitTimer.tick();
+    leadership.commitTimer.tick(Math.max(leadership.replicated, this.#log.commit));
     const why = this.#stalls.reasonToStepDown(leadership, voters(this.configuration).length);
     if (why !== undefined) return this.#becomeFollower(this.#term, undefined, why);
     leadership.tick(this.writeTicks);
