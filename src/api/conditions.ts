@@ -41,6 +41,8 @@ export const thresholds = {
   lowDiskBytes: 256 * 1024 * 1024,
   /** Memory is low above this part of the limit, or of what leases may take. */
   usedMemoryPart: 0.8,
+  /** Above this part of what leases may take, requests are refused. The limit itself is never quite reached. */
+  fullLeasesPart: 0.99,
 } as const;
 
 export const stallParts = ["loop", "log", "store", "apply"] as const;
@@ -128,7 +130,12 @@ const rules = {
     "Enlarge the disk, or replace the member; see docs/monitoring.md#the-disk-is-full",
   ),
   DiskLow: warning(freeDisk, { inhibitedBy: ["DiskFull"] }),
-  MemoryLow: warning("Give the server more memory; see docs/reference/deployment.md#memory"),
+  LeaseMemoryFull: error(
+    "Revoke leases, or give the server more memory; see docs/reference/deployment.md#memory",
+  ),
+  MemoryLow: warning("Give the server more memory; see docs/reference/deployment.md#memory", {
+    inhibitedBy: ["LeaseMemoryFull"],
+  }),
   MembersRefused: error("See docs/backup.md#disaster-recovery"),
   VotersMissing: error("See docs/backup.md#disaster-recovery"),
   Corrupt: error("See docs/monitoring.md#detect-corruption"),
@@ -240,6 +247,7 @@ export function judge(observed: Observations): HealthCondition[] {
     ...judgeStandby(observed),
     ...(observed.backup && judgeBackups(observed.backup)),
     ...(observed.disk && judgeDisk(observed.disk)),
+    LeaseMemoryFull: describeFullLeases(observed),
     MemoryLow: describeMemory(observed),
     ...observed.found,
   };
@@ -368,6 +376,14 @@ function describeMemory({ memory, leases }: Observations): string | false {
     leases.bytes > usedMemoryPart * leases.bytesMax &&
     `Leases and their keys take ${roundedSize(leases.bytes)} of memory, and this server has ` +
       `${roundedSize(leases.bytesMax)} for them`
+  );
+}
+
+function describeFullLeases({ leases }: Observations): string | false {
+  return (
+    leases !== undefined &&
+    leases.bytes > thresholds.fullLeasesPart * leases.bytesMax &&
+    `Leases have used up their ${roundedSize(leases.bytesMax)} of memory, so further keys with a lease are refused`
   );
 }
 

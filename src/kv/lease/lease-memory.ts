@@ -9,6 +9,7 @@ const memoryBytesMin = 256 * 1024 * 1024;
 const leasesPart = 1 / 4;
 /** The estimated memory of a lease without keys. */
 const bytesPerLease = 256;
+const firstKeysMax = 8;
 
 export function leaseBytesOf({ size, attachedBytes }: Pick<LeaseTable, "size" | "attachedBytes">): number {
   return size * bytesPerLease + attachedBytes;
@@ -18,6 +19,20 @@ export function leaseBytesOf({ size, attachedBytes }: Pick<LeaseTable, "size" | 
 export function leaseBytesMaxFor(memoryBytes: number): number {
   const bytes = Math.max(memoryBytes, memoryBytesMin) * leasesPart;
   return bytes < leaseBytesOf({ size: leasesMax, attachedBytes: attachedBytesMax }) ? bytes : Infinity;
+}
+
+/**
+ * Whether a transaction only begins leases: it grants them, or attaches their first keys. Locks, elections and registrations
+ * do that, and must go on when something else, such as the events of Kubernetes, has taken the memory for leased keys.
+ */
+export function onlyBeginsLeases(
+  operations: readonly TxnOperation[],
+  leases: Pick<LeaseTable, "get">,
+): boolean {
+  const ids = operations.flatMap((each) =>
+    each.type === "put" && each.lease !== undefined && each.lease !== "keep" ? [each.lease] : [],
+  );
+  return ids.every((id) => (leases.get(id)?.keyCount ?? 0) + ids.length <= firstKeysMax);
 }
 
 /** Returns the most that a transaction can add to `leaseBytesOf`. */

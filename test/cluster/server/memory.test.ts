@@ -1,6 +1,7 @@
 import { expect, test } from "bun:test";
 import { defaultLimits } from "../../../src/config/defaults.ts";
 import { resizedLimits } from "../../../src/config/memory-defaults.ts";
+import { LeaseTable } from "../../../src/kv/lease/lease-table.ts";
 import { World } from "./world.ts";
 
 const mebibyte = 2 ** 20;
@@ -31,5 +32,33 @@ test("MemoryLow holds while the use stays near the present limit, and not for a 
   used = 250;
   await world.run(3_000);
   expect(messages()).toEqual([]);
+  await world.stop();
+});
+
+test("when leased keys have used up their memory, health and the log say so, and locks go on", async () => {
+  const world = new World(1);
+  const [machine] = world.machines;
+  machine.memory = { limitBytes: () => 256 * mebibyte, usedBytes: () => 0 };
+  const server = machine.start();
+  const client = world.client();
+  const errors = () => server.monitor.health.conditions().filter(({ severity }) => severity === "error");
+  const lease = await world.wait(client.leases.grant({ ttlMs: 600_000 }));
+  for (let number = 10; number < 20; number++) await world.wait(client.put(`event/${number}`, "", { lease }));
+  // Real keys of this size are attached in test/e2e/outside/memory-limits.test.ts.
+  const real = Object.getOwnPropertyDescriptor(LeaseTable.prototype, "attachedBytes");
+  Object.defineProperty(LeaseTable.prototype, "attachedBytes", { get: () => 64 * mebibyte - 300 });
+  try {
+    for (const key of ["event/2", "event/3"])
+      expect(await world.rejectionOf(client.put(key, "", { lease }))).toMatchObject({ code: "ErrTooLarge" });
+    expect(errors()).toMatchObject([{ code: "LeaseMemoryFull" }]);
+    expect(machine.warnings.filter((line) => line.includes("may take 64.0MiB"))).toHaveLength(1);
+    const lock = await world.wait(client.lock("job"));
+    await world.wait(lock.release());
+  } finally {
+    Object.defineProperty(LeaseTable.prototype, "attachedBytes", real);
+  }
+  await world.run(1000);
+  expect(errors()).toEqual([]);
+  await world.wait(client.close());
   await world.stop();
 });
