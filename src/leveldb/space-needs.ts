@@ -1,11 +1,11 @@
 /** Estimates the free space that the store needs in order to free space. */
 
-import { type Bytes, compareBytes, emptyBytes } from "../lib/bytes.ts";
+import { type Bytes, compareBytes, copyBetween, emptyBytes } from "../lib/bytes.ts";
 import { filesPerRun } from "./compaction/merge-policy.ts";
 import { MemtableCursor } from "./memtable/memtable-cursor.ts";
 import type { StoreRange } from "./properties.ts";
 import type { KeyPlace } from "./read/cursor.ts";
-import type { Layers } from "./read/key-lookup.ts";
+import { headIn, type Layers } from "./read/key-lookup.ts";
 import { isTombstoneAt } from "./record.ts";
 import { RowPointer } from "./run/block.ts";
 import type { Run } from "./run/run.ts";
@@ -49,10 +49,19 @@ export function deletionBytesOf(runs: readonly Run[]): number {
 }
 
 /**
+ * Returns the most that deletions can add to a store whose rows take `rowBytes`. A server stores each key whole, in a row
+ * that is longer by half of `deletionOverheadBytes`.
+ */
+export function tombstoneBytesMaxOf(rowBytes: number): number {
+  return 2 * rowBytes;
+}
+
+/**
  * Estimates what a deletion of `ranges` adds to the files. No footer has the length of the keys, so it reads evenly spaced
  * blocks, without values where a file has such blocks.
  */
-export function tombstoneBytesOf({ memory, runs }: Layers, given: readonly StoreRange[]): number {
+export function tombstoneBytesOf(layers: Layers, given: readonly StoreRange[]): number {
+  const { memory, runs } = layers;
   const ranges = unionOf(given);
   const spans = ranges.flatMap((range) =>
     runs.flatMap(({ parts }) => parts.flatMap(({ table }) => spanOf(table, range) ?? [])),
@@ -60,7 +69,12 @@ export function tombstoneBytesOf({ memory, runs }: Layers, given: readonly Store
   const step = Math.max(1, spans.reduce((sum, { count }) => sum + count, 0) / sampledBlocksMax);
   let [bytes, at] = [0, step / 2];
   for (const { section, range, first, count } of spans) {
-    for (; at < count; at += step) bytes += step * tombstoneBytesIn(section, first + Math.floor(at), range);
+    for (; at < count; at += step) {
+      const keys = keysIn(section, first + Math.floor(at), range);
+      // A repeated deletion finds its keys in older files still. That matters only for a range too large to read whole.
+      if (step === 1 || !seemDeleted(keys, layers))
+        for (const key of keys) bytes += step * tombstoneBytesAt(key);
+    }
     at -= count;
   }
   for (const { memtable } of memory) {
@@ -102,13 +116,21 @@ function spanOf({ file, heads: { newest: section } }: Table, range: StoreRange):
   return { section, range, first, count: Math.max(0, section.blockOf(range.limit) - first + 1) };
 }
 
-function tombstoneBytesIn(section: Section, number: number, { start, limit }: StoreRange): number {
+/** Judges adjacent keys by the first and the last. */
+function seemDeleted(keys: readonly KeyPlace[], layers: Layers): boolean {
+  // A lookup may reuse the memory of the block, so both keys are copied first.
+  return [...keys.slice(0, 1), ...keys.slice(-1)]
+    .map(({ bytes, keyStart, keyEnd }) => copyBetween(bytes, keyStart, keyEnd))
+    .every((key) => headIn(layers, key, Infinity) === undefined);
+}
+
+function keysIn(section: Section, number: number, { start, limit }: StoreRange): KeyPlace[] {
   const [block, row] = [section.rows(number, false), new RowPointer(emptyBytes)];
-  let bytes = 0;
+  const keys: KeyPlace[] = [];
   for (let at = 0; at < block.count; at++) {
     section.load(row, block, at);
     if (row.compareKey(start) >= 0 && row.compareKey(limit) < 0 && !isTombstoneAt(row.bytes, row.keyEnd))
-      bytes += tombstoneBytesAt(row);
+      keys.push({ bytes: row.bytes, keyStart: row.keyStart, keyEnd: row.keyEnd });
   }
-  return bytes;
+  return keys;
 }

@@ -6,6 +6,7 @@ import type { Bytes } from "../lib/bytes.ts";
 import type { Index } from "../raft/types.ts";
 import type { Replica } from "../replica/replica.ts";
 import { tombstoneFactor } from "../replica/space/budget.ts";
+import type { StoredBytes } from "../replica/space/disk-space.ts";
 import type { Work } from "../replica/space/space-rules.ts";
 import { orZeroIfCorrupt } from "../replica/space/usage-gauge.ts";
 import type { Problem } from "./command-limits.ts";
@@ -37,14 +38,15 @@ export class SpaceAdmission {
     const { smallerVoters } = clusterSpace;
     const nameBytes = nameBytesOf(command);
     const isIndirect = command.type === "transaction" && writesFromState(command) && space.needsStoredBytes;
-    const storedBytes = isIndirect ? this.#storedBytesOf(command.transaction, work) : 0;
+    const stored = isIndirect ? this.#storedBytesOf(command.transaction, work) : undefined;
+    const storedBytes = (stored?.keptBytes ?? 0) + (stored?.tombstoneBytes ?? 0);
     // New data is in the log and in the store for a while.
     const dataBytes = work === "data" ? bytes + tombstoneFactor * (bytes + nameBytes) : 0;
     const votersBytes = smallerVoters.areNeeded ? dataBytes + tombstoneFactor * storedBytes : 0;
     const atVoters =
       votersBytes > 0 ? smallerVoters.verdictOn(work === "data" ? work : "deletion", votersBytes) : "now";
     if (atVoters !== "now") return atVoters === "soon" ? freeingSpace : noSpaceAtVoters;
-    const verdict = space.admit(work, bytes, nameBytes, longestNameOf(command), storedBytes);
+    const verdict = space.admit(work, bytes, nameBytes, longestNameOf(command), stored);
     if (verdict === "now") return void smallerVoters.admitted(votersBytes);
     const text = clusterSpace.refusalOf(work, verdict);
     return text === undefined ? freeingSpace : { status: "ErrQuota", text };
@@ -65,8 +67,8 @@ export class SpaceAdmission {
     return this.#unapplied.index > this.#replica.driver.applied.index ? this.#unapplied.bytes : 0;
   }
 
-  #storedBytesOf(transaction: Transaction, work: Work): number {
-    const { store } = this.#replica;
+  #storedBytesOf(transaction: Transaction, work: Work): StoredBytes {
+    const { store, space } = this.#replica;
     const ranges: { start: Bytes; limit: Bytes }[] = [];
     let keptBytes = 0;
     for (const each of operationsOf(transaction))
@@ -78,6 +80,10 @@ export class SpaceAdmission {
           this.#unappliedBytes,
           orZeroIfCorrupt(() => store.getHead(userKey(each.key))?.valueBytes ?? 0),
         );
-    return Math.min(keptBytes, changedBytesMax) + orZeroIfCorrupt(() => store.tombstoneBytesOf(ranges));
+    const skipsLookup = ranges.length > 0 && space.fitsAnyDeletion;
+    return {
+      keptBytes: Math.min(keptBytes, changedBytesMax),
+      tombstoneBytes: skipsLookup ? undefined : orZeroIfCorrupt(() => store.tombstoneBytesOf(ranges)),
+    };
   }
 }

@@ -1,5 +1,4 @@
 /** @benchmark Idle servers and whole short commands beside etcd and etcdctl (needs Go): ROUNDS=5, SECONDS=5, TICK=10 */
-import { readdirSync, readFileSync } from "node:fs";
 import { binary, cleanEnvironment } from "../e2e/binary.ts";
 import { Cluster } from "../e2e/cluster.ts";
 import { goProgram } from "../e2e/outside/programs.ts";
@@ -9,6 +8,7 @@ import { medianOf } from "./data-cluster.ts";
 import { startEtcdCluster } from "./etcd-cluster.ts";
 import { printTable } from "./markdown.ts";
 import { numberOption } from "./options.ts";
+import { cpuUsDuring } from "./processes.ts";
 
 const rounds = numberOption("ROUNDS", 5);
 const seconds = numberOption("SECONDS", 5);
@@ -54,27 +54,7 @@ function rowOf(what: string, pairs: readonly Pair[]) {
 }
 
 async function idlePercent(pids: readonly number[]): Promise<number> {
-  const before = threadNanos(pids);
-  await Bun.sleep(1000 * seconds);
-  const used = [...threadNanos(pids)].reduce(
-    (sum, [path, nanos]) => sum + nanos - (before.get(path) ?? 0),
-    0,
-  );
-  return (100 * used) / (1e9 * seconds * pids.length);
-}
-
-/** The CPU time of each thread. That of a whole process has steps of 10 ms, which is too coarse here. */
-function threadNanos(pids: readonly number[]): Map<string, number> {
-  const nanos = new Map<string, number>();
-  for (const pid of pids)
-    for (const task of readdirSync(`/proc/${pid}/task`)) {
-      try {
-        nanos.set(task, Number.parseInt(readFileSync(`/proc/${pid}/task/${task}/schedstat`, "utf8"), 10));
-      } catch {
-        // The thread has just ended.
-      }
-    }
-  return nanos;
+  return (100 * (await cpuUsDuring(pids, () => Bun.sleep(1000 * seconds)))) / (1e6 * seconds * pids.length);
 }
 
 function run(command: string[], env: Record<string, string>) {

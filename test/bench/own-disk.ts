@@ -15,9 +15,9 @@ const sectorBytes = 512;
  * Mounts a new ext4 on a loop device, which needs root. Only a device tells what reaches the disk: the count of a process
  * leaves out the journal, and has a whole folio of the page cache for each small write.
  */
-export async function mountOwnDisk(): Promise<OwnDisk> {
+export async function mountOwnDisk(size = "16G"): Promise<OwnDisk> {
   const [image, path] = [join(temporaryDirectory(), "image"), temporaryDirectory()];
-  await $`mkfs.ext4 -q -J size=64 -E lazy_itable_init=0,lazy_journal_init=0 -N 65536 ${image} 16G`.quiet();
+  await $`mkfs.ext4 -q -J size=64 -E lazy_itable_init=0,lazy_journal_init=0 -N 65536 ${image} ${size}`.quiet();
   await $`mount -o loop ${image} ${path}`;
   atEnd(() => $`umount --lazy ${path}`);
   const statistics = `/sys/dev/block/${(await $`mountpoint --fs-devno ${path}`.text()).trim()}/stat`;

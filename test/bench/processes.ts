@@ -1,4 +1,4 @@
-import { readFileSync } from "node:fs";
+import { readdirSync, readFileSync } from "node:fs";
 
 /** Returns the CPU time that a process has used, in ms. 0 when /proc does not tell it. */
 export function cpuMsOf(pid: number): number {
@@ -49,4 +49,27 @@ export async function awaitIdle(pids: readonly number[], quietMs: number, waitMs
     await Bun.sleep(quietMs);
     if (totalCpuMs(pids) - cpuMs <= quietShare * quietMs) return;
   }
+}
+
+/** The CPU time of each thread. That of a whole process has steps of 10 ms, which is too coarse here. */
+function threadNanos(pids: readonly number[]): Map<string, number> {
+  const nanos = new Map<string, number>();
+  for (const pid of pids)
+    for (const task of readdirSync(`/proc/${pid}/task`)) {
+      try {
+        nanos.set(task, Number.parseInt(readFileSync(`/proc/${pid}/task/${task}/schedstat`, "utf8"), 10));
+      } catch {
+        // The thread has just ended.
+      }
+    }
+  return nanos;
+}
+
+/** Returns the CPU time, in microseconds, that these processes use while `run` runs. */
+export async function cpuUsDuring(pids: readonly number[], run: () => Promise<unknown>): Promise<number> {
+  const before = threadNanos(pids);
+  await run();
+  return (
+    [...threadNanos(pids)].reduce((sum, [task, nanos]) => sum + nanos - (before.get(task) ?? 0), 0) / 1000
+  );
 }

@@ -1,5 +1,6 @@
 /** The arithmetic of disk space: how the free space of one file system is divided, and how large files may be on it. */
 import type { FileSystemStatus } from "../../api/status.ts";
+import { assert } from "../../lib/assert.ts";
 
 const kibibyte = 1024;
 const mebibyte = 1024 * kibibyte;
@@ -88,6 +89,11 @@ export function budgetOf(share: Share, usage: SpaceUsage): Budget {
     store * (usage.expiryBytes + usage.mergeBytes) +
     Math.max(0, -logExcessBytes) +
     unequalBytes;
+  assert(usage.unbegunMergeBytes <= usage.mergeBytes, "a merge that has begun needs no more than a new one");
+  assert(
+    reservedBytes >= deletionBytes + store * usage.mergeBytes,
+    "deletions cannot spend the merge's space",
+  );
   return {
     ...share,
     offeredBytes,

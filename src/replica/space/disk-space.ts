@@ -2,11 +2,13 @@ import type { DiskStatus, FileSystemStatus } from "../../api/status.ts";
 import type { FileSystemSpace } from "../../env/disk/file-systems.ts";
 import type { Env } from "../../env/env.ts";
 import { changesKeys } from "../../kv/command.ts";
+import { tombstoneBytesMaxOf } from "../../leveldb/space-needs.ts";
 import type { Entry } from "../../raft/types.ts";
 import { defaultLogOptions } from "../../raftlog/log-options.ts";
 import type { MemberParts } from "../member-parts.ts";
 import * as sizes from "./budget.ts";
 import type { PeerDisks } from "./peer-disks.ts";
+import { PendingWrites } from "./pending-writes.ts";
 import { ReserveFiles } from "./reserve-file.ts";
 import { type Measurement, SpaceLedger, type SpaceVerdict, shortMsMax, type Work } from "./space-rules.ts";
 import { heldBytesOn, shareOf } from "./standing.ts";
@@ -32,7 +34,15 @@ interface FileSystem {
   count: number;
 }
 
-/** With plenty of headroom, or while nothing is written, free space is measured only once in `idleMeasureMs`. */
+/** What a command writes to the store, but not to the log. */
+export interface StoredBytes {
+  /** The values that its puts keep. */
+  readonly keptBytes: number;
+  /** The tombstones of its ranges. Undefined if they were not looked up, because `fitsAnyDeletion`. */
+  readonly tombstoneBytes: number | undefined;
+}
+
+/** Far from the limit, or while nothing is written, free space is measured only once in `idleMeasureMs`. */
 export const idleMeasureMs = 1_000;
 /** What the log and the store add to each command. */
 const commandOverheadBytes = 64;
@@ -53,9 +63,9 @@ export class DiskSpace {
   readonly #reserves: ReserveFiles;
   readonly #ledger: SpaceLedger;
   #budgets: readonly sizes.Budget[] = [];
-  /** What commands take beyond their size. It counts until this member and all full voters have applied `index`. */
-  #pending: { readonly bytes: number; readonly index: number }[] = [];
-  #newlyPendingBytes = 0;
+  readonly #pending = new PendingWrites();
+  /** What a deletion of all keys would cost at most, also of those that are not applied or flushed yet. */
+  #deletionCostMax = 0;
   #fileBytes = Infinity;
   #hadReserveAtMs = -Infinity;
   #isReserveTaken = false;
@@ -124,9 +134,20 @@ export class DiskSpace {
     return this.isTight && this.#replica.persister.bytes > 2 * this.#segmentBytes;
   }
 
-  /** Whether `admit` needs `storedBytes`, which take reads to find. */
+  /** Whether `admit` needs `StoredBytes`, which take reads to find. */
   get needsStoredBytes(): boolean {
     return !this.#hasPlenty || this.#replica.clusterSpace.smallerVoters.areNeeded;
+  }
+
+  /** Whether a deletion of all keys would leave space for the writes that follow it. */
+  get fitsAnyDeletion(): boolean {
+    const { smallerVoters, peers } = this.#replica.clusterSpace;
+    // The space of other voters is known only from their reports.
+    if (smallerVoters.areNeeded || peers.leastOfFull.deletableBytes < Infinity) return false;
+    return this.#budgets.every(
+      ({ headroomBytes, offeredBytes, costPerByte }) =>
+        headroomBytes - offeredBytes / 16 > costPerByte * this.#deletionCostMax,
+    );
   }
 
   get lackingBytes(): number {
@@ -155,20 +176,26 @@ export class DiskSpace {
     };
   }
 
-  /** Takes the space for a command that is about to be proposed. `storedBytes` go to the store, but not to the log. */
-  admit(work: Work, bytes: number, nameBytes = 0, longestName = 0, storedBytes = 0): SpaceVerdict {
+  /** Takes the space for a command that is about to be proposed. */
+  admit(work: Work, bytes: number, nameBytes = 0, longestName = 0, stored?: StoredBytes): SpaceVerdict {
     // The longer a name is, the more often it is the first or last one of a file.
     const edgeBytes = edgeCopies * nameBytes * Math.min(1, longestName / this.#fileBytes);
     const costPerByte = this.#budgets[0]?.costPerByte ?? 1;
-    const moreBytes = nameBytes + (sizes.tombstoneFactor * storedBytes) / costPerByte;
+    const moreBytes = nameBytes + this.#costOfStoring(stored?.keptBytes ?? 0);
+    const deletionCost = this.#costOfStoring(stored?.tombstoneBytes ?? 0);
     const verdict = this.#ledger.admit(
       work,
-      bytes + commandOverheadBytes + moreBytes + edgeBytes / costPerByte,
+      bytes + commandOverheadBytes + moreBytes + deletionCost + edgeBytes / costPerByte,
     );
     if (verdict !== "now") return verdict;
-    this.#newlyPendingBytes += moreBytes;
+    this.#pending.add(moreBytes, stored && stored.tombstoneBytes === undefined ? Infinity : deletionCost);
     this.#gauge.newEdgeBytes += edgeBytes;
     return verdict;
+  }
+
+  /** Converts bytes of rows to the ledger's unit, the bytes of commands. */
+  #costOfStoring(bytes: number): number {
+    return (sizes.tombstoneFactor * bytes) / (this.#budgets[0]?.costPerByte ?? 1);
   }
 
   admitFromSource(bytes: number): SpaceVerdict {
@@ -190,7 +217,8 @@ export class DiskSpace {
     const { persister, store } = this.#replica;
     const nowMs = this.#replica.clock.monotonicMs();
     const [{ atMs, lastBatch, runs }, files] = [this.#measured, store.state.runs];
-    const hasWritten = persister.lastBatch !== lastBatch || files.runs !== runs || files.preparedBytes > 0;
+    const hasLogged = persister.lastBatch !== lastBatch && !this.#ledger.isFarFromLimit;
+    const hasWritten = hasLogged || files.runs !== runs || files.preparedBytes > 0;
     const isUrgent = this.isShort || this.#ledger.state.wantedBytes > 0 || this.isWaiting;
     if (nowMs - atMs < idleMeasureMs && !isUrgent && (!hasWritten || this.#hasPlenty)) return;
     this.#measured = { atMs: nowMs, lastBatch: persister.lastBatch, runs: files.runs };
@@ -250,14 +278,14 @@ export class DiskSpace {
       return sizes.budgetOf({ holds, freeBytes: space.lacksInodes ? 0 : freeBytes, otherOffers }, usage);
     });
     const { applied, deletableBytes } = peers.leastOfFull;
-    const lastIndex = raft.getState().last.index;
-    this.#pending.push({ bytes: this.#newlyPendingBytes, index: lastIndex });
-    // Entries beyond the end of the log were discarded by another leader.
-    this.#pending = this.#pending.filter(
-      ({ bytes, index }) =>
-        bytes > 0 && index > Math.min(driver.applied.index, applied) && index <= lastIndex,
+    const rowBytes = usage.storeBytes + usage.unflushedBytes + usage.unloggedBytes;
+    this.#deletionCostMax = this.#costOfStoring(tombstoneBytesMaxOf(rowBytes));
+    // A command counts until this member and all full voters have applied it.
+    const pendingBytes = this.#pending.settle(
+      Math.min(driver.applied.index, applied),
+      raft.getState().last.index,
+      this.#deletionCostMax,
     );
-    this.#newlyPendingBytes = 0;
     // An entry that could be applied only after a flush would hold up all reads.
     const needsFlush = store.waitsForSpace.size > 0 && store.pressure === 1;
     const hasWork = store.isSealed || store.isCompacting || store.state.runs.manifest.merges.length > 0;
@@ -271,7 +299,7 @@ export class DiskSpace {
       isWaiting: this.isWaiting,
       isStoreBusy,
       mayReclaim: canMerge && (hasGarbage || driver.applied.index < raft.getState().commit),
-      pendingBytes: this.#pending.reduce((sum, { bytes }) => sum + bytes, 0),
+      pendingBytes,
       othersDeletableBytes: raft.isLeader ? deletableBytes : Infinity,
     };
   }

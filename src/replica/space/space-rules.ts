@@ -2,6 +2,7 @@
  * The rules of a member's disk space, without a clock or a disk. `judgeSpace` turns measurements into one state, and
  * `SpaceLedger` admits work by that state until the next measurement.
  */
+import { assert } from "../../lib/assert.ts";
 import { type Budget, graceBytesOf } from "./budget.ts";
 
 /**
@@ -24,7 +25,7 @@ export interface Measurement {
   readonly isStoreBusy: boolean;
   /** Whether the member may free space without further entries: it has garbage to merge, or entries to apply. */
   readonly mayReclaim: boolean;
-  /** What admitted commands will take beyond their size, once they are applied. */
+  /** What admitted commands will take beyond their size, once they are applied. This estimate only delays requests. */
   readonly pendingBytes: number;
   /** The least space for deletions among the other voters that are full. */
   readonly othersDeletableBytes: number;
@@ -63,6 +64,9 @@ export const shortMsMax = 5_000;
 const waitMsMax = 1_000;
 const renewalBytesMax = 16 * 1024;
 const tightBytesMax = 1024 ** 3;
+const farBytes = 64 * 1024 ** 2;
+/** Under load, a member measures at least this often before it reaches its limit. */
+const spentFactor = 16;
 
 /** `before` is undefined at a start. `refusedBytes` is the cost of the entry that a follower could not take, or 0. */
 export function judgeSpace(
@@ -92,12 +96,17 @@ export function judgeSpace(
   const graceBytesMax = least(({ unitBytes }) => graceBytesOf(unitBytes));
   const unitBytes = least((budget) => budget.unitBytes);
   const wantedBytesMax = Math.min(...budgets.map(({ offeredBytes }) => offeredBytes / 32));
-  const wantedBytes = Math.max(before?.wantedBytes ?? 0, refusedBytes);
   const wasFull = before?.level === "full";
+  // A large request that has not come to fit is given up, and must not make the member full.
+  const askedBytes = before?.wantedBytes ?? 0;
+  const mayFit =
+    !wasFull && askedBytes <= settled.data && nowMs - (before?.shortSinceMs ?? nowMs) < shortMsMax;
+  const wantedBytes = Math.max(mayFit ? askedBytes : Math.min(askedBytes, wantedBytesMax), refusedBytes);
+  const headroomBytes = least((budget) => budget.headroomBytes);
   const isWaiting = measured.isWaiting || appendableBytes <= refusedBytes;
   // A full member needs a margin before it takes writes again, so that it does not change its mind with each write.
   const marginBytes = wasFull ? 2 * unitBytes : 0;
-  const lacksHeadroom = now.data < Math.max(wantedBytes, marginBytes);
+  const lacksHeadroom = headroomBytes < Math.max(wantedBytes, marginBytes);
   const isShort = isWaiting || lacksHeadroom;
   const shortSinceMs = isShort ? (before?.shortSinceMs ?? nowMs) : undefined;
   const shortMs = nowMs - (shortSinceMs ?? nowMs);
@@ -108,6 +117,12 @@ export function judgeSpace(
       isStuck ||
       shortMs >= shortMsMax ||
       settled.data < Math.min(wantedBytes, wantedBytesMax));
+  assert(
+    !isFull || isWaiting || headroomBytes < Math.max(wantedBytesMax, marginBytes, refusedBytes),
+    "a member is full only if a write has found no space, or its measured headroom is small",
+  );
+  assert(pendingBytes >= 0 && now.data <= settled.data, "what fits now also fits once space has come back");
+  assert(Math.max(now.data, now.deletion) <= now.compaction, "a filling disk stops compaction last");
   const isTight = budgets.some((each) => each.headroomBytes < Math.min(each.offeredBytes / 8, tightBytesMax));
   // A follower must reach the deletions behind the entries that exceed its budget. So it takes all that its log can hold,
   // but little at a time, because any entry may be the one that frees space, and no large one beside a flush or a merge.
@@ -150,6 +165,11 @@ export class SpaceLedger {
     return this.#refusedBytes > 0;
   }
 
+  /** Whether the work since the last measurement has taken little of a large headroom, so that the next one can wait. */
+  get isFarFromLimit(): boolean {
+    return this.state.limits.data - spentFactor * this.#spentBytes > farBytes;
+  }
+
   /** `measured` must count all work that was admitted so far. Only followers and standbys wait for refused changes. */
   judge(measured: Measurement, isFollower: boolean): void {
     if (!isFollower) this.#refusedBytes = 0;
@@ -167,6 +187,7 @@ export class SpaceLedger {
 
   /** Takes the space for work of this cost. If it does not fit, the member frees space for it. */
   admit(work: Work, cost: number): SpaceVerdict {
+    assert(cost >= 0 && cost < Infinity, "work has a finite cost");
     if (this.#take(work, cost)) return "now";
     const { state } = this;
     if (work === "deletion" && cost <= state.graceBytes && this.#take("upkeep", cost)) {

@@ -50,6 +50,8 @@ export interface DrawOptions {
   readonly hasLayout?: boolean | undefined;
   /** Whether a cluster on small disks follows. Default: in another eighth. */
   readonly hasSpace?: boolean | undefined;
+  /** Whether the machines have small volumes with ample space. Default: in a quarter of the worlds whose disks never fill. */
+  readonly hasVolumes?: boolean | undefined;
   /** Whether a majority may form the cluster. Default: in some worlds, if no other option is given. */
   readonly hasLateFounders?: boolean | undefined;
   /** A world with `rejoin`, and these kinds of loss or "any". Default: some worlds, if no other option is given. */
@@ -100,7 +102,10 @@ export function drawPlan(seed: number, options: DrawOptions = {}): Plan {
     ...(hasLayout && { hasLayout }),
     ...(hasSpace && { hasSpace }),
   };
-  return { ...plan, ...long, ...etcd, ...following };
+  const { hasVolumes = Object.keys(options).length === 0 && seed > 1000 && seed % 4 === 1 } = options;
+  const volumes = hasVolumes &&
+    !plan.incidents.some(({ kind }) => kind === "disk-full") && { volumeBytes: 2 ** 30 };
+  return { ...plan, ...long, ...etcd, ...volumes, ...following };
 }
 
 function drawFirstWorld(seed: number, options: DrawOptions): Plan {

@@ -15,9 +15,11 @@ import type {
 } from "../../../src/raft/types.ts";
 import { Persister } from "../../../src/raftlog/persister.ts";
 import { Driver } from "../../../src/replica/driver.ts";
+import { Quota } from "../../../src/replica/space/quota.ts";
 import { isForwarded } from "../../../src/rpc/request.ts";
 import type { IndexRead, Read } from "../../../src/service/caller.ts";
 import { ReadProcessor } from "../../../src/service/read-processor.ts";
+import { SpaceAdmission } from "../../../src/service/space-admission.ts";
 import { EventPages } from "../../../src/service/watch/event-pages.ts";
 import { describeMessage } from "../../unit/raft/describe.ts";
 
@@ -62,6 +64,8 @@ export interface Observer {
   restored(raft: Raft, snapshot: EntryId, configuration: Configuration): void;
   /** Called when a node stops applying entries, because a state that it has fetched is about to replace its own state. */
   installBegan(): void;
+  /** Called when a member refuses or delays requests for lack of disk space. */
+  lackedSpace?(text: string): void;
   /** Called when a state machine has loaded its state from the store: the state after entry `index`. */
   tookUp(machine: StateMachine, index: number): void;
   /** Called after a log was checked for removable files. `firstIndexBefore` is the start of the log before that. */
@@ -246,6 +250,21 @@ const nextEvents = EventPages.prototype.next;
 /** Pages of events are even smaller, so that a transaction needs several. */
 EventPages.prototype.next = function (this: EventPages, reader, events, upTo, bytes) {
   return nextEvents.call(this, reader, events, upTo, watcher === undefined ? bytes : pageBytes / 2);
+};
+
+const { problemOf } = SpaceAdmission.prototype;
+
+SpaceAdmission.prototype.problemOf = function (this: SpaceAdmission, command, bytes) {
+  const problem = problemOf.call(this, command, bytes);
+  if (problem !== undefined) observer()?.lackedSpace?.(problem.text);
+  return problem;
+};
+
+const checkQuota = Quota.prototype.tick;
+
+Quota.prototype.tick = function (this: Quota): void {
+  checkQuota.call(this);
+  if (this.isExceeded) observer()?.lackedSpace?.(this.problem);
 };
 
 const { beginInstall } = Driver.prototype;

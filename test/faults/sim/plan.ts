@@ -328,6 +328,8 @@ export interface Plan {
   readonly hasLayout?: boolean;
   /** A second world follows, in which clients and other programs fill small disks. */
   readonly hasSpace?: boolean;
+  /** Each machine has a volume of this size, which is small but ample. Without it, servers do not measure their space. */
+  readonly volumeBytes?: number;
   /** The port for the other servers. Undefined when the servers use the port for clients. */
   readonly peerPort?: number;
   readonly clients: readonly ClientPlan[];
@@ -407,7 +409,8 @@ export function describePlan(plan: Plan): string[] {
       `${weather.duplicatePerMille} twice, ${weather.delayPerMille} late by up to ${weather.delayMsMax} ms` +
       `${weather.isChopped ? ", in pieces" : ""}`,
     `  clocks: ${clocks.join(", ")}; writes ms: ${disks.join(", ")}` +
-      `${plan.machines[0].coldReadMs === undefined ? "" : "; some reads are cold"}`,
+      `${plan.machines[0].coldReadMs === undefined ? "" : "; some reads are cold"}` +
+      `${plan.volumeBytes === undefined ? "" : `; volumes of ${plan.volumeBytes} bytes`}`,
     `  limits: memtable ${limits.memtableBytes}, segment ${limits.segmentBytes}, uncommitted ${limits.uncommittedBytes} bytes, ` +
       `tail ${limits.logTailEntries} entries or ${limits.logTailBytes} bytes, agreement every ${limits.agreementEntries} entries; ` +
       `values up to ${plan.valueBytesMax}`,

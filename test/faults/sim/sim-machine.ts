@@ -19,6 +19,7 @@ import { PowerCut, SimDisk } from "./sim-disk.ts";
 import { etcdPort } from "./sim-etcd-client.ts";
 import type { SimNet } from "./sim-net.ts";
 import { SimProcess } from "./sim-process.ts";
+import { fileSystemsOf, SimVolume } from "./sim-volume.ts";
 import { noStoreWork, SimWorkers } from "./sim-workers.ts";
 import type { Timeline } from "./timeline.ts";
 import type { Trace } from "./trace.ts";
@@ -151,6 +152,10 @@ export class SimMachine {
       failSyncs: false,
     };
     this.disk = new SimDisk(world.timeline, prng.fork(), this.weather);
+    if (world.plan.volumeBytes !== undefined) {
+      const volume = new SimVolume(name, world.plan.volumeBytes);
+      this.disk.volumeOf = () => volume;
+    }
   }
 
   /** Called once, when this machine is about to replace its state by one that it has fetched. */
@@ -224,6 +229,7 @@ export class SimMachine {
       disk,
       tables: new MemoryTables(disk, this.#fetcherOf(process)),
       workers: new SimWorkers(timeline, process, this.disk, this.storeWork),
+      ...(this.disk.volumeOf && { fileSystems: fileSystemsOf(process, this.disk.volumeOf) }),
       passwords: quickPasswords(process),
       random32: () => this.#prng.u32(),
     };

@@ -66,7 +66,7 @@ function mustPass(seed: number, options: DrawOptions = {}): Promise<Report> {
 
 /** Runs the world in which the seed has failed: without the parts that worlds have got since. */
 function mustPassAgain(seed: number): Promise<Report> {
-  const { etcdClients, longCommandMs, ...plan } = drawPlan(seed);
+  const { etcdClients, longCommandMs, volumeBytes, ...plan } = drawPlan(seed);
   return mustPassPlan(plan);
 }
 

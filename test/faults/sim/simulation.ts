@@ -1118,6 +1118,13 @@ export class Simulation implements Observer {
     this.#raft.restored(raft, snapshot, configuration);
   }
 
+  lackedSpace(text: string): void {
+    assert(
+      this.plan.volumeBytes === undefined,
+      `no request is refused for space on an ample volume: ${text}`,
+    );
+  }
+
   installBegan(): void {
     const machine = this.#running();
     machine?.whenInstallBegins?.();

@@ -261,3 +261,29 @@ test("a follower holds up changes from a refused entry until it takes one", () =
   expect([ledger.accept(7000, true), ledger.holdsUpChanges]).toEqual([false, true]);
   expect([ledger.accept(10, true), ledger.holdsUpChanges]).toEqual([true, false]);
 });
+
+test("the estimate of a pending deletion delays requests, and never makes a member short or full", () => {
+  const ledger = new SpaceLedger(measured(5000));
+  for (const nowMs of [10_000, 16_000, 99_000]) {
+    ledger.judge(measured(5000, { pendingBytes: 6000, nowMs }), false);
+    const verdicts = [ledger.admit("data", 10), ledger.admit("deletion", 3000)];
+    expect([ledger.state.level, ...verdicts]).toEqual(["ample", "soon", "soon"]);
+  }
+});
+
+test("a delayed deletion that no longer fits holds up no put", () => {
+  const ledger = new SpaceLedger(measured(5000, { pendingBytes: 4000 }));
+  expect(ledger.admit("deletion", 4000)).toBe("soon");
+  ledger.judge(measured(1000), false);
+  expect([ledger.state.level, ledger.admit("data", 10)]).toEqual(["ample", "now"]);
+});
+
+test("a deletion that waits in vain for the log to shrink does not make the member full", () => {
+  const ledger = new SpaceLedger(measured(1000, { passing: 4000 }));
+  const levels = [10_000, 15_000].map((nowMs) => {
+    expect(ledger.admit("deletion", 4000)).toBe("soon");
+    ledger.judge(measured(1000, { passing: 4000, nowMs }), false);
+    return ledger.state.level;
+  });
+  expect(levels).toEqual(["short", "ample"]);
+});
