@@ -9,6 +9,7 @@ import type { CallSpan, EtcdHost } from "../../service/port-host.ts";
 import type { RequestKind } from "../../service/request-meter.ts";
 import type { ConnectionUse } from "../http1/connection-table.ts";
 import type { ClientIdentity } from "./logins.ts";
+import type { Metadata } from "./metadata.ts";
 import type { OutputBudget } from "./output-budget.ts";
 
 /** One call of a client, by gRPC or through the JSON gateway. `Output` names the message of its responses. */
@@ -17,6 +18,7 @@ export interface GrpcCall<Output extends MessageName = MessageName> extends Asyn
   readonly host: EtcdHost;
   readonly db: KeyValues;
   readonly client: ClientIdentity;
+  readonly metadata: Metadata;
   readonly clock: Clock;
   readonly settings: EtcdSettings;
   readonly budget: OutputBudget;

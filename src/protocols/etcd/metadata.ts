@@ -4,6 +4,7 @@ export interface Metadata {
   readonly timeoutMs: number | undefined;
   /** Whether the client wants an error rather than a member that is cut off from the leader. */
   readonly needsLeader: boolean;
+  readonly userAgent: string | undefined;
   readonly traceparent: string | undefined;
   readonly tracestate: string | undefined;
 }
@@ -27,6 +28,7 @@ export function metadataOf(headers: { get(name: string): string | undefined }): 
     token: token ? token.replace(/^Bearer /, "") : undefined,
     timeoutMs: ms >= 0 ? Math.max(1, ms) : undefined,
     needsLeader: headers.get("hasleader") === "true",
+    userAgent: headers.get("user-agent"),
     traceparent,
     tracestate: traceparent && headers.get("tracestate"),
   };

@@ -139,6 +139,10 @@ export class RunningCall implements GrpcCall {
     return this.transport.client;
   }
 
+  get metadata(): Metadata {
+    return this.transport.metadata;
+  }
+
   // ---- What the transport calls ----
 
   received(message: Message<MessageName>, bytes: number): void {

@@ -12,6 +12,8 @@ import { eventPageBytes, scaleMax, totalScaleMax } from "./watch-limits.ts";
 export interface WatchSink extends CallerIdentity {
   /** Whether only a backlogged source holds the watch back, so that it needs no `Watches.resume`. */
   readonly neverPauses?: boolean;
+  /** Whether a halted standby refuses the watch even if it has events for it. */
+  readonly isRefusedAfterHalt?: boolean;
   /**
    * Receives the next page (batch) of events. The first page has no events. After a page with events, the watch pauses until
    * `Watches.resume`. Several watches may get the same `page` object, so it needs to be encoded only once.

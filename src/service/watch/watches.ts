@@ -158,7 +158,7 @@ export class Watches implements HistoryListener {
     const first = Math.max(isEmpty ? from + 1 : from, firstChange);
     const refusal: Ending | undefined =
       authorizer.earlyRefusalOf(sink, { type: "watch", range: selection.range }) ??
-      this.#refusalOf(source, selection, first);
+      this.#refusalOf(sink, selection, first);
     if (refusal !== undefined) {
       sink.ended(refusal.status, refusal.text, refusal);
       return undefined;
@@ -535,7 +535,11 @@ export class Watches implements HistoryListener {
 
   // ---- Refusing and ending watches ----
 
-  #refusalOf(source: Source, selection: Selection, from: number): Ending | undefined {
+  #refusalOf(
+    { source, isRefusedAfterHalt }: WatchSink,
+    selection: Selection,
+    from: number,
+  ): Ending | undefined {
     const { start, end } = selection.range;
     const { machine, config } = this.#replica;
     if (machine.featureLevel < historyLevel) {
@@ -545,7 +549,7 @@ export class Watches implements HistoryListener {
     }
     if (this.#replica.servedRole.role === "fenced") return roleRefusalOf(this.#replica.servedRole);
     if (this.isStranded) return stranded;
-    if (from > machine.revision && this.#halt !== undefined) return this.#halt;
+    if ((isRefusedAfterHalt || from > machine.revision) && this.#halt !== undefined) return this.#halt;
     if (end !== undefined && compareBytes(start, end) >= 0)
       return { status: "NoKeyValue", text: "The range of the watch is empty; wanted a start before its end" };
     // A watch of the single key "a" has the range ["a", "a\0"). So `end` may be one byte longer than the largest key.

@@ -39,6 +39,8 @@ export class EtcdWatch implements WatchSink {
   readonly login: Login | undefined;
   /** The watch never waits for `Watches.resume`, because the gRPC stream has its own flow control. */
   readonly neverPauses = true;
+  /** A client resumes its watches when a halt ends their stream, and would do so for ever if they began again. */
+  readonly isRefusedAfterHalt = true;
   watcher: Watcher | undefined;
   hasBegun = false;
   /** Whether no event was sent since this was last set. */

@@ -1,7 +1,7 @@
 import { ServiceError } from "../../../api/service-error.ts";
 import type { Timer } from "../../../env/clock.ts";
 import { Scope } from "../../../env/tasks/scope.ts";
-import { code, errors, ownError } from "../../../etcd-format/errors.ts";
+import { code, type EtcdError, errors, ownError } from "../../../etcd-format/errors.ts";
 import { keyRangeOf, numberOf } from "../../../etcd-format/translation.ts";
 import type { Message } from "../../../etcd-format/wire/messages.ts";
 import type { EventKind } from "../../../kv/history/event-row.ts";
@@ -25,6 +25,13 @@ const [noPuts, noDeletions] = [0, 1];
 /** While a request for progress waits, the stream asks its watchers again at this interval, in ms. */
 const askAgainMs = 20;
 const createAgainMs = 100;
+/** After a refusal, a client has this many ms to close its stream, or to create another watch. */
+const unusedMs = 1_000;
+/** The failures that a resumed watch would meet again after its creation. Clients resume after Unavailable, and would loop. */
+const finalCodes: Partial<Record<Status, number>> = {
+  ErrTooLarge: code.resourceExhausted,
+  ErrLevelDB: code.dataLoss,
+};
 
 /** One stream of etcd's Watch service, with any number of watches. */
 class WatchStream implements StreamReceiver<"WatchRequest">, WatchResponder {
@@ -37,6 +44,7 @@ class WatchStream implements StreamReceiver<"WatchRequest">, WatchResponder {
   /** Runs while a request for progress waits. */
   #progress: Timer | undefined;
   #notices: Timer | undefined;
+  #unused: Timer | undefined;
 
   constructor(call: GrpcCall<"WatchResponse">) {
     this.call = call;
@@ -96,14 +104,30 @@ class WatchStream implements StreamReceiver<"WatchRequest">, WatchResponder {
       return this.#creation!.answered(false);
     // The client opens the stream again, perhaps on another member, and resumes its watches.
     if (status === "ErrWrongLeader") return call.fail(errors.stopped);
-    if (status === "ErrLevelDB" || status === "ErrFenced") return call.fail(new ServiceError(status, text));
+    if (status === "ErrFenced") return call.fail(new ServiceError(status, text));
+    const error = ownError(finalCodes[status] ?? code.unavailable, text);
     // The clients of a standby that forwards also know etcd's members, and go on there.
-    if (status === "ErrStandby" && forwards(call)) return call.fail(ownError(code.unavailable, text));
+    if (status === "ErrStandby" && forwards(call)) return call.fail(error);
     const cancelReason = this.#reasonOf(status, text);
-    if (watch.hasBegun)
-      return call.send({ header: this.#header(), watchId: watch.id, canceled: true, cancelReason });
+    if (watch.hasBegun) return this.#endWith(error, watch.id, cancelReason);
     this.#refuse(cancelReason);
+    this.#endIfUnused(ownError(code.unavailable, text));
     this.#creation!.answered(true);
+  }
+
+  /** Ends the stream for the sake of one watch, because many clients ignore a cancellation that they have not asked for. */
+  #endWith(error: EtcdError, watchId: bigint, cancelReason: string): void {
+    const { call } = this;
+    if (call.metadata.userAgent?.includes("grpc-node") !== true) return call.fail(error);
+    // Node's etcd3 resumes after any status. It would then skip a revision that is too large, and after a refusal it would
+    // resume no further watch. So all watches that end in this iteration are cancelled first.
+    call.send({ header: this.#header(), watchId, canceled: true, cancelReason });
+    this.#scope.after(0, () => call.fail(error));
+  }
+
+  /** Python's clients take a refusal for a success, so a stream that is left without a watch ends with the cause. */
+  #endIfUnused(error: EtcdError): void {
+    if (this.#watches.size === 0) this.#unused = this.#scope.after(unusedMs, () => this.call.fail(error));
   }
 
   /** Resolves with false if the request must be repeated. */
@@ -126,6 +150,7 @@ class WatchStream implements StreamReceiver<"WatchRequest">, WatchResponder {
     const { promise, resolve } = Promise.withResolvers<boolean>();
     this.#creation = { revision, answered: resolve };
     this.#watches.set(id, watch);
+    this.#unused?.cancel();
     const selection = { range, kinds, withPrevious: prevKv, mayLackPrevious: true };
     watch.watcher = db.watch(watch, selection, from);
     return promise;
