@@ -18,7 +18,7 @@ import { isTerminal } from "./terminal-modes.ts";
  */
 export function processContext({ exitsSoon = false } = {}): Omit<Context, "stdout" | "stderr"> {
   const { XDG_CONFIG_HOME, XDG_STATE_HOME, VISUAL, EDITOR } = process.env;
-  const own = Object.entries(process.env).filter(([name]) => /^(KVRAFT|ETCD)_/.test(name));
+  const own = Object.entries(process.env).filter(([name]) => /^(KVRAFT|ETCD|OTEL)_/.test(name));
   const dialling = { exitsSoon, hasConnected: false };
   return {
     stdin: processStdin(),

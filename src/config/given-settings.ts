@@ -50,6 +50,8 @@ export class GivenSettings {
   readonly homeDir: string;
   /** The memory that the server may use, from which some defaults follow. */
   readonly memoryBytes: number;
+  /** The names of the OTEL_* variables that are set. */
+  readonly otelVariables: readonly string[];
   /** The values of the flags. The key is the path of the setting, such as `me` for the flag `--me`. */
   readonly #flags: ReadonlyMap<string, string>;
   readonly #variables = new Map<string, string>();
@@ -68,6 +70,9 @@ export class GivenSettings {
     this.hostName = hostName;
     this.homeDir = homeDir;
     this.#flags = flags;
+    this.otelVariables = Object.keys(environment).filter(
+      (name) => name.startsWith("OTEL_") && environment[name],
+    );
     // An empty variable counts as absent, because `VARIABLE= command` is how people clear one in a shell.
     for (const [name, text] of Object.entries(environment))
       if (name.startsWith(prefix) && text !== undefined && text !== "") this.#variables.set(name, text);

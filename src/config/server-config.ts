@@ -76,7 +76,7 @@ export function parseServerConfig(
     file.refuse("rejoin", "true", wanted);
   }
   checkTracing(file.mapping("tracing"), ports.etcd !== undefined || ports.http !== undefined);
-  const ignored = unknownVariables(given, problems);
+  const ignored = [...unknownVariables(given, problems), ...otelWarnings(given)];
   problems.throwIfAny();
   for (const [name, value] of Object.entries(sections))
     if (value === undefined) Reflect.deleteProperty(sections, name);
@@ -169,6 +169,14 @@ function unknownVariables(given: GivenSettings, problems: Problems): string[] {
     else problems.addText(name, `this environment variable is no setting; did you mean ${near}?`);
   if (ignored.length === 0) return [];
   return [`these environment variables are no settings and are ignored: ${ignored.join(", ")}`];
+}
+
+function otelWarnings({ otelVariables }: GivenSettings): string[] {
+  if (otelVariables.length === 0) return [];
+  return [
+    `OpenTelemetry's environment variables are ignored: ${otelVariables.join(", ")}; use the settings of tracing, ` +
+      "such as KVRAFT_TRACING_ENDPOINT",
+  ];
 }
 
 function readTimings(from: Mapping): Timings {

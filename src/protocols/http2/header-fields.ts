@@ -19,7 +19,10 @@ export function headerField(name: string, value: string): HeaderField {
   return { name, value, isValid: isAllowed && validName.test(name) && !invalidValue.test(value) };
 }
 
-/** Returns undefined for a malformed request. Of a repeated field the first value counts, as in etcd. */
+/**
+ * Returns undefined for a malformed request. Of a repeated field the first value counts, as in etcd. Only `tracestate` is
+ * joined, as W3C Trace Context demands.
+ */
 export function requestHeadersOf(fields: readonly HeaderField[]): RequestHeaders | undefined {
   const headers = new Map<string, string>();
   let hasRegular = false;
@@ -29,6 +32,7 @@ export function requestHeadersOf(fields: readonly HeaderField[]): RequestHeaders
     if (name === "content-length" && (isRepeated || !/^\d{1,15}$/.test(value))) return undefined;
     hasRegular = !isPseudo(name);
     if (!isRepeated) headers.set(name, value);
+    else if (name === "tracestate") headers.set(name, `${headers.get(name)},${value}`);
   }
   return headers.get(":method") && headers.get(":scheme") && headers.get(":path") ? headers : undefined;
 }

@@ -29,7 +29,7 @@ export class SpanQueue implements SpanProcessor {
   #warnedMs = -Infinity;
 
   constructor(
-    env: Pick<Env, "clock" | "grpc">,
+    env: Pick<Env, "clock" | "grpc" | "random32">,
     endpoint: TracingEndpoint,
     log: (level: LogLevel, line: string) => void,
   ) {
@@ -57,7 +57,7 @@ export class SpanQueue implements SpanProcessor {
     this.#scope.close();
     await withTimeout(this.#scope.clock, shutdownMsMax, this.forceFlush());
     this.droppedSpans += this.#spans.splice(0).length;
-    this.#client.disconnect();
+    this.#client.close();
     await this.#exporting;
   }
 

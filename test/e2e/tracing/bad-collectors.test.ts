@@ -9,7 +9,9 @@ import { accept, answerWith, startReceiver } from "./receiver.ts";
 
 function queueTo({ port }) {
   const [clock, lines] = [new HeldClock(), []];
-  const queue = new SpanQueue({ clock }, { host: "127.0.0.1", port }, (_, line) => lines.push(line));
+  const queue = new SpanQueue({ clock, random32: () => 1 }, { host: "127.0.0.1", port }, (_, line) =>
+    lines.push(line),
+  );
   const tracer = new TracerProvider({ spanProcessors: [queue] }).getTracer("test");
   const add = (count) => Array.from({ length: count }, () => tracer.startSpan("span").end());
   return { clock, lines, queue, add };
@@ -52,3 +54,26 @@ test("a collector that hangs holds up one batch until the timeout, and the shutd
   await stopped;
   expect(queue.droppedSpans).toBe(queuedSpansMax + 5);
 });
+
+test.each([
+  [1, 2, 0],
+  [Infinity, 5, 3],
+])(
+  "after UNAVAILABLE %p times, a batch is sent %p times, and %p spans are lost",
+  async (failures, sent, lost) => {
+    using receiver = await startReceiver();
+    const { clock, queue, add } = queueTo(receiver);
+    receiver.answer = (call) =>
+      receiver.requests.length > failures ? accept(call) : call.emit("error", { code: 14 });
+    // Only the pauses pass, so that no call times out on a slow machine.
+    const after = clock.after.bind(clock);
+    clock.after = (ms, run) => {
+      if (ms < 10_000) setImmediate(run);
+      return after(ms, run);
+    };
+    add(3);
+    await queue.forceFlush();
+    expect([receiver.spans().length, queue.droppedSpans]).toEqual([3 * sent, lost]);
+    await queue.shutdown();
+  },
+);

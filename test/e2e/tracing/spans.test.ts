@@ -1,4 +1,6 @@
 import { afterAll, expect, test } from "bun:test";
+import { once } from "node:events";
+import { connect } from "node:http2";
 import { TestCa } from "../../cluster/tls/certificates.ts";
 import { Cluster } from "../cluster.ts";
 import { failureOf, GrpcClient } from "../etcd/clients.ts";
@@ -99,4 +101,21 @@ test("a collector that is down costs spans, which the metric counts, and one tha
   expect(await cluster.http("/v1/kv/k")).toBe("v");
   expect(await cluster.stop(0)).toBe(0);
   expect(cluster.logOf(0).match(/Cannot export spans/g)).toHaveLength(1);
+});
+
+test("gRPC joins repeated tracestate headers, and the server warns of OTEL_ variables", async () => {
+  using receiver = await startReceiver();
+  const variables = ["env", "OTEL_EXPORTER_OTLP_HEADERS=secret", "OTEL_SERVICE_NAME="];
+  await using cluster = await startTraced({ endpoint: `http://127.0.0.1:${receiver.port}` }, variables);
+  const name = "etcdserverpb.Maintenance/Status";
+  const head = { ":method": "POST", ":path": `/${name}`, "content-type": "application/grpc" };
+  const session = connect(cluster.etcdUrls[0]);
+  const stream = session.request({ ...head, traceparent, tracestate: ["a=1", "b=2"] });
+  stream.resume().end(Buffer.alloc(5));
+  await once(stream, "close");
+  session.destroy();
+  expect([(await receiver.span(name)).traceState, cluster.logOf(0)]).toEqual([
+    "a=1,b=2",
+    expect.stringContaining("variables are ignored: OTEL_EXPORTER_OTLP_HEADERS; use"),
+  ]);
 });

@@ -17,6 +17,7 @@ import {
 } from "../../../standby/etcd/member-link.ts";
 import { SourceError, stateOrFailureOf } from "../../../standby/source.ts";
 import type { GrpcCall } from "../call.ts";
+import type { Metadata } from "../metadata.ts";
 import { foreignAlarmsOf } from "./alarms.ts";
 import { followsEtcd, hasHalted, isTooOld, tooOldText, usersAreOnText } from "./preconditions.ts";
 
@@ -157,7 +158,8 @@ export class ForwardedCall {
    */
   #metadataFor({ certificateName: name }: MemberLink): Record<string, string> {
     const mayBeUser = name === "root" || this.#member.users.byName.has(name ?? "");
-    return { ...(mayBeUser && withoutCertificateUser), ...this.#call.span?.headers };
+    const { span, metadata } = this.#call;
+    return { ...(mayBeUser && withoutCertificateUser), ...(span?.headers ?? traceHeadersOf(metadata)) };
   }
 
   #leave(link: MemberLink, { message }: RemoteError): void {
@@ -243,6 +245,13 @@ export class ForwardedCall {
     work?.then(resolve, reject);
     return withTimeout(this.#call.clock, Math.max(0, Math.min(ms, this.#leftMs)), promise).finally(forget);
   }
+}
+
+/** Passes on the trace context of a call that has no span here, so that etcd follows the caller's sampling decision. */
+function traceHeadersOf({ traceparent = "", tracestate = "" }: Metadata): Record<string, string> {
+  // An invalid value could break the connection that all forwarded calls share.
+  const isValid = (value: string): boolean => /^[!-~][ -~]{0,510}[!-~]$/.test(value);
+  return isValid(traceparent) ? { traceparent, ...(isValid(tracestate) && { tracestate }) } : {};
 }
 
 function refusalOf(error: RemoteError): EtcdError {
