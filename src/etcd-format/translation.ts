@@ -2,6 +2,7 @@
 import { type KeyRange, rangeOfKey } from "../kv/key-range.ts";
 import type { KeyRecord } from "../kv/key-record.ts";
 import { type Query, queryOf } from "../kv/query.ts";
+import { ttlMsMax } from "../kv/state-limits.ts";
 import type { Bytes } from "../lib/bytes.ts";
 import { errors } from "./errors.ts";
 import type { Draft, Message } from "./wire/messages.ts";
@@ -24,6 +25,15 @@ export function leaseOf(id: bigint): string {
 
 export function idOf(lease: string): bigint {
   return BigInt.asIntN(64, BigInt(`0x${lease}`));
+}
+
+/** Converts a TTL of etcd, which may be 285 years, to the nearest one that kvraft can hold. */
+export function ttlMsOf(seconds: bigint | number): number {
+  return Math.min(Number(seconds) * 1000, ttlMsMax);
+}
+
+export function shortenedTtlWarning(lease: string): string {
+  return `etcd has leases with a TTL of over 10 years, such as ${lease}. In kvraft their TTL is 10 years`;
 }
 
 export function keyValueOf(

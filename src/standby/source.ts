@@ -102,6 +102,8 @@ export interface FeedReader {
   users(): ReadonlyUserTable | undefined;
   /** Whether the standby has halted, so that this feed is a retry which will probably fail again. */
   isHalted?(): boolean;
+  /** Logs that the standby's copy differs from the source's data. */
+  warn?(line: string): void;
   /** The version stamp of etcd's users in the position that the standby has applied. */
   usersStamp?(): number | undefined;
 }

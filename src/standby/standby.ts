@@ -304,11 +304,12 @@ export class Standby {
       const users = () => host.replica.machine.users;
       const usersStamp = () => host.replica.machine.progress.position.usersStamp;
       const isHalted = () => this.record.trouble?.kind === "halted" && this.record.attempt === undefined;
+      const warn = (line: string): void => host.log("warn", line);
       return new Following(
         host,
         reachability,
         source,
-        { own: this.#own, lagMs: () => this.lagMs ?? 0, users, usersStamp, isHalted },
+        { own: this.#own, lagMs: () => this.lagMs ?? 0, users, usersStamp, isHalted, warn },
         this.#spooled,
       );
     }

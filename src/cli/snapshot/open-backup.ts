@@ -5,7 +5,7 @@ import { isBolt } from "../../etcd-format/snapshot/bolt-file.ts";
 import type { EtcdSnapshot } from "../../etcd-format/snapshot/etcd-snapshot.ts";
 
 export type OpenBackup = Pick<BackupReader, "check" | "rows" | "close"> &
-  Partial<Pick<EtcdSnapshot, "checkSizes">>;
+  Partial<Pick<EtcdSnapshot, "checkSizes" | "warning">>;
 
 /** Opens a backup of kvraft or a snapshot of etcd. Throws as the constructor of `BackupReader` does. */
 export async function openBackup(path: string): Promise<OpenBackup> {
@@ -16,6 +16,9 @@ export async function openBackup(path: string): Promise<OpenBackup> {
   return {
     check: () => snapshot.check(),
     checkSizes: (keyBytes) => snapshot.checkSizes(keyBytes),
+    get warning() {
+      return snapshot.warning;
+    },
     rows: () => snapshot.rows(),
     close: () => {
       snapshot.close();

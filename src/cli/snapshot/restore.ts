@@ -81,6 +81,7 @@ export const snapshotRestoreCommand: Command = {
     const access = accessOf(context, call, path, snapshotRestoreCommand, config.backup);
     return withBackup(context, { place: path, access, point }, async ({ reader, checked, replayed }) => {
       reader.checkSizes?.(config.limits.keyBytes);
+      if (reader.warning !== undefined) context.stderr.write(`kvraft: warning: ${reader.warning}\n`);
       const line = new ProgressLine(context.stderr);
       try {
         const options: RestoreOptions = {

@@ -12,7 +12,6 @@ import {
   leasesMax,
   rolePermissionsMax,
   rolesMax,
-  ttlMsMax,
   userBytesMax,
   userRolesMax,
   usersMax,
@@ -27,7 +26,7 @@ import { KvraftError, messageOf } from "../../lib/error.ts";
 import type { ExaminationProgress } from "../../lib/examination.ts";
 import { frameBodyBytesMax } from "../../rpc/wire-limits.ts";
 import { permissionOf } from "../permission-forms.ts";
-import { leaseOf } from "../translation.ts";
+import { leaseOf, shortenedTtlWarning, ttlMsOf } from "../translation.ts";
 import { decode } from "../wire/decode.ts";
 import type { Message, MessageName } from "../wire/messages.ts";
 import { BoltFile, type Extent, hashOfBolt, type ReadableFile } from "./bolt-file.ts";
@@ -50,6 +49,8 @@ export class EtcdSnapshot {
   names: { readonly users: readonly string[]; readonly roles: readonly string[] } = { users: [], roles: [] };
   /** Why the users could not be imported, so that `users` is empty. Set only with `isLenient`. */
   usersProblem: string | undefined;
+  /** How the imported data differs from etcd's. Only after `check`. */
+  warning: string | undefined;
   readonly #path: string;
   readonly #file: ReadableFile;
   #bolt!: BoltFile;
@@ -290,11 +291,9 @@ export class EtcdSnapshot {
     for (const [, place] of this.#bolt.entries("lease")) {
       const { ID, TTL, RemainingTTL } = this.#decode("StoredLease", place);
       if (ID === 0n || TTL < 1n) throw new DecodeError("a lease has no id, or no time to live");
-      const ttlMs = Number(TTL) * 1000;
-      this.#need(
-        ttlMs <= ttlMsMax && this.#leases.size < leasesMax,
-        `it has a lease of over 10 years, or more than ${leasesMax} leases`,
-      );
+      this.#need(this.#leases.size < leasesMax, `it has more than ${leasesMax} leases`);
+      const ttlMs = ttlMsOf(TTL);
+      if (ttlMs < TTL * 1000n) this.warning ??= shortenedTtlWarning(leaseOf(ID));
       const deadlineMs = RemainingTTL > 0n ? Math.min(ttlMs, Number(RemainingTTL) * 1000) : ttlMs;
       this.#leases.set(leaseOf(ID), {
         storeKey: leaseRowKey(leaseOf(ID)),

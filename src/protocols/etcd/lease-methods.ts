@@ -1,11 +1,10 @@
 import { ServiceError } from "../../api/service-error.ts";
 import { errors } from "../../etcd-format/errors.ts";
-import { idOf, leaseOf } from "../../etcd-format/translation.ts";
+import { idOf, leaseOf, ttlMsOf } from "../../etcd-format/translation.ts";
 import type { Draft } from "../../etcd-format/wire/messages.ts";
 import { undecidedTtlMs } from "../../kv/commands/renew.ts";
 import { leaseIdAt } from "../../kv/lease/lease-id.ts";
 import { leaseKeysRead } from "../../kv/lease/lease-read.ts";
-import { ttlMsMax } from "../../kv/state-limits.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import { asServer, permit } from "./admin/access.ts";
 import { type GrpcCall, type GrpcMethod, grpcMethod, type StreamReceiver } from "./call.ts";
@@ -15,6 +14,8 @@ import { always } from "./kv/txn-request.ts";
 
 /** etcd raises a shorter time to live to this many seconds. */
 const ttlMin = 2n;
+/** etcd refuses a TTL of more seconds. */
+const ttlMax = 9_000_000_000n;
 /** One stream has at most this many renewals under way. They share log entries. */
 const renewalsMax = 1024;
 const listedPerIteration = 2000;
@@ -114,11 +115,14 @@ export async function grant(
 ): Promise<Draft<"LeaseGrantResponse"> & { readonly ID: bigint }> {
   call.isWrite = true;
   call.host.services.counter?.askedForLease(call);
-  const TTL = wantedTtl < ttlMin ? ttlMin : wantedTtl;
-  const ttlMs = Number(TTL) * 1000;
-  if (ttlMs > ttlMsMax) throw errors.ttlTooLarge;
+  if (wantedTtl > ttlMax) throw errors.ttlTooLarge;
+  // In etcd's API the server chooses the TTL, and the client reads it from the answer.
+  const ttlMs = ttlMsOf(wantedTtl < ttlMin ? ttlMin : wantedTtl);
+  const TTL = secondsOf(ttlMs);
+  // etcd applies its own minimum, which depends on its election timeout.
   const forwarded =
-    forwards(call) && (await forwardWrite(call, "LeaseGrant", { ID: wantedId, TTL: wantedTtl }));
+    forwards(call) &&
+    (await forwardWrite(call, "LeaseGrant", { ID: wantedId, TTL: wantedTtl < TTL ? wantedTtl : TTL }));
   if (forwarded) return forwarded;
   const ID = wantedId === 0n ? newId(call) : wantedId;
   const { revision } = await call.db.transact(call, always({ type: "grant", lease: leaseOf(ID), ttlMs }));

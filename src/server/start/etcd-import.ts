@@ -95,6 +95,7 @@ async function importDatabase(
   if (snapshot.appliedIndex !== wal.members.length)
     throw refusal(config, "its database and its WAL are not those of one finished restore", restoreAgain);
   snapshot.checkSizes(config.limits.keyBytes);
+  if (snapshot.warning !== undefined) log("warn", snapshot.warning);
   // Checksum the content, because the restored files differ on each machine. The cluster id stands for the list of members.
   const { revision, keys, level } = checked;
   const hash = new ContentChecksum();

@@ -1,7 +1,6 @@
-import { idOf, leaseOf } from "../../etcd-format/translation.ts";
+import { idOf, leaseOf, shortenedTtlWarning, ttlMsOf } from "../../etcd-format/translation.ts";
 import type { StateChange } from "../../kv/history/state-change.ts";
-import { ttlMsMax } from "../../kv/state-limits.ts";
-import { SourceError } from "../source.ts";
+import type { FeedReader } from "../source.ts";
 import { counted, type MemberLink } from "./member-link.ts";
 
 /** The number of concurrent requests for the TTLs of leases. */
@@ -15,12 +14,13 @@ export class LeaseList {
   readonly #used = new Set<string>();
 
   readonly #ttls: Map<string, number>;
-  readonly #isHalted: () => boolean;
+  readonly #reader: FeedReader;
+  #hasWarned = false;
 
   /** `ttls` outlasts the feed. A halted standby opens a feed every few seconds, which must not ask for each TTL again. */
-  constructor(ttls: Map<string, number>, isHalted: () => boolean) {
+  constructor(ttls: Map<string, number>, reader: FeedReader) {
     this.#ttls = ttls;
-    this.#isHalted = isHalted;
+    this.#reader = reader;
   }
 
   use(lease: string): void {
@@ -67,15 +67,14 @@ export class LeaseList {
 
   /** Returns the granted TTL of a lease in ms, or 0 if the lease has expired or was revoked. */
   async #ttlOf(link: MemberLink, id: string): Promise<number> {
-    const known = this.#isHalted() ? this.#ttls.get(id) : undefined;
-    const ttlMs = known ?? counted((await link.call("LeaseTimeToLive", { ID: idOf(id) })).grantedTTL) * 1000;
-    // A lease that halts the standby is asked about each time, because the remedy may grant its id again.
-    if (ttlMs > ttlMsMax)
-      throw new SourceError(
-        "halted",
-        `The standby has halted: the lease ${id} of etcd lives for over 10 years, which is more than kvraft allows. ` +
-          "Give its keys another lease or none, and revoke it",
-      );
+    const known = this.#reader.isHalted?.() ? this.#ttls.get(id) : undefined;
+    if (known !== undefined) return known;
+    const seconds = counted((await link.call("LeaseTimeToLive", { ID: idOf(id) })).grantedTTL);
+    const ttlMs = ttlMsOf(seconds);
+    if (ttlMs < seconds * 1000 && !this.#hasWarned) {
+      this.#hasWarned = true;
+      this.#reader.warn?.(shortenedTtlWarning(id));
+    }
     if (ttlMs > 0) this.#ttls.set(id, ttlMs);
     return ttlMs;
   }

@@ -36,7 +36,7 @@ export class Surveys {
   #fences = "";
 
   constructor(owner: SurveyOwner, clusterId: string, reader: FeedReader, users: UsersCheck) {
-    this.leases = new LeaseList(owner.leaseTtls, () => reader.isHalted?.() === true);
+    this.leases = new LeaseList(owner.leaseTtls, reader);
     this.#owner = owner;
     this.#clusterId = clusterId;
     this.#reader = reader;

@@ -70,9 +70,12 @@ test("writes, leases, locks and elections go to etcd, and are answered as kvraft
   await there.call("Compact", { revision: 4 });
   expect(await failureOf(recordAt(here, "k", { revision: 3 }))).toContain("compacted");
 
+  const long = await here.call("LeaseGrant", { TTL: 9e9 });
+  const { grantedTTL } = await there.call("LeaseTimeToLive", { ID: long.ID });
+  expect([long.TTL, grantedTTL]).toEqual(Array(2).fill(3653n * 86_400n));
+
   // etcd would take these, and the standby could not follow.
   expect(await failureOf(here.call("Put", { key: "k".repeat(70_000) }))).toContain("limits.keyBytes");
-  expect(await failureOf(here.call("LeaseGrant", { TTL: 1e9 }))).toContain("too large lease TTL");
   expect(await failureOf(here.call("UserAdd", { name: "u" }))).toContain("This cluster is a standby");
 
   await etcd.kill(0);
@@ -238,4 +241,18 @@ test("a member that has missed the promotion renews no lease at the fenced etcd"
   member.headers = { "grpc-timeout": "1S" };
   expect(await failureOf(member.call("LeaseKeepAlive", { ID }))).toMatch(/deadline|timed out/);
   expect((await etcd.client().call("LeaseKeepAlive", { ID })).TTL).toBe(60n);
+});
+
+test("a call without a span passes its trace context on, unless that is no valid header", async () => {
+  await using etcd = await RealEtcd.start({ flags: quick });
+  await using proxy = await startGrpcProxy(new URL(etcd.urls[0]).host);
+  await using standby = await EtcdStandby.of({ urls: [proxy.url] }, forwarding);
+  const here = standby.grpc();
+  const traceparent = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-00";
+  here.headers = { traceparent, tracestate: "a=1" };
+  await here.call("Put", { key: "k" });
+  expect(proxy.lastHeaders.get("/etcdserverpb.KV/Put")).toMatchObject(here.headers);
+  const request = { method: "POST", headers: { traceparent, tracestate: "a=\xe9" }, body: '{"key":"aw=="}' };
+  expect((await fetch(`${standby.etcdUrls[0]}/v3/kv/put`, request)).status).toBe(200);
+  expect(proxy.lastHeaders.get("/etcdserverpb.KV/Put").tracestate).toBeUndefined();
 });

@@ -13,6 +13,7 @@ export async function startGrpcProxy(address) {
       const path = headers[":path"];
       stream.on("error", () => {});
       proxy.paths.push(path);
+      proxy.lastHeaders.set(path, headers);
       if (proxy.holds(path)) return;
       const onward = far.request({ ...headers }).on("error", () => {});
       let trailers;
@@ -32,6 +33,7 @@ export async function startGrpcProxy(address) {
   const proxy = {
     url: `http://127.0.0.1:${port}`,
     paths: [],
+    lastHeaders: new Map(),
     holds: (_path) => false,
     cutsAnswer: (_path) => false,
     /** Keeps the events of the open watches back. Returns a function that lets them pass. */
