@@ -13,9 +13,10 @@ import { isYes } from "../kv/delete.ts";
 import { stderrFor } from "../output/messages.ts";
 import { jsonLine } from "../output/output.ts";
 import { withClient } from "../with-client.ts";
+import { lookUpServers, refuseUnknownSurplus } from "./sync-names.ts";
 import { isSurplus, type MemberSyncPlan, planMemberSync, refusal, type SyncGoal } from "./sync-plan.ts";
 import { scrubRemaining } from "./sync-scrub.ts";
-import { existingServers, survey } from "./sync-survey.ts";
+import { survey } from "./sync-survey.ts";
 
 /** What the command has done, or with `--dry-run` would do. */
 interface Synced extends MemberSyncPlan {
@@ -36,20 +37,20 @@ export async function runSync(context: Context, call: Call, command: Command): P
       command,
     );
   const { servers, timeoutMs, tls } = await resolveEndpoints(context, call.settings);
-  const existing = await existingServers(servers, timeoutMs);
+  const names = await lookUpServers(servers, timeoutMs);
+  const passWithoutList = (warning: string): number => {
+    refuseUnknownSurplus(goal, names);
+    return report(context, call, { ...nothing, warning });
+  };
   // This comes before the credentials are read, because they may not exist before the first installation.
-  if (existing.length === 0)
-    return report(context, call, { ...nothing, warning: "no server's host name is known" });
+  if (names.present.length === 0) return passWithoutList("no server's host name is known");
   // An upgrade that only adds credentials brings their files after its hook.
   const files = [tls?.ca, tls?.cert, tls?.key, context.environment.KVRAFT_PASSWORD_FILE];
   const isMissing = call.flags.has("optional-credentials") && files.some((path) => path && !existsSync(path));
-  if (isMissing && !existing.some((address) => isSurplus(goal, address)))
-    return report(context, call, {
-      ...nothing,
-      warning: "the password file or a file for TLS does not exist",
-    });
+  if (isMissing && !names.present.some((address) => isSurplus(goal, address)))
+    return passWithoutList("the password file or a file for TLS does not exist");
   return withClient(context, call.settings, async (client) => {
-    const found = await survey(client, goal, existing);
+    const found = await survey(client, goal, names);
     const [tlsProblem] = call.flags.has("optional-credentials") ? [] : client.tlsProblems();
     if (tlsProblem !== undefined) throw refusal(tlsProblem, "correct the flags for TLS");
     if ("warning" in found) return report(context, call, { ...nothing, ...found });

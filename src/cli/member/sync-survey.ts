@@ -1,63 +1,30 @@
 /** How `member sync` finds a list of members, and what it concludes if there is none. */
 
-import { type Address, formatAddress, isIp } from "../../address/address.ts";
+import { type Address, formatAddress } from "../../address/address.ts";
 import type { NodeStatus } from "../../api/status.ts";
 import { isToldByLeader, type MemberList } from "../../client/cluster/member-list.ts";
 import { KVError } from "../../client/kv-error.ts";
-import { codeOf } from "../../env/error-code.ts";
-import { isNoSuchHost } from "../../env/net/dns-question.ts";
-import { lookUpAddresses } from "../../env/net/resolver.ts";
 import type { Client } from "../context.ts";
 import { failedOutcomeOf, reportedCodeOf } from "../exit-status.ts";
+import { refuseUnknownSurplus, type ServerNames } from "./sync-names.ts";
 import { isSameAddress, isSurplus, type SyncGoal } from "./sync-plan.ts";
 
 /** Without a list, `warning` says why the command passes nevertheless. */
 export type MemberSurvey = { readonly list: MemberList } | { readonly warning: string };
 
-const askEveryMs = 500;
-
-/**
- * Returns the servers whose hosts exist. In Kubernetes, a pod has a name only while it has an address. A name server that
- * fails is asked again until `timeoutMs` has passed.
- */
-export async function existingServers(servers: readonly Address[], timeoutMs: number): Promise<string[]> {
-  const endMs = performance.now() + timeoutMs;
-  const exists = async (host: string): Promise<boolean> => {
-    while (performance.now() < endMs) {
-      const lookup = lookUpAddresses(host);
-      const ended = Promise.withResolvers<boolean>();
-      const timer = setTimeout(() => ended.resolve(false), Math.max(0, endMs - performance.now()));
-      try {
-        return await Promise.race([lookup.addresses.then(() => true), ended.promise]);
-      } catch (error) {
-        if (isNoSuchHost(String(codeOf(error)))) return false;
-      } finally {
-        clearTimeout(timer);
-        lookup.cancel();
-      }
-      await Bun.sleep(askEveryMs);
-    }
-    return false;
-  };
-  const found = await Promise.all(servers.map(({ host }) => isIp(host) || exists(host)));
-  return servers.filter((_, at) => found[at]).map(formatAddress);
-}
-
 /** Throws a KVError if there is no list, and a surplus server may be a voter. */
-export async function survey(
-  client: Client,
-  goal: SyncGoal,
-  existing: readonly string[],
-): Promise<MemberSurvey> {
+export async function survey(client: Client, goal: SyncGoal, names: ServerNames): Promise<MemberSurvey> {
   try {
-    return await surveyLoggedIn(client, goal, existing);
+    const found = await surveyLoggedIn(client, goal, names.present);
+    if ("warning" in found) refuseUnknownSurplus(goal, names);
+    return found;
   } catch (error) {
     // A release of the chart may have no password, and must still be upgraded as long as its size stays.
     if (reportedCodeOf(error) !== "ErrUnauthenticated") throw error;
     const announced = client.announcedMembers();
     const isListed = (address: Address): boolean =>
       announced.some((each) => isSameAddress(each, formatAddress(address)));
-    const hasSurplus = [...announced, ...existing].some((address) => isSurplus(goal, address));
+    const hasSurplus = [...announced, ...names.present].some((address) => isSurplus(goal, address));
     if (hasSurplus || !goal.wanted.every(isListed)) throw error;
     return { warning: "the servers refuse the login, but their members have the given addresses" };
   }

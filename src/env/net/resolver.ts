@@ -31,10 +31,22 @@ export interface Lookup {
 export function lookUpAddresses(host: string): Lookup {
   const listed = hostsOf(textOf("/etc/hosts"), host);
   if (listed.length > 0) return { addresses: Promise.resolve(listed), cancel: () => {} };
-  return new DnsLookup(
-    host,
-    parseResolverConfig(textOf("/etc/resolv.conf"), process.env, nodeOs().hostname()),
-  );
+  return new DnsLookup(host, systemConfig());
+}
+
+/**
+ * In a pod, completes a name that ends in `.svc` with the cluster's domain. Returns any other name as it is. The cluster's
+ * DNS answers for the full name by itself, whereas the rest of the search list fails if its upstream servers do.
+ */
+export function fullServiceName(host: string): string {
+  if (!host.endsWith(".svc") || hostsOf(textOf("/etc/hosts"), host).length > 0) return host;
+  // The kubelet begins the search list with NAMESPACE.svc.DOMAIN, svc.DOMAIN and DOMAIN.
+  const [, services, domain] = systemConfig().domains;
+  return services === `svc.${domain}` ? `${host}.${domain}.` : host;
+}
+
+function systemConfig(): ResolverConfig {
+  return parseResolverConfig(textOf("/etc/resolv.conf"), process.env, nodeOs().hostname());
 }
 
 /** Returns `host` as the C library finds it, which matches no final dot in /etc/hosts. */
