@@ -106,8 +106,9 @@ spec:
   # The first pod cannot become ready alone, so all pods start together. Updates still restart one pod at a time.
   podManagementPolicy: Parallel
   minReadySeconds: 10
-  # This is the default. It is written here, so that applying this file undoes a change to OnDelete.
-  updateStrategy: {type: RollingUpdate}
+  # This is the default. It is written here, so that applying this file undoes a change to OnDelete. Without the
+  # partition, a pod that is deleted during a stalled update would return with the old template.
+  updateStrategy: {type: RollingUpdate, rollingUpdate: {partition: 0}}
   selector:
     matchLabels:
       app.kubernetes.io/name: kvraft

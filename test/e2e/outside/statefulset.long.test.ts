@@ -6,6 +6,7 @@ import { isThorough } from "../../faults/repetitions.ts";
 import { binary } from "../binary.ts";
 import { Cluster } from "../cluster.ts";
 import { cleanUp, temporaryDirectory } from "../processes.ts";
+import { until } from "../wait.ts";
 import { chartOf, installHelm, packChart, parentChart } from "./artifacts.ts";
 import { Kubernetes } from "./kubernetes.ts";
 import { makeImage } from "./pods/container.ts";
@@ -42,6 +43,33 @@ beforeAll(async () => {
   );
   images = { [image]: makeImage(), [oldImage]: makeImage(await programOf("0.5.0")) };
 }, 900_000);
+
+test.skipIf(network === undefined)(
+  "a pod that is deleted while none is Ready returns with the new template",
+  async () => {
+    // No kubelet serves this namespace, so its pods stay Pending.
+    const kubectl = (words, stdin) => kube.kubectl(`-n stalled ${words}`, stdin);
+    const read = async (what) =>
+      JSON.parse((await kubectl(`get ${what} -o json --ignore-not-found`)) || "false");
+    const statusWith = (what, holds) =>
+      until(what, async () => {
+        const { status } = await read("statefulset/kvraft");
+        return holds(status) && status;
+      });
+    await kubectl("create namespace stalled");
+    await kubectl("apply -f -", plainFile.replaceAll('namespace: "kvraft"', "namespace: stalled"));
+    await statusWith("all pods exist", ({ replicas }) => replicas === 3);
+    await kubectl("set env statefulset/kvraft CHANGED=1");
+    const { updateRevision } = await statusWith(
+      "the update has begun",
+      ({ observedGeneration }) => observedGeneration === 2,
+    );
+    await kubectl("delete pod/kvraft-0");
+    const { metadata } = await until("the pod returns", () => read("pod/kvraft-0"));
+    expect(metadata.labels["controller-revision-hash"]).toBe(updateRevision);
+    await kubectl("delete statefulset/kvraft");
+  },
+);
 
 describe.skipIf(network === undefined)("the StatefulSet", () => {
   let site, kubelet;
