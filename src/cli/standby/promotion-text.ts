@@ -51,6 +51,11 @@ export function doneText(before: PromotionPlan, after: PromotionPlan, isForced: 
       : "The old primary follows this cluster if it has the setting standby.of.";
   return linesOf([
     `promoted: this cluster is the primary, at revision ${after.revision}`,
+    ...(isForced
+      ? [
+          "Stop all servers of the old site now, also paused ones, and keep them from restarting: they may still serve clients.",
+        ]
+      : []),
     `Lead all clients here. ${next}`,
   ]);
 }

@@ -58,6 +58,9 @@ test("stale reads show a standby without its source, and after a halt its watche
     message,
   });
   expect(await etcdWatch.response(1)).toMatchObject({ canceled: true, cancelReason: message });
+  expect(await etcdWatch.ended).toEqual({ code: 14, details: message });
+  const resumed = await grpc.watch({ key: "later", startRevision: from });
+  expect(resumed.responses).toMatchObject([{ created: true, canceled: true, cancelReason: message }]);
   expect(await stream.text()).toMatch(/event: failure\ndata: .*ErrStandby.*promote --force/);
   const ended = { ...says(4, cause), stdout: `${from}\tput\tlater\t2\n` };
   expect(await command).toMatchObject(ended);
@@ -69,7 +72,9 @@ test("stale reads show a standby without its source, and after a halt its watche
 
   // A cache only waits, and goes on when the halt is over.
   await until("the cache knows that it is out of date", () => !cache.isCurrent);
-  await atStandby.standby.promote({ force: true });
+  expect((await standby.cli(["standby", "promote", "--force", "--yes"])).stdout).toMatch(
+    /^promoted: .*\nStop all servers of the old site now/m,
+  );
   await atStandby.put("after", "3");
   await until("the cache follows again", () => cache.isCurrent && cache.get("after") === "3");
 });
