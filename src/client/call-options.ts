@@ -1,7 +1,7 @@
 import type { GivenBytes } from "./arguments/given-bytes.ts";
 import type { GivenLifetime } from "./arguments/given-lifetime.ts";
 import { checkTimeout } from "./arguments/given-options.ts";
-import { KVError } from "./kv-error.ts";
+import { KVError, withCaller } from "./kv-error.ts";
 
 /** Options of a single call. */
 export interface CallOptions {
@@ -49,7 +49,8 @@ export function abortable<T>(
   name: string,
   begin: (resolve: (value: T) => void, reject: (error: unknown) => void) => () => void,
 ): Promise<T> {
-  return new Promise((resolve, reject) => {
+  return new Promise((resolve) => {
+    const reject = (error: unknown): void => resolve(failedCall(error));
     if (signal === undefined) {
       begin(resolve, reject);
       return;
@@ -75,4 +76,15 @@ export function abortable<T>(
     // `begin` may have resolved or rejected the promise already. Then there is nothing to abort.
     if (!isSettled) signal.addEventListener("abort", abort, { once: true });
   });
+}
+
+/**
+ * An error is made in a timer or a socket's callback, whose stack lacks the caller. Taking a stack at each call would slow
+ * down those that succeed. But once the call's promise follows this function's, V8 finds the functions that await it.
+ */
+async function failedCall(error: unknown): Promise<never> {
+  // The promises are linked by a microtask that is queued after the first of these.
+  await undefined;
+  await undefined;
+  throw withCaller(error);
 }

@@ -1,6 +1,4 @@
 import { type Bytes, fromUtf8Strict } from "../lib/bytes.ts";
-import { messageOf } from "../lib/error.ts";
-import { KVError } from "./kv-error.ts";
 
 /** Returns the JSON text of a value. Throws TypeError where `JSON.stringify` gives nothing, or empties a Map or a Set. */
 export function jsonOf(given: unknown): string {
@@ -15,21 +13,10 @@ export function jsonOf(given: unknown): string {
   );
 }
 
+/** Throws SyntaxError. */
 export function parseJson(value: Bytes): unknown {
   const text = fromUtf8Strict(value);
-  if (text === undefined) throw notJson("it is not UTF-8 text");
-  try {
-    // RFC 8259 lets a parser ignore a byte order mark, which a file of an editor may have.
-    return JSON.parse(text.replace(/^\ufeff/, ""));
-  } catch (error) {
-    throw notJson(messageOf(error));
-  }
-}
-
-function notJson(why: string): KVError {
-  return new KVError(
-    "refused",
-    "NotJson",
-    `Cannot get the value as JSON (${why}); use get or getBytes for it`,
-  );
+  if (text === undefined) throw new SyntaxError("it is not UTF-8 text");
+  // RFC 8259 lets a parser ignore a byte order mark, which a file of an editor may have.
+  return JSON.parse(text.replace(/^\ufeff/, ""));
 }

@@ -1,6 +1,7 @@
 import { adminCalls } from "../api/admin-calls.ts";
 import type { Bytes } from "../lib/bytes.ts";
 import type { ByteReader } from "../lib/codec.ts";
+import { messageOf } from "../lib/error.ts";
 import type { AnswerHead } from "../rpc/reply.ts";
 import { withLife } from "../rpc/request.ts";
 import { type GivenBytes, type KeptBytes, keepBytes } from "./arguments/given-bytes.ts";
@@ -17,6 +18,7 @@ import {
 } from "./call-options.ts";
 import type { ClientCore } from "./client-core.ts";
 import { jsonOf, parseJson } from "./json-values.ts";
+import { KVError, withKey } from "./kv-error.ts";
 import { type ChangesOptions, changesOf, type RevisionChanges } from "./reads/changes.ts";
 import {
   type CountOptions,
@@ -81,7 +83,12 @@ export class KeyClient {
    */
   async getJson<Value = unknown>(key: GivenBytes, options: ReadOptions = {}): Promise<Value | undefined> {
     const bytes = await this.getBytes(key, options);
-    return bytes === undefined ? undefined : (parseJson(bytes) as Value);
+    try {
+      return bytes && (parseJson(bytes) as Value);
+    } catch (error) {
+      const text = `Cannot get the value as JSON (${messageOf(error)}); use get or getBytes for it`;
+      throw withKey(new KVError("refused", "NotJson", text), keyOf(key));
+    }
   }
 
   /**
@@ -163,7 +170,15 @@ export class KeyClient {
   async getStale(key: GivenBytes, options: StaleOptions = {}): Promise<Stale<FoundRecord>> {
     checkOptions("get", options, optionsOf.getStale);
     const kept = keepBytes("key", key);
-    return this.#core.staleReads.key(kept, (payload, head) => readFound(payload, head, kept), options);
+    try {
+      return await this.#core.staleReads.key(
+        kept,
+        (payload, head) => readFound(payload, head, kept),
+        options,
+      );
+    } catch (error) {
+      throw withKey(error, kept);
+    }
   }
 
   /**
@@ -403,7 +418,11 @@ export class KeyClient {
   }
 
   async #getAt(key: GivenBytes, options: ReadOptions): Promise<ScannedRecord | undefined> {
-    return (await this.#ranges.getMany([key], options))[0];
+    try {
+      return (await this.#ranges.getMany([key], options))[0];
+    } catch (error) {
+      throw withKey(error, keyOf(key));
+    }
   }
 }
 

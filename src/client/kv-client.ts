@@ -1,5 +1,5 @@
 /**
- * The client library, importable as `kvraft`.
+ * The client library, importable as `kvraft-client` and as `kvraft`.
  *
  * @example
  * import { getClientEnds, makeKVClient } from "kvraft";
@@ -16,6 +16,7 @@ import { type Address, parseAddress } from "../address/address.ts";
 import { adminCalls } from "../api/admin-calls.ts";
 import type { NodeStatus } from "../api/status.ts";
 import { judgeUpgrade, type UpgradeStatus } from "../api/upgrade.ts";
+import { processVariables } from "../env/client-env.ts";
 import type { ListedLease } from "../kv/lease/lease-read.ts";
 import type { LoadRates } from "../kv/reports/activity-report.ts";
 import { ClientEnd } from "../rpc/client-end.ts";
@@ -32,6 +33,7 @@ import { ClientCore } from "./client-core.ts";
 import { clientEndsOf, tryConnect } from "./client-ends.ts";
 import { attemptTimeoutMs } from "./client-limits.ts";
 import type { ClientEnv, KVClientOptions, LoginOptions, Secret, TlsOptions } from "./client-options.ts";
+import { clientArgumentsOf } from "./client-variables.ts";
 import { type Activity, askActivity } from "./cluster/activity.ts";
 import { statusOfAll } from "./cluster/cluster-status.ts";
 import {
@@ -45,6 +47,8 @@ import {
 import type { MemberList, MemberStatus } from "./cluster/member-list.ts";
 import { StandbyControl } from "./cluster/standby-control.ts";
 import { measureUsage, type Space, type Usage, type UsageOptions } from "./cluster/usage.ts";
+import { Collection } from "./collection/collection.ts";
+import type { StandardSchema } from "./collection/schema.ts";
 import { getClientEnds } from "./configured-ends.ts";
 import { KeyClient } from "./key-client.ts";
 import { hasCode, KVError } from "./kv-error.ts";
@@ -55,7 +59,7 @@ import { Acquisition, type LockOptions } from "./lock/acquisition.ts";
 import { Leadership, type Lock } from "./lock/lock.ts";
 import { LockQueue, type QueueClient } from "./lock/lock-queue.ts";
 import { SpareKeys } from "./lock/spare-keys.ts";
-import { Namespace } from "./namespace.ts";
+import { type KeySpace, Namespace } from "./namespace.ts";
 import {
   type CountOptions,
   type RangeOptions,
@@ -68,6 +72,8 @@ import type { Scan } from "./reads/scan.ts";
 import type { FoundRecord, KeyVersion, ScannedRecord } from "./reads/scanned-record.ts";
 import { SnapshotStream } from "./reads/snapshot-stream.ts";
 import type { Stale, StaleOptions } from "./reads/stale-read.ts";
+import type { RegisterOptions, Registration } from "./registration/registration.ts";
+import { Registrations } from "./registration/registrations.ts";
 import type { KeyRecord } from "./remaining-time.ts";
 import { Auth, type Token } from "./users/client-auth.ts";
 import { type PermittedKeys, Roles } from "./users/client-roles.ts";
@@ -113,7 +119,14 @@ export type {
   Verification,
   VerifyOptions,
 } from "./cluster/standby-control.ts";
-export type { KVErrorCode, Outcome } from "./kv-error.ts";
+export type {
+  CollectionCache,
+  CollectionCacheOptions,
+  CollectionEntry,
+  CollectionEvent,
+  CollectionUpdate,
+} from "./collection/collection-cache.ts";
+export type { KVErrorCode, Outcome, ValueIssue } from "./kv-error.ts";
 export type { ChangedKey, ChangesOptions, RevisionChanges } from "./reads/changes.ts";
 export type { AuthStatus, Role, RolePermission, User } from "./users/user-list.ts";
 export type { DeleteRangeOptions } from "./writes/range-deletion.ts";
@@ -124,6 +137,7 @@ export type {
   CacheOptions,
   CallOptions,
   ClientEnv,
+  Collection,
   Comparable,
   Comparison,
   CompleteTransaction,
@@ -142,6 +156,7 @@ export type {
   HeldLock,
   KeyCache,
   KeyRecord,
+  KeySpace,
   KeyVersion,
   KVClientOptions,
   Leadership,
@@ -168,6 +183,8 @@ export type {
   RangeOptions,
   ReadOptions,
   ReadyTransaction,
+  RegisterOptions,
+  Registration,
   Roles,
   Scan,
   ScannedRecord,
@@ -177,6 +194,7 @@ export type {
   Space,
   Stale,
   StaleOptions,
+  StandardSchema,
   StandbyControl,
   ThenResult,
   TlsOptions,
@@ -219,6 +237,22 @@ export function makeKVClient(
   return new KVClient(areAddresses(servers) ? clientEndsOf(servers, options.env) : servers, options);
 }
 
+/**
+ * Makes a client from the command line's environment variables. `options` override them. No configuration file is read.
+ * Throws a KvraftError when a variable or its file is not valid.
+ *
+ * - KVRAFT_ENDPOINTS. Default: 127.0.0.1:5001 to 5003, where `kvraft dev` listens.
+ * - KVRAFT_USER, with KVRAFT_PASSWORD or KVRAFT_PASSWORD_FILE.
+ * - KVRAFT_CACERT, KVRAFT_CERT, KVRAFT_KEY_FILE and KVRAFT_INSECURE_SKIP_VERIFY, each of which turns TLS on.
+ */
+export function makeKVClientFromEnv(options: KVClientOptions = {}): KVClient {
+  if (typeof options !== "object" || options === null || Array.isArray(options))
+    throw new TypeError(
+      "Cannot make a client from the environment: wanted options; to name the servers, use makeKVClient",
+    );
+  return makeKVClient(...clientArgumentsOf(processVariables(), options));
+}
+
 function areAddresses(servers: GivenServers | readonly ClientEnd[]): servers is GivenServers {
   return (
     typeof servers === "string" ||
@@ -243,7 +277,7 @@ function areAddresses(servers: GivenServers | readonly ClientEnd[]): servers is 
  * The client belongs to the cluster with the id `clusterId`, or else to the cluster of the first server that answers.
  * It refuses servers of any other cluster, even when they listen at the address of a member.
  */
-export class KVClient extends KeyClient {
+export class KVClient extends KeyClient implements KeySpace {
   /** Low-level lease calls: grant, renew, revoke and list. For a lease that is renewed automatically, use `lease()`. */
   readonly leases: Leases;
   /** Adds, changes and lists users. */
@@ -257,6 +291,7 @@ export class KVClient extends KeyClient {
   readonly #core: ClientCore;
   readonly #options: KVClientOptions;
   readonly #ownLeases: OwnLeases;
+  readonly #registrations: Registrations;
   readonly #spareKeys = new SpareKeys();
   readonly #watches: ClientWatches;
   /** `scan` and `watch` for the client's own use, with options that were checked for another call. */
@@ -275,6 +310,7 @@ export class KVClient extends KeyClient {
     this.auth = new Auth(core);
     this.standby = new StandbyControl(core);
     this.#ownLeases = new OwnLeases(core, this.leases);
+    this.#registrations = new Registrations(core, this.#ownLeases);
     this.#watches = new ClientWatches(core);
     const ranges = new RangeReads(core);
     this.#reader = { scan: (given = {}) => ranges.scan(given), watch: (given) => this.#watches.watch(given) };
@@ -294,6 +330,21 @@ export class KVClient extends KeyClient {
    */
   namespace(prefix: GivenBytes): Namespace {
     return new Namespace(this, prefix, this.#core.env.clock);
+  }
+
+  /**
+   * Returns the keys that begin with `prefix` as a collection of JSON values. `schema` is any synchronous Standard Schema,
+   * as of Zod, Valibot or ArkType. It gives the type, and validates each read and write. Without it, values are only parsed.
+   *
+   * @example
+   * const flags = client.collection("flags/", z.object({ percent: z.number() }));
+   * await flags.put("checkout", { percent: 10 });
+   */
+  collection<Value = unknown, Input = Value>(
+    prefix: string,
+    schema?: StandardSchema<Input, Value>,
+  ): Collection<Value, Input> {
+    return new Collection(this, this.#core.env.clock, prefix, schema);
   }
 
   /**
@@ -357,6 +408,20 @@ export class KVClient extends KeyClient {
     checkOptions("grant the lease", options, optionsOf.lease);
     const grant = (id: string, rest: CallOptions) => this.leases.grant({ ...rest, ttlMs: options.ttlMs, id });
     return (await this.#ownLeases.begin(options, grant)).lease;
+  }
+
+  /**
+   * Writes a key that exists for as long as this process runs. Unlike a lease, a registration never gives up: it keeps
+   * renewing through any outage, and writes the key again if it has expired or was deleted.
+   *
+   * The first write replaces the key, and rejects as `put` does. Later the registration writes only if the key is missing or
+   * its own, so two processes with one key never fight. The user must be allowed to read and write the key.
+   *
+   * @example
+   * await using me = await client.register("services/api/7", "10.0.0.7:80");
+   */
+  register(key: GivenBytes, value: GivenBytes, options: RegisterOptions = {}): Promise<Registration> {
+    return this.#registrations.register(key, value, options);
   }
 
   /**
@@ -597,10 +662,11 @@ export class KVClient extends KeyClient {
    * resolves within about a second, even when a server hangs. Then the client no longer keeps the process alive. A
    * second call has no further effect.
    *
-   * Leases and locks are not released. The client stops renewing them, so they expire after their time to live.
+   * Leases, locks and registrations are not released. The client stops renewing them, so they expire after their TTL.
    */
   async close(): Promise<void> {
     this.#ownLeases.close();
+    this.#registrations.close();
     await Promise.all([
       this.#core.close(),
       this.#watches.close(),

@@ -1,5 +1,6 @@
 import type { DecidedStatus, Status } from "../kv/result-status.ts";
 import { leaseKeysMax, leasesMax, visitedKeysMax, wideLeaseKeysMax } from "../kv/state-limits.ts";
+import { type Bytes, fromUtf8 } from "../lib/bytes.ts";
 
 /**
  * The effect of a failed call on the data:
@@ -21,12 +22,19 @@ export type KVErrorCode =
   | "ErrStale"
   | "NotText"
   | "NotJson"
+  | "NotValid"
   | "Locked"
   | "LockLost"
   | "LeaseLost"
   | "Released"
   | "Damaged"
   | (string & {});
+
+/** One reason why a schema has refused a value. `path` leads to the field, and is empty for the whole value. */
+export interface ValueIssue {
+  readonly message: string;
+  readonly path: readonly PropertyKey[];
+}
 
 /**
  * A call failed. `outcome` says whether the call may have changed anything. `code` names the reason:
@@ -38,16 +46,22 @@ export type KVErrorCode =
  * - `Unreachable`: no server answered a stale read, or with `failFast` nothing listens on any port
  * - `ErrStale`: servers answered a stale read, but the state of each was too old or had an unknown age
  * - `NotText`: `update` found a value that is not UTF-8 text; use `updateBytes` instead
- * - `NotJson`: `getJson` found a value that is not JSON
+ * - `NotJson`: `getJson` or a collection found a value that is not JSON
+ * - `NotValid`: a value does not match the schema of its collection; `issues` says where and why
  * - `Locked`: another program still held the lock after `waitMs`
  * - `LockLost`: the lock passed as `whileHeld` is not held any more
- * - `LeaseLost`, `Released`: only as the abort reason of the signals `lease.lost` and `lock.signal`
+ * - `LeaseLost`, `Released`: the abort reason of the signals `lease.lost` and `lock.signal`; `Released` is also the
+ *   error of updating a released registration
  * - `Damaged`: the checksum of a snapshot is wrong
  */
 export class KVError extends Error {
   override readonly name = "KVError";
   readonly outcome: Outcome;
   readonly code: KVErrorCode;
+  /** If the call was about one key: that key as text, with the prefix of its namespace or collection. */
+  declare readonly key?: string;
+  /** Only with the code `NotValid`. */
+  declare readonly issues?: readonly ValueIssue[];
   /** Only with the code `ErrCompacted`: the oldest revision that can still be read. */
   declare readonly oldestRevision?: number;
   /** Only with the code `ErrResultGone`: the revision of the database after the call. */
@@ -61,6 +75,18 @@ export class KVError extends Error {
     this.code = code;
     if (oldestRevision !== undefined) this.oldestRevision = oldestRevision;
   }
+}
+
+/** Gives a KVError its `key`, unless it has one. */
+export function withKey<Failure>(error: Failure, key: string | Bytes | undefined): Failure {
+  if (!(error instanceof KVError) || key === undefined) return error;
+  return Object.assign(error, { key: error.key ?? (typeof key === "string" ? key : fromUtf8(key)) });
+}
+
+/** Replaces the stack of a KVError with that of the running async function, which has the functions that await it. */
+export function withCaller(error: unknown): unknown {
+  if (error instanceof KVError) Error.captureStackTrace(error, withCaller);
+  return error;
 }
 
 const problems = new WeakMap<KVError, string>();

@@ -1,8 +1,10 @@
 import type { Clock } from "../env/clock.ts";
-import { type Bytes, concatBytes } from "../lib/bytes.ts";
+import { type Bytes, concatBytes, fromUtf8 } from "../lib/bytes.ts";
 import type { GivenBytes } from "./arguments/given-bytes.ts";
 import { type GivenRange, keyOf, rangeOf, rangeToDelete } from "./arguments/given-range.ts";
 import type { CallOptions, PutOptions, WriteOptions } from "./call-options.ts";
+import { Collection } from "./collection/collection.ts";
+import type { StandardSchema } from "./collection/schema.ts";
 import type { KeyClient } from "./key-client.ts";
 import type { Lease } from "./lease/lease.ts";
 import type { LeaseOptions } from "./lease/leases.ts";
@@ -20,6 +22,7 @@ import {
   withoutPrefix,
 } from "./reads/scanned-record.ts";
 import type { Stale, StaleOptions } from "./reads/stale-read.ts";
+import type { RegisterOptions, Registration } from "./registration/registration.ts";
 import type { FollowUpdate } from "./watch/follow.ts";
 import { type CacheOptions, KeyCache } from "./watch/key-cache.ts";
 import type { Watch } from "./watch/open-watch.ts";
@@ -31,7 +34,10 @@ import type { NextValue } from "./writes/read-then-write.ts";
 import { NewTransaction } from "./writes/transaction-builder.ts";
 
 type WholeClient = KeyClient &
-  Pick<Namespace, "watch" | "follow" | "lease" | "lock" | "elect" | "leaderOf" | "observe">;
+  Pick<Namespace, "watch" | "follow" | "lease" | "lock" | "elect" | "leaderOf" | "observe" | "register">;
+
+/** The calls that `KVClient` and `Namespace` share. A function that takes this type works with both. */
+export interface KeySpace extends Pick<Namespace, keyof Namespace> {}
 
 /**
  * The keys with one prefix. Each method is that of `KVClient`, but adds the prefix to the keys, ranges and lock names that
@@ -51,6 +57,13 @@ export class Namespace implements Omit<KeyClient, "compact" | "revisionBefore"> 
   /** Returns a namespace within this one. */
   namespace(prefix: GivenBytes): Namespace {
     return new Namespace(this.#client, this.#key(prefix), this.#clock);
+  }
+
+  collection<Value = unknown, Input = Value>(
+    prefix: string,
+    schema?: StandardSchema<Input, Value>,
+  ): Collection<Value, Input> {
+    return new Collection(this, this.#clock, prefix, schema, fromUtf8(this.#prefix));
   }
 
   async get(key: GivenBytes, options: ReadOptions = {}): Promise<string | undefined> {
@@ -133,6 +146,10 @@ export class Namespace implements Omit<KeyClient, "compact" | "revisionBefore"> 
 
   lease(options: LeaseOptions): Promise<Lease> {
     return this.#client.lease(options);
+  }
+
+  async register(key: GivenBytes, value: GivenBytes, options: RegisterOptions = {}): Promise<Registration> {
+    return this.#client.register(this.#key(key), value, options);
   }
 
   async lock(name: GivenBytes, options: LockOptions = {}): Promise<Lock> {

@@ -1,4 +1,5 @@
 import type { Clock, Timer } from "./clock.ts";
+import { clearTimeout, performance, setImmediate, setTimeout } from "./real-timers.ts";
 
 /** The longest delay (ms) that `setTimeout` supports, about 24 days. A timer with a longer delay would fire at once. */
 const timerMsMax = 2 ** 31 - 1;

@@ -18,3 +18,7 @@ export function realClientEnv(options: { readonly exitsSoon?: boolean } = {}): {
 function holder(): string {
   return JSON.stringify({ host: nodeOs().hostname(), pid: process.pid });
 }
+
+export function processVariables(): Readonly<Record<string, string | undefined>> {
+  return process.env;
+}

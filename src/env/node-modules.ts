@@ -2,11 +2,12 @@
  * The modules of Node.js, loaded at their first use. Bun needs 3 to 20 ms for each, and `kvraft get` needs none of them.
  * Files that a client loads take them from here.
  */
-import { createRequire } from "node:module";
+import modules from "node:module";
 
 function atFirstUse<Module>(name: string): () => Module {
   let loaded: Module | undefined;
-  return () => (loaded ??= createRequire(process.execPath)(name) as Module);
+  // webpack replaces each `createRequire` that it recognizes, and this one with undefined.
+  return () => (loaded ??= Reflect.get(modules, "createRequire")(process.execPath)(name) as Module);
 }
 
 export const nodeCrypto = atFirstUse<typeof import("node:crypto")>("node:crypto");
@@ -16,6 +17,8 @@ export const nodeHttp2 = atFirstUse<typeof import("node:http2")>("node:http2");
 export const nodeNet = atFirstUse<typeof import("node:net")>("node:net");
 export const nodeOs = atFirstUse<typeof import("node:os")>("node:os");
 export const nodePath = atFirstUse<typeof import("node:path")>("node:path");
+export const nodePerfHooks = atFirstUse<typeof import("node:perf_hooks")>("node:perf_hooks");
+export const nodeTimers = atFirstUse<typeof import("node:timers")>("node:timers");
 export const nodeTls = atFirstUse<typeof import("node:tls")>("node:tls");
 export const nodeUtil = atFirstUse<typeof import("node:util")>("node:util");
 export const nodeZlib = atFirstUse<typeof import("node:zlib")>("node:zlib");

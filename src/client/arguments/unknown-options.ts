@@ -87,6 +87,12 @@ const bounds = ["prefix", "start", "end"];
 const scan = [...read, ...bounds, "reverse", "limit", "keysOnly"];
 const stale = ["stale", "maxAgeMs"];
 const watch = [...call, ...bounds, "key", "previous", "progress", "onDelay", "types"];
+const cache = [...call, ...bounds, "maxBytes", "onDelay"];
+const cacheTraps = [
+  trap(/^(max|limit|maxsize|bytesmax)$/, ["maxBytes"], "use maxBytes"),
+  trap(/^(onchange|onupdate|listener)$/, [], "call onChange of the cache"),
+  range,
+];
 const login = ["user", "password", "token", "usesCertificate"];
 const noLimit = trap(limitNames, ["limit"], "it deletes the whole range, so give start and end");
 
@@ -137,12 +143,14 @@ export const optionsOf = {
   watch: knows([...watch, "from", "authors"], trap(startNames, ["from"], "use from"), ...watchTraps),
   // The options of `scan` apply to the keys that exist at the start.
   follow: knows([...watch, ...scan], trap(startNames, ["from"], "use watch with from"), ...watchTraps),
-  cache: knows(
-    [...call, ...bounds, "maxBytes", "onDelay"],
-    trap(/^(max|limit|maxsize|bytesmax)$/, ["maxBytes"], "use maxBytes"),
-    trap(/^(onchange|onupdate|listener)$/, [], "call onChange of the cache"),
-    range,
+  collectionCache: knows([...cache, "onInvalid"], ...cacheTraps),
+  register: knows(
+    [...call, "ttlMs", "onDelay"],
+    ttl,
+    trap(/^lease(id)?$/, [], "a registration has its own lease"),
+    ...conditions,
   ),
+  cache: knows(cache, ...cacheTraps),
   lease: knows([...write, "ttlMs"], ttl),
   grant: knows([...write, "ttlMs", "id"], ttl),
   lock: knows(

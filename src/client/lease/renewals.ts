@@ -136,7 +136,7 @@ export async function renew(
  * Returns the renewal interval: a third of the time to live, rounded down by at most 20%. The rounding gives similar
  * leases the same interval, so that they are renewed in one request.
  */
-function periodOf(ttlMs: number): number {
+export function periodOf(ttlMs: number): number {
   const stepMs = 2 ** (Math.floor(Math.log2(ttlMs / 3)) - 2);
   return Math.floor(ttlMs / 3 / stepMs) * stepMs;
 }

@@ -1,6 +1,6 @@
 import type { Bytes } from "../../lib/bytes.ts";
 import type { KVClient, ScannedRecord, ScanOptions } from "../kv-client.ts";
-import { type ClusterRange, contains, keyAfter } from "./key-space.ts";
+import { type ClusterRange, contains, keyAfter } from "./level-keys.ts";
 
 /**
  * How many rows a cursor prefetches in its first scan, and again after each seek. The number is small because many callers

@@ -3,7 +3,7 @@ import type { Bytes } from "../../lib/bytes.ts";
 import type { ClusterCursor } from "./cluster-cursor.ts";
 import { throwForLevel } from "./error-codes.ts";
 import type { HeldRevision } from "./held-revision.ts";
-import { asBuffer, type KeySpace } from "./key-space.ts";
+import { asBuffer, type LevelKeys } from "./level-keys.ts";
 
 /**
  * An open cursor. `held` keeps the cursor's revision from being compacted. `held` is undefined if the program has passed a
@@ -16,10 +16,10 @@ export interface OpenCursor {
 
 /** Implements `db.iterator()` on a `ClusterCursor`. abstract-level derives `db.keys()` and `db.values()` from it. */
 export class ClusterIterator extends AbstractIterator<object, Buffer, Buffer> {
-  readonly #space: KeySpace;
+  readonly #space: LevelKeys;
   readonly #open: OpenCursor;
 
-  constructor(database: object, options: object, space: KeySpace, open: OpenCursor) {
+  constructor(database: object, options: object, space: LevelKeys, open: OpenCursor) {
     super(database, options);
     this.#space = space;
     this.#open = open;

@@ -30,7 +30,7 @@ import { ClusterIterator, type OpenCursor } from "./cluster-iterator.ts";
 import { ClusterSnapshot } from "./cluster-snapshot.ts";
 import { throwForLevel } from "./error-codes.ts";
 import { HeldRevision, presentRevision } from "./held-revision.ts";
-import { asBuffer, type Bounds, KeySpace } from "./key-space.ts";
+import { asBuffer, type Bounds, LevelKeys } from "./level-keys.ts";
 
 export type { ClusterSnapshot };
 
@@ -95,7 +95,7 @@ export class KvraftClusterLevel<Key = string, Value = string> extends AbstractLe
   readonly #cluster: string | KVClient;
   readonly #options: KVClientOptions;
   readonly #clock: Clock;
-  readonly #space: KeySpace;
+  readonly #space: LevelKeys;
   readonly #order = new CallOrder();
   /** The cluster client. `_open` sets it before the base class (abstract-level) calls any other method. */
   #client!: KVClient;
@@ -113,7 +113,7 @@ export class KvraftClusterLevel<Key = string, Value = string> extends AbstractLe
         `Cannot use ${shown(cluster)} as a cluster: wanted a URL such as kvraft://db1:5001, or a client`,
       );
     const { prefix = "", ...others } = options;
-    const space = new KeySpace(keyOf(prefix));
+    const space = new LevelKeys(keyOf(prefix));
     super(manifest, others);
     this.#cluster = cluster;
     const { keyEncoding: _key, valueEncoding: _value, ...ofClient } = others;

@@ -6,8 +6,8 @@ import type { AnswerHead } from "../../rpc/reply.ts";
 import { shown } from "../arguments/given-options.ts";
 import { keyOf } from "../arguments/given-range.ts";
 import type { HeldLock } from "../call-options.ts";
-import { hasCode, unchanged } from "../kv-error.ts";
-import { changeOf, type SendChange } from "../writes/change.ts";
+import { hasCode, unchanged, withKey } from "../kv-error.ts";
+import { changeOf, type SendChange, soleKeyOf } from "../writes/change.ts";
 import { transactionOf } from "../writes/compound-writes.ts";
 
 const grant = { type: "grant", lease: "ffffffffffffffff", ttlMs: ttlMsMin } as const;
@@ -44,7 +44,7 @@ export function withLockCondition(send: SendChange): SendChange {
       if (!hasCode(error, "ErrLeaseExists")) throw error;
     }
     const why = `the lock with the fencing token ${options.whileHeld!.fence} is not held any more`;
-    throw unchanged("refused", "LockLost", name, why);
+    throw withKey(unchanged("refused", "LockLost", name, why), soleKeyOf(change));
   };
   return (name, change, read, options) =>
     (options.whileHeld === undefined ? send : sendWhileHeld)(name, change, read, options);

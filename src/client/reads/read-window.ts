@@ -7,7 +7,7 @@ import type { AnswerHead } from "../../rpc/reply.ts";
 import { type KeptBytes, pooledBytesOf } from "../arguments/given-bytes.ts";
 import { attemptTimeoutMs, readsInFlightMax } from "../client-limits.ts";
 import { DeadlineTimer } from "../deadline-timer.ts";
-import { KVError } from "../kv-error.ts";
+import { KVError, withKey } from "../kv-error.ts";
 import type { LeaderRequest, ResultReceiver } from "../leader/leader-call.ts";
 import type { LeaderCalls } from "../leader/leader-calls.ts";
 
@@ -40,6 +40,7 @@ type AbortableRead = { readonly call: { abort(): void } | undefined; readonly is
 /** A queued or running read. To save memory, one object serves as both the request and the receiver of its result. */
 abstract class Read<T> implements LeaderRequest<T>, ResultReceiver<T>, Linked<Read<unknown>> {
   abstract readonly method: Method;
+  abstract readonly key: KeptBytes | undefined;
   readonly name: string;
   readonly deadlineMs: number;
   previous: Read<unknown> | undefined = undefined;
@@ -82,23 +83,23 @@ abstract class Read<T> implements LeaderRequest<T>, ResultReceiver<T>, Linked<Re
   }
 
   failed(error: unknown): void {
-    this.#reject(error);
+    this.#reject(withKey(error, this.key));
     this.#window.ended();
   }
 
   /** Fails this read with the outcome `not-done`. It is for a read request that was never sent. */
   giveUp(code: string, why: string): void {
-    this.#reject(new KVError("not-done", code, `Cannot ${this.name}: ${why}`));
+    this.#reject(withKey(new KVError("not-done", code, `Cannot ${this.name}: ${why}`), this.key));
   }
 }
 
 class KeyRead<T> extends Read<T> {
-  readonly #key: KeptBytes;
+  readonly key: KeptBytes;
   readonly #flags: number;
 
   constructor(request: KeyReadRequest<T>, nowMs: number, window: ReadWindow) {
     super(request, nowMs, window);
-    this.#key = request.key;
+    this.key = request.key;
     this.#flags = request.flags;
   }
 
@@ -108,11 +109,12 @@ class KeyRead<T> extends Read<T> {
 
   write(body: ByteWriter): void {
     body.u8(this.#flags);
-    body.bytes(pooledBytesOf(this.#key));
+    body.bytes(pooledBytesOf(this.key));
   }
 }
 
 class PageRead<T> extends Read<T> {
+  readonly key = undefined;
   readonly #page: Bytes;
 
   constructor(request: PageReadRequest<T>, nowMs: number, window: ReadWindow) {

@@ -6,7 +6,8 @@ import type { GivenBytes } from "../arguments/given-bytes.ts";
 import { checkWhole } from "../arguments/given-numbers.ts";
 import { type GivenRange, keyOf, rangeOf } from "../arguments/given-range.ts";
 import { checkOptions, optionsOf } from "../arguments/unknown-options.ts";
-import { hasCode, KVError } from "../kv-error.ts";
+import { hasCode, KVError, withCaller } from "../kv-error.ts";
+import { notify } from "../notify.ts";
 import type { ScanOptions } from "../reads/range-reads.ts";
 import { inspect, type ScannedRecord } from "../reads/scanned-record.ts";
 import type { RangeReader } from "./follow.ts";
@@ -57,11 +58,15 @@ export class KeyCache implements ReadonlyMap<string, string> {
     if (signal?.aborted) close();
     signal?.addEventListener("abort", close);
     void cache.ended.then(() => signal?.removeEventListener("abort", close));
-    await cache.#follow(
-      client,
-      { start, ...(end && { end }), ...(timeoutMs !== undefined && { timeoutMs }) },
-      onDelay,
-    );
+    try {
+      await cache.#follow(
+        client,
+        { start, ...(end && { end }), ...(timeoutMs !== undefined && { timeoutMs }) },
+        onDelay,
+      );
+    } catch (error) {
+      throw withCaller(error);
+    }
     return cache;
   }
 
@@ -154,7 +159,7 @@ export class KeyCache implements ReadonlyMap<string, string> {
     let isOpen = false;
     const setDelay = (reason?: string): void => {
       this.#isConnected = reason === undefined;
-      if (isOpen && onDelay !== undefined) this.#notify(onDelay, reason);
+      if (isOpen && onDelay !== undefined) notify(this.#clock, onDelay, reason);
       isOpen = true;
       opened.resolve();
     };
@@ -229,24 +234,13 @@ export class KeyCache implements ReadonlyMap<string, string> {
     }
     this.#bytes = bytes;
     this.#revision = revision;
-    if (events.length > 0) for (const listener of [...this.#listeners]) this.#notify(listener, update);
+    if (events.length > 0) for (const listener of [...this.#listeners]) notify(this.#clock, listener, update);
   }
 
   #checkSize(bytes: number): void {
     if (bytes <= this.#maxBytes) return;
     const text = `Cannot cache the keys: they take more than ${this.#maxBytes} bytes; raise maxBytes, or cache fewer keys`;
     throw new KVError("refused", "ErrTooLarge", text);
-  }
-
-  /** An error of the program's listener becomes an uncaught exception, as with an EventTarget, and the cache goes on. */
-  #notify<Argument>(listener: (argument: Argument) => void, argument: Argument): void {
-    try {
-      listener(argument);
-    } catch (error) {
-      this.#clock.soon(() => {
-        throw error;
-      });
-    }
   }
 }
 

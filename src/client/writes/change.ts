@@ -3,6 +3,7 @@ import type { SessionStamp } from "../../kv/command-head.ts";
 import { transactionDepthMax, transactionPartsMax } from "../../kv/state-limits.ts";
 import { isReadOnly, type Transaction } from "../../kv/transaction/transaction.ts";
 import type { UserChange } from "../../kv/users/user-change.ts";
+import { type Bytes, equalBytes } from "../../lib/bytes.ts";
 import type { ByteReader, ByteWriter } from "../../lib/codec.ts";
 import { type Method, method } from "../../rpc/method.ts";
 import type { AnswerHead } from "../../rpc/reply.ts";
@@ -47,6 +48,21 @@ export function sizeOf(change: Change): number {
   if (change.type === "put") return change.key.length + change.value.length;
   if (change.type === "delete") return change.key.length;
   return change.type === "transaction" ? change.bytes : 0;
+}
+
+/** Returns the key of a change whose operations are all about one key. */
+export function soleKeyOf(change: Change): KeptBytes | undefined {
+  if (change.type !== "transaction") return "key" in change ? change.key : undefined;
+  const [first, ...others] = keysIn(change.transaction);
+  return first && others.every((key) => key && equalBytes(key, first)) ? first : undefined;
+}
+
+/** The list has undefined for a range. */
+function keysIn({ ifTrue, ifFalse }: Transaction): (Bytes | undefined)[] {
+  return [...ifTrue, ...ifFalse].flatMap((operation) => {
+    if (operation.type === "transaction") return keysIn(operation.transaction);
+    return operation.type === "grant" ? [] : ["key" in operation ? operation.key : undefined];
+  });
 }
 
 export function onlyReads(change: Change): boolean {

@@ -11,7 +11,7 @@ import { lifetimeOf, lifetimeOr } from "../arguments/given-lifetime.ts";
 import { keyOf } from "../arguments/given-range.ts";
 import { abortable, type CallOptions, type PutOptions, timeoutOf } from "../call-options.ts";
 import { conflictPauseMsMax } from "../client-limits.ts";
-import { KVError, unchanged } from "../kv-error.ts";
+import { KVError, unchanged, withKey } from "../kv-error.ts";
 import { changeOf, type SendChange } from "./change.ts";
 import { deleteOf, putOf, transactionOf, valueBytes } from "./compound-writes.ts";
 import { KeyTurns, type TimedOptions } from "./key-turns.ts";
@@ -125,9 +125,9 @@ export class ReadThenWrite {
       }
     } catch (error) {
       const isLate = error instanceof KVError && error.outcome === "not-done" && error.code === "Deadline";
-      if (!isLate || conflicts === 0) throw error;
+      if (!isLate || conflicts === 0) throw withKey(error, key);
       const why = `other programs have changed the key after ${conflicts} reads, until the time was up`;
-      throw unchanged("not-done", "Deadline", name, why);
+      throw withKey(unchanged("not-done", "Deadline", name, why), key);
     } finally {
       this.#turns.end(key);
     }

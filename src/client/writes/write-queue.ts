@@ -16,9 +16,9 @@ import {
   sessionIdleMsMax,
 } from "../client-limits.ts";
 import { DeadlineTimer } from "../deadline-timer.ts";
-import { failureOf, KVError, resultGone, unchanged } from "../kv-error.ts";
+import { failureOf, KVError, resultGone, unchanged, withKey } from "../kv-error.ts";
 import type { LeaderSearch } from "../leader/leader-search.ts";
-import { encodeChange, onlyReads, sizeOf } from "./change.ts";
+import { encodeChange, onlyReads, sizeOf, soleKeyOf } from "./change.ts";
 import { type QueuedWrite, type Sender, type Session, WriteAttempt } from "./write-attempt.ts";
 
 /**
@@ -120,9 +120,9 @@ export class WriteQueue {
    * `asked.change` must not be modified while the write is pending. Returns a handle to pass to `abort`.
    */
   write(asked: WriteRequest): QueuedWrite | undefined {
-    const { name, timeoutMs, reject } = asked;
+    const { name, timeoutMs } = asked;
     if (this.#isClosed) {
-      reject(new KVError("not-done", "Closed", `Cannot ${name}: the client is closed`));
+      fail(asked, new KVError("not-done", "Closed", `Cannot ${name}: the client is closed`));
       return undefined;
     }
     const deadlineMs = this.#options.clock.monotonicMs() + timeoutMs;
@@ -328,7 +328,7 @@ export class WriteQueue {
     const session = write.session!;
     this.#remove(write);
     if (!mayBeApplied(write)) {
-      if (!write.isAbandoned) write.reject(new KVError("refused", failure.code, failure.text));
+      if (!write.isAbandoned) fail(write, new KVError("refused", failure.code, failure.text));
       return this.#renew(session, write.sequence);
     }
     // The server refused this attempt, but an earlier attempt may have put the write into the log, for example on a server
@@ -454,12 +454,13 @@ function mayBeApplied({ openAttempts, session }: QueuedWrite): boolean {
 
 /** Resolves or rejects the promise of a write, according to the status in the server's answer. */
 function answer(write: QueuedWrite, reply: Reply<unknown> & { kind: "answer" }): void {
-  const { name, change, resolve, reject } = write;
+  const { name, change, resolve } = write;
   if (reply.status === "OK") resolve(reply.payload);
   else if (reply.status === "ErrNoKey" && change.type === "delete") resolve(false);
   else if (reply.status === "ErrResultGone") answerWithoutResult(write, reply.revision, reply.rest);
   else
-    reject(
+    fail(
+      write,
       failureOf(
         name,
         reply.status,
@@ -469,27 +470,28 @@ function answer(write: QueuedWrite, reply: Reply<unknown> & { kind: "answer" }):
 }
 
 /** An earlier attempt has applied the write. The call succeeds if it needs no more than the revision and the branches. */
-function answerWithoutResult(
-  { name, change, read, resolve, reject }: QueuedWrite,
-  revision: number,
-  branches: Bytes,
-): void {
-  if (change.type !== "transaction") return reject(resultGone(name, revision, undefined));
+function answerWithoutResult(write: QueuedWrite, revision: number, branches: Bytes): void {
+  const { name, change, read, resolve } = write;
+  if (change.type !== "transaction") return fail(write, resultGone(name, revision, undefined));
   try {
     resolve(read(new ByteReader(branches), { term: 0, revision }));
   } catch (error) {
     if (!(error instanceof DecodeError)) throw error;
     if (change.ignoresResults === true) return resolve(revision);
     const branch = branches[change.isGuard === true ? 2 : 0];
-    reject(resultGone(name, revision, branch === undefined ? undefined : branch === 1));
+    fail(write, resultGone(name, revision, branch === undefined ? undefined : branch === 1));
   }
 }
 
 /** Rejects a write. The error says whether the write was certainly not applied, or its outcome is unknown. */
 function giveUp(write: QueuedWrite, code: string, why: string): void {
   if (write.isAbandoned) return;
-  const { name, reject } = write;
+  const { name } = write;
   if (mayBeApplied(write))
-    reject(new KVError("unknown", code, `The outcome of the attempt to ${name} is unknown: ${why}`));
-  else reject(unchanged("not-done", code, name, why));
+    fail(write, new KVError("unknown", code, `The outcome of the attempt to ${name} is unknown: ${why}`));
+  else fail(write, unchanged("not-done", code, name, why));
+}
+
+function fail({ change, reject }: Pick<QueuedWrite, "change" | "reject">, error: KVError): void {
+  reject(withKey(error, soleKeyOf(change)));
 }

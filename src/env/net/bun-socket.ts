@@ -17,6 +17,7 @@ import {
   protocolProblemOf,
 } from "../crypto/tls-problems.ts";
 import { whyClosed } from "../error-code.ts";
+import { setImmediate } from "../real-timers.ts";
 import { isCertifiedAddress } from "./certified-address.ts";
 import { keepAliveMs, type Socket, type SocketHandler } from "./net.ts";
 

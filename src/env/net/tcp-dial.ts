@@ -40,7 +40,7 @@ export function nodeAttempts(
     try {
       connection.connect(port, address);
     } catch (error) {
-      queueMicrotask(() => failed(error));
+      void Promise.resolve().then(() => failed(error));
     }
     return { adopt: (opened) => adopt(connection, opened), destroy: () => void connection.destroy() };
   };

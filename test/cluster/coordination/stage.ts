@@ -10,6 +10,7 @@ export class Program {
   /** A test adds to this number to make the client's clock jump, as it does after a pause of the process. */
   pausedMs = 0;
   #held: (() => void)[] | undefined;
+  #dueTimers: (() => void)[] | undefined;
 
   constructor({ addresses, clock: time, net: wires }: World) {
     const net: Dialer = {
@@ -42,10 +43,32 @@ export class Program {
       monotonicMs: () => time.monotonicMs() + this.pausedMs,
       // Nothing may depend on the wall clock of a client.
       wallMs: () => 0,
-      after: time.after.bind(time),
+      after: (ms: number, run: () => void) => {
+        let isCancelled = false;
+        const timer = time.after(ms, () =>
+          this.#dueTimers === undefined ? run() : this.#dueTimers.push(() => isCancelled || run()),
+        );
+        return {
+          cancel: () => {
+            isCancelled = true;
+            timer.cancel();
+          },
+        };
+      },
       soon: time.soon.bind(time),
     };
     this.client = new KVClient(clientEndsOf(addresses, { clock, net }), { env: { clock, net } });
+  }
+
+  /** Like SIGSTOP: no timer fires and no answer arrives, until the test calls the returned function. */
+  pause(): () => void {
+    const [due, deliver] = [[], this.holdAnswers()];
+    this.#dueTimers = due;
+    return () => {
+      this.#dueTimers = undefined;
+      for (const run of due) run();
+      deliver();
+    };
   }
 
   /** The client receives nothing until the test calls the returned function. Its requests still arrive. */

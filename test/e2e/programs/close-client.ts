@@ -4,6 +4,7 @@
 //     bun close-client.ts PORTS CALL before|after        closes before or after the call is made
 
 import { clientEndsOf, type KVClient, makeKVClient } from "../../../src/client/kv-client.ts";
+import { BunClock } from "../../../src/env/bun-clock.ts";
 import { neverMs } from "../wait.ts";
 
 const calls: Record<string, (client: KVClient) => Promise<unknown>> = {
@@ -18,8 +19,8 @@ const calls: Record<string, (client: KVClient) => Promise<unknown>> = {
 
 // From here on no timer fires, but each keeps the process alive. So nothing can end by a timeout.
 function stopTime() {
-  const { setTimeout } = globalThis;
-  globalThis.setTimeout = (run) => setTimeout(run, neverMs);
+  const { after } = BunClock.prototype;
+  BunClock.prototype.after = (_, run) => after(neverMs, run);
 }
 
 const [ports, call, when] = process.argv.slice(2) as [string, string, string];

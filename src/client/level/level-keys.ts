@@ -12,7 +12,7 @@ export interface ClusterRange extends GivenRange {
 }
 
 /** Converts between the keys of the Level API and the keys stored in the cluster, by adding or removing a prefix. */
-export class KeySpace {
+export class LevelKeys {
   readonly #prefix: Bytes;
 
   constructor(prefix: Bytes) {

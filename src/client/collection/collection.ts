@@ -1,0 +1,207 @@
+import type { Clock } from "../../env/clock.ts";
+import type { Bytes } from "../../lib/bytes.ts";
+import { messageOf } from "../../lib/error.ts";
+import { printableQuote } from "../../rpc/printable.ts";
+import { shown } from "../arguments/given-options.ts";
+import { type GivenRange, rangeOf } from "../arguments/given-range.ts";
+import { checkOptions, optionsOf } from "../arguments/unknown-options.ts";
+import type { PutOptions, WriteOptions } from "../call-options.ts";
+import { jsonOf, parseJson } from "../json-values.ts";
+import type { KeyClient } from "../key-client.ts";
+import { KVError, withCaller, withKey } from "../kv-error.ts";
+import { checkListener } from "../notify.ts";
+import type { CountOptions, ReadOptions, ScanOptions } from "../reads/range-reads.ts";
+import { Scan } from "../reads/scan.ts";
+import type { ScannedRecord } from "../reads/scanned-record.ts";
+import type { RegisterOptions, Registration } from "../registration/registration.ts";
+import type { CacheOptions, KeyCache } from "../watch/key-cache.ts";
+import type { DeleteRangeOptions } from "../writes/range-deletion.ts";
+import { CollectionCache, type CollectionCacheOptions, type CollectionEntry } from "./collection-cache.ts";
+import { checkSchema, type StandardSchema, validated } from "./schema.ts";
+
+/** The client or the namespace that has made a collection. */
+interface Parent extends Omit<KeyClient, "compact" | "revisionBefore"> {
+  namespace(prefix: string): Parent;
+  cache(options: CacheOptions): Promise<KeyCache>;
+  register(key: string, value: string, options: RegisterOptions): Promise<Registration>;
+}
+
+/**
+ * The keys with one prefix, whose values are JSON of one type. Keys are strings, without the prefix. A write stores the
+ * JSON of its `Input`, and a read returns the schema's output, the `Value`. Each method is that of `KVClient`, and also
+ * rejects with `NotValid` for a value that fails the schema, and with `NotJson` for a stored value that is no JSON.
+ */
+export class Collection<Value = unknown, Input = Value> {
+  /** Calls for one key go here, because joining two strings is cheaper than the bytes of a namespace. */
+  readonly #parent: Parent;
+  readonly #ranges: Parent;
+  readonly #prefix: string;
+  /** With the prefix of the parent, as errors name a key. */
+  readonly #wholePrefix: string;
+  readonly #clock: Clock;
+  readonly #schema: StandardSchema<Input, Value> | undefined;
+
+  /** @internal */
+  constructor(
+    parent: Parent,
+    clock: Clock,
+    prefix: string,
+    schema: StandardSchema<Input, Value> | undefined,
+    parentPrefix = "",
+  ) {
+    checkSchema(schema);
+    this.#prefix = checkString("the prefix", prefix);
+    this.#parent = parent;
+    this.#ranges = parent.namespace(prefix);
+    this.#wholePrefix = parentPrefix + prefix;
+    this.#clock = clock;
+    this.#schema = schema;
+  }
+
+  /** Returns the value of a key, or undefined when the key does not exist. */
+  async get(key: string, options: ReadOptions = {}): Promise<Value | undefined> {
+    try {
+      const bytes = await this.#parent.getBytes(this.#key(key), options);
+      return bytes && this.#decode("get", key, bytes);
+    } catch (error) {
+      throw withCaller(error);
+    }
+  }
+
+  /** Like `get`, with the revision of the key's last change, which `putIfRevision` takes. */
+  getEntry(key: string, options: ReadOptions = {}): Promise<CollectionEntry<Value> | undefined> {
+    return awaited(async () => {
+      const record = await this.#parent.getRecord(this.#key(key), options);
+      return record && { key, value: this.#decode("get", key, record.value), revision: record.modified };
+    });
+  }
+
+  /** Sets the value of a key, and resolves with the revision of the write. */
+  put(key: string, value: Input, options: PutOptions = {}): Promise<number> {
+    return awaited(() => this.#parent.put(this.#key(key), this.#encode("put", key, value), options));
+  }
+
+  /** Creates a key only if it does not exist yet, and resolves with whether it did so. */
+  putIfAbsent(key: string, value: Input, options: PutOptions = {}): Promise<boolean> {
+    return awaited(() => this.#parent.putIfAbsent(this.#key(key), this.#encode("put", key, value), options));
+  }
+
+  /** Sets the value only if the key was last changed at `revision`, and resolves with whether it did so. */
+  putIfRevision(key: string, value: Input, revision: number, options: PutOptions = {}): Promise<boolean> {
+    return awaited(() =>
+      this.#parent.putIfRevision(this.#key(key), this.#encode("put", key, value), revision, options),
+    );
+  }
+
+  /**
+   * Atomically replaces a value with `next(value)`, and resolves with the revision of the write. `next` runs again after a
+   * conflict. It gets undefined for a missing key, and returns undefined to delete the key.
+   *
+   * `next` gets the value as it is stored, once the schema has accepted it. So no transform runs twice, and
+   * `{...value}` keeps the fields that only a newer schema knows.
+   */
+  update(
+    key: string,
+    next: (value: Input | undefined) => Input | undefined | Promise<Input | undefined>,
+    options: PutOptions = {},
+  ): Promise<number> {
+    const nextJson = async (bytes: Bytes | undefined): Promise<string | undefined> => {
+      // A schema may change its input, so `next` gets a copy of its own.
+      if (bytes !== undefined) this.#decode("update", key, bytes);
+      const value = await next(bytes && (parseJson(bytes) as Input));
+      return value === undefined ? undefined : this.#encode("update", key, value);
+    };
+    // The client refuses a `next` that is no function.
+    return awaited(() =>
+      this.#parent.updateBytes(this.#key(key), typeof next === "function" ? nextJson : next, options),
+    );
+  }
+
+  /** Removes a key, also one with an invalid value. Resolves with whether it existed. */
+  delete(key: string, options: WriteOptions = {}): Promise<boolean> {
+    return awaited(() => this.#parent.delete(this.#key(key), options));
+  }
+
+  /** Deletes the keys of a range, and resolves with their number. `{prefix: ""}` is the whole collection. */
+  deleteRange(range: GivenRange, options: DeleteRangeOptions = {}): Promise<number> {
+    return awaited(() => this.#ranges.deleteRange(range, options));
+  }
+
+  /** Counts the keys, also those with invalid values. */
+  count(options: CountOptions = {}): Promise<number> {
+    return awaited(() => this.#ranges.count(options));
+  }
+
+  /** Reads the entries in the order of their keys, all at one revision. */
+  scan(options: Omit<ScanOptions, "keysOnly"> = {}): Scan<CollectionEntry<Value>> {
+    if ((options as ScanOptions)?.keysOnly)
+      throw new TypeError(
+        "Cannot scan a collection with keysOnly: scan the namespace with its prefix instead",
+      );
+    return Scan.map(this.#ranges.scan(options), (record) => this.#entry("read", record));
+  }
+
+  /** Loads the collection into a map in memory, which follows the cluster, and survives outages and invalid values. */
+  cache(options: CollectionCacheOptions = {}): Promise<CollectionCache<Value>> {
+    return awaited(async () => {
+      rangeOf(options);
+      checkOptions("cache the keys", options, optionsOf.collectionCache);
+      const { onInvalid, ...others } = options;
+      checkListener("onInvalid", onInvalid);
+      const stored = await this.#ranges.cache(others);
+      return new CollectionCache(stored, this.#clock, (record) => this.#entry("cache", record), onInvalid);
+    });
+  }
+
+  /** Writes a key that exists for as long as this process runs. See `KVClient.register`. */
+  register(key: string, value: Input, options: RegisterOptions = {}): Promise<Registration<Input>> {
+    const encode = (given: Input): string => this.#encode("register", key, given);
+    return awaited(async () =>
+      (await this.#parent.register(this.#key(key), encode(value), options)).encodedBy(encode),
+    );
+  }
+
+  #key(key: string): string {
+    return this.#prefix + checkString("a key", key);
+  }
+
+  #entry(action: string, { keyText: key, value, modified }: ScannedRecord): CollectionEntry<Value> {
+    return { key, value: this.#decode(action, key, value), revision: modified };
+  }
+
+  /** Validates the JSON and not the given value, so that whatever is written can be read. */
+  #encode(action: string, key: string, value: Input): string {
+    const json = jsonOf(value);
+    if (this.#schema !== undefined)
+      validated(this.#schema, JSON.parse(json), action, this.#wholePrefix + key);
+    return json;
+  }
+
+  #decode(action: string, key: string, bytes: Bytes): Value {
+    let value: unknown;
+    try {
+      value = parseJson(bytes);
+    } catch (error) {
+      const whole = this.#wholePrefix + key;
+      const text = `Cannot ${action} ${shown(whole)}: its value is not JSON (${messageOf(error)}); replace or delete it`;
+      throw withKey(new KVError("refused", "NotJson", printableQuote(text)), whole);
+    }
+    return this.#schema === undefined
+      ? (value as Value)
+      : validated(this.#schema, value, action, this.#wholePrefix + key);
+  }
+}
+
+/** Turns an exception into a rejection. Bun finds the caller of a failed call only from the function that it awaits. */
+async function awaited<Result>(call: () => Promise<Result>): Promise<Result> {
+  try {
+    return await call();
+  } catch (error) {
+    throw withCaller(error);
+  }
+}
+
+function checkString(what: string, given: string): string {
+  if (typeof given === "string") return given;
+  throw new TypeError(`Cannot use ${shown(given)} as ${what} of a collection: wanted a string`);
+}

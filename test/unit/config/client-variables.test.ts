@@ -1,0 +1,34 @@
+import { expect, test } from "bun:test";
+import { clientArgumentsOf } from "../../../src/client/client-variables.ts";
+
+test("empty variables give the servers of kvraft dev, and options override the variables", () => {
+  expect(clientArgumentsOf({ KVRAFT_ENDPOINTS: "", KVRAFT_CACERT: "" }, {})).toEqual([
+    [5001, 5002, 5003].map((port) => ({ host: "127.0.0.1", port })),
+    {},
+  ]);
+  const variables = {
+    KVRAFT_ENDPOINTS: "https://a:1/",
+    KVRAFT_USER: "ada",
+    KVRAFT_PASSWORD: "p",
+    KVRAFT_CACERT: "ca",
+  };
+  expect(clientArgumentsOf(variables, { user: "bob" })).toEqual([
+    [{ host: "a", port: 1 }],
+    { user: "bob", password: "p", tls: { ca: "ca", insecureSkipVerify: false } },
+  ]);
+  expect(clientArgumentsOf(variables, { token: "t", tls: {} })[1]).toEqual({ token: "t", tls: {} });
+});
+
+test.each([
+  [{ KVRAFT_ENDPOINTS: "db1" }, /KVRAFT_ENDPOINTS.*host:port/],
+  [{ KVRAFT_ENDPOINTS: "kvraft://ada:secret@db1:1" }, /^(?!.*secret).*KVRAFT_ENDPOINTS/],
+  [{ KVRAFT_ENDPOINTS: "https://db1:1" }, /https needs TLS/],
+  [{ KVRAFT_USER: "ada" }, /needs both/],
+  [{ KVRAFT_PASSWORD: "p" }, /needs both/],
+  [{ KVRAFT_USER: "ada", KVRAFT_PASSWORD: "p", KVRAFT_PASSWORD_FILE: "f" }, /unset one/],
+  [{ KVRAFT_USER: "ada", KVRAFT_PASSWORD_FILE: "missing" }, /"missing" does not exist/],
+  [{ KVRAFT_CERT: "c" }, /KVRAFT_KEY_FILE/],
+  [{ KVRAFT_INSECURE_SKIP_VERIFY: "no" }, /true or false/],
+])("the variables %j are refused", (variables, message) => {
+  expect(() => clientArgumentsOf(variables, {})).toThrow(message);
+});
