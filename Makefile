@@ -22,7 +22,7 @@ FEW_WORLDS := test/faults/sim/few-worlds.test.ts
 SMOKE := test/e2e/smoke.test.ts
 
 .DEFAULT_GOAL := help
-.PHONY: FORCE help build library run test unit e2e sim sim-standby canaries mutations fuzz chaos programs check format clean
+.PHONY: FORCE help build library client run test unit e2e sim sim-standby canaries mutations fuzz chaos programs check format clean
 
 help: ## List these targets
 	@grep -hE '^[a-z0-9-]+:.*## ' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | awk -F'\t' '{printf "  make %-16s %s\n", $$1, $$2}'
@@ -73,14 +73,21 @@ dist/console: $(STAMP) $(wildcard web/*.* web/*/* src/protocols/json/kubernetes/
 dist/notices: $(CODE) dist/console ops/package/notices.ts
 	ops/package/build.sh notices
 
-dist/.library: $(STAMP) $(SOURCES) tsconfig.json tsconfig.library.json $(patsubst %,ops/package/%.ts,commonjs prune reached)
+dist/.library: $(STAMP) $(SOURCES) tsconfig.json tsconfig.library.json $(patsubst %,ops/package/%.ts,bundles commonjs prune reached)
 	ops/package/build.sh library
 	@touch $@
 
 dist/program/main.js: $(STAMP) $(SOURCES) ops/package/build.sh dist/.commit
 	ops/package/build.sh program
 
-build: dist/kvraft library dist/program/main.js ## Build the one binary, dist/kvraft, and the library and the command of the npm package. AOT=0: as bytecode
+dist/kvraft-client-$(VERSION).tgz: dist/.library ops/package/client.ts ops/package/client-readme.md
+	@rm -rf dist/client
+	$(BUN) ops/package/client.ts dist/library dist/client
+	@cd dist/client && ../../$(BUN) pm pack --quiet --destination .. >/dev/null
+
+client: dist/kvraft-client-$(VERSION).tgz ## Pack the client alone, as dist/kvraft-client-VERSION.tgz
+
+build: dist/kvraft library client dist/program/main.js ## Build the one binary, dist/kvraft, and the contents of both npm packages. AOT=0: as bytecode
 
 library: dist/.library ## Compile the library to JavaScript with declarations, which `npm pack` makes a package of
 
@@ -108,7 +115,7 @@ install: $(if $(wildcard dist/kvraft),,dist/kvraft) ## Install the built binary 
 uninstall: ## Remove what `make install` has installed; configuration and data stay
 	rm -f "$(DESTDIR)$(PREFIX)/bin/kvraft" "$(DESTDIR)$(PREFIX)/lib/systemd/system/kvraft.service"
 
-release: dist/program/main.js ## Archives, image, packages, chart and SBOMs, reproducibly, in dist/release (needs Debian, Go): TARGETS=linux-x64,darwin-arm64, ROOTS=directory
+release: dist/program/main.js client ## Archives, image, packages, client, chart and SBOMs, reproducibly, in dist/release (needs Debian, Go): TARGETS=linux-x64,darwin-arm64, ROOTS=directory
 	@ops/release/release.sh
 
 COMMA := ,

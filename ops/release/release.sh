@@ -68,7 +68,7 @@ if ((${#glibc_binaries[@]} > 0)); then
 fi
 ops/release/chart.sh "$out"
 "$bun" ops/release/sbom.ts > "$out/kvraft-$version.cdx.json"
-cp ops/install.sh "$out"
+cp ops/install.sh "dist/kvraft-client-$version.tgz" "$out"
 cd "$out"
 sha256sum -- kvraft* install.sh > SHA256SUMS
 echo "The release is in $out. Publish this checksum with it: $(sha256sum SHA256SUMS)"

@@ -5,14 +5,11 @@ import { Project } from "../package/project.ts";
 import { run, runtimes } from "../package/run.ts";
 import { freePorts } from "../ports.ts";
 import { cleanUp, temporaryDirectory } from "../processes.ts";
-import { installOnce, runInstaller } from "./install.ts";
+import { bundle, deno, tools } from "./application-tools.ts";
 
-// Goal: the installed package works in Jest without any setting, and on Deno.
+// Goal: both installed packages work in Jest, TypeScript 5 and bundlers without any setting, and on Deno.
 
-const packages = ["jest@30.5.2", "deno@2.9.6"];
-const tools = await installOnce(`npm-${packages.join("_")}`, (directory) =>
-  runInstaller("npm", "install", "--no-audit", "--no-fund", "--prefix", directory, ...packages),
-);
+const packages = ["kvraft", "kvraft-client"];
 const project = new Project();
 let cluster;
 
@@ -21,14 +18,17 @@ beforeAll(async () => {
 });
 afterAll(cleanUp);
 
-test("Jest requires the client, although bytes and errors of Node.js come from outside its sandbox", async () => {
-  project.write("client.yml", `servers: ["${cluster.endpoints}"]\ntimeout: 60s`);
-  project.write(
-    "client.test.cjs",
-    `const { getClientEnds, KVError, makeKVClient } = require("kvraft");
+test.each(packages)(
+  "Jest requires %s, with fake timers, and with bytes and errors from outside its sandbox",
+  async (name) => {
+    project.write("client.yml", `servers: ["${cluster.endpoints}"]\ntimeout: 60s`);
+    project.write(
+      "client.test.cjs",
+      `jest.useFakeTimers();
+    const { getClientEnds, KVError, makeKVClient } = require("${name}");
     test("keys, a lock and a cache", async () => {
       const client = makeKVClient(getClientEnds("client.yml"));
-      const lock = await client.lock("lock");
+      const lock = await client.lock("${name}");
       await client.put(Buffer.from("jest/a"), new TextEncoder().encode("1"), { whileHeld: lock });
       expect(await client.getBytes("jest/a")).toEqual(Uint8Array.of(0x31));
       expect([...(await client.cache({ prefix: "jest/" }))]).toEqual([["jest/a", "1"]]);
@@ -39,26 +39,46 @@ test("Jest requires the client, although bytes and errors of Node.js come from o
       const error = await client.get("a").catch((error) => error);
       await client.close();
       expect([error instanceof KVError, error.code]).toEqual([true, "Unreachable"]);
+    });
+    test("timeouts", async () => {
+      const client = makeKVClient("127.0.0.1:${freePorts(1)[0]}", { timeoutMs: 100 });
+      await expect(client.get("a")).rejects.toMatchObject({ code: "Deadline" });
+      await client.close();
     });`,
-  );
-  const jest = [runtimes.node, join(tools, "node_modules/.bin/jest"), "--json", "--testTimeout=120000"];
-  const output = await run(jest, project.directory, { TMPDIR: temporaryDirectory() });
-  expect(JSON.parse(output).numPassedTests).toBe(2);
-});
+    );
+    const jest = [runtimes.node, join(tools, ".bin/jest"), "--json", "--testTimeout=120000"];
+    const output = await run(jest, project.directory, { TMPDIR: temporaryDirectory() });
+    expect(JSON.parse(output).numPassedTests).toBe(3);
+  },
+);
 
 test("on Deno, watches, leases and locks work with the permissions that the manual names", async () => {
-  const deno = [
-    join(tools, "node_modules/.bin/deno"),
-    "run",
-    "--allow-net",
-    "--allow-read",
-    "--allow-env",
-    "--allow-sys",
-  ];
   const program = [await project.program("coordination"), `kvraft://${cluster.endpoints}`, "deno"];
   const output = await run([...deno, ...program], project.directory, {
     DENO_DIR: temporaryDirectory(),
     DENO_NO_UPDATE_CHECK: "1",
   });
   expect(output).toBe("connected\nput a\nexpired a\nput b\ndelete b\nfirst holder\nsecond holder\n");
+});
+
+test("TypeScript 5 compiles a program of each package to CommonJS, which runs, also in bundles", async () => {
+  project.linkFrom(tools, "@types/node");
+  const source = (name) => `import { makeKVClient } from "${name}";
+    const client = makeKVClient("${cluster.endpoints}", { timeoutMs: 60_000 });
+    const numbers = client.collection<number>("numbers/");
+    // @ts-expect-error: the types are not any.
+    () => numbers.put("a", "1");
+    numbers.put("a", 1).then(() => numbers.get("a")).then(console.log).then(() => client.close());`;
+  const files = packages.map((name) => project.write(`${name}-user.cts`, source(name)));
+  const flags = ["--strict", "--module", "commonjs", "--target", "es2022", "--lib", "es2022"];
+  await project.run(runtimes.node, join(tools, ".bin/tsc"), ...flags, ...files);
+  await bundle(
+    project,
+    packages.map((name) => `${name}-user.cjs`),
+  );
+  for (const file of [
+    ...packages.flatMap((name) => [`${name}-user.cjs`, `webpack/${name}-user.cjs`]),
+    "esbuild/kvraft-client-user.mjs",
+  ])
+    expect(await project.run(runtimes.node, file), file).toBe("1\n");
 });

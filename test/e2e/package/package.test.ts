@@ -25,22 +25,27 @@ let url: string;
 beforeAll(async () => {
   [cluster] = await Promise.all([Cluster.start(), project.install()]);
   url = `kvraft://${cluster.endpoints}`;
+  project.link("zod");
 });
 afterAll(cleanUp);
 
 /** The marked programs of the documentation. The block after each one has its output. */
-const documented = ["README.md", "docs/library.md", "docs/reference/client.md", "docs/watch.md"].flatMap(
-  (page) => {
-    const text = readFileSync(join(root, page), "utf8");
-    return text
-      .split("<!-- program on a cluster -->\n")
-      .slice(1)
-      .map((rest) => {
-        const [, source, output] = /^```js\n(.*?)```\s+```text\n(.*?)```/s.exec(rest)!;
-        return { page, source: source!, output: output! };
-      });
-  },
-);
+const documented = [
+  "README.md",
+  "docs/library.md",
+  "docs/reference/client.md",
+  "docs/watch.md",
+  "ops/package/client-readme.md",
+].flatMap((page) => {
+  const text = readFileSync(join(root, page), "utf8");
+  return text
+    .split("<!-- program on a cluster -->\n")
+    .slice(1)
+    .map((rest) => {
+      const [, source, output] = /^```js\n(.*?)```\s+```text\n(.*?)```/s.exec(rest)!;
+      return { page, source: source!, output: output! };
+    });
+});
 
 test("the package holds no tests and no binary, its pages have no dead links, and publint finds nothing", async () => {
   const directory = join(project.directory, "node_modules/kvraft");
@@ -113,7 +118,7 @@ test("arethetypeswrong finds no problem for ES modules, for bundlers, and for a 
   if (analysis.types === false) throw new Error("the package has no types");
   expect(Object.keys(analysis.entrypoints)).toEqual(Object.keys(exports));
   const isSupported = ({ resolutionKind, entrypoint }) =>
-    resolutionKind === "node16-cjs" ? "require" in exports[entrypoint] : resolutionKind !== "node10";
+    !["node16-cjs", "node10"].includes(resolutionKind) || "require" in exports[entrypoint];
   const problems = analysis.problems.filter(isSupported);
   expect(problems).toEqual([]);
 });
@@ -139,7 +144,7 @@ test("the short samples of the documentation are JavaScript for Node.js 20, and 
     ),
   );
   expect(samples.length).toBeGreaterThanOrEqual(7);
-  const start = `import * as kvraft from "kvraft";
+  const start = `import * as kvraft from "kvraft-client";
     Object.assign(globalThis, kvraft, { client: kvraft.makeKVClient("${url}", { timeoutMs: 60_000 }) });
     process.on("warning", (warning) => { throw warning; });`;
   for (const { source } of samples) {
@@ -307,7 +312,9 @@ describe("with abstract-level", () => {
       for (const { page, source, output } of documented) {
         await client.deleteRange({ prefix: "" });
         const program = project.write("page.js", source.replaceAll(/kvraft:\/\/[^"]+/g, url));
-        expect(await project.run(runtime, program), page).toBe(output);
+        expect(await run([runtime, program], project.directory, { KVRAFT_ENDPOINTS: url }), page).toBe(
+          output,
+        );
       }
     },
   );

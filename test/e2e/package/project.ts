@@ -1,8 +1,10 @@
 import { mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { dependencies } from "../../../package.json";
+import { dependencies, version } from "../../../package.json";
 import { temporaryDirectory } from "../processes.ts";
 import { root, run } from "./run.ts";
+
+export const clientTarball = join(root, `dist/kvraft-client-${version}.tgz`);
 
 /** The project of a user, outside of the repository, that has installed the packed package. It needs no network. */
 export class Project {
@@ -10,22 +12,36 @@ export class Project {
   tarball = "";
   #programCount = 0;
 
+  /** Installs both packages. */
   async install(): Promise<void> {
-    mkdirSync(this.directory);
-    this.write("package.json", '{"type": "module"}');
-    const flags = ["--offline", "--ignore-scripts", "--no-audit", "--cache", join(this.directory, ".npm")];
+    const flags = this.#create();
     const name = await run(["npm", "pack", "--pack-destination", this.directory, ...flags], root);
     this.tarball = join(this.directory, name.trim());
     const needed = Object.keys(dependencies).map((each) => join(root, "node_modules", each));
-    await this.run("npm", "install", ...flags, "--omit=optional", this.tarball, ...needed);
+    await this.run("npm", "install", ...flags, "--omit=optional", this.tarball, clientTarball, ...needed);
+  }
+
+  async installClient(): Promise<void> {
+    await this.run("npm", "install", ...this.#create(), clientTarball);
+  }
+
+  /** Returns the flags of npm. */
+  #create(): string[] {
+    mkdirSync(this.directory);
+    this.write("package.json", '{"type": "module"}');
+    return ["--offline", "--ignore-scripts", "--no-audit", "--cache", join(this.directory, ".npm")];
   }
 
   /** Makes development dependencies of kvraft available to the project. */
   link(...names: string[]): void {
+    this.linkFrom(join(root, "node_modules"), ...names);
+  }
+
+  linkFrom(modules: string, ...names: string[]): void {
     for (const name of names) {
       const path = join(this.directory, "node_modules", name);
       mkdirSync(dirname(path), { recursive: true });
-      symlinkSync(join(root, "node_modules", name), path);
+      symlinkSync(join(modules, name), path);
     }
   }
 

@@ -1,0 +1,38 @@
+import { join, parse } from "node:path";
+import { installOnce, runInstaller } from "./install.ts";
+
+const packages = [
+  ...["jest@30.5.2", "vitest@4.0.18", "vite@7.3.1", "deno@2.9.6", "webpack@5.114.5", "esbuild@0.28.2"],
+  ...["typescript@5.9.3", "@types/node@20.19.9", "zod@4.6.7", "valibot@1.6.0", "arktype@3.0.7"],
+];
+
+/** A node_modules with what applications use beside the client. All of it runs on Node.js 20. */
+export const tools = join(
+  await installOnce(`npm-application-${Bun.hash(packages.join()).toString(36)}`, (directory) =>
+    runInstaller("npm", "install", "--no-audit", "--no-fund", "--prefix", directory, ...packages),
+  ),
+  "node_modules",
+);
+
+/** With the permissions that the manual names. */
+export const deno = [
+  join(tools, ".bin/deno"),
+  "run",
+  "--allow-net",
+  "--allow-read",
+  "--allow-env",
+  "--allow-sys",
+];
+
+/** Bundles files of a project as `webpack/NAME.cjs` and `esbuild/NAME.mjs`. A warning of webpack is an error. */
+export async function bundle(project, files: string[]): Promise<void> {
+  const entry = Object.fromEntries(files.map((file) => [parse(file).name, `./${file}`]));
+  const output = { path: join(project.directory, "webpack"), filename: "[name].cjs" };
+  const config = { mode: "production", optimization: { minimize: false }, target: "node", entry, output };
+  const script = `require(${JSON.stringify(join(tools, "webpack"))})(${JSON.stringify(config)}, (error, stats) => {
+    if (error || stats.hasErrors() || stats.hasWarnings()) throw error ?? stats.toString();
+  });`;
+  await project.run("node", "-e", script);
+  const flags = ["--bundle", "--minify", "--platform=node", "--format=esm", "--out-extension:.js=.mjs"];
+  await project.run(join(tools, ".bin/esbuild"), ...files, ...flags, "--outdir=esbuild");
+}

@@ -1,0 +1,196 @@
+import { afterAll, beforeAll, describe, expect, test } from "bun:test";
+import { mkdirSync, readFileSync, symlinkSync } from "node:fs";
+import { join } from "node:path";
+import { binary, cleanEnvironment } from "../binary.ts";
+import { Cluster } from "../cluster.ts";
+import { Project } from "../package/project.ts";
+import { root, run, runtimes } from "../package/run.ts";
+import { freePorts } from "../ports.ts";
+import { cleanUp, temporaryDirectory, track } from "../processes.ts";
+import { until } from "../wait.ts";
+import { bundle, deno, tools } from "./application-tools.ts";
+
+// Goal: the programs of docs/recipes.md compile as strict TypeScript against the installed kvraft-client, and do what the
+// page says, on each runtime and in each bundler.
+
+const { node, bun } = runtimes;
+const project = new Project();
+const services = ["flags", "discovery", "election", "queue"];
+const ways = {
+  node: (name) => [node, `out/${name}.js`],
+  bun: (name) => [bun, `${name}.ts`],
+  deno: (name) => [...deno, `${name}.ts`],
+  webpack: (name) => [node, `webpack/${name}.cjs`],
+  esbuild: (name) => [node, `esbuild/${name}.mjs`],
+};
+
+beforeAll(async () => {
+  await project.installClient();
+  project.linkFrom(tools, "zod", "valibot", "arktype", "vitest", "@types/node");
+  const page = readFileSync(join(root, "docs/recipes.md"), "utf8").replace(
+    '"--detach"',
+    `$&, "--port", "${freePorts(1)[0]}"`,
+  );
+  const files = Array.from(page.matchAll(/^```ts\n(\/\/ (\S+)\n.*?)^```/gms), ([, text, name]) =>
+    project.write(name, text),
+  );
+  files.push(
+    project.write("schemas.ts", readFileSync(join(root, "test/e2e/package/programs/schemas.ts"), "utf8")),
+  );
+  const strict = ["--strict", "--exactOptionalPropertyTypes", "--noUncheckedIndexedAccess", "--skipLibCheck"];
+  const output = ["--module", "nodenext", "--target", "es2022", "--lib", "es2022", "--outDir", "out"];
+  await project.run(node, join(tools, ".bin/tsc"), ...strict, ...output, ...files);
+  await bundle(
+    project,
+    services.map((name) => `out/${name}.js`),
+  );
+});
+afterAll(cleanUp);
+
+async function siteOf(commandOf) {
+  const cluster = await Cluster.start({ nodes: 1 });
+  const variables = {
+    KVRAFT_ENDPOINTS: cluster.endpoints,
+    DENO_DIR: temporaryDirectory(),
+    DENO_NO_UPDATE_CHECK: "1",
+  };
+  const start = (name, ...args) => {
+    const [port] = freePorts(1);
+    const env = cleanEnvironment({ ...variables, HOST: "127.0.0.1", PORT: `${port}` });
+    const child = track(
+      Bun.spawn([...commandOf(name), ...args], { cwd: project.directory, env, stdout: "pipe" }),
+    );
+    const program = {
+      child,
+      url: `http://127.0.0.1:${port}`,
+      output: "",
+      prints: (pattern) => until(`${name} prints ${pattern}`, () => pattern.test(program.output)),
+      ask: () =>
+        fetch(program.url, { keepalive: false }).then(
+          (answer) => answer.text(),
+          () => "",
+        ),
+      answers: (text) => until(`${name} answers ${text}`, async () => (await program.ask()) === text),
+      stop: async () => {
+        child.kill();
+        expect(await child.exited).toBe(0);
+      },
+    };
+    void (async () => {
+      for await (const chunk of child.stdout) program.output += Buffer.from(chunk);
+    })();
+    return program;
+  };
+  return { cluster, client: cluster.client({ timeoutMs: 60_000 }), start };
+}
+
+const listOf = (...instances) =>
+  JSON.stringify(
+    instances
+      .map(({ url }) => url)
+      .sort()
+      .map((url) => ({ url })),
+  );
+
+describe.each(Object.entries(ways))("with %s", (_, commandOf) => {
+  let client, start;
+  beforeAll(async () => {
+    ({ client, start } = await siteOf(commandOf));
+  });
+
+  test.concurrent("a flag takes effect, and outlasts a typo", async () => {
+    const service = start("flags");
+    await service.answers("old checkout\n");
+    await client.putJson("flags/checkout", { percent: 100 });
+    await client.putJson("flags/checkout", { precent: 0 });
+    await service.prints(/"flags\/checkout".*percent/);
+    expect(await service.ask()).toBe("new checkout\n");
+    await service.stop();
+  });
+
+  test.concurrent("instances find each other, and one that stops is gone at once", async () => {
+    const [first, second] = [start("discovery"), start("discovery")];
+    for (const each of [first, second]) await each.answers(listOf(first, second));
+    await first.stop();
+    expect(await client.count({ prefix: "services/" })).toBe(1);
+    await second.answers(listOf(second));
+    await second.stop();
+  });
+
+  test.concurrent("one candidate leads, and the other one follows it", async () => {
+    const first = start("election");
+    await first.prints(/^Leading/);
+    const second = start("election");
+    await until("both campaign", async () => (await client.count({ prefix: "scheduler/" })) === 2);
+    expect(second.output).toBe("");
+    await first.stop();
+    await second.prints(/^Leading/);
+    await second.stop();
+  });
+
+  test.concurrent("failing and invalid jobs block no others, and are set aside", async () => {
+    await client.put("mail/jobs/0", "no JSON");
+    expect(await start("queue", "nobody", "ada@a", "bob@b").child.exited).toBe(0);
+    const worker = start("queue");
+    await until("two jobs have failed", async () => (await client.count({ prefix: "mail/failed/" })) === 2);
+    await worker.stop();
+    expect(worker.output.match(/^(Attempt \d|Sent)/gm).slice(3)).toEqual(["Attempt 2", "Attempt 3"]);
+    expect(await client.count({ prefix: "mail/" })).toBe(2);
+  });
+});
+
+test("all recipes, and lease renew --keep-alive, outlast an outage that is longer than their TTL", async () => {
+  const { cluster, client, start } = await siteOf((name) => (name === "kvraft" ? [binary] : ways.node(name)));
+  await client.putJson("flags/checkout", { percent: 100 });
+  const [flags, instance, leader, worker] = services.map((name) => start(name));
+  await Promise.all([
+    flags.answers("new checkout\n"),
+    instance.answers(listOf(instance)),
+    leader.prints(/^Leading/),
+  ]);
+  const lease = await client.leases.grant({ ttlMs: 10_000 });
+  const keeper = start("kvraft", "lease", "renew", "--keep-alive", lease);
+  await keeper.prints(/OK/);
+  const registered = await client.scan({ prefix: "services/" }).toArray();
+
+  await cluster.kill9(0);
+  await Promise.all([Bun.sleep(12_000), instance.prints(/is delayed/), leader.prints(/Not leading/)]);
+  expect([await flags.ask(), await instance.ask()]).toEqual(["new checkout\n", listOf(instance)]);
+  cluster.restart(0);
+
+  await client.put("a TTL has passed", "", { lease: await client.leases.grant({ ttlMs: 10_000 }) });
+  await client.putJson("flags/checkout", { percent: 0 });
+  await client.putJson("mail/jobs/1", { to: "ada@a" });
+  await Promise.all([flags.answers("old checkout\n"), instance.prints(/Registered again/)]);
+  await Promise.all([leader.prints(/\nLeading/), worker.prints(/Sent/)]);
+  await until("a TTL has passed", async () => (await client.get("a TTL has passed")) === undefined);
+  expect(await client.scan({ prefix: "services/" }).toArray()).toEqual(registered);
+  expect(await client.leases.show(lease)).toBeDefined();
+  for (const each of [flags, instance, leader, worker]) await each.stop();
+});
+
+test("Zod, Valibot and ArkType give a collection its types and its errors", async () => {
+  const { endpoints } = await Cluster.start({ nodes: 1 });
+  expect(await run(ways.node("schemas"), project.directory, { KVRAFT_ENDPOINTS: endpoints })).toBe(
+    "zod\nvalibot\nark\n",
+  );
+});
+
+test("the set-up for Vitest starts a server, and calls resolve under fake timers", async () => {
+  const bin = join(project.directory, "bin");
+  mkdirSync(bin);
+  symlinkSync(binary, join(bin, "kvraft"));
+  const vitest = [
+    node,
+    join(tools, ".bin/vitest"),
+    "run",
+    "visits.test.ts",
+    "--reporter=json",
+    "--testTimeout=120000",
+  ];
+  const output = await run(vitest, project.directory, {
+    PATH: `${bin}:${process.env["PATH"]}`,
+    TMPDIR: temporaryDirectory(),
+  });
+  expect(JSON.parse(output).numPassedTests).toBe(1);
+});
