@@ -80,7 +80,8 @@ export interface MetricsSettings extends With<SectionValues<"metrics">, "listen"
   readonly connections: number;
 }
 
-export interface History extends SectionValues<"history"> {
+export interface History extends Omit<SectionValues<"history">, "automatic"> {
+  readonly automatic?: boolean;
   /** Revisions younger than this many ms are kept regardless of `revisions`, `ageMs` and `bytes`. Only tests change it. */
   readonly leastMs: number;
 }

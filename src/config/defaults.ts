@@ -1,6 +1,6 @@
 /** Short names for the defaults of settings.ts. They are apart from config.ts, which a client loads without the table. */
-import type { History, Limits, ServerConfig, Timings } from "./config.ts";
-import { presetsOf } from "./setting.ts";
+import type { History, Limits, MembershipSettings, ServerConfig, Timings } from "./config.ts";
+import { defaultsOf, presetsOf } from "./setting.ts";
 import { serverSettings } from "./settings.ts";
 
 const { timings, limits, history, etcd, backup, scrub, upgrade, logLevel, slowRequest } = serverSettings;
@@ -16,6 +16,20 @@ export const defaultScrubEveryMs = scrub.keys.every.default;
 export const defaultFinalizeAfterMs = upgrade.keys.finalizeAfter.preset;
 export const defaultLogLevel = presetsOf({ logLevel }).logLevel;
 export const defaultSlowRequestMs = slowRequest.default;
+export const { logFormat: defaultLogFormat, notifyWhen: defaultNotifyWhen } = defaultsOf(serverSettings);
+export const {
+  tokenRenewal: defaultTokenRenewal,
+  gateway: defaultGateway,
+  snapshotFormat: defaultSnapshotFormat,
+} = defaultsOf(etcd.keys);
+const defaultMembership = defaultsOf(serverSettings.membership.keys);
+
+/** Returns the section `membership` with its defaults. */
+export function membershipSettingsOf({
+  membership,
+}: Pick<ServerConfig, "membership">): MembershipSettings & typeof defaultMembership {
+  return { ...defaultMembership, ...membership };
+}
 
 /**
  * The default timings if the configuration sets the heartbeat or an election timeout. Releases up to 0.6.0 had these

@@ -68,8 +68,7 @@ function readEtcd(file: Mapping, taken: Address[], hasTls: boolean): EtcdSetting
   take(from, "httpListen", taken, hasTls, values.httpListen);
   if (values.walDir !== undefined && !values.importDataDir)
     from.refuse("walDir", values.walDir, "it only with etcd.importDataDir");
-  // A given default counts, because it also applies to kvraft's own tokens.
-  return listen && { listen, ...(from.has("tokenTtl") && { tokenTtlMs: keys.tokenTtl.default }), ...values };
+  return listen && { listen, ...values };
 }
 
 function readMetrics(file: Mapping, taken: Address[], hasTls: boolean): MetricsSettings | undefined {

@@ -1,5 +1,7 @@
+import { fullTlsRules } from "../lib/tls-rules.ts";
 import type { History, Limits, SecurityConfig, ServerConfig } from "./config.ts";
-import { fieldOfSetting, type Setting, type SettingRows } from "./setting.ts";
+import { defaultScrubEveryMs } from "./defaults.ts";
+import { defaultsOf, fieldOfSetting, type Setting, type SettingRows } from "./setting.ts";
 import { serverSettings } from "./settings.ts";
 import { formatDuration, formatSize } from "./units.ts";
 
@@ -37,8 +39,7 @@ export function reloadConfig(running: ServerConfig, file: ServerConfig): Reload 
   const [before, after] = [historyText(running.history), historyText(file.history)];
   if (before !== after) changed.push(`history: ${before} → ${after}`);
   if (running.logLevel !== file.logLevel) changed.push(`logLevel: ${running.logLevel} → ${file.logLevel}`);
-  const differs = (field: string): boolean =>
-    JSON.stringify(Reflect.get(running, field)) !== JSON.stringify(Reflect.get(file, field));
+  const differs = (field: string): boolean => effectOf(running, field) !== effectOf(file, field);
   for (const [key, row] of Object.entries<Setting>(serverSettings))
     if (!row.isLive && key !== "limits" && (row.fields ?? [fieldOfSetting(key, row)]).some(differs))
       restart.push(key);
@@ -57,12 +58,26 @@ export function reloadConfig(running: ServerConfig, file: ServerConfig): Reload 
   return { config: { ...running, ...security, logLevel, history, limits }, changed, restart };
 }
 
+/** Returns a field as text with its defaults, so that spelling out a default is no change. */
+function effectOf(config: ServerConfig, field: string): string {
+  const value: unknown = Reflect.get(
+    { ...defaultsOf(serverSettings), scrubEveryMs: defaultScrubEveryMs, ...config },
+    field,
+  );
+  const { keys } = (serverSettings as SettingRows)[field] ?? {};
+  if (keys === undefined) return JSON.stringify(value);
+  if (field === "tls" || field === "peerTls")
+    return JSON.stringify([{ ...config[field], rules: undefined }, fullTlsRules(config[field]?.rules)]);
+  // Only a given tokenTtl also applies to kvraft's own tokens.
+  return JSON.stringify({ ...defaultsOf(keys), tokenTtlMs: undefined, ...Object(value) });
+}
+
 function limitOf({ limits }: ServerConfig, key: keyof Limits): number {
   return limits[key] ?? Number((serverSettings.limits.keys as SettingRows)[key]?.default);
 }
 
 function modeOf({ peerTls }: SecurityConfig): string {
-  return `${peerTls?.rules?.verify} ${peerTls?.dialling === undefined} ${peerTls?.selfSignedMs}`;
+  return `${fullTlsRules(peerTls?.rules).verify} ${peerTls?.dialling === undefined} ${peerTls?.selfSignedMs}`;
 }
 
 function historyText({ revisions, ageMs, bytes, automatic }: History): string {

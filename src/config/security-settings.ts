@@ -1,4 +1,4 @@
-import type { TlsRules } from "../lib/tls-rules.ts";
+import { fullTlsRules } from "../lib/tls-rules.ts";
 import type { ClientTlsConfig, ListedServer, SectionValues, SecurityConfig, TlsConfig } from "./config.ts";
 import { pathIn, readPath } from "./scalars.ts";
 import { checkSection, readSection } from "./setting.ts";
@@ -81,11 +81,10 @@ function tlsOf(
   for (const name of ["allowedNames", "allowedHosts"])
     if (from.has(name) && clientAuth !== "required")
       from.refuse(name, "it", "it only where a certificate is required");
-  if (rules.minVersion === "1.3" && rules.maxVersion === "1.2")
-    from.refuse("maxVersion", "1.2", "at least minVersion");
+  const { minVersion, maxVersion } = fullTlsRules(rules);
+  if (minVersion > maxVersion) from.refuse("maxVersion", maxVersion, "at least minVersion");
   if (from.has("crlCheck") && !from.has("crl")) from.refuse("crlCheck", "it", "it only with crl");
-  // `TlsRules` lacks the defaults, which `readSection` has left out.
-  const given = Object.keys(rules).length > 0 && { rules: rules as TlsRules };
+  const given = Object.keys(rules).length > 0 && { rules };
   return { cert, key, crl, clientAuth, ...given, ...(selfSignedMs && { selfSignedMs }) };
 }
 

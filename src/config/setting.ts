@@ -24,7 +24,7 @@ export interface Setting {
   /** A section has `keys` instead. A row with neither depends on other settings, so the code of its section reads it. */
   readonly is?: SettingReader<unknown, string>;
   readonly keys?: SettingRows;
-  /** A default that the configuration leaves out. The code that uses the setting falls back to it. */
+  /** A default that the configuration lacks unless it is given. Its users fall back to this row, unless it means "off". */
   readonly default?: unknown;
   /** A default that is filled into the configuration. */
   readonly preset?: unknown;
@@ -74,6 +74,20 @@ export function presetsOf<Rows extends SettingRows>(rows: Rows): SettingValues<R
   ) as SettingValues<Rows>;
 }
 
+/** The fields of the rows that have a `default`. */
+export type DefaultValues<Rows> = {
+  readonly [Key in keyof Rows as Rows[Key] extends { default: unknown }
+    ? Field<Key, Rows[Key]>
+    : never]: Value<Rows[Key]>;
+};
+
+export function defaultsOf<Rows extends SettingRows>(rows: Rows): DefaultValues<Rows> {
+  const fixed = Object.entries(rows).filter(([, row]) => row.default !== undefined);
+  return Object.fromEntries(
+    fixed.map(([key, row]) => [fieldOfSetting(key, row), row.default]),
+  ) as DefaultValues<Rows>;
+}
+
 /** Refuses unknown keys, and returns whether any known one is given. */
 export function checkSection(from: Mapping, rows: SettingRows): boolean {
   const mistakes = Object.entries(rows).flatMap(([key, row]) =>
@@ -85,7 +99,7 @@ export function checkSection(from: Mapping, rows: SettingRows): boolean {
 
 /**
  * Reads the rows that have a reader. `presets` replaces those of the rows. A wrong value is missing in the result, whatever
- * the type says. A default that is given stays only if an earlier release refuses its key.
+ * the type says. A given value always stays, also if it equals the default.
  */
 export function readSection<Rows extends SettingRows>(
   from: Mapping,
@@ -100,11 +114,7 @@ export function readSection<Rows extends SettingRows>(
     const value: unknown = from.has(key) ? row.is.read(from, key) : Reflect.get(presets, field);
     if (!from.has(key) && (value ?? row.default) !== undefined)
       from.recordDefault(key, formatSetting(row, value ?? row.default));
-    if (
-      value !== undefined &&
-      (row.since !== undefined || JSON.stringify(value) !== JSON.stringify(row.default))
-    )
-      values[field] = value;
+    if (value !== undefined) values[field] = value;
   }
   return values as SettingValues<Rows>;
 }

@@ -8,12 +8,13 @@
 import { isClientUrl, isSocketUrl, parsePeerUrl } from "../address/member-url.ts";
 import { isEndpoint, isKmsKey, isRegion, wantedEndpoint, wantedKmsKey, wantedRegion } from "../address/s3-address.ts";
 import { defaultKeySeparators } from "../lib/key-separators.ts";
+import { defaultTlsRules } from "../lib/tls-rules.ts";
 import { httpConnectionsMin, unlimitedConnections } from "./connections.ts";
 import { readListen, readPunctuation } from "./scalars.ts";
 import { type SettingRows, settingReaders } from "./setting.ts";
 import {
   cipherList, clusterToken, collectorUrl, fraction, listenUrls, memberUrls, ofS3, peerAddresses, readBackupTarget,
-  readFinalizeAfter, readHosts, readKeyPath, readSecretPath, readSourceUser, readTestInterval, serverUrl,
+  readFinalizeAfter, readHosts, readKeyPath, readPathOrNone, readSecretPath, readSourceUser, readTestInterval, serverUrl,
 } from "./special-readers.ts";
 
 const { by, inMs, flag, path, whole, size, duration, word, list, scalar } = settingReaders;
@@ -78,13 +79,15 @@ const certificate = {
 const tlsRules = {
   allowedNames: { is: names, unset: "any name", about: "The other side's certificate needs one of these common names." },
   allowedHosts: { is: names, unset: "any host", about: "The other side's certificate needs one of these hosts." },
-  minVersion: { is: word(["1.2", "1.3"]), default: "1.2", about: "The oldest version of TLS: 1.2 or 1.3." },
-  maxVersion: { is: word(["1.2", "1.3"]), default: "1.3", about: "The newest version of TLS: 1.2 or 1.3." },
+  minVersion: { is: word(["1.2", "1.3"]), default: defaultTlsRules.minVersion,
+    about: "The oldest version of TLS: 1.2 or 1.3." },
+  maxVersion: { is: word(["1.2", "1.3"]), default: defaultTlsRules.maxVersion,
+    about: "The newest version of TLS: 1.2 or 1.3." },
   ciphers: { is: cipherList, unset: "all supported suites",
     about: "The cipher suites for TLS 1.2, such as [TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384]." },
   selfSigned: { is: duration(0, 1000 * 366 * day), default: 0,
     about: "If cert is missing or has expired, a start makes cert and key, valid for this long. 0 turns that off." },
-  crlCheck: { is: word(["strict", "entries"]), default: "strict",
+  crlCheck: { is: word(["strict", "entries"]), default: defaultTlsRules.crlCheck,
     about: "With entries, the date and the signature of a revocation list do not matter, as in etcd." },
 } satisfies SettingRows;
 
@@ -94,7 +97,8 @@ const tls = {
   clientAuth: { is: word(["none", "optional", "required"]), unset: "required with clientCa, and none without",
     about: "Whether a client needs a certificate: none, optional or required." },
   crl: { is: path, unset: "none", about: "The PEM file with a revocation list for each CA." },
-  certificateLogin: { is: flag, default: true, about: "The name in a client's certificate counts as a login." },
+  certificateLogin: { is: flag, default: defaultTlsRules.certificateLogin,
+    about: "The name in a client's certificate counts as a login." },
   ...tlsRules,
 } satisfies SettingRows;
 
@@ -102,7 +106,7 @@ const peerTls = {
   ...certificate,
   ca: { is: path, mistakes: ["clientCa"], unset: "none", about: "The PEM file with the CAs of the members." },
   crl: tls.crl,
-  verify: { is: word(["name", "address", "ca", "none"]), default: "name",
+  verify: { is: word(["name", "address", "ca", "none"]), default: defaultTlsRules.verify,
     about: "What a peer's certificate must match: its member's name (name), the address from which it dials (address), or " +
       "only the CA (ca). With none, a peer needs no certificate." },
   clientCert: { is: path, unset: "cert", about: "Another certificate for dialling." },
@@ -184,7 +188,7 @@ const history = {
   revisions: { is: whole(0, 1e12), preset: 1e6, about: "The most revisions. Each write makes one." },
   age: { is: duration(0, 10 * 366 * day), preset: hour, about: "The age of the oldest revision." },
   bytes: { is: size(0, 1024 * GiB), preset: 256 * MiB, about: "The most bytes of keys and values in all writes." },
-  automatic: { is: flag, default: true,
+  automatic: { is: flag, preset: true,
     about: "With false, only clients compact, as Kubernetes does, unless the quota is reached (see etcd.keepHistory)." },
 } satisfies SettingRows;
 
@@ -257,7 +261,7 @@ export const serverSettings = {
       "it on or off needs a restart." },
   dataDir: { is: path, unset: "data/server1 for me 0, and so on",
     about: "The data directory, relative to the working directory." },
-  auditLog: { is: path, default: "none",
+  auditLog: { is: by(readPathOrNone), default: "none",
     about: "A file with one line of JSON for each change of users or members, and each refusal " +
       "(docs/reference/permissions.md)." },
   backup: { keys: backup, about: "Automatic backups (docs/backup.md). Give all servers the same." },

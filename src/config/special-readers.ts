@@ -93,6 +93,10 @@ export function readKeyPath(from: Mapping, key: string): string | undefined {
   return pathIn(from, located) ?? from.refuse(key, located.shown, wanted);
 }
 
+export function readPathOrNone(from: Mapping, key: string): string | undefined {
+  return from.get(key)!.scalar === "none" ? undefined : path.read(from, key);
+}
+
 export function readSecretPath(from: Mapping, key: string): string | undefined {
   if (!looksLikeKey(String(from.get(key)!.scalar))) return path.read(from, key);
   return from.refuse(key, "what looks like the content of a file", "its path");

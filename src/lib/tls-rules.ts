@@ -3,19 +3,34 @@ export interface TlsRules {
   /** The other side's certificate must have one of these common names, and be for one of these hosts. */
   readonly allowedNames?: readonly string[];
   readonly allowedHosts?: readonly string[];
-  /** Only the entries of the revocation lists count, as in etcd. By default each CA needs a current list of its own. */
-  readonly crlCheck?: "entries";
-  readonly minVersion?: "1.3";
-  readonly maxVersion?: "1.2";
+  /** With `strict`, each CA needs a current revocation list of its own. Otherwise only the entries count, as in etcd. */
+  readonly crlCheck?: "strict" | "entries";
+  readonly minVersion?: "1.2" | "1.3";
+  readonly maxVersion?: "1.2" | "1.3";
   /** Some of `cipherSuites`. */
   readonly ciphers?: readonly string[];
-  /** The common name of a client's certificate does not log it in. */
-  readonly certificateLogin?: false;
+  /** Whether the common name of a client's certificate logs it in. */
+  readonly certificateLogin?: boolean;
   /**
-   * By default a peer's certificate must be for the name of its member. With `address` it must be for the address from
+   * With `name`, a peer's certificate must be for the name of its member. With `address` it must be for the address from
    * which the peer dials, with `ca` any certificate of the CA will do, and with `none` the peer needs none.
    */
-  readonly verify?: "address" | "ca" | "none";
+  readonly verify?: "name" | "address" | "ca" | "none";
+}
+
+/** The table of settings takes these defaults from here, because clients need them without the table. */
+export const defaultTlsRules = {
+  crlCheck: "strict",
+  minVersion: "1.2",
+  maxVersion: "1.3",
+  certificateLogin: true,
+  verify: "name",
+} as const;
+
+export type FullTlsRules = TlsRules & Required<Pick<TlsRules, keyof typeof defaultTlsRules>>;
+
+export function fullTlsRules(given: TlsRules | undefined): FullTlsRules {
+  return { ...defaultTlsRules, ...given };
 }
 
 /**

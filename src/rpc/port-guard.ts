@@ -57,7 +57,7 @@ export class PortGuard<Context> {
     if (role === "client") return undefined;
     if (
       tls?.role === role &&
-      tls.files.context.rules.verify === undefined &&
+      tls.files.context.rules.verify === "name" &&
       socket.certificate?.isForMembers !== true
     )
       return 'the certificate is that of a client; a member needs one from "kvraft cert server"';

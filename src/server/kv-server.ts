@@ -1,6 +1,7 @@
 import packageJson from "kvraft/package.json" with { type: "json" };
 import type { Address } from "../address/address.ts";
 import type { Limits, Logger, SecurityConfig, ServerConfig } from "../config/config.ts";
+import { defaultHistory } from "../config/defaults.ts";
 import { allClientBytesFor } from "../config/memory-defaults.ts";
 import { liveLimits } from "../config/reload.ts";
 import { appendTo } from "../env/disk/appended-file.ts";
@@ -253,7 +254,7 @@ export class KVServer {
     ...files
   }: Pick<ServerConfig, "history"> & { readonly limits: Partial<Limits> } & SecurityConfig): void {
     this.security.reload(files);
-    Object.assign(this.#config.history, { automatic: true }, history);
+    Object.assign(this.#config.history, { automatic: defaultHistory.automatic }, history);
     for (const key of liveLimits)
       if (limits[key] !== undefined) Object.assign(this.#givenLimits, { [key]: limits[key] });
     this.#applyLimits();

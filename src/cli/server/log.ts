@@ -1,5 +1,5 @@
 import type { LogFormat, LogLevel } from "../../config/config.ts";
-import { defaultLogLevel } from "../../config/defaults.ts";
+import { defaultLogFormat, defaultLogLevel } from "../../config/defaults.ts";
 import type { Clock, Timer } from "../../env/clock.ts";
 import { withoutControls } from "../../lib/text.ts";
 import type { Output } from "../context.ts";
@@ -46,7 +46,7 @@ interface Kind {
 export class ServerLog {
   /** Lines less severe than this level are dropped. `logLevel` and `logFormat` may be changed at any time. */
   logLevel: LogLevel = defaultLogLevel;
-  logFormat: LogFormat = "text";
+  logFormat: LogFormat = defaultLogFormat;
   /** Whether JSON lines also have etcd's fields `ts` and `msg`. */
   hasEtcdFields = false;
   readonly #output: Pick<Output, "write">;

@@ -1,6 +1,7 @@
 import { closeSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { ServerConfig } from "../../config/config.ts";
+import { defaultNotifyWhen } from "../../config/defaults.ts";
 import { messageOf } from "../../lib/error.ts";
 import type { KVServer } from "../../server/kv-server.ts";
 
@@ -20,7 +21,7 @@ const [unixFamily, datagramType, dontWait] = [1, 2, 0x40];
  */
 export async function notifySystemd(
   starting: Promise<KVServer>,
-  { notifyWhen }: ServerConfig,
+  { notifyWhen = defaultNotifyWhen }: ServerConfig,
   warn: (line: string) => void,
 ): Promise<void> {
   const path = process.env["NOTIFY_SOCKET"];

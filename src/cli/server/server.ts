@@ -1,5 +1,6 @@
 import { type Address, parseFindableAddress } from "../../address/address.ts";
 import type { Logger, ServerConfig } from "../../config/config.ts";
+import { defaultLogFormat } from "../../config/defaults.ts";
 import { BunClock } from "../../env/bun-clock.ts";
 import { isReadOnlyDisk } from "../../env/error-code.ts";
 import { KvraftError, messageOf } from "../../lib/error.ts";
@@ -139,7 +140,7 @@ export async function runWithLog(
     if (config.logTo !== undefined)
       serverLog = new ServerLog(logOutputOf(context, config.logTo), new BunClock());
     serverLog.logLevel = config.logLevel;
-    serverLog.logFormat = config.logFormat ?? "text";
+    serverLog.logFormat = config.logFormat ?? defaultLogFormat;
     serverLog.hasEtcdFields = config.etcd?.dialect === true;
     for (const text of warnings) serverLog.log("warn", text);
     return await runServer(context, source, config, serverLog, options);

@@ -1,6 +1,6 @@
 import { type Bytes, fromUtf8 } from "../../lib/bytes.ts";
 import { KvraftError, messageOf } from "../../lib/error.ts";
-import { cipherSuites, type TlsRules } from "../../lib/tls-rules.ts";
+import { cipherSuites, fullTlsRules, type TlsRules } from "../../lib/tls-rules.ts";
 import { readGivenFile } from "../disk/read-given-file.ts";
 import { nodeCrypto, nodeTls } from "../node-modules.ts";
 import { ParsedCertificate, pemBlocks } from "./parsed-certificate.ts";
@@ -53,7 +53,7 @@ export class TlsFiles implements ReloadableTls {
     const texts = this.#read();
     const isSameRule =
       (this.sources.clientAuth ?? "none") === this.context.clientAuth &&
-      JSON.stringify(this.sources.rules ?? {}) === JSON.stringify(this.context.rules);
+      JSON.stringify(fullTlsRules(this.sources.rules)) === JSON.stringify(this.context.rules);
     if (isSameRule && parts.every((part) => texts[part] === this.#texts[part])) return false;
     this.context = this.#contextOf(texts);
     this.#texts = texts;
@@ -99,7 +99,8 @@ export class TlsFiles implements ReloadableTls {
   }
 
   #contextOf({ cert, key, ca, crl }: Texts): TlsContext {
-    const { clientAuth = "none", insecureSkipVerify = false, rules = {} } = this.sources;
+    const { clientAuth = "none", insecureSkipVerify = false } = this.sources;
+    const rules = fullTlsRules(this.sources.rules);
     const [own, ...presented] = this.#ownOf(cert, key);
     const authorities = ca === undefined ? [] : this.#certificatesOf("ca", ca);
     // The intermediate CAs to send with our certificate. One is omitted if the trusted CAs have a copy that expires later.
@@ -107,7 +108,7 @@ export class TlsFiles implements ReloadableTls {
       own?.issuersAmong([...presented, ...authorities]).filter((each) => presented.includes(each)) ?? [];
     const problem = own && this.#problemOf(own, ownIssuers);
     if (problem !== undefined) throw this.#unusable("cert", problem);
-    const isStrict = crl !== undefined && rules.crlCheck === undefined;
+    const isStrict = crl !== undefined && rules.crlCheck === "strict";
     // Any CA can be the anchor of trust (RFC 5280, section 6.1.1), but by default the runtime accepts only a root.
     // With revocation lists it needs the root anyway: it refuses an anchor whose own revocation it cannot check.
     const isPartial =
@@ -123,8 +124,8 @@ export class TlsFiles implements ReloadableTls {
       ...(isStrict && lists && { crl: lists }),
       ...(isPartial && { allowPartialTrustChain: true }),
       requestCert: clientAuth !== "none",
-      minVersion: `TLSv${rules.minVersion ?? "1.2"}`,
-      ...(rules.maxVersion && { maxVersion: `TLSv${rules.maxVersion}` }),
+      minVersion: `TLSv${rules.minVersion}`,
+      maxVersion: `TLSv${rules.maxVersion}`,
       ciphers: (rules.ciphers ?? [...cipherSuites.keys()]).map((name) => cipherSuites.get(name)).join(":"),
       // Disable TLS session tickets: a resumed session would skip verifying a certificate that may have expired since.
       secureOptions: nodeCrypto().constants.SSL_OP_NO_TICKET,

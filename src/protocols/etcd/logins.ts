@@ -1,6 +1,6 @@
 import { type Credential, tokenBytesMax } from "../../api/calls/users.ts";
 import { ServiceError } from "../../api/service-error.ts";
-import { defaultTokenTtlMs } from "../../config/defaults.ts";
+import { defaultTokenRenewal, defaultTokenTtlMs } from "../../config/defaults.ts";
 import type { Socket } from "../../env/net/net.ts";
 import { code, errors, ownError } from "../../etcd-format/errors.ts";
 import type { Login } from "../../kv/users/login.ts";
@@ -60,7 +60,7 @@ export class CallLogins {
 
   /** When a token that is used now ends. Undefined if use does not prolong it. */
   get #renewedMs(): number | undefined {
-    const { tokenRenewal = true, tokenTtlMs = defaultTokenTtlMs } = this.#host.settings;
+    const { tokenRenewal = defaultTokenRenewal, tokenTtlMs = defaultTokenTtlMs } = this.#host.settings;
     return tokenRenewal ? this.#host.services.parts.authorizer.wallMs + tokenTtlMs : undefined;
   }
 

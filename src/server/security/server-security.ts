@@ -12,6 +12,7 @@ import type { Env } from "../../env/env.ts";
 import type { Scope } from "../../env/tasks/scope.ts";
 import { advice, type Dialect, worded } from "../../lib/advice.ts";
 import { KvraftError } from "../../lib/error.ts";
+import { fullTlsRules } from "../../lib/tls-rules.ts";
 import type { ConnectionInfo } from "../../protocols/native/connection-info.ts";
 import type { Member } from "../../replica/members/members.ts";
 import type { Profile } from "../../replica/members/profile.ts";
@@ -84,7 +85,9 @@ export class ServerSecurity {
         sources,
         (own, issuers) =>
           check(own, issuers) ??
-          (sources.rules?.verify === undefined ? problemAsPeer(own, issuers, host, name) : undefined),
+          (fullTlsRules(sources.rules).verify === "name"
+            ? problemAsPeer(own, issuers, host, name)
+            : undefined),
       );
     this.#peerTls = peerFiles(peerTls, problemOf);
     this.#dialTls = peerFiles(dialSourcesOf(peerTls), () => undefined);
@@ -144,7 +147,7 @@ export class ServerSecurity {
    */
   problemOfClaim(connection: Link, nodeId: string, profile: Profile): string | undefined {
     const certificate =
-      this.#peerTls && this.#peerTls.context.rules.verify === undefined
+      this.#peerTls && this.#peerTls.context.rules.verify === "name"
         ? connection.socket.certificate
         : undefined;
     return this.#problemOfPeer(connection, nodeId) ?? (certificate && problemOfName(certificate, profile));
@@ -215,7 +218,7 @@ export class ServerSecurity {
     if (this.#peerTls === undefined) return undefined;
     const { certificate } = link.socket;
     const distrust = problemOfTrust((this.#dialled.has(link) && this.#dialTls) || this.#peerTls, certificate);
-    if (this.#peerTls.context.rules.verify !== undefined) return distrust;
+    if (this.#peerTls.context.rules.verify !== "name") return distrust;
     if (certificate?.isForMembers !== true) return "the certificate is not that of a server";
     const member = this.#server?.members().find((each) => each.nodeId === nodeId);
     return distrust ?? (member && problemOfName(certificate, member));

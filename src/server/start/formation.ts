@@ -336,7 +336,7 @@ export class Formation {
     const { servers, membership } = this.#options;
     const refused = new Map(replies);
     for (const [place, reply] of replies) {
-      const why = whyForeign(this.#identity, membership.token, reply, replies);
+      const why = whyForeign(this.#identity, membership.token || undefined, reply, replies);
       if (why === undefined) continue;
       const text = `${formatServer(servers[place]!)} ${why}`;
       refused.set(place, {

@@ -5,6 +5,7 @@ import type { Join } from "../../api/calls/members.ts";
 import { formingMessage, type Messages } from "../../api/conditions.ts";
 import type { Logger } from "../../config/config.ts";
 import { peerAddressOf, type ServerConfig } from "../../config/config.ts";
+import { membershipSettingsOf } from "../../config/defaults.ts";
 import type { Timer } from "../../env/clock.ts";
 import type { DiskLock } from "../../env/disk/disk.ts";
 import type { Env } from "../../env/env.ts";
@@ -234,7 +235,7 @@ export class NodeLifecycle {
   /** Answers a server that wants to form a cluster. Throws a KvraftError if its proposal cannot be saved. */
   formReply(request: FormRequest): FormReply {
     const { config, level } = this.#options;
-    const token = config.membership?.token;
+    const token = membershipSettingsOf(config).token || undefined;
     if (this.#formation !== undefined) return { ...this.#formation.answer(request), token };
     const reply = {
       ...answerFormed(foundingServers(config, this.identity), this.identity, level, request, config.dialect),
@@ -251,7 +252,7 @@ export class NodeLifecycle {
     const { config, failed } = this.#options;
     if (
       error instanceof NodeRemoved &&
-      config.membership?.whenRemoved === "wait" &&
+      membershipSettingsOf(config).whenRemoved === "wait" &&
       this.node !== undefined
     ) {
       if (this.#isStopped) return;
@@ -360,7 +361,8 @@ export class NodeLifecycle {
     const isEmpty = identity.state === "alone" && identity.origin === undefined;
     if (identity.state === "formed" || identity.state === "joined") this.#startNode(identity);
     else if (config.rejoin !== undefined && mark?.stage === "empty") this.#join(mark.clusterId);
-    else if (join === undefined && !(isEmpty && config.membership?.state === "existing")) this.#form();
+    else if (join === undefined && !(isEmpty && membershipSettingsOf(config).state === "existing"))
+      this.#form();
     else this.#join(undefined);
   }
 
@@ -460,7 +462,7 @@ export class NodeLifecycle {
   #form(): void {
     const { env, config, level, log } = this.#options;
     const { directory } = this.#opened;
-    const { membership = {} } = config;
+    const membership = membershipSettingsOf(config);
     const rejoins = config.rejoin !== undefined;
     // Each server reports the highest feature level that it may use. The new cluster starts at the lowest of these.
     const levelMax = Math.min(level, config.levelMax ?? level);
@@ -518,7 +520,7 @@ export class NodeLifecycle {
     const { directory, mark } = this.#opened;
     const oldId = mark?.stage === "empty" ? mark.oldId : noId;
     const isLate = clusterId !== undefined && config.rejoin === undefined;
-    const needsReservation = isLate || config.membership?.state === "existing";
+    const needsReservation = isLate || membershipSettingsOf(config).state === "existing";
     const rejoin = config.rejoin && {
       ...config.rejoin,
       oldId,

@@ -1,6 +1,7 @@
 import { isServerUrl, parseAddress, parseFindableAddress } from "../../address/address.ts";
 import { isMemberName, isServerName } from "../../address/server-name.ts";
 import type { Join, JoinAnswer } from "../../api/calls/members.ts";
+import { membershipSettingsOf } from "../../config/defaults.ts";
 import { advice, worded } from "../../lib/advice.ts";
 import { DecodeError } from "../../lib/codec.ts";
 import type { NodeId } from "../../raft/types.ts";
@@ -91,7 +92,7 @@ export class Joins {
   ): Members | MemberRefusal {
     const { config, replica } = this.#context;
     const members = replica.members.inForce;
-    const mayBeNew = !config.membership?.reservedOnly && (rejoin?.mayBeNew ?? !needsReservation);
+    const mayBeNew = !membershipSettingsOf(config).reservedOnly && (rejoin?.mayBeNew ?? !needsReservation);
     if (rejoin !== undefined) return this.#successions.withNewcomer(nodeId, profile, { ...rejoin, mayBeNew });
     if (mayBeNew) return withLearner(members, nodeId, profile);
     const url = profile.peerUrls?.join(",") ?? `http://${peerAddressIn(profile)}`;

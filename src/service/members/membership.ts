@@ -2,6 +2,7 @@ import { adminCalls } from "../../api/admin-calls.ts";
 import type { AdminCall } from "../../api/call.ts";
 import type { ChangeMembers, PeerUrlChange } from "../../api/calls/members.ts";
 import { ServiceError } from "../../api/service-error.ts";
+import { membershipSettingsOf } from "../../config/defaults.ts";
 import { sleep } from "../../env/tasks/waits.ts";
 import { reservationLevel } from "../../kv/feature-level.ts";
 import type { NodeId } from "../../raft/types.ts";
@@ -67,7 +68,7 @@ export class Membership {
   /** Notes since when each voter is connected. Called several times a second. */
   tick(): void {
     const { clock, config, replica } = this.#context;
-    if (!config.membership?.healthyForMs) return;
+    if (!membershipSettingsOf(config).healthyForMs) return;
     const met = replica.members.inForce.list.filter(({ nodeId }) => replica.peers.isMet(nodeId));
     this.#connectedMs = new Map(
       met.map(({ nodeId }) => [nodeId, this.#connectedMs.get(nodeId) ?? clock.monotonicMs()]),
@@ -80,7 +81,7 @@ export class Membership {
    */
   isSteady(leaving?: NodeId): boolean {
     const { clock, config, replica } = this.#context;
-    const { healthyForMs = 0 } = config.membership ?? {};
+    const { healthyForMs } = membershipSettingsOf(config);
     const { incoming } = replica.members.inForce;
     const isOwn = (id: NodeId) => id === replica.identity.nodeId;
 

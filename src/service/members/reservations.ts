@@ -1,5 +1,6 @@
 import { isPeerless } from "../../address/member-url.ts";
 import type { PeerUrlChange } from "../../api/calls/members.ts";
+import { membershipSettingsOf } from "../../config/defaults.ts";
 import { reservationLevel } from "../../kv/feature-level.ts";
 import type { NodeId } from "../../raft/types.ts";
 import { type Member, recordsOf, wasRemoved } from "../../replica/members/members.ts";
@@ -93,7 +94,7 @@ export class Reservations {
         status,
         text: "Cannot add a member: this one's peer URL is a Unix socket; restart it with an http:// or https:// URL",
       };
-    const { learnersMax = membersMax } = config.membership ?? {};
+    const { learnersMax } = membershipSettingsOf(config);
     if (change.kind === "add-learner" && others.filter(staysLearner).length >= learnersMax)
       return {
         status,

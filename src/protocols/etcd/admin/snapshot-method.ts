@@ -1,5 +1,6 @@
 import { ServiceError } from "../../../api/service-error.ts";
 import { saveInThread } from "../../../backup/download.ts";
+import { defaultSnapshotFormat } from "../../../config/defaults.ts";
 import { Sha256 } from "../../../env/crypto/sha-256.ts";
 import { code, ownError } from "../../../etcd-format/errors.ts";
 import { encodePooled } from "../../../etcd-format/wire/encode.ts";
@@ -32,13 +33,16 @@ export async function sendSnapshot(call: GrpcCall<"SnapshotResponse">): Promise<
       ? ownError(code.unavailable, error.message)
       : error;
   });
-  const file = await saveInThread(stream, call.host, ended.signal, call.settings.snapshotFormat).catch(
-    (error: unknown) => {
-      if (!(error instanceof KvraftError)) throw error;
-      if (!call.isGone) call.host.log("warn", error.message);
-      throw ownError(code.failedPrecondition, error.message);
-    },
-  );
+  const file = await saveInThread(
+    stream,
+    call.host,
+    ended.signal,
+    call.settings.snapshotFormat ?? defaultSnapshotFormat,
+  ).catch((error: unknown) => {
+    if (!(error instanceof KvraftError)) throw error;
+    if (!call.isGone) call.host.log("warn", error.message);
+    throw ownError(code.failedPrecondition, error.message);
+  });
   if (!isCurrent)
     call.host.log(
       "warn",

@@ -1,3 +1,4 @@
+import { defaultGateway } from "../../../config/defaults.ts";
 import { code, ownError } from "../../../etcd-format/errors.ts";
 import { HttpError } from "../../http1/http-error.ts";
 import { type HttpResponse, jsonResponse } from "../../http1/response.ts";
@@ -15,7 +16,7 @@ export async function answerPlain(calls: Calls, request: PlainRequest): Promise<
     return { ...errorResponse(ownError(code.permissionDenied, text)), status: 421 };
   }
   const method = methodsByRoute.get(/^\/v3(?:beta)?\/(.*)$/s.exec(path)?.[1] ?? "");
-  if (method !== undefined && calls.host.settings.gateway === false)
+  if (method !== undefined && !(calls.host.settings.gateway ?? defaultGateway))
     return errorResponse(ownError(code.notFound, "the JSON gateway is turned off (etcd.gateway); use gRPC"));
   const page = pages.get(path);
   if (method === undefined && page === undefined)
