@@ -93,6 +93,12 @@ export function placeOf({ host, port }: Address): string {
   return formatAddress({ host: plain === "localhost" ? "127.0.0.1" : plain, port });
 }
 
+/** Like `placeOf`. A text that is no address stays as it is. */
+export function placeOfText(text: string): string {
+  const address = parseAddress(text);
+  return address === undefined ? text : placeOf(address);
+}
+
 /**
  * Returns whether a client can connect to this port number: 1 to 65535. Port 0 is not valid here, because it only
  * asks the system for any free port.

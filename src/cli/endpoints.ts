@@ -24,6 +24,14 @@ export interface Endpoints {
   readonly tls?: ClientTlsConfig;
 }
 
+export const defaultSource = "the default";
+
+export const startAdvice = [
+  "To start a server:       kvraft server kvraft.yml",
+  "To write that file:      kvraft init",
+  "For a server elsewhere:  add -e HOST:PORT, or set KVRAFT_ENDPOINTS",
+].join("\n");
+
 const defaultServers: readonly Address[] = [5001, 5002, 5003].map((port) => ({ host: "127.0.0.1", port }));
 
 /**
@@ -68,7 +76,7 @@ export async function resolveEndpoints(
     const { servers, clusterId } = file.config;
     return { servers, clusterId, timeoutMs, source: file.path, ...tls };
   }
-  return { servers: defaultServers, timeoutMs, source: "the default", ...tls };
+  return { servers: defaultServers, timeoutMs, source: defaultSource, ...tls };
 }
 
 /**

@@ -2,8 +2,8 @@ import { formatAddress } from "../address/address.ts";
 import { defaultTimeoutMs } from "../config/config.ts";
 import { loginOptions } from "./auth/login-options.ts";
 import type { Client, Context, Settings } from "./context.ts";
-import { checkTlsForPassword, resolveEndpoints } from "./endpoints.ts";
-import { failedOutcomeOf, reportedCodeOf } from "./exit-status.ts";
+import { checkTlsForPassword, defaultSource, resolveEndpoints, startAdvice } from "./endpoints.ts";
+import { exitStatus, failedOutcomeOf, reportedCodeOf } from "./exit-status.ts";
 
 /**
  * Opens a client for the configured servers, calls `run`, and closes the client. If `run` fails because no server accepted
@@ -20,15 +20,22 @@ export async function withClient(
   const { servers, timeoutMs, clusterId, source, tls } = await resolveEndpoints(context, settings);
   const login = await loginOptions(context, settings);
   if (login.password !== undefined) await checkTlsForPassword(context, settings);
+  const isGuess = source === defaultSource;
+  const lacksServer = (): boolean => isGuess && context.hasReachedServer?.() === false;
   const client = await context.openClient(servers, timeoutMs, clusterId, {
     ...login,
     ...(tls && { tls }),
+    ...(isGuess && { guessesServers: true }),
   });
   try {
-    return await run(client, timeoutMs);
+    const status = await run(client, timeoutMs);
+    if (status === exitStatus.notDone && lacksServer()) context.stderr.write(`${startAdvice}\n`);
+    return status;
   } catch (error) {
-    if (failedOutcomeOf(error) === "not-done")
+    if (failedOutcomeOf(error) === "not-done") {
       context.stderr.write(`kvraft: tried ${servers.map(formatAddress).join(",")} (from ${source})\n`);
+      if (lacksServer() && settings.format === "plain") (error as Error).message += `\n${startAdvice}`;
+    }
     if (reportedCodeOf(error) === "ErrUnauthenticated" && !settings.user && !context.environment.KVRAFT_USER)
       (error as Error).message += " (--user NAME or KVRAFT_USER names the user)";
     throw error;

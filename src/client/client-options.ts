@@ -52,6 +52,8 @@ export interface KVClientOptions extends LoginOptions {
    * program survives a restart of all servers.
    */
   readonly failFast?: boolean | "tls";
+  /** @internal The addresses are defaults, so the status leaves out those at which no member is expected. */
+  readonly guessesServers?: boolean;
   /** Turns TLS on for all connections. Default: the `tls` of the configuration file. If there is none, no TLS. */
   readonly tls?: TlsOptions | undefined;
   /** The clock and the network. Tests and simulations replace them. Default: the real ones. */

@@ -1,3 +1,4 @@
+import { placeOfText } from "../../address/address.ts";
 import type { NodeStatus } from "../../client/kv-client.ts";
 import { roundedSize } from "../../lib/text.ts";
 import type { Client, Context } from "../context.ts";
@@ -31,7 +32,7 @@ export async function awaitScrubs(
   for (let nodes = begun; ; nodes = await client.status()) {
     let [done, total] = [0, 0];
     for (const first of begun) {
-      const now = nodes.find(({ address }) => address === first.address) ?? first;
+      const now = laterStatusOf(first, nodes);
       missed.set(first, now.reachable ? 0 : (missed.get(first) ?? 0) + 1);
       if (first.reachable && !now.reachable && missed.get(first)! < missedCallsMax) continue;
       const verdict = verdicts.get(first) ?? verdictOf(first, now, performance.now() >= endMs);
@@ -45,6 +46,14 @@ export async function awaitScrubs(
   }
   line.clear();
   return begun.map((first) => verdicts.get(first)!);
+}
+
+/** A server with several addresses may be listed by another one now, or not at all. */
+function laterStatusOf({ address, nodeId }: NodeStatus, nodes: readonly NodeStatus[]): NodeStatus {
+  return (
+    nodes.find((node) => placeOfText(node.address) === placeOfText(address)) ??
+    nodes.find((node) => node.reachable && node.nodeId === nodeId) ?? { address, reachable: false }
+  );
 }
 
 /** Returns undefined while the server checks. `first` is its answer to the request to begin. */

@@ -25,6 +25,7 @@ export const topCommand: Command = {
     "Shows the averages of the last 10 to 15 seconds, over all members and protocols. Rows are sorted by their share of",
     "the operations or of the bytes, whichever is larger. EVENTS are those sent to watches, and LATENCY is the mean time",
     "in the server. A terminal gets a new view every 2 seconds, until Ctrl-C. A pipe and -o json get one view.",
+    "",
     "Clients also rank by their share of the server's time. Granting, renewing and revoking a lease are writes, as are",
     "taking and releasing a lock. The second line tells the number of leases, and who asks for the most.",
     "It needs the role admin, and works without a leader.",

@@ -11,6 +11,7 @@ import { printable } from "../../rpc/printable.ts";
 import type { ClientCore } from "../client-core.ts";
 import { passwordAttemptMs, statusTimeoutMs } from "../client-limits.ts";
 import { KVError } from "../kv-error.ts";
+import { onePerServer, withoutWrongGuesses } from "./status-rows.ts";
 
 const action = "ask for the status";
 
@@ -43,7 +44,8 @@ export async function statusOfAll<Request>(
   for (const end of ends) search.heard(end);
   const others = search.ends.filter((end) => !ends.includes(end));
   const more = await Promise.all(others.map(statusOf));
-  const all = [...nodes, ...withoutKnown(more, nodes)];
+  const merged = onePerServer([...nodes, ...more]);
+  const all = core.guessesServers ? withoutWrongGuesses(merged, search.ends) : merged;
   // A server that is behind may not know a new user yet, and may wrongly deny access. So throw only if more servers denied
   // access than returned a status.
   if (denials.length > all.filter(({ reachable }) => reachable).length) throw denials[0];
@@ -71,15 +73,6 @@ export function statusOfReply(
     const text = `The status of the node cannot be read: ${printable(messageOf(error))}`;
     return { address, reachable: false, error: text };
   }
-}
-
-/**
- * Returns `others` without the nodes that `known` already contains. Compares the node ids, because the same node can
- * answer at two addresses, for example also at localhost.
- */
-function withoutKnown(others: readonly NodeStatus[], known: readonly NodeStatus[]): NodeStatus[] {
-  const knownIds = new Set(known.map(({ nodeId }) => nodeId));
-  return others.filter(({ nodeId }) => nodeId === undefined || !knownIds.has(nodeId));
 }
 
 /**
