@@ -73,9 +73,7 @@ export async function entriesOf(
 async function plainInput(chunks: AsyncIterable<Bytes>, { from }: ReadingOptions): Promise<Peeked> {
   const input = new Peeked(chunks);
   // Stop reading ahead at the first complete record, so that records from a slow pipe are stored as they arrive.
-  const hasRecord = (head: Bytes) =>
-    from === 1 && isRecord(fromUtf8(head.subarray(0, head.indexOf(0x0a) + 1)));
-  await input.until((head) => head.length >= headBytes || hasRecord(head));
+  await input.until((head) => head.length >= headBytes || (from === 1 && beginsWithRecord(head)));
   const start = fromUtf8(input.head.subarray(0, headBytes));
   let plain = input;
   if (fenceAtStart.test(start))
@@ -84,6 +82,10 @@ async function plainInput(chunks: AsyncIterable<Bytes>, { from }: ReadingOptions
     plain = new Peeked(withLineFeeds(input.all()));
   if (plain !== input) await plain.until(({ length }) => length >= headBytes);
   return plain;
+}
+
+export function beginsWithRecord(head: Bytes): boolean {
+  return isRecord(fromUtf8(head.subarray(0, head.indexOf(0x0a) + 1)));
 }
 
 async function* withLineFeeds(chunks: AsyncIterable<Bytes>): AsyncGenerator<Bytes> {

@@ -16,6 +16,7 @@ import { namesDirectory } from "./directory-reader.ts";
 import { entriesOf } from "./entries.ts";
 import { exclusionOf } from "./exclusion.ts";
 import { ImportJob } from "./import-job.ts";
+import { checkedFirst } from "./read-ahead.ts";
 import { formats, type ImportEntry, MalformedLine, Reading, type ReadingOptions } from "./reading.ts";
 import { syncPrefix } from "./sync.ts";
 import { directorySource, fileSource, tellSkipped } from "./sync-source.ts";
@@ -84,6 +85,9 @@ export const importCommand: Command = {
     "program; stderr tells the number. Other fields are ignored. If a file can be read in two ways, the import stops and",
     "names the flag that decides.",
     "",
+    "A file of up to 16 MiB is checked whole first, so a malformed one stores nothing. A larger file, and JSON lines from",
+    "stdin, are stored as they are read.",
+    "",
     "An import overwrites the values of keys that exist. It can be repeated: the result is the same. When it ends early,",
     "also by Ctrl-C, stderr names the line from which --from continues.",
     "",
@@ -123,8 +127,8 @@ export const importCommand: Command = {
       );
     const reading = new Reading(optionsOf(call));
     const source = sourceOf(context, call);
-    async function* entries(): AsyncGenerator<ImportEntry> {
-      yield* chosen(await entriesOf(source.chunks(), call.positionals[0]!, reading), reading);
+    async function* entries(chunks: AsyncIterable<Bytes>, state = reading): AsyncGenerator<ImportEntry> {
+      yield* chosen(await entriesOf(chunks, call.positionals[0]!, state), state);
     }
     const progress = new ProgressLine(context.stderr);
     const endProgress = () => {
@@ -133,9 +137,9 @@ export const importCommand: Command = {
     };
     if (call.flags.has("dry-run")) {
       const show = (count: number) => progress.show(() => `reading: ${source.share()}${count} keys`);
-      const found = await untilInterrupted(context, (signal) => survey(entries(), show, signal)).finally(
-        endProgress,
-      );
+      const found = await untilInterrupted(context, (signal) =>
+        survey(entries(source.chunks()), show, signal),
+      ).finally(endProgress);
       tellSkipped(context, found.skipped);
       context.stdout.write(surveyText(reading.format ?? "kvraft", found, call.settings));
       return exitStatus.done;
@@ -144,7 +148,11 @@ export const importCommand: Command = {
       const job = new ImportJob(client, timeoutMs, reading.options.from);
       try {
         const show = () => progress.show(() => `importing: ${source.share()}${job.keys} keys`);
-        await untilInterrupted(context, () => job.run(entries(), show)).finally(endProgress);
+        await untilInterrupted(context, (signal) => {
+          const check: Check = (whole) =>
+            survey(entries(paced(whole), new Reading(reading.options)), () => {}, signal);
+          return job.run(entries(source.chunks(check)), show);
+        }).finally(endProgress);
       } catch (error) {
         return tellFailure(context, job, reading.options.from, error);
       }
@@ -229,30 +237,39 @@ function encodingOf(name: string): string | undefined {
   }
 }
 
+type Check = Parameters<typeof checkedFirst>[2];
+
 interface Source {
-  chunks(): AsyncIterable<Bytes>;
+  chunks(check?: Check): AsyncIterable<Bytes>;
   /** Returns the percentage read so far, for the progress line, such as "41%, ". Empty when the input's size is unknown. */
   share(): string;
 }
 
 function sourceOf(context: Context, { positionals }: Call): Source {
   const [path] = positionals as [string];
-  if (path === "-") return { chunks: () => context.stdin.chunks(), share: () => "" };
-  const file = context.openFile(path);
-  if (file === undefined)
+  const file = path === "-" ? undefined : context.openFile(path);
+  if (file === undefined && path !== "-")
     throw new KvraftError("NOT_FOUND", `Cannot read ${JSON.stringify(path)}: there is no such file`);
+  const total = file?.bytes ?? 0;
   let done = 0;
   return {
-    async *chunks() {
-      for (const chunk of file.chunks) {
+    async *chunks(check) {
+      const read = file === undefined ? context.stdin.chunks() : paced(file.chunks);
+      for await (const chunk of check === undefined ? read : paced(checkedFirst(read, total === 0, check))) {
         done += chunk.length;
         yield chunk;
-        // The file is read synchronously. Yield to the event loop, so that server replies and signals are handled.
-        await new Promise((resume) => setImmediate(resume));
       }
     },
-    share: () => (file.bytes === 0 ? "" : `${percentOf({ done, total: file.bytes })}, `),
+    share: () => (total === 0 ? "" : `${percentOf({ done, total })}, `),
   };
+}
+
+/** Yields to the event loop after each chunk, so that server replies and signals are handled. */
+async function* paced(chunks: Iterable<Bytes> | AsyncIterable<Bytes>): AsyncGenerator<Bytes> {
+  for await (const chunk of chunks) {
+    yield chunk;
+    await new Promise((resume) => setImmediate(resume));
+  }
 }
 
 interface Survey {
@@ -302,7 +319,7 @@ async function tellFailure(context: Context, job: ImportJob, from: number, error
   if (!hasStored && !isTold) throw error;
   const stored = job.nextLine === from ? "" : `the lines before line ${job.nextLine} are stored; `;
   // The note for a failure within the first line. Keys may be stored even then, as a whole JSON document can be one line.
-  const atStart = hasStored ? "\nkvraft: some keys are stored; the import can be repeated" : "";
+  const atStart = `\nkvraft: ${hasStored ? "some keys are stored; the import can be repeated" : "nothing is stored"}`;
   tellError(
     context,
     error,

@@ -131,10 +131,12 @@ describe("import", () => {
     ['{"key":"a","valueBase64":"A"}', 'Cannot read the value "A": wanted base64 digits'],
   ];
   for (const [line, problem] of damage)
-    test(`names a corrupt line, after it has stored the lines before it: ${line}`, async () => {
+    test(`names a corrupt line, and stores the lines before it only from a pipe: ${line}`, async () => {
       const world = new World();
       world.files.set("all", toUtf8(`${lines(1, 1234)}${line}\n${lines(1236, 1300)}`));
-      const { status, out, err } = await world.run("import", "all");
+      expect([(await world.run("import", "all")).status, world.client.records.size]).toEqual([2, 0]);
+      world.input = [world.files.get("all")];
+      const { status, out, err } = await world.run("import", "-");
       expect([status, out]).toEqual([2, ""]);
       expect(err).toStartWith(`kvraft: Cannot import line 1235: ${problem}`);
       expect(err).toEndWith("\nkvraft: the lines before line 1235 are stored; continue with --from 1235\n");

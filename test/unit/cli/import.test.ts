@@ -356,9 +356,16 @@ describe.each<[string, string, (n: number) => string, string]>([
   [".env", "#\n", (n) => `k${n}=${"v".repeat(20)}\n`, ""],
 ])("a long file: %s", (_, start, lineOf, end) => {
   const count = 12_000;
-  const text = start + Array.from({ length: count }, (_, n) => lineOf(n)).join("");
+  const textWith = (blanks: string) =>
+    start + Array.from({ length: count }, (_, n) => lineOf(n).replace("\n", `${blanks}\n`)).join("");
 
-  test("is stored while it is read, and continues after a corrupt line", async () => {
+  test("stores nothing if its last line is corrupt", async () => {
+    const { status, stored } = await imported(`${textWith("")}}}}\n`);
+    expect([status, stored]).toEqual([2, {}]);
+  });
+
+  test("is stored while it is read above 16 MiB, and continues after a corrupt line", async () => {
+    const text = textWith(" ".repeat(1400));
     const world = new World();
     const keys = new Set<string>();
     let keysBeforeEnd = 0;
@@ -374,7 +381,7 @@ describe.each<[string, string, (n: number) => string, string]>([
     const { status, err } = await world.run("import", "-");
     expect([status, keysBeforeEnd > count / 3]).toEqual([2, true]);
     world.stdin.chunks = async function* () {
-      yield gzipSync(text + end);
+      yield gzipSync(textWith("") + end);
     };
     expect((await world.run("import", "-", "--from", /--from (\d+)/.exec(err)![1]!)).status).toBe(0);
     keys.delete("k");
