@@ -29,6 +29,10 @@ const everyMs = 2_000;
 /** Longer lists are for the command line. */
 const leasesMax = 100;
 const waitersMax = 3;
+const shownKeysMax = 3;
+/** The server sends all keys of a lease, so those of a larger one are loaded only on request. */
+const loadedKeysMax = 1_000;
+const keysEveryMs = 30_000;
 
 export function LocksPage({ status }: { status: Status | undefined }) {
   const total = status?.nodes.find(({ nodeId }) => nodeId === status.self)?.leases;
@@ -89,6 +93,7 @@ export function LocksPage({ status }: { status: Status | undefined }) {
           empty="There are no leases."
           columns={{
             Lease: ({ id }) => <code>{id}</code>,
+            Keys: (lease) => <FirstKeys {...lease} />,
             Remaining: ({ remainingMs, ttlMs }) => (
               <>
                 <progress aria-label="Remaining time" max={ttlMs} value={remainingMs} />
@@ -103,6 +108,23 @@ export function LocksPage({ status }: { status: Status | undefined }) {
         />
       </Card>
     </>
+  );
+}
+
+function FirstKeys({ id, keyCount }: Lease) {
+  const isLoaded = keyCount > 0 && keyCount <= loadedKeysMax;
+  const load = async () => (isLoaded ? (await read<{ keys: object[] }>(`leases/${id}`)).keys : []);
+  const names = (useLoad(load, [keyCount], keysEveryMs).data ?? [])
+    .slice(0, shownKeysMax)
+    .map((key) => keyIn(key));
+  if (names.length === 0) return <>{keysText(keyCount)}</>;
+  return (
+    <div class="lease-keys">
+      {names.map((name) => (
+        <KeyLink key={name} name={name} />
+      ))}
+      {keyCount > names.length && <small>and {count(keyCount - names.length)} more</small>}
+    </div>
   );
 }
 

@@ -1,5 +1,5 @@
 import type { Clock } from "../env/clock.ts";
-import { isRetryable, type Status, statuses, statusNumber } from "../kv/result-status.ts";
+import { isDecided, isRetryable, type Status, statuses, statusNumber } from "../kv/result-status.ts";
 import { Histogram } from "../lib/histogram.ts";
 import type { ActivityCounter } from "./activity/activity-counter.ts";
 import type { MeteredRequest } from "./activity/metered-request.ts";
@@ -14,6 +14,8 @@ export interface RequestSeries {
   readonly kind: RequestKind;
   readonly isWrite: boolean;
   readonly durations: Histogram;
+  /** The number of requests that were carried out. `durations` also has the refused ones. */
+  served: number;
   /**
    * The group of the request that was answered last. Reset to undefined at the end of each iteration of the event loop.
    * Requests that arrived together and were answered in the same iteration form a group, and share one latency measurement.
@@ -96,7 +98,8 @@ export class RequestMeter {
     return this.#arrivedMs;
   }
 
-  answered(series: RequestSeries, request: MeteredRequest): void {
+  answered(series: RequestSeries, request: MeteredRequest, refusal?: Status): void {
+    if (refusal === undefined || isDecided(refusal)) series.served++;
     if (series.group?.arrivedMs !== request.arrivedMs) series.group = this.#newGroup(series, request);
     const { group } = series;
     group.count++;
@@ -120,6 +123,7 @@ export class RequestMeter {
     const { protocol, arrivedMs } = request;
     const series = this.byProtocol.get(protocol)![kind];
     if (refusal !== undefined) this.refused(series, refusal);
+    if (refusal === undefined || isDecided(refusal)) series.served++;
     const nowMs = this.#options.clock.monotonicMs();
     series.durations.add(nowMs - arrivedMs);
     this.activity.ended(request, nowMs);
@@ -162,6 +166,7 @@ export class RequestMeter {
       protocol,
       kind,
       isWrite: kind !== "get" && kind !== "range",
+      served: 0,
       durations: new Histogram(),
       group: undefined,
     }));

@@ -17,8 +17,8 @@ export function summaryOf(requests: RequestMeter | undefined): RequestSummary {
     refusals: requests?.refusals.reduce((sum, count) => sum + count) ?? 0,
   };
   const counts = new Array<number>(bucketBoundsMs.length + 1).fill(0);
-  for (const { isWrite, durations } of requests?.series ?? []) {
-    sums[isWrite ? "writes" : "reads"] += durations.count;
+  for (const { isWrite, durations, served } of requests?.series ?? []) {
+    sums[isWrite ? "writes" : "reads"] += served;
     for (const [bucket, count] of durations.counts.entries()) counts[bucket]! += count;
   }
   return { ...sums, latency: { boundsMs: bucketBoundsMs, counts } };

@@ -26,6 +26,12 @@ export function ClusterPage({ data, error }: Cluster) {
         <>
           <Summary status={data.status} held={data.held} />
           <RoleCard status={data.status} />
+          <Members status={data.status} />
+          {leaderOf(data.status.nodes)?.reserved?.map(({ nodeId, address, role }) => (
+            <p class="note" key={nodeId}>
+              {address} is reserved for a {role} ({nodeId}), and has not started.
+            </p>
+          ))}
           <div class="charts">
             <Chart
               title="Throughput"
@@ -35,12 +41,6 @@ export function ClusterPage({ data, error }: Cluster) {
             />
             <Chart title="Latency" unit="ms" lines={{ median: "medianMs", p99: "p99Ms" }} points={points} />
           </div>
-          <Members status={data.status} />
-          {leaderOf(data.status.nodes)?.reserved?.map(({ nodeId, address, role }) => (
-            <p class="note" key={nodeId}>
-              {address} is reserved for a {role} ({nodeId}), and has not started.
-            </p>
-          ))}
         </>
       )}
     </>
@@ -96,8 +96,9 @@ function Summary({ status, held }: { status: Status; held: Size }) {
 function Members({ status }: { status: Status }) {
   const cluster = judgeCluster(status.nodes);
   const { leader } = cluster;
+  const nodes = status.nodes.toSorted((a, b) => (nameOf(a) < nameOf(b) ? -1 : 1));
   const health = (node: NodeStatus) => {
-    const { conditions, own } = judgeMember(node, cluster);
+    const { conditions } = judgeMember(node, cluster);
     const error = conditions.find(isError);
     return (
       <>
@@ -108,12 +109,6 @@ function Members({ status }: { status: Status }) {
             <Badge tone="warn">Slow</Badge>
           </>
         )}
-        {node.findings?.map((finding) => (
-          <small key={finding}>{finding}</small>
-        ))}
-        {own.map((condition) => (
-          <small key={condition.message}>{describeCondition(condition)}</small>
-        ))}
       </>
     );
   };
@@ -126,7 +121,7 @@ function Members({ status }: { status: Status }) {
   return (
     <Card title="Members" actions={<small>Lag: log entries behind the leader</small>}>
       <Table
-        rows={status.nodes.toSorted((a, b) => (nameOf(a) < nameOf(b) ? -1 : 1))}
+        rows={nodes}
         idOf={(node) => node.nodeId ?? node.address}
         empty="This server belongs to no cluster yet."
         columns={{
@@ -151,6 +146,20 @@ function Members({ status }: { status: Status }) {
           Version: (node) => versionOf(node) ?? "–",
         }}
       />
+      <MemberNotes nodes={nodes} />
     </Card>
   );
+}
+
+/** The explanations stand below the table, so that each member's row stays short. */
+function MemberNotes({ nodes }: Pick<Status, "nodes">) {
+  const cluster = judgeCluster(nodes);
+  const notes = nodes.flatMap((node) =>
+    [...(node.findings ?? []), ...judgeMember(node, cluster).own.map(describeCondition)].map((text, at) => (
+      <li key={`${node.nodeId} ${at}`}>
+        <b>{nameOf(node)}</b> {text}
+      </li>
+    )),
+  );
+  return notes.length === 0 ? null : <ul class="member-notes">{notes}</ul>;
 }

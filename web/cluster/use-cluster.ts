@@ -1,7 +1,7 @@
 import { useRef } from "preact/hooks";
 import { read } from "../api.ts";
 import { useHasAppeared } from "../parts/first-paint.ts";
-import { type Loaded, useLoad } from "../parts/use-load.ts";
+import { type Loaded, noteClusterState, useLoad } from "../parts/use-load.ts";
 import { chartSpanMs } from "./chart-paths.ts";
 import { readStatus } from "./clock.ts";
 import type { Status } from "./health.ts";
@@ -40,5 +40,9 @@ export function useCluster(isClusterPage: boolean): Cluster {
       points: kept.slice(1).map((sample, at) => pointBetween(kept[at]!, sample)),
     };
   };
-  return useLoad(load, [isWanted], everyMs);
+  const cluster = useLoad(load, [isWanted], everyMs);
+  const states = cluster.data?.status.nodes.map(({ revision, leader }) => [revision, leader]);
+  // Without a status, anything may have changed.
+  noteClusterState(cluster.error ? `${performance.now()}` : JSON.stringify(states ?? []));
+  return cluster;
 }

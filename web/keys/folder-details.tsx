@@ -34,10 +34,11 @@ export function FolderDetails({ prefix, linkOf }: { prefix: string; linkOf: (key
   const page = useLoad(
     () => readKeys<Listing>("kv", { ...queryOf(prefix), after, limit: keysPerPage }),
     [after],
+    "change",
   );
   // A count reads the whole range, which is too much for each letter of a search.
   const isFolder = prefix !== "" && lastFolderOf(prefix) === prefix;
-  const total = useLoad(async () => (isFolder ? countOf(prefix) : undefined), []);
+  const total = useLoad(async () => (isFolder ? countOf(prefix) : undefined), [], "change");
   const exporting = useAction();
   const records = page.data?.records;
   const hasKeys = records !== undefined && records.length > 0;

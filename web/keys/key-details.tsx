@@ -1,4 +1,4 @@
-import { useState } from "preact/hooks";
+import { useMemo, useState } from "preact/hooks";
 import { msUntil } from "../cluster/clock.ts";
 import { Button, useAction } from "../parts/controls.tsx";
 import { emptyKey, Facts, Problem } from "../parts/layout.tsx";
@@ -15,12 +15,14 @@ async function stateOf(key: string) {
   return { version, deletedAt: last?.type === "put" ? undefined : last?.revision };
 }
 
-/** The details do not reload by themselves: a change must refer to the version that the user has looked at. */
+/** The details follow changes. An edit refers to the version with which it began. */
 export function KeyDetails({ name }: { name: string }) {
-  const { data, error } = useLoad(() => stateOf(name), []);
+  const { data, error } = useLoad(() => stateOf(name), [], "change");
   const [edited, setEdited] = useState<Version>();
   const action = useAction();
   const { version, deletedAt } = data ?? {};
+  // The same bytes keep a revealed secret on the screen.
+  const value = useMemo(() => version?.value, [version?.modified]);
   return (
     <div class="stack">
       <section class="card" aria-label="Key">
@@ -54,14 +56,14 @@ export function KeyDetails({ name }: { name: string }) {
         </div>
         <Problem error={error ?? action.error} />
         {version && <Facts of={factsOf(version)} />}
-        {version && <ValueView value={version.value} />}
+        {value && <ValueView value={value} />}
         {version === null && (
           <p class="empty" role="status">
             {deletedAt ? `This key was deleted at revision ${deletedAt}.` : "This key does not exist."}
           </p>
         )}
       </section>
-      {!error && <History name={name} current={version ?? null} />}
+      {(data || !error) && <History name={name} current={version ?? null} />}
       {edited && <KeyEditor name={name} version={edited} close={() => setEdited(undefined)} />}
     </div>
   );

@@ -39,12 +39,13 @@ export function timeOf({ time }: Pick<Change, "time">) {
 
 export function History({ name, current }: { name: string; current: Version | null }) {
   const [newest, setNewest] = useState<number>();
-  const [shown, show] = useState<{ revision: number; value: Bytes }>();
-  const { data, error } = useLoad(() => historyOf(name, versionsPerPage, newest), [newest]);
+  // A restore replaces only the version that was on the screen before the dialog covered it.
+  const [shown, show] = useState<{ revision: number; value: Bytes; seen: Version | null }>();
+  const { data, error } = useLoad(() => historyOf(name, versionsPerPage, newest), [newest], "change");
   const action = useAction();
-  const restore = (value: Bytes) => {
+  const restore = (value: Bytes, seen: Version | null) => {
     show(undefined);
-    action.run(() => putKey(name, current, value, keptTtl(current)));
+    action.run(() => putKey(name, seen, value, keptTtl(seen)));
   };
   const pages = (
     <>
@@ -70,7 +71,9 @@ export function History({ name, current }: { name: string; current: Version | nu
               <Button
                 class="quiet"
                 aria-label={`Show revision ${change.revision}`}
-                onClick={() => show({ revision: change.revision, value: bytesIn(change, "value")! })}
+                onClick={() =>
+                  show({ revision: change.revision, value: bytesIn(change, "value")!, seen: current })
+                }
               >
                 Show
               </Button>
@@ -82,7 +85,7 @@ export function History({ name, current }: { name: string; current: Version | nu
           <RevisionView name={name} {...shown} />
           <div class="buttons">
             <Button onClick={() => show(undefined)}>Close</Button>
-            <Button writes class="primary" onClick={() => restore(shown.value)}>
+            <Button writes class="primary" onClick={() => restore(shown.value, shown.seen)}>
               Restore this value
             </Button>
           </div>

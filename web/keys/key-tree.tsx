@@ -48,10 +48,11 @@ async function list(prefix: string, pageCount: number): Promise<Listing[]> {
 export function KeyTree(props: TreeProps) {
   const { prefix, selected, linkOf } = props;
   const [pageCount, setPageCount] = useState(1);
-  const { data: pages, error } = useLoad(() => list(prefix, pageCount), [pageCount]);
+  const { data: pages, error } = useLoad(() => list(prefix, pageCount), [pageCount], "change");
   if (hasStatus(error, 403))
     return <p class="empty">You may not read all of these keys. Enter a prefix that your roles allow.</p>;
-  if (error) return <Problem error={error} />;
+  // An error keeps the entries, and with them the focus and the open folders.
+  if (error && !pages?.[0]?.records.length && !pages?.[0]?.folders?.length) return <Problem error={error} />;
   const folderOf = (name: string) => (
     <Folder key={`folder ${name}`} {...props} prefix={name} label={labelOf(name, prefix)} />
   );
@@ -76,6 +77,11 @@ export function KeyTree(props: TreeProps) {
   return (
     <ul>
       {entries}
+      {error && (
+        <li>
+          <Problem error={error} />
+        </li>
+      )}
       {pages?.at(-1)?.nextQuery && (
         <li>
           <Button class="quiet" onClick={() => setPageCount(pageCount + 1)}>

@@ -2,14 +2,18 @@
 import { useLayoutEffect, useState } from "preact/hooks";
 import { hasStatus, type Query, request, unreadable } from "../api.ts";
 import { useWindowEvent } from "../parts/route.ts";
+import { reloadAll, useLoad } from "../parts/use-load.ts";
 import { duration } from "../quantities.ts";
 
 /** Whether the note is on the screen. Without it, no read is stale. */
 let isAllowed = false;
-/** Why the reads are stale. It stays until a reload, because each linearizable read may take seconds to fail. */
+/** Why the reads are stale. It stays until the cluster answers again, because each linearizable read may take seconds to fail. */
 let cause: string | undefined;
 /** The greatest age of the answers since then. It is infinite if one had no known age. */
 let ageMs: number | undefined;
+/** Repeats the linearizable read that has failed. */
+let retry: () => Promise<unknown>;
+const retryMs = 2_000;
 
 function reset(): void {
   cause = ageMs = undefined;
@@ -26,6 +30,8 @@ export async function requestKeys(path: string, query: Query): Promise<Response>
       // 421 is the answer of a fenced cluster or a halted standby, and 503 that of a missing quorum or source.
       if (!isAllowed || !(hasStatus(error, 421) || hasStatus(error, 503))) throw error;
       cause ??= (error as Error).message;
+      retry = () =>
+        request("GET", path, { query }).catch((again) => hasStatus(again, 404) || Promise.reject(again));
     }
   }
   const why = cause;
@@ -41,6 +47,12 @@ export async function readKeys<Answer>(path: string, query: Query): Promise<Answ
   return (await requestKeys(path, query)).json().catch(unreadable);
 }
 
+async function leaveLocalCopy(): Promise<void> {
+  if (cause === undefined) return;
+  await retry();
+  if (cause !== undefined) reloadAll();
+}
+
 export function LocalCopyNote() {
   const [, setShown] = useState({});
   useWindowEvent("local-copy", () => setShown({}));
@@ -51,13 +63,14 @@ export function LocalCopyNote() {
       reset();
     };
   }, []);
+  useLoad(leaveLocalCopy, [], retryMs);
   if (ageMs === undefined) return null;
   const age = Number.isFinite(ageMs)
     ? `was at most ${duration(ageMs)} old when it was read`
     : "is of unknown age";
   return (
     <p class="note warn" role="status">
-      <b>Stale data.</b> This page shows the copy of this member, which {age}. Reload tries the cluster again.{" "}
+      <b>Stale data.</b> This page shows the copy of this member, which {age}. It keeps trying the cluster.{" "}
       <small>{cause}</small>
     </p>
   );

@@ -1,4 +1,5 @@
 import { useLayoutEffect, useState } from "preact/hooks";
+import { hasStatus } from "../api.ts";
 import { useWaitingForData } from "./first-paint.ts";
 
 export interface Loaded<Data> {
@@ -10,30 +11,49 @@ export interface Loaded<Data> {
 /** Makes each part of the page load its data again. */
 export const reloadAll = () => void dispatchEvent(new Event("reload"));
 
+const followEveryMs = 1_000;
+/** A part that follows changes pauses this many times as long as its load took, so that a large range costs little. */
+const pausePerLoad = 5;
+const pauseMsMax = 10_000;
+let clusterState = "";
+
+/** Makes the parts that follow changes load again, if `state` differs from that at their last load. */
+export function noteClusterState(state: string): void {
+  clusterState = state;
+}
+
 /**
- * Loads data at once, when `inputs` change, after `reloadAll`, and `everyMs` after each answer. A hidden tab does not
- * repeat. A late answer never replaces a newer one.
+ * Loads data at once, when `inputs` change, after `reloadAll`, and then `every` so many ms or after every change in the
+ * cluster. A hidden tab does not repeat. A late answer never replaces a newer one.
  */
 export function useLoad<Data>(
   load: () => Promise<Data>,
   inputs: readonly unknown[],
-  everyMs?: number,
+  every?: number | "change",
 ): Loaded<Data> {
   const [loaded, setLoaded] = useState<Loaded<Data>>();
   useWaitingForData(loaded === undefined);
   useLayoutEffect(() => {
     let newest = 0;
     let timer: number | undefined;
-    const repeat = () => {
-      if (everyMs !== undefined) timer = setTimeout(() => (document.hidden ? repeat() : run()), everyMs);
+    const repeat = (pauseMs: number, isDue = () => true) => {
+      timer = setTimeout(
+        () => (!document.hidden && isDue() ? run() : repeat(Math.min(pauseMs, followEveryMs), isDue)),
+        pauseMs,
+      );
     };
     const run = (): void => {
       clearTimeout(timer);
       const own = ++newest;
+      const [startMs, state] = [performance.now(), clusterState];
       const show = (result: Loaded<Data>) => {
         if (own !== newest) return;
         setLoaded((earlier) => ({ data: earlier?.data, ...result }));
-        repeat();
+        if (typeof every === "number") repeat(every);
+        // Each denied read would be a line in the audit log.
+        if (every !== "change" || hasStatus(result.error, 403)) return;
+        const pauseMs = Math.min(pauseMsMax, followEveryMs + pausePerLoad * (performance.now() - startMs));
+        repeat(pauseMs, () => result.error !== undefined || state !== clusterState);
       };
       load().then(
         (data) => show({ data }),

@@ -125,7 +125,7 @@ export class Replies {
       ...(facts.oldestRevision === undefined ? {} : { oldestRevision: facts.oldestRevision }),
     });
     if (isRedirect) this.#send(replyTo);
-    else this.end(replyTo);
+    else this.end(replyTo, status);
   }
 
   refuseAsFollower(replyTo: ReplyTo, why = "This node does not lead"): void {
@@ -151,12 +151,12 @@ export class Replies {
     connection.cancel();
   }
 
-  end(replyTo: ReplyTo): void {
+  end(replyTo: ReplyTo, refusal?: Status): void {
     const { connection, method, metered } = replyTo;
     const series = connection.context?.series?.[method];
     if (series !== undefined && metered !== undefined) {
       metered.movedBytes += connection.link.writer.length - connection.link.messageStart;
-      this.meter.answered(series, metered);
+      this.meter.answered(series, metered, refusal);
     }
     this.#send(replyTo);
   }

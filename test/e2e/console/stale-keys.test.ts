@@ -54,23 +54,19 @@ browserTest("the page Keys shows a fenced cluster", async () => {
   await expectStale(await browser.newPage(), url, /is of unknown age.*fenced/);
 });
 
-browserTest(
-  "the page Keys shows a member without a quorum, and current data again after a reload",
-  async () => {
-    await using cluster = new Cluster({ nodes: 2 });
-    const url = withHttp(cluster);
-    startAll(cluster);
-    const client = cluster.client(patient);
-    await client.put("seeded", "1");
-    await cluster.awaitEqual();
-    await cluster.servers[1].kill9();
-    await using browser = await launchBrowser();
-    const page = await browser.newPage();
-    await expectStale(page, url, /Stale data/);
-    startAll(cluster);
-    await client.put("later", "2");
-    await page.getByRole("button", { name: "Reload" }).click();
-    await page.getByRole("link", { name: "later" }).waitFor();
-    expect(await page.getByText("Stale data").count()).toBe(0);
-  },
-);
+browserTest("the page Keys shows a member without a quorum, and current data when that is back", async () => {
+  await using cluster = new Cluster({ nodes: 2 });
+  const url = withHttp(cluster);
+  startAll(cluster);
+  const client = cluster.client(patient);
+  await client.put("seeded", "1");
+  await cluster.awaitEqual();
+  await cluster.servers[1].kill9();
+  await using browser = await launchBrowser();
+  const page = await browser.newPage();
+  await expectStale(page, url, /Stale data/);
+  startAll(cluster);
+  await client.put("later", "2");
+  await page.getByRole("link", { name: "later" }).waitFor();
+  await page.getByText("Stale data").waitFor({ state: "detached" });
+});

@@ -1,0 +1,65 @@
+import { afterAll, expect, test } from "bun:test";
+import { Cluster } from "../cluster.ts";
+import { cleanUp } from "../processes.ts";
+import { patient, startAll, withHttp } from "../standby/sites.ts";
+import { chromiumPath, flawsOf, launchBrowser } from "./browser.ts";
+
+afterAll(cleanUp);
+
+const browserTest = test.skipIf(chromiumPath === null);
+
+browserTest("the page Keys follows changes and keeps a draft, and a lease shows its keys", async () => {
+  await using cluster = new Cluster({ nodes: 1 });
+  const url = withHttp(cluster);
+  startAll(cluster);
+  const client = cluster.client(patient);
+  await client.put("app/b", "first");
+  await using browser = await launchBrowser();
+  const page = await browser.newPage();
+  const shows = (text: string) => page.locator('[aria-label="Key"] pre').getByText(text).waitFor();
+  await page.goto(`${url}/#keys?key=app/b`);
+  await shows("first");
+  await page.getByRole("link", { name: "b", exact: true }).focus();
+  await client.put("app/a", "1", { lease: await client.leases.grant({ ttlMs: 600_000 }) });
+  await client.put("app/b", "second");
+  await shows("second");
+  await page.getByRole("link", { name: "a", exact: true }).waitFor();
+  expect(await page.locator('a:focus[aria-current="true"]').innerText()).toBe("b");
+
+  await page.getByRole("button", { name: "Edit" }).click();
+  await page.locator(".cm-content").fill("draft");
+  await client.put("app/b", "third");
+  await shows("third");
+  await page.getByRole("button", { name: "Save" }).click();
+  await page.getByRole("button", { name: "Overwrite" }).waitFor();
+  expect(await page.locator(".cm-content").innerText()).toBe("draft");
+  expect(await client.get("app/b")).toBe("third");
+
+  await page.goto(`${url}/#locks`);
+  await page.locator('[aria-label="Leases"]').getByRole("link", { name: "app/a" }).waitFor();
+});
+
+browserTest(
+  "without a quorum, refused writes are no throughput, and the dead members are on the screen",
+  async () => {
+    await using cluster = new Cluster({ nodes: 3 });
+    const url = withHttp(cluster);
+    startAll(cluster);
+    await cluster.client(patient).put("a", "1");
+    await cluster.awaitEqual();
+    for (const server of cluster.servers.slice(1)) await server.kill9();
+    await using browser = await launchBrowser();
+    const page = await browser.newPage({ viewport: { width: 1280, height: 600 } });
+    await page.goto(url);
+    await page.getByText("finds no leader").waitFor();
+    const figures = async () => (await fetch(`${url}/v1/figures`)).json();
+    const before = await figures();
+    await expect(cluster.client().put("a", "2", { timeoutMs: 3000 })).rejects.toThrow();
+    const after = await figures();
+    expect(after.refusals).toBeGreaterThan(before.refusals);
+    expect(after.writes).toBe(before.writes);
+    const { y, height } = await page.locator('[aria-label="Members"] tbody').boundingBox();
+    expect(y + height).toBeLessThan(600);
+    expect(await flawsOf(page)).toEqual([]);
+  },
+);
