@@ -1,4 +1,4 @@
-import { type Address, formatAddress, isIp } from "../../address/address.ts";
+import { type Address, formatAddress, isAnyHost, isIp } from "../../address/address.ts";
 import { configBytesMax, serversMax } from "../../config/config.ts";
 import { parseServerConfig } from "../../config/server-config.ts";
 import { KvraftError } from "../../lib/error.ts";
@@ -178,6 +178,11 @@ export function parsePort(text: string): number {
 export function devServerConfig(plan: DevPlan, me: number): string {
   const servers = plan.servers.map(({ host, port }) => `  - { ip: ${host}, port: ${port} }\n`);
   const at = (port: number): string => JSON.stringify(formatAddress({ host: plan.listen ?? host, port }));
+  // Clients of etcd dial the URLs in the list of members.
+  const advertise = (port: number): string =>
+    plan.listen === undefined || isAnyHost(plan.listen)
+      ? ""
+      : `, advertise: ${JSON.stringify(`http://${formatAddress({ host: plan.listen, port })}`)}`;
   const names =
     plan.listen === undefined || isIp(plan.listen) ? "" : `, hosts: [${JSON.stringify(plan.listen)}]`;
   const access = plan.listen === undefined ? "" : `, allowWrites: true${names}`;
@@ -185,7 +190,9 @@ export function devServerConfig(plan: DevPlan, me: number): string {
     `${mark} at each start: ${formatAddress(plan.servers[me]!)}\n` +
     `clusterKey: ${JSON.stringify(devKeyPath(plan.dataDir))}\n` +
     `http: { listen: ${at(plan.httpPorts[me]!)}${access} }\n` +
-    (plan.etcdPorts === undefined ? "" : `etcd: { listen: ${at(plan.etcdPorts[me]!)} }\n`) +
+    (plan.etcdPorts === undefined
+      ? ""
+      : `etcd: { listen: ${at(plan.etcdPorts[me]!)}${advertise(plan.etcdPorts[me]!)} }\n`) +
     `me: ${me}\nservers:\n${servers.join("")}dataDir: ${JSON.stringify(serverDirectory(plan.dataDir, me))}\n`
   );
 }
