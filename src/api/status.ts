@@ -219,6 +219,8 @@ const upgradeFields = {
   levelMax: numberField,
   /** The member's settings that `oldestVersion` would refuse after a rollback. Only settings newer than 0.9.0 are listed. */
   newSettings: withDefault(list(textField), []),
+  /** What that release needs in place of the short forms in the configuration. Absent if there are none. */
+  longForms: list(textField),
 };
 /** What a member reports about upgrades and rollbacks. */
 export interface MemberUpgradeStatus extends Shape<typeof upgradeFields> {}

@@ -12,6 +12,8 @@ export interface UpgradeMember {
   readonly supportedLevel?: number | undefined;
   /** The settings that must be removed before this member is rolled back. */
   readonly newSettings: readonly string[];
+  /** What must replace the short forms in its configuration before that, such as `me: 0`. Absent if there are none. */
+  readonly longForms?: readonly string[];
   /** Present if its disk is full. An earlier release may use up the reserve that freeing the space needs. */
   readonly isDiskFull?: true;
 }
@@ -123,6 +125,7 @@ function upgradeMemberOf({
     version: known,
     supportedLevel,
     newSettings: upgrade?.newSettings ?? [],
+    ...(upgrade?.longForms && { longForms: upgrade.longForms }),
     ...(disk?.isFull && { isDiskFull: true }),
   };
 }

@@ -8,6 +8,7 @@ import { certRevokeCommand } from "./cert/revoke.ts";
 import { certServerCommand } from "./cert/server.ts";
 import { certShowCommand } from "./cert/show.ts";
 import { accessCommands, clusterCommands, keyCommands, lifetimeCommands } from "./client-commands.ts";
+import { configExampleCommand } from "./config-example.ts";
 import { configShowCommand } from "./config-show.ts";
 import type { Command, CommandGroup, Context } from "./context.ts";
 import { devCommand } from "./dev/dev.ts";
@@ -68,6 +69,7 @@ export const groups: readonly CommandGroup[] = [
     title: "Other",
     commands: [
       configShowCommand,
+      configExampleCommand,
       completionCommand,
       manCommand,
       licensesCommand,

@@ -26,11 +26,7 @@ export const configShowCommand: Command = {
     "",
     "Flags override the environment, and the environment overrides files. A setting without a value is shown as -.",
   ].join("\n"),
-  examples: [
-    "kvraft config show",
-    "kvraft config show -c config/client.yml",
-    "kvraft config show config/server1.yml",
-  ],
+  examples: ["kvraft config show", "kvraft config show -c client.yml", "kvraft config show kvraft.yml"],
   run: async (context, call) => {
     // Pass the format "plain" to `sourceOf`, which would otherwise take `-o json` as the server's log format. In this
     // command, `-o json` only formats the output.

@@ -3,13 +3,14 @@ import type { Command, CommandGroup, Flag, Settings } from "./context.ts";
 import { exitStatus } from "./exit-status.ts";
 import { helpList } from "./output/columns.ts";
 import { jsonLine } from "./output/output.ts";
-import { wrapCommand, wrapHelp, wrapWords } from "./output/wrap.ts";
+import { columnsMax, wrapCommand, wrapHelp, wrapWords } from "./output/wrap.ts";
 
 /** The commands on the first screen of `kvraft help`. */
 const dailyCommands = [
   ...[
-    "dev",
+    "init",
     "server",
+    "dev",
     "repl",
     "put",
     "get",
@@ -20,7 +21,6 @@ const dailyCommands = [
     "undo",
     "import",
     "export",
-    "lock",
   ],
   ...["status", "health", "member list", "snapshot save"],
 ];
@@ -130,6 +130,7 @@ export function generalHelp(groups: readonly CommandGroup[]): string {
     ...helpList(groups.map(({ title, commands }) => [title, othersOf(commands)])),
     "",
     "Choose the servers with -e HOST:PORT,... and get JSON with -o json.",
+    "Set up your first server:            kvraft init",
     "Help for one command:                kvraft help <command>",
     "All commands, flags and exit codes:  kvraft help --all",
     "",
@@ -160,15 +161,15 @@ function commandHelp(command: Command): string {
   return [
     ...wrapWords(command.summary),
     "",
+    "Examples:",
+    ...exampleLines(command.examples),
+    "",
     ...wrapWords(`kvraft ${usageOf(command)}`, "Usage: ", "         "),
     ...(command.aliases === undefined
       ? []
       : [`Also:  ${command.aliases.map((name) => `kvraft ${name}`).join(", ")}`]),
     ...(command.details === undefined ? [] : ["", ...wrapHelp(command.details)]),
     ...(flags.length === 0 ? [] : ["", "Flags:", ...flags]),
-    "",
-    "Examples:",
-    ...exampleLines(command.examples),
     "",
     "Flags of every command: kvraft help --all",
     "",
@@ -177,14 +178,55 @@ function commandHelp(command: Command): string {
 
 /**
  * Returns the output of `help` at the interactive prompt: a list of commands, or the details of one. It omits the
- * examples, which use shell syntax.
+ * examples that need a shell.
  */
 export function promptHelp(topic: Command | readonly Command[]): string {
   if (isGroup(topic)) return `${commandTable(topic).join("\n")}\n`;
   const flags = flagTable(topic.flags);
   const details = topic.details === undefined ? [] : ["", ...wrapHelp(topic.details)];
-  const lines = [...wrapWords(topic.summary), "", `Usage: ${usageOf(topic)}`, ...details];
+  const shown = topic.isShellOnly ? topic.examples : topic.examples.flatMap(atPrompt);
+  const lines = [
+    ...wrapWords(topic.summary),
+    ...(shown.length === 0 ? [] : ["", "Examples:", ...exampleLines(shown)]),
+    "",
+    `Usage: ${usageOf(topic)}`,
+    ...details,
+  ];
   return `${[...lines, ...(flags.length === 0 ? [] : ["", "Flags:", ...flags])].join("\n")}\n`;
+}
+
+/** Returns an example as it is typed in the REPL, which has no pipes, no stdin and no flags for the connection. */
+function atPrompt(example: string): string[] {
+  const needsShell = /[|<>$&;]| (-[ec]?|--user|--endpoints|--config|--timeout)( |$)/.test(example);
+  return needsShell || !example.startsWith("kvraft ") || example.length > columnsMax
+    ? []
+    : [example.slice("kvraft ".length)];
+}
+
+/** The output of `help` in the REPL. With the line before and after it, it fits a terminal of 24 lines. */
+export function promptOverview(): string {
+  return [
+    ...helpList([
+      ["put greeting hello", "Store a value; --ttl 30s makes it expire"],
+      ["get greeting", "Print a value"],
+      ["list app/", "List the keys with a prefix, or all keys"],
+      ["delete greeting", "Delete a key"],
+      ["increment visits", "Add 1 to a number"],
+      ["edit greeting", "Change a value in your editor"],
+      ["watch greeting", "Print each change, until Ctrl-C"],
+      ["history greeting", "Show the earlier values, with their revisions"],
+      ["undo 12", "Take back the change of that revision"],
+      ["status", "Show the state of each server"],
+      ["exit", "Leave the prompt, like Ctrl-D"],
+    ]),
+    "",
+    'Quote a value that has spaces: put greeting "hello, world"',
+    "Tab completes, Ctrl-R searches the history, and Ctrl-C ends the running command.",
+    "",
+    "Help for one command:            help <command>",
+    "All commands, quotes and flags:  help --all",
+    "",
+  ].join("\n");
 }
 
 function flagTable(flags: readonly Flag[]): string[] {

@@ -109,6 +109,8 @@ export interface ServerConfig
     Omit<SettingValues<Rows>, "peerListen" | "rejoin" | "rejoinsPerDay" | "insecurePeers"> {
   /** @internal No setting: a start derives it from `etcd.dialect` and the layout of the data directory. */
   readonly dialect?: Dialect;
+  /** @internal No setting: what releases before 0.12.0 need in place of the short forms that were given. */
+  readonly longForms?: readonly string[];
   readonly me: number;
   /** A server that joins an existing cluster may list only itself. */
   readonly servers: readonly ListedServer[];
@@ -150,6 +152,8 @@ export interface ClientConfig {
   readonly tls?: ClientTlsConfig;
 }
 
+/** The port of a server whose address names none. */
+export const defaultServerPort = 5001;
 export const defaultTimeoutMs = 5_000;
 /** The maximum size of a configuration file in bytes. The longest list of servers needs less than 1% of this. */
 export const configBytesMax = 1024 * 1024;

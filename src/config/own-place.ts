@@ -17,6 +17,17 @@ export function readOwnPlace(
   { servers, count }: { servers: readonly ListedServer[] | undefined; count: number | undefined },
   hostName: string,
 ): number | undefined {
+  if (!file.has("me")) {
+    if (count !== undefined && count > 1)
+      return file.refuse(
+        "me",
+        "nothing",
+        `this server's index in servers, from 0 to ${count - 1}, as in me: 0 or --me 0`,
+      );
+    file.recordDefault("me", "0");
+    file.problems.longForms.add("me: 0");
+    return 0;
+  }
   if (file.get("me")?.scalar !== byHostName)
     return readWhole(file, "me", { min: 0, max: Math.max(0, (count ?? serversMax) - 1) });
   if (servers === undefined) return undefined;

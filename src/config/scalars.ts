@@ -219,8 +219,8 @@ export function readName(from: Mapping, key: string): string | undefined {
 }
 
 /** Reads a port, which may be a number or text. */
-export function readPort(from: Mapping, key: string): number | undefined {
-  return readScalar(from, key, "a port from 1 to 65535", undefined, ({ scalar }) => {
+export function readPort(from: Mapping, key: string, otherwise?: number): number | undefined {
+  return readScalar(from, key, "a port from 1 to 65535", otherwise, ({ scalar }) => {
     const isDigits = typeof scalar === "string" && /^\d{1,5}$/.test(scalar);
     const port = isDigits ? Number(scalar) : scalar;
     return typeof port === "number" && isPort(port) ? port : undefined;

@@ -21,6 +21,7 @@ import { readOwnPlace } from "./own-place.ts";
 import { readPorts } from "./port-settings.ts";
 import { putOverheadBytes } from "./reload.ts";
 import { readBoolean, readMemberName, readName } from "./scalars.ts";
+import { spellOutSections } from "./section-shapes.ts";
 import { readSecurity } from "./security-settings.ts";
 import { readServers } from "./server-list.ts";
 import { checkSection, presetsOf, readSection, type Setting } from "./setting.ts";
@@ -43,8 +44,9 @@ export function parseServerConfig(
   given = new GivenSettings({}),
 ): { config: ServerConfig; warnings: string[] } {
   const problems = new Problems(fileName);
-  const file = parseMapping(text, problems, "a mapping with the keys me and servers", given);
+  const file = parseMapping(text, problems, "settings, such as servers: [localhost:5001]", given);
   checkSection(file, serverSettings);
+  spellOutSections(file);
   const areForPeers = readBoolean(file.mapping("etcd"), "nativeClients", false) === true;
   const { servers, count } = readServers(file, areForPeers ? readMemberName : readName);
   const me = readOwnPlace(file, { servers, count }, given.hostName);
@@ -67,6 +69,7 @@ export function parseServerConfig(
     scrubEveryMs: readOptional(file, "scrub")?.everyMs,
     tracing: readOptional(file, "tracing"),
     membership,
+    longForms: problems.longForms.size > 0 ? [...problems.longForms] : undefined,
   };
   if (areForPeers) checkNativeClients(file, servers, values.levelMax);
   if (servers && membership) checkPeerless(file, { servers, ...ports, membership });

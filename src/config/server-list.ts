@@ -1,10 +1,10 @@
-import { Pair, Scalar, YAMLMap } from "yaml";
 import { formatAddress, parseAddress, placeOf, splitServers } from "../address/address.ts";
-import { type ListedServer, peerAddressOf, serversMax } from "./config.ts";
+import { defaultServerPort, type ListedServer, peerAddressOf, serversMax } from "./config.ts";
 import { readHost, readName, readPort } from "./scalars.ts";
-import { type Located, type Mapping, show } from "./yaml-mapping.ts";
+import { type Located, type Mapping, show, withMapping } from "./yaml-mapping.ts";
 
-const wantedList = "a list of 1 to 15 servers, each host:port or a mapping with ip and port";
+const wantedEntry = "an address such as localhost:5001, or a mapping such as {ip: localhost, port: 5001}";
+const wantedList = "a list of 1 to 15 servers, as in servers: [localhost:5001]";
 
 /**
  * Reads the setting `servers`, and records an error for each invalid entry. Returns the parsed `servers` (undefined if any
@@ -24,7 +24,7 @@ export function readServers(
   const servers: ListedServer[] = [];
   const keyByText = new Map<string, string>();
   for (const item of items) {
-    const entry = from.asMapping(spelledOut(item), "host:port, or a mapping with ip and port");
+    const entry = from.asMapping(spelledOut(item), wantedEntry);
     const server = entry && readServer(entry, nameOf);
     if (server === undefined) continue;
     servers.push(server);
@@ -41,19 +41,22 @@ export function readServers(
 function itemsOf(from: Mapping): Located[] | undefined {
   const whole = from.get("servers");
   const texts = typeof whole?.scalar === "string" ? splitServers(whole.scalar) : [];
-  if (whole === undefined || parseAddress(texts[0] ?? "") === undefined)
-    return from.list("servers", wantedList);
+  if (whole === undefined || entryOf(texts[0] ?? "") === undefined) return from.list("servers", wantedList);
   return texts.map((text, at) => ({ ...whole, scalar: text, shown: show(text), key: `${whole.key}[${at}]` }));
 }
 
 /** Turns `host:port` into a mapping, so that it gets the same checks, and variables such as KVRAFT_SERVERS_0_PORT. */
 function spelledOut(item: Located): Located {
-  const address = typeof item.scalar === "string" ? parseAddress(item.scalar.trim()) : undefined;
-  if (address === undefined) return item;
-  const node = new YAMLMap();
-  for (const [key, value] of Object.entries({ ip: address.host, port: address.port }))
-    node.items.push(new Pair(new Scalar(key), new Scalar(value)));
-  return { ...item, node };
+  const values = typeof item.scalar === "string" ? entryOf(item.scalar.trim()) : undefined;
+  return values === undefined ? item : withMapping(item, values);
+}
+
+/** Parses `host:port` or `host`. An IPv6 address needs its brackets, because its last group could be a port. */
+function entryOf(text: string): { ip: string; port?: number } | undefined {
+  const address = parseAddress(text);
+  if (address !== undefined) return { ip: address.host, port: address.port };
+  const completed = parseAddress(`${text}:${defaultServerPort}`);
+  return completed && { ip: completed.host };
 }
 
 /** Detects duplicates in `servers`: records an error if an earlier server already uses the address or name `text`. */
@@ -82,9 +85,11 @@ function readServer(entry: Mapping, nameOf: typeof readName): ListedServer | und
     entry.problems.add(entry.lineOf("name"), entry.pathOf("ip"), "nothing", wanted);
     return undefined;
   }
+  if (!entry.has("ip"))
+    return entry.refuse("ip", "nothing", "a host, as in {ip: localhost, port: 5001} or localhost:5001");
   const name = nameOf(entry, "name");
   const host = readHost(entry, "ip");
-  const port = readPort(entry, "port");
+  const port = readPort(entry, "port", defaultServerPort);
   const peerPort = entry.has("peerPort") ? readPort(entry, "peerPort") : undefined;
   if (peerPort !== undefined && peerPort === port) {
     const wanted = "another port than the one for clients; without peerPort one port serves both";
@@ -92,5 +97,6 @@ function readServer(entry: Mapping, nameOf: typeof readName): ListedServer | und
     return undefined;
   }
   if (host === undefined || port === undefined) return undefined;
+  if (!entry.has("port")) entry.problems.longForms.add(`${formatAddress({ host, port })} in servers`);
   return { host, port, ...(peerPort !== undefined && { peerPort }), ...(name !== undefined && { name }) };
 }

@@ -24,6 +24,8 @@ export interface Setting {
   /** A section has `keys` instead. A row with neither depends on other settings, so the code of its section reads it. */
   readonly is?: SettingReader<unknown, string>;
   readonly keys?: SettingRows;
+  /** A right value of a section, for the error about a wrong shape. */
+  readonly example?: string;
   /** A default that the configuration lacks unless it is given. Its users fall back to this row, unless it means "off". */
   readonly default?: unknown;
   /** A default that is filled into the configuration. */
@@ -93,7 +95,11 @@ export function checkSection(from: Mapping, rows: SettingRows): boolean {
   const mistakes = Object.entries(rows).flatMap(([key, row]) =>
     (row.mistakes ?? []).map((name) => [name, key]),
   );
-  from.allowOnly(Object.keys(rows), Object.fromEntries(mistakes));
+  // A key that has lost its indentation belongs to the first section that has it.
+  const nested = Object.entries(rows).flatMap(([key, row]) =>
+    Object.keys(row.keys ?? {}).map((name) => [name, `${name} in the section ${key}`]),
+  );
+  from.allowOnly(Object.keys(rows), Object.fromEntries([...nested.reverse(), ...mistakes]));
   return Object.entries(rows).filter(([key, row]) => row.keys === undefined && from.has(key)).length > 0;
 }
 

@@ -9,6 +9,7 @@ import { isClientUrl, isSocketUrl, parsePeerUrl } from "../address/member-url.ts
 import { isEndpoint, isKmsKey, isRegion, wantedEndpoint, wantedKmsKey, wantedRegion } from "../address/s3-address.ts";
 import { defaultKeySeparators } from "../lib/key-separators.ts";
 import { defaultTlsRules } from "../lib/tls-rules.ts";
+import { defaultServerPort } from "./config.ts";
 import { httpConnectionsMin, unlimitedConnections } from "./connections.ts";
 import { readListen, readPunctuation } from "./scalars.ts";
 import { type SettingRows, settingReaders } from "./setting.ts";
@@ -239,41 +240,47 @@ const tracing = {
 } satisfies SettingRows;
 
 export const serverSettings = {
-  me: { unset: "none; it is required",
+  me: { unset: "0 with one server; required with more",
     about: "This server's index in servers, from 0. With hostname, it is the entry whose name or ip is the machine's host " +
       "name." },
-  servers: { unset: "none; it is required",
+  servers: { mistakes: ["port", "host", "ip", "address", "nodes", "peers", "endpoints"], unset: "none; it is required",
     about: "All servers, at most 15, in the same order on each. An entry is host:port, or a mapping with ip (or a host " +
-      "name) and port. It may also have a name for messages and commands, and a peerPort that only members use." },
-  listen: { is: by(readListen), unset: "this server's ip and port",
+      `name) and port. A missing port is ${defaultServerPort}. A mapping may also have a name for messages and commands, ` +
+      "and a peerPort that only members use." },
+  listen: { is: by(readListen), mistakes: ["bind"], unset: "this server's ip and port",
     about: 'The local address for clients. 0.0.0.0:5001 and "[::]:5001" mean all interfaces.' },
   peerListen: { is: peerAddresses, fields: ["peerListen", "morePeerListen"], unset: "this server's ip and peerPort",
     about: "The local address for members, or a list of them." },
-  http: { keys: http, about: "The port for health checks, metrics, the JSON API and the console (docs/http.md)." },
-  etcd: { keys: etcd, about: "The port for etcd's API (docs/etcd.md). It uses the setting tls." },
-  tls: { keys: tls, isLive: true,
+  http: { keys: http, example: "8001",
+    about: "The port for health checks, metrics, the JSON API and the console (docs/http.md). The short form " +
+      "http: 8001 listens on loopback, and http: HOST:PORT on that address." },
+  etcd: { keys: etcd, example: "2379",
+    about: "The port for etcd's API (docs/etcd.md). It uses the setting tls. The short form etcd: 2379 listens on " +
+      "loopback, and etcd: HOST:PORT on that address." },
+  tls: { keys: tls, example: "{cert: server.crt, key: server.key}", isLive: true,
     about: "TLS for clients (docs/reference/tls.md). Changed files are read again. Turning it on or off needs a restart." },
-  peerTls: { keys: peerTls, isLive: true,
+  peerTls: { keys: peerTls, example: "{cert: server.crt, key: server.key, ca: ca.crt}", isLive: true,
     about: "Mutual TLS between the members, each of which needs a peerPort. Turning it or clientCert on or off, and a " +
       "change of verify or selfSigned, need a restart." },
   clusterKey: { isLive: true, unset: "none",
     about: "The file with a key that authenticates members, or a list: the first is used, and all are accepted. Turning " +
       "it on or off needs a restart." },
-  dataDir: { is: path, unset: "data/server1 for me 0, and so on",
+  dataDir: { is: path, mistakes: ["dir", "path"], unset: "data/server1 for me 0, and so on",
     about: "The data directory, relative to the working directory." },
   auditLog: { is: by(readPathOrNone), default: "none",
     about: "A file with one line of JSON for each change of users or members, and each refusal " +
       "(docs/reference/permissions.md)." },
-  backup: { keys: backup, about: "Automatic backups (docs/backup.md). Give all servers the same." },
-  standby: { keys: standby, since: "0.9.0",
+  backup: { keys: backup, example: "{to: backups}",
+    about: "Automatic backups (docs/backup.md). Give all servers the same." },
+  standby: { keys: standby, example: "{of: kvraft://db1:5001}", since: "0.9.0",
     about: "Makes empty servers a standby (docs/standby.md), but never a primary. Give all servers the same." },
-  timings: { keys: timings,
+  timings: { keys: timings, example: "{heartbeat: 100ms}",
     about: "tick <= heartbeat < electionMin < electionMax, best the same on all servers. If one of the last three is " +
       "given, their defaults are 50ms, 300ms and 600ms." },
-  limits: { keys: limits,
+  limits: { keys: limits, example: "{quotaBytes: 8GiB}",
     about: "A put with the longest key and value must fit into clientOutputBytes, clientBytes, segmentBytes and " +
       "uncommittedBytes. With less than 2GiB of memory, some defaults are lower (docs/reference/deployment.md)." },
-  history: { keys: history, isLive: true,
+  history: { keys: history, example: "{age: 24h}", isLive: true,
     about: "How much of the past can be read. The leader's lowest limit applies. The last minute is always kept, and for " +
       "some minutes what clients are reading." },
   logLevel: { is: word(logLevels, { warning: "warn" }), preset: "info", isLive: true, mistakes: ["loglevel"],
@@ -283,7 +290,8 @@ export const serverSettings = {
   levelMax: { is: whole(1, 65_535), default: 65_535,
     about: "As the leader, this server raises the feature level no further. For a rollback, use upgrade.finalizeAfter " +
       "instead." },
-  upgrade: { keys: upgrade, since: "0.10.0", about: "When an upgrade to a new feature level becomes final." },
+  upgrade: { keys: upgrade, example: "{finalizeAfter: 7d}", since: "0.10.0",
+    about: "When an upgrade to a new feature level becomes final." },
   rejoin: { is: flag, default: false,
     about: "A server whose data directory is empty, corrupt or reverted replaces its own member " +
       "(docs/members.md#self-repair). A new cluster then needs kvraft form, once. Beyond loopback, this needs " +
@@ -292,9 +300,11 @@ export const serverSettings = {
   forceNewCluster: { is: flag, default: false,
     about: "Makes this server the only member of a new cluster, with its data (docs/backup.md#disaster-recovery). It acts " +
       "once, until a start without it." },
-  scrub: { keys: scrub, fields: ["scrubEveryMs"], about: "Checks all files in the background, to find corruption early." },
-  membership: { keys: membership, about: "For members that etcd's tools or the chart add and remove (docs/members.md)." },
-  metrics: { keys: metrics,
+  scrub: { keys: scrub, example: "{every: 1d}", fields: ["scrubEveryMs"],
+    about: "Checks all files in the background, to find corruption early." },
+  membership: { keys: membership, example: "{formation: majority}",
+    about: "For members that etcd's tools or the chart add and remove (docs/members.md)." },
+  metrics: { keys: metrics, example: "{listen: 127.0.0.1:2381}",
     about: "A listener with only /metrics, /health, /livez and /readyz, which need no login there." },
   insecurePeers: { is: flag, default: false,
     about: "Lets members connect without authentication, although tls is set or peerTls.verify is none. Whoever reaches " +
@@ -309,6 +319,6 @@ export const serverSettings = {
   keySeparators: { is: by(readPunctuation), unset: defaultKeySeparators,
     about: "What ends a prefix in top, du, the console and completion. A key is divided at the first of these " +
       "characters that it contains, so /roles/system:node has only the prefix /roles/. Give all servers the same." },
-  tracing: { keys: tracing, since: "0.11.0",
+  tracing: { keys: tracing, example: "{endpoint: http://localhost:4317}", since: "0.11.0",
     about: "OpenTelemetry spans for the calls on the etcd and HTTP ports (docs/monitoring.md)." },
 } satisfies SettingRows;

@@ -13,6 +13,14 @@ export function suggest(word: string, candidates: Iterable<string>): string | un
   return best;
 }
 
+/** Returns the `count` candidates that are most similar to `word`, however little that is. */
+export function nearestOf(word: string, candidates: readonly string[], count: number): string[] {
+  const folded = fold(word);
+  const distanceOf = (candidate: string): number =>
+    editDistance(folded, fold(candidate)) / Math.max(folded.length, candidate.length);
+  return candidates.toSorted((a, b) => distanceOf(a) - distanceOf(b)).slice(0, count);
+}
+
 /** Whether one slip of a finger turns `candidate` into `word`. */
 export function isTypo(word: string, candidate: string): boolean {
   return editDistance(fold(word), fold(candidate)) <= 1;

@@ -7,15 +7,17 @@ import {
   isSeq,
   LineCounter,
   type Node,
+  Pair,
   parseDocument,
+  Scalar,
   visit,
-  type YAMLMap,
+  YAMLMap,
 } from "yaml";
 import { KvraftError } from "../lib/error.ts";
 import { abridged, withoutControls } from "../lib/text.ts";
 import { GivenSettings, variableOf } from "./given-settings.ts";
 import { plainYaml, yamlProblem } from "./plain-yaml.ts";
-import { suggest } from "./suggest.ts";
+import { nearestOf, suggest } from "./suggest.ts";
 import { hasTooManyParts, yamlPartsMax } from "./yaml-size.ts";
 
 /** Where a setting comes from: a line number of the file, or the name of a flag or variable. */
@@ -30,6 +32,9 @@ const noFile = "";
 /** One error lists at most this many problems. */
 const listedMax = 100;
 
+/** An unknown key gets the list of all known ones only up to this number. */
+const listedKeysMax = 6;
+
 /** Collects the mistakes found in a configuration, so that one error can list them all. */
 export class Problems {
   readonly fileName: string;
@@ -39,6 +44,8 @@ export class Problems {
   readonly allowsEmpty: boolean;
   /** What is valid, but probably a mistake. */
   readonly warnings = new Set<string>();
+  /** The long form of each short form that was read. A rollback needs them. */
+  readonly longForms = new Set<string>();
   readonly #found = new Map<string, { line: SettingSource; text: string }>();
 
   constructor(fileName: string, { lastKeyCounts = false, allowsEmpty = false } = {}) {
@@ -247,10 +254,11 @@ export class Mapping {
       const near = Object.hasOwn(otherNames, key) ? otherNames[key] : suggest(key, known);
       const hint = near === undefined ? "" : ` (did you mean ${near}?)`;
       const place = this.path === "" ? "" : `${this.path}: `;
-      this.problems.addText(
-        line,
-        `${place}unknown key ${show(key)}${hint}; wanted one of ${known.join(", ")}`,
-      );
+      const wanted =
+        known.length <= listedKeysMax
+          ? `; wanted one of ${known.join(", ")}`
+          : `${hint === "" ? ` (the nearest are ${nearestOf(key, known, 3).join(", ")})` : ""}; "kvraft config example" prints all settings`;
+      this.problems.addText(line, `${place}unknown key ${show(key)}${hint}${wanted}`);
     }
   }
 
@@ -267,6 +275,21 @@ export class Mapping {
     return (
       this.asMapping(located, "a mapping") ?? new Mapping(this.#source, undefined, located.key, located.line)
     );
+  }
+
+  /**
+   * If the file gives the section `key` as something other than a mapping, replaces that by what `longFormOf` returns. If
+   * that is undefined, records a problem with `wanted`, and treats the section as absent.
+   */
+  spellOut(key: string, wanted: string, longFormOf: (text: string) => object | undefined): void {
+    const located = this.#ofFile(key);
+    if (located === undefined || isMap(located.node)) return;
+    const values = longFormOf(String(located.scalar ?? ""));
+    if (values !== undefined) this.#values.set(key, withMapping(located, values));
+    else {
+      this.problems.add(located.line, located.key, located.shown, wanted);
+      this.#values.delete(key);
+    }
   }
 
   /**
@@ -356,6 +379,14 @@ export class Mapping {
     for (const [key, value] of mapping.#values)
       if (!this.#values.has(key)) this.#values.set(key, { ...value, key: this.pathOf(key) });
   }
+}
+
+/** Returns `located` with a mapping of `values` in place of its value. */
+export function withMapping(located: Located, values: object): Located {
+  const node = new YAMLMap();
+  for (const [key, value] of Object.entries(values))
+    node.items.push(new Pair(new Scalar(key), new Scalar(value)));
+  return { ...located, node };
 }
 
 /** A parsed YAML document: the configuration file, or the value of a command-line flag or environment variable. */

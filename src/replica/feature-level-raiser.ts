@@ -186,11 +186,12 @@ export class FeatureLevelRaiser {
     const { machine, driver, log, identity } = this.#replica;
     if (machine.featureLevel === this.#told) return;
     this.#told = machine.featureLevel;
+    // The first log entries already contain the level with which the cluster was founded.
+    if (machine.featureLevel <= foundingLevel(identity)) return;
     log("info", `The cluster has level ${machine.featureLevel} now: older servers cannot join it any more`);
     // Flush the store, so that the new feature level is on disk. An older kvraft release then sees the level, and refuses to
-    // start on this data directory. The cluster's initial level (`foundingLevel`) needs no flush, because the first log
-    // entries already contain it.
-    if (machine.featureLevel > foundingLevel(identity)) driver.sealUpTo(driver.applied.index);
+    // start on this data directory.
+    driver.sealUpTo(driver.applied.index);
   }
 }
 

@@ -121,8 +121,9 @@ export class OwnAddress {
     const found = [...new Set(members.map(({ address }) => address))].toSorted().join(" ");
     if (found === "" || listed === found || found === this.#loggedMembers) return;
     this.#loggedMembers = found;
+    // A server that has joined, or has grown into a cluster, rightly lists only itself.
     this.#replica.log(
-      "warn",
+      found.split(" ").includes(listed) ? "info" : "warn",
       `The configuration lists ${listed}, and the members of the cluster are ${found}: this server uses the members`,
     );
   }

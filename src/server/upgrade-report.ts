@@ -8,6 +8,8 @@ import { layoutLevel } from "../offline/flat-move.ts";
 import { isFlat } from "../offline/layout.ts";
 import type { Replica } from "../replica/replica.ts";
 
+const shortFormsSince = "0.12.0";
+
 /** What a member's status says about upgrades and rollbacks. */
 export function upgradeReportOf({
   config,
@@ -26,6 +28,8 @@ export function upgradeReportOf({
     ...(finalizeAfterMs < Infinity && { finalizeAfterMs }),
     ...(config.levelMax !== undefined && { levelMax: config.levelMax }),
     newSettings: settingsAfter(oldestVersion, serverSettings, config),
+    ...(config.longForms &&
+      compareVersions(shortFormsSince, oldestVersion) > 0 && { longForms: config.longForms }),
   };
 }
 

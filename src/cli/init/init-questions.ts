@@ -1,5 +1,5 @@
 import { type Address, parseAddress, parseFindableAddress, placeOf } from "../../address/address.ts";
-import { serversMax } from "../../config/config.ts";
+import { defaultServerPort, serversMax } from "../../config/config.ts";
 import { byHostName, placesOfHost } from "../../config/own-place.ts";
 
 /** A question that `kvraft init` asks. The user can also give the answer on the command line, with `flag`. */
@@ -14,13 +14,12 @@ export interface Question<Answer> {
   parse(text: string): Answer | undefined;
 }
 
-const defaultPort = 5001;
 const defaultHttpPort = 8001;
 
 export const serversQuestion: Question<Address[]> = {
   flag: "servers",
-  text: "Which servers form the cluster? (such as db1,db2,db3; the same order on each machine)",
-  proposal: undefined,
+  text: "Which servers form the cluster? Press Enter for one server on this machine,\nor list them in the same order on each machine, such as db1,db2,db3.",
+  proposal: "127.0.0.1",
   wanted: `1 to ${serversMax} different servers as HOST or HOST:PORT, with commas between them`,
   parse: (text) => {
     const words = text.split(/[\s,]+/).filter((word) => word !== "");
@@ -31,7 +30,7 @@ export const serversQuestion: Question<Address[]> = {
 };
 
 function serverOf(word: string): Address | undefined {
-  return parseFindableAddress(word) ?? parseFindableAddress(`${word}:${defaultPort}`);
+  return parseFindableAddress(word) ?? parseFindableAddress(`${word}:${defaultServerPort}`);
 }
 
 export type Me = number | typeof byHostName;

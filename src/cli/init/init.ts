@@ -1,8 +1,14 @@
 import { existsSync, statSync } from "node:fs";
 import { hostname } from "node:os";
 import { dirname, resolve } from "node:path";
-import { type Address, formatAddress, parseAddress } from "../../address/address.ts";
-import { defaultDataDir } from "../../config/config.ts";
+import {
+  type Address,
+  formatAddress,
+  isLoopbackAddress,
+  parseAddress,
+  placeOf,
+} from "../../address/address.ts";
+import { defaultDataDir, defaultServerPort } from "../../config/config.ts";
 import { GivenSettings } from "../../config/given-settings.ts";
 import { parseServerConfig } from "../../config/server-config.ts";
 import { toUtf8 } from "../../lib/bytes.ts";
@@ -34,7 +40,11 @@ export const initCommand: Command = {
   argumentsMax: 1,
   isShellOnly: true,
   flags: [
-    { name: "servers", value: "HOST[:PORT],...", summary: "all servers of the cluster (default port: 5001)" },
+    {
+      name: "servers",
+      value: "HOST[:PORT],...",
+      summary: "all servers of the cluster (default: 127.0.0.1; default port: 5001)",
+    },
     {
       name: "me",
       value: "HOST|N|hostname",
@@ -60,9 +70,12 @@ export const initCommand: Command = {
     { name: "yes", short: "y", summary: "take the defaults without a question" },
   ],
   details: [
-    "At a terminal, init asks four questions, except for those that flags answer. Without a terminal it takes the",
-    "defaults. The file is kvraft.yml by default, and - is stdout. An existing file is never overwritten.",
+    "At a terminal, init asks up to four questions, except for those that flags answer. Without a terminal it takes the",
+    "defaults, which give one server on this machine.",
+    "",
+    "The file is kvraft.yml by default, and - is stdout. An existing file is never overwritten.",
     "The default data directory is /var/lib/kvraft/data for a file below /etc, and data/serverN for any other file.",
+    "",
     "With --me hostname all machines can use the same file: each server finds its own entry by its host name.",
   ].join("\n"),
   examples: ["kvraft init", "kvraft init /etc/kvraft/kvraft.yml --servers db1,db2,db3 --me db1 --yes"],
@@ -99,7 +112,10 @@ async function answersOf(context: Context, call: Call, path: string): Promise<An
   const etcd = etcdAddressOf(call);
   const clusterKey = keyPathOf(call, path);
   const servers = await answerTo(serversQuestion, context, call);
-  const me = await answerTo(meQuestion(servers, hostname()), context, call);
+  const me =
+    servers.length === 1 && !call.flags.has("me")
+      ? 0
+      : await answerTo(meQuestion(servers, hostname()), context, call);
   const place = typeof me === "number" ? me : 0;
   // For a configuration in /etc, propose a data directory in /var/lib/kvraft: the systemd unit may write only there.
   const directory = resolve(path).startsWith("/etc/") ? "/var/lib/kvraft/data" : defaultDataDir(place);
@@ -164,14 +180,28 @@ async function writeNewFile(path: string, text: string, mode?: number): Promise<
   }
 }
 
-function nextSteps(path: string, { servers, rejoin }: Answers): string {
+function nextSteps(path: string, { servers, rejoin, http, etcd }: Answers): string {
   const endpoints = `-e ${shellWord(servers.map(formatAddress).join(","))}`;
+  const isLocal = [servers, http === "off" ? [] : http, etcd ?? []].flat().every(isLoopbackAddress);
+  const access = `Anybody ${isLocal ? "on this machine" : "who reaches the port"} can read and write, until you set up TLS and users.`;
+  const flag = placeOf(servers[0]!) === `127.0.0.1:${defaultServerPort}` ? "" : ` ${endpoints}`;
+  if (servers.length === 1 && !rejoin)
+    return [
+      `Wrote ${path}.`,
+      `  Start this server:  kvraft server ${shellPath(path)}`,
+      "Then, in another terminal:",
+      `  Store a value:      kvraft put greeting hello${flag}`,
+      `  Read it:            kvraft get greeting${flag}`,
+      `  Open the REPL:      kvraft repl${flag}`,
+      access,
+      "",
+    ].join("\n");
   return [
     `Wrote ${path}. The cluster forms when all of its servers have started${rejoin ? ", and you have asked for it" : ""}.`,
     `  Start this server:  kvraft server ${shellPath(path)}`,
     ...(rejoin ? [`  Form it, once:      kvraft form ${endpoints}`] : []),
     `  See the cluster:    kvraft status ${endpoints}`,
-    "Anybody who reaches the port can read and write, until you set up TLS and users.",
+    access,
     "",
   ].join("\n");
 }

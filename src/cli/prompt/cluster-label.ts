@@ -10,13 +10,15 @@ export interface ClusterLabel {
   readonly warning?: string;
 }
 
+const startHint = 'Start one in another terminal with "kvraft server FILE"; "kvraft init" writes the file';
+
 /** Builds the prompt's label from the first reachable server and the leader, such as "db1:5001 (leader :5002)". */
 export function labelOf(nodes: readonly NodeStatus[]): ClusterLabel {
   const endpoint = nodes.find(({ reachable }) => reachable);
   if (endpoint === undefined)
     return {
       text: "(not connected)",
-      warning: ["no server answers", ...nodes.flatMap(problemsOf)].join("\n  "),
+      warning: ["no server answers", ...nodes.flatMap(problemsOf), startHint].join("\n  "),
     };
   const leader = leaderOf(nodes);
   if (leader === undefined) return { text: `${endpoint.address} (no leader)` };

@@ -21,7 +21,7 @@ import {
   type InterruptStatus,
   reportedCodeOf,
 } from "../exit-status.ts";
-import { helpCommand, promptHelp } from "../help.ts";
+import { helpCommand, promptHelp, promptOverview } from "../help.ts";
 import { chunksOf } from "../input.ts";
 import { stderrFor, tellError } from "../output/messages.ts";
 import { wrapWords } from "../output/wrap.ts";
@@ -301,8 +301,10 @@ export class ReplSession {
   }
 
   #help(topic: Command | readonly Command[] | undefined): number {
-    this.#context.stdout.write(promptHelp(topic ?? this.commands));
-    if (topic === undefined) this.#context.stdout.write(`${lineHelp.join("\n")}\n`);
+    const { stdout } = this.#context;
+    if (topic !== undefined) stdout.write(promptHelp(topic));
+    else if (this.#flags.has("all")) stdout.write(`${promptHelp(this.commands)}${lineHelp.join("\n")}\n`);
+    else stdout.write(promptOverview());
     return exitStatus.done;
   }
 }

@@ -22,7 +22,7 @@ export const replCommand: Command = {
   flags: [],
   isShellOnly: true,
   details: [
-    "CONFIG is the configuration file of a client, as with --config.",
+    "CONFIG is the configuration file of a client or a server, as with --config.",
     "",
     "At a terminal, type help to see the commands. They are those of the shell without kvraft: list user/ --keys. Tab",
     "completes commands, flags and keys. Ctrl-R searches the history. Ctrl-C clears the line, or ends the running command.",
@@ -36,7 +36,7 @@ export const replCommand: Command = {
   ].join("\n"),
   examples: [
     "kvraft repl",
-    "kvraft repl config/client.yml",
+    "kvraft repl client.yml",
     "kvraft repl < script.txt",
     "printf 'put a 1\\nget a\\n' | kvraft repl",
   ],

@@ -4,6 +4,7 @@ import { GivenSettings, type UsedSetting } from "../../config/given-settings.ts"
 import { parseServerConfig } from "../../config/server-config.ts";
 import { memoryLimit } from "../../env/memory-limit.ts";
 import { KvraftError } from "../../lib/error.ts";
+import { shellPath } from "../../lib/text.ts";
 import { usageError } from "../args.ts";
 import type { Call, Command, Context } from "../context.ts";
 import { configText } from "../endpoints.ts";
@@ -103,6 +104,6 @@ export async function readServerFile(context: Context, path: string): Promise<st
   if (content !== undefined) return configText(content, path);
   throw new KvraftError(
     "NOT_FOUND",
-    `Cannot read the configuration ${JSON.stringify(path)}: there is no such file`,
+    `Cannot read the configuration ${JSON.stringify(path)}: there is no such file; to write one, run: kvraft init ${shellPath(path)}`,
   );
 }

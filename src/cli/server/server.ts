@@ -8,7 +8,7 @@ import type { KVServer } from "../../server/kv-server.ts";
 import { usageError } from "../args.ts";
 import type { Call, Command, Context } from "../context.ts";
 import { exitStatus, exitStatusOf } from "../exit-status.ts";
-import { stderrFor } from "../output/messages.ts";
+import { stderrFor, tellWarning } from "../output/messages.ts";
 import { printDone } from "../output/output.ts";
 import { isStderrJournal } from "./journal.ts";
 import { ServerLog } from "./log.ts";
@@ -16,6 +16,7 @@ import { logOutputOf } from "./log-output.ts";
 import { notifySystemd } from "./notify-systemd.ts";
 import { checkSource, earlyLogFormat, readServerConfig, type ServerSource } from "./server-file.ts";
 import { ServerReload } from "./server-reload.ts";
+import { announceReady, directoryWarnings } from "./start-messages.ts";
 
 /**
  * When the server has stopped, the process ends after at most this many milliseconds, even if a connection or a timer
@@ -23,13 +24,18 @@ import { ServerReload } from "./server-reload.ts";
  */
 const lingerMs = 2_000;
 
-const tryingAdvice =
-  '. To try kvraft, run "kvraft dev", or with the image: ' +
-  "podman run --rm -p 127.0.0.1:2379:2379 -p 127.0.0.1:8001:8001 IMAGE dev --etcd --listen 0.0.0.0";
+const tryingAdvice = [
+  "",
+  "  Write one:            kvraft init",
+  "  Then start it:        kvraft server kvraft.yml",
+  "  Or try three servers: kvraft dev",
+  // Only a container runs kvraft as its first process.
+  ...(process.pid === 1 ? ["  Or try this image:    run IMAGE dev --etcd --listen 0.0.0.0"] : []),
+].join("\n");
 
 export const serverCommand: Command = {
   name: "server",
-  summary: "Run one server of a cluster",
+  summary: "Run a server, alone or as a member of a cluster",
   usage: "[config.yml]",
   argumentsMin: 0,
   argumentsMax: 1,
@@ -59,27 +65,35 @@ export const serverCommand: Command = {
     },
   ],
   details: [
-    "The server logs to stderr. SIGTERM and SIGINT stop it in order (status 0); a second signal ends it at once.",
-    "SIGHUP stops it in order when stderr is a terminal. Otherwise SIGHUP makes the server read its configuration",
-    "again, for logLevel and the limits that can change while it runs. The status is 2 when the server cannot start",
-    "(configuration, data directory, port), 3 when a later start may succeed (the machine lacks its address, or the",
-    "disk is full), and 1 when a fault has stopped it.",
-    "--check-config prints OK or every problem. config/every-option.yml explains all settings, such as names for",
-    "servers and a separate port for the other members.",
-    "Every setting can also come from the environment, as KVRAFT_ and its path in capitals: KVRAFT_ME,",
-    "KVRAFT_DATADIR, KVRAFT_LIMITS_KEYBYTES, KVRAFT_SERVERS='[{ip: 10.0.0.1, port: 5001}]'. Flags override the",
-    "environment, and the environment overrides the file. No file is needed when KVRAFT_SERVERS is set.",
-    'With --join the server asks a member of an existing cluster to let it join. It gets all data, and "kvraft member',
-    'add" makes it a voter. The flag matters only at the first start; later it may stay or go. The configuration',
-    "needs to list only the server itself, at the place 'me'. The server gets the addresses of the other members from",
-    "the cluster.",
+    "kvraft init writes a configuration, and kvraft config example explains every setting. The smallest file is:",
+    "",
+    "  servers: [localhost:5001]",
+    "",
+    "Add the line http: 8001 for the web console. The data is kept in data/server1 below the working directory, unless",
+    "the file sets dataDir. The server logs to stderr, and says there when it is ready.",
+    "",
+    "Each setting is also a variable, such as KVRAFT_DATADIR or KVRAFT_LIMITS_KEYBYTES. Flags override variables, and",
+    "variables override the file. With KVRAFT_SERVERS, no file is needed.",
+    "",
+    "With --join, a new server copies the data of a cluster, and kvraft member add then makes it a voter. Its file needs",
+    "to list only itself. The flag matters only at the first start.",
+    "",
     "--force-new-cluster makes this server the only member of a new cluster, with its keys, leases and users. It is",
     "refused while another member reports a leader, and counts once, until a start without it. Wipe the other members.",
+    "",
+    "Ctrl-C and SIGTERM stop the server cleanly, and a second signal ends it at once. SIGHUP reloads the configuration,",
+    "or stops the server if stderr is a terminal.",
+    "",
+    "Exit status:",
+    "  0  it was asked to stop",
+    "  1  a fault has stopped it",
+    "  2  it cannot use its configuration, data directory or port",
+    "  3  a later start may succeed: the machine lacks its address, or the disk is full",
   ].join("\n"),
   examples: [
-    "kvraft server config/server1.yml",
-    "kvraft server --check-config config/server1.yml",
-    "kvraft server server4.yml --join 127.0.0.1:5001",
+    "kvraft server kvraft.yml",
+    "kvraft server --check-config kvraft.yml",
+    "kvraft server server2.yml --join 127.0.0.1:5001",
   ],
   run: async (context, call) => {
     const source = sourceOf(call);
@@ -89,6 +103,7 @@ export const serverCommand: Command = {
       return runWithLog(context, source, { join, endsWithStdin: call.flags.has("exit-with-stdin") });
     const formatted = { ...context, stderr: stderrFor(call.settings.format, context.stderr) };
     const config = await readServerConfig(formatted, source);
+    for (const text of directoryWarnings(source, config)) tellWarning(formatted, text);
     const { checkServer } = await import("../../server/assembly/assemble.ts");
     await checkServer(config, (_, line) => formatted.stderr.write(`kvraft: warning: ${line}\n`));
     printDone(context, call.settings, "OK", { valid: true });
@@ -142,7 +157,7 @@ export async function runWithLog(
     serverLog.logLevel = config.logLevel;
     serverLog.logFormat = config.logFormat ?? defaultLogFormat;
     serverLog.hasEtcdFields = config.etcd?.dialect === true;
-    for (const text of warnings) serverLog.log("warn", text);
+    for (const text of [...warnings, ...directoryWarnings(source, config)]) serverLog.log("warn", text);
     return await runServer(context, source, config, serverLog, options);
   } catch (error) {
     if (!(error instanceof KvraftError)) throw error;
@@ -184,6 +199,7 @@ async function runServer(
       refuseOldDirectories([{ dataDir: config.dataDir, configPath: source.path }], config.servers.length > 1);
       throw error;
     });
+    if (!config.etcd?.dialect) void announceReady(server, config, log);
     reload.serve(server);
     stopRequest.serve(server);
     const fault = await Promise.race([server.stopped, stopRequest.failed]);

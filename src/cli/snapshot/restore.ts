@@ -55,12 +55,12 @@ export const snapshotRestoreCommand: Command = {
     "  2  the directory is not empty, or the configuration cannot be used; nothing was changed",
   ].join("\n"),
   examples: [
-    "kvraft snapshot restore monday.kvraft config/server1.yml",
-    "kvraft snapshot restore monday.kvraft config/server1.yml --data-dir data/new1",
-    "kvraft snapshot restore s3://bucket/kvraft config/server1.yml",
-    "gunzip < monday.kvraft.gz | kvraft snapshot restore - config/server1.yml",
-    "kvraft snapshot restore backups config/server1.yml --to latest",
-    "kvraft snapshot restore backups config/server1.yml --to 2026-11-25T08:00:00Z",
+    "kvraft snapshot restore monday.kvraft kvraft.yml",
+    "kvraft snapshot restore monday.kvraft kvraft.yml --data-dir data/new1",
+    "kvraft snapshot restore s3://bucket/kvraft kvraft.yml",
+    "gunzip < monday.kvraft.gz | kvraft snapshot restore - kvraft.yml",
+    "kvraft snapshot restore backups kvraft.yml --to latest",
+    "kvraft snapshot restore backups kvraft.yml --to 2026-11-25T08:00:00Z",
   ],
   run: async (context, call) => {
     const [path, configPath] = call.positionals as [string, string?];

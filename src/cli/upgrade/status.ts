@@ -44,8 +44,11 @@ const columns: readonly Column<UpgradeMember>[] = [
 
 function upgradeText(status: UpgradeStatus, nowMs: number): string {
   const { level, pending, members, rollbackTo } = status;
-  const settings = members.flatMap(({ address, newSettings }) =>
-    newSettings.map((name) => `${address}: remove the setting ${name} before a rollback to ${rollbackTo}`),
+  const settings = members.flatMap(({ address, newSettings, longForms = [] }) =>
+    [
+      ...newSettings.map((name) => `remove the setting ${name}`),
+      ...longForms.map((form) => `write the long form ${form}`),
+    ].map((step) => `${address}: ${step} before a rollback to ${rollbackTo}`),
   );
   if (compareVersions(rollbackTo ?? "", "0.8.0") < 0)
     settings.push(

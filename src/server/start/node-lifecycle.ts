@@ -495,6 +495,8 @@ export class NodeLifecycle {
     });
     this.#run(formation, (identity) => {
       log("info", `the cluster ${identity.clusterId} is formed`);
+      if (identity.origin === undefined)
+        log("info", `created a new, empty database in ${JSON.stringify(config.dataDir)}`);
       for (const absent of isSeeded(identity) ? [] : identity.members.reserved)
         log(
           "warn",

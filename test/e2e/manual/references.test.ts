@@ -5,8 +5,9 @@ import { globalFlags, usageOf } from "../../../src/cli/args.ts";
 import { groups } from "../../../src/cli/commands.ts";
 import { etcdFlags } from "../../../src/cli/etcd/flag-table.ts";
 import { endpointsHelp, exitStatusHelp, flagRows } from "../../../src/cli/help.ts";
+import { everyOption } from "../../../src/config/every-option.ts";
 import { statuses } from "../../../src/kv/result-status.ts";
-import { everyOption, settingsReference } from "./setting-pages.ts";
+import { settingsReference } from "./setting-pages.ts";
 
 // Goal: the pages of docs/reference say what the code says. `make references` writes them.
 

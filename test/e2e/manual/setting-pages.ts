@@ -1,23 +1,6 @@
-/** Writes the reference of the settings and every-option.yml from the table in src/config/settings.ts. */
-import { formatSetting } from "../../../src/config/setting.ts";
+/** Writes the reference of the settings from the table in src/config/settings.ts. */
+import { settingSyntax, shownDefaultOf } from "../../../src/config/every-option.ts";
 import { serverSettings } from "../../../src/config/settings.ts";
-
-const syntax = [
-  "Durations are written like 50ms, 5s or 1h30m, or as a number of milliseconds. Sizes are written like 8GB (powers of 1000), " +
-    "8GiB or 8Gi (powers of 1024), or as a number of bytes. A path may begin with ~/ for the home directory, but variables " +
-    'such as $HOME are not expanded. An address to listen on such as ":8001" means 0.0.0.0:8001.',
-  "Each setting is also an environment variable: KVRAFT_ and its path in capitals, such as KVRAFT_DATADIR, " +
-    "KVRAFT_LIMITS_KEYBYTES, KVRAFT_SERVERS_0_PORT or KVRAFT_SERVERS=db1:5001,db2:5001,db3:5001. A variable overrides the " +
-    "file, and a flag overrides both. With KVRAFT_SERVERS and KVRAFT_ME, a server needs no file.",
-  "SIGHUP makes a server without a terminal read its file again. The log names the changes that need a restart. A release " +
-    "refuses a setting that it does not know, so remove newer ones before a rollback.",
-];
-const required = { me: "0", servers: '["127.0.0.1:5001", "127.0.0.1:5002", "127.0.0.1:5003"]' };
-
-function defaultOf(row): string | undefined {
-  const value = row.preset ?? row.default;
-  return value === undefined ? undefined : formatSetting(row, value) || '""';
-}
 
 export function settingsReference(rows = serverSettings, section = {}, prefix = ""): string[] {
   const parts = Object.entries(rows).flatMap(([key, row]) => {
@@ -26,35 +9,10 @@ export function settingsReference(rows = serverSettings, section = {}, prefix = 
     if (row.keys) return [...head, ...settingsReference(row.keys, row, `${key}.`)];
     const { isLive, since } = { ...section, ...row };
     const facts = [
-      `Default: ${row.unset ?? `\`${defaultOf(row)}\``}`,
+      `Default: ${row.unset ?? `\`${shownDefaultOf(row)}\``}`,
       `Reload: ${isLive ? "SIGHUP" : "restart"}`,
     ];
     return [...head, [...facts, ...(since ? [`Since ${since}`] : [])].join(" · ")];
   });
-  return prefix === "" ? [...syntax, ...parts] : parts;
-}
-
-function comment(text: string, indent = ""): string {
-  return text.replaceAll(/(.{1,115})( |$)/g, `## ${indent}$1\n`);
-}
-
-function yamlOf([key, row], indent = ""): string {
-  const facts = [
-    row.about,
-    row.unset && `Default: ${row.unset}.`,
-    row.isLive && "SIGHUP applies a change.",
-    row.since && `Since ${row.since}.`,
-  ];
-  const line =
-    !indent && key in required ? `${key}: ${required[key]}` : `# ${indent}${key}: ${defaultOf(row) ?? ""}`;
-  const inner = Object.entries(row.keys ?? {}).map((entry) => yamlOf(entry, "  "));
-  return `${comment(facts.filter(Boolean).join(" "), indent)}${line.trimEnd()}\n${inner.join("")}`;
-}
-
-export function everyOption(): string {
-  const head = ["Every setting of a server, with its default. Written by make references.", ...syntax];
-  return [
-    ...head.map((text) => comment(text)),
-    ...Object.entries(serverSettings).map((entry) => yamlOf(entry)),
-  ].join("\n");
+  return prefix === "" ? [...settingSyntax, ...parts] : parts;
 }

@@ -237,6 +237,14 @@ describe("help", () => {
   const squeezed = (text: string) => text.replaceAll(/(\s|\\\n)+/g, " ");
   const tooLong = (text: string) => text.split("\n").filter(({ length }) => length > 80);
 
+  test("of each command begins with an example, and has short paragraphs", async () => {
+    for (const { name } of commands) {
+      const paragraphs = (await new World().run("help", ...name.split(" "))).out.split("\n\n");
+      expect(paragraphs[1]).toStartWith("Examples:\n  ");
+      expect(paragraphs.filter((text) => text.match(/^[^\s\d]/gm)?.length > 6)).toEqual([]);
+    }
+  });
+
   test("goes to stdout, has the daily commands on its first screen, and names the first word of each other", async () => {
     for (const args of [["help"], ["--help"], ["-h"]]) {
       const { status, out, err } = await new World().run(...args);

@@ -52,7 +52,6 @@ test("init finds this machine in the list, and gives servers on one machine thei
 });
 
 test.each([
-  ["--yes", "--servers is missing"],
   ["--servers a,a,b", "different servers"],
   ["--servers 0.0.0.0", "--servers is"],
   ["--servers a.test,b.test,c.test", "--me is missing"],

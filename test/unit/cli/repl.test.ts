@@ -129,10 +129,16 @@ describe("commands from a pipe", () => {
     );
   });
 
+  test("have a help of one screen, which names the rest", async () => {
+    const { out } = await pipe(new World(), "help\n");
+    expect(out).toMatch(/^(.{0,80}\n){1,22}$/);
+    expect(out).toContain("help --all");
+  });
+
   test("include all commands that ask the servers", async () => {
     const world = new World();
     world.client.nodes = [{ address: "a:1", reachable: true, role: "leader", term: 2 }];
-    const { out } = await pipe(world, "help\nhelp put\nstatus\n");
+    const { out } = await pipe(world, "help --all\nhelp put\nstatus\n");
     for (const { name } of promptCommands) expect(out).toContain(`  ${name} `);
     expect(out).toContain("Usage: put <key>");
     expect(out).not.toContain("kvraft put ");

@@ -265,7 +265,7 @@ describe("snapshot inspect and restore", () => {
     });
     expect(await world.run("snapshot", "restore", "/no/such", "n.yml")).toMatchObject({
       status: 2,
-      err: 'kvraft: Cannot read the configuration "n.yml": there is no such file\n',
+      err: 'kvraft: Cannot read the configuration "n.yml": there is no such file; to write one, run: kvraft init n.yml\n',
     });
     world.files.set("n.yml", config("/no/such/data"));
     expect(await world.run("snapshot", "restore", "/no/such", "n.yml")).toMatchObject({ status: 2 });

@@ -25,7 +25,7 @@ test("a client can use the file of a server", () => {
 
 test("a problem in the file of a client names the file, the line and the key", () => {
   expect(() => parseClientConfig("servers:\ntimout: 5s\n", "c.yml")).toThrow(
-    "c.yml:1: servers: found nothing; wanted a list of 1 to 15 servers, each host:port or a mapping with ip and port\n" +
+    "c.yml:1: servers: found nothing; wanted a list of 1 to 15 servers, as in servers: [localhost:5001]\n" +
       'c.yml:2: unknown key "timout" (did you mean timeout?); wanted one of servers, timeout, clusterId',
   );
   expect(() => parseClientConfig(`${servers}timeout: soon\n`, "c.yml")).toThrow(

@@ -1,7 +1,7 @@
 import { describe, expect, spyOn, test } from "bun:test";
 import { Alias } from "yaml";
 import { defaultHistory, defaultLimits, defaultTimings } from "../../../src/config/defaults.ts";
-import { parseServerConfig, serverKeys } from "../../../src/config/server-config.ts";
+import { parseServerConfig } from "../../../src/config/server-config.ts";
 import { KvraftError } from "../../../src/lib/error.ts";
 
 /** Returns the problems of a configuration as they are thrown, each on a line. */
@@ -137,7 +137,7 @@ logLevel: debug
         agreementEntries: 40,
         uncommittedBytes: 5 * 1024 ** 2,
       },
-      history: { revisions: 5, ageMs: 60_000, bytes: 0, leastMs: 60_000 },
+      history: { revisions: 5, ageMs: 60_000, bytes: 0, leastMs: 60_000, automatic: true },
       logLevel: "debug",
     });
   });
@@ -190,14 +190,14 @@ limits: {keyBytes: 1, valueBytes: 1MiB, clientOutputBytes: 1052673, segmentBytes
 
 describe("a configuration with a problem", () => {
   const golden: [name: string, text: string, problems: string][] = [
-    ["an empty file", "", "n.yml:1: found an empty file; wanted a mapping with the keys me and servers"],
+    ["an empty file", "", "n.yml:1: found an empty file; wanted settings, such as servers: [localhost:5001]"],
     [
       "comments alone",
       "# x\n",
-      "n.yml:1: found an empty file; wanted a mapping with the keys me and servers",
+      "n.yml:1: found an empty file; wanted settings, such as servers: [localhost:5001]",
     ],
-    ["a list", "\n- 1\n", "n.yml:2: found a list; wanted a mapping with the keys me and servers"],
-    ["a text", "hello", 'n.yml:1: found "hello"; wanted a mapping with the keys me and servers'],
+    ["a list", "\n- 1\n", "n.yml:2: found a list; wanted settings, such as servers: [localhost:5001]"],
+    ["a text", "hello", 'n.yml:1: found "hello"; wanted settings, such as servers: [localhost:5001]'],
     ["a tab", "me: 0\n\tservers: 1", "n.yml:2: not valid YAML: Tabs are not allowed as indentation"],
     ["an open quote", "me: 'x", "n.yml:1: not valid YAML: Missing closing 'quote"],
     ["an unknown tag", `me: !foo 0\n${three}`, "n.yml:1: not valid YAML: Unresolved tag: !foo"],
@@ -209,12 +209,12 @@ describe("a configuration with a problem", () => {
     [
       "an unknown key that is similar to a known one",
       `me: 0\n${three}datadir: x\n`,
-      `n.yml:6: unknown key "datadir" (did you mean dataDir?); wanted one of ${serverKeys.join(", ")}`,
+      `n.yml:6: unknown key "datadir" (did you mean dataDir?); "kvraft config example" prints all settings`,
     ],
     [
       "an unknown key that is similar to no other",
       `me: 0\n${three}colour: red\n`,
-      `n.yml:6: unknown key "colour"; wanted one of ${serverKeys.join(", ")}`,
+      `n.yml:6: unknown key "colour" (the nearest are logLevel, logFormat, clusterKey); "kvraft config example" prints all settings`,
     ],
     [
       "an unknown key of a section",
@@ -225,7 +225,7 @@ describe("a configuration with a problem", () => {
       "a host for an ip",
       "me: 0\nservers:\n  - host: a\n    port: 1\n",
       'n.yml:3: servers[0]: unknown key "host" (did you mean ip?); wanted one of ip, port, peerPort, name\n' +
-        "n.yml:3: servers[0].ip: found nothing; wanted an IP address or a host name",
+        "n.yml:3: servers[0].ip: found nothing; wanted a host, as in {ip: localhost, port: 5001} or localhost:5001",
     ],
     [
       "a name for an ip",
@@ -266,7 +266,11 @@ describe("a configuration with a problem", () => {
       "n.yml:6: peerListen: found it without a peerPort; wanted a peerPort of this server in servers, where the others " +
         "find it, or no peerListen",
     ],
-    ["no me", three, "n.yml:1: me: found nothing; wanted a whole number from 0 to 2"],
+    [
+      "no me",
+      three,
+      "n.yml:1: me: found nothing; wanted this server's index in servers, from 0 to 2, as in me: 0 or --me 0",
+    ],
     ["me beyond the list", `me: 3\n${three}`, "n.yml:1: me: found 3; wanted a whole number from 0 to 2"],
     ["a negative me", `me: -1\n${three}`, "n.yml:1: me: found -1; wanted a whole number from 0 to 2"],
     ["me as text", `me: one\n${three}`, 'n.yml:1: me: found "one"; wanted a whole number from 0 to 2'],
@@ -274,17 +278,17 @@ describe("a configuration with a problem", () => {
     [
       "no servers",
       "me: 0\n",
-      "n.yml:1: servers: found nothing; wanted a list of 1 to 15 servers, each host:port or a mapping with ip and port",
+      "n.yml:1: servers: found nothing; wanted a list of 1 to 15 servers, as in servers: [localhost:5001]",
     ],
     [
       "an empty list of servers",
       "me: 0\nservers: []\n",
-      "n.yml:2: servers: found 0 servers; wanted a list of 1 to 15 servers, each host:port or a mapping with ip and port",
+      "n.yml:2: servers: found 0 servers; wanted a list of 1 to 15 servers, as in servers: [localhost:5001]",
     ],
     [
-      "a server without a port",
-      "me: 0\nservers:\n  - 10.0.0.1\n",
-      'n.yml:3: servers[0]: found "10.0.0.1"; wanted host:port, or a mapping with ip and port',
+      "a server without a host",
+      "me: 0\nservers:\n  - 5001\n",
+      "n.yml:3: servers[0]: found 5001; wanted an address such as localhost:5001, or a mapping such as {ip: localhost, port: 5001}",
     ],
     [
       "a port out of range",
@@ -329,7 +333,7 @@ describe("a configuration with a problem", () => {
     [
       "a section that is not a mapping",
       `me: 0\n${three}timings: fast\n`,
-      'n.yml:6: timings: found "fast"; wanted a mapping',
+      'n.yml:6: timings: found "fast"; wanted a mapping, as in timings: {heartbeat: 100ms}',
     ],
     [
       "a duration with an unknown unit",
@@ -388,8 +392,8 @@ logLevel: loud
 `;
     expect(problemsOf(text)).toBe(
       [
-        `n.yml:1: unknown key "mee" (did you mean me?); wanted one of ${serverKeys.join(", ")}`,
-        "n.yml:1: me: found nothing; wanted a whole number from 0 to 1",
+        `n.yml:1: unknown key "mee" (did you mean me?); "kvraft config example" prints all settings`,
+        "n.yml:1: me: found nothing; wanted this server's index in servers, from 0 to 1, as in me: 0 or --me 0",
         "n.yml:4: servers[0].port: found 0; wanted a port from 1 to 65535",
         'n.yml:5: servers[1].ip: found "no host!"; wanted an IP address or a host name',
         "n.yml:8: timings.tick: found 0; wanted a duration from 1ms to 1s, such as 50ms or 5s",
@@ -403,7 +407,7 @@ logLevel: loud
   test("is refused with one line for each problem, also for control characters in the file", () => {
     expect(problemsOf('"a\\n\\e[2J": { x: 1 }\n"a\\n\\e[2J": 2\nme: 0\nservers: [{ ip: a, port: 1 }]')).toBe(
       [
-        `n.yml:1: unknown key "a\\n\\u001b[2J"; wanted one of ${serverKeys.join(", ")}`,
+        `n.yml:1: unknown key "a\\n\\u001b[2J" (the nearest are dataDir, auditLog, keySeparators); "kvraft config example" prints all settings`,
         "n.yml:2: a??[2J: found the key a second time; wanted it once (it stands on line 1)",
       ].join("\n"),
     );

@@ -1,0 +1,132 @@
+// Goal: a newcomer needs nothing but the binary. Each test has it alone in an empty directory, which is also the home.
+import { afterAll, expect, test } from "bun:test";
+import { copyFileSync, realpathSync } from "node:fs";
+import { join } from "node:path";
+import { binary } from "../binary.ts";
+import { Shell } from "../page-shell.ts";
+import { cleanUp, temporaryDirectory } from "../processes.ts";
+import { until } from "../wait.ts";
+
+afterAll(cleanUp);
+
+function newcomer() {
+  const directory = realpathSync(temporaryDirectory());
+  copyFileSync(binary, join(directory, "kvraft"));
+  const shell = new Shell(directory, directory);
+  const run = (command: string) => shell.run(command);
+  /** Starts a server, and returns its log when it is ready. */
+  const start = async (command: string) => {
+    await run(`: > log; ${command} 2>> log &`);
+    await until("the server is ready, or has failed", async () =>
+      / ready: | error /.test(await run("cat log")),
+    );
+    return run("cat log");
+  };
+  return {
+    directory,
+    run,
+    start,
+    stop: () => run("kill $!; wait $!"),
+    [Symbol.asyncDispose]: () => shell.end(),
+  };
+}
+
+/** Returns the command that follows a label in an output. */
+function printed(output: string, label: string): string {
+  const pattern = new RegExp(`${label}: +(kvraft .*)`);
+  expect(output).toMatch(pattern);
+  return pattern.exec(output)[1];
+}
+
+const rolesIn = (table: string) => (table.match(/(?<=^\S+:\d+ {2,})\S+/gm) ?? []).sort();
+
+test("the printed commands lead from no arguments to a value that survives a restart", async () => {
+  await using user = newcomer();
+  const steps = await user.run(printed(await user.run("kvraft"), "first server"));
+  const log = await user.start(printed(steps, "Start this server"));
+  expect(log).toContain("created a new, empty database");
+  expect(log).toContain(`ready: data in "${user.directory}/data/server1", console at http://127.0.0.1:8001`);
+  expect(await user.run(printed(steps, "Store a value"))).toBe("OK\n");
+  await user.stop();
+  const failure = await user.run(`${printed(steps, "Read it")} --timeout 300ms; echo $?`);
+  expect(failure).toEndWith("\n3\n");
+  const again = await user.start(printed(failure, "To start a server"));
+  expect(again).not.toContain("empty");
+  expect(await user.run(printed(steps, "Read it"))).toBe("hello\n");
+  expect(await user.run(`echo get greeting | ${printed(again, "connect with")}`)).toBe("hello\n");
+});
+
+test("each dead end names init, and keeps its exit status", async () => {
+  await using user = newcomer();
+  for (const [words, status] of Object.entries({ server: 2, "help server": 0, status: 3, health: 3 }))
+    expect(await user.run(`kvraft ${words}; echo $?`)).toMatch(
+      new RegExp(`kvraft init.*\n${status}\n$`, "s"),
+    );
+  await user.run(printed(await user.run(`kvraft server "it's mine.yml"`), "run"));
+  expect(await user.run(`kvraft server --check-config "it's mine.yml"`)).toBe("OK\n");
+  expect(await user.run("kvraft config example > all.yml; kvraft server --check-config all.yml")).toBe(
+    "OK\n",
+  );
+});
+
+test("short forms start a server, which warns when it is started from another directory", async () => {
+  await using user = newcomer();
+  await user.run("printf 'servers: [localhost]\\nhttp: 8001\\n' > cfg.yml");
+  expect(await user.start("kvraft server cfg.yml")).not.toMatch(/beside| error /);
+  const report = (await user.run("kvraft upgrade status")).replaceAll(/\s+/g, " ");
+  for (const form of ["me: 0", "localhost:5001 in servers", 'http: {listen: "127.0.0.1:8001"}'])
+    expect(report).toContain(`write the long form ${form} before a rollback`);
+  await user.stop();
+  await user.run("mkdir other; cd other");
+  expect(await user.start("kvraft server ../cfg.yml")).toContain(
+    `restart with dataDir: "${user.directory}/data/server1"`,
+  );
+});
+
+test("a member has one row, and a default address has one only if it is a member's", async () => {
+  await using user = newcomer();
+  const serve = (n: number, flags = "") =>
+    user.run(
+      `KVRAFT_SERVERS=localhost:500${n} KVRAFT_DATADIR=d${n} kvraft server --me 0 ${flags} 2> log${n} &`,
+    );
+  const atPrompt = async () =>
+    rolesIn(await user.run("printf 'put a 1\\nstatus\\n' | kvraft repl --timeout 60s"));
+  await serve(1);
+  expect(await atPrompt()).toEqual(["leader"]);
+  expect(await user.run("kvraft scrub; echo $?")).toMatch(/^\S+ +sound .*\n0\n$/);
+  expect(rolesIn(await user.run("kvraft status -e localhost:5001,localhost:5002"))).toEqual([
+    "leader",
+    "unreachable",
+  ]);
+  for (const n of [2, 3]) await serve(n, "--join localhost:5001");
+  for (const n of [2, 3])
+    expect(await user.run(`kvraft member add localhost:500${n} --timeout 60s`)).toContain("is a voter now");
+  expect(await atPrompt()).toHaveLength(3);
+  await user.stop();
+  expect(await atPrompt()).toEqual([expect.any(String), expect.any(String), "unreachable"]);
+});
+
+test("a malformed file stores nothing", async () => {
+  await using user = newcomer();
+  await user.run("KVRAFT_SERVERS=localhost:5001 kvraft server --me 0 2> log & kvraft health --wait 60s");
+  await user.run(`{ echo '{'; seq -f '"k%g": 1,' 20000; echo '"a": 1 "b": 2}'; } > a.json; gzip -k a.json`);
+  await user.run(`printf '{"key":"a","value":"1"}\\n{"key":\\n' > a.jsonl`);
+  for (const source of ["a.json", "a.json.gz", "- < a.json", "a.jsonl"]) {
+    expect(await user.run(`kvraft import ${source}; echo $?`)).toMatch(
+      /^kvraft: Cannot import line .*\nkvraft: nothing is stored\n2\n$/,
+    );
+    expect(await user.run("kvraft list --count")).toBe("0\n");
+  }
+});
+
+test("dev --listen advertises its address to etcd's clients", async () => {
+  await using user = newcomer();
+  try {
+    await user.run("kvraft dev --detach --nodes 1 --etcd --listen 127.0.0.7");
+    expect(await user.run("curl -s -d {} http://127.0.0.7:2379/v3/cluster/member/list")).toContain(
+      '"clientURLs":["http://127.0.0.7:2379"]',
+    );
+  } finally {
+    await user.run("kvraft dev --stop");
+  }
+});
