@@ -1,4 +1,4 @@
-## Every setting of a server, with its default. Written by make references.
+## Every setting of a server, with its default. kvraft config example prints this file.
 
 ## Durations are written like 50ms, 5s or 1h30m, or as a number of milliseconds. Sizes are written like 8GB (powers of
 ## 1000), 8GiB or 8Gi (powers of 1024), or as a number of bytes. A path may begin with ~/ for the home directory, but
@@ -12,13 +12,13 @@
 ## release refuses a setting that it does not know, so remove newer ones before a rollback.
 
 ## This server's index in servers, from 0. With hostname, it is the entry whose name or ip is the machine's host name.
-## Default: none; it is required.
+## Default: 0 with one server; required with more.
 me: 0
 
 ## All servers, at most 15, in the same order on each. An entry is host:port, or a mapping with ip (or a host name)
-## and port. It may also have a name for messages and commands, and a peerPort that only members use. Default: none;
-## it is required.
-servers: ["127.0.0.1:5001", "127.0.0.1:5002", "127.0.0.1:5003"]
+## and port. A missing port is 5001. A mapping may also have a name for messages and commands, and a peerPort that
+## only members use. Default: none; it is required.
+servers: ["127.0.0.1:5001"]
 
 ## The local address for clients. 0.0.0.0:5001 and "[::]:5001" mean all interfaces. Default: this server's ip and
 ## port.
@@ -27,7 +27,8 @@ servers: ["127.0.0.1:5001", "127.0.0.1:5002", "127.0.0.1:5003"]
 ## The local address for members, or a list of them. Default: this server's ip and peerPort.
 # peerListen:
 
-## The port for health checks, metrics, the JSON API and the console (docs/http.md).
+## The port for health checks, metrics, the JSON API and the console (docs/http.md). The short form http: 8001 listens
+## on loopback, and http: HOST:PORT on that address.
 # http:
 ##   The address, such as 127.0.0.1:8001. Default: no HTTP port.
 #   listen:
@@ -38,7 +39,8 @@ servers: ["127.0.0.1:5001", "127.0.0.1:5002", "127.0.0.1:5003"]
 ##   The most client connections. By default, ulimit -n and the memory decide.
 #   connections: 1000000
 
-## The port for etcd's API (docs/etcd.md). It uses the setting tls.
+## The port for etcd's API (docs/etcd.md). It uses the setting tls. The short form etcd: 2379 listens on loopback, and
+## etcd: HOST:PORT on that address.
 # etcd:
 ##   An address such as 127.0.0.1:2379, or URLs with http, https, unix or unixs. Only https and unixs use tls then.
 ##   Default: no etcd port.
