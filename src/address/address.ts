@@ -12,6 +12,9 @@ export interface Address {
   readonly port: number;
 }
 
+/** The port of a server whose address names none. */
+export const defaultServerPort = 5001;
+
 /**
  * Parses `host:port`, or returns undefined if the text is invalid. Normalizes the host with `canonicalHost`, but does no DNS
  * lookup.

@@ -152,8 +152,6 @@ export interface ClientConfig {
   readonly tls?: ClientTlsConfig;
 }
 
-/** The port of a server whose address names none. */
-export const defaultServerPort = 5001;
 export const defaultTimeoutMs = 5_000;
 /** The maximum size of a configuration file in bytes. The longest list of servers needs less than 1% of this. */
 export const configBytesMax = 1024 * 1024;

@@ -3,9 +3,10 @@ import { formatSetting, type Setting } from "./setting.ts";
 import { serverSettings } from "./settings.ts";
 
 export const settingSyntax = [
-  "Durations are written like 50ms, 5s or 1h30m, or as a number of milliseconds. Sizes are written like 8GB (powers of 1000), " +
-    "8GiB or 8Gi (powers of 1024), or as a number of bytes. A path may begin with ~/ for the home directory, but variables " +
-    'such as $HOME are not expanded. An address to listen on such as ":8001" means 0.0.0.0:8001.',
+  "Durations are written like 50ms, 5s or 1h30m, or as a number of milliseconds. Sizes are written like 8GB " +
+    "(powers of 1000), 8GiB or 8Gi (powers of 1024), or as a number of bytes. A path may begin with ~/ " +
+    "for the home directory, but variables such as $HOME are not expanded. " +
+    'An address to listen on such as ":8001" means 0.0.0.0:8001.',
   "Each setting is also an environment variable: KVRAFT_ and its path in capitals, such as KVRAFT_DATADIR, " +
     "KVRAFT_LIMITS_KEYBYTES, KVRAFT_SERVERS_0_PORT or KVRAFT_SERVERS=db1:5001,db2:5001,db3:5001. A variable overrides the " +
     "file, and a flag overrides both. With KVRAFT_SERVERS and KVRAFT_ME, a server needs no file.",

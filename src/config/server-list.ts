@@ -1,5 +1,5 @@
-import { formatAddress, parseAddress, placeOf, splitServers } from "../address/address.ts";
-import { defaultServerPort, type ListedServer, peerAddressOf, serversMax } from "./config.ts";
+import { defaultServerPort, formatAddress, parseAddress, placeOf, splitServers } from "../address/address.ts";
+import { type ListedServer, peerAddressOf, serversMax } from "./config.ts";
 import { readHost, readName, readPort } from "./scalars.ts";
 import { type Located, type Mapping, show, withMapping } from "./yaml-mapping.ts";
 

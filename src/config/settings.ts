@@ -5,11 +5,11 @@
  * their section.
  */
 
+import { defaultServerPort } from "../address/address.ts";
 import { isClientUrl, isSocketUrl, parsePeerUrl } from "../address/member-url.ts";
 import { isEndpoint, isKmsKey, isRegion, wantedEndpoint, wantedKmsKey, wantedRegion } from "../address/s3-address.ts";
 import { defaultKeySeparators } from "../lib/key-separators.ts";
 import { defaultTlsRules } from "../lib/tls-rules.ts";
-import { defaultServerPort } from "./config.ts";
 import { httpConnectionsMin, unlimitedConnections } from "./connections.ts";
 import { readListen, readPunctuation } from "./scalars.ts";
 import { type SettingRows, settingReaders } from "./setting.ts";

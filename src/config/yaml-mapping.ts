@@ -252,12 +252,13 @@ export class Mapping {
     for (const [key, { line }] of this.#values) {
       if (known.includes(key)) continue;
       const near = Object.hasOwn(otherNames, key) ? otherNames[key] : suggest(key, known);
-      const hint = near === undefined ? "" : ` (did you mean ${near}?)`;
+      const isListed = known.length <= listedKeysMax;
+      let hint = near === undefined ? "" : ` (did you mean ${near}?)`;
+      if (!isListed) hint ||= ` (the nearest are ${nearestOf(key, known, 3).join(", ")})`;
       const place = this.path === "" ? "" : `${this.path}: `;
-      const wanted =
-        known.length <= listedKeysMax
-          ? `; wanted one of ${known.join(", ")}`
-          : `${hint === "" ? ` (the nearest are ${nearestOf(key, known, 3).join(", ")})` : ""}; "kvraft config example" prints all settings`;
+      const wanted = isListed
+        ? `; wanted one of ${known.join(", ")}`
+        : '; "kvraft config example" prints all settings';
       this.problems.addText(line, `${place}unknown key ${show(key)}${hint}${wanted}`);
     }
   }

@@ -186,9 +186,10 @@ export class FeatureLevelRaiser {
     const { machine, driver, log, identity } = this.#replica;
     if (machine.featureLevel === this.#told) return;
     this.#told = machine.featureLevel;
+    const line = `The cluster has level ${machine.featureLevel} now`;
     // The first log entries already contain the level with which the cluster was founded.
-    if (machine.featureLevel <= foundingLevel(identity)) return;
-    log("info", `The cluster has level ${machine.featureLevel} now: older servers cannot join it any more`);
+    if (machine.featureLevel <= foundingLevel(identity)) return log("info", line);
+    log("info", `${line}: older servers cannot join it any more`);
     // Flush the store, so that the new feature level is on disk. An older kvraft release then sees the level, and refuses to
     // start on this data directory.
     driver.sealUpTo(driver.applied.index);

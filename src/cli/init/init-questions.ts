@@ -1,5 +1,11 @@
-import { type Address, parseAddress, parseFindableAddress, placeOf } from "../../address/address.ts";
-import { defaultServerPort, serversMax } from "../../config/config.ts";
+import {
+  type Address,
+  defaultServerPort,
+  parseAddress,
+  parseFindableAddress,
+  placeOf,
+} from "../../address/address.ts";
+import { serversMax } from "../../config/config.ts";
 import { byHostName, placesOfHost } from "../../config/own-place.ts";
 
 /** A question that `kvraft init` asks. The user can also give the answer on the command line, with `flag`. */
@@ -18,7 +24,9 @@ const defaultHttpPort = 8001;
 
 export const serversQuestion: Question<Address[]> = {
   flag: "servers",
-  text: "Which servers form the cluster? Press Enter for one server on this machine,\nor list them in the same order on each machine, such as db1,db2,db3.",
+  text:
+    "Which servers form the cluster? Press Enter for one server on this machine,\n" +
+    "or list them in the same order on each machine, such as db1,db2,db3.",
   proposal: "127.0.0.1",
   wanted: `1 to ${serversMax} different servers as HOST or HOST:PORT, with commas between them`,
   parse: (text) => {

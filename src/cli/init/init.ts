@@ -3,12 +3,13 @@ import { hostname } from "node:os";
 import { dirname, resolve } from "node:path";
 import {
   type Address,
+  defaultServerPort,
   formatAddress,
   isLoopbackAddress,
   parseAddress,
   placeOf,
 } from "../../address/address.ts";
-import { defaultDataDir, defaultServerPort } from "../../config/config.ts";
+import { defaultDataDir } from "../../config/config.ts";
 import { GivenSettings } from "../../config/given-settings.ts";
 import { parseServerConfig } from "../../config/server-config.ts";
 import { toUtf8 } from "../../lib/bytes.ts";
@@ -183,7 +184,8 @@ async function writeNewFile(path: string, text: string, mode?: number): Promise<
 function nextSteps(path: string, { servers, rejoin, http, etcd }: Answers): string {
   const endpoints = `-e ${shellWord(servers.map(formatAddress).join(","))}`;
   const isLocal = [servers, http === "off" ? [] : http, etcd ?? []].flat().every(isLoopbackAddress);
-  const access = `Anybody ${isLocal ? "on this machine" : "who reaches the port"} can read and write, until you set up TLS and users.`;
+  const who = isLocal ? "on this machine" : "who reaches the port";
+  const access = `Anybody ${who} can read and write, until you set up TLS and users.`;
   const flag = placeOf(servers[0]!) === `127.0.0.1:${defaultServerPort}` ? "" : ` ${endpoints}`;
   if (servers.length === 1 && !rejoin)
     return [

@@ -104,6 +104,7 @@ export async function readServerFile(context: Context, path: string): Promise<st
   if (content !== undefined) return configText(content, path);
   throw new KvraftError(
     "NOT_FOUND",
-    `Cannot read the configuration ${JSON.stringify(path)}: there is no such file; to write one, run: kvraft init ${shellPath(path)}`,
+    `Cannot read the configuration ${JSON.stringify(path)}: there is no such file; ` +
+      `to write one, run: kvraft init ${shellPath(path)}`,
   );
 }

@@ -18,7 +18,8 @@ export function directoryWarnings({ path, generate }: ServerSource, { dataDir }:
   if (existsSync(dataDir) || !existsSync(beside)) return [];
   return [
     `The data directory ${JSON.stringify(resolve(dataDir))} is new, but another one exists beside the configuration. ` +
-      `A relative dataDir depends on the working directory. To use the existing data, restart with dataDir: ${JSON.stringify(beside)}`,
+      "A relative dataDir depends on the working directory. " +
+      `To use the existing data, restart with dataDir: ${JSON.stringify(beside)}`,
   ];
 }
 

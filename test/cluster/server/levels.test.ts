@@ -135,7 +135,8 @@ test("a member that is not connected, or levelMax, holds the level back", async 
 
 test("a learner that is too old holds the level back, and one that comes too late is refused", async () => {
   const world = await started([testLevel], { ...small });
-  await world.until(() => world.machines[0]!.lines.includes(rise), "the level rises");
+  const founded = `The cluster has level ${testLevel} now`;
+  await world.until(() => world.machines[0]!.lines.includes(founded), "the level rises");
   const late = world.add();
   late.join(world.machines[0]!);
   await world.until(() => late.failure !== undefined, "it is refused");

@@ -43,7 +43,8 @@ test("status, health, the log and the console name the slow disk of a follower",
   await using browser = await launchBrowser();
   const page = await browser.newPage();
   await page.goto(`http://${addresses[0]}/#cluster`);
-  const row = page.locator("tr").filter({ hasText: new RegExp(`Slow${sentence}`) });
-  expect(await row.textContent()).toContain(cluster.address(sick));
+  await page.locator("tr", { hasText: cluster.address(sick) }).getByText("Slow").waitFor();
+  const note = page.locator("li").filter({ hasText: new RegExp(sentence) });
+  expect(await note.textContent()).toContain(cluster.address(sick));
   expect(await flawsOf(page)).toEqual([]);
 });
