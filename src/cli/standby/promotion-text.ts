@@ -53,7 +53,7 @@ export function doneText(before: PromotionPlan, after: PromotionPlan, isForced: 
     `promoted: this cluster is the primary, at revision ${after.revision}`,
     ...(isForced
       ? [
-          "Stop all servers of the old site now, also paused ones, and keep them from restarting: they may still serve clients.",
+          "Stop all servers of the old site now, also paused ones, and keep them stopped: they may still serve clients.",
         ]
       : []),
     `Lead all clients here. ${next}`,

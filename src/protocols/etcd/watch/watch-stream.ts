@@ -27,7 +27,7 @@ const askAgainMs = 20;
 const createAgainMs = 100;
 /** After a refusal, a client has this many ms to close its stream, or to create another watch. */
 const unusedMs = 1_000;
-/** The failures that a resumed watch would meet again after its creation. Clients resume after Unavailable, and would loop. */
+/** The failures that a resumed watch would meet again after `created`. Clients resume after Unavailable, and would loop. */
 const finalCodes: Partial<Record<Status, number>> = {
   ErrTooLarge: code.resourceExhausted,
   ErrLevelDB: code.dataLoss,

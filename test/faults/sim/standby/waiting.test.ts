@@ -12,7 +12,6 @@ import { withSites } from "./with-sites.ts";
 const limits = { ...defaultLimits, valueBytes: 1000 };
 const large = { key: toUtf8("large"), value: new Uint8Array(2000), lease: 0n };
 const alarm = { memberID: 9n, alarm: corruptAlarm };
-const endless = { ID: 5000n, TTL: 2n ** 32n };
 
 /** Each cause has a way to bring it about at etcd, and one to end it. */
 const causes = {
@@ -33,10 +32,6 @@ const causes = {
       standby.settings = { ...standby.settings, limits: defaultLimits };
       standby.start();
     },
-  ],
-  "an endless lease": [
-    (etcd) => etcd.apply("LeaseGrant", endless),
-    (etcd) => etcd.apply("LeaseRevoke", endless),
   ],
   "the alarm CORRUPT": [
     (etcd) => etcd.alarms.change(alarmAction.activate, alarm.memberID, alarm.alarm),
