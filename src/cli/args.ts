@@ -1,11 +1,11 @@
 import { timeoutRangeMs } from "../config/config.ts";
 import { suggest } from "../config/suggest.ts";
 import { formatDuration, parseDuration } from "../config/units.ts";
-import { nodeUtil } from "../env/node-modules.ts";
 import { KvraftError } from "../lib/error.ts";
 import { briefly } from "../lib/text.ts";
 import { tlsFlags, tlsOfFlags } from "./cert/tls-flags.ts";
 import type { Call, Encoding, Flag, Settings, Syntax } from "./context.ts";
+import { tokensOf } from "./flag-tokens.ts";
 import { etcdctlFlags, foreignFlags, hintForCommand } from "./manual/suggestions.ts";
 
 /** The flags that every command takes. They may come before or after the name of the command. */
@@ -258,73 +258,23 @@ function tokenize(
   args: readonly string[],
   all: readonly Flag[],
 ): { positionals: string[]; given: GivenFlag[]; beforeDashes: number; flagProgram?: string[] } {
-  if (!args.some((text) => text.startsWith("-")))
-    return { positionals: [...args], given: [], beforeDashes: Number.POSITIVE_INFINITY };
-  const options = Object.fromEntries(
-    all.map(({ name, short, value }) => [
-      name,
-      {
-        type: value === undefined ? "boolean" : "string",
-        ...(short === undefined ? {} : { short }),
-      } as const,
-    ]),
-  );
-  const { tokens } = nodeUtil().parseArgs({
-    args: args.map(standInFor),
-    options,
-    strict: false,
-    allowPositionals: true,
-    tokens: true,
-  });
   const positionals: string[] = [];
   const given: GivenFlag[] = [];
   let beforeDashes = Number.POSITIVE_INFINITY;
-  for (const token of tokens) {
-    if (
-      token.kind === "option" &&
-      all.some(({ name, takesProgram }) => takesProgram && name === token.name)
-    ) {
-      const words = [
-        ...(token.inlineValue ? [flagValueOf(args, token)!] : []),
-        ...args.slice(token.index + 1),
-      ];
+  for (const token of tokensOf(args, all)) {
+    if (token.kind === "dashes") beforeDashes = positionals.length;
+    if (token.kind === "positional") positionals.push(args[token.index]!);
+    if (token.kind !== "flag") continue;
+    const { name, raw, value, isInline } = token;
+    if (all.some((flag) => flag.takesProgram && flag.name === name)) {
+      const words = [...(isInline ? [value!] : []), ...args.slice(token.index + 1)];
       const flagProgram = words[0] === "--" ? words.slice(1) : words;
-      given.push({ name: token.name, raw: token.rawName, value: flagProgram[0], isInline: false });
+      given.push({ name, raw, value: flagProgram[0], isInline: false });
       return { positionals, given, beforeDashes, flagProgram };
     }
-    if (token.kind === "option-terminator") beforeDashes = positionals.length;
-    if (token.kind === "positional") positionals.push(args[token.index]!);
-    if (token.kind === "option")
-      given.push({
-        name: token.name,
-        raw: token.rawName,
-        value: flagValueOf(args, token),
-        isInline: token.inlineValue ?? false,
-      });
+    given.push({ name, raw, value, isInline });
   }
   return { positionals, given, beforeDashes };
-}
-
-/**
- * Returns the placeholder that `parseArgs` gets instead of `argument`. `parseArgs` takes each character after a single dash
- * for a flag: it would mistake -12 for -1 and -2, and make millions of flags of a long word.
- */
-function standInFor(argument: string): string {
-  if (/^-\.?\d/.test(argument)) return "0";
-  return /^-[^-]/.test(argument) ? argument.slice(0, 8) : argument;
-}
-
-/** Returns the whole value of a flag, of which `parseArgs` may have seen only a stand-in. */
-function flagValueOf(
-  args: readonly string[],
-  {
-    index,
-    value,
-    inlineValue,
-  }: { index: number; value: string | undefined; inlineValue: boolean | undefined },
-): string | undefined {
-  if (value === undefined) return undefined;
-  return inlineValue ? value + args[index]!.slice(standInFor(args[index]!).length) : args[index + 1];
 }
 
 /** Tells how to pass an argument that looks like a flag. Returns "" if the command takes no such arguments. */

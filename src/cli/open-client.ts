@@ -17,7 +17,9 @@ export function openClient(
     };
     return env.net.connect(host, port, noted, failed);
   };
-  return makeKVClient(clientEndsOf(servers, { ...env, net: { connect } }), {
+  const own = { ...env, net: { connect } };
+  return makeKVClient(clientEndsOf(servers, own), {
+    env: own,
     ...options,
     timeoutMs,
     // A command typed by hand fails at once if no server listens. A script waits, as its servers may still be starting.

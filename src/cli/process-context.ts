@@ -5,6 +5,7 @@ import {
   readGivenFile,
   readGivenValue,
 } from "../env/disk/read-given-file.ts";
+import { codeOf } from "../env/error-code.ts";
 import { nodeFs } from "../env/node-modules.ts";
 import type { Bytes } from "../lib/bytes.ts";
 import type { Context, Input } from "./context.ts";
@@ -25,7 +26,9 @@ export function processContext({ exitsSoon = false } = {}): Omit<Context, "stdou
     environment: { ...Object.fromEntries(own), XDG_CONFIG_HOME, XDG_STATE_HOME, VISUAL, EDITOR },
     homeDir: homeDirectory(),
     readFile: async (path, bytesMax, pipeWaitMs) =>
-      pipeWaitMs === undefined ? readGivenFile(path, bytesMax) : readGivenValue(path, bytesMax, pipeWaitMs),
+      pipeWaitMs === undefined
+        ? await readWithBun(path, bytesMax)
+        : readGivenValue(path, bytesMax, pipeWaitMs),
     openFile: (path) => {
       const file = openGivenFile(path);
       return file && { bytes: file.bytes, chunks: givenFileChunks(path, file) };
@@ -40,6 +43,19 @@ export function processContext({ exitsSoon = false } = {}): Omit<Context, "stdou
         process.kill(process.pid, status === exitStatus.interrupted ? "SIGINT" : "SIGTERM"),
       ),
   };
+}
+
+/** Like `readGivenFile`. A missing or an ordinary file needs no node:fs, which takes an eighth of the time of a `get`. */
+async function readWithBun(path: string, bytesMax: number): Promise<Bytes | undefined> {
+  try {
+    // Bun would take a path such as s3://name for a URL.
+    const file = Bun.file(path.startsWith("/") ? path : `./${path}`);
+    const found = await file.stat();
+    if (found.isFile() && found.size > 0 && found.size <= bytesMax) return await file.bytes();
+  } catch (error) {
+    if (codeOf(error) === "ENOENT") return undefined;
+  }
+  return readGivenFile(path, bytesMax);
 }
 
 /**

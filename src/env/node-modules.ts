@@ -20,5 +20,4 @@ export const nodePath = atFirstUse<typeof import("node:path")>("node:path");
 export const nodePerfHooks = atFirstUse<typeof import("node:perf_hooks")>("node:perf_hooks");
 export const nodeTimers = atFirstUse<typeof import("node:timers")>("node:timers");
 export const nodeTls = atFirstUse<typeof import("node:tls")>("node:tls");
-export const nodeUtil = atFirstUse<typeof import("node:util")>("node:util");
 export const nodeZlib = atFirstUse<typeof import("node:zlib")>("node:zlib");

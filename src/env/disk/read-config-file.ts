@@ -18,7 +18,7 @@ export function readConfigFile(path: string, bytesMax: number): string {
 /** The directory for which `~` stands in a configuration. Empty for a user who has none. */
 export function homeDirectory(): string {
   try {
-    return nodeOs().homedir();
+    return (process.platform !== "win32" && process.env["HOME"]) || nodeOs().homedir();
   } catch {
     return "";
   }
