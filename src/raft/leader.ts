@@ -255,6 +255,10 @@ export class Leader {
     this.#reads.add(context);
   }
 
+  get hasReads(): boolean {
+    return this.#reads.isUnderWay || this.#reads.hasWaiting;
+  }
+
   takeReads(): readonly ReadIndexState[] {
     return this.#reads.take();
   }

@@ -377,10 +377,10 @@ export class Raft {
     return this.#leadership?.isTransferring === true;
   }
 
-  /** Whether there is a leader, and this node has nothing to write, commit, apply or hand over. */
-  get isIdle(): boolean {
-    if (this.#leader === undefined || this.#write.current !== undefined || this.isTransferring) return false;
-    return this.#log.applied === this.#log.lastIndex;
+  /** Whether this node has something to write, commit or apply, or a read to confirm. */
+  get isBusy(): boolean {
+    if (this.#write.current !== undefined || this.#hardStateChanged) return true;
+    return this.#log.applied !== this.#log.lastIndex || this.#leadership?.hasReads === true;
   }
 
   /** The configuration in force, committed or not. */

@@ -96,6 +96,8 @@ export interface Answerer extends Pick<DriverOwner, "iterationBegins" | "iterati
    * read index.
    */
   readable(context: number): void;
+  /** Called when a resting node has woken. Other periodic work that is nearly due can share this wake. */
+  woke(): void;
 }
 
 export interface DriverOptions {
@@ -108,6 +110,7 @@ export interface DriverOptions {
   readonly tickMs: number;
   /** An idle node wakes only once for this many ticks; see `Ticker`. */
   readonly restTicks: number;
+  readonly heartbeatMs: number;
   /** A node that avoids leading campaigns only after it has known no leader for this many ms. */
   readonly leaderlessMsMax: number;
   /**
@@ -241,9 +244,15 @@ export class Driver {
       clock: options.clock,
       tickMs: options.tickMs,
       restTicks: options.restTicks,
-      woke: (lateMs) => this.meter.loopDelay.add(lateMs),
+      isBusy: () => this.#raft.isBusy,
+      expectsHeartbeats: () =>
+        !this.#raft.isLeader && options.heartbeatMs <= options.restTicks * options.tickMs,
+      woke: (lateMs) => {
+        this.meter.loopDelay.add(lateMs);
+        if (this.isResting) this.#answerer.woke();
+      },
       overslept: (ticks) => this.#raft.overslept(ticks),
-      tick: () => this.#tick(),
+      tick: (count) => this.#tick(count),
     });
     this.schedule();
   }
@@ -277,7 +286,10 @@ export class Driver {
   /** Passes a received message to Raft. Returns an error if the message violates the protocol. */
   step(message: RaftMessage): InvalidMessage | undefined {
     if (this.#isStopped) return undefined;
-    if (message.kind !== "heartbeat" && message.kind !== "heartbeat-reply") this.#ticker.wake();
+    if (message.term !== this.#raft.term || !isRoutine(message)) this.#ticker.wake();
+    else if (message.from === this.#raft.leader) this.#ticker.heardLeader();
+    // A tick may have met an error of the disk.
+    if (this.#isStopped) return undefined;
     let problem: InvalidMessage | undefined;
     this.#guard(() => {
       problem = this.#raft.step(message);
@@ -373,7 +385,6 @@ export class Driver {
   }
 
   readIndex(context: number): boolean {
-    this.#ticker.wake();
     return this.#raft.readIndex(context).ok;
   }
 
@@ -453,28 +464,33 @@ export class Driver {
       this.#answerReads();
       this.#owner.iterationEnds();
       this.#answerer.iterationEnds();
-      if (!this.#isIdle) this.#ticker.wake();
+      if (this.#needsEachTick) this.#ticker.wake();
     });
   };
 
-  get #isIdle(): boolean {
-    const { tickMs, restTicks } = this.#options;
-    if (!this.#raft.isIdle || this.#isInstalling || this.#isRetired || this.#taken.length > 0) return false;
-    return !this.#owner.isDueWithin(restTicks * tickMs);
+  get #needsEachTick(): boolean {
+    const { raft, tickMs, restTicks } = this.#options;
+    if (raft.leader === undefined || raft.isTransferring) return true;
+    if (this.#isInstalling || this.#isRetired || this.#taken.length > 0) return true;
+    // Ticks measure the writes of a slow disk, and pace the entries for a store that is behind.
+    if (raft.isBusy && (raft.writeTicks > 1 || this.isUnderPressure)) return true;
+    return this.#owner.isDueWithin(restTicks * tickMs);
   }
 
-  #tick(): void {
+  #tick(count: number): void {
     this.#pressedBytes = 0;
     this.#guard(() => {
-      if (this.#isRetired || this.avoidsLeading) this.#avoidLeading();
-      else this.#checkStore();
-      this.#raft.reportFullDisk(this.#options.persister.waitsForSpace);
-      this.#raft.tick();
-      this.#checkWriteRate();
+      for (let done = 0; done < count; done++) {
+        if (this.#isRetired || this.avoidsLeading) this.#avoidLeading();
+        else this.#checkStore();
+        this.#raft.reportFullDisk(this.#options.persister.waitsForSpace);
+        this.#raft.tick();
+        this.#checkWriteRate();
+        // A retired node (one with a corrupt store) keeps its whole log: it sends no snapshot, so a lagging voter can catch
+        // up with it only from the log.
+        if (!this.#isInstalling && !this.#isRetired) this.#options.compaction.tick();
+      }
       this.#evictEntries();
-      // A retired node (one with a corrupt store) keeps its whole log: it sends no snapshot, so a lagging voter can catch up
-      // with it only from the log.
-      if (!this.#isInstalling && !this.#isRetired) this.#options.compaction.tick();
     });
     this.schedule();
   }
@@ -758,4 +774,12 @@ export class Driver {
     const cause = error instanceof KvraftError ? error : new KvraftError("IO_ERROR", messageOf(error));
     this.#owner.failed(cause);
   }
+}
+
+/** Whether members send such a message while they are in step. */
+function isRoutine(message: RaftMessage): boolean {
+  if (message.kind === "append-entries-reply") return message.accepted;
+  return (
+    message.kind === "append-entries" || message.kind === "heartbeat" || message.kind === "heartbeat-reply"
+  );
 }

@@ -362,6 +362,7 @@ export class Replica extends MemberContext {
         compaction: this.#makeCompaction(),
         tickMs: this.config.timings.tickMs,
         restTicks: restTicksOf(this.config.timings),
+        heartbeatMs: this.config.timings.heartbeatMs,
         leaderlessMsMax: 4 * this.config.timings.electionMaxMs,
         cannotAppend: () => this.space.cannotAppend,
         get unsealedBytesMax() {

@@ -1,21 +1,28 @@
 import type { Timings } from "../config/config.ts";
 import type { Clock, Timer } from "../env/clock.ts";
+import { coalescedMs } from "../env/tasks/coalescing.ts";
 
 /** A node begins to rest after this many ticks in which it was not woken. */
 const restAfterTicks = 50;
 /** A timer that is late by more than this many ticks shows that the process may have been suspended. */
 const lateTicksMax = 2;
+/** A resting follower runs its ticks at the first message after this part of `restTicks`. */
+const earliestPart = 0.75;
 
 export interface TickerOptions {
   readonly clock: Clock;
   readonly tickMs: number;
   /** While the node rests, it wakes once for this many ticks. */
   readonly restTicks: number;
+  /** Whether a write or a read is under way. Its time is measured in ticks, so it must not get those that passed before. */
+  readonly isBusy: () => boolean;
+  /** Whether a leader's heartbeat arrives once in `restTicks`. */
+  readonly expectsHeartbeats: () => boolean;
   /** Called first at each wake, with the ms by which it is late. */
   readonly woke: (lateMs: number) => void;
   /** Called if the process may have been suspended, with the ticks since the last wake. */
   readonly overslept: (ticks: number) => void;
-  readonly tick: () => void;
+  readonly tick: (count: number) => void;
 }
 
 /**
@@ -27,17 +34,23 @@ export function restTicksOf({ tickMs, heartbeatMs, electionMinMs }: Timings): nu
 }
 
 /**
- * Makes the ticks of a node. Waking a process costs more than the work of an idle tick, so a node that has nothing to do
- * rests: it wakes less often, and runs several ticks each time.
+ * Makes the ticks of a node. Waking a process costs more than the work of an idle tick, so a node with little to do
+ * rests: it wakes less often, and runs several ticks each time. Requests that end between two wakes do not end the rest.
+ *
+ * A resting follower is woken by heartbeats anyway, and runs its ticks then. Its timer fires only if a heartbeat is
+ * missing, and ends the rest, so that an election is timed by single ticks.
  */
 export class Ticker {
   readonly #options: TickerOptions;
   #timer: Timer | undefined;
   #isStopped = false;
   #tickedAtMs = 0;
-  /** How many ticks the next wake runs. */
+  #heardAtMs = 0;
+  /** After how many ticks the timer fires. */
   #stride = 1;
   #idleTicks = 0;
+  /** If the last wake found the node busy: the ticks that it has postponed for that. */
+  #postponedTicks: number | undefined;
 
   constructor(options: TickerOptions) {
     this.#options = options;
@@ -69,17 +82,36 @@ export class Ticker {
     if (!isDue) this.#sleep();
   }
 
+  /** Call this before Raft gets a message of the leader. */
+  heardLeader(): void {
+    const { clock, tickMs, restTicks, isBusy, woke, tick } = this.#options;
+    this.#heardAtMs = clock.monotonicMs();
+    if (!this.#awaitsHeartbeat) return;
+    const passedTicks = (this.#heardAtMs - this.#tickedAtMs) / tickMs;
+    if (passedTicks < earliestPart * restTicks || passedTicks >= this.#stride || isBusy()) return;
+    woke(0);
+    this.#sleep();
+    tick(Math.floor(passedTicks));
+  }
+
   stop(): void {
     this.#isStopped = true;
     this.#timer?.cancel();
   }
 
+  get #awaitsHeartbeat(): boolean {
+    return this.#stride > this.#options.restTicks;
+  }
+
   #sleep(): void {
-    const { clock, tickMs, restTicks } = this.#options;
+    const { clock, tickMs, restTicks, expectsHeartbeats } = this.#options;
     this.#timer?.cancel();
-    this.#stride = this.#idleTicks < restAfterTicks ? 1 : restTicks;
+    if (this.#idleTicks < restAfterTicks || this.#postponedTicks !== undefined) this.#stride = 1;
+    else this.#stride = restTicks > 1 && expectsHeartbeats() ? 2 * restTicks : restTicks;
     this.#tickedAtMs = clock.monotonicMs();
-    this.#timer = clock.after(this.#stride * tickMs, this.#wake);
+    const sleepMs = this.#stride * tickMs;
+    const isPeriodic = this.isResting && !this.#awaitsHeartbeat;
+    this.#timer = clock.after(isPeriodic ? coalescedMs(clock, sleepMs) : sleepMs, this.#wake);
   }
 
   /**
@@ -100,10 +132,18 @@ export class Ticker {
   /** Runs the ticks that were planned, even if more are overdue. */
   #tick(): void {
     if (this.#isStopped) return;
-    // Run only one tick if work arrived during the idle sleep, or that work would seem to have taken the whole sleep.
-    const count = this.#idleTicks === 0 ? 1 : this.#stride;
+    const { clock, tickMs, restTicks, expectsHeartbeats, tick } = this.#options;
+    const isBusy = this.#options.isBusy();
+    if (isBusy && this.#postponedTicks !== undefined) this.#idleTicks = 0;
+    // Run only one tick if work arrived during the sleep, or that work would seem to have taken the whole sleep.
+    let dueTicks = this.#idleTicks === 0 ? 1 : this.#stride + (this.#postponedTicks ?? 0);
+    const silentTicks = Math.floor((clock.monotonicMs() - this.#heardAtMs) / tickMs);
+    if (this.#awaitsHeartbeat) dueTicks = Math.max(1, Math.min(dueTicks, silentTicks));
+    const count = isBusy ? 1 : dueTicks;
+    this.#postponedTicks = isBusy ? dueTicks - count : undefined;
     this.#idleTicks += count;
+    if (silentTicks > restTicks + lateTicksMax && expectsHeartbeats()) this.#idleTicks = 0;
     this.#sleep();
-    for (let done = 0; done < count && !this.#isStopped; done++) this.#options.tick();
+    tick(count);
   }
 }

@@ -2,6 +2,7 @@ import { type Address, formatAddress } from "../address/address.ts";
 import type { Clock, Timer } from "../env/clock.ts";
 import { newPromise } from "../env/new-promise.ts";
 import { Backoff } from "../env/tasks/backoff.ts";
+import { coalescedMs } from "../env/tasks/coalescing.ts";
 import { assert } from "../lib/assert.ts";
 import type { ByteWriter } from "../lib/codec.ts";
 import { KvraftError } from "../lib/error.ts";
@@ -492,7 +493,9 @@ export class ClientEnd {
       if (misses > 0) connection.ping();
       const rests = this.#use !== "used" && misses === 0 && this.#calls.size === 0;
       this.#use = rests ? "resting" : "unused";
-      this.#check = this.#env.clock.after(rests ? unusedCheckMs : checkEveryMs, this.#checkNow);
+      const [{ clock }, pauseMs] = [this.#env, rests ? unusedCheckMs : checkEveryMs];
+      const isPeriodic = this.#options.keepConnected !== undefined && misses <= 1;
+      this.#check = clock.after(isPeriodic ? coalescedMs(clock, pauseMs) : pauseMs, this.#checkNow);
     }
   };
 

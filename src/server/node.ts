@@ -81,6 +81,9 @@ export class Node implements Answerer {
   readonly #options: NodeOptions;
   readonly #garbage: GarbagePacer;
   readonly #ownAddress: OwnAddress;
+  readonly #jobs: Task;
+  /** When the background jobs last ran, and the last batch of the log then. */
+  #ticked = { atMs: 0, lastBatch: 0 };
 
   /** Throws a KvraftError if the Raft log or the store is corrupt, or if they are inconsistent with each other. */
   constructor(options: NodeOptions) {
@@ -127,7 +130,8 @@ export class Node implements Answerer {
       const problem = role.role === "following" ? openPortProblemOf(config, users.meta.isEnabled) : undefined;
       if (problem !== undefined) throw new KvraftError("CONFIG", problem);
       this.#ownAddress.check(members.inForce.list);
-      new Task(scope, () => this.#tick()).run();
+      this.#jobs = new Task(scope, () => this.#tick());
+      this.#jobs.run();
     } catch (error) {
       this.abandon();
       throw error;
@@ -143,6 +147,14 @@ export class Node implements Answerer {
 
   readable(context: number): void {
     if (!this.services.members.readable(context)) this.service.reads.readable(context);
+  }
+
+  woke(): void {
+    const { clock, persister } = this.replica;
+    const { atMs, lastBatch } = this.#ticked;
+    // After a write, the jobs save the peers' progress and measure the disk.
+    const pauseMs = persister.lastBatch === lastBatch ? 0.75 * this.#restMs : jobsEveryMs;
+    if (clock.monotonicMs() - atMs >= pauseMs) clock.soon(() => this.#jobs.run());
   }
 
   iterationBegins(): void {
@@ -261,11 +273,15 @@ export class Node implements Answerer {
     return upgradeReportOf(this.replica);
   }
 
-  /** Returns the pause before the next tick. */
+  get #restMs(): number {
+    return Math.max(jobsEveryMs, Math.min(restingJobsMsMax, this.#options.config.timings.electionMinMs / 5));
+  }
+
+  /** Returns the pause before the next tick. At rest, `woke` usually comes first, which saves a wake of the process. */
   #tick(): number {
-    const { scope, driver } = this.replica;
+    const { scope, driver, clock, persister } = this.replica;
+    this.#ticked = { atMs: clock.monotonicMs(), lastBatch: persister.lastBatch };
     scope.tick();
-    const restMs = Math.min(restingJobsMsMax, this.#options.config.timings.electionMinMs / 5);
-    return driver.isResting ? Math.max(jobsEveryMs, restMs) : jobsEveryMs;
+    return driver.isResting ? 1.25 * this.#restMs : jobsEveryMs;
   }
 }

@@ -60,10 +60,10 @@ const noticedNodesMax = 16;
 /** The delay in ms before this node disconnects a refused process, so that the process can read the reason. */
 const hangUpAfterMs = 100;
 /**
- * The interval, in ticks, at which this node saves to disk the log index that each peer has acknowledged. The saved indexes
- * let it notice if a peer later loses entries. Saving more often would slow down the syncs of the Raft log.
+ * The first tick after this pause saves to disk the log index that each peer has acknowledged. The saved indexes let this
+ * node notice if a peer later loses entries. Saving more often would slow down the syncs of the Raft log.
  */
-const indexEveryTicks = 2;
+const indexPauseMs = 70;
 /**
  * The lowest feature level at which members understand `ask-release`. That message asks a member to ignore all processes of
  * a node except one.
@@ -104,7 +104,7 @@ export class MemberBoots {
   readonly #starts = new Map<NodeId, ProcessStart>();
   #toldProblem: string | undefined;
   #isQuarantined = false;
-  #ticks = 0;
+  #indexSavedAtMs = 0;
   /**
    * The last term in which this node, as leader, compared the members' latest boots (process starts) with the replicated
    * state, and proposed the missing ones. A leader does this at least once per term.
@@ -308,9 +308,12 @@ export class MemberBoots {
     this.#tellProblem();
     // On the leader, propose the members' latest process starts (boots) that the replicated state does not have yet. Do this
     // once per term, and again whenever this node has accepted a new process of a peer (`#isProposalDue`).
-    const { raft } = this.#options;
+    const { raft, clock, directory } = this.#options;
     if (raft.isLeader && (this.#isProposalDue || this.#proposedTerm !== raft.term)) this.#propose();
-    if (++this.#ticks % indexEveryTicks === 0) this.#options.directory.memory.flush();
+    const nowMs = clock.monotonicMs();
+    if (nowMs - this.#indexSavedAtMs < indexPauseMs) return;
+    this.#indexSavedAtMs = nowMs;
+    directory.memory.flush();
   }
 
   // ---- private ----

@@ -17,6 +17,7 @@ import { Persister } from "../../../src/raftlog/persister.ts";
 import { Driver } from "../../../src/replica/driver.ts";
 import { Quota } from "../../../src/replica/space/quota.ts";
 import { isForwarded } from "../../../src/rpc/request.ts";
+import { Node } from "../../../src/server/node.ts";
 import type { IndexRead, Read } from "../../../src/service/caller.ts";
 import { ReadProcessor } from "../../../src/service/read-processor.ts";
 import { SpaceAdmission } from "../../../src/service/space-admission.ts";
@@ -38,6 +39,8 @@ export interface Observer {
   born(raft: Raft): void;
   /** Called before a tick. */
   ticked(raft: Raft): void;
+  /** Called when a node wakes that has skipped ticks. */
+  rested?(raft: Raft): void;
   /** Called before the core gets a message. */
   heard(raft: Raft, message: RaftMessage): void;
   /** Called before the core learns that its write is durable. */
@@ -250,6 +253,13 @@ const nextEvents = EventPages.prototype.next;
 /** Pages of events are even smaller, so that a transaction needs several. */
 EventPages.prototype.next = function (this: EventPages, reader, events, upTo, bytes) {
   return nextEvents.call(this, reader, events, upTo, watcher === undefined ? bytes : pageBytes / 2);
+};
+
+const { woke } = Node.prototype;
+
+Node.prototype.woke = function (this: Node): void {
+  observer()?.rested?.(this.replica.raft);
+  woke.call(this);
 };
 
 const { problemOf } = SpaceAdmission.prototype;

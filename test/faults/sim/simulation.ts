@@ -54,6 +54,7 @@ import { SimOperator } from "./operator.ts";
 import { guestPrefix } from "./permission-checker.ts";
 import type { IncidentKind, Plan } from "./plan.ts";
 import { RaftChecker } from "./raft-checker.ts";
+import { RestChecker } from "./rest-checker.ts";
 import { restoredBase } from "./restored-founders.ts";
 import { SimClient } from "./sim-client.ts";
 import { countsOf, SimEtcdClient } from "./sim-etcd-client.ts";
@@ -121,6 +122,7 @@ export class Simulation implements Observer {
   readonly #prober: LevelProber | undefined;
   readonly #time: TimeChecker;
   readonly #leaderChanges: LeaderChangeChecker;
+  readonly #rests = new RestChecker();
   readonly #stores: StoreChecker;
   readonly #operator: SimOperator;
   /** The state machine of each machine's present process. */
@@ -990,6 +992,11 @@ export class Simulation implements Observer {
     if (machine !== undefined)
       this.#stores.ticked(raft, !hasWorked && machine.weather.storeHeldUntilMs > this.timeline.nowMs);
     this.#raft.ticked(raft);
+    this.#rests.ticked(raft);
+  }
+
+  rested(raft: Raft): void {
+    this.#rests.rested(raft);
   }
 
   heard(raft: Raft, message: RaftMessage): void {

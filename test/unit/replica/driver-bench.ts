@@ -100,6 +100,7 @@ export class Bench {
         compaction: this.#compaction(persister),
         tickMs: 10,
         restTicks: 5,
+        heartbeatMs: 50,
         unsealedBytesMax: 1 << 30,
         cannotAppend: () => false,
       },
@@ -123,6 +124,7 @@ export class Bench {
     this.driver.serve(
       { applied: (id: EntryId, result: Result) => this.events.push(`applied ${id.index} ${result.status}`) },
       {
+        woke: () => {},
         readable: (context) => this.events.push(`readable ${context}`),
         iterationBegins: () => {},
         iterationEnds: () => {

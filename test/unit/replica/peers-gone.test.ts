@@ -117,7 +117,12 @@ test("another node at the address is reported once, and gets no message", () => 
   const { world } = connectedWorld();
   world.net.kill(firstPort);
   const stranger = world.start("00000000000000ff");
-  world.clock.run(atOnceMs);
+  world.clock.run(1);
+  // A handshake takes a random time here. No further dial succeeds meanwhile, so the report comes from the first one.
+  const { connect } = world.net;
+  world.net.connect = () => ({ cancel() {} });
+  world.clock.run(50);
+  world.net.connect = connect;
   expect(world.told).toEqual([gone]);
   expect(world.send()).toBe(false);
   world.clock.run(longMs);

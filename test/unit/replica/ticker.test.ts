@@ -3,7 +3,7 @@ import { shortTimings } from "../../../src/config/defaults.ts";
 import { restTicksOf, Ticker } from "../../../src/replica/ticker.ts";
 import { CostlyClock } from "./driver-bench.ts";
 
-function restingTicker() {
+function restingTicker(node = { isBusy: false, follows: false }) {
   const clock = new CostlyClock();
   const seen = { wakes: 0, ticks: 0, overslept: 0 };
   const ticker = new Ticker({
@@ -12,7 +12,9 @@ function restingTicker() {
     restTicks: 5,
     woke: () => seen.wakes++,
     overslept: (ticks) => (seen.overslept = ticks),
-    tick: () => seen.ticks++,
+    isBusy: () => node.isBusy,
+    expectsHeartbeats: () => node.follows,
+    tick: (count) => (seen.ticks += count),
   });
   clock.run(1000);
   const after = (ms) => {
@@ -62,4 +64,37 @@ test("groups of ticks stay far below the room between a heartbeat and an electio
   expect(restTicksOf(shortTimings)).toBe(5);
   expect(restTicksOf({ ...shortTimings, heartbeatMs: 200 })).toBe(2);
   expect(restTicksOf({ ...shortTimings, heartbeatMs: 290 })).toBe(1);
+});
+
+test("a request that a wake finds under way gets one tick, and the others follow when it has ended", () => {
+  const node = { isBusy: false };
+  const { after } = restingTicker(node);
+  node.isBusy = true;
+  expect(after(50)).toMatchObject({ wakes: 1, ticks: 1 });
+  node.isBusy = false;
+  expect(after(10)).toMatchObject({ wakes: 1, ticks: 5 });
+  expect(after(500)).toMatchObject({ wakes: 10, ticks: 50 });
+});
+
+test("work that lasts ends the rest, and gets no tick that passed before it", () => {
+  const node = { isBusy: false };
+  const { after } = restingTicker(node);
+  node.isBusy = true;
+  expect(after(100)).toMatchObject({ wakes: 6, ticks: 6 });
+  node.isBusy = false;
+  expect(after(100)).toMatchObject({ wakes: 10, ticks: 10 });
+});
+
+test("a resting follower needs no timer while heartbeats come, and counts a silence tick by tick", () => {
+  const { ticker, after } = restingTicker({ isBusy: false, follows: true });
+  const timerWakes = Array.from({ length: 40 }, () => {
+    const { wakes } = after(50);
+    ticker.heardLeader();
+    return wakes;
+  });
+  expect(timerWakes.slice(20)).toEqual(Array(20).fill(0));
+  after(20);
+  ticker.heardLeader();
+  expect(after(100)).toMatchObject({ ticks: 10 });
+  expect(after(2000)).toMatchObject({ wakes: 200, ticks: 200 });
 });
