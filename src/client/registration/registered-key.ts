@@ -14,6 +14,8 @@ import { changeOf } from "../writes/change.ts";
 import { putOf, readRevision, transactionOf } from "../writes/compound-writes.ts";
 
 const repairMsMin = 1000;
+/** The text of an outage varies from attempt to attempt, so a new text with the same code is reported only this often. */
+const reportAgainMs = 60_000;
 
 /** The state and the writes of one registration. */
 export class RegisteredKey {
@@ -33,8 +35,8 @@ export class RegisteredKey {
   /** When the last update has ended. What a check read before then is outdated. */
   #updatedMs = Number.NEGATIVE_INFINITY;
   #confirmedMs = Number.NEGATIVE_INFINITY;
-  /** The code of the reported delay. The program hears of each cause once. */
-  #cause: string | undefined;
+  /** The delay that was last reported, until the key is confirmed. */
+  #delay: { readonly code: string; readonly why: string; readonly atMs: number } | undefined;
 
   constructor(
     core: ClientCore,
@@ -55,7 +57,7 @@ export class RegisteredKey {
 
   get isRegistered(): boolean {
     return (
-      !this.scope.isClosed && this.#cause === undefined && this.#nowMs() < this.#confirmedMs + this.ttlMs
+      !this.scope.isClosed && this.#delay === undefined && this.#nowMs() < this.#confirmedMs + this.ttlMs
     );
   }
 
@@ -106,24 +108,21 @@ export class RegisteredKey {
     await new Leases(this.#core).revoke(this.lease, options);
   }
 
-  delay(cause: string, why: string): void {
-    this.#setCause(
-      cause,
-      `The registration of ${shown(fromUtf8(this.key))} is delayed, and will be retried: ${why}`,
-    );
+  delay(code: string, why: string): void {
+    const [last, atMs] = [this.#delay, this.#nowMs()];
+    const isKnown = last?.code === code && (last.why === why || atMs < last.atMs + reportAgainMs);
+    if (isKnown || this.scope.isClosed) return;
+    this.#delay = { code, why, atMs };
+    this.#report(`The registration of ${shown(fromUtf8(this.key))} is delayed, and will be retried: ${why}`);
   }
 
   #confirm(isOwn: boolean): void {
     if (!isOwn)
       return this.delay("Taken", "another program has written the key; give each process a key of its own");
     this.#confirmedMs = this.#nowMs();
-    this.#setCause(undefined, undefined);
-  }
-
-  #setCause(cause: string | undefined, reason: string | undefined): void {
-    if (cause === this.#cause || this.scope.isClosed) return;
-    this.#cause = cause;
-    this.#report(reason);
+    if (this.#delay === undefined || this.scope.isClosed) return;
+    this.#delay = undefined;
+    this.#report(undefined);
   }
 
   /** Writes the newest value if the key is missing or has this lease, and resolves with whether it did so. */

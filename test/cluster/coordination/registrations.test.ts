@@ -127,3 +127,22 @@ test(
     expect(await client.put("next", "")).toBe(revision + 1);
   }),
 );
+
+test(
+  "a lasting delay is reported again when its reason has changed",
+  onStage(async ({ world, program, sleep }) => {
+    const service = await program();
+    const me = await register(service.client, "a", "1");
+    world.machines[0].crash();
+    await sleep(6000);
+    world.machines[0].disk = world.add().disk;
+    world.machines[0].start();
+    await sleep(5000);
+    service.pausedMs += 60_000;
+    await sleep(6000);
+    expect(me.delays).toEqual([
+      expect.stringContaining("Cannot reach"),
+      expect.stringContaining("This is cluster"),
+    ]);
+  }),
+);

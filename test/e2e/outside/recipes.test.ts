@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
-import { mkdirSync, readFileSync, symlinkSync } from "node:fs";
+import { mkdirSync, readFileSync, rmSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { binary, cleanEnvironment } from "../binary.ts";
 import { Cluster } from "../cluster.ts";
@@ -139,7 +139,7 @@ describe.each(Object.entries(ways))("with %s", (_, commandOf) => {
   });
 });
 
-test("all recipes, and lease renew --keep-alive, outlast an outage that is longer than their TTL", async () => {
+test("the recipes and lease renew --keep-alive outlast a long outage, and a restore ends the services", async () => {
   const { cluster, client, start } = await siteOf((name) => (name === "kvraft" ? [binary] : ways.node(name)));
   await client.putJson("flags/checkout", { percent: 100 });
   const [flags, instance, leader, worker] = services.map((name) => start(name));
@@ -166,7 +166,16 @@ test("all recipes, and lease renew --keep-alive, outlast an outage that is longe
   await until("a TTL has passed", async () => (await client.get("a TTL has passed")) === undefined);
   expect(await client.scan({ prefix: "services/" }).toArray()).toEqual(registered);
   expect(await client.leases.show(lease)).toBeDefined();
-  for (const each of [flags, instance, leader, worker]) await each.stop();
+  for (const each of [leader, worker]) await each.stop();
+
+  // A restored cluster has a new id, which only a restarted program accepts.
+  const backup = join(cluster.directory, "backup.kvraft");
+  await run([binary, "snapshot", "save", backup, "-e", cluster.endpoints], cluster.directory);
+  await cluster.stop(0);
+  rmSync(cluster.dataDir(0), { recursive: true });
+  await run([binary, "snapshot", "restore", backup, cluster.servers[0].configPath], cluster.directory);
+  cluster.restart(0);
+  expect(await Promise.all([flags.child.exited, instance.child.exited])).toEqual([1, 1]);
 });
 
 test("Zod, Valibot and ArkType give a collection its types and its errors", async () => {
