@@ -56,7 +56,7 @@ export function ActivityPage({ prefix, status }: { prefix: string; status: Statu
         {data && (
           <small>
             {rounded(data.total.readsPerSecond)} reads, {rounded(data.total.writesPerSecond)} writes and{" "}
-            {rounded(data.total.eventsPerSecond)} watch events per second
+            {rounded(data.total.eventsPerSecond)} watch events per second, with refused requests
           </small>
         )}
       </PageHead>

@@ -3,11 +3,11 @@ import { wrapWords } from "./wrap.ts";
 /** A longer name in a help text gets a line of its own. */
 const nameColumnsMax = 26;
 
-/** Aligns the cells of all rows in columns, two spaces apart. Each row becomes one line without trailing spaces. */
-export function alignColumns(rows: readonly (readonly string[])[]): string {
+/** Aligns the cells of all rows in columns, `gap` spaces apart. Each row becomes one line without trailing spaces. */
+export function alignColumns(rows: readonly (readonly string[])[], gap = 2): string {
   const widths = rows[0]!.map((_, column) => Math.max(...rows.map((row) => row[column]!.length)));
   const lineOf = (row: readonly string[]) =>
-    row.map((cell, column) => cell.padEnd(widths[column]!)).join("  ");
+    row.map((cell, column) => cell.padEnd(widths[column]!)).join(" ".repeat(gap));
   return rows.map((row) => `${lineOf(row).trimEnd()}\n`).join("");
 }
 

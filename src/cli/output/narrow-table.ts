@@ -12,7 +12,7 @@ export interface Column<Row> {
    * separate line.
    */
   readonly isLong?: true;
-  /** Whether the column is ignored when the table's width is measured. So its presence does not change the layout. */
+  /** Whether the column never makes the rows split. If it does not fit a terminal, the gaps between columns shrink. */
   readonly mayOverhang?: true;
   cell(row: Row): string | number | undefined;
 }
@@ -37,11 +37,11 @@ export function narrowTable<Row>(
   ];
   let table = alignColumns(cellsOf(columns));
   const fixed = alignColumns(cellsOf(columns.filter(({ mayOverhang }) => !mayOverhang)));
-  if (isTerminal && fixed.split("\n").some((line) => line.length > columnsMax)) {
+  if (isTerminal && isTooWide(fixed)) {
     const short = alignColumns(cellsOf(columns.filter(({ isLong }) => !isLong))).split("\n");
     const long = cellsOf(columns.filter(({ isLong }) => isLong));
     table = long.map((cells, at) => `${wrap(cells.join(" "))}  ${short[at]}\n`).join("");
-  }
+  } else if (isTerminal && isTooWide(table)) table = alignColumns(cellsOf(columns), 1);
   const meanings = columns.flatMap(({ title, meaning }) =>
     meaning && isTerminal ? [`${title}: ${meaning}.`] : [],
   );
@@ -51,6 +51,10 @@ export function narrowTable<Row>(
     meanings.length > 0 ? wrap(meanings.join(" ")) : "",
   ];
   return paragraphs.filter((text) => text !== "").join("\n");
+}
+
+function isTooWide(table: string): boolean {
+  return table.split("\n").some((line) => line.length > columnsMax);
 }
 
 function wrap(text: string, indent = ""): string {

@@ -43,7 +43,10 @@ test("status, health, the log and the console name the slow disk of a follower",
   await using browser = await launchBrowser();
   const page = await browser.newPage();
   await page.goto(`http://${addresses[0]}/#cluster`);
-  await page.locator("tr", { hasText: cluster.address(sick) }).getByText("Slow").waitFor();
+  await page
+    .locator("tr", { hasText: cluster.address(sick) })
+    .getByText("Slow")
+    .waitFor();
   const note = page.locator("li").filter({ hasText: new RegExp(sentence) });
   expect(await note.textContent()).toContain(cluster.address(sick));
   expect(await flawsOf(page)).toEqual([]);

@@ -269,7 +269,7 @@ describe("problems of a configuration come together, with file, line and what is
 
   test("a client configuration", async () => {
     const directory = temporaryDirectory();
-    writeFileSync(join(directory, "client.yml"), "servers:\n  - { ip: 127.0.0.1 }\ntimeout: soon\n");
+    writeFileSync(join(directory, "client.yml"), "servers:\n  - { port: 5001 }\ntimeout: soon\n");
     const { stderr, code } = await kvraft(["-c", "client.yml", "get", "a"], { cwd: directory });
     expect(code).toBe(2);
     expect(stderr).toContain("client.yml:2: ");

@@ -3,6 +3,7 @@ import { commands } from "../../../src/cli/commands.ts";
 import { jsonLine } from "../../../src/cli/output/output.ts";
 import { labelOf } from "../../../src/cli/prompt/cluster-label.ts";
 import { withShortLines } from "../../../src/cli/prompt/short-lines.ts";
+import { statusTable } from "../../../src/cli/status/status.ts";
 import { KVError } from "../../../src/client/kv-error.ts";
 import { fromUtf8, toUtf8 } from "../../../src/lib/bytes.ts";
 import { memberOf, World } from "./world.ts";
@@ -162,4 +163,24 @@ test("the prompt names the first endpoint that answers, and the leader", () => {
 
 test("JSON escapes the characters that control a terminal", () => {
   expect(jsonLine({ value: "\u009b2J\u202eé" })).toBe('{"value":"\\u009b2J\\u202eé"}\n');
+});
+
+test("the status of a local cluster fits a terminal of 80 columns, also with its delays", () => {
+  const figures = {
+    term: 2,
+    commit: 21,
+    applied: 21,
+    logBytes: 266_300,
+    syncMs: 4.4,
+    roundTripMs: 1.6,
+    loopDelayMs: 1.7,
+  };
+  const node = {
+    address: "127.0.0.1:5001",
+    reachable: true,
+    role: "follower",
+    version: "0.12.0",
+    ...figures,
+  };
+  expect(statusTable([node], true)).toMatch(/^(.{0,80}\n)+$/);
 });

@@ -84,7 +84,6 @@ test("every setting of a server can be a variable, and then no file is needed", 
 });
 
 test("a problem names the variable or the flag that has it", () => {
-  const servers = "[{ip: a, port: 1}]";
   const golden: [string | undefined, Variables, Variables, string][] = [
     [file, { KVRAFT_ME: "x" }, {}, 'KVRAFT_ME: me: found "x"; wanted a whole number from 0 to 2'],
     [file, { KVRAFT_ME: "1" }, { me: "3" }, '--me: me: found "3"; wanted a whole number from 0 to 2'],
