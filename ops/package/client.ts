@@ -23,7 +23,9 @@ const yamlAsModules: BunPlugin = {
 };
 const options = { external: ["abstract-level"], plugins: [yamlAsModules] };
 const naming = { entry: "[dir]/[name].mjs", chunk: "shared-[hash].mjs" };
-await Bun.build({ ...options, entrypoints, target: "node", splitting: true, root: "src", naming, outdir: join(target, "lib") });
+// Splitting renames the exported classes, and Node.js would print "KVError2".
+const split = { splitting: true, minify: { keepNames: true } };
+await Bun.build({ ...options, ...split, entrypoints, target: "node", root: "src", naming, outdir: join(target, "lib") });
 await write("lib/bundle.js", await commonJsBundle(options));
 
 // Both formats share the declarations, so their types are the same.

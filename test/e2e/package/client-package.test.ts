@@ -46,14 +46,14 @@ test("each format has all exports, reads a configuration, and shares its classes
     const [kvraft, { KvraftClusterLevel }] = [await ${load}("kvraft-client"), await ${load}("kvraft-client/cluster-level")];
     const client = kvraft.makeKVClient(kvraft.getClientEnds("client.yml"));
     await client.put("a", "${load}");
-    console.log(await new KvraftClusterLevel(client).get("a"), Object.keys(kvraft).sort().join());
+    console.log(await new KvraftClusterLevel(client).get("a"), kvraft.KVError.name, Object.keys(kvraft).sort().join());
     await client.close();
   })();`;
   const canRequire = (await project.run(node, "-p", "process.features.require_module")) === "true\n";
   for (const runtime of [[node], [bun], ...(canRequire ? [[node, "--no-experimental-require-module"]] : [])])
     for (const load of ["import", "require"])
       expect(await project.run(...runtime, project.write("load.cjs", source(load)))).toBe(
-        `${load} ${Object.keys(library).sort()}\n`,
+        `${load} KVError ${Object.keys(library).sort()}\n`,
       );
 });
 
