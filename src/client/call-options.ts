@@ -82,7 +82,7 @@ export function abortable<T>(
  * An error is made in a timer or a socket's callback, whose stack lacks the caller. Taking a stack at each call would slow
  * down those that succeed. But once the call's promise follows this function's, V8 finds the functions that await it.
  */
-async function failedCall(error: unknown): Promise<never> {
+export async function failedCall(error: unknown): Promise<never> {
   // The promises are linked by a microtask that is queued after the first of these.
   await undefined;
   await undefined;

@@ -91,7 +91,7 @@ export class ClientCore {
     read: (payload: ByteReader, head: AnswerHead) => T,
     options: CallOptions,
   ): Promise<T> {
-    return abortable(options.signal, name, (resolve, reject) => {
+    return abortable(options.signal, name, (resolve) => {
       const timeoutMs = timeoutOf(options, this.timeoutMs);
       const settle = resolve as (result: unknown) => void;
       const write = this.#writes.write({
@@ -100,7 +100,6 @@ export class ClientCore {
         timeoutMs,
         read,
         resolve: settle,
-        reject,
       });
       return () => this.#writes.abort(write);
     });

@@ -7,7 +7,6 @@ import type { Method } from "../../rpc/method.ts";
 import type { CallResult, PendingCall } from "../../rpc/pending-calls.ts";
 import type { AnswerHead } from "../../rpc/reply.ts";
 import { connectPatienceMs } from "../client-limits.ts";
-import type { KVError } from "../kv-error.ts";
 import { type Change, methodOf } from "./change.ts";
 
 /** A pending write in `WriteQueue`. The same object is used for all attempts to send it. */
@@ -23,7 +22,6 @@ export interface QueuedWrite extends Linked<QueuedWrite> {
   readonly read: (payload: ByteReader, head: AnswerHead) => unknown;
   /** Resolves the caller's promise with the decoded result. A delete that finds no key resolves with `false`. */
   readonly resolve: (result: unknown) => void;
-  readonly reject: (error: KVError) => void;
   /** The write's session, and its sequence number in that session. Both are assigned when the write is first sent. */
   session: Session | undefined;
   sequence: number;

@@ -7,6 +7,7 @@ import { LinkedList } from "../../lib/linked-list.ts";
 import type { ClientEnd } from "../../rpc/client-end.ts";
 import { printableQuote } from "../../rpc/printable.ts";
 import { encodeRequestHead, mayForward } from "../../rpc/request.ts";
+import { failedCall } from "../call-options.ts";
 import {
   attemptTimeoutMs,
   inFlightBytesMax,
@@ -30,7 +31,7 @@ interface LeaseTimeReading {
   readonly atMs: number;
 }
 
-export interface WriteRequest extends Pick<QueuedWrite, "name" | "change" | "read" | "resolve" | "reject"> {
+export interface WriteRequest extends Pick<QueuedWrite, "name" | "change" | "read" | "resolve"> {
   readonly timeoutMs: number;
 }
 
@@ -116,7 +117,7 @@ export class WriteQueue {
   }
 
   /**
-   * Adds a write to the queue. Calls `resolve` when the servers have applied the write, or `reject` with a KVError.
+   * Adds a write to the queue. Calls `resolve` with its result, or with a promise that rejects with a KVError.
    * `asked.change` must not be modified while the write is pending. Returns a handle to pass to `abort`.
    */
   write(asked: WriteRequest): QueuedWrite | undefined {
@@ -418,7 +419,7 @@ export class WriteQueue {
   }
 }
 
-function newWrite({ name, change, read, resolve, reject }: WriteRequest, deadlineMs: number): QueuedWrite {
+function newWrite({ name, change, read, resolve }: WriteRequest, deadlineMs: number): QueuedWrite {
   return {
     name,
     change,
@@ -427,7 +428,6 @@ function newWrite({ name, change, read, resolve, reject }: WriteRequest, deadlin
     attemptMs: attemptTimeoutMs,
     read,
     resolve,
-    reject,
     session: undefined,
     sequence: 0,
     openAttempts: 0,
@@ -492,6 +492,7 @@ function giveUp(write: QueuedWrite, code: string, why: string): void {
   else fail(write, unchanged("not-done", code, name, why));
 }
 
-function fail({ change, reject }: Pick<QueuedWrite, "change" | "reject">, error: KVError): void {
-  reject(withKey(error, soleKeyOf(change)));
+/** A write keeps no function to reject it, because hundreds of thousands of writes may wait. */
+function fail({ change, resolve }: Pick<QueuedWrite, "change" | "resolve">, error: KVError): void {
+  resolve(failedCall(withKey(error, soleKeyOf(change))));
 }

@@ -1,11 +1,11 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
-import { makeClusterCertificate } from "../cluster-security.ts";
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { checkPackage, createPackageFromTarballData } from "@arethetypeswrong/core";
 import { publint } from "publint";
 import * as library from "../../../src/client/kv-client.ts";
 import { Cluster } from "../cluster.ts";
+import { makeClusterCertificate } from "../cluster-security.ts";
 import { freePorts } from "../ports.ts";
 import { cleanUp } from "../processes.ts";
 import { clientTarball, Project } from "./project.ts";
