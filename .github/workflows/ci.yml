@@ -14,7 +14,22 @@ concurrency:
   cancel-in-progress: true
 
 jobs:
-  test:
+  quick:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - run: make test
+
+  # With the quick tests, these are the tests of .ci/run.
+  rest:
+    needs: quick
+    strategy:
+      fail-fast: false
+      matrix:
+        target: [test-rest, test-outside]
     runs-on: ubuntu-24.04
     timeout-minutes: 180
     # The tests unpack Debian's packages. They also make namespaces and mounts, which needs root and privileges.
@@ -39,5 +54,12 @@ jobs:
         run: |
           git config --global --add safe.directory "$GITHUB_WORKSPACE"
           apt-get update -qq
-          apt-get install -y -qq --no-install-recommends iproute2 python3-venv
-      - run: .ci/run
+          apt-get install -y -qq --no-install-recommends iproute2 python3-venv chromium systemd zsh fish groff-base
+      # Each program in the cache is named after what it is built from, so an older cache is safe to use.
+      - if: matrix.target == 'test-outside'
+        uses: actions/cache@v4
+        with:
+          path: /var/cache/kvraft-tests
+          key: outside-${{ hashFiles('package-lock.json', 'test/e2e/outside/**') }}
+          restore-keys: outside-
+      - run: make ${{ matrix.target }}

@@ -13,7 +13,32 @@ defaults:
     shell: bash
 
 jobs:
+  # A binary for musl gets an archive only after a smoke test, which needs Alpine's libraries.
+  musl:
+    strategy:
+      matrix:
+        include:
+          - {processor: x86_64, runner: ubuntu-24.04}
+          - {processor: aarch64, runner: ubuntu-24.04-arm}
+    runs-on: ${{ matrix.runner }}
+    timeout-minutes: 10
+    steps:
+      - name: Copy the libraries
+        env:
+          ROOT: ${{ matrix.processor }}-linux-musl
+        run: |
+          mkdir -p "$ROOT/lib"
+          docker run --rm --volume "$PWD/$ROOT/lib:/out" alpine:3.22 sh -ec \
+            'apk add libstdc++; cp -L /lib/ld-musl-* /usr/lib/libstdc++.so.6 /usr/lib/libgcc_s.so.1 /out'
+          # An artifact keeps no file modes.
+          tar -cf "$ROOT.tar" "$ROOT"
+      - uses: actions/upload-artifact@v4
+        with:
+          name: musl-${{ matrix.processor }}
+          path: "*.tar"
+
   build:
+    needs: musl
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     # The image takes its C library from Debian's packages.
@@ -40,7 +65,16 @@ jobs:
           git config --global --add safe.directory "$GITHUB_WORKSPACE"
           apt-get update -qq
           apt-get install -y -qq --no-install-recommends qemu-user libc6-arm64-cross
-      - run: make release
+      - uses: actions/download-artifact@v4
+        with:
+          pattern: musl-*
+          merge-multiple: true
+          path: dist/roots
+      - name: Build the release
+        run: |
+          for archive in dist/roots/*.tar; do tar -C dist/roots -xf "$archive"; done
+          make release ROOTS="$PWD/dist/roots"
+          if grep '^linux.*no archive' dist/release/TARGETS.txt; then exit 1; fi
       - uses: actions/upload-artifact@v4
         with:
           name: release
@@ -85,9 +119,11 @@ jobs:
     timeout-minutes: 30
     permissions:
       contents: write
-      packages: write
       id-token: write
       attestations: write
+    env:
+      # In a private repository, attestations need GitHub Enterprise Cloud. With that plan, set the variable ATTEST to true.
+      ATTEST: ${{ !github.event.repository.private || vars.ATTEST == 'true' }}
     steps:
       - uses: actions/download-artifact@v4
       - name: Remove the archives for macOS that have not passed
@@ -103,32 +139,32 @@ jobs:
             fi
           done
           sha256sum --check --quiet SHA256SUMS
-      - name: Push the image
+      - name: Name the image, which image.yml pushes when the draft is published
         id: image
-        env:
-          TOKEN: ${{ github.token }}
         run: |
           version=${GITHUB_REF_NAME#v}
-          name=ghcr.io/${GITHUB_REPOSITORY,,}
-          skopeo login --username "$GITHUB_ACTOR" --password-stdin ghcr.io <<< "$TOKEN"
-          skopeo copy --all --preserve-digests --digestfile digest "oci-archive:release/kvraft-$version-image.tar" "docker://$name:$version"
-          printf 'version=%s\nname=%s\ndigest=%s\n' "$version" "$name" "$(< digest)" >> "$GITHUB_OUTPUT"
+          digest=$(skopeo inspect --raw "oci-archive:release/kvraft-$version-image.tar" | sha256sum | cut -d' ' -f1)
+          printf 'version=%s\nname=%s\ndigest=sha256:%s\n' "$version" "ghcr.io/${GITHUB_REPOSITORY,,}" "$digest" >> "$GITHUB_OUTPUT"
       - name: Attest where the files were built
-        uses: actions/attest-build-provenance@v3
+        if: env.ATTEST == 'true'
+        uses: actions/attest@v4
         with:
           subject-path: release/*
       - name: Attest what the archives and packages contain
-        uses: actions/attest-sbom@v3
+        if: env.ATTEST == 'true'
+        uses: actions/attest@v4
         with:
           subject-path: release/*.tar.gz,release/*.deb,release/*.rpm
           sbom-path: release/kvraft-${{ steps.image.outputs.version }}.cdx.json
       - name: Attest where the image was built
-        uses: actions/attest-build-provenance@v3
+        if: env.ATTEST == 'true'
+        uses: actions/attest@v4
         with:
           subject-name: ${{ steps.image.outputs.name }}
           subject-digest: ${{ steps.image.outputs.digest }}
       - name: Attest what the image contains
-        uses: actions/attest-sbom@v3
+        if: env.ATTEST == 'true'
+        uses: actions/attest@v4
         with:
           subject-name: ${{ steps.image.outputs.name }}
           subject-digest: ${{ steps.image.outputs.digest }}
