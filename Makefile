@@ -11,7 +11,7 @@ SOURCES := $(CODE) dist/console dist/notices
 # A test process ends too soon to gain from the last tier of the JIT, and has no spare core for the collector. Test files share
 # the code that is loaded and compiled already. The servers of test/e2e run without these variables.
 TEST := BUN_JSC_useFTLJIT=0 BUN_JSC_numberOfGCMarkers=1 $(BUN) test --no-isolate
-# The path or suffix of a test says how it runs; see CONTRIBUTING.md.
+# The path or suffix of a test says how it runs; see test/README.md.
 OUTSIDE := test/e2e/outside/
 MACHINES := test/machines/
 SEARCHES := test/faults/sim/ $(shell find test -name '*.search.test.ts')

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Makes all files of a release in dist/release. Run it as `make release`; CONTRIBUTING.md explains the variables.
+# Makes all files of a release in dist/release. Run it as `make release`; README.md here explains the variables.
 # A Linux target is released only if its binary has passed the smoke test on this machine, directly or under QEMU.
 . "$(dirname "$0")/common.sh"
 out=dist/release
@@ -27,7 +27,7 @@ find_runner() {
 pack() {
   local name=kvraft-$version-$1
   mkdir "$work/$name"
-  git ls-files -z LICENSE '*README*.md' CHANGELOG.md CONTRIBUTING.md SECURITY.md ORIGINAL-DESIGN.md config docs ops ':!src' ':!test' |
+  git ls-files -z LICENSE '*README*.md' CHANGELOG.md CONTRIBUTING.md SECURITY.md config docs ops ':!src' ':!test' |
     xargs -0 cp --parents -t "$work/$name"
   cp "dist/targets/$1/kvraft" THIRD-PARTY-NOTICES "$work/$name"
   ln -s kvraft "$work/$name/etcd"

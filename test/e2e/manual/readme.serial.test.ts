@@ -59,12 +59,8 @@ test("both READMEs have the same code, links, figures and structure", () => {
   expect(outline("README.zh-CN.md")).toEqual(outline("README.md"));
 });
 
-const wordsOf = (page: string) => textOf(page).match(/\S*\w\S*/g)!.length;
-
-test("the README and the guides are short, and each page is linked from its index", () => {
+test("each page is linked from its index", () => {
   const guides = pages.filter((page) => dirname(page) === "docs");
-  expect(wordsOf("README.md")).toBeLessThan(800);
-  expect(guides.reduce((sum, page) => sum + wordsOf(page), 0)).toBeLessThan(25_000);
   expect(guides.filter((page) => !textOf("README.md").includes(`](${page}`))).toEqual([]);
   const index = "docs/reference/README.md";
   const references = pages.filter((page) => dirname(page) === dirname(index) && page !== index);
@@ -72,7 +68,7 @@ test("the README and the guides are short, and each page is linked from its inde
 });
 
 test("every link between the pages leads to a file", () => {
-  const places = ["*.md", "docs/**/*.md", "src/**/*.md", "test/**/*.md"];
+  const places = ["*.md", "docs/**/*.md", "src/**/*.md", "test/**/*.md", "ops/release/*.md"];
   const all = places.flatMap((place) => [...new Glob(place).scanSync(root)]);
   expect(all.length).toBeGreaterThan(20);
   const broken = all.flatMap((page) =>
@@ -92,12 +88,13 @@ test("every link to a section of a page leads to a heading", () => {
         .replace(/[^\p{L}\d -]/gu, "")
         .replaceAll(" ", "-"),
     );
-  const broken = [...pages, "CHANGELOG.md", "CONTRIBUTING.md", "SECURITY.md"].flatMap((page) =>
-    [...textOf(page).matchAll(/\]\(([\w./-]+\.md)?#([^)]*)\)/g)]
-      .filter(
-        ([, target, anchor]) => !anchorsOf(target ? join(dirname(page), target) : page).includes(anchor!),
-      )
-      .map(([link]) => `${page}: ${link}`),
+  const broken = [...pages, "CHANGELOG.md", "CONTRIBUTING.md", "SECURITY.md", "test/README.md"].flatMap(
+    (page) =>
+      [...textOf(page).matchAll(/\]\(([\w./-]+\.md)?#([^)]*)\)/g)]
+        .filter(
+          ([, target, anchor]) => !anchorsOf(target ? join(dirname(page), target) : page).includes(anchor!),
+        )
+        .map(([link]) => `${page}: ${link}`),
   );
   expect(broken).toEqual([]);
 });

@@ -22,7 +22,7 @@ const asUser = [
 async function copyOfCheckout(): Promise<string> {
   const directory = join(temporaryDirectory(), "kvraft");
   mkdirSync(join(directory, ".path"), { recursive: true });
-  await $`tar -C ${root} -c --anchored --exclude=./.git --exclude=./dist --exclude=./data --exclude=./kvraft.yml --exclude='./node_modules/.outside*' --exclude=./node_modules/.cache . | tar -C ${directory} -x`;
+  await $`tar -C ${root} -c --anchored --exclude=./.git --exclude=./dist --exclude=./data --exclude=./kvraft.yml --exclude=./node_modules/.cache . | tar -C ${directory} -x`;
   chmodSync(dirname(directory), 0o755);
   if (isRoot) await $`chown -R ${nobody}:${nobody} ${directory}`;
   return directory;

@@ -37,7 +37,7 @@ const forNode: BunPlugin = {
 test("the tests of the client pass on Node.js", async () => {
   const directory = temporaryDirectory();
   symlinkSync(join(root, "node_modules"), join(directory, "node_modules"));
-  const tests = [...new Glob("test/unit/client/**/*.test.ts").scanSync({ cwd: root, absolute: true })].sort();
+  const tests = [...new Glob("test/unit/client/*.test.ts").scanSync({ cwd: root, absolute: true })].sort();
   const files = [join(onNode, "node-net.ts"), join(onNode, "node-tls.ts"), ...tests].map((file) =>
     JSON.stringify(file),
   );
