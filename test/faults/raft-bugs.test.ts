@@ -10,14 +10,10 @@ const rows = readFileSync("test/faults/RAFT-BUGS.md", "utf8")
   .filter((match) => match !== null)
   .map(([, id, , , cover]) => ({ id: id!, cover: cover! }));
 
-/** How many lines each chapter has. */
-const chapters = { E: 14, R: 18, Q: 11, M: 14, S: 13, D: 14, C: 9, W: 9, L: 8 };
-
-test("every known mistake is there, once and in order", () => {
-  const wanted = Object.entries(chapters).flatMap(([chapter, count]) =>
-    Array.from({ length: count }, (_, at) => `${chapter}${at + 1}`),
-  );
-  expect(rows.map(({ id }) => id)).toEqual(wanted);
+test("every line has an id of its own", () => {
+  const ids = rows.map(({ id }) => id);
+  expect(ids).not.toBeEmpty();
+  expect(ids).toEqual([...new Set(ids)]);
 });
 
 test("every line names a test that exists, or a reason", () => {

@@ -31,6 +31,11 @@ beforeAll(async () => {
   const switchable = names.filter((name) => isSwitchable(canaries.get(name)!));
   await run("canary-batch.ts", switchable);
   for (const name of names) if (!switchable.includes(name)) await run("canary-main.ts", [name]);
+  for (const { name, seed, seeds } of findings.values())
+    if (seeds > 1)
+      console.warn(
+        `The remembered seed misses ${name}; seed ${seed} found it after ${seeds} worlds. Run this file with UPDATE=1`,
+      );
   if (process.env["UPDATE"] !== "1") return;
   const seeds = Object.fromEntries(names.map((name) => [name, findings.get(name)?.seed]));
   await Bun.write("test/faults/sim/canary-seeds.json", `${JSON.stringify(seeds, undefined, 2)}\n`);

@@ -55,12 +55,18 @@ export function drawExtras(
   return { spares, kinds, count, limits, prng };
 }
 
-export function withExtras(plan: Plan, { kinds, count, limits, prng }: Extras): Plan {
+export function withExtras(plan: Plan, { spares, kinds, count, limits, prng }: Extras): Plan {
+  let sparesLeft = spares;
   const extra: Incident[] = [];
   for (let made = 0; made < count; made++) {
     const atMs = prng.int(0, plan.faultsMs);
     const kind = prng.pick(kinds);
-    extra.push({ atMs, ...drawIncident(prng, kind, plan.machines.length, plan.clients.length) });
+    const incident = drawIncident(prng, kind, plan.machines.length, plan.clients.length);
+    const sparesTaken = { join: 1, replace: 1, "replace-all": plan.founders, remove: 0 }[kind];
+    if (sparesTaken === undefined) extra.push({ atMs, ...incident });
+    // A change needs a spare machine for each new member, and some seconds before the operator stops.
+    else if (sparesTaken === 0 || sparesLeft > 0) extra.push({ atMs: Math.floor(atMs / 2), ...incident });
+    sparesLeft -= sparesTaken ?? 0;
   }
   const incidents = [...plan.incidents, ...extra].sort((a, b) => a.atMs - b.atMs);
   return { ...plan, incidents, limits: { ...plan.limits, ...limits } };

@@ -153,4 +153,6 @@ export const lateKinds: ReadonlySet<IncidentKind> = new Set([
   "set-back",
   "copy-beside",
   "reuse",
+  "remove",
+  "replace",
 ]);

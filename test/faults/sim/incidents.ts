@@ -111,6 +111,13 @@ export class Incidents {
     return this.#effects.counts;
   }
 
+  /** Returns the target, or a member if the target is none. */
+  #member(target): SimMachine {
+    const members = this.#world.machines.filter(({ isSpare, isRemoved }) => !isSpare && !isRemoved);
+    const machine = this.#machine(target);
+    return members.includes(machine) ? machine : (members[machine.place % members.length] ?? machine);
+  }
+
   #count(incident: Incident): void {
     const target = "target" in incident && incident.target !== "all" ? incident.target : undefined;
     const over = this.#effects.begin(incident, target === undefined ? undefined : this.#machine(target));
@@ -161,9 +168,9 @@ export class Incidents {
       case "join":
         return operator.join(incident.isPromoted);
       case "remove":
-        return operator.remove(this.#machine(incident.target));
+        return operator.remove(this.#member(incident.target));
       case "replace":
-        return operator.replace(this.#machine(incident.target));
+        return operator.replace(this.#member(incident.target));
       case "replace-all":
         return operator.replaceAll();
       case "upgrade":

@@ -50,7 +50,7 @@ export interface OperatorCounts {
 }
 
 /** The operator gives a new server up when it has not caught up after this time, in ms. */
-const patienceMs = 6000;
+const patienceMs = 12_000;
 const lookEveryMs = 50;
 
 /**
@@ -115,7 +115,7 @@ export class SimOperator {
   remove(machine: SimMachine): void {
     this.#do(`remove ${machine.name}`, async () => {
       const member = await this.#memberAt(machine);
-      if (member !== undefined) await this.#change({ remove: [member.nodeId] }, "remove");
+      if (member !== undefined) await this.#insist(() => this.#change({ remove: [member.nodeId] }, "remove"));
     });
   }
 
@@ -137,7 +137,7 @@ export class SimOperator {
       const [joined] = await this.#letIn(1, by);
       const change = joined && (await this.#replacement(id, joined.nodeId));
       if (change === undefined) return;
-      await this.#change(change, by === undefined ? "replace" : "reuse");
+      await this.#insist(() => this.#change(change, by === undefined ? "replace" : "reuse"));
       if (by !== undefined) this.counts.succeeded++;
     });
   }
@@ -320,8 +320,20 @@ export class SimOperator {
     return [];
   }
 
+  /** Repeats a call that has certainly changed nothing, for as long as the faults last. */
+  async #insist<T>(call: () => Promise<T>): Promise<T> {
+    for (; ; await this.#rest(lookEveryMs))
+      try {
+        return await call();
+      } catch (error) {
+        const mayPass =
+          error instanceof KVError && (error.outcome === "not-done" || error.code === "ErrBehind");
+        if (this.#isOver || !mayPass) throw error;
+      }
+  }
+
   async #memberAt(machine: SimMachine): Promise<MemberStatus | undefined> {
-    const { members } = await this.#client.members();
+    const { members } = await this.#insist(() => this.#client.members());
     return members.find(({ nodeId }) => nodeId === this.#world.idOf(machine));
   }
 
@@ -329,7 +341,7 @@ export class SimOperator {
    * Returns the change that puts a learner in the place of `old`. `old` may be a learner itself, or no longer a member.
    */
   async #replacement(old: string | undefined, next: string): Promise<MemberChange | undefined> {
-    const { members } = await this.#client.members();
+    const { members } = await this.#insist(() => this.#client.members());
     const role = members.find(({ nodeId }) => nodeId === old)?.role;
     if (old === undefined || role === undefined) return { promote: [next] };
     if (role === "learner") return { promote: [next], remove: [old] };
@@ -340,7 +352,7 @@ export class SimOperator {
   async #change(change: MemberChange, kind?: IncidentKind): Promise<void> {
     if (this.#isOver) return;
     const { promote = [], remove = [], replace = [] } = change;
-    const { members } = await this.#client.members();
+    const { members } = await this.#insist(() => this.#client.members());
     const gone = [...remove, ...replace.map(({ old }) => old)];
     const voters = members.filter(({ role }) => role !== "learner").map(({ nodeId }) => nodeId);
     const after = [...voters, ...promote, ...replace.map((pair) => pair.new)].filter(
