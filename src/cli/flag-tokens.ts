@@ -1,7 +1,7 @@
 import type { Flag } from "./context.ts";
 
 /** `index` is the position of the argument in which the token begins. */
-export type Token =
+type Token =
   | { readonly kind: "positional" | "dashes"; readonly index: number }
   | {
       readonly kind: "flag";
