@@ -47,7 +47,7 @@ export function timeoutOf({ timeoutMs }: CallOptions, defaultMs: number): number
 export function abortable<T>(
   signal: AbortSignal | undefined,
   name: string,
-  begin: (resolve: (value: T) => void, reject: (error: unknown) => void) => () => void,
+  begin: (resolve: (value: T | Promise<never>) => void, reject: (error: unknown) => void) => () => void,
 ): Promise<T> {
   return new Promise((resolve) => {
     const reject = (error: unknown): void => resolve(failedCall(error));

@@ -397,7 +397,7 @@ export class KeyClient {
     decode: (payload: ByteReader, head: AnswerHead, key: KeptBytes) => T,
     options: CallOptions,
   ): Promise<T | undefined> {
-    return abortable(options.signal, "get", (resolve, reject) => {
+    return abortable(options.signal, "get", (resolve) => {
       const kept = keepBytes("key", key);
       const read = this.#core.reads.read<T>({
         name: "get",
@@ -406,7 +406,6 @@ export class KeyClient {
         decode: (payload, head) => decode(payload, head, kept),
         timeoutMs: timeoutOf(options, this.#core.timeoutMs),
         resolve,
-        reject,
       });
       return () => this.#core.reads.abort(read);
     });

@@ -101,7 +101,7 @@ export class RangeReads {
   #page<Row>({ name, decode }: PagedRead<Row>, page: Bytes, options: CallOptions): Promise<RowPage<Row>> {
     return abortable(options.signal, name, (resolve, reject) => {
       // The cast is safe: a page is never undefined. `ReadWindow` passes undefined only when a `get` finds no key.
-      const found = resolve as (page: RowPage<Row> | undefined) => void;
+      const found = resolve as (page: RowPage<Row> | undefined | Promise<never>) => void;
       const timeoutMs = timeoutOf(options, this.#core.timeoutMs);
       const failed = (error: unknown) => reject(isFromOldServer(error) ? tooOld(name) : error);
       const read = this.#core.reads.readPage({

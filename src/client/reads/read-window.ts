@@ -5,6 +5,7 @@ import { type Linked, LinkedList } from "../../lib/linked-list.ts";
 import { type Method, method } from "../../rpc/method.ts";
 import type { AnswerHead } from "../../rpc/reply.ts";
 import { type KeptBytes, pooledBytesOf } from "../arguments/given-bytes.ts";
+import { failedCall } from "../call-options.ts";
 import { attemptTimeoutMs, readsInFlightMax } from "../client-limits.ts";
 import { DeadlineTimer } from "../deadline-timer.ts";
 import { KVError, withKey } from "../kv-error.ts";
@@ -18,8 +19,9 @@ interface AskedRead<T> {
   /** Decodes the payload of the answer. Not called if a read of a single key finds nothing. */
   readonly decode: (payload: ByteReader, head: AnswerHead) => T;
   readonly timeoutMs: number;
-  readonly resolve: (value: T | undefined) => void;
-  readonly reject: (error: unknown) => void;
+  readonly resolve: (value: T | undefined | Promise<never>) => void;
+  /** Without it, `resolve` gets a promise that rejects. That saves a closure for each read that waits. */
+  readonly reject?: (error: unknown) => void;
 }
 
 /** A read of one key. */
@@ -49,8 +51,8 @@ abstract class Read<T> implements LeaderRequest<T>, ResultReceiver<T>, Linked<Re
   /** The `LeaderCall` that sends this read. Undefined while the read is queued because too many others are in flight. */
   call: { abort(): void } | undefined = undefined;
   readonly #decode: (payload: ByteReader, head: AnswerHead) => T;
-  readonly #resolve: (value: T | undefined) => void;
-  readonly #reject: (error: unknown) => void;
+  readonly #resolve: AskedRead<T>["resolve"];
+  readonly #reject: AskedRead<T>["reject"];
   readonly #window: ReadWindow;
 
   constructor({ name, decode, resolve, reject, timeoutMs }: AskedRead<T>, nowMs: number, window: ReadWindow) {
@@ -83,13 +85,19 @@ abstract class Read<T> implements LeaderRequest<T>, ResultReceiver<T>, Linked<Re
   }
 
   failed(error: unknown): void {
-    this.#reject(withKey(error, this.key));
+    this.#fail(error);
     this.#window.ended();
   }
 
   /** Fails this read with the outcome `not-done`. It is for a read request that was never sent. */
   giveUp(code: string, why: string): void {
-    this.#reject(withKey(new KVError("not-done", code, `Cannot ${this.name}: ${why}`), this.key));
+    this.#fail(new KVError("not-done", code, `Cannot ${this.name}: ${why}`));
+  }
+
+  #fail(error: unknown): void {
+    withKey(error, this.key);
+    if (this.#reject === undefined) this.#resolve(failedCall(error));
+    else this.#reject(error);
   }
 }
 
