@@ -89,7 +89,7 @@ const starts = ["Forming", "Joining", "Seeding", "Rejoining"];
 const rules = {
   Stopping: error("Start the server again", { ready: "running", isImplied: true }),
   Forming: error("Start the other servers; the log names those that are missing", { ready: "member" }),
-  Joining: error("Check that the cluster runs, and that this server reaches it", {
+  Joining: error("If this lasts, check that the cluster runs, and that it and this server reach each other", {
     ready: "member",
     reason: formingMessage,
   }),

@@ -74,14 +74,17 @@ export const listCommand: Command = {
           options.keysOnly
             ? writeKey(lines, record.key, settings)
             : printRecord(lines, record.key, record, settings);
-        if (folderOf === undefined) await writeLines(context.stdout, client.scan(options), print);
-        else
-          await writeLines(
-            context.stdout,
-            new FolderScan(client, options, folderOf),
-            (lines, { record, folder }) =>
-              folder === undefined ? print(lines, record) : writeKey(lines, folder, settings, "prefix"),
-          );
+        const count =
+          folderOf === undefined
+            ? await writeLines(context.stdout, client.scan(options), print)
+            : await writeLines(
+                context.stdout,
+                new FolderScan(client, options, folderOf),
+                (lines, { record, folder }) =>
+                  folder === undefined ? print(lines, record) : writeKey(lines, folder, settings, "prefix"),
+              );
+        if (count === 0 && context.stderr.isTerminal && prefixOf(call)?.at(-1) === "*".charCodeAt(0))
+          context.stderr.write("no keys: list takes a prefix, not a pattern; leave out the *\n");
         return exitStatus.done;
       });
     return withRange(context, call, listCommand, wanted, async (client, options) => {

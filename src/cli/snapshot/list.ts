@@ -64,7 +64,8 @@ export const snapshotListCommand: Command = {
           context.stdout.write(
             [fileTable(files), spanTable(spans), forkTable(forks)].filter(Boolean).join("\n"),
           );
-          if (files.length === 0) context.stderr.write("no backups\n");
+          if (files.length === 0)
+            context.stderr.write(`no backups${context.stderr.isTerminal ? " named *.kvraft" : ""}\n`);
         }
         return files.length === 0 ? exitStatus.negative : exitStatus.done;
       },

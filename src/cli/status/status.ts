@@ -164,6 +164,9 @@ export function statusTable(nodes: readonly NodeStatus[], hasLegend: boolean): s
       ...standbyLines(clusterRoleOf(nodes)),
       ...shared.map(({ message }) => message),
       ...new Set(remedies),
+      ...(hasLegend && remedies.some((remedy) => remedy.includes(" docs/"))
+        ? ["The directory docs is in kvraft's release archive, and in its repository."]
+        : []),
     ],
     hasLegend,
   );

@@ -102,7 +102,10 @@ export class HealthObserver {
 
   #foundIn({ replica, services: { standby, snapshots } }: Node): Messages {
     const { raft, driver, scrub, servedRole } = replica;
+    // Only a server that has joined has term 0, until its first message from the cluster.
+    const isJoining = raft.term === 0 && !this.#sources.lifecycle.startCondition.Rejoining;
     return {
+      ...(isJoining && { Joining: "This server has joined, and waits for the cluster to contact it" }),
       TakingOver:
         raft.isLeader && !driver.isReady && "This node was elected, and has not applied its log yet",
       OverQuota: replica.quota.ownProblem || replica.clusterSpace.retiredRefusal,

@@ -35,7 +35,10 @@ export function transferLeadership(
 }
 
 function whyNoTransfer(members: Members, to: string): string {
-  if (to === noId) return "Cannot transfer the leadership: no other voter can be reached";
+  if (to === noId)
+    return members.list.filter(({ role }) => role !== "learner").length === 1
+      ? 'Cannot transfer the leadership: this server is the only voter; to add one, see "kvraft help member add"'
+      : "Cannot transfer the leadership: no other voter can be reached";
   const member = members.list.find(({ nodeId }) => nodeId === to);
   const cannot = `Cannot transfer the leadership to ${member === undefined ? to : `${titleOf(member)} (${to})`}`;
   if (member === undefined)

@@ -130,3 +130,29 @@ test("dev --listen advertises its address to etcd's clients", async () => {
     await user.run("kvraft dev --stop");
   }
 });
+
+test("one server and its first learner report no failure of other servers", async () => {
+  await using user = newcomer();
+  await user.start("KVRAFT_SERVERS=localhost kvraft server");
+  expect(await user.run("kvraft leader transfer; echo $?")).toMatch(/the only voter.*\n2\n$/);
+  // Nothing listens at the address that the learner announces, so the leader's first message never arrives.
+  await user.run(
+    "KVRAFT_SERVERS=localhost:5003 KVRAFT_LISTEN=127.0.0.1:5002 KVRAFT_DATADIR=d2 kvraft server --join localhost:5001 2> log2 &",
+  );
+  const status = () => user.run("kvraft status -e 127.0.0.1:5002");
+  await until("the learner runs", async () => rolesIn(await status()).includes("follower"));
+  expect(await status()).toContain("Joining: If this lasts");
+  expect(await status()).not.toContain("NoQuorum");
+  expect(await user.run("kvraft leader transfer")).toContain("the only voter");
+});
+
+test("at a terminal, an empty list says what it has looked for", async () => {
+  await using user = newcomer();
+  const typed = (command: string) => user.run(`script -qc "${command}" /dev/null < /dev/null`);
+  await user.start("KVRAFT_SERVERS=localhost kvraft server");
+  await user.run("kvraft put 'a*' 1; kvraft snapshot save dump.rdb");
+  expect(await typed("kvraft list '*'")).toContain("leave out the *");
+  expect(await typed("kvraft list 'a*'")).not.toContain("leave out");
+  expect(await user.run("kvraft list '*'")).toBe("");
+  expect(await typed("kvraft snapshot list .")).toContain("no backups named *.kvraft");
+});

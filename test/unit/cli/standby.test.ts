@@ -17,6 +17,7 @@ test("the leader's lag counts, and a halt is told once", () => {
     "standby of kvraft://a:1 (cluster c1): halted, lag 0.2s, its history bridges a cut of 10m",
     "The standby has ?[2Jhalted",
     "StandbyHalted: See docs/standby.md#after-a-halt",
+    "The directory docs is in kvraft's release archive, and in its repository.",
   ]);
   expect(verdictOn(nodes)).toMatchObject({ health: "degraded", problems: ["The standby has ?[2Jhalted"] });
 });
