@@ -53,7 +53,7 @@ test("putJson and getJson keep a value, and refuse what JSON would lose", async 
     expect(await client.getJson("json")).toEqual(value);
   }
   expect(await client.getJson("no json")).toBeUndefined();
-  for (const value of [undefined, () => {}, 1n, { a: new Map() }])
+  for (const value of [undefined, () => {}, 1n, { a: new Map() }, Promise.resolve(1)])
     await expect(client.putJson("json", value)).rejects.toThrow(TypeError);
   for (const value of ["{", "", Uint8Array.of(34, 255, 34)]) {
     await client.put("json", value);
