@@ -1,4 +1,5 @@
 import { type Address, formatAddress, parseAddress, splitServers } from "../address/address.ts";
+import { defaultServers, withoutHttpSchemes } from "../client/connection-rules.ts";
 import {
   type ClientConfig,
   type ClientTlsConfig,
@@ -31,8 +32,6 @@ export const startAdvice = [
   "To write that file:      kvraft init",
   "For a server elsewhere:  add -e HOST:PORT, or set KVRAFT_ENDPOINTS",
 ].join("\n");
-
-const defaultServers: readonly Address[] = [5001, 5002, 5003].map((port) => ({ host: "127.0.0.1", port }));
 
 /**
  * Finds the servers to ask. They come from the first of these sources that exists:
@@ -137,9 +136,8 @@ function listedEndpoints(
     settings.endpoints !== undefined ? [settings.endpoints, "--endpoints"] : [variable, "KVRAFT_ENDPOINTS"];
   // Treat an empty KVRAFT_ENDPOINTS as unset, as shell users expect. An empty --endpoints fails in `parseEndpointList`.
   if (text === undefined || (text === "" && settings.endpoints === undefined)) return undefined;
-  // Users of etcdctl give URLs. The client port of `kvraft etcd` also serves the native protocol.
-  const addresses = text.replaceAll(/(?<=^|,)\s*https?:\/\/([^,/]*)\/?/gi, "$1");
-  return { servers: parseEndpointList(addresses, source), source, needsTls: /https:\/\//i.test(text) };
+  const { addresses, needsTls } = withoutHttpSchemes(text);
+  return { servers: parseEndpointList(addresses, source), source, needsTls };
 }
 
 async function readConfigFile(

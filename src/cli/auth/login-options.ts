@@ -1,7 +1,8 @@
 import { passwordBytesMax } from "../../api/calls/users.ts";
 import type { LoginOptions, Secret } from "../../client/client-options.ts";
+import { passwordIn, usablePassword } from "../../client/connection-rules.ts";
 import { nameBytesMax } from "../../kv/users/user-change.ts";
-import { type Bytes, fromUtf8, toUtf8 } from "../../lib/bytes.ts";
+import { toUtf8 } from "../../lib/bytes.ts";
 import { KvraftError } from "../../lib/error.ts";
 import type { Context, Settings } from "../context.ts";
 
@@ -37,22 +38,6 @@ async function passwordOf(context: Context, user: string): Promise<Secret> {
       "there is no password, and stdin is not a terminal; set KVRAFT_PASSWORD or KVRAFT_PASSWORD_FILE",
     );
   return usablePassword(await context.askSecret(`Password of ${user}: `), "that was typed");
-}
-
-/** Decodes and validates a password that was read from a file or a pipe. Strips one trailing line break. */
-export function passwordIn(content: Bytes, source: string): string {
-  return usablePassword(fromUtf8(content).replace(/\r?\n$/, ""), source);
-}
-
-export function usablePassword(password: string, source: string): string {
-  const fail = (why: string) => new KvraftError("USAGE", `Cannot use the password ${source}: ${why}`);
-  if (password === "") throw fail("it is empty");
-  // The runtime decodes all invalid UTF-8 as U+FFFD, so two different passwords could become the same string. To prevent
-  // this, refuse that character.
-  if (password.includes("\ufffd")) throw fail("it is not valid UTF-8 text");
-  if (password.includes("\n")) throw fail("it has more than one line");
-  if (toUtf8(password).length > passwordBytesMax) throw fail(`it has more than ${passwordBytesMax} bytes`);
-  return password;
 }
 
 /**

@@ -1,3 +1,4 @@
+import { mergedTls } from "../../client/connection-rules.ts";
 import type { ClientTlsConfig } from "../../config/config.ts";
 import { KvraftError } from "../../lib/error.ts";
 import type { Environment, Flag } from "../context.ts";
@@ -17,36 +18,18 @@ export function tlsOfFlags(values: ReadonlyMap<string, string | true>): { tls?: 
   return { tls: { ca, cert, key, insecureSkipVerify: values.has("insecure-skip-verify") || undefined } };
 }
 
-/**
- * Merges a client's TLS settings: flags override environment variables, which override the configuration file. Returns `{}`
- * if TLS is off. The variable for --key is KVRAFT_KEY_FILE, because `lock` and `watch` already use KVRAFT_KEY.
- */
+/** Merges a client's TLS settings, and checks them. Returns `{}` if TLS is off. */
 export function resolveTls(
   flags: ClientTlsConfig | undefined,
   environment: Environment,
   file: ClientTlsConfig | undefined,
 ): { tls?: ClientTlsConfig } {
-  const variable = (name: string) => environment[`KVRAFT_${name}`] || undefined;
-  const tls = {
-    ca: flags?.ca ?? variable("CACERT") ?? file?.ca,
-    cert: flags?.cert ?? variable("CERT") ?? file?.cert,
-    key: flags?.key ?? variable("KEY_FILE") ?? file?.key,
-    insecureSkipVerify:
-      flags?.insecureSkipVerify ?? truthOf(variable("INSECURE_SKIP_VERIFY")) ?? file?.insecureSkipVerify,
-  };
+  const tls = mergedTls(environment, flags, file);
+  if (tls === undefined) return {};
   if (tls.cert !== undefined && tls.key === undefined)
     throw new KvraftError(
       "USAGE",
       "Cannot use a certificate without its private key: give --key or KVRAFT_KEY_FILE",
     );
-  return flags !== undefined || file !== undefined || Object.values(tls).some(Boolean) ? { tls } : {};
-}
-
-function truthOf(text: string | undefined): boolean | undefined {
-  if (text === undefined) return undefined;
-  if (["1", "true", "0", "false"].includes(text)) return text === "1" || text === "true";
-  throw new KvraftError(
-    "USAGE",
-    `KVRAFT_INSECURE_SKIP_VERIFY is ${JSON.stringify(text)}, must be true or false`,
-  );
+  return { tls };
 }

@@ -1,8 +1,9 @@
 import { passwordBytesMax } from "../../api/calls/users.ts";
+import { passwordIn, usablePassword } from "../../client/connection-rules.ts";
 import { KvraftError } from "../../lib/error.ts";
 import { usageError } from "../args.ts";
 import { changingCommand } from "../auth/admin-command.ts";
-import { nameArgument, passwordIn, usablePassword } from "../auth/login-options.ts";
+import { nameArgument } from "../auth/login-options.ts";
 import type { Command, Context } from "../context.ts";
 import { checkTlsForPassword } from "../endpoints.ts";
 import { readAll } from "../input.ts";

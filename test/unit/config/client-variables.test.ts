@@ -4,7 +4,7 @@ import { clientArgumentsOf } from "../../../src/client/client-variables.ts";
 test("empty variables give the servers of kvraft dev, and options override the variables", () => {
   expect(clientArgumentsOf({ KVRAFT_ENDPOINTS: "", KVRAFT_CACERT: "" }, {})).toEqual([
     [5001, 5002, 5003].map((port) => ({ host: "127.0.0.1", port })),
-    {},
+    { guessesServers: true },
   ]);
   const variables = {
     KVRAFT_ENDPOINTS: "https://a:1/",
@@ -14,7 +14,7 @@ test("empty variables give the servers of kvraft dev, and options override the v
   };
   expect(clientArgumentsOf(variables, { user: "bob" })).toEqual([
     [{ host: "a", port: 1 }],
-    { user: "bob", password: "p", tls: { ca: "ca", insecureSkipVerify: false } },
+    { user: "bob", password: "p", tls: { ca: "ca" } },
   ]);
   expect(clientArgumentsOf(variables, { token: "t", tls: {} })[1]).toEqual({ token: "t", tls: {} });
 });
@@ -27,6 +27,7 @@ test.each([
   [{ KVRAFT_PASSWORD: "p" }, /needs both/],
   [{ KVRAFT_USER: "ada", KVRAFT_PASSWORD: "p", KVRAFT_PASSWORD_FILE: "f" }, /unset one/],
   [{ KVRAFT_USER: "ada", KVRAFT_PASSWORD_FILE: "missing" }, /"missing" does not exist/],
+  [{ KVRAFT_USER: "ada", KVRAFT_PASSWORD: "p\n" }, /more than one line/],
   [{ KVRAFT_CERT: "c" }, /KVRAFT_KEY_FILE/],
   [{ KVRAFT_INSECURE_SKIP_VERIFY: "no" }, /true or false/],
 ])("the variables %j are refused", (variables, message) => {
