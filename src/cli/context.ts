@@ -125,6 +125,7 @@ export type Client = Pick<
   | "reserveVoter"
   | "announcedMembers"
   | "tlsProblems"
+  | "isClusterReplaced"
   | "scrubOnly"
   | "transferLeadership"
   | "close"

@@ -36,7 +36,6 @@ export class ClientCore {
   /** The password, token or certificate login that this client uses. Undefined if it does not log in. */
   readonly credentials: Credentials | undefined;
   readonly search: LeaderSearch;
-  readonly guessesServers: boolean;
   readonly calls: LeaderCalls;
   readonly reads: ReadWindow;
   readonly staleReads = new StaleReads(this);
@@ -75,7 +74,7 @@ export class ClientCore {
     this.credentials = Credentials.of({ ...options, usesCertificate }, env.clock);
     for (const end of ends) this.#adopt(end);
     this.search = new LeaderSearch(ends, attemptMs, (address) => this.endOf(address), options.pinned);
-    this.guessesServers = options.guessesServers === true;
+    this.search.guessesServers = options.guessesServers === true;
     this.search.failsFast = options.failFast ?? false;
     const { clock, newName = nanoid } = this.env;
     this.newName = () => newName();

@@ -52,7 +52,7 @@ export interface KVClientOptions extends LoginOptions {
    * program survives a restart of all servers.
    */
   readonly failFast?: boolean | "tls";
-  /** @internal The addresses are defaults, so the status leaves out those at which no member is expected. */
+  /** @internal The addresses are defaults, so the client expects no server at those that are no members. */
   readonly guessesServers?: boolean;
   /** Turns TLS on for all connections. Default: the `tls` of the configuration file. If there is none, no TLS. */
   readonly tls?: TlsOptions | undefined;

@@ -608,6 +608,15 @@ export class KVClient extends KeyClient implements KeySpace {
   }
 
   /**
+   * Whether all servers belong to another cluster now.
+   *
+   * @internal
+   */
+  isClusterReplaced(): boolean {
+    return this.#core.search.isClusterReplaced;
+  }
+
+  /**
    * Makes the leader transfer its leadership to the voter with the node id `to`, and resolves when that voter leads. Rejects
    * with a KVError.
    *

@@ -89,6 +89,9 @@ export function withCaller(error: unknown): unknown {
   return error;
 }
 
+/** The remedy when all servers belong to another cluster. */
+export const restartAdvice = "if the cluster was restored or made anew, restart this program";
+
 const problems = new WeakMap<KVError, string>();
 
 /** Returns the error of a call that has certainly changed nothing. */

@@ -10,7 +10,7 @@ import { withClient } from "../with-client.ts";
  */
 export function commandOnLease(
   help: Required<Pick<Command, "name" | "foreignNames" | "summary" | "flags" | "details">>,
-  run: (context: Context, call: Call, leases: Client["leases"], id: string) => Promise<boolean>,
+  run: (context: Context, call: Call, client: Client, id: string) => Promise<boolean>,
 ): Command {
   const command: Command = {
     ...help,
@@ -21,8 +21,8 @@ export function commandOnLease(
     examples: [`kvraft ${help.name} 7c0e19d2a4b3f851`],
     run: async (context, call) => {
       const id = parseLeaseId(call.positionals[0]!, command);
-      return withClient(context, call.settings, async ({ leases }) => {
-        if (await run(context, call, leases, id)) return exitStatus.done;
+      return withClient(context, call.settings, async (client) => {
+        if (await run(context, call, client, id)) return exitStatus.done;
         tellProblem(
           context,
           "ErrNoLease",

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { hasCode } from "../../client/kv-error.ts";
+import { hasCode, KVError, restartAdvice } from "../../client/kv-error.ts";
 import type { Client, Context } from "../context.ts";
 import { describeError } from "../exit-status.ts";
 import { untilStopped } from "../interruption.ts";
@@ -21,23 +21,27 @@ export const leaseRenewCommand = commandOnLease(
     details:
       "A lease that has ended cannot be renewed. With --keep-alive, the command outlasts failures of the servers.",
   },
-  async (context, { settings, flags }, leases, id) => {
-    const ttlMs = await leases.renew(id);
+  async (context, { settings, flags }, client, id) => {
+    const ttlMs = await client.leases.renew(id);
     if (ttlMs === undefined) return false;
     printDone(context, settings, "OK", { lease: id, ttlMs });
-    return !flags.has("keep-alive") || keepAlive(context, leases, id, ttlMs);
+    return !flags.has("keep-alive") || keepAlive(context, client, id, ttlMs);
   },
 );
 
 /** Renews the lease repeatedly. Resolves with true after Ctrl-C, and with false when the lease has expired or is revoked. */
-function keepAlive(context: Context, leases: Client["leases"], id: string, ttlMs: number): Promise<boolean> {
+function keepAlive(context: Context, client: Client, id: string, ttlMs: number): Promise<boolean> {
   return untilStopped(context, async (signal) => {
     for (;;) {
       try {
-        if ((await leases.renew(id, { signal })) === undefined) return;
+        if ((await client.leases.renew(id, { signal })) === undefined) return;
         await sleep(Math.min(ttlMs / 3, pauseMsMax), undefined, { signal });
       } catch (error) {
         if (!hasCode(error, "Deadline")) throw error;
+        if (client.isClusterReplaced()) {
+          const text = `Cannot renew the lease: the servers belong to another cluster now; ${restartAdvice}`;
+          throw new KVError("not-done", "Unreachable", text);
+        }
         context.stderr.write(`${describeError(error)}; trying again\n`);
       }
     }

@@ -10,7 +10,7 @@ export const leaseRevokeCommand = commandOnLease(
     details:
       "All keys of the lease are deleted in one step. If the lease belongs to a lock, its holder loses the lock.",
   },
-  async (context, { settings }, leases, id) => {
+  async (context, { settings }, { leases }, id) => {
     const existed = await leases.revoke(id);
     if (existed) printDone(context, settings, "OK", { ok: true });
     return existed;

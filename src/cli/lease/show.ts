@@ -13,7 +13,7 @@ export const leaseShowCommand = commandOnLease(
     details:
       "The first line is that of kvraft lease list. Each further line is a key that ends with the lease.",
   },
-  async ({ stdout }, { settings }, leases, id) => {
+  async ({ stdout }, { settings }, { leases }, id) => {
     const lease = await leases.show(id);
     if (lease === undefined) return false;
     if (settings.format === "json") {

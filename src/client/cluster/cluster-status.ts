@@ -45,7 +45,7 @@ export async function statusOfAll<Request>(
   const others = search.ends.filter((end) => !ends.includes(end));
   const more = await Promise.all(others.map(statusOf));
   const merged = onePerServer([...nodes, ...more]);
-  const all = core.guessesServers ? withoutWrongGuesses(merged, search.ends) : merged;
+  const all = search.guessesServers ? withoutWrongGuesses(merged, search.ends) : merged;
   // A server that is behind may not know a new user yet, and may wrongly deny access. So throw only if more servers denied
   // access than returned a status.
   if (denials.length > all.filter(({ reachable }) => reachable).length) throw denials[0];

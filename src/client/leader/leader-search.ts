@@ -52,6 +52,8 @@ export type SearchFailure = Pick<Failure, "leader" | "isLate" | "isDialling" | "
 export class LeaderSearch {
   /** The client option `failFast`: give up instead of retrying if no server is listening. See `takeClosedPorts`. */
   failsFast: boolean | "tls" = false;
+  /** The client option of this name: the configured addresses are only defaults. */
+  guessesServers = false;
   /** The most recent failure of a request to each server, for error messages. Cleared when a request succeeds. */
   readonly #failureByEnd = new Map<ClientEnd, Pick<Failure, "code" | "text">>();
   /** The servers that were passed to the client's constructor. Their connections stay open even if they are not members. */
@@ -131,6 +133,16 @@ export class LeaderSearch {
   /** All known servers: the configured ones in their original order, followed by those discovered later. */
   get ends(): readonly ClientEnd[] {
     return [...this.#configured, ...this.#ends.filter((end) => !this.#configured.includes(end))];
+  }
+
+  /** Where the cluster may answer. A default address that is no member stays silent for ever, so it does not count. */
+  get expectedEnds(): readonly ClientEnd[] {
+    return this.guessesServers ? this.#ends.slice(0, this.#memberCount) : this.ends;
+  }
+
+  /** Whether all servers belong to another cluster now, as after a restore. */
+  get isClusterReplaced(): boolean {
+    return this.expectedEnds.every((end) => end.isForeign);
   }
 
   get current(): ClientEnd {
@@ -269,6 +281,8 @@ export class LeaderSearch {
    * fewer than two members. A list is not needed then: the caller shows its own last error.
    */
   get report(): string | undefined {
+    // The caller's last error may be about a default address, which would hide what is wrong with the only member.
+    if (this.guessesServers && this.#memberCount === 1) return this.#failureByEnd.get(this.#ends[0]!)?.text;
     return reportFailures(this.#ends.slice(0, this.#memberCount), this.#failureByEnd);
   }
 

@@ -7,7 +7,7 @@ import { keyOf } from "../arguments/given-range.ts";
 import { checkOptions, optionsOf } from "../arguments/unknown-options.ts";
 import type { ClientCore } from "../client-core.ts";
 import { attemptTimeoutMs } from "../client-limits.ts";
-import { hasCode, KVError, withoutPromise } from "../kv-error.ts";
+import { hasCode, KVError, restartAdvice, withoutPromise } from "../kv-error.ts";
 import type { OwnLeases } from "../lease/own-leases.ts";
 import { periodOf, renew } from "../lease/renewals.ts";
 import { checkListener, notify } from "../notify.ts";
@@ -109,7 +109,7 @@ export class Registrations {
       });
       return Math.max(0, sentMs + batch.periodMs - this.#scope.clock.monotonicMs());
     } catch (error) {
-      delay(keys, error);
+      this.#delay(keys, error);
       return isUnanswered(error) ? retryMs : Math.min(batch.periodMs, background.timeoutMs);
     }
   }
@@ -123,15 +123,25 @@ export class Registrations {
       );
       await Promise.all(
         keys.map((key, at) =>
-          key.check(records[at], !unrenewed.has(key), askedMs).catch((error: unknown) => delay([key], error)),
+          key
+            .check(records[at], !unrenewed.has(key), askedMs)
+            .catch((error: unknown) => this.#delay([key], error)),
         ),
       );
     } catch (error) {
-      if (keys.length === 1 || !hasCode(error, "ErrPermission")) return delay(keys, error);
+      if (keys.length === 1 || !hasCode(error, "ErrPermission")) return this.#delay(keys, error);
       // One key that the user may no longer read fails the whole request.
       const half = keys.length >> 1;
       for (const part of [keys.slice(0, half), keys.slice(half)]) await this.#check(part, unrenewed);
     }
+  }
+
+  #delay(keys: readonly RegisteredKey[], error: unknown): void {
+    if (!(error instanceof KVError)) throw error;
+    const [code, advice] = this.#core.search.isClusterReplaced
+      ? ["Replaced", `; ${restartAdvice}`]
+      : [error.code, ""];
+    for (const key of keys) key.delay(code, withoutPromise(error) + advice);
   }
 
   /** An outage delays all registrations at once, and gets one warning. */
@@ -145,9 +155,4 @@ export class Registrations {
       );
     });
   }
-}
-
-function delay(keys: readonly RegisteredKey[], error: unknown): void {
-  if (!(error instanceof KVError)) throw error;
-  for (const key of keys) key.delay(error.code, withoutPromise(error));
 }

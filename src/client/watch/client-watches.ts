@@ -8,7 +8,7 @@ import { timeoutOf } from "../call-options.ts";
 import type { ClientCore } from "../client-core.ts";
 import { attemptTimeoutMs } from "../client-limits.ts";
 import { DeadlineTimer } from "../deadline-timer.ts";
-import { hasCode, KVError } from "../kv-error.ts";
+import { hasCode, KVError, restartAdvice } from "../kv-error.ts";
 import type { LeaderRequest } from "../leader/leader-call.ts";
 import { OpenWatch, type Watch, type WatchOwner } from "./open-watch.ts";
 import { type Notice, WatchConnection, type WatchConnectionOwner } from "./watch-connection.ts";
@@ -53,9 +53,9 @@ export class ClientWatches implements WatchOwner, WatchConnectionOwner {
   #pause: Timer | undefined;
   /**
    * The addresses that have failed in this round of reconnecting. In one round, the client tries each server once. The
-   * value is true if that server belongs to a different cluster.
+   * value is the refusal of a server that belongs to a different cluster.
    */
-  readonly #failed = new Map<string, boolean>();
+  readonly #failed = new Map<string, string | undefined>();
   #lastFailure: string | undefined;
 
   constructor(core: ClientCore) {
@@ -145,12 +145,18 @@ export class ClientWatches implements WatchOwner, WatchConnectionOwner {
     this.#connection?.learnMembers();
     void this.#connection?.close();
     this.#connection = undefined;
-    this.#failed.set(this.#server, isForeign);
+    this.#failed.set(this.#server, isForeign ? reason : undefined);
     this.#lastFailure = reason;
     const isRoundOver = this.#untried() === undefined;
-    const isGone = isRoundOver && [...this.#failed.values()].every(Boolean);
+    const refusals = this.#core.search.expectedEnds.map(({ address }) =>
+      this.#failed.get(formatAddress(address)),
+    );
+    const isGone = isRoundOver && refusals.every(Boolean);
     for (const watch of this.#watches.values()) {
-      if (isGone) watch.finish(new KVError("not-done", "Unreachable", `Cannot watch: ${reason}`));
+      if (isGone)
+        watch.finish(
+          new KVError("not-done", "Unreachable", `Cannot watch: ${refusals[0]}; ${restartAdvice}`),
+        );
       else if (watch.from > 0 && !this.#starting.has(watch) && !this.#delayed.has(watch)) {
         this.#delayed.add(watch);
         this.#tellDelay(watch, reason);

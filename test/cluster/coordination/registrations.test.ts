@@ -137,12 +137,10 @@ test(
     await sleep(6000);
     world.machines[0].disk = world.add().disk;
     world.machines[0].start();
-    await sleep(5000);
-    service.pausedMs += 60_000;
-    await sleep(6000);
+    await sleep(11_000);
     expect(me.delays).toEqual([
       expect.stringContaining("Cannot reach"),
-      expect.stringContaining("This is cluster"),
+      expect.stringMatching(/This is cluster.*restart this program/),
     ]);
   }),
 );

@@ -303,3 +303,23 @@ test("servers with restored directories form one cluster after kill -9 at any mo
   for (const index of [0, 1, 2])
     expect(await kvraft(["doctor", cluster.dataDir(index)])).toMatchObject({ code: 0 });
 }, 300_000);
+
+test("lease renew --keep-alive outlasts an outage, and ends at a restored cluster", async () => {
+  await using cluster = await Cluster.start({ nodes: 1 });
+  const lease = await cluster.client().leases.grant({ ttlMs: 15_000 });
+  const log = join(cluster.directory, "keeper.log");
+  const keeper = track(
+    Bun.spawn([binary, "lease", "renew", "--keep-alive", lease, "-e", cluster.endpoints, "--timeout=2s"], {
+      env: cleanEnvironment(),
+      stderr: Bun.file(log),
+    }),
+  );
+  await keeper.stdout.getReader().read();
+  await cluster.kill9(0);
+  rmSync(cluster.dataDir(0), { recursive: true });
+  await restore(cluster, 0);
+  await until("it retries", () => readFileSync(log, "utf8").includes("trying again"));
+  cluster.restart(0);
+  expect(await keeper.exited).toBe(3);
+  expect(readFileSync(log, "utf8")).toContain("restart this program");
+});

@@ -1,0 +1,27 @@
+import { expect, test } from "bun:test";
+import { makeKVClient } from "../../../src/client/kv-client.ts";
+import { errorOf, onStage } from "./stage.ts";
+
+// Goal: what outlasts an outage ends with a remedy when a cluster with a new id answers, as after a restore.
+
+test.each([
+  ["ends a cache if the silent addresses are only defaults", true, /restart this program/],
+  ["ends no cache while an address that the user gave is silent", false, /^running$/],
+])("a new cluster %s", (_, guessesServers, expected) =>
+  onStage(async ({ world, sleep }) => {
+    const { addresses, clock, net } = world;
+    const client = makeKVClient([addresses[0], { ...addresses[0], port: 9 }], {
+      guessesServers,
+      env: { clock, net },
+    });
+    const cache = await client.cache({ onDelay: () => {} });
+    const state = () => Promise.race([cache.ended.then(String), sleep(3000).then(() => "running")]);
+    world.machines[0].crash();
+    expect(await state()).toBe("running");
+    world.machines[0].disk = world.add().disk;
+    world.machines[0].start();
+    expect(await state()).toMatch(expected);
+    for (const timeoutMs of guessesServers ? [300, 400, 500, 600] : [])
+      expect((await errorOf(client.get("a", { timeoutMs }))).message).toContain("This is cluster");
+  })(),
+);
