@@ -5,6 +5,8 @@ export interface Metadata {
   /** Whether the client wants an error rather than a member that is cut off from the leader. */
   readonly needsLeader: boolean;
   readonly userAgent: string | undefined;
+  /** Whether the client is etcd's own for Go, which joins fragments even if it has not asked for them. */
+  readonly joinsFragments: boolean;
   readonly traceparent: string | undefined;
   readonly tracestate: string | undefined;
 }
@@ -23,12 +25,15 @@ export function metadataOf(headers: { get(name: string): string | undefined }): 
   const timeout = headers.get("grpc-timeout");
   const ms =
     timeout === undefined ? Number.NaN : Number(timeout.slice(0, -1)) * timeoutUnitsMs[timeout.at(-1)!]!;
+  const userAgent = headers.get("user-agent");
   const traceparent = headers.get("traceparent");
   return {
     token: token ? token.replace(/^Bearer /, "") : undefined,
     timeoutMs: ms >= 0 ? Math.max(1, ms) : undefined,
     needsLeader: headers.get("hasleader") === "true",
-    userAgent: headers.get("user-agent"),
+    userAgent,
+    joinsFragments:
+      headers.get("client-api-version") !== undefined && userAgent?.includes("grpc-go") === true,
     traceparent,
     tracestate: traceparent && headers.get("tracestate"),
   };

@@ -10,8 +10,8 @@ import { eventPageBytes, scaleMax, totalScaleMax } from "./watch-limits.ts";
 
 /** Receives the events of one watch, and passes them on to the client. Its methods may close watches. */
 export interface WatchSink extends CallerIdentity {
-  /** Whether only a backlogged source holds the watch back, so that it needs no `Watches.resume`. */
-  readonly neverPauses?: boolean;
+  /** Whether the watch goes on without `Watches.resume`. Read after each page. */
+  readonly wantsNextPage?: boolean;
   /** Whether a halted standby refuses the watch even if it has events for it. */
   readonly isRefusedAfterHalt?: boolean;
   /**

@@ -491,7 +491,7 @@ export class Watches implements HistoryListener {
     watcher.sink.page(page);
     if (watcher.isProgressAsked) watcher.sink.progress();
     watcher.isPageDue = watcher.isProgressAsked = false;
-    if (watcher.sink.neverPauses === true) this.resume(watcher);
+    if (watcher.sink.wantsNextPage === true) this.resume(watcher);
   }
 
   /**

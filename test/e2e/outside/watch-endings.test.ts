@@ -76,7 +76,7 @@ test("no client is silent at a standby that halts", async () => {
   await expectEndings(sites.standby, [], halt, /was canceled.*gets no more changes/);
 });
 
-test("Go resumes the stream's other watch although its token has expired, and does not retry a large revision", async () => {
+test("Go resumes the stream's other watch although its token has expired, and gets a large revision whole", async () => {
   await using cluster = await Cluster.start({
     ...options,
     etcd: { tokenTtl: "3s" },
@@ -94,6 +94,8 @@ test("Go resumes the stream's other watch although its token has expired, and do
   await root.call("RoleRevokePermission", { role: "app", ...prefix("lost") });
   for (let at = 0; at < 60; at++) await root.call("Put", { key: `app/${at}`, value: "v".repeat(100_000) });
   await root.call("DeleteRange", prefix("app"));
-  for (const cause of ["permission denied", "allow fragments"]) await prints(go, `was canceled.*${cause}`);
-  expect(go.log().match(/^app\/\d+$/gm)).toHaveLength(60);
+  await root.call("Put", { key: "app/last" });
+  for (const text of ["was canceled.*permission denied", "app/last|allow fragments"]) await prints(go, text);
+  for (const [kind, count] of Object.entries({ DELETE: 61, PUT: 63 }))
+    expect(go.log().split(`${kind}\n`).length - 1).toBe(count);
 });

@@ -369,7 +369,7 @@ export class SpaceWorld {
     const seen = { upTo: 0, hasEnded: member === undefined };
     const sink = {
       source: ownSource,
-      neverPauses: true,
+      wantsNextPage: true,
       page: ({ upTo }) => (seen.upTo = upTo),
       ended: () => (seen.hasEnded = true),
     };

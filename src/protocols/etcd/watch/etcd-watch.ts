@@ -9,10 +9,12 @@ import type { Reservation } from "../../../rpc/memory/reservation.ts";
 import type { Source } from "../../../service/caller.ts";
 import type { Watcher, WatchSink } from "../../../service/watch/watcher.ts";
 import type { GrpcCall } from "../call.ts";
+import type { ResponseQueue } from "./response-queue.ts";
 
 /** The stream to which a watch belongs. */
 export interface WatchResponder {
   readonly call: GrpcCall<"WatchResponse">;
+  readonly responses: ResponseQueue;
   began(watch: EtcdWatch): void;
   /** Called after each page. */
   moved(): void;
@@ -37,8 +39,6 @@ export class EtcdWatch implements WatchSink {
   readonly request: Message<"WatchCreateRequest">;
   readonly source: Source;
   readonly login: Login | undefined;
-  /** The watch never waits for `Watches.resume`, because the gRPC stream has its own flow control. */
-  readonly neverPauses = true;
   /** A client resumes its watches when a halt ends their stream, and would do so for ever if they began again. */
   readonly isRefusedAfterHalt = true;
   watcher: Watcher | undefined;
@@ -73,6 +73,15 @@ export class EtcdWatch implements WatchSink {
     const applied = this.#owner.call.db.appliedRevision;
     if (this.#isInRevision || applied < this.#from - 1) return false;
     return this.watcher?.isIdle === true || this.#upTo >= applied;
+  }
+
+  /** The gRPC stream has its own flow control, so the watch pauses only behind the fragments of another one. */
+  get wantsNextPage(): boolean {
+    return !this.#owner.responses.holds(this.id);
+  }
+
+  resume(): void {
+    if (this.watcher !== undefined) this.#owner.call.db.watches.resume(this.watcher);
   }
 
   page(page: EventPage): void {
@@ -120,18 +129,20 @@ export class EtcdWatch implements WatchSink {
   }
 
   #respond({ part, revision, isWhole }: Batch): void {
-    const { call } = this.#owner;
+    const { call, responses } = this.#owner;
     this.#isInRevision = !isWhole;
     this.#openRevision = revision;
-    if (isWhole || this.request.fragment)
-      return call.send({ header: call.header(revision), watchId: this.id, fragment: !isWhole }, [
+    const bytesMax = call.host.limits.clientBytes / 2;
+    const isTooLarge = this.#unsentMemory.bytes + part.length > bytesMax;
+    // etcd's grpc-proxy never asks for fragments, and an error would silence the watchers of all its clients.
+    if (isWhole || this.request.fragment || (isTooLarge && call.metadata.joinsFragments))
+      return responses.send({ header: call.header(revision), watchId: this.id, fragment: !isWhole }, [
         ...this.#takeUnsent(),
         part,
       ]);
     this.#unsent.push(part);
     this.#unsentMemory.resize(this.#unsentMemory.bytes + part.length);
-    const bytesMax = call.host.limits.clientBytes / 2;
-    if (this.#unsentMemory.bytes > bytesMax)
+    if (isTooLarge)
       this.ended(
         "ErrTooLarge",
         `revision ${revision} has more than ${bytesMax} bytes; allow fragments, or raise limits.clientBytes`,

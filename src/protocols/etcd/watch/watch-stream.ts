@@ -10,6 +10,7 @@ import { compareBytes, emptyBytes } from "../../../lib/bytes.ts";
 import { type GrpcCall, type GrpcMethod, grpcMethod, type StreamReceiver } from "../call.ts";
 import { forwards } from "../forward/forwarded-call.ts";
 import { EtcdWatch, type WatchResponder } from "./etcd-watch.ts";
+import { ResponseQueue } from "./response-queue.ts";
 
 export const watchMethod: GrpcMethod = grpcMethod({
   name: "etcdserverpb.Watch/Watch",
@@ -36,6 +37,7 @@ const finalCodes: Partial<Record<Status, number>> = {
 /** One stream of etcd's Watch service, with any number of watches. */
 class WatchStream implements StreamReceiver<"WatchRequest">, WatchResponder {
   readonly call: GrpcCall<"WatchResponse">;
+  readonly responses: ResponseQueue;
   readonly #watches = new Map<bigint, EtcdWatch>();
   readonly #scope: Scope;
   #nextId = 0n;
@@ -48,6 +50,7 @@ class WatchStream implements StreamReceiver<"WatchRequest">, WatchResponder {
 
   constructor(call: GrpcCall<"WatchResponse">) {
     this.call = call;
+    this.responses = new ResponseQueue(call, (id) => this.#watches.get(id)?.resume());
     this.#scope = new Scope(call.clock);
     call.atEnd(() => {
       this.#scope.close();
@@ -74,7 +77,7 @@ class WatchStream implements StreamReceiver<"WatchRequest">, WatchResponder {
   began(watch: EtcdWatch): void {
     const { revision, answered } = this.#creation!;
     if (watch.request.watchId === 0n) this.#nextId = watch.id + 1n;
-    this.call.send({ header: this.call.header(revision), watchId: watch.id, created: true });
+    this.responses.send({ header: this.call.header(revision), watchId: watch.id, created: true });
     if (watch.request.progressNotify) this.#notices ??= this.#startNotices();
     answered(true);
   }
@@ -84,7 +87,7 @@ class WatchStream implements StreamReceiver<"WatchRequest">, WatchResponder {
     for (const watch of this.#watches.values()) if (!watch.isSynced) return;
     this.#progress.cancel();
     this.#progress = undefined;
-    this.call.send({ header: this.call.header(this.call.db.appliedRevision), watchId: noWatch });
+    this.responses.send({ header: this.call.header(this.call.db.appliedRevision), watchId: noWatch });
   }
 
   failed(watch: EtcdWatch, status: Status, text: string): void {
@@ -93,7 +96,7 @@ class WatchStream implements StreamReceiver<"WatchRequest">, WatchResponder {
     this.#watches.delete(watch.id);
     if (status === "ErrCompacted") {
       if (!watch.hasBegun) this.began(watch);
-      return call.send({
+      return this.responses.send({
         header: call.header(0),
         watchId: watch.id,
         canceled: true,
@@ -121,7 +124,7 @@ class WatchStream implements StreamReceiver<"WatchRequest">, WatchResponder {
     if (call.metadata.userAgent?.includes("grpc-node") !== true) return call.fail(error);
     // Node's etcd3 resumes after any status. It would then skip a revision that is too large, and after a refusal it would
     // resume no further watch. So all watches that end in this iteration are cancelled first.
-    call.send({ header: this.#header(), watchId, canceled: true, cancelReason });
+    this.responses.send({ header: this.#header(), watchId, canceled: true, cancelReason });
     this.#scope.after(0, () => call.fail(error));
   }
 
@@ -157,7 +160,13 @@ class WatchStream implements StreamReceiver<"WatchRequest">, WatchResponder {
   }
 
   #refuse(cancelReason: string): undefined {
-    this.call.send({ header: this.#header(), watchId: noWatch, created: true, canceled: true, cancelReason });
+    this.responses.send({
+      header: this.#header(),
+      watchId: noWatch,
+      created: true,
+      canceled: true,
+      cancelReason,
+    });
   }
 
   /** etcd's clients compare these texts, and log in again for an invalid token. */
@@ -175,7 +184,7 @@ class WatchStream implements StreamReceiver<"WatchRequest">, WatchResponder {
     if (watch === undefined) return;
     watch.close();
     this.#watches.delete(watchId);
-    this.call.send({ header: this.#header(), watchId, canceled: true });
+    this.responses.send({ header: this.#header(), watchId, canceled: true });
   }
 
   /**
@@ -203,7 +212,7 @@ class WatchStream implements StreamReceiver<"WatchRequest">, WatchResponder {
         const { progressNotify, startRevision } = watch.request;
         const isDue = progressNotify && watch.isQuiet && watch.isSynced && startRevision <= revision;
         if (isDue && watch.hasBegun && !source.isBacklogged())
-          this.call.send({ header: this.call.header(revision), watchId: watch.id });
+          this.responses.send({ header: this.call.header(revision), watchId: watch.id });
         watch.isQuiet = true;
       }
     });

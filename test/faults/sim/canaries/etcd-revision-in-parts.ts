@@ -5,8 +5,8 @@ export const canary: Canary = {
   edits: [
     {
       file: "src/protocols/etcd/watch/etcd-watch.ts",
-      from: "if (isWhole || this.request.fragment)",
-      to: "if (isWhole || !this.request.fragment)",
+      from: "if (isWhole || this.request.fragment",
+      to: "if (isWhole || !this.request.fragment",
     },
   ],
   hasEtcdClients: true,
