@@ -5,7 +5,7 @@ export interface Metadata {
   /** Whether the client wants an error rather than a member that is cut off from the leader. */
   readonly needsLeader: boolean;
   readonly userAgent: string | undefined;
-  /** Whether the client is etcd's own for Go, which joins fragments even if it has not asked for them. */
+  /** etcd's Go client joins fragments that it has not asked for. In grpc-proxy, only its user agent identifies it. */
   readonly joinsFragments: boolean;
   readonly traceparent: string | undefined;
   readonly tracestate: string | undefined;
@@ -32,8 +32,7 @@ export function metadataOf(headers: { get(name: string): string | undefined }): 
     timeoutMs: ms >= 0 ? Math.max(1, ms) : undefined,
     needsLeader: headers.get("hasleader") === "true",
     userAgent,
-    joinsFragments:
-      headers.get("client-api-version") !== undefined && userAgent?.includes("grpc-go") === true,
+    joinsFragments: userAgent?.includes("grpc-go") === true,
     traceparent,
     tracestate: traceparent && headers.get("tracestate"),
   };

@@ -27,3 +27,13 @@ test("the watches of a stream take turns with revisions that together exceed the
   for (const [at, { fragment, watchId }] of responses.entries())
     if (fragment) expect(responses[at + 1].watchId).toBe(watchId);
 });
+
+test("Go's user agent, which is all that grpc-proxy sends, gets an oversized revision in fragments", async () => {
+  await using cluster = await Cluster.start({ nodes: 1, etcd: {}, limits: { clientBytes: "9MiB" } });
+  using client = new GrpcClient(cluster.etcdAddress(0), { "grpc.primary_user_agent": "grpc-go/1.75.0" });
+  for (let at = 0; at < 60; at++) await client.call("Put", { key: `big/${at}`, value: "v".repeat(100_000) });
+  const call = await client.watch({ ...prefix("big"), prevKv: true });
+  await client.call("DeleteRange", prefix("big"));
+  await call.until("the revision or an error", () => call.events().length === 60 || call.status);
+  expect(call.events()).toHaveLength(60);
+});
