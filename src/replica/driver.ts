@@ -246,7 +246,9 @@ export class Driver {
       restTicks: options.restTicks,
       isBusy: () => this.#raft.isBusy,
       expectsHeartbeats: () =>
-        !this.#raft.isLeader && options.heartbeatMs <= options.restTicks * options.tickMs,
+        this.#raft.leader !== undefined &&
+        !this.#raft.isLeader &&
+        options.heartbeatMs <= options.restTicks * options.tickMs,
       woke: (lateMs) => {
         this.meter.loopDelay.add(lateMs);
         if (this.isResting) this.#answerer.woke();

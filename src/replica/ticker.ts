@@ -49,6 +49,8 @@ export class Ticker {
   /** After how many ticks the timer fires. */
   #stride = 1;
   #idleTicks = 0;
+  /** The delay of the timers during the leader's silence that has not become a tick yet. */
+  #lateMs = 0;
   /** If the last wake found the node busy: the ticks that it has postponed for that. */
   #postponedTicks: number | undefined;
 
@@ -139,11 +141,21 @@ export class Ticker {
     let dueTicks = this.#idleTicks === 0 ? 1 : this.#stride + (this.#postponedTicks ?? 0);
     const silentTicks = Math.floor((clock.monotonicMs() - this.#heardAtMs) / tickMs);
     if (this.#awaitsHeartbeat) dueTicks = Math.max(1, Math.min(dueTicks, silentTicks));
+    const isSilence = silentTicks > restTicks + lateTicksMax && expectsHeartbeats();
+    if (isSilence && !isBusy && this.#stride === 1) dueTicks += this.#takeLateTicks();
     const count = isBusy ? 1 : dueTicks;
     this.#postponedTicks = isBusy ? dueTicks - count : undefined;
     this.#idleTicks += count;
-    if (silentTicks > restTicks + lateTicksMax && expectsHeartbeats()) this.#idleTicks = 0;
+    if (isSilence) this.#idleTicks = 0;
     this.#sleep();
     tick(count);
+  }
+
+  /** On a busy machine each timer is late, which would add up to a later election. A suspension counts as one group. */
+  #takeLateTicks(): number {
+    const { clock, tickMs, restTicks } = this.#options;
+    const lateMs = this.#lateMs + Math.max(0, clock.monotonicMs() - this.#tickedAtMs - tickMs);
+    this.#lateMs = lateMs % tickMs;
+    return Math.min(restTicks - 1, Math.floor(lateMs / tickMs));
   }
 }

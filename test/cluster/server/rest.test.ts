@@ -19,7 +19,10 @@ test("idle members wake once for each heartbeat, and keep their leader", async (
   const wakes = () => world.machines.map((machine) => metric(machine, "event_loop_delay_seconds_count"));
   const before = wakes();
   await world.run(10_000);
-  expect(wakes().map((count, at) => count - before[at])).toEqual([200, 200, 200]);
+  const counts = wakes().map((count, at) => count - before[at]);
+  expect(counts[leader.place]).toBe(200);
+  // A follower wakes when a heartbeat arrives, and one may be on its way at either end of this time.
+  for (const count of counts) expect(count).toBeWithin(199, 202);
   expect(world.leader).toBe(leader);
   await stop();
 });
@@ -34,5 +37,21 @@ test("a key of an idle cluster is deleted within a tick of its time", async () =
     await world.run(20 + 15);
     expect(metric(world.leader, "revision")).toBe(revision + 1);
   }
+  await stop();
+});
+
+test("a trickle of requests does not make the members wake at each tick", async () => {
+  const { world, stop } = await restingWorld();
+  const client = world.client();
+  const wakes = () =>
+    world.machines.reduce((sum, machine) => sum + metric(machine, "event_loop_delay_seconds_count"), 0);
+  const [before, startMs] = [wakes(), world.clock.monotonicMs()];
+  for (let number = 0; number < 40; number++) {
+    await world.wait(number % 5 ? client.get("key") : client.put("key", "value"));
+    await world.run(100);
+  }
+  const ticks = (3 * (world.clock.monotonicMs() - startMs)) / world.timings.tickMs;
+  expect(wakes() - before).toBeLessThan(ticks / 2);
+  await world.wait(client.close());
   await stop();
 });

@@ -98,3 +98,15 @@ test("a resting follower needs no timer while heartbeats come, and counts a sile
   expect(after(100)).toMatchObject({ ticks: 10 });
   expect(after(2000)).toMatchObject({ wakes: 200, ticks: 200 });
 });
+
+test("late timers do not stretch the wait for a silent leader, and a suspension does not end it", () => {
+  const { after, suspend } = restingTicker({ isBusy: false, follows: true });
+  let ticks = 0;
+  for (let wakes = 0; wakes < 20; wakes++) {
+    suspend(14);
+    ticks += after(1).ticks;
+  }
+  expect(ticks).toBe(30);
+  suspend(5000);
+  expect(after(2).ticks).toBe(5);
+});
