@@ -9,12 +9,12 @@ import type { Reservation } from "../../../rpc/memory/reservation.ts";
 import type { Source } from "../../../service/caller.ts";
 import type { Watcher, WatchSink } from "../../../service/watch/watcher.ts";
 import type { GrpcCall } from "../call.ts";
-import type { ResponseQueue } from "./response-queue.ts";
+import type { WatchResponses } from "./watch-responses.ts";
 
 /** The stream to which a watch belongs. */
 export interface WatchResponder {
   readonly call: GrpcCall<"WatchResponse">;
-  readonly responses: ResponseQueue;
+  readonly responses: WatchResponses;
   began(watch: EtcdWatch): void;
   /** Called after each page. */
   moved(): void;

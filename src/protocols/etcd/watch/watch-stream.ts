@@ -10,7 +10,7 @@ import { compareBytes, emptyBytes } from "../../../lib/bytes.ts";
 import { type GrpcCall, type GrpcMethod, grpcMethod, type StreamReceiver } from "../call.ts";
 import { forwards } from "../forward/forwarded-call.ts";
 import { EtcdWatch, type WatchResponder } from "./etcd-watch.ts";
-import { ResponseQueue } from "./response-queue.ts";
+import { WatchResponses } from "./watch-responses.ts";
 
 export const watchMethod: GrpcMethod = grpcMethod({
   name: "etcdserverpb.Watch/Watch",
@@ -37,7 +37,7 @@ const finalCodes: Partial<Record<Status, number>> = {
 /** One stream of etcd's Watch service, with any number of watches. */
 class WatchStream implements StreamReceiver<"WatchRequest">, WatchResponder {
   readonly call: GrpcCall<"WatchResponse">;
-  readonly responses: ResponseQueue;
+  readonly responses: WatchResponses;
   readonly #watches = new Map<bigint, EtcdWatch>();
   readonly #scope: Scope;
   #nextId = 0n;
@@ -50,7 +50,7 @@ class WatchStream implements StreamReceiver<"WatchRequest">, WatchResponder {
 
   constructor(call: GrpcCall<"WatchResponse">) {
     this.call = call;
-    this.responses = new ResponseQueue(call, (id) => this.#watches.get(id)?.resume());
+    this.responses = new WatchResponses(call, (id) => this.#watches.get(id)?.resume());
     this.#scope = new Scope(call.clock);
     call.atEnd(() => {
       this.#scope.close();

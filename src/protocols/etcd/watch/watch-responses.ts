@@ -12,7 +12,7 @@ const responseBytes = 256;
  * Sends the responses of one stream, and keeps the fragments of a revision together. etcd's Go client silently drops
  * events if any other response arrives between two fragments.
  */
-export class ResponseQueue {
+export class WatchResponses {
   readonly #call: GrpcCall<"WatchResponse">;
   readonly #released: (watchId: bigint) => void;
   readonly #memory: Reservation;
