@@ -17,7 +17,7 @@ MACHINES := test/machines/
 SEARCHES := test/faults/sim/ $(shell find test -name '*.search.test.ts')
 SERIAL := $(filter-out $(OUTSIDE)%,$(sort $(shell find test/e2e -name '*.serial.test.ts')))
 # What `make test` runs. The simulator changes classes of the product, so its worlds get a process of their own.
-VIRTUAL_TIME = $(or $(shell $(BUN) test/virtual-time.ts),$(error Cannot list the tests in virtual time))
+VIRTUAL_TIME = $(filter-out $(addprefix %.,real.test.ts long.test.ts model.test.ts search.test.ts),$(sort $(shell find test/unit test/cluster -name '*.test.ts')))
 FEW_WORLDS := test/faults/sim/few-worlds.test.ts
 SMOKE := test/e2e/smoke.test.ts
 
@@ -201,7 +201,7 @@ $(SCHEMATHESIS): | $(STAMP)
 	node_modules/.schemathesis/bin/pip install --quiet schemathesis==4.32.5
 
 fuzz-http: dist/kvraft $(SCHEMATHESIS) ## Requests made from the OpenAPI document, by Schemathesis (needs Python): MINUTES=10, SEED=n
-	@$(BUN) test/unit/http/fuzz-main.ts $(SCHEMATHESIS)
+	@$(BUN) test/unit/protocols/http/fuzz-main.ts $(SCHEMATHESIS)
 
 chaos: dist/kvraft ## The built binary through kill -9, partitions, silence, full and hanging disks, strangers: MINUTES=10, SEED=n, NODES=3, HISTORY=file, SECURE=1, REJOIN=1
 	@test/faults/chaos/in-own-network $(BUN) test/faults/chaos/main.ts

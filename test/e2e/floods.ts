@@ -1,4 +1,4 @@
-// Floods of a leader, for bursts.test.ts and `make bench NAME=bursts`. Each calls `probe` again and again while it lasts. A
+// Floods of a leader, for bursts.real.test.ts and `make bench NAME=bursts`. Each calls `probe` again and again while it lasts. A
 // flood ends after a number of probes, and not after a time: it never ends if the leader does nothing else.
 
 import { concatBytes } from "../../src/lib/bytes.ts";

@@ -5,7 +5,7 @@
 import { readdirSync } from "node:fs";
 import { breaks } from "../cluster/backup/breaks.ts";
 import { canaries as ofBackups } from "../cluster/backup/canaries.ts";
-import { inclusiveLimit } from "../unit/embedded/inclusive-limit.ts";
+import { inclusiveLimit } from "../unit/leveldb/embedded/inclusive-limit.ts";
 import { mutations } from "../unit/raft/mutations.ts";
 import { canaryNamed, type Edit, editedTexts } from "./sim/canary.ts";
 import { isSwitchable } from "./sim/canary-switch.ts";

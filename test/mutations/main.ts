@@ -34,7 +34,7 @@ function filesOf(path: string, pattern: string): string[] {
 /** The unit tests that import the file, and those of its module that have its name. */
 function testsOf(source: string): string[] {
   const namesakes = new Bun.Glob(
-    `test/unit/${source.split("/")[1]}/**/${basename(source, ".ts")}{,.model}.test.ts`,
+    `test/unit/${source.split("/")[1]}/**/${basename(source, ".ts")}{,.model,.real}.test.ts`,
   );
   const imports = (test: string) =>
     new Bun.Transpiler({ loader: "ts" })

@@ -7,7 +7,9 @@ import type { Canary } from "../faults/sim/canary.ts";
 // where the production code makes something durable, with the canary that removes that place. A place that is not in
 // the table is an error. canaries.test.ts runs the canaries.
 
-const embeddedOnly = { because: "no server uses the embedded database; test/unit/embedded/crash.test.ts" };
+const embeddedOnly = {
+  because: "no server uses the embedded database; test/unit/leveldb/embedded/crash.real.test.ts",
+};
 const checkedLogEnd = {
   because:
     "the furthest member must die during a write, and lose power between its check and the force, which happens in one " +
@@ -129,17 +131,17 @@ const sites: Record<string, { readonly canary: string } | { readonly because: st
   "src/replica/boots/boot-list.ts: this.#file.sync();": {
     because:
       "the syncs of two successive starts must fail before a power cut that tears both writes, which happens in one world " +
-      "of many thousands; test/unit/replica/boot-files.test.ts",
+      "of many thousands; test/unit/replica/boot-files.real.test.ts",
   },
   "src/replica/boots/boot-memory.ts: this.#file.sync();": {
     because:
       "it belongs to an orderly end, after which nothing is lost; without it, the stored index is a tenth of a second older; " +
-      "test/unit/replica/boot-files.test.ts",
+      "test/unit/replica/boot-files.real.test.ts",
   },
   "src/replica/boots/boot-memory.ts: this.#file.writeDurably(offset, bytes, (error) => {": {
     because:
       "a member must lose its memory of a directory in a power cut while this directory is set back, and the simulator does only " +
-      "one of these at a time; test/unit/replica/boot-files.test.ts",
+      "one of these at a time; test/unit/replica/boot-files.real.test.ts",
   },
 };
 

@@ -236,3 +236,11 @@ test("an exported name has one meaning", () => {
   const released = ["ReadOptions", "WriteOptions", "startKVServer"];
   expect(names.filter((name, at) => names.indexOf(name) !== at).sort()).toEqual(released);
 });
+
+test("each directory of test/unit is one of the source", () => {
+  const directories = new Set(
+    [...new Glob("*/**/*.test.ts").scanSync("test/unit")].map((file) => dirname(file)),
+  );
+  const lacksSource = (directory) => !files.some((file) => file.startsWith(`src/${directory}/`));
+  expect([...directories].filter(lacksSource)).toEqual(["web"]);
+});

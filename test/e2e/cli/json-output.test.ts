@@ -4,7 +4,7 @@ import { Cluster } from "../cluster.ts";
 import { freePorts } from "../ports.ts";
 import { cleanUp } from "../processes.ts";
 
-// test/unit/cli/output.test.ts has the errors, and the commands for keys.
+// test/unit/cli/output.real.test.ts has the errors, and the commands for keys.
 
 afterAll(cleanUp);
 

@@ -6,7 +6,7 @@ import { Cluster } from "../cluster.ts";
 import { cleanUp, track } from "../processes.ts";
 import { until } from "../wait.ts";
 
-// `watch --on-change` on a real server. unit/cli/change-runs.test.ts has its times.
+// `watch --on-change` on a real server. unit/cli/change-runs.real.test.ts has its times.
 
 afterAll(cleanUp);
 

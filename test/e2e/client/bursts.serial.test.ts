@@ -6,7 +6,7 @@ import { cleanUp } from "../processes.ts";
 import { getOf, Stranger } from "../stranger.ts";
 
 // Goal: during a flood on real sockets, the leader answers each read of another client, for which it must also hear from a
-// follower. test/cluster/server/bursts.test.ts limits the waits, in virtual time. `make bench NAME=bursts` measures them.
+// follower. test/cluster/server/bursts.real.test.ts limits the waits, in virtual time. `make bench NAME=bursts` measures them.
 
 let cluster: Cluster;
 let leader: number;

@@ -1,5 +1,5 @@
 import { afterAll, expect, test } from "bun:test";
-import { storedValues } from "../../unit/json/kubernetes-values.ts";
+import { storedValues } from "../../unit/protocols/json/kubernetes-values.ts";
 import { Cluster } from "../cluster.ts";
 import { startWithHttp } from "../http-cluster.ts";
 import { cleanUp } from "../processes.ts";

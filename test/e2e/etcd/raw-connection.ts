@@ -11,7 +11,7 @@ import {
   HEADERS,
   parseFrames,
   requestBlock,
-} from "../../unit/http2/frames.ts";
+} from "../../unit/protocols/http2/frames.ts";
 import { until } from "../wait.ts";
 import { pathOf } from "./clients.ts";
 

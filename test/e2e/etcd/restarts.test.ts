@@ -1,7 +1,7 @@
 import { afterAll, expect, test } from "bun:test";
 import { rmSync } from "node:fs";
 import { status } from "@grpc/grpc-js";
-import { GOAWAY, HEADERS, SETTINGS } from "../../unit/http2/frames.ts";
+import { GOAWAY, HEADERS, SETTINGS } from "../../unit/protocols/http2/frames.ts";
 import { Cluster } from "../cluster.ts";
 import { freePorts } from "../ports.ts";
 import { cleanUp } from "../processes.ts";

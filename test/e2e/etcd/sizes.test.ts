@@ -4,7 +4,7 @@ import { readFileSync } from "node:fs";
 import { connect } from "node:http2";
 import { encode } from "../../../src/etcd-format/wire/encode.ts";
 import { isThorough } from "../../faults/repetitions.ts";
-import { credit, dataOf, framed } from "../../unit/http2/frames.ts";
+import { credit, dataOf, framed } from "../../unit/protocols/http2/frames.ts";
 import { Cluster } from "../cluster.ts";
 import { cleanUp } from "../processes.ts";
 import { until } from "../wait.ts";

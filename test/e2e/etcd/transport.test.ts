@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
-import { credit, frame, GOAWAY, HEADERS, PING, setting } from "../../unit/http2/frames.ts";
+import { credit, frame, GOAWAY, HEADERS, PING, setting } from "../../unit/protocols/http2/frames.ts";
 import { Cluster } from "../cluster.ts";
 import { cleanUp } from "../processes.ts";
 import { until } from "../wait.ts";

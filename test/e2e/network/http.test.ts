@@ -6,7 +6,7 @@ import { Cluster } from "../cluster.ts";
 import { startWithHttp } from "../http-cluster.ts";
 import { until } from "../wait.ts";
 
-// Goal: what test/unit/http cannot show in virtual time: real sockets, descriptors, threads and files.
+// Goal: what test/unit/protocols/http cannot show in virtual time: real sockets, descriptors, threads and files.
 
 const cluster = new Cluster({ nodes: 1, wrapper: ["sh", "-c", 'ulimit -n 256; exec "$@"', "sh"] });
 let url: string;

@@ -4,7 +4,16 @@ import { status } from "@grpc/grpc-js";
 import { encode } from "../../../src/etcd-format/wire/encode.ts";
 import { sampleIn } from "../../cluster/server/scrape.ts";
 import { repetitions } from "../../faults/repetitions.ts";
-import { DATA, frame, framed, greeting, HEADERS, RESET, requestBlock, u32 } from "../../unit/http2/frames.ts";
+import {
+  DATA,
+  frame,
+  framed,
+  greeting,
+  HEADERS,
+  RESET,
+  requestBlock,
+  u32,
+} from "../../unit/protocols/http2/frames.ts";
 import { Cluster } from "../cluster.ts";
 import { BytesClient } from "../etcd/clients.ts";
 import { startWithHttp } from "../http-cluster.ts";

@@ -64,7 +64,7 @@ test("every value of an API server is decoded, whatever its kind", async () => {
     await using client = cluster.client();
     const saved = {};
     for (const [name, key] of Object.entries(keys)) saved[name] = (await client.getBytes(key)).toBase64();
-    await Bun.write("test/unit/json/kubernetes-values.json", `${JSON.stringify(saved, null, 2)}\n`);
+    await Bun.write("test/unit/protocols/json/kubernetes-values.json", `${JSON.stringify(saved, null, 2)}\n`);
   }
 
   const decode = async (...words) => (await cluster.cli(["get", "--decode", ...words])).stdout;

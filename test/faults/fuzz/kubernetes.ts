@@ -1,7 +1,7 @@
 /** Values of Kubernetes, as `get --decode` and the console read them. */
 import { fieldTreeText } from "../../../src/protocols/json/kubernetes/field-tree.ts";
 import { kubernetesTitleOf, kubernetesTreeOf } from "../../../src/protocols/json/kubernetes/stored-object.ts";
-import { storedValues } from "../../unit/json/kubernetes-values.ts";
+import { storedValues } from "../../unit/protocols/json/kubernetes-values.ts";
 import { bytesTarget, ensure } from "./fuzzer.ts";
 import { overwrite, randomBytes, randomOrMutated } from "./mutate.ts";
 

@@ -2,8 +2,8 @@
 import { logFilesIn, writeRecord } from "../../../src/leveldb/embedded/log-record.ts";
 import { ByteWriter } from "../../../src/lib/codec.ts";
 import { KvraftError } from "../../../src/lib/error.ts";
-import { directory, entriesOf, Machine } from "../../unit/embedded/machine.ts";
-import { batchOf, entriesAfter } from "../../unit/embedded/numbered-writes.ts";
+import { directory, entriesOf, Machine } from "../../unit/leveldb/embedded/machine.ts";
+import { batchOf, entriesAfter } from "../../unit/leveldb/embedded/numbered-writes.ts";
 import { ensure, ensureEqual, type FuzzTarget } from "./fuzzer.ts";
 import { mutate } from "./mutate.ts";
 

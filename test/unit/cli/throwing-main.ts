@@ -1,3 +1,3 @@
-/** The program with code that throws, for main.test.ts. */
+/** The program with code that throws, for main.real.test.ts. */
 import "./throw-later.ts";
 import "../../../src/main.ts";

@@ -1,4 +1,4 @@
-/** bun-workers.test.ts runs this program. An assertion fails in a worker and must end the process. */
+/** bun-workers.real.test.ts runs this program. An assertion fails in a worker and must end the process. */
 import { BunWorkers } from "../../../src/env/bun-workers.ts";
 import type { WorkerOrder } from "./worker-program.ts";
 

@@ -1,5 +1,5 @@
 /**
- * bun-net.test.ts runs this program in a network where 203.0.113.1 never answers. It counts the open descriptors
+ * bun-net.real.test.ts runs this program in a network where 203.0.113.1 never answers. It counts the open descriptors
  * before and after it cancels some attempts to connect.
  */
 import { readdirSync } from "node:fs";

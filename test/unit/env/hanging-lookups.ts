@@ -1,5 +1,5 @@
 /**
- * bun-net.test.ts runs this program in its own network and with its own mounts. The program installs a resolver that
+ * bun-net.real.test.ts runs this program in its own network and with its own mounts. The program installs a resolver that
  * never answers, looks up names, and hangs if anything waits for a lookup, which takes 150 s.
  * The argument is a directory for files.
  */

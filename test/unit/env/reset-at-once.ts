@@ -1,4 +1,4 @@
-/** bun-net.test.ts runs this program. It connects to a peer that resets each connection as soon as it opens. */
+/** bun-net.real.test.ts runs this program. It connects to a peer that resets each connection as soon as it opens. */
 import { BunNet } from "../../../src/env/net/bun-net.ts";
 
 const dials = 50;

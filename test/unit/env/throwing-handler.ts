@@ -1,5 +1,5 @@
 /**
- * bun-net.test.ts runs this program. The handler with the name in the argument throws an exception, which must end
+ * bun-net.real.test.ts runs this program. The handler with the name in the argument throws an exception, which must end
  * the process.
  */
 import { BunNet } from "../../../src/env/net/bun-net.ts";

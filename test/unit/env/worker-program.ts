@@ -1,4 +1,4 @@
-/** The service that bun-workers.test.ts starts in workers. It does what the messages ask for. */
+/** The service that bun-workers.real.test.ts starts in workers. It does what the messages ask for. */
 import { serveWorker } from "../../../src/env/bun-workers.ts";
 import type { WorkerPace } from "../../../src/env/workers.ts";
 import { assert } from "../../../src/lib/assert.ts";

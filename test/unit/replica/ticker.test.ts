@@ -103,10 +103,10 @@ test("late timers do not stretch the wait for a silent leader, and a suspension 
   const { after, suspend } = restingTicker({ isBusy: false, follows: true });
   let ticks = 0;
   for (let wakes = 0; wakes < 20; wakes++) {
-    suspend(14);
-    ticks += after(1).ticks;
+    suspend(5);
+    ticks += after(10).ticks;
   }
   expect(ticks).toBe(30);
   suspend(5000);
-  expect(after(2).ticks).toBe(5);
+  expect(after(12).ticks).toBe(5);
 });

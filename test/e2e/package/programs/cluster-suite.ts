@@ -1,7 +1,7 @@
 // Runs the official suite of abstract-level on the cluster at the given URL. Each database has a prefix of its own.
 import { makeKVClient } from "kvraft";
 import { KvraftClusterLevel } from "kvraft/cluster-level";
-import { runOfficialSuite } from "../../../unit/embedded/official-suite.ts";
+import { runOfficialSuite } from "../../../unit/leveldb/embedded/official-suite.ts";
 
 const client = makeKVClient(process.argv[2]!, { timeoutMs: 60_000 });
 const all: KvraftClusterLevel[] = [];
