@@ -127,8 +127,10 @@ test("no value and no version changes what Kubernetes forbids to change in the S
   const file = await $`git show ${released["0.9.0"].commit}:ops/kubernetes/kvraft.yml`.text();
   const old = parseAllDocuments(file).map((document) => document.toJS());
   const fixedOf = (objects) => {
-    const { replicas, template, ...fixed } = objects.find(({ kind }) => kind === "StatefulSet").spec;
-    return fixed;
+    const { replicas, template, updateStrategy, ...fixed } = objects.find(
+      ({ kind }) => kind === "StatefulSet",
+    ).spec;
+    return { ...fixed, strategy: updateStrategy.type };
   };
   const namesOf = (objects) => objects.map(({ kind, metadata }) => `${kind}/${metadata.name}`).sort();
   const configOf = (objects) => parse(objects.find(({ kind }) => kind === "ConfigMap").data["kvraft.yml"]);
