@@ -65,7 +65,7 @@ export function parseServerConfig(
     limits: readLimits(file.mapping("limits"), ports.etcd?.requestBytes ?? 0, given.memoryBytes),
     history: { ...defaultHistory, ...readSection(file.mapping("history"), serverSettings.history.keys) },
     upgrade: readOptional(file, "upgrade"),
-    rejoin: rejoin && { perDay: rejoinsPerDay },
+    rejoin: rejoin ? { perDay: rejoinsPerDay } : undefined,
     scrubEveryMs: readOptional(file, "scrub")?.everyMs,
     tracing: readOptional(file, "tracing"),
     membership,

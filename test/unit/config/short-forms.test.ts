@@ -61,3 +61,7 @@ test("a given default stays, and is no change for a reload", () => {
     restart: [],
   });
 });
+
+test("rejoin: false is the same as no rejoin", () => {
+  expect(parse(`${one}rejoin: false`)).toEqual(parse(one));
+});
