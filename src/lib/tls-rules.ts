@@ -27,7 +27,7 @@ export const defaultTlsRules = {
   verify: "name",
 } as const;
 
-export type FullTlsRules = TlsRules & Required<Pick<TlsRules, keyof typeof defaultTlsRules>>;
+type FullTlsRules = TlsRules & Required<Pick<TlsRules, keyof typeof defaultTlsRules>>;
 
 export function fullTlsRules(given: TlsRules | undefined): FullTlsRules {
   return { ...defaultTlsRules, ...given };

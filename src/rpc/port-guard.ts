@@ -3,6 +3,7 @@ import type { Socket } from "../env/net/net.ts";
 import { advice, type Dialect, worded } from "../lib/advice.ts";
 import type { Bytes } from "../lib/bytes.ts";
 import { DecodeError } from "../lib/codec.ts";
+import { fullTlsRules } from "../lib/tls-rules.ts";
 import type { Connection } from "./connection.ts";
 import { type Frame, frameKind } from "./frame.ts";
 import type { Hello, HelloRole } from "./hello.ts";
@@ -57,7 +58,7 @@ export class PortGuard<Context> {
     if (role === "client") return undefined;
     if (
       tls?.role === role &&
-      tls.files.context.rules.verify === "name" &&
+      fullTlsRules(tls.files.context.rules).verify === "name" &&
       socket.certificate?.isForMembers !== true
     )
       return 'the certificate is that of a client; a member needs one from "kvraft cert server"';

@@ -1,7 +1,7 @@
 /** Types for TLS. They do not depend on Bun's or Node.js's type declarations, so any code can import them. */
 
 import type { Bytes } from "../../lib/bytes.ts";
-import type { FullTlsRules } from "../../lib/tls-rules.ts";
+import type { TlsRules } from "../../lib/tls-rules.ts";
 
 /** Whether a TLS listener asks clients for a certificate, and whether they must present one. */
 export type ClientAuth = "none" | "optional" | "required";
@@ -41,14 +41,14 @@ export interface TlsContext {
     readonly allowPartialTrustChain?: true;
     readonly requestCert: boolean;
     readonly minVersion: "TLSv1.2" | "TLSv1.3";
-    readonly maxVersion: "TLSv1.2" | "TLSv1.3";
+    readonly maxVersion?: "TLSv1.2" | "TLSv1.3";
     readonly ciphers: string;
     readonly secureOptions: number;
   };
   /** The result of `createSecureContext` of node:tls. All connections share it, so the PEM texts are parsed once. */
   readonly secureContext: { readonly context: unknown };
   readonly clientAuth: ClientAuth;
-  readonly rules: FullTlsRules;
+  readonly rules: TlsRules;
   /** If true, outgoing connections do not verify the server's certificate. */
   readonly insecureSkipVerify: boolean;
   /** Our own certificate, which is presented to the peer in the handshake. */

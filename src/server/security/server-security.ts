@@ -147,7 +147,7 @@ export class ServerSecurity {
    */
   problemOfClaim(connection: Link, nodeId: string, profile: Profile): string | undefined {
     const certificate =
-      this.#peerTls && this.#peerTls.context.rules.verify === "name"
+      this.#peerTls && fullTlsRules(this.#peerTls.context.rules).verify === "name"
         ? connection.socket.certificate
         : undefined;
     return this.#problemOfPeer(connection, nodeId) ?? (certificate && problemOfName(certificate, profile));
@@ -218,7 +218,7 @@ export class ServerSecurity {
     if (this.#peerTls === undefined) return undefined;
     const { certificate } = link.socket;
     const distrust = problemOfTrust((this.#dialled.has(link) && this.#dialTls) || this.#peerTls, certificate);
-    if (this.#peerTls.context.rules.verify !== "name") return distrust;
+    if (fullTlsRules(this.#peerTls.context.rules).verify !== "name") return distrust;
     if (certificate?.isForMembers !== true) return "the certificate is not that of a server";
     const member = this.#server?.members().find((each) => each.nodeId === nodeId);
     return distrust ?? (member && problemOfName(certificate, member));
