@@ -24,6 +24,7 @@ export async function search(
   runsMax = canary.runsMax,
 ): Promise<Finding> {
   const {
+    story = (plan) => plan,
     kinds,
     isStatic = false,
     hasPrograms,
@@ -47,24 +48,26 @@ export async function search(
   seeds.sort((a, b) => Number(b === remembered) - Number(a === remembered));
   for (const [at, seed] of seeds.entries()) {
     const { reason } = await runPlan(
-      drawPlan(seed, {
-        kinds,
-        isStatic,
-        hasPrograms,
-        hasLeases,
-        hasWatchers,
-        hasLocks,
-        hasUsers,
-        hasSlowDisks,
-        hasReservations,
-        hasLateFounders,
-        hasForce,
-        hasLayout,
-        hasSpace,
-        hasEtcdClients,
-        hasLongCommands,
-        losses,
-      }),
+      story(
+        drawPlan(seed, {
+          kinds,
+          isStatic,
+          hasPrograms,
+          hasLeases,
+          hasWatchers,
+          hasLocks,
+          hasUsers,
+          hasSlowDisks,
+          hasReservations,
+          hasLateFounders,
+          hasForce,
+          hasLayout,
+          hasSpace,
+          hasEtcdClients,
+          hasLongCommands,
+          losses,
+        }),
+      ),
     );
     if (reason !== undefined) return { name, seeds: at + 1, seed, found: reason.split("\n")[0]! };
   }
