@@ -23,7 +23,7 @@ const workloads = {
     500,
     async (subject) => {
       await callInParallel(10, 10, () => subject.client.put(job(subject.jobs++), value));
-      await subject.client.deleteRange({ gte: job(0), lt: job(subject.jobs - 5) });
+      await subject.client.deleteRange({ start: job(0), end: job(subject.jobs - 5) });
     },
   ],
   "a lease: grant, put, renew, revoke": [
