@@ -395,6 +395,8 @@ test("the reserve does not count as taken while a merge still finds space", () =
     await world.sleep(200);
     // A member cannot tell the unfinished file of its merge from that of another program.
     machine.volumes[0].taken = "blocks";
+    // An idle member would notice that up to a second later.
+    space.measureAgain().next();
     await world.sleep(2500);
     expect([space.isFull, space.status.missingBytes]).toEqual([true, undefined]);
     await world.sleep(2500);
