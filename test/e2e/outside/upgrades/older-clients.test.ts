@@ -67,6 +67,7 @@ const steps = [
   ["member replace SECOND=THIRD", "no longer a member"],
   ["leader transfer THIRD", "127.0.0.1"],
   ["member remove FIRST", "no longer a member"],
+  ["member sync THIRD --yes", "nothing was changed"],
   ["role add shop", "OK"],
   ["role grant shop read motd", "OK"],
   ["role list", "shop"],
