@@ -17,7 +17,7 @@ const groupLettersMax = 7;
 
 /**
  * Splits arguments as `parseArgs` of node:util does, except that a negative number is a positional. Loading that module
- * would take a fifth of the time of `kvraft get`. Of two flags with the same name, the later one counts.
+ * would slow down each short command with a flag. Of two flags with the same name, the later one counts.
  */
 export function tokensOf(args: readonly string[], flags: readonly Flag[]): Token[] {
   const byName = new Map(flags.map((flag) => [flag.name, flag]));

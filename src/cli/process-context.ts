@@ -45,7 +45,7 @@ export function processContext({ exitsSoon = false } = {}): Omit<Context, "stdou
   };
 }
 
-/** Like `readGivenFile`. A missing or an ordinary file needs no node:fs, which takes an eighth of the time of a `get`. */
+/** Like `readGivenFile`. A missing or an ordinary file needs no node:fs, which is slow to load. */
 async function readWithBun(path: string, bytesMax: number): Promise<Bytes | undefined> {
   try {
     // Bun would take a path such as s3://name for a URL.

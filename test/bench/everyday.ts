@@ -33,7 +33,7 @@ const workloads = {
   "get-1": [1, 4000, get],
   "put-1": [1, 1500, put],
   "get-64": [64, 15_000, get],
-  "put-64": [64, 10_000, put],
+  "put-64": [64, 30_000, put],
   command: [1, 60, (store) => outputOf([store.program, "get", "k1"], store.variables)],
 };
 

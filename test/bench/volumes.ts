@@ -16,7 +16,7 @@ const job = (number) => `jobs/${String(number).padStart(9, "0")}`;
 
 /** The callers, the calls of a round, and one call. A refused call ends the benchmark. */
 const workloads = {
-  puts: [64, 20_000, ({ client }, number) => client.put(`k/${(number * 7919) % keyCount}`, value)],
+  puts: [64, 60_000, ({ client }, number) => client.put(`k/${(number * 7919) % keyCount}`, value)],
   "100 puts a second": [1, 200, ({ client }) => Promise.all([client.put("k/0", value), Bun.sleep(10)])],
   "a queue: ten puts and a range deletion": [
     1,
