@@ -1,4 +1,5 @@
-import { useMemo, useState } from "preact/hooks";
+import { useMemo, useRef, useState } from "preact/hooks";
+import type { Bytes } from "../byte-text.ts";
 import { msUntil } from "../cluster/clock.ts";
 import { Button, useAction } from "../parts/controls.tsx";
 import { emptyKey, Facts, Problem } from "../parts/layout.tsx";
@@ -15,14 +16,26 @@ async function stateOf(key: string) {
   return { version, deletedAt: last?.type === "put" ? undefined : last?.revision };
 }
 
+/**
+ * Returns the same array while its content stays the same, which keeps a revealed secret on the screen. The revision cannot
+ * tell that, because a new database uses it again.
+ */
+function useStableBytes(bytes: Bytes | undefined): Bytes | undefined {
+  const kept = useRef(bytes);
+  return useMemo(() => {
+    const old = kept.current;
+    if (bytes?.length !== old?.length || bytes?.some((byte, at) => byte !== old?.[at])) kept.current = bytes;
+    return kept.current;
+  }, [bytes]);
+}
+
 /** The details follow changes. An edit refers to the version with which it began. */
 export function KeyDetails({ name }: { name: string }) {
   const { data, error } = useLoad(() => stateOf(name), [], "change");
   const [edited, setEdited] = useState<Version>();
   const action = useAction();
   const { version, deletedAt } = data ?? {};
-  // The same bytes keep a revealed secret on the screen.
-  const value = useMemo(() => version?.value, [version?.modified]);
+  const value = useStableBytes(version?.value);
   return (
     <div class="stack">
       <section class="card" aria-label="Key">

@@ -14,6 +14,8 @@ interface TreeProps {
   readonly folder: string | undefined;
   readonly linkOf: (key: string) => string;
   readonly showFolder: (folder: string) => void;
+  /** The error that an outer folder already shows. */
+  readonly outerError?: Error | undefined;
 }
 
 const entriesPerPage = 100;
@@ -46,7 +48,7 @@ async function list(prefix: string, pageCount: number): Promise<Listing[]> {
 
 /** Lists the keys and folders directly below a prefix. A folder loads its keys only when it is open. */
 export function KeyTree(props: TreeProps) {
-  const { prefix, selected, linkOf } = props;
+  const { prefix, selected, linkOf, outerError } = props;
   const [pageCount, setPageCount] = useState(1);
   const { data: pages, error } = useLoad(() => list(prefix, pageCount), [pageCount], "change");
   if (hasStatus(error, 403))
@@ -54,7 +56,13 @@ export function KeyTree(props: TreeProps) {
   // An error keeps the entries, and with them the focus and the open folders.
   if (error && !pages?.[0]?.records.length && !pages?.[0]?.folders?.length) return <Problem error={error} />;
   const folderOf = (name: string) => (
-    <Folder key={`folder ${name}`} {...props} prefix={name} label={labelOf(name, prefix)} />
+    <Folder
+      key={`folder ${name}`}
+      {...props}
+      outerError={error ?? outerError}
+      prefix={name}
+      label={labelOf(name, prefix)}
+    />
   );
   // Until the list arrives, show the folder of the selected key. That folder then loads its own list at the same time.
   const entries =
@@ -77,7 +85,7 @@ export function KeyTree(props: TreeProps) {
   return (
     <ul>
       {entries}
-      {error && (
+      {error && error.message !== outerError?.message && (
         <li>
           <Problem error={error} />
         </li>

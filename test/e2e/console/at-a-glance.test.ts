@@ -1,4 +1,5 @@
 import { afterAll, expect, test } from "bun:test";
+import { rmSync } from "node:fs";
 import { Cluster } from "../cluster.ts";
 import { cleanUp } from "../processes.ts";
 import { patient, startAll, withHttp } from "../standby/sites.ts";
@@ -38,6 +39,36 @@ browserTest("the page Keys follows changes and keeps a draft, and a lease shows 
   await page.goto(`${url}/#locks`);
   await page.locator('[aria-label="Leases"]').getByRole("link", { name: "app/a" }).waitFor();
 });
+
+browserTest(
+  "the tree tells an outage once, and a new database's value replaces that of the same revision",
+  async () => {
+    await using cluster = new Cluster({ nodes: 1 });
+    const url = withHttp(cluster);
+    startAll(cluster);
+    await cluster.client(patient).put("a/b/c", "old");
+    await using browser = await launchBrowser();
+    const page = await browser.newPage();
+    const value = page.locator('[aria-label="Key"] pre');
+    await page.goto(`${url}/#keys?key=a/b/c`);
+    await value.getByText("old").waitFor();
+    await page.getByRole("link", { name: "c", exact: true }).waitFor();
+    const [server] = cluster.servers;
+    await server.kill9();
+    // The page must not see the new database before it has the key.
+    await page.context().setOffline(true);
+    await page.getByRole("button", { name: "Reload" }).click();
+    await page.locator('.entries > ul > li > [role="alert"], .entries > [role="alert"]').waitFor();
+    await page.locator('[aria-label="Key"]').getByRole("alert").waitFor();
+    rmSync(cluster.dataDir(0), { recursive: true });
+    startAll(cluster);
+    await cluster.client(patient).put("a/b/c", "new");
+    const errors = await page.locator(".tree").getByRole("alert").count();
+    await page.context().setOffline(false);
+    await page.locator('[aria-label="Key"]').getByRole("alert").waitFor({ state: "detached" });
+    expect([errors, await value.innerText()]).toEqual([1, "new"]);
+  },
+);
 
 browserTest(
   "without a quorum, refused writes are no throughput, and the dead members are on the screen",
