@@ -156,6 +156,9 @@ export function statusTable(nodes: readonly NodeStatus[], hasLegend: boolean): s
       ...members.flatMap((member) => ownLines(member, isListed)),
       ...nodes.flatMap(slowPartsOf),
       ...nodes.flatMap(rejoinOf),
+      ...nodes
+        .filter((node) => hasLegend && atLeader(node)?.role === "learner")
+        .map(({ address }) => `${address}: is a learner, and does not vote; see "kvraft help member add"`),
       ...(leaderOf(nodes)?.reserved ?? []).map(
         ({ address, role, nodeId }) =>
           `${address}: is reserved for a ${role} (${nodeId}), and has not started`,

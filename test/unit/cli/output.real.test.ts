@@ -184,3 +184,16 @@ test("the status of a local cluster fits a terminal of 80 columns, also with its
   };
   expect(statusTable([node], true)).toMatch(/^(.{0,80}\n)+$/);
 });
+
+test("at a terminal, status says which followers do not vote", () => {
+  const followers = [
+    { nodeId: "2", address: "b:1", role: "learner" },
+    { nodeId: "3", address: "c:1", role: "voter" },
+  ];
+  const nodes = [
+    { nodeId: "1", address: "a:1", reachable: true, role: "leader", term: 1, followers },
+    ...followers.map((each) => ({ ...each, reachable: true, role: "follower", term: 1 })),
+  ];
+  expect(statusTable(nodes, true).match(/^\S+ is a learner/gm)).toEqual(["b:1: is a learner"]);
+  expect(statusTable(nodes, false)).not.toContain("learner");
+});
