@@ -17,7 +17,9 @@ const required: Readonly<Record<string, string>> = { me: "0", servers: '["127.0.
 
 export function shownDefaultOf(row: Setting): string | undefined {
   const value = row.preset ?? row.default;
-  return value === undefined ? undefined : formatSetting(row, value) || '""';
+  if (value === undefined) return undefined;
+  const text = formatSetting(row, value);
+  return text === "" || text.endsWith(":") ? JSON.stringify(text) : text;
 }
 
 function comment(text: string, indent = ""): string {

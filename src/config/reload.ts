@@ -1,7 +1,7 @@
 import { fullTlsRules } from "../lib/tls-rules.ts";
 import type { History, Limits, SecurityConfig, ServerConfig } from "./config.ts";
 import { defaultScrubEveryMs } from "./defaults.ts";
-import { defaultsOf, fieldOfSetting, type Setting, type SettingRows } from "./setting.ts";
+import { defaultsOf, fieldOfSetting, presetsOf, type Setting, type SettingRows } from "./setting.ts";
 import { serverSettings } from "./settings.ts";
 import { formatDuration, formatSize } from "./units.ts";
 
@@ -69,7 +69,7 @@ function effectOf(config: ServerConfig, field: string): string {
   if (field === "tls" || field === "peerTls")
     return JSON.stringify([{ ...config[field], rules: undefined }, fullTlsRules(config[field]?.rules)]);
   // Only a given tokenTtl also applies to kvraft's own tokens.
-  return JSON.stringify({ ...defaultsOf(keys), tokenTtlMs: undefined, ...Object(value) });
+  return JSON.stringify({ ...presetsOf(keys), ...defaultsOf(keys), tokenTtlMs: undefined, ...Object(value) });
 }
 
 function limitOf({ limits }: ServerConfig, key: keyof Limits): number {

@@ -2,7 +2,6 @@ import { type Address, isLoopbackAddress } from "../address/address.ts";
 import { tcpUrlsOf } from "../address/listen-url.ts";
 import { isPeerless, isSocketUrl } from "../address/member-url.ts";
 import { hasScheme } from "../address/s3-address.ts";
-import { defaultKeySeparators } from "../lib/key-separators.ts";
 import {
   authenticatesPeers,
   type BackupSettings,
@@ -53,8 +52,6 @@ export function parseServerConfig(
   const presets = { ...presetsOf(serverSettings), dataDir: defaultDataDir(me ?? 0) };
   const top = readSection(file, serverSettings, presets);
   const { listen, peerListen = [], rejoin, rejoinsPerDay, insecurePeers, ...values } = top;
-  if (values.logTo?.join() === "stderr") delete values.logTo;
-  if (values.keySeparators === defaultKeySeparators) delete values.keySeparators;
   const security = readSecurity(file, servers, areForPeers, insecurePeers);
   const ports = readPorts(file, listen, peerListen, servers?.[me ?? -1], areForPeers, "tls" in security);
   const membership = readOptional(file, "membership");

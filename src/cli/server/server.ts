@@ -152,7 +152,8 @@ export async function runWithLog(
     serverLog.logFormat = await earlyLogFormat(context, source);
     const warnings = new Set<string>();
     const config = await readServerConfig(context, source, (text) => warnings.add(text));
-    if (config.logTo !== undefined)
+    // The first log stays for stderr alone, because it knows whether that is the journal.
+    if (config.logTo?.some((target) => target !== "stderr"))
       serverLog = new ServerLog(logOutputOf(context, config.logTo), new BunClock());
     serverLog.logLevel = config.logLevel;
     serverLog.logFormat = config.logFormat ?? defaultLogFormat;

@@ -42,3 +42,26 @@ test("a reload reports the change of every number and switch", () => {
   });
   expect(ignored.map(({ name }) => name)).toEqual([]);
 });
+
+test("a reload reports no setting that is spelled out at its default", () => {
+  const parse = (file) => parseServerConfig(JSON.stringify(file), "a.yml").config;
+  const base = {
+    ...{ me: 0, servers: [{ ip: "localhost", port: 1, peerPort: 4 }], backup: { to: "b" } },
+    ...{ http: { listen: ":2" }, etcd: { listen: ":3" }, standby: { of: "http://localhost:5" } },
+    ...{
+      tls: { cert: "c", key: "k", clientCa: "a", crl: "r" },
+      peerTls: { cert: "c", key: "k", ca: "a", crl: "r" },
+    },
+  };
+  // Giving one of these changes other defaults.
+  const tried = rows.filter(({ name }) => !/^(timings.(heartbeat|election)|etcd.tokenTtl)/.test(name));
+  const reported = tried.filter((row) => {
+    const [key, inner] = row.name.split(".");
+    const value = row.preset ?? row.default;
+    if (value === undefined) return false;
+    const file = { ...base, [key]: inner ? { ...base[key], [inner]: value } : value };
+    const { changed, restart } = reloadConfig(parse(base), parse(file));
+    return changed.length + restart.length > 0;
+  });
+  expect(reported.map(({ name }) => name)).toEqual([]);
+});
