@@ -37,3 +37,16 @@ test("Go's user agent, which is all that grpc-proxy sends, gets an oversized rev
   await call.until("the revision or an error", () => call.events().length === 60 || call.status);
   expect(call.events()).toHaveLength(60);
 });
+
+test("Go's watches get fragments of a revision that is too large only for all of them together", async () => {
+  await using cluster = await Cluster.start({ nodes: 1, etcd: {}, limits: { clientBytes: "64MiB" } });
+  using client = new GrpcClient(cluster.etcdAddress(0), { "grpc.primary_user_agent": "grpc-go/1.75.0" });
+  for (let at = 0; at < 20; at++) await client.call("Put", { key: `big/${at}`, value: "v".repeat(900_000) });
+  const createRequest = { ...prefix("big"), prevKv: true };
+  const call = await client.watch(createRequest);
+  for (let id = 1; id < 5; id++) call.stream.write({ createRequest });
+  await call.response(4);
+  await client.call("DeleteRange", prefix("big"));
+  await call.until("the revision or an error", () => call.events().length === 5 * 20 || call.status);
+  expect(call.events()).toHaveLength(5 * 20);
+});

@@ -133,13 +133,14 @@ export class EtcdWatch implements WatchSink {
     this.#isInRevision = !isWhole;
     this.#openRevision = revision;
     const bytesMax = call.host.limits.clientBytes / 2;
-    const isTooLarge = this.#unsentMemory.bytes + part.length > bytesMax;
+    const isStreamFull = this.source.memory.bytes + part.length > bytesMax;
     // etcd's grpc-proxy never asks for fragments, and an error would silence the watchers of all its clients.
-    if (isWhole || this.request.fragment || (isTooLarge && call.metadata.joinsFragments))
+    if (isWhole || this.request.fragment || (isStreamFull && call.metadata.joinsFragments))
       return responses.send({ header: call.header(revision), watchId: this.id, fragment: !isWhole }, [
         ...this.#takeUnsent(),
         part,
       ]);
+    const isTooLarge = this.#unsentMemory.bytes + part.length > bytesMax;
     this.#unsent.push(part);
     this.#unsentMemory.resize(this.#unsentMemory.bytes + part.length);
     if (isTooLarge)
