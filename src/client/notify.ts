@@ -16,8 +16,8 @@ export function notify<Argument>(
   }
 }
 
-/** Throws TypeError now for an option that would otherwise fail only when it is first called. */
+/** Throws TypeError now for a listener that would otherwise fail only when it is first called. */
 export function checkListener(name: string, given: unknown): void {
-  if (given !== undefined && typeof given !== "function")
+  if (typeof given !== "function")
     throw new TypeError(`Cannot use ${shown(given)} as ${name}: wanted a function`);
 }

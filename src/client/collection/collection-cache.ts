@@ -1,7 +1,7 @@
 import type { Clock } from "../../env/clock.ts";
 import { warn } from "../../env/warn.ts";
 import { KVError } from "../kv-error.ts";
-import { notify } from "../notify.ts";
+import { checkListener, notify } from "../notify.ts";
 import { inspect, type ScannedRecord } from "../reads/scanned-record.ts";
 import type { CacheOptions, KeyCache } from "../watch/key-cache.ts";
 import type { WatchUpdate } from "../watch/watch-event.ts";
@@ -114,6 +114,7 @@ export class CollectionCache<Value> implements ReadonlyMap<string, Value> {
 
   /** Calls `listener` after each revision that changes the cache. Returns a function that removes the listener. */
   onChange(listener: (update: CollectionUpdate<Value>) => void): () => void {
+    checkListener("the listener of onChange", listener);
     this.#listeners.add(listener);
     return () => void this.#listeners.delete(listener);
   }

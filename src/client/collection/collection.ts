@@ -147,7 +147,8 @@ export class Collection<Value = unknown, Input = Value> {
       rangeOf(options);
       checkOptions("cache the keys", options, optionsOf.collectionCache);
       const { onInvalid, ...others } = options;
-      checkListener("onInvalid", onInvalid);
+      if (onInvalid !== undefined) checkListener("onInvalid", onInvalid);
+      if (others.onDelay !== undefined) checkListener("onDelay", others.onDelay);
       const stored = await this.#ranges.cache(others);
       return new CollectionCache(stored, this.#clock, (record) => this.#entry("cache", record), onInvalid);
     });
