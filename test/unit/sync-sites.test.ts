@@ -94,7 +94,7 @@ const sites: Record<string, { readonly canary: string } | { readonly because: st
   "src/replica/datadir/data-directory.ts: env.disk.syncFolder(dataDir);": {
     because:
       "the process must die between the rename of a file and the sync of its directory, and a power cut must follow soon; " +
-      "test/faults/sim/sim.test.ts, seed 133955846442085",
+      "test/faults/sim/stories/members.ts, unsyncedIdentity",
   },
   "src/raftlog/log-writer.ts: file.sync();": { canary: "tail-trusted-unsynced" },
   "src/raftlog/log-writer.ts: file.writeDurably(0, bytes, (error) => {": { canary: "sync-segment-removed" },

@@ -22,6 +22,16 @@ export function rot(disk: SimDisk, chance: number, only?: RegExp): string | unde
   return `${path} at ${offset}`;
 }
 
+/** Flips one bit in the padding of a client's value, in the last segment before the newest that has one. */
+export function rotLoggedValue(disk: SimDisk): void {
+  const segments = [...disk.files()].filter(([path]) => path.endsWith(".log"));
+  const [path, offset] = segments
+    .sort(([a], [b]) => batchOf(b) - batchOf(a))
+    .map(([path, content]) => [path, Buffer.from(content).lastIndexOf("........")] as const)
+    .find(([, offset], at) => at > 0 && offset >= 0)!;
+  disk.flip(path, offset, 0);
+}
+
 /** Half of the corruption hits the log. */
 const parts = ["log", "log", "store", ""] as const;
 

@@ -19,12 +19,7 @@ export interface DrawOptions {
   readonly kinds?: readonly IncidentKind[] | undefined;
   /** Without changes of the members and without log compaction. */
   readonly isStatic?: boolean;
-  /** No founder has a backup. All worlds were like this before restored founders existed. */
-  readonly isFoundedEmpty?: boolean;
-  /**
-   * Whether programs work on many keys at once. Default: in some worlds. Seeds that failed before there were programs
-   * need a world without them.
-   */
+  /** Whether programs work on many keys at once. Default: in some worlds. */
   readonly hasPrograms?: boolean | undefined;
   /** Whether clients use leases and times to live. Default: in some of the worlds that are drawn without any option. */
   readonly hasLeases?: boolean | undefined;
@@ -144,7 +139,7 @@ function drawColdReads(seed: number, options: DrawOptions): Plan {
 function drawPrograms(seed: number, options: DrawOptions): Plan {
   const plan = drawGuests(seed, options);
   const prng = new Prng(seed ^ programStream);
-  const isLater = options.isStandard || options.isStatic || options.isFoundedEmpty || options.kinds;
+  const isLater = options.isStandard || options.isStatic || options.kinds;
   const hasPrograms = options.hasPrograms ?? (!isLater && prng.chance(1, 4));
   // A program could begin with the other cluster, and would belong to it then.
   const hasForeigners = plan.incidents.some(({ kind }) => kind === "foreign");
@@ -181,7 +176,7 @@ function drawWatchers(seed: number, options: DrawOptions): Plan {
 function drawLevels(seed: number, options: DrawOptions): Plan {
   const plan = drawWorld(seed, options);
   const prng = new Prng(seed ^ levelStream);
-  const isLater = options.isStandard || options.isStatic || options.isFoundedEmpty;
+  const isLater = options.isStandard || options.isStatic;
   const isMixed = options.kinds?.includes("upgrade") ?? (!isLater && prng.chance(1, 5));
   // A copy of an old machine is never upgraded, and would be refused. And an upgrade takes a member away, which may be the
   // only one that remembers what a set-back directory has forgotten.
@@ -229,7 +224,7 @@ function drawWorld(seed: number, options: DrawOptions): Plan {
   const aimed = aimAtStore(plan, new Prng(seed ^ laterStream));
   const hasCopies = options.kinds?.some((kind) => kind === "set-back" || kind === "copy-beside") === true;
   if (extras === undefined) return hasCopies ? calmly(aimed) : aimed;
-  const isFounded = options.isFoundedEmpty !== true && (options.kinds?.includes("wipe") ?? true);
+  const isFounded = options.kinds?.includes("wipe") ?? true;
   const founded = isFounded ? foundFromBackup(aimed, new Prng(seed ^ backupStream)) : aimed;
   const extended = withExtras(founded, extras);
   if (hasCopies) return calmly(extended);
@@ -454,7 +449,6 @@ const storeMoments = [
 
 /** There are more keys than writes per key. So the store has runs that are merged above its oldest run. */
 const manyKeys = 64;
-/** The value is arbitrary. With this one, the seeds in sim.test.ts still give the worlds that once failed. */
 const laterStream = 0x57_1a;
 const hangStream = 0x4a_46;
 const coldStream = 0xc0_1d;

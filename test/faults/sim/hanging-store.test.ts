@@ -1,9 +1,7 @@
 import { expect, test } from "bun:test";
 import { repetitions } from "../repetitions.ts";
 import { calmWorld } from "./calm-world.ts";
-import { drawPlan } from "./draw-plan.ts";
 import type { Incident, Target } from "./plan.ts";
-import { runPlan } from "./run-plan.ts";
 import { Simulation } from "./simulation.ts";
 
 // Goal: clients get their answers within a limited time while the store of one node hangs, whether this node leads or
@@ -55,8 +53,4 @@ test("clients get their answers soon while the store of any one node hangs", () 
     const { slowestMs } = run(5, place);
     expect([place, slowestMs]).toEqual([place, Math.min(slowestMs, answerMsMax)]);
   }
-});
-
-test("the time of a long command does not count as a wait for a hanging store", async () => {
-  expect((await runPlan(drawPlan(250401808480206))).reason).toBeUndefined();
 });

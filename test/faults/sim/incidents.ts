@@ -83,7 +83,7 @@ export class Incidents {
     this.#effects = new IncidentEffects({ net, machines, copies, foreigners, done });
     for (const incident of incidents)
       world.timeline.after(incident.atMs, undefined, () => {
-        if (!this.#isOver) this.#count(incident);
+        if (!this.#isOver) this.begin(incident);
       });
   }
 
@@ -118,14 +118,14 @@ export class Incidents {
     return members.includes(machine) ? machine : (members[machine.place % members.length] ?? machine);
   }
 
-  #count(incident: Incident): void {
+  begin(incident: Incident): void {
     const target = "target" in incident && incident.target !== "all" ? incident.target : undefined;
     const over = this.#effects.begin(incident, target === undefined ? undefined : this.#machine(target));
-    this.#begin(incident);
+    this.#cause(incident);
     if ("forMs" in incident && !lateKinds.has(incident.kind)) this.#later(incident.forMs, over);
   }
 
-  #begin(incident: Incident): void {
+  #cause(incident: Incident): void {
     const { trace, machines, operator } = this.#world;
     trace.add(() => `── ${describeIncident(incident)}`);
     switch (incident.kind) {

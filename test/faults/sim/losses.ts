@@ -60,7 +60,7 @@ export class Losses {
     for (const loss of losses)
       this.#later(loss.atMs, () => {
         world.trace.add(`── ${loss.kind}`);
-        if (this.#begin(loss)) this.done.add(loss.kind);
+        if (this.begin(loss)) this.done.add(loss.kind);
       });
   }
 
@@ -68,7 +68,8 @@ export class Losses {
     this.#isOver = true;
   }
 
-  #begin(loss: Loss): boolean {
+  /** Returns whether the loss has happened. */
+  begin(loss: Loss): boolean {
     const { machines, net, idOf, mayLose } = this.#world;
     const { kind, target, chance, downMs } = loss;
     const place = target === "leader" ? machines.findIndex(({ isLeader }) => isLeader) : target;

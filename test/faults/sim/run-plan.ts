@@ -5,6 +5,7 @@ import type { Effect } from "./incident-effects.ts";
 import { LayoutWorld } from "./layout-world.ts";
 import type { LossKind } from "./losses.ts";
 import type { IncidentKind, Plan } from "./plan.ts";
+import type { Script } from "./scene.ts";
 import type { StoreWork } from "./sim-workers.ts";
 import { Simulation } from "./simulation.ts";
 import { SpaceWorld } from "./space-world.ts";
@@ -39,9 +40,9 @@ process.on("unhandledRejection", (error) => {
 });
 
 /** Runs a world to its end. An error that the run throws is the reason of its failure. `onLine` gets each event. */
-export async function runPlan(plan: Plan, onLine?: (line: string) => void): Promise<Report> {
+export async function runPlan(plan: Plan, onLine?: (line: string) => void, script?: Script): Promise<Report> {
   rejection = undefined;
-  const report = simulate(plan, onLine);
+  const report = simulate(plan, onLine, script);
   await new Promise((resolve) => setImmediate(resolve));
   if (rejection === undefined || report.reason !== undefined) return report;
   return { ...report, reason: messageOf(rejection), stack: stackOf(rejection) };
@@ -51,7 +52,11 @@ function stackOf(error: unknown): string {
   return error instanceof Error ? (error.stack ?? "") : "";
 }
 
-function simulate(plan: Plan, onLine: ((line: string) => void) | undefined): Report {
+function simulate(
+  plan: Plan,
+  onLine: ((line: string) => void) | undefined,
+  script: Script | undefined,
+): Report {
   const simulation = new Simulation(plan);
   simulation.trace.onLine = onLine;
   const forced = plan.hasForce ? new ForceWorld(plan, (line) => simulation.trace.add(line)) : undefined;
@@ -60,7 +65,7 @@ function simulate(plan: Plan, onLine: ((line: string) => void) | undefined): Rep
   let reason: string | undefined;
   let stack = "";
   try {
-    simulation.run();
+    simulation.run(script);
     forced?.run();
     layout?.run();
     space?.run();

@@ -275,6 +275,7 @@ export class SimMachine {
     } catch (error) {
       if (error instanceof PowerCut) return;
       if (!(error instanceof KvraftError)) throw error;
+      trace.add(`${this.name} cannot start: ${error.code} ${error.message}`);
       this.#died("reset");
       this.#ended(this, error);
     }

@@ -16,42 +16,6 @@ import { addStoreWork, noStoreWork } from "./sim-workers.ts";
 // (see DESIGN.md).
 
 /**
- * Seeds that failed once, with the bug that they found. Their worlds have a fixed cluster, as all worlds had at that
- * time.
- */
-const found: readonly (readonly [number, string])[] = [
-  [43786980505251, "the checker does not give the store of a leader with a slow disk its longer time"],
-  [187, "a client with short deadlines leaves a leader that is only far away, again and again"],
-  [
-    260936047234668,
-    "a node that was away wins an old term, and may lack entries that were committed in later terms",
-  ],
-];
-
-/** Such seeds for clusters whose members change. */
-const foundInChange: readonly (readonly [number, string])[] = [
-  [6, "a new server cannot fetch the state from a leader that it does not know"],
-  [81, "a new server goes on asking the leader that it was sent to, although that leader has died"],
-  [91, "a node does not fetch the state again after the source has died"],
-  [1341, "a client that got an old list of members never asks the other servers again"],
-  [
-    204076860288271,
-    "the late loss of a connection to an earlier process ends the leadership of the present process",
-  ],
-  [925, "a leader that transfers its leadership during a joint configuration never ends this configuration"],
-  [
-    133955846442085,
-    "a server tells an id that it can still lose in a power cut, because the name of the file was not synced",
-  ],
-];
-
-/** Such seeds for clusters that were founded from a backup. */
-const foundFromBackup: readonly (readonly [number, string])[] = [
-  [13, "a session with a date from a server without state cannot be opened, and its write stays unknown"],
-  [416, "a client forgets the lease time when it asks a server that did not know it at the hello"],
-];
-
-/**
  * Events that need several accidents at once. They have tests of their own, and must happen within 2000 runs of `make
  * sim`.
  */
@@ -62,12 +26,6 @@ const rare = new Set([
 
 function mustPass(seed: number, options: DrawOptions = {}): Promise<Report> {
   return mustPassPlan(drawPlan(seed, options));
-}
-
-/** Runs the world in which the seed has failed: without the parts that worlds have got since. */
-function mustPassAgain(seed: number): Promise<Report> {
-  const { etcdClients, longCommandMs, volumeBytes, ...plan } = drawPlan(seed);
-  return mustPassPlan(plan);
 }
 
 async function mustPassPlan(plan: Plan): Promise<Report> {
@@ -153,47 +111,6 @@ test("a log that has grown during the installation of a snapshot continues after
   expect(await search("wentOn", 300, world)).toBeGreaterThan(0);
 });
 
-for (const [seed, what] of found)
-  test(`seed ${seed}: ${what}`, async () => {
-    await mustPass(seed, { isStatic: true });
-  });
-
-for (const seed of [144555119435208, 144555119435394])
-  test(`seed ${seed}: on slow disks, expiry waits until the leader has applied the deadline`, async () => {
-    await mustPassAgain(seed);
-  });
-
-test("seed 781817724126: a machine that was emptied before it claimed a voter survives the faults", async () => {
-  await mustPass(781817724126);
-});
-
-test("seed 612077738699: a server that is too old to join may end after its machine was upgraded", async () => {
-  await mustPass(612077738699);
-});
-
-test("seed 612077740257: the last heartbeat of a deposed leader may have an older lease time", async () => {
-  await mustPass(612077740257);
-});
-
-test("seed 612077740575: one committed entry may answer several renewals of a lease", async () => {
-  await mustPass(612077740575);
-});
-
-test("seed 134535304331771: two copies of a directory do not evict the connections of its original", async () => {
-  await mustPassAgain(134535304331771);
-});
-
-for (const [seed, what] of foundInChange)
-  test(`seed ${seed}: ${what}`, async () => {
-    await mustPass(seed, { isFoundedEmpty: true });
-  });
-
-for (const [seed, what] of foundFromBackup)
-  test(`seed ${seed}: ${what}`, async () => {
-    expect(drawPlan(seed).restored).toBeDefined();
-    await mustPass(seed, { hasPrograms: false });
-  });
-
 test("reserved members are claimed and become voters while servers crash", async () => {
   const sum = { claims: 0, claimedVoters: 0 };
   for (let seed = 1; seed <= 4; seed++) {
@@ -206,15 +123,6 @@ test("reserved members are claimed and become voters while servers crash", async
   }
   expect(sum.claimedVoters).toBeGreaterThan(0);
   expect(sum.claims).toBeGreaterThan(sum.claimedVoters);
-});
-
-test("seed 196020402686810: a log segment comes back after its directory was set aside", async () => {
-  await mustPassAgain(196020402686810);
-});
-
-test("seed 210531681992164: a client of a later version never tries the address of the leader among eighteen", async () => {
-  const { coverage } = await mustPass(210531681992164, { hasWatchers: false });
-  expect(coverage.newCommands).toBeGreaterThan(0);
 });
 
 test("worlds whose seeds come from this commit keep what is promised", async () => {
@@ -265,24 +173,4 @@ test("a seed is a number or a commit hash", () => {
   expect(seedOf("d2dffd4")).toBe(0xd2dffd4);
   expect(seedOf("d2dffd4c0ffee00000000000000000000000000")).toBe(0xd2dffd4c0ffe);
   expect(() => seedOf("xyz")).toThrow('Cannot read the seed "xyz"');
-});
-
-test("corruption that a server with rejoin meets while it stops is repaired after its next start", async () => {
-  await mustPassAgain(144555119435689);
-});
-
-test("seed 36887119250515: a member with a failed store rejoins although it is behind the leader's log", async () => {
-  await mustPass(36887119250515);
-});
-
-test("a client with many dead addresses is back soon after a silence", async () => {
-  await mustPassAgain(134535304332719);
-});
-
-test("members move to the peer URLs of members that have lost their disks", async () => {
-  await mustPassAgain(134535304332852);
-});
-
-test("a member that has moved below level 6 gets its peer URL when the dead members are removed", async () => {
-  await mustPassAgain(134535304331734);
 });

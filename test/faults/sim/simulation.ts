@@ -56,6 +56,7 @@ import type { IncidentKind, Plan } from "./plan.ts";
 import { RaftChecker } from "./raft-checker.ts";
 import { RestChecker } from "./rest-checker.ts";
 import { restoredBase } from "./restored-founders.ts";
+import { Scene, type Script } from "./scene.ts";
 import { SimClient } from "./sim-client.ts";
 import { countsOf, SimEtcdClient } from "./sim-etcd-client.ts";
 import { SimLockHolder } from "./sim-lock-holder.ts";
@@ -240,7 +241,7 @@ export class Simulation implements Observer {
   }
 
   /** Runs to the end. Throws at the first error. */
-  run(): void {
+  run(script?: Script): void {
     observe(this);
     try {
       this.#startAll();
@@ -251,6 +252,7 @@ export class Simulation implements Observer {
       if (this.#hasUsersFirst) this.#loop.until("users are on", formationMsMax, () => this.#users!.isSetUp);
       const incidents = this.#beginFaults();
       this.#incidents = incidents;
+      const checkEnd = script?.(new Scene(this, this.#loop, incidents, this.#losses), this.machines);
       this.#loop.runFor(this.plan.faultsMs);
       this.#calm(incidents);
       this.#loop.until("every pending request is answered", this.#calmMsMax, () =>
@@ -259,6 +261,7 @@ export class Simulation implements Observer {
       if (this.#survivors !== undefined) this.#checkLiveness(this.#survivors);
       else this.#loop.runFor(hopelessMs);
       this.#checkHistory();
+      checkEnd?.();
     } finally {
       observe(undefined);
     }
@@ -311,6 +314,11 @@ export class Simulation implements Observer {
       ...this.#locks.counts,
       hopeless: this.#hopeless,
     };
+  }
+
+  /** The core of the machine's present or last process. */
+  coreOf(machine: SimMachine): Raft {
+    return this.#cores.get(machine)!;
   }
 
   /** The term of the machine's present or last process. */
