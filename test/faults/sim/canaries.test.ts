@@ -3,6 +3,8 @@ import { readdirSync } from "node:fs";
 import { type Canary, canaryNamed, editedTexts } from "./canary.ts";
 import type { Finding } from "./canary-search.ts";
 import { isSwitchable } from "./canary-switch.ts";
+import { stories } from "./stories/all.ts";
+import { runStory } from "./story.ts";
 
 // Goal: the simulator finds each of these deliberate faults within a limited number of seeds, so a run without a
 // failure means something. Method: other processes break the code while they load it. Most canaries share one
@@ -44,11 +46,14 @@ beforeAll(async () => {
 const table = await Bun.file("test/faults/sim/CANARIES.md").text();
 
 for (const [name, canary] of canaries)
-  test(`the simulator finds ${name}`, () => {
+  test(`the simulator finds ${name}`, async () => {
     expect(editedTexts(canary).size).toBeGreaterThan(0);
     expect(findings.get(name)?.seeds, `within ${canary.runsMax} seeds ${errors}`).toBeGreaterThan(0);
     // An edit that uses an outdated name fails too, but proves nothing.
     expect(findings.get(name).found).not.toMatch(/is not (defined|a function)/);
+    // A story that fails without the fault proves nothing either.
+    if (canary.story)
+      expect((await runStory(stories[canary.story], findings.get(name).seed)).reason).toBeUndefined();
   });
 
 test("the process with many canaries finds no fault while all of them are switched off", () => {

@@ -3,6 +3,8 @@ import type { Canary } from "./canary.ts";
 import rememberedSeeds from "./canary-seeds.json";
 import { drawPlan } from "./draw-plan.ts";
 import { runPlan } from "./run-plan.ts";
+import { stories } from "./stories/all.ts";
+import { runStory } from "./story.ts";
 
 export interface Finding {
   readonly name: string;
@@ -23,52 +25,14 @@ export async function search(
   from?: number,
   runsMax = canary.runsMax,
 ): Promise<Finding> {
-  const {
-    story = (plan) => plan,
-    kinds,
-    isStatic = false,
-    hasPrograms,
-    hasLeases,
-    hasWatchers,
-    hasLocks,
-    hasUsers,
-    hasSlowDisks,
-    hasReservations,
-    hasLateFounders,
-    hasForce,
-    hasLayout,
-    hasSpace,
-    hasEtcdClients,
-    hasLongCommands,
-    losses,
-  } = canary;
   const first = from ?? canary.firstSeed ?? 1;
   const remembered = from === undefined ? (rememberedSeeds as Record<string, number>)[name] : undefined;
   const seeds = Array.from({ length: runsMax }, (_, at) => first + at);
   seeds.sort((a, b) => Number(b === remembered) - Number(a === remembered));
   for (const [at, seed] of seeds.entries()) {
-    const { reason } = await runPlan(
-      story(
-        drawPlan(seed, {
-          kinds,
-          isStatic,
-          hasPrograms,
-          hasLeases,
-          hasWatchers,
-          hasLocks,
-          hasUsers,
-          hasSlowDisks,
-          hasReservations,
-          hasLateFounders,
-          hasForce,
-          hasLayout,
-          hasSpace,
-          hasEtcdClients,
-          hasLongCommands,
-          losses,
-        }),
-      ),
-    );
+    const { reason } = await (canary.story
+      ? runStory(stories[canary.story], seed)
+      : runPlan(drawPlan(seed, canary)));
     if (reason !== undefined) return { name, seeds: at + 1, seed, found: reason.split("\n")[0]! };
   }
   return { name, seeds: 0, found: "" };

@@ -40,9 +40,12 @@ async function work(): Promise<void> {
     for (const start of starts) results.push(await seedsNeeded(name, start));
     const needed = results.map(({ seeds }) => (seeds === 0 ? `> ${runsMax}` : String(seeds)));
     const found = results.find(({ seeds }) => seeds > 0)?.found ?? "";
+    const incidents = canary.story
+      ? `story \`${canary.story}\``
+      : ((canary.kinds ?? canary.losses)?.join(", ") ?? "any");
     rows.set(
       name,
-      `| \`${name}\` | ${canary.fault} | ${needed.join(", ")} | ${(canary.kinds ?? canary.losses)?.join(", ") ?? "any"} | ${canary.runsMax} | ${readable(found)} |`,
+      `| \`${name}\` | ${canary.fault} | ${needed.join(", ")} | ${incidents} | ${canary.runsMax} | ${readable(found)} |`,
     );
     console.log(`${name}: ${needed.join(", ")}`);
   }
@@ -62,7 +65,7 @@ await Bun.write(
 Each canary is a file in \`canaries/\`. It changes a few lines of the production code while a process of its own loads this code.
 \`canaries.test.ts\` runs each canary, and expects that the simulator finds the fault within the bound, in seeds. \`make canaries\` rewrites this
 table. The seeds needed are counted from 1, from 10,001 and from 20,001. Rare faults are searched in worlds that have only the
-necessary kinds of incident. The last column quotes the rule that was broken, or the failure.
+necessary kinds of incident, and the rarest in a directed story. The last column quotes the rule that was broken, or the failure.
 
 | canary | what is broken | seeds needed | incidents | bound | what the simulator says |
 | --- | --- | --- | --- | --- | --- |

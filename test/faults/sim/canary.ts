@@ -2,7 +2,8 @@ import { readFileSync } from "node:fs";
 import { resolve } from "node:path";
 import { plugin } from "bun";
 import type { LossKind } from "./losses.ts";
-import type { IncidentKind, Plan } from "./plan.ts";
+import type { IncidentKind } from "./plan.ts";
+import type { stories } from "./stories/all.ts";
 
 /** A change of one place in the production code. The text `from` occurs in the file exactly once. */
 export interface Edit {
@@ -21,8 +22,11 @@ export interface Canary {
   readonly edits: readonly Edit[];
   /** The kinds of incident that are necessary to see a rare fault. Without this, any kinds. */
   readonly kinds?: readonly IncidentKind[];
-  /** Turns a drawn world into a directed story, for a fault that random incidents seldom show. */
-  readonly story?: (plan: Plan) => Plan;
+  /**
+   * Search this story in place of random worlds, which seldom show the fault. It is given by name, because its module loads
+   * the code that is yet to be broken.
+   */
+  readonly story?: keyof typeof stories;
   /** Search only worlds without changes of the members and without log compaction. */
   readonly isStatic?: boolean;
   /** Search only worlds with programs that work on many keys at once. */

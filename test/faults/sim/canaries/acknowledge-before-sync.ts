@@ -12,5 +12,6 @@ export const canary: Canary = {
     queueMicrotask(() => done());`,
     },
   ],
-  runsMax: 150,
+  story: "tornBatches",
+  runsMax: 10,
 };

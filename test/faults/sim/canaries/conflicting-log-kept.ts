@@ -9,6 +9,6 @@ export const canary: Canary = {
       to: "    const goesOn = this.has(snapshot) || snapshot.index <= this.lastIndex;",
     },
   ],
-  kinds: ["isolate", "partition", "lag-crash"],
-  runsMax: 400,
+  story: "snapshotOverLongerLog",
+  runsMax: 10,
 };

@@ -38,8 +38,6 @@ export const canary: Canary = {
       to: "    void setBackError;\n    void lastBatch;\n    void batchMin;",
     },
   ],
-  kinds: ["bit-rot"],
-  isStatic: true,
-  firstSeed: 431,
-  runsMax: 60,
+  story: "corruptOldSegment",
+  runsMax: 10,
 };

@@ -15,8 +15,6 @@ export const canary: Canary = {
     },
     { file: "src/service/read-processor.ts", from: "clock.monotonicMs() + askedMsMax", to: "0" },
   ],
-  kinds: ["clog", "slow-network"],
-  hasEtcdClients: true,
-  isStatic: true,
-  runsMax: 500,
+  story: "readsAtLaggingFollower",
+  runsMax: 10,
 };

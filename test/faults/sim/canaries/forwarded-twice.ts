@@ -9,6 +9,6 @@ export const canary: Canary = {
       to: "    return (this.options & (mayForward | isForwarded)) !== 0;",
     },
   ],
-  kinds: ["client-narrow", "isolate", "transfer"],
-  runsMax: 100,
+  story: "forwardedToOldLeader",
+  runsMax: 10,
 };

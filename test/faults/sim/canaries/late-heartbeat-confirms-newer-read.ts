@@ -9,5 +9,6 @@ export const canary: Canary = {
       to: "progress.confirmedContext = this.#reads.context;",
     },
   ],
-  runsMax: 400,
+  story: "staleLeader",
+  runsMax: 10,
 };

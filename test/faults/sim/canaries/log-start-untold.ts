@@ -9,6 +9,6 @@ export const canary: Canary = {
       to: "historyFloor, runs",
     },
   ],
-  kinds: ["lag-crash", "isolate"],
-  runsMax: 300,
+  story: "powerCutAfterSnapshot",
+  runsMax: 10,
 };

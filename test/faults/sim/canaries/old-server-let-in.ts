@@ -9,6 +9,6 @@ export const canary: Canary = {
       to: "    if (supported < level - 9) {",
     },
   ],
-  kinds: ["upgrade", "join"],
-  runsMax: 100,
+  story: "oldServerJoins",
+  runsMax: 10,
 };

@@ -9,6 +9,6 @@ export const canary: Canary = {
       to: "    if (this.#identity.clusterId === clusterId) {",
     },
   ],
-  hasLateFounders: true,
-  runsMax: 300,
+  story: "twoProposals",
+  runsMax: 10,
 };

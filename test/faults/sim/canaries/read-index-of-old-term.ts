@@ -14,6 +14,6 @@ export const canary: Canary = {
     }, skipsSource));`,
     },
   ],
-  kinds: ["client-narrow", "transfer"],
-  runsMax: 100,
+  story: "readsAtLaggingFollower",
+  runsMax: 10,
 };

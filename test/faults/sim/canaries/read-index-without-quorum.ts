@@ -10,28 +10,6 @@ export const canary: Canary = {
     read.memory =`,
     },
   ],
-  kinds: ["client-narrow", "transfer", "partition"],
-  isStatic: true,
-  // All clients read at n2, which is cut off together with its leader n1 while the other three elect a new one.
-  story: (plan) => ({
-    ...plan,
-    founders: 5,
-    machines: Array(5).fill({ ...plan.machines[0], writeMsMin: 1, writeMsMax: 2 }),
-    survivors: [0, 1, 2, 3, 4],
-    faultsMs: 12_000,
-    incidents: [
-      ...plan.clients.map((_, client) => ({
-        atMs: 0,
-        kind: "client-narrow",
-        client,
-        target: 1,
-        forMs: 12_000,
-      })),
-      ...[0, 3000, 6000, 9000].flatMap((atMs) => [
-        { atMs: atMs + 500, kind: "transfer", to: 0 },
-        { atMs: atMs + 1300, kind: "partition", side: [0, 1], direction: "both", mode: "drop", forMs: 1500 },
-      ]),
-    ],
-  }),
-  runsMax: 30,
+  story: "staleLeader",
+  runsMax: 10,
 };

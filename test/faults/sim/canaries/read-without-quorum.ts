@@ -9,5 +9,6 @@ export const canary: Canary = {
       to: "if (has(id)) this.#reads.confirm();",
     },
   ],
-  runsMax: 300,
+  story: "staleLeader",
+  runsMax: 10,
 };

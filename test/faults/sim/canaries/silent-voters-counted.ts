@@ -14,6 +14,6 @@ export const canary: Canary = {
       to: `if (id !== "") return true;`,
     },
   ],
-  kinds: ["remove", "replace", "join", "kill", "isolate"],
-  runsMax: 100,
+  story: "removalBesideDeadVoter",
+  runsMax: 10,
 };

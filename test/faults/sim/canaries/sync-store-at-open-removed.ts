@@ -11,6 +11,6 @@ export const canary: Canary = {
       to: "      removeOrphans(",
     },
   ],
-  kinds: ["crash-twice"],
-  runsMax: 400,
+  story: "unsyncedManifest",
+  runsMax: 10,
 };

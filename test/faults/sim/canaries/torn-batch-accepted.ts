@@ -9,7 +9,6 @@ export const canary: Canary = {
       to: "    if (payloadCrc(this.payload, this.#seed) === -1) {",
     },
   ],
-  kinds: ["power-cut-at", "power-cut"],
-  isStatic: true,
-  runsMax: 600,
+  story: "tornBatches",
+  runsMax: 10,
 };

@@ -9,8 +9,6 @@ export const canary: Canary = {
       to: "",
     },
   ],
-  kinds: ["isolate", "partition", "lag-crash"],
-  hasWatchers: true,
-  firstSeed: 21,
-  runsMax: 300,
+  story: "snapshotOverLongerLog",
+  runsMax: 30,
 };
