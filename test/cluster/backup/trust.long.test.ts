@@ -114,6 +114,48 @@ test("a restore asks although production's branch has ended several chains ago, 
   expect(await answersTo(store, question)).toContainAllValues(["production", "copy"]);
 });
 
+test("a restore asks when only the copy still has the moment", async () => {
+  const { site, store } = await begun({ everyMs: 3_000 });
+  const copy = site.copy(2);
+  for (const each of [copy, site]) await each.put("who", each === site ? "production 2" : "copy");
+  for (const each of [site, copy])
+    await each.until(() => each.status.fork && each.status.last?.includes("-i"), "the fork is seen");
+  const revision = await copy.put("more");
+  await copy.settle();
+  const ofCopy = /-i\w+/.exec(copy.status.last)[0];
+  copy.destroy();
+  while ((await site.put("later")) <= revision);
+  const made = site.count("made the backup");
+  await site.until(() => site.count("made the backup") > made + 1, "a later backup");
+  const { last } = site.status;
+  site.destroy();
+  // Rotation leaves production only its last backup.
+  for (const name of store.names)
+    if (!name.includes(ofCopy) && !last.endsWith(name)) rmSync(store.pathOf(name));
+  const question = await refusalOf(store.restore({ revision }));
+  expect(question).toContain("name a file");
+  expect(await answersTo(store, question)).toContainAllValues(["production 2", "copy"]);
+});
+
+test("a wrong clock beside a gap is no reason to ask, when the writers and the log tell the order", async () => {
+  const { site, store, world } = await begun({ everyMs: 3_000 });
+  const earlier = store.names;
+  await site.put("in the gap");
+  const [machine] = world.machines;
+  machine.skewMs = machine.clock.skewMs = -3_600_000;
+  await site.put("who", "after the gap");
+  const made = site.count("made the backup");
+  await site.until(() => site.count("made the backup") > made + 1, "a later backup");
+  const { last } = site.status;
+  site.destroy();
+  for (const name of store.names)
+    if (!earlier.includes(name) && !last.endsWith(name)) rmSync(store.pathOf(name));
+  const [old, next] = store.chains.toSorted((a, b) => a.full.revision - b.full.revision);
+  expect(next.full.revision).toBeGreaterThan(old.reach.revision);
+  expect(next.full.timeMs).toBeLessThan(old.full.timeMs - 60_000);
+  expect(await who(store.restore())).toBe("after the gap");
+});
+
 test("a saver whose successor fails takes the work back", async () => {
   const { site, store, world } = await begun({ everyMs: 6_000 }, {}, { count: 3 });
   const [first, [second, third]] = [site.saver, world.machines.filter((machine) => machine !== site.saver)];

@@ -426,3 +426,48 @@ test.each([
     await until(world, () => !replicaOf(machine).space.isFull);
   });
 });
+
+test("reads go on when an entry fits only at the followers, and then nothing fits anywhere", () => {
+  const shape = { layout: "own disks", members: 3, diskBytes, keepsAllocations: false };
+  const world = new SpaceWorld(1, () => {}, shape);
+  world.run(async (client) => {
+    await client.put("kept", "yes");
+    await world.sleep(2000);
+    const leader = world.machines.find(({ server }) => server.isLeader);
+    const followers = world.machines.filter((machine) => machine !== leader);
+    const durableAt = (machine) => replicaOf(machine).raft.getState().durable;
+    leader.volumes[0].taken = "quota";
+    const isStuck = () => replicaOf(leader).persister.waitsForSpace;
+    const write = (async () => {
+      while (!isStuck()) await failureOf(client.put("large", "v".repeat(30_000)));
+    })();
+    while (!isStuck() || followers.some((each) => durableAt(each) <= durableAt(leader))) await world.sleep(1);
+    for (const { volumes, weather } of followers) [volumes[0].taken, weather.isFull] = ["blocks", true];
+    await write;
+    await world.sleep(6000);
+    expect(durableAt(leader)).toBeLessThan(durableAt(followers[0]));
+    expect(await client.get("kept")).toBe("yes");
+  });
+});
+
+test("a voter catches up on a shared disk that the others have filled while it was down", () => {
+  const world = new SpaceWorld(1, () => {}, { layout: "one disk", members: 3, diskBytes: 3 * 1024 * 1024 });
+  world.run(async (client) => {
+    await world.sleep(2000);
+    const lagging = world.machines.find(({ server }) => !server.isLeader);
+    const [volume] = lagging.volumes;
+    lagging.restart("kill", 3_600_000);
+    for (let at = 0; volume.space.freeBytes > volume.totalBytes / 2; at++)
+      await client.put(`k/${at}`, "v".repeat(30_000));
+    // A slow disk keeps the voter behind until it has heard what the others hold.
+    Object.assign(lagging.weather, { writeMsMin: 4000, writeMsMax: 4000 });
+    lagging.start();
+    const sharers = () => replicaOf(lagging)?.clusterSpace.peers.sharersOf(volume.id) ?? [];
+    await until(world, () => sharers().length === 2);
+    await world.sleep(1200);
+    expect(sharers().map(({ isAhead }) => isAhead)).toEqual([true, true]);
+    expect(replicaOf(lagging).space.freeBytes).toBeGreaterThan(0.4 * volume.space.freeBytes);
+    Object.assign(lagging.weather, { writeMsMin: 1, writeMsMax: 2 });
+    await world.awaitInStep();
+  });
+});

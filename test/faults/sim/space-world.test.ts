@@ -3,18 +3,7 @@ import { SpaceWorld } from "./space-world.ts";
 
 const mebibyte = 1024 * 1024;
 
-test.each([
-  ["an idle member on a nearly full disk frees keys whose deletion is still in its memtable", 9900000450],
-  ["a voter catches up on a shared disk that the others have filled while it was down", 9900001322],
-  ["the log is kept for a lagging voter whose disk looks smaller during a merge", 613969870762],
-  ["reads go on when an entry fits only at the followers, and then nothing fits anywhere", 613969867922],
-])("%s", (_, seed) => {
-  const world = new SpaceWorld(seed, () => {});
-  world.run();
-  expect(world.counts.ownFills).toBeGreaterThan(0);
-});
-
-test("an idle member on a nearly full disk frees deleted values that are too few for the store's samples", () => {
+test("an idle member on a nearly full disk frees a few large values whose deletion is still in its memtable", () => {
   const world = new SpaceWorld(1, () => {}, { layout: "own disks", members: 1, diskBytes: 8 * mebibyte });
   const [volume] = world.machines[0].volumes;
   const largeBytes = 100_000;

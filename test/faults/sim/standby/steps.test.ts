@@ -343,3 +343,24 @@ test("a fenced cluster does not show its successor as a standby, also after a pr
     await world.promote(a, true);
     expect([statusOf(a).role, statusOf(a).standbys]).toEqual(["primary", undefined]);
   }));
+
+test("the lag keeps growing while a standby has no leader, and after its election", () =>
+  withSites([1, 3], async ({ world, b, client, caughtUp, cut }) => {
+    b.start();
+    await caughtUp();
+    await world.sleep(4000);
+    cut("drop");
+    await client.put("missing", "1");
+    const writtenAtMs = world.nowMs;
+    const checkLags = async (forMs) => {
+      for (const untilMs = world.nowMs + forMs; world.nowMs < untilMs; await world.sleep(10))
+        for (const { member } of b.machines)
+          expect(member.standby.lagMs + 250).toBeGreaterThan(world.nowMs - writtenAtMs);
+    };
+    world.between(b.machines, b.machines, (from, to) => world.net.cut(from, to, "drop"));
+    await checkLags(3000);
+    expect(b.leader).toBeUndefined();
+    world.between(b.machines, b.machines, (from, to) => world.net.heal(from, to));
+    await checkLags(4000);
+    expect(b.leader).toBeDefined();
+  }));

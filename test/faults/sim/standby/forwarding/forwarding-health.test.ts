@@ -1,8 +1,9 @@
 // Goal: a member that forwards hides the alarms of its own promotion, repeats no write, and knows when it cannot serve.
 
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
 import { toUtf8 } from "../../../../../src/lib/bytes.ts";
 import { alarmAction, corruptAlarm } from "../../../../../src/standby/etcd/alarm-list.ts";
+import { EtcdFence } from "../../../../../src/standby/etcd/etcd-fence.ts";
 import { Sites } from "../sites.ts";
 import { EtcdModel } from "./etcd-model.ts";
 import { EtcdPrograms } from "./etcd-programs.ts";
@@ -96,4 +97,36 @@ test("a member that reaches etcd but gets none of its changes ends its watches",
     standby.start();
     await members.awaitService(standby.machines);
     expect(await call("Put", { key })).toBeDefined();
+  }));
+
+test("a write at a follower that has applied the promotion before its leader succeeds", () =>
+  withStandby(3, async (scene) => {
+    const { world, etcd, standby } = scene;
+    const goOn = await fenceHalfway(scene);
+    const { leader } = standby;
+    const follower = standby.machines.find((machine) => machine !== leader);
+    Object.assign(leader.weather, { writeMsMin: 200, writeMsMax: 200 });
+    goOn();
+    const roleAt = ({ member }) => member.standby.record.role;
+    await world.until("the follower has applied the promotion", () => roleAt(follower) === "primary");
+    const write = new EtcdPrograms(world, etcd).call(follower, "Put", { key });
+    await world.sleep(20);
+    expect([standby.leader.name, roleAt(leader)]).toEqual([leader.name, "following"]);
+    expect(await write).toBeDefined();
+  }));
+
+test("a promotion that is aborted while it reads etcd's alarms raises no fence", () =>
+  withStandby(1, async ({ world, etcd, standby }) => {
+    let activations = 0;
+    etcd.Alarm = (request) => {
+      activations += Number(request.action === alarmAction.activate);
+      return EtcdModel.prototype.Alarm.call(etcd, request);
+    };
+    using raise = spyOn(EtcdFence.prototype, "raise");
+    world.net.clog(etcd.name, standby.machines[0].name, 100);
+    world.beside(world.promote(standby));
+    await world.until("the fence has begun", () => raise.mock.calls.length > 0);
+    expect((await world.ask(standby, { type: "abort" })).wasPromoting).toBe(true);
+    await world.sleep(3000);
+    expect(activations).toBe(0);
   }));
