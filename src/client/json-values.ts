@@ -1,9 +1,13 @@
 import { type Bytes, fromUtf8Strict } from "../lib/bytes.ts";
 
-/** Throws TypeError where `JSON.stringify` gives nothing, or empties a Map, a Set or a promise. */
-export function jsonOf(given: unknown): string {
+/**
+ * Throws TypeError where `JSON.stringify` gives nothing, or empties a Map, a Set or a promise. `putJson` allows nested
+ * promises, because existing programs may store objects with such a field that they never read back.
+ */
+export function jsonOf(given: unknown, nestedPromises: "allowed" | "refused"): string {
   const text = JSON.stringify(given, (_, value: unknown) => {
-    if (value instanceof Promise) throw new TypeError("Cannot put a promise as JSON: await it first");
+    if (value instanceof Promise && (value === given || nestedPromises === "refused"))
+      throw new TypeError("Cannot put a promise as JSON: await it first");
     if (!(value instanceof Map || value instanceof Set)) return value;
     throw new TypeError("Cannot put a Map or a Set as JSON: convert it to an object or an array");
   });

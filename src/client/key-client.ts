@@ -201,7 +201,7 @@ export class KeyClient {
 
   /** Does the same as `put` with the JSON text of `value`. Rejects with TypeError if JSON cannot hold the value. */
   async putJson(key: GivenBytes, value: unknown, options: PutOptions = {}): Promise<number> {
-    return this.put(key, jsonOf(value), options);
+    return this.put(key, jsonOf(value, "allowed"), options);
   }
 
   /** Removes a key. Resolves with true when the key existed, and with false when it did not. Rejects as `put` does. */

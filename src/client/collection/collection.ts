@@ -172,7 +172,7 @@ export class Collection<Value = unknown, Input = Value> {
 
   /** Validates the JSON and not the given value, so that whatever is written can be read. */
   #encode(action: string, key: string, value: Input): string {
-    const json = jsonOf(value);
+    const json = jsonOf(value, "refused");
     if (this.#schema !== undefined)
       validated(this.#schema, JSON.parse(json), action, this.#wholePrefix + key);
     return json;

@@ -81,7 +81,7 @@ test(
       dates.get(undefined),
       dates.put("a", undefined),
       dates.update("a", 1),
-      client.putJson("a", { users: [Promise.resolve("ada")] }),
+      client.collection("any/").put("a", { users: [Promise.resolve("ada")] }),
       dates.cache({ onInvalid: 1 }),
       dates.cache({ onDelay: 1 }),
       dates.cache().then((cache) => cache.onChange(undefined)),
@@ -93,6 +93,8 @@ test(
     expect(() => client.collection("a/", { percent: z.number() })).toThrow("Standard Schema");
     expect(() => dates.scan({ keysOnly: true })).toThrow("keysOnly");
     expect(await client.count()).toBe(0);
+    await client.putJson("a", { name: "ada", ready: Promise.resolve() });
+    expect(await client.getJson("a")).toEqual({ name: "ada", ready: {} });
   }),
 );
 
