@@ -332,15 +332,15 @@ servers: ["127.0.0.1:5001"]
 ## Default: argon2id.
 # bcryptCost:
 
-## stderr, stdout, the path of a file, or a list of these.
-# logTo: stderr
+## stderr, stdout, the path of a file, or a list of these. Default: stderr.
+# logTo:
 
 ## When systemd hears that a unit with Type=notify has started: listening, or ready to answer requests.
 # notifyWhen: listening
 
 ## What ends a prefix in top, du, the console and completion. A key is divided at the first of these characters that
-## it contains, so /roles/system:node has only the prefix /roles/. Give all servers the same.
-# keySeparators: "/:"
+## it contains, so /roles/system:node has only the prefix /roles/. Give all servers the same. Default: /:.
+# keySeparators:
 
 ## OpenTelemetry spans for the calls on the etcd and HTTP ports (docs/monitoring.md). Since 0.11.0.
 # tracing:

@@ -17,9 +17,7 @@ const required: Readonly<Record<string, string>> = { me: "0", servers: '["127.0.
 
 export function shownDefaultOf(row: Setting): string | undefined {
   const value = row.preset ?? row.default;
-  if (value === undefined) return undefined;
-  const text = formatSetting(row, value);
-  return text === "" || text.endsWith(":") ? JSON.stringify(text) : text;
+  return value === undefined ? undefined : formatSetting(row, value) || '""';
 }
 
 function comment(text: string, indent = ""): string {

@@ -58,12 +58,16 @@ export function reloadConfig(running: ServerConfig, file: ServerConfig): Reload 
   return { config: { ...running, ...security, logLevel, history, limits }, changed, restart };
 }
 
+/** What applies for the settings whose rows have no default. */
+const whenUnset: Partial<ServerConfig> = {
+  scrubEveryMs: defaultScrubEveryMs,
+  logTo: [serverSettings.logTo.unset],
+  keySeparators: serverSettings.keySeparators.unset,
+};
+
 /** Returns a field as text with its defaults, so that spelling out a default is no change. */
 function effectOf(config: ServerConfig, field: string): string {
-  const value: unknown = Reflect.get(
-    { ...defaultsOf(serverSettings), scrubEveryMs: defaultScrubEveryMs, ...config },
-    field,
-  );
+  const value: unknown = Reflect.get({ ...defaultsOf(serverSettings), ...whenUnset, ...config }, field);
   const { keys } = (serverSettings as SettingRows)[field] ?? {};
   if (keys === undefined) return JSON.stringify(value);
   if (field === "tls" || field === "peerTls")

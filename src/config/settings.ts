@@ -312,11 +312,11 @@ export const serverSettings = {
   bcryptCost: { is: whole(4, 14), unset: "argon2id",
     about: "Hashes new passwords by bcrypt with this cost (4 to 14), so that etcd can use them. Only 72 bytes of each " +
       "count." },
-  logTo: { is: list("stderr, stdout, or paths of files", (text) => text || undefined), default: ["stderr"],
+  logTo: { is: list("stderr, stdout, or paths of files", (text) => text || undefined), unset: "stderr",
     about: "stderr, stdout, the path of a file, or a list of these." },
   notifyWhen: { is: word(["listening", "ready"]), default: "listening",
     about: "When systemd hears that a unit with Type=notify has started: listening, or ready to answer requests." },
-  keySeparators: { is: by(readPunctuation), default: defaultKeySeparators,
+  keySeparators: { is: by(readPunctuation), unset: defaultKeySeparators,
     about: "What ends a prefix in top, du, the console and completion. A key is divided at the first of these " +
       "characters that it contains, so /roles/system:node has only the prefix /roles/. Give all servers the same." },
   tracing: { keys: tracing, example: "{endpoint: http://localhost:4317}", since: "0.11.0",

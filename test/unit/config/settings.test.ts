@@ -57,7 +57,7 @@ test("a reload reports no setting that is spelled out at its default", () => {
   const tried = rows.filter(({ name }) => !/^(timings.(heartbeat|election)|etcd.tokenTtl)/.test(name));
   const reported = tried.filter((row) => {
     const [key, inner] = row.name.split(".");
-    const value = row.preset ?? row.default;
+    const value = row.preset ?? row.default ?? { logTo: "stderr", keySeparators: "/:" }[row.name];
     if (value === undefined) return false;
     const file = { ...base, [key]: inner ? { ...base[key], [inner]: value } : value };
     const { changed, restart } = reloadConfig(parse(base), parse(file));
