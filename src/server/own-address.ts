@@ -16,9 +16,12 @@ import {
   updatedProfile,
 } from "../replica/members/profile.ts";
 import type { Replica } from "../replica/replica.ts";
+import { JoinErrors } from "./start/join-errors.ts";
 import { Joining } from "./start/joining.ts";
 
 const [publishMsMin, publishMsMax] = [10, 5_000];
+/** How often a node without a list of members and without a leader repeats its join request, in ms. */
+const joinAgainMs = 2_000;
 
 /**
  * Keeps this node's address and name up to date in the replicated list of members, which is where peers look them up. If
@@ -40,6 +43,9 @@ export class OwnAddress {
    */
   #wasListed = false;
   readonly #backoff = new Backoff(publishMsMin, publishMsMax);
+  /** Outlives each request, so that a repeated request does not log the same redirect again. */
+  readonly #errors = new JoinErrors();
+  #joinAgainAtMs = 0;
 
   constructor(replica: Replica, join: Address | undefined) {
     this.#replica = replica;
@@ -52,13 +58,9 @@ export class OwnAddress {
    * correct the record. Called at startup, and each time the list changes.
    */
   check(members: readonly Member[]): void {
-    const [{ nodeId }, join] = [this.#replica.identity, this.#join];
+    const { nodeId } = this.#replica.identity;
     const known = members.find((member) => member.nodeId === nodeId);
     if (known !== undefined && !isSameProfile(known, this.#own)) this.#moved(known);
-    // A node that has just joined waits for the leader to send the member list. The list may never come: the node may have
-    // been removed, or all members may have new addresses. So while the list is empty, send the join request again.
-    const others = () => [...(join === undefined ? [] : [join]), ...this.#replica.addresses.joinAddresses];
-    if (members.length === 0 && others().length > 0) this.#ask(others);
     if (this.#own.peerUrls === undefined) this.#compareLists(members);
     else if (known?.peerUrls !== undefined) this.#compareUrls(known);
   }
@@ -70,6 +72,7 @@ export class OwnAddress {
   tick(): void {
     const { members, raft, machine, peers, env, level } = this.#replica;
     const { nodeId } = this.#replica.identity;
+    if (members.inForce.list.length === 0 && raft.leader === undefined) return this.#joinAgain();
     const known = members.inForce.list.find((member) => member.nodeId === nodeId);
     if (known === undefined) return;
     if (isSameProfile({ ...known, level }, { ...this.#own, level }) || this.#hasMoved(known)) return;
@@ -85,6 +88,18 @@ export class OwnAddress {
 
   stop(): void {
     this.#asking?.stop();
+  }
+
+  /**
+   * A node that has just joined waits for the leader to send the list of members. The list may never come: the node may be
+   * removed at any time, or all members may have new addresses. It has no peer to dial, so only a join request finds out.
+   */
+  #joinAgain(): void {
+    const [{ addresses, clock }, join] = [this.#replica, this.#join];
+    const others = () => [...(join === undefined ? [] : [join]), ...addresses.joinAddresses];
+    if (clock.monotonicMs() < this.#joinAgainAtMs || others().length === 0) return;
+    this.#joinAgainAtMs = clock.monotonicMs() + joinAgainMs;
+    this.#ask(others);
   }
 
   /**
@@ -141,11 +156,15 @@ export class OwnAddress {
         `The cluster looks for this node at ${placeOf(known)}, and it is at ${placeOf(this.#own)} now: asking the others ` +
           "to change that",
       );
-    this.#ask(others);
+    this.#ask(others, () => {
+      // Only MemberUpdate moves a member that has peer URLs.
+      if (this.#own.peerUrls === undefined)
+        this.#replica.log("info", `The cluster looks for this node at ${placeOf(this.#own)} now`);
+    });
   }
 
   /** Asks the leader to store this node's address. If the cluster refuses permanently, calls the callback `failed`. */
-  #ask(via: () => readonly Address[]): void {
+  #ask(via: () => readonly Address[], stored?: () => void): void {
     const { env, identity, config, level, log, failed } = this.#replica;
     const [{ clusterId, nodeId }, address] = [identity, ownServer(config)];
     if (this.#asking !== undefined) return;
@@ -157,13 +176,12 @@ export class OwnAddress {
       address,
       level,
       log: (line) => log("info", line),
+      errors: this.#errors,
     });
     this.#asking.run().then(
       () => {
         this.#asking = undefined;
-        // Only MemberUpdate moves a member that has peer URLs.
-        if (this.#own.peerUrls === undefined)
-          log("info", `The cluster looks for this node at ${placeOf(this.#own)} now`);
+        stored?.();
       },
       (error: unknown) => {
         if (!(error instanceof KvraftError)) throw error;

@@ -16,6 +16,22 @@ export const joinAfterLeaderDied: Story = {
   },
 };
 
+export const removalBeforeFirstEntry: Story = {
+  title: "a new server ends when it is removed before it has received any entry",
+  world: { machines: machines(4) },
+  script(scene, [n1, n2, n3, n4]) {
+    scene.elect(n1);
+    scene.world.net.loseName([n1.name, n2.name, n3.name], n4.name);
+    scene.join(n4, n2);
+    scene.until("n4 has joined", () => n4.holdsNode);
+    scene.wait(10_000);
+    assert(scene.stateOf(n4).last.index === 0, "the leader has not reached n4");
+    assert(scene.count(/n4 info: waiting to join/) <= 2, "n4 does not log each of its requests");
+    scene.begin({ kind: "remove", target: n4.place });
+    scene.see(/n4 has ended: .*was removed from the cluster/);
+  },
+};
+
 export const transferWhileJoint: Story = {
   title: "a leader ends a joint configuration after its transfer of the leadership has failed",
   world: { machines: machines(6), founders: 5 },
