@@ -101,6 +101,10 @@ async function awaitLevel(cluster: Cluster, wanted: number): Promise<void> {
 /** Makes this server the leader. */
 async function lead(cluster: Cluster, index: number): Promise<void> {
   if ((await cluster.leader()) === index) return;
-  const moved = await cluster.cli(["leader", "transfer", cluster.address(index)]);
+  // A transfer expires after an election timeout, for which a busy machine can stall a server.
+  const moved = await until("a transfer that does not expire", async () => {
+    const result = await cluster.cli(["leader", "transfer", cluster.address(index)]);
+    return !result.stderr.includes("did not take over in time") && result;
+  });
   expect(moved).toMatchObject({ code: 0, stderr: "" });
 }
