@@ -339,7 +339,7 @@ servers: ["127.0.0.1:5001"]
 # notifyWhen: listening
 
 ## What ends a prefix in top, du, the console and completion. A key is divided at the first of these characters that
-## it contains, so /roles/system:node has only the prefix /roles/. Give all servers the same. Default: /:.
+## it contains, so /roles/system:node has only the prefix /roles/. Give all servers the same. Default: "/:".
 # keySeparators:
 
 ## OpenTelemetry spans for the calls on the etcd and HTTP ports (docs/monitoring.md). Since 0.11.0.

@@ -1,3 +1,4 @@
+import { defaultKeySeparators } from "../lib/key-separators.ts";
 import { fullTlsRules } from "../lib/tls-rules.ts";
 import type { History, Limits, SecurityConfig, ServerConfig } from "./config.ts";
 import { defaultScrubEveryMs } from "./defaults.ts";
@@ -62,7 +63,7 @@ export function reloadConfig(running: ServerConfig, file: ServerConfig): Reload 
 const whenUnset: Partial<ServerConfig> = {
   scrubEveryMs: defaultScrubEveryMs,
   logTo: [serverSettings.logTo.unset],
-  keySeparators: serverSettings.keySeparators.unset,
+  keySeparators: defaultKeySeparators,
 };
 
 /** Returns a field as text with its defaults, so that spelling out a default is no change. */

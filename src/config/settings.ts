@@ -316,7 +316,7 @@ export const serverSettings = {
     about: "stderr, stdout, the path of a file, or a list of these." },
   notifyWhen: { is: word(["listening", "ready"]), default: "listening",
     about: "When systemd hears that a unit with Type=notify has started: listening, or ready to answer requests." },
-  keySeparators: { is: by(readPunctuation), unset: defaultKeySeparators,
+  keySeparators: { is: by(readPunctuation), unset: JSON.stringify(defaultKeySeparators),
     about: "What ends a prefix in top, du, the console and completion. A key is divided at the first of these " +
       "characters that it contains, so /roles/system:node has only the prefix /roles/. Give all servers the same." },
   tracing: { keys: tracing, example: "{endpoint: http://localhost:4317}", since: "0.11.0",
