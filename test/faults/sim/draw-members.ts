@@ -60,9 +60,11 @@ export function withExtras(plan: Plan, { spares, kinds, count, limits, prng }: E
   const extra: Incident[] = [];
   for (let made = 0; made < count; made++) {
     const atMs = prng.int(0, plan.faultsMs);
-    const kind = prng.pick(kinds);
+    const picked = prng.pick(kinds);
+    // No address may change while the founders still look for each other.
+    const kind = picked === "reuse" && plan.isFormationDisturbed ? "replace" : picked;
     const incident = drawIncident(prng, kind, plan.machines.length, plan.clients.length);
-    const sparesTaken = { join: 1, replace: 1, "replace-all": plan.founders, remove: 0 }[kind];
+    const sparesTaken = { join: 1, replace: 1, reuse: 1, "replace-all": plan.founders, remove: 0 }[kind];
     if (sparesTaken === undefined) extra.push({ atMs, ...incident });
     // A change needs a spare machine for each new member, and some seconds before the operator stops.
     else if (sparesTaken === 0 || sparesLeft > 0) extra.push({ atMs: Math.floor(atMs / 2), ...incident });

@@ -24,9 +24,9 @@ export class EventLoop {
     this.#fault ??= new Error(reason);
   }
 
-  runFor(ms: number): void {
+  runFor(ms: number, goesOn = (): boolean => true): void {
     const untilMs = this.#timeline.nowMs + ms;
-    while (this.#timeline.nextMs <= untilMs && this.#runNext());
+    while (goesOn() && this.#timeline.nextMs <= untilMs && this.#runNext());
   }
 
   /** Throws when the condition does not hold within `msMax`. */

@@ -132,8 +132,12 @@ export class IncidentEffects {
       case "replace":
       case "replace-all":
       case "reuse":
+      case "transfer": {
+        // Changes overlap, and one that succeeds must count for only one incident.
+        const { begun } = this.#effects.get(kind)!;
+        return () => Number(this.#world.done(kind) >= begun);
+      }
       case "mistake":
-      case "transfer":
         return () => this.#world.done(kind);
       default:
         return unreachable(incident);

@@ -113,7 +113,9 @@ export class Incidents {
 
   /** Returns the target, or a member if the target is none. */
   #member(target): SimMachine {
-    const members = this.#world.machines.filter(({ isSpare, isRemoved }) => !isSpare && !isRemoved);
+    const members = this.#world.machines.filter(
+      (each) => !each.isSpare && !each.isRemoved && this.#world.idOf(each) !== undefined,
+    );
     const machine = this.#machine(target);
     return members.includes(machine) ? machine : (members[machine.place % members.length] ?? machine);
   }
@@ -204,7 +206,7 @@ export class Incidents {
           this.#move(each, incident.forMs);
         return;
       case "reuse":
-        return this.#reuse(this.#machine(incident.target), incident.forMs);
+        return this.#reuse(this.#member(incident.target), incident.forMs);
       case "client-cut":
         return this.#cutClient(incident.client, this.#machine(incident.target), incident.forMs);
       case "client-narrow": {

@@ -50,8 +50,17 @@ export interface OperatorCounts {
 }
 
 /** The operator gives a new server up when it has not caught up after this time, in ms. */
-const patienceMs = 12_000;
+const patienceMs = 20_000;
 const lookEveryMs = 50;
+
+function isTransient(error: unknown): boolean {
+  if (!(error instanceof KVError)) return false;
+  return (
+    ["not-done", "unknown"].includes(error.outcome) ||
+    error.code === "ErrBehind" ||
+    error.message.includes("after the change")
+  );
+}
 
 /**
  * A person who runs the cluster with the client library. The operator lets machines join, makes them voters, removes
@@ -144,12 +153,13 @@ export class SimOperator {
 
   replaceAll(): void {
     this.#do("replace all", async () => {
-      const before = (await this.#client.members()).members.filter(({ role }) => role === "voter");
+      const { members } = await this.#insist(() => this.#client.members());
+      const before = members.filter(({ role }) => role === "voter");
       const joined = await this.#letIn(before.length);
       if (joined.length === 0) return;
       const replace = joined.map(({ nodeId }, at) => ({ old: before[at]!.nodeId, new: nodeId }));
       const remove = before.slice(joined.length).map(({ nodeId }) => nodeId);
-      await this.#change({ replace, remove }, "replace-all");
+      await this.#insist(() => this.#change({ replace, remove }, "replace-all"));
     });
   }
 
@@ -320,15 +330,14 @@ export class SimOperator {
     return [];
   }
 
-  /** Repeats a call that has certainly changed nothing, for as long as the faults last. */
+  /** Repeats a call that a fault has hindered, for as long as the faults last. A repeated change has no second effect. */
   async #insist<T>(call: () => Promise<T>): Promise<T> {
     for (; ; await this.#rest(lookEveryMs))
       try {
         return await call();
       } catch (error) {
-        const mayPass =
-          error instanceof KVError && (error.outcome === "not-done" || error.code === "ErrBehind");
-        if (this.#isOver || !mayPass) throw error;
+        if (this.#isOver || !isTransient(error)) throw error;
+        this.#world.trace.add(`operator: tries again after: ${messageOf(error)}`);
       }
   }
 
@@ -364,8 +373,9 @@ export class SimOperator {
     if (!this.#world.isWise(machines)) return;
     this.#world.asked(change);
     await this.#client.changeMembers(change);
+    // Two incidents may ask for the same change, and both succeed.
+    if (kind !== undefined && !Bun.deepEquals(change, this.#lastDone)) this.#note(kind);
     this.#lastDone = change;
-    if (kind !== undefined) this.#note(kind);
   }
 
   #note(kind: IncidentKind): void {

@@ -87,6 +87,8 @@ const calmWritesMax = 30;
 const expiryWritesMax = 4;
 /** How long the run watches a cluster that has lost too much data to continue, in ms. */
 const hopelessMs = 3000;
+/** The first phase lasts up to this much longer while the operator works: incidents often leave no quorum for seconds. */
+const changeMsMax = 8000;
 
 /**
  * Runs one world from its plan to its end: whole nodes and clients in virtual time. In the first phase, the planned
@@ -254,6 +256,7 @@ export class Simulation implements Observer {
       this.#incidents = incidents;
       const checkEnd = script?.(new Scene(this, this.#loop, incidents, this.#losses), this.machines);
       this.#loop.runFor(this.plan.faultsMs);
+      if (script === undefined) this.#loop.runFor(changeMsMax, () => !this.#operator.isIdle);
       this.#calm(incidents);
       this.#loop.until("every pending request is answered", this.#calmMsMax, () =>
         this.#actors.every(({ active }) => active === 0),

@@ -62,7 +62,7 @@ export const removalBesideDeadVoter: Story = {
     n3.kill();
     scene.wait(5000);
     scene.begin({ kind: "remove", target: n2.place });
-    scene.see(/operator: remove n2 has failed/);
+    scene.see(/operator: tries again after: .*only 1 of the 2 voters after the change can be reached/);
   },
 };
 
