@@ -420,6 +420,10 @@ export class SpaceWorld {
     const hasSpace = (machine: Machine) =>
       machine.volumes[0].space.freeBytes > machine.volumes[0].totalBytes / 8;
     while (!this.machines.every(hasSpace)) await this.sleep(50);
+    // The reserve alone can be an eighth of so small a disk, and takes no puts.
+    const takesPuts = ({ disk }) =>
+      disk?.fileSystems[0].writableBytes >= disk?.fileSystems[0].offeredBytes / 8;
+    while (!(await client.status()).every(takesPuts)) await this.sleep(200);
     await this.sleep(1500);
   }
 
