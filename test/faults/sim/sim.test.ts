@@ -21,7 +21,7 @@ import { addStoreWork, noStoreWork } from "./sim-workers.ts";
  */
 const rare = new Set([
   ...["wentOn", "hopeless", "behind", "repeated", "succeeded", "refusedMistakes"],
-  ...["reuse", "replace", "lag-handover", "claims", "claimedVoters"],
+  ...["reuse", "lag-handover", "claims", "claimedVoters", "forbiddenAtApply"],
 ]);
 
 function mustPass(seed: number, options: DrawOptions = {}): Promise<Report> {

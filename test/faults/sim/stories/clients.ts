@@ -87,3 +87,13 @@ export const silenceAmongDeadAddresses: Story = {
     }
   },
 };
+
+export const permissionLostInLog: Story = {
+  title:
+    "a write is not applied if its user loses the permission by an earlier entry that was not applied yet",
+  // Slow writes keep each change of the permissions in the log for a while before it applies.
+  world: { guests: 12, machines: machines(3, { writeMsMin: 40, writeMsMax: 60 }) },
+  script(scene) {
+    scene.until("such a write is denied", () => scene.world.coverage.forbiddenAtApply > 0, 120_000);
+  },
+};
