@@ -19,7 +19,9 @@ import { buildNextRelease, nextVersion } from "./next-release.ts";
 afterAll(cleanUp);
 
 test("three servers are upgraded one by one under load, and the level rises at the finalization", async () => {
-  await using cluster = await Cluster.start();
+  // A transfer expires after an election timeout, and a busy machine can stall a server for the tests' usual one.
+  const timings = { heartbeat: "50ms", electionMin: "1500ms", electionMax: "3s" };
+  await using cluster = await Cluster.start({ timings });
   const newer = await buildNextRelease();
   // A new cluster begins at level 1.
   await awaitLevel(cluster, supportedLevel);
@@ -101,10 +103,6 @@ async function awaitLevel(cluster: Cluster, wanted: number): Promise<void> {
 /** Makes this server the leader. */
 async function lead(cluster: Cluster, index: number): Promise<void> {
   if ((await cluster.leader()) === index) return;
-  // A transfer expires after an election timeout, for which a busy machine can stall a server.
-  const moved = await until("a transfer that does not expire", async () => {
-    const result = await cluster.cli(["leader", "transfer", cluster.address(index)]);
-    return !result.stderr.includes("did not take over in time") && result;
-  });
+  const moved = await cluster.cli(["leader", "transfer", cluster.address(index)]);
   expect(moved).toMatchObject({ code: 0, stderr: "" });
 }
