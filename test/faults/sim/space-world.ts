@@ -27,6 +27,8 @@ import { noStoreWork, SimWorkers } from "./sim-workers.ts";
 import { Timeline } from "./timeline.ts";
 
 const stepMsMax = 60_000;
+/** A restarted member does not know that its disk was full, and merges its garbage only once it is idle. */
+const reclaimMsMax = 5000;
 /** A batch of such values mostly fits into the reserve files. */
 const smallValueBytes = 8000;
 const mebibyte = 1024 * 1024;
@@ -423,7 +425,9 @@ export class SpaceWorld {
     // The reserve alone can be an eighth of so small a disk, and takes no puts.
     const takesPuts = ({ disk }) =>
       disk?.fileSystems[0].writableBytes >= disk?.fileSystems[0].offeredBytes / 8;
-    while (!(await client.status()).every(takesPuts)) await this.sleep(200);
+    const untilMs = this.timeline.nowMs + reclaimMsMax;
+    for (; !(await client.status()).every(takesPuts); await this.sleep(200))
+      assert(this.timeline.nowMs < untilMs, `all members have writable space within ${reclaimMsMax} ms`);
     await this.sleep(1500);
   }
 
