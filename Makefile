@@ -21,6 +21,14 @@ VIRTUAL_TIME = $(filter-out $(addprefix %.,real.test.ts long.test.ts model.test.
 FEW_WORLDS := test/faults/sim/few-worlds.test.ts
 SMOKE := test/e2e/smoke.test.ts
 
+# The build and the tests set it themselves.
+unexport NODE_ENV
+# A proxy cannot reach the servers of a test. Installations still need it.
+COMMA := ,
+LOOPBACK := localhost,127.0.0.1,127.0.0.0/8,::1
+NOT_PROXIED := $(or $(no_proxy),$(NO_PROXY))
+export no_proxy := $(or $(filter *,$(NOT_PROXIED)),$(NOT_PROXIED)$(if $(NOT_PROXIED),$(COMMA))$(LOOPBACK))
+
 .DEFAULT_GOAL := help
 .PHONY: FORCE help build library client run test unit e2e sim sim-standby canaries mutations fuzz chaos programs check format clean
 
@@ -28,7 +36,7 @@ help: ## List these targets
 	@grep -hE '^[a-z0-9-]+:.*## ' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | awk -F'\t' '{printf "  make %-16s %s\n", $$1, $$2}'
 
 $(STAMP): package.json package-lock.json
-	@if command -v npm >/dev/null; then npm ci --no-audit --no-fund --loglevel=error; \
+	@if command -v npm >/dev/null; then npm ci --include=dev --no-audit --no-fund --loglevel=error; \
 	elif command -v bun >/dev/null; then bun install --frozen-lockfile; \
 	else echo 'Cannot install the dependencies: neither npm nor bun is on the PATH; install Node.js, which brings npm' >&2; exit 1; fi
 	@$(BUN) --version >/dev/null 2>&1 || $$(command -v node || command -v bun) node_modules/bun/install.js
@@ -49,7 +57,9 @@ COMPILE = echo 'Compiling $@'; rm -f $(@D)/*.js.map; \
 	remarks=$$($(BUN) build --compile $(1) --minify-whitespace --minify-syntax --format=esm --splitting \
 	  --no-compile-autoload-dotenv --no-compile-autoload-bunfig \
 	  --define process.env.NODE_ENV='"production"' --define KVRAFT_VERSION='"$(VERSION)"' \
-	  --define KVRAFT_COMMIT='"$(COMMIT)"' --outfile $@ src/main.ts 2>&1) || { printf '%s\n' "$$remarks" >&2; exit 1; }
+	  --define KVRAFT_COMMIT='"$(COMMIT)"' --outfile $@ src/main.ts 2>&1) || { status=$$?; printf '%s\n' "$$remarks" >&2; \
+	  [ $$status -ne 137 ] || echo '$(KILLED)' >&2; exit 1; }
+KILLED = Cannot build $@: the compiler was killed, probably for lack of memory; it needs about 400 MB
 BINARY_INPUTS := $(STAMP) $(SOURCES) Makefile dist/.commit
 
 dist/kvraft: $(BINARY_INPUTS)
@@ -118,7 +128,6 @@ uninstall: ## Remove what `make install` has installed; configuration and data s
 release: dist/program/main.js client ## Archives, image, packages, client, chart and SBOMs, reproducibly, in dist/release (needs Debian, Go): TARGETS=linux-x64,darwin-arm64, ROOTS=directory
 	@ops/release/release.sh
 
-COMMA := ,
 LINUX_BINARIES := $(patsubst %,dist/targets/%/kvraft,$(subst $(COMMA), ,$(or $(TARGETS),linux-x64 linux-arm64)))
 
 image: $(LINUX_BINARIES) ## The container image and kubeadm's variant, as OCI archives in dist/release (needs Debian): TARGETS=linux-x64
