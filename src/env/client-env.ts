@@ -11,8 +11,17 @@ export function realClientEnv(options: { readonly exitsSoon?: boolean } = {}): {
   readonly net: Dialer;
   readonly holder?: () => string;
 } {
+  checkRuntime();
   const clock = new BunClock();
   return { clock, net: "Bun" in globalThis ? new BunNet(options) : new NodeNet(clock), holder };
+}
+
+/** Tests a feature of Node.js 20, and not the version, so that a program with polyfills goes on working. */
+function checkRuntime(): void {
+  if (typeof "".isWellFormed === "function") return;
+  throw new Error(
+    `Cannot use kvraft's client on Node.js ${process.versions.node}: it needs Node.js 20.5 or later; upgrade Node.js`,
+  );
 }
 
 function holder(): string {
