@@ -1,7 +1,8 @@
+import { Scope } from "../env/tasks/scope.ts";
 import type { GivenBytes } from "./arguments/given-bytes.ts";
 import type { GivenLifetime } from "./arguments/given-lifetime.ts";
 import { checkTimeout } from "./arguments/given-options.ts";
-import { KVError, withCaller } from "./kv-error.ts";
+import { KVError, unchanged, withCaller } from "./kv-error.ts";
 
 /** Options of a single call. */
 export interface CallOptions {
@@ -34,6 +35,11 @@ export interface WriteOptions extends CallOptions {
 
 /** Options of a call that sets the value of a key. */
 export interface PutOptions extends WriteOptions, GivenLifetime {}
+
+/** The options of a call. `timeoutMs` is the time that the call has left. */
+export interface TimedOptions extends CallOptions {
+  readonly timeoutMs: number;
+}
 
 /** Returns the time limit of a call, in ms. Throws TypeError when `timeoutMs` is not a number above 0. */
 export function timeoutOf({ timeoutMs }: CallOptions, defaultMs: number): number {
@@ -79,12 +85,48 @@ export function abortable<T>(
 }
 
 /**
- * An error is made in a timer or a socket's callback, whose stack lacks the caller. Taking a stack at each call would slow
- * down those that succeed. But once the call's promise follows this function's, V8 finds the functions that await it.
+ * Makes a call wait for something that is no request, such as a function of the program. Settles as `work` does, unless the
+ * signal, the time limit or the end of `client` comes first. `late` is the reason in the error of the time limit.
  */
-export async function failedCall(error: unknown): Promise<never> {
-  // The promises are linked by a microtask that is queued after the first of these.
-  await undefined;
-  await undefined;
-  throw withCaller(error);
+export function abandonable<T>(
+  client: Scope,
+  name: string,
+  work: Promise<T>,
+  { signal, timeoutMs }: TimedOptions,
+  late: string,
+): Promise<T> {
+  // An aborted signal skips all below.
+  work.catch(() => {});
+  return abortable(signal, name, (resolve, reject) => {
+    const wait = new Scope(client.clock);
+    const giveUp = (code: string, why: string): void => {
+      reject(unchanged("not-done", code, name, why));
+      wait.close();
+    };
+    wait.onClose(client.onClose(() => giveUp("Closed", "the client was closed")).cancel);
+    if (timeoutMs !== Number.POSITIVE_INFINITY) wait.after(timeoutMs, () => giveUp("Deadline", late));
+    void work.then(resolve, reject).then(() => wait.close());
+    return () => giveUp("Aborted", "the call was aborted");
+  });
+}
+
+/**
+ * Returns the promise with which a call that has failed is resolved. If the call has settled already, nothing follows this
+ * promise, and its rejection goes unnoticed: work may fail after its call was abandoned.
+ *
+ * An error is made in a timer or a socket's callback, whose stack lacks the caller. Taking a stack at each call would slow
+ * down those that succeed. But once the call's promise follows this one, V8 finds the functions that await it.
+ */
+export function failedCall(error: unknown): Promise<never> {
+  const fail = async (): Promise<never> => {
+    // The promises are linked by a microtask that is queued after the first of these.
+    await undefined;
+    await undefined;
+    withCaller(error);
+    // Only now, because V8 does not follow a promise that has two handlers.
+    failed.catch(() => {});
+    throw error;
+  };
+  const failed = fail();
+  return failed;
 }

@@ -4,6 +4,7 @@ import { nanoid } from "nanoid";
 import type { Address } from "../address/address.ts";
 import { defaultTimeoutMs } from "../config/config.ts";
 import { realClientEnv } from "../env/client-env.ts";
+import { Scope } from "../env/tasks/scope.ts";
 import type { ByteReader } from "../lib/codec.ts";
 import type { ClientEnd, ClientEndOptions } from "../rpc/client-end.ts";
 import { withCredentials } from "../rpc/dial-credentials.ts";
@@ -30,6 +31,8 @@ import { WriteQueue } from "./writes/write-queue.ts";
 
 export class ClientCore {
   readonly env: ClientEnv;
+  /** Closes with the client. Each pause of a call waits in it, so that no timer outlives the client. */
+  readonly scope: Scope;
   /** The default timeout of a call, in ms. */
   readonly timeoutMs: number;
   readonly cluster: ExpectedCluster;
@@ -49,9 +52,8 @@ export class ClientCore {
     this.write(name, () => change, read, options),
   );
   readonly #writes: WriteQueue;
-  /** Functions that close temporary connections, one for each running call of `onOwnConnections`. `close` runs them all. */
-  readonly #closers = new Set<() => Promise<unknown>>();
-  #isClosed = false;
+  /** The connections that `endOf` has made, also those that are still closing. */
+  readonly #ends = new Set<ClientEnd>();
   #olderUntilMs = Number.NEGATIVE_INFINITY;
 
   constructor(given: readonly ClientEnd[], options: KVClientOptions) {
@@ -64,6 +66,7 @@ export class ClientCore {
         ? ends.find((end) => end.credentials)?.credentials
         : credentialsOf(options.tls);
     this.env = credentials === undefined ? env : { ...env, net: withCredentials(env.net, credentials) };
+    this.scope = new Scope(env.clock);
     if (credentials !== undefined) for (const end of ends) end.useCredentials(credentials);
     this.timeoutMs = checkTimeout(options.timeoutMs ?? configuredTimeoutOf(given) ?? defaultTimeoutMs);
     const attemptMs = Math.min(attemptTimeoutMs, this.timeoutMs);
@@ -104,13 +107,13 @@ export class ClientCore {
     });
   }
 
-  /**
-   * Returns a new connection (ClientEnd) for this address. If the client is closed, the connection is closed at once.
-   */
+  /** Returns a new connection (ClientEnd) for this address. It closes with the client, at the latest. */
   endOf(address: Address, options: ClientEndOptions = {}): ClientEnd {
     const end = newClientEnd(address, this.env, noId, options);
     this.#adopt(end);
-    if (this.#isClosed) void end.close();
+    for (const old of this.#ends) if (old.isClosed) void old.close().then(() => this.#ends.delete(old));
+    this.#ends.add(end);
+    if (this.scope.isClosed) void end.close();
     return end;
   }
 
@@ -121,16 +124,13 @@ export class ClientCore {
     );
     const search = new LeaderSearch(ends, attemptTimeoutMs, (to) => this.endOf(to), this.search.isPinned);
     const calls = new LeaderCalls({ clock: this.env.clock, search, timeoutMs: this.timeoutMs });
-    const close = () => {
-      this.#closers.delete(close);
-      calls.close();
-      return Promise.all(search.ends.map((end) => end.close()));
-    };
-    this.#closers.add(close);
+    const closing = this.scope.onClose(() => calls.close());
     try {
       return await run(calls);
     } finally {
-      await close();
+      closing.cancel();
+      calls.close();
+      await Promise.all(search.ends.map((end) => end.close()));
     }
   }
 
@@ -152,17 +152,16 @@ export class ClientCore {
   }
 
   checkOpen(what: string): void {
-    if (this.#isClosed) throw new KVError("not-done", "Closed", `Cannot ${what}: the client is closed`);
+    if (this.scope.isClosed) throw new KVError("not-done", "Closed", `Cannot ${what}: the client is closed`);
   }
 
   /** Rejects all calls at once, and resolves when the connections to the servers are closed. */
   async close(): Promise<void> {
-    this.#isClosed = true;
+    this.scope.close();
     this.reads.close();
     this.calls.close();
     this.#writes.close();
-    const others = [...this.#closers].map((close) => close());
-    await Promise.all([...this.search.ends.map((end) => end.close()), ...others]);
+    await Promise.all([...this.search.ends, ...this.#ends].map((end) => end.close()));
   }
 
   /** Sets up a connection to accept only servers of this client's cluster, and to log in if the client has credentials. */

@@ -50,12 +50,12 @@ export class KeyClient {
   readonly #readThenWrite: ReadThenWrite;
 
   constructor(core: ClientCore) {
-    const { env, send, newName, timeoutMs } = core;
+    const { scope, send, newName, timeoutMs } = core;
     this.#core = core;
     this.#ranges = new RangeReads(core);
     this.#compound = new CompoundWrites(send);
     const getRecord = (key: Bytes, options: CallOptions) => this.#read(key, withLife, readRecord, options);
-    this.#readThenWrite = new ReadThenWrite({ clock: env.clock, send, getRecord, newName, timeoutMs });
+    this.#readThenWrite = new ReadThenWrite({ scope, send, getRecord, newName, timeoutMs });
   }
 
   /**

@@ -296,8 +296,6 @@ export class KVClient extends KeyClient implements KeySpace {
   readonly #watches: ClientWatches;
   /** `scan` and `watch` for the client's own use, with options that were checked for another call. */
   readonly #reader: QueueClient;
-  /** The connections of the open `SnapshotStream`s, one per stream. `close` closes them. */
-  readonly #snapshotEnds = new Set<ClientEnd>();
 
   constructor(ends: readonly ClientEnd[], options: KVClientOptions) {
     const core = new ClientCore(ends, options);
@@ -329,7 +327,7 @@ export class KVClient extends KeyClient implements KeySpace {
    * await client.namespace("app/").put("a", "1"); // writes app/a
    */
   namespace(prefix: GivenBytes): Namespace {
-    return new Namespace(this, prefix, this.#core.env.clock);
+    return new Namespace(this, prefix, this.#core.scope);
   }
 
   /**
@@ -393,7 +391,7 @@ export class KVClient extends KeyClient implements KeySpace {
    * settings.onChange(() => console.log(settings.get("settings/colour")));
    */
   cache(options: CacheOptions = {}): Promise<KeyCache> {
-    return KeyCache.open(this.#reader, this.#core.env.clock, options);
+    return KeyCache.open(this.#reader, this.#core.scope, options);
   }
 
   /**
@@ -643,18 +641,11 @@ export class KVClient extends KeyClient implements KeySpace {
     const { fresh = false, from } = options;
     const address = from === undefined ? await this.#freshAddress() : checkAddress(from);
     this.#core.checkOpen(snapshotAction);
-    const end = this.#core.endOf(address);
-    this.#snapshotEnds.add(end);
-    const closed = () => void this.#snapshotEnds.delete(end);
-    try {
-      return await SnapshotStream.open(
-        { clock: this.#core.env.clock, end, timeoutMs: this.#core.timeoutMs, closed },
-        fresh,
-      );
-    } catch (error) {
-      closed();
-      throw error;
-    }
+    const { scope, timeoutMs } = this.#core;
+    return await SnapshotStream.open(
+      { clock: scope.clock, scope, end: this.#core.endOf(address), timeoutMs },
+      fresh,
+    );
   }
 
   /** Returns a new client with the same options and cluster id. It starts with all server addresses that this one knows. */
@@ -675,12 +666,7 @@ export class KVClient extends KeyClient implements KeySpace {
    */
   async close(): Promise<void> {
     this.#ownLeases.close();
-    this.#registrations.close();
-    await Promise.all([
-      this.#core.close(),
-      this.#watches.close(),
-      ...[...this.#snapshotEnds].map((end) => end.close()),
-    ]);
+    await Promise.all([this.#core.close(), this.#watches.close()]);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

@@ -1,4 +1,4 @@
-import type { Clock } from "../env/clock.ts";
+import type { Scope } from "../env/tasks/scope.ts";
 import { type Bytes, concatBytes, fromUtf8 } from "../lib/bytes.ts";
 import type { GivenBytes } from "./arguments/given-bytes.ts";
 import { type GivenRange, keyOf, rangeOf, rangeToDelete } from "./arguments/given-range.ts";
@@ -46,24 +46,24 @@ export interface KeySpace extends Pick<Namespace, keyof Namespace> {}
 export class Namespace implements Omit<KeyClient, "compact" | "revisionBefore"> {
   readonly #client: WholeClient;
   readonly #prefix: Bytes;
-  readonly #clock: Clock;
+  readonly #scope: Scope;
 
-  constructor(client: WholeClient, prefix: GivenBytes, clock: Clock) {
-    this.#clock = clock;
+  constructor(client: WholeClient, prefix: GivenBytes, scope: Scope) {
+    this.#scope = scope;
     this.#client = client;
     this.#prefix = keyOf(prefix);
   }
 
   /** Returns a namespace within this one. */
   namespace(prefix: GivenBytes): Namespace {
-    return new Namespace(this.#client, this.#key(prefix), this.#clock);
+    return new Namespace(this.#client, this.#key(prefix), this.#scope);
   }
 
   collection<Value = unknown, Input = Value>(
     prefix: string,
     schema?: StandardSchema<Input, Value>,
   ): Collection<Value, Input> {
-    return new Collection(this, this.#clock, prefix, schema, fromUtf8(this.#prefix));
+    return new Collection(this, this.#scope.clock, prefix, schema, fromUtf8(this.#prefix));
   }
 
   async get(key: GivenBytes, options: ReadOptions = {}): Promise<string | undefined> {
@@ -242,7 +242,7 @@ export class Namespace implements Omit<KeyClient, "compact" | "revisionBefore"> 
   }
 
   cache(options: CacheOptions = {}): Promise<KeyCache> {
-    return KeyCache.open(this, this.#clock, options);
+    return KeyCache.open(this, this.#scope, options);
   }
 
   async leaderOf(name: GivenBytes, options: CallOptions = {}): Promise<ScannedRecord | undefined> {

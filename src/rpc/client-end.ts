@@ -412,6 +412,11 @@ export class ClientEnd {
   #connected(connection: Connection<undefined>, reply: HelloReply): void {
     this.#attempt = undefined;
     this.#retire("another one was made beside it");
+    // The owner may close this end when it hears of the loss, as the connection of watches does.
+    if (this.#closed !== undefined) {
+      connection.owner = retired;
+      return connection.terminate({ cause: "closed", text: "the end was closed" });
+    }
     this.#connection = connection;
     this.#reply = reply;
     if (reply.servers !== "") this.#setServers(reply.servers);

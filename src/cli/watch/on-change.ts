@@ -1,6 +1,7 @@
 import type { KVRecord, ScannedRecord, WatchOptions } from "../../client/kv-client.ts";
 import { keepFollowing, type RangeFollower } from "../../client/watch/keep-following.ts";
 import { BunClock } from "../../env/bun-clock.ts";
+import { Scope } from "../../env/tasks/scope.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import type { Client } from "../context.ts";
 import { ChangeRuns } from "./change-runs.ts";
@@ -51,7 +52,7 @@ export async function runOnChange(
   try {
     return await Promise.race([
       ended.promise,
-      keepFollowing(client, clock, { ...options, previous: true }, follower),
+      keepFollowing(client, new Scope(clock), { ...options, previous: true }, follower),
     ]);
   } finally {
     runs.stop();

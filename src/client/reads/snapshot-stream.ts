@@ -3,7 +3,7 @@ import { adminCalls } from "../../api/admin-calls.ts";
 import { type AdminCall, askOnce } from "../../api/call.ts";
 import { pieceScaleMax, type SnapshotHead, type SnapshotPiece } from "../../api/calls/snapshots.ts";
 import type { Clock } from "../../env/clock.ts";
-import { sleep } from "../../env/tasks/waits.ts";
+import { Scope } from "../../env/tasks/scope.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import { crc32 } from "../../lib/checksum.ts";
 import type { ClientEnd } from "../../rpc/client-end.ts";
@@ -18,6 +18,8 @@ const quickPieceMs = 500;
 
 export interface SnapshotStreamOptions {
   readonly clock: Clock;
+  /** If it closes, a pause between two attempts ends. */
+  readonly scope?: Scope;
   /**
    * A connection for this stream alone; the stream closes it. On a shared connection, the snapshot's large chunks would
    * delay all other requests.
@@ -28,7 +30,7 @@ export interface SnapshotStreamOptions {
   /** Whether to ask for larger pieces, so that a long round trip does not limit the rate. The node must have level 8. */
   readonly isFar?: boolean;
   /** The stream calls this once, when it has closed its connection. */
-  readonly closed: (stream: SnapshotStream) => void;
+  readonly closed?: (stream: SnapshotStream) => void;
 }
 
 /**
@@ -133,7 +135,7 @@ export class SnapshotStream implements AsyncIterable<Bytes> {
     if (this.#isClosed) return;
     this.#isClosed = true;
     void this.#options.end.close();
-    this.#options.closed(this);
+    this.#options.closed?.(this);
   }
 
   async #read(number: number): Promise<SnapshotPiece> {
@@ -161,7 +163,7 @@ export class SnapshotStream implements AsyncIterable<Bytes> {
 
 /** Repeats a request to one node until the node answers or the time is up. */
 async function ask<Request, T>(
-  { clock, end, timeoutMs }: SnapshotStreamOptions,
+  { clock, scope = new Scope(clock), end, timeoutMs }: SnapshotStreamOptions,
   call: AdminCall<Request, T>,
   request: Request,
   tryMs: number,
@@ -178,7 +180,7 @@ async function ask<Request, T>(
       throw fail("not-done", reply.code, `${reply.text}; open a new snapshot`);
     if (!reply.retryable) throw fail("refused", reply.code, reply.text);
     if (clock.monotonicMs() + pauseMs >= deadlineMs) throw fail("not-done", "Deadline", reply.text);
-    await sleep(clock, pauseMs);
+    await scope.sleep(pauseMs);
   }
 }
 

@@ -1,6 +1,5 @@
 import { type Failure, isDenial, replyOf } from "../../api/call-reply.ts";
-import type { Clock } from "../../env/clock.ts";
-import { sleep } from "../../env/tasks/waits.ts";
+import type { Scope } from "../../env/tasks/scope.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import type { ByteReader, ByteWriter } from "../../lib/codec.ts";
 import type { ClientEnd } from "../../rpc/client-end.ts";
@@ -38,7 +37,7 @@ interface StaleRequest<T> {
 }
 
 interface StaleReadsHost {
-  readonly env: { readonly clock: Clock };
+  readonly scope: Scope;
   readonly search: LeaderSearch;
   readonly timeoutMs: number;
   checkOpen(what: string): void;
@@ -78,7 +77,7 @@ export class StaleReads {
 
   #read<T>(request: StaleRequest<T>, options: StaleOptions): Promise<Stale<T>> {
     const { name } = request;
-    const deadlineMs = this.#core.env.clock.monotonicMs() + timeoutOf(options, this.#core.timeoutMs);
+    const deadlineMs = this.#core.scope.clock.monotonicMs() + timeoutOf(options, this.#core.timeoutMs);
     return abortable(options.signal, name, (resolve, reject) => {
       this.#askInTurn(request, options, deadlineMs).then(resolve, reject);
       return () => reject(new KVError("not-done", "Aborted", `Cannot ${name}: the call was aborted`));
@@ -92,9 +91,9 @@ export class StaleReads {
     deadlineMs: number,
   ): Promise<Stale<T>> {
     const { maxAgeMs = Number.POSITIVE_INFINITY, signal } = options;
-    const { env, search } = this.#core;
+    const { scope, search } = this.#core;
     const [cannot, isPage] = [`Cannot ${request.name}`, request.method === method.range];
-    const leftMs = (): number => (signal?.aborted ? 0 : deadlineMs - env.clock.monotonicMs());
+    const leftMs = (): number => (signal?.aborted ? 0 : deadlineMs - scope.clock.monotonicMs());
     const failures = new Map<ClientEnd, Failure>();
     let found: string | undefined;
     this.#core.checkOpen(request.name);
@@ -119,7 +118,7 @@ export class StaleReads {
       found =
         ageMs === undefined ? "a state of unknown age" : `a state that may be ${Math.ceil(ageMs)} ms old`;
     }
-    if (isPage) this.#core.checkOpen(request.name);
+    this.#core.checkOpen(request.name);
     if (found !== undefined)
       throw new KVError("refused", "ErrStale", `${cannot}: found ${found}, wanted at most ${maxAgeMs} ms`);
     const all = [...failures.values()];
@@ -128,7 +127,7 @@ export class StaleReads {
       throw new KVError("refused", refusal.code, refusal.text, refusal.oldestRevision);
     // A server that runs may be busy, or may have yet to reach the revision.
     if (isPage && leftMs() > 2 * roundPauseMs && all.some(({ code }) => code !== "Unreachable")) {
-      await sleep(env.clock, roundPauseMs);
+      await scope.sleep(roundPauseMs);
       return this.#askInTurn(request, options, deadlineMs);
     }
     const why = reportFailures(search.ends, failures) ?? all.at(-1)?.text ?? "no server was asked";

@@ -1,4 +1,4 @@
-import { Scope, Task } from "../../env/tasks/scope.ts";
+import { type Scope, Task } from "../../env/tasks/scope.ts";
 import { warn } from "../../env/warn.ts";
 import { renewalsMax } from "../../kv/state-limits.ts";
 import type { GivenBytes } from "../arguments/given-bytes.ts";
@@ -42,7 +42,7 @@ export class Registrations {
   constructor(core: ClientCore, ownLeases: OwnLeases) {
     this.#core = core;
     this.#ownLeases = ownLeases;
-    this.#scope = new Scope(core.env.clock);
+    this.#scope = core.scope;
   }
 
   async register(key: GivenBytes, value: GivenBytes, options: RegisterOptions): Promise<Registration> {
@@ -68,10 +68,6 @@ export class Registrations {
     }
     this.#add(registered);
     return new Registration(registered, (given: GivenBytes) => given);
-  }
-
-  close(): void {
-    this.#scope.close();
   }
 
   #add(key: RegisteredKey): void {

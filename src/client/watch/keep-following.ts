@@ -1,7 +1,6 @@
 /** The loop of `client.cache` and of `kvraft watch --on-change`: load, watch, and load again when the watch has a gap. */
 
-import type { Clock } from "../../env/clock.ts";
-import { sleep } from "../../env/tasks/waits.ts";
+import type { Scope } from "../../env/tasks/scope.ts";
 import { hasCode, KVError } from "../kv-error.ts";
 import type { ScanOptions } from "../reads/range-reads.ts";
 import type { ScannedRecord } from "../reads/scanned-record.ts";
@@ -31,7 +30,7 @@ const reloadPauseMs = 250;
 /** Runs until the signal is aborted. Rejects then, when the start fails, and at a failure that no retry can mend. */
 export async function keepFollowing(
   client: RangeReader,
-  clock: Clock,
+  scope: Scope,
   options: Followed,
   follower: RangeFollower,
 ): Promise<never> {
@@ -78,7 +77,7 @@ export async function keepFollowing(
       if (hasCode(error, "ErrCompacted")) revision = undefined;
       else if (!hasStarted || !mayPass) throw error;
       tell((error as KVError).message);
-      await sleep(clock, reloadPauseMs);
+      await scope.sleep(reloadPauseMs);
     }
   }
 }

@@ -1,5 +1,5 @@
-import type { Clock } from "../../env/clock.ts";
 import { newPromise } from "../../env/new-promise.ts";
+import type { Scope } from "../../env/tasks/scope.ts";
 import { warn } from "../../env/warn.ts";
 import { compareBytes, equalBytes, fromUtf8Strict, toHex } from "../../lib/bytes.ts";
 import type { GivenBytes } from "../arguments/given-bytes.ts";
@@ -33,7 +33,7 @@ const recordOverheadBytes = 256;
  * changes only while the program awaits something. A write shows a moment after it is acknowledged.
  */
 export class KeyCache implements ReadonlyMap<string, string> {
-  readonly #clock: Clock;
+  readonly #scope: Scope;
   readonly #maxBytes: number;
   readonly #listeners = new Set<(update: WatchUpdate) => void>();
   readonly #closing = new AbortController();
@@ -43,17 +43,17 @@ export class KeyCache implements ReadonlyMap<string, string> {
   #revision = 0;
   #isConnected = false;
 
-  private constructor(clock: Clock, maxBytes: number) {
-    this.#clock = clock;
+  private constructor(scope: Scope, maxBytes: number) {
+    this.#scope = scope;
     this.#maxBytes = maxBytes;
   }
 
   /** Programs call `client.cache`. */
-  static async open(client: RangeReader, clock: Clock, options: CacheOptions): Promise<KeyCache> {
+  static async open(client: RangeReader, scope: Scope, options: CacheOptions): Promise<KeyCache> {
     const { start, end } = rangeOf(options);
     checkOptions("cache the keys", options, optionsOf.cache);
     const { maxBytes = defaultMaxBytes, timeoutMs, signal, onDelay } = options;
-    const cache = new KeyCache(clock, checkWhole("maxBytes", maxBytes, 1));
+    const cache = new KeyCache(scope, checkWhole("maxBytes", maxBytes, 1));
     const close = (): void => cache.close();
     if (signal?.aborted) close();
     signal?.addEventListener("abort", close);
@@ -159,7 +159,7 @@ export class KeyCache implements ReadonlyMap<string, string> {
     let isOpen = false;
     const setDelay = (reason?: string): void => {
       this.#isConnected = reason === undefined;
-      if (isOpen && onDelay !== undefined) notify(this.#clock, onDelay, reason);
+      if (isOpen && onDelay !== undefined) notify(this.#scope.clock, onDelay, reason);
       isOpen = true;
       opened.resolve();
     };
@@ -170,7 +170,7 @@ export class KeyCache implements ReadonlyMap<string, string> {
       connected: setDelay,
       cutOff: setDelay,
     };
-    keepFollowing(client, this.#clock, { ...range, signal: this.#closing.signal }, follower).catch(
+    keepFollowing(client, this.#scope, { ...range, signal: this.#closing.signal }, follower).catch(
       (error: Error) => {
         const isWanted = hasCode(error, "Aborted") || hasCode(error, "Closed");
         this.close();
@@ -234,7 +234,8 @@ export class KeyCache implements ReadonlyMap<string, string> {
     }
     this.#bytes = bytes;
     this.#revision = revision;
-    if (events.length > 0) for (const listener of [...this.#listeners]) notify(this.#clock, listener, update);
+    if (events.length > 0)
+      for (const listener of [...this.#listeners]) notify(this.#scope.clock, listener, update);
   }
 
   #checkSize(bytes: number): void {

@@ -1,12 +1,7 @@
 import type { Clock } from "../../env/clock.ts";
 import type { Bytes } from "../../lib/bytes.ts";
-import { abortable, type CallOptions } from "../call-options.ts";
+import { abortable, type TimedOptions } from "../call-options.ts";
 import { unchanged } from "../kv-error.ts";
-
-/** The options of a call. `timeoutMs` is the time that the call has left. */
-export interface TimedOptions extends CallOptions {
-  readonly timeoutMs: number;
-}
 
 /**
  * A mutex per key for one client's read-modify-write calls (`update`, `rename`). Without it, concurrent calls on the same

@@ -1,5 +1,5 @@
-import type { Clock } from "../../env/clock.ts";
 import { backoffMs } from "../../env/tasks/backoff.ts";
+import type { Scope } from "../../env/tasks/scope.ts";
 import type { KeyRecord } from "../../kv/key-record.ts";
 import type { TxnOperation } from "../../kv/transaction/transaction.ts";
 import { decodeTransactionResult, type TransactionResult } from "../../kv/transaction/transaction-result.ts";
@@ -9,12 +9,18 @@ import type { AnswerHead } from "../../rpc/reply.ts";
 import type { GivenBytes } from "../arguments/given-bytes.ts";
 import { lifetimeOf, lifetimeOr } from "../arguments/given-lifetime.ts";
 import { keyOf } from "../arguments/given-range.ts";
-import { abortable, type CallOptions, type PutOptions, timeoutOf } from "../call-options.ts";
+import {
+  abandonable,
+  type CallOptions,
+  type PutOptions,
+  type TimedOptions,
+  timeoutOf,
+} from "../call-options.ts";
 import { conflictPauseMsMax } from "../client-limits.ts";
 import { KVError, unchanged, withKey } from "../kv-error.ts";
 import { changeOf, type SendChange } from "./change.ts";
 import { deleteOf, putOf, transactionOf, valueBytes } from "./compound-writes.ts";
-import { KeyTurns, type TimedOptions } from "./key-turns.ts";
+import { KeyTurns } from "./key-turns.ts";
 
 /**
  * The callback of `update`. It gets the key's current value (undefined if the key does not exist), and returns the new
@@ -25,7 +31,7 @@ export type NextValue<Value extends string | Bytes = string> = (
 ) => GivenBytes | undefined | Promise<GivenBytes | undefined>;
 
 export interface ReadThenWriteOptions {
-  readonly clock: Clock;
+  readonly scope: Scope;
   readonly send: SendChange;
   readonly getRecord: (key: Bytes, options: CallOptions) => Promise<KeyRecord | undefined>;
   /** Returns a random string, which seeds the jitter of the backoff after a conflict. */
@@ -37,9 +43,7 @@ export interface ReadThenWriteOptions {
 type Written = TransactionResult & { readonly revision: number };
 
 /** Given a key's current record, returns the operations to run, or undefined to write nothing. */
-type OperationsFor = (
-  record: KeyRecord | undefined,
-) => readonly TxnOperation[] | undefined | Promise<readonly TxnOperation[] | undefined>;
+type OperationsFor = (record: KeyRecord | undefined) => Promise<readonly TxnOperation[] | undefined>;
 
 /**
  * Implements `update` and `rename` with optimistic concurrency: reads the key, writes only if the key is still unchanged,
@@ -56,7 +60,7 @@ export class ReadThenWrite {
 
   constructor(options: ReadThenWriteOptions) {
     this.#options = options;
-    this.#turns = new KeyTurns(options.clock);
+    this.#turns = new KeyTurns(options.scope.clock);
   }
 
   /** Implements `KeyClient.update` and `updateBytes`. `read` converts the stored bytes into the argument of `next`. */
@@ -85,7 +89,7 @@ export class ReadThenWrite {
   ): Promise<boolean> {
     const [source, target, lifetime] = [keyOf(from), keyOf(to), lifetimeOf(options)];
     const isFree = { subject: "created", relation: "equal", keys: target, operand: 0 } as const;
-    const written = await this.#write("rename", source, options, (record) => {
+    const written = await this.#write("rename", source, options, async (record) => {
       if (record === undefined) return undefined;
       const move = equalBytes(source, target)
         ? []
@@ -106,7 +110,8 @@ export class ReadThenWrite {
     options: CallOptions,
     operationsFor: OperationsFor,
   ): Promise<Written | undefined> {
-    const { clock, timeoutMs } = this.#options;
+    const { scope, timeoutMs } = this.#options;
+    const { clock } = scope;
     const deadlineMs = clock.monotonicMs() + timeoutOf(options, timeoutMs);
     const withRest = () => {
       const leftMs = deadlineMs - clock.monotonicMs();
@@ -143,9 +148,11 @@ export class ReadThenWrite {
     withRest: () => TimedOptions,
     operationsFor: OperationsFor,
   ): Promise<Written | undefined> {
-    const { send, getRecord } = this.#options;
+    const { scope, send, getRecord } = this.#options;
     const record = await getRecord(key, withRest());
-    const operations = await operationsFor(record);
+    const rest = withRest();
+    const late = "the time was up before its function had returned";
+    const operations = await abandonable(scope, name, operationsFor(record), rest, late);
     if (operations === undefined) return undefined;
     const operand = record?.modified ?? 0;
     const isSame = { subject: "modified", relation: "equal", keys: key, operand } as const;
@@ -164,19 +171,12 @@ export class ReadThenWrite {
    * Waits for a pseudo-random time of at most `mostMs`, so that clients that conflict on a key do not all retry at the same
    * moment.
    */
-  #pause(name: string, mostMs: number, { signal, timeoutMs }: TimedOptions): Promise<void> {
-    const { clock, newName } = this.#options;
+  #pause(name: string, mostMs: number, rest: TimedOptions): Promise<unknown> {
+    const { scope, newName } = this.#options;
     // `#spread` is the fraction of `mostMs` to wait. It starts at a random value, so that clients wait for different times.
     this.#spread ??= placeIn(newName());
     this.#spread = (this.#spread + goldenRatio) % 1;
-    const waitMs = Math.min(mostMs * this.#spread, timeoutMs);
-    return abortable(signal, name, (resolve, reject) => {
-      const timer = clock.after(waitMs, () => resolve(undefined));
-      return () => {
-        timer.cancel();
-        reject(unchanged("not-done", "Aborted", name, "the call was aborted"));
-      };
-    });
+    return abandonable(scope, name, scope.sleep(mostMs * this.#spread), rest, "the time was up");
   }
 }
 
