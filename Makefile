@@ -11,15 +11,6 @@ SOURCES := $(CODE) dist/console dist/notices
 # A test process ends too soon to gain from the last tier of the JIT, and has no spare core for the collector. Test files share
 # the code that is loaded and compiled already. The servers of test/e2e run without these variables.
 TEST := BUN_JSC_useFTLJIT=0 BUN_JSC_numberOfGCMarkers=1 $(BUN) test --no-isolate
-# The path or suffix of a test says how it runs; see test/README.md.
-OUTSIDE := test/e2e/outside/
-MACHINES := test/machines/
-SEARCHES := test/faults/sim/ $(shell find test -name '*.search.test.ts')
-SERIAL := $(filter-out $(OUTSIDE)%,$(sort $(shell find test/e2e -name '*.serial.test.ts')))
-# What `make test` runs. The simulator changes classes of the product, so its worlds get a process of their own.
-VIRTUAL_TIME = $(filter-out $(addprefix %.,real.test.ts long.test.ts model.test.ts search.test.ts),$(sort $(shell find test/unit test/cluster -name '*.test.ts')))
-FEW_WORLDS := test/faults/sim/few-worlds.test.ts
-SMOKE := test/e2e/smoke.test.ts
 
 # The build and the tests set it themselves.
 unexport NODE_ENV
@@ -136,16 +127,35 @@ image: $(LINUX_BINARIES) ## The container image and kubeadm's variant, as OCI ar
 packages: dist/program/main.js $(LINUX_BINARIES) ## The deb and rpm packages, in dist/release (needs Go): TARGETS=linux-x64
 	@ops/release/packages.sh dist/release $(LINUX_BINARIES)
 
-.PHONY: test-all test-rest searches searches-when-idle unit-then-e2e
-# $(call WITHOUT,files) leaves the files out of a run, but only for `make test-rest`.
-WITHOUT = $(if $(IS_REST),$(addprefix --path-ignore-patterns=,$(1)))
-NOT_UNIT := test/e2e/ test/faults/chaos/ test/faults/programs/ $(SEARCHES) $(MACHINES)
-UNIT = $(TEST) --timeout 120000 --parallel=2 test $(patsubst %,--path-ignore-patterns='%**',$(NOT_UNIT)) \
-	$(call WITHOUT,$(VIRTUAL_TIME))
-E2E = $(TEST) --timeout 120000 --parallel=2 test/e2e test/faults/chaos test/faults/programs $(call WITHOUT,$(SMOKE)) \
-	$(addprefix --path-ignore-patterns=,$(SERIAL) '$(OUTSIDE)**') && $(TEST) --timeout 120000 $(SERIAL)
-SEARCH = $(TEST) --timeout 5400000 --parallel=2 $(SEARCHES) $(call WITHOUT,$(FEW_WORLDS))
-WHEN_IDLE = $(shell chrt --idle 0 true 2>/dev/null && echo chrt --idle 0 || echo nice -n 19)
+# The path and the suffixes of a test say how it runs, and for which targets; see test/README.md.
+TEST_FILES := $(sort $(shell find test -name '*.test.ts' 2>/dev/null))
+# $(call WITH,suffixes,files) keeps the files that have one of the suffixes.
+WITH = $(foreach file,$(2),$(if $(filter $(1),$(wordlist 2,9,$(subst ., ,$(notdir $(file))))),$(file)))
+MACHINES := $(filter test/machines/%,$(TEST_FILES))
+OUTSIDE := $(filter test/e2e/outside/%,$(TEST_FILES))
+SEARCHES := $(filter test/faults/sim/% %.search.test.ts,$(TEST_FILES))
+E2E := $(filter-out $(OUTSIDE) $(SEARCHES),$(filter test/e2e/% test/faults/chaos/% test/faults/programs/%,$(TEST_FILES)))
+UNIT := $(filter-out $(MACHINES) $(OUTSIDE) $(SEARCHES) $(E2E),$(TEST_FILES))
+SERIAL := $(call WITH,serial,$(E2E))
+# What `make test` runs. The simulator changes classes of the product, so its worlds get a process of their own.
+VIRTUAL_TIME := $(filter-out $(call WITH,real long model release,$(UNIT)),$(filter test/unit/% test/cluster/%,$(UNIT)))
+FEW_WORLDS := test/faults/sim/few-worlds.test.ts
+SMOKE := test/e2e/smoke.test.ts
+# The files of `make test-rest` and `make test-landing`.
+FILES_OF_rest := $(filter-out $(VIRTUAL_TIME) $(FEW_WORLDS) $(SMOKE),$(UNIT) $(E2E) $(SEARCHES))
+FILES_OF_landing := $(filter-out $(call WITH,release,$(FILES_OF_rest)),$(FILES_OF_rest)) $(call WITH,landing,$(OUTSIDE))
+
+# $(call RUN,files) runs each file in the way of its kind. It goes on after a failure, so that one run shows all failures.
+PHASE = $(if $(2),test/timed $(1) env $(3) $(addprefix ./,$(2)) || status=1;)
+RUN = status=0; $(if $(strip $(1)),,echo 'Cannot run the tests: no test file matches' >&2; status=1;) \
+	$(call PHASE,unit,$(filter $(UNIT),$(1)),$(TEST) --timeout 120000 --parallel=2) \
+	$(call PHASE,e2e,$(filter-out $(SERIAL),$(filter $(E2E),$(1))),$(TEST) --timeout 120000 --parallel=2) \
+	$(call PHASE,serial,$(filter $(SERIAL),$(1)),$(TEST) --timeout 120000) \
+	$(call PHASE,outside,$(filter $(OUTSIDE),$(1)),test/e2e/outside/run-files $(or $(LANES),2) env $(TEST) --timeout 600000) \
+	$(call PHASE,searches,$(filter $(SEARCHES),$(1)),nice env $(TEST) --timeout 5400000 --parallel=2) \
+	$(call PHASE,machines,$(filter $(MACHINES),$(1)),$(TEST) --timeout 1800000) \
+	exit $$status
+INSTALL_AHEAD = test/timed installations $(BUN) test/e2e/outside/install-ahead.ts
 
 test: dist/notices ## The quick tests: check, the tests in virtual time, a few seeds of the simulator, and a smoke test of the binary
 	@$(MAKE) --no-print-directory -j2 check dist/kvraft
@@ -153,11 +163,75 @@ test: dist/notices ## The quick tests: check, the tests in virtual time, a few s
 	$(TEST) --timeout 120000 ./$(FEW_WORLDS)
 	$(TEST) --timeout 120000 ./$(SMOKE)
 
-test-rest: build dist/bytecode/kvraft ## What `make test` leaves out of unit, e2e and searches. SLOW=1 tries more seeds
-	@$(MAKE) --no-print-directory -j2 IS_REST=1 unit-then-e2e searches-when-idle
+.PHONY: test-landing test-rest test-all searches landing-in-turn rest-in-turn landing-beside rest-beside landing-programs
+test-landing: build dist/bytecode/kvraft ## What a change must pass after `make test`, with fixed seeds (needs Debian, Go, Python, micromamba)
+	@LANDING=1 $(MAKE) --no-print-directory --keep-going -j3 landing-in-turn landing-beside landing-programs
 
-test-all: test ## Everything that must pass before a commit: test, then test-rest
+test-rest: build dist/bytecode/kvraft ## What `make test` leaves out of unit, e2e and searches. SLOW=1 tries more seeds
+	@$(MAKE) --no-print-directory --keep-going -j2 rest-in-turn rest-beside
+
+test-all: test ## test, then test-rest
 	@$(MAKE) --no-print-directory test-rest
+
+landing-in-turn rest-in-turn: %-in-turn:
+	@$(call RUN,$(filter-out $(SEARCHES),$(FILES_OF_$*)))
+
+# The searches only compute, so they fill the time in which the other tests wait.
+landing-beside rest-beside: %-beside:
+	@output=$$(exec 2>&1; $(call RUN,$(filter $(SEARCHES),$(FILES_OF_$*)))); status=$$?; printf '%s\n' "$$output"; exit $$status
+
+# A test repeats an installation that has failed here.
+landing-programs:
+	-@nice $(INSTALL_AHEAD)
+
+# Each part is a job of .github/workflows/long.yml.
+RELEASE_PARTS := unit e2e searches outside-1 outside-2 outside-3 slow-1 slow-2 slow-3 slow-4 machines kubelet seeds fuzz chaos
+# $(call SHARE,n,count,files) is every count-th file, from the n-th on.
+SHARE = $(shell printf '%s\n' $(3) | awk 'NR % $(2) == $(1) % $(2)')
+# With SLOW=1 these files have further tests or larger cases. The others only repeat more.
+SLOW_FILES = $(shell grep -lwE 'SLOW|isThorough|olderReleases' $(filter-out $(MACHINES),$(TEST_FILES)))
+KUBELET := test/machines/kubernetes.test.ts
+
+.PHONY: test-release test-tools $(addprefix release-,$(RELEASE_PARTS))
+test-release: ## Every test, with fresh seeds, fuzzing and chaos. It takes hours, so PART=e2e runs one part (needs root, and what test-outside and test-machines need)
+	$(if $(filter-out $(RELEASE_PARTS),$(PART)),$(error Cannot run the part $(PART): the parts are $(RELEASE_PARTS)))
+	@FRESH=1 $(MAKE) --no-print-directory --keep-going -j1 $(addprefix release-,$(or $(PART),$(RELEASE_PARTS)))
+
+test-tools:
+	@.ci/install-tools --check
+
+release-unit: test-tools check dist/notices
+	@$(call RUN,$(UNIT))
+
+release-e2e: test-tools e2e
+
+release-searches: searches
+
+$(filter release-outside-%,$(addprefix release-,$(RELEASE_PARTS))): release-outside-%: build
+	-@$(INSTALL_AHEAD)
+	@$(call RUN,$(call SHARE,$*,3,$(OUTSIDE)))
+
+$(filter release-slow-%,$(addprefix release-,$(RELEASE_PARTS))): release-slow-%: build dist/bytecode/kvraft
+	-@$(INSTALL_AHEAD)
+	@export SLOW=1; $(call RUN,$(call SHARE,$*,4,$(SLOW_FILES)))
+
+MACHINE_PROGRAMS := dist/kvraft dist/program/main.js dist/targets/linux-arm64/kvraft
+release-machines: $(MACHINE_PROGRAMS)
+	@$(call RUN,$(filter-out $(KUBELET),$(MACHINES)))
+
+release-kubelet: $(MACHINE_PROGRAMS)
+	@$(call RUN,$(KUBELET))
+
+release-seeds: dist/notices
+	@$(MAKE) --no-print-directory sim RUNS=1000
+	@$(MAKE) --no-print-directory sim-standby RUNS=200
+	@$(MAKE) --no-print-directory sim-standby RUNS=200 SOURCE=etcd
+	@export RUNS=60 FROM=$$(date +%s); $(call RUN,test/cluster/backup/invariants.release.search.test.ts)
+
+release-fuzz: fuzz fuzz-http
+
+release-chaos: chaos programs mutations
+	@$(MAKE) --no-print-directory chaos SECURE=1 REJOIN=1
 
 .PHONY: references
 references: build ## Write the pages of docs/reference from the code
@@ -165,27 +239,20 @@ references: build ## Write the pages of docs/reference from the code
 
 .PHONY: test-outside
 test-outside: build ## kvraft with Kubernetes, etcd, Patroni, nginx, S3 and its earlier releases, installed in the cache directory (needs Debian, Go, Python, micromamba): ONLY=nginx, LANES=2
-	@$(OUTSIDE)run-files '$(OUTSIDE)$(ONLY)' $(or $(LANES),2) env $(TEST) --timeout 600000
+	@$(call RUN,$(filter test/e2e/outside/$(ONLY)%,$(OUTSIDE)))
 
 .PHONY: test-machines
-test-machines: dist/kvraft dist/program/main.js dist/targets/linux-arm64/kvraft ## systemd, packages, power cuts, memory limits, kubeadm, Helm and arm64, under QEMU (needs root, Debian on x64, Go, micromamba): ONLY=units
-	$(TEST) --timeout 1800000 $(MACHINES)$(ONLY)
-
-unit-then-e2e:
-	@$(UNIT)
-	$(E2E)
-
-searches-when-idle:
-	@output=$$($(WHEN_IDLE) env $(SEARCH) 2>&1); status=$$?; printf '%s\n' "$$output"; exit $$status
+test-machines: $(MACHINE_PROGRAMS) ## systemd, packages, power cuts, memory limits, kubeadm, Helm and arm64, under QEMU (needs root, Debian on x64, Go, micromamba): ONLY=units
+	@$(call RUN,$(filter test/machines/$(ONLY)%,$(MACHINES)))
 
 unit: dist/notices ## Tests of the parts, in process
-	$(UNIT)
+	@$(call RUN,$(UNIT))
 
-searches: $(STAMP) ## The simulator with its canaries, and crashes at every step of the log and the store
-	$(SEARCH)
+searches: dist/notices ## The simulator with its canaries, and crashes at every step of the log and the store
+	@$(call RUN,$(SEARCHES))
 
 e2e: build dist/bytecode/kvraft ## Tests of the built binary and the package: kill -9, damage, the README's commands
-	$(E2E)
+	@$(call RUN,$(E2E))
 
 sim-standby: $(STAMP) ## A standby in the simulator, of kvraft or with SOURCE=etcd. RUNS, FROM, SEED and TRACE as for sim
 	@$(BUN) test/faults/sim/standby/main.ts

@@ -1,5 +1,5 @@
 /**
- * One seeded world of invariants.search.test.ts. The model knows which cluster has had which state, and which one has
+ * One seeded world of invariants.release.search.test.ts. The model knows which cluster has had which state, and which one has
  * written which file. It never reads the record of the backups.
  */
 import { ok } from "node:assert";

@@ -1,4 +1,4 @@
-/** One seeded run of continuous.search.test.ts. The model follows the calls of one client, and never reads the history. */
+/** One seeded run of continuous.release.search.test.ts. The model follows the calls of one client, and never reads the history. */
 import { deepStrictEqual, ok, rejects } from "node:assert";
 import { Prng } from "../../../src/env/prng.ts";
 import { keyOfRow, rowCovers } from "../../../src/kv/expiry/expiry-index.ts";

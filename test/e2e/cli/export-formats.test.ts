@@ -5,7 +5,7 @@ import { awkwardValues } from "../awkward-values.ts";
 import { Cluster } from "../cluster.ts";
 import { cleanUp } from "../processes.ts";
 
-// Goal: `import` and other parsers read back what `export --format` writes. outside/shells.test.ts tries the shells.
+// Goal: `import` and other parsers read back what `export --format` writes. outside/shells.landing.test.ts tries the shells.
 
 let cluster;
 let client;

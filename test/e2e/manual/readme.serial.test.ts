@@ -24,7 +24,7 @@ const clusterStart: readonly Step[] = [
   "kvraft health --wait 30s > health.txt || cat health.txt",
 ].map((command) => ({ command, expected: [], line: 0 }));
 
-// test/e2e/outside/readme.test.ts does the same with the real make, in a copy of the checkout.
+// test/e2e/outside/readme.landing.test.ts does the same with the real make, in a copy of the checkout.
 test("the README works from its top", async () => {
   const directory = temporaryDirectory();
   const shell = new Shell(directory, join(directory, "dist"));

@@ -1,14 +1,14 @@
 import { afterAll, describe, expect, test } from "bun:test";
 import { mkdirSync, renameSync } from "node:fs";
 import { Prng } from "../../../src/env/prng.ts";
-import { repetitions } from "../../faults/repetitions.ts";
+import { chooseSeed, repetitions } from "../../faults/repetitions.ts";
 import { Cluster } from "../cluster.ts";
 import { cleanUp } from "../processes.ts";
 import { until } from "../wait.ts";
 
 afterAll(cleanUp);
 
-const seed = Number(process.env["SEED"] ?? Math.floor(Math.random() * 1_000_000));
+const seed = chooseSeed(1);
 
 test("servers that start one after the other wait for each other, and log the missing ones", async () => {
   await using cluster = new Cluster();

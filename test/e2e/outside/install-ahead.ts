@@ -3,20 +3,30 @@
  * test still installs whatever it lacks.
  */
 import { readdirSync } from "node:fs";
+import { isLanding } from "../../faults/repetitions.ts";
 import { cleanUp } from "../processes.ts";
 import { buildArtifacts } from "./artifacts.ts";
 import { etcdRelease, release35 } from "./etcd-snapshots.ts";
 import { etcdTool, goProgram } from "./programs.ts";
-import { programOf, released } from "./release-programs.ts";
+import { previousRelease, programOf, released } from "./release-programs.ts";
 
-const goPrograms = readdirSync(`${import.meta.dir}/go`).filter((name) => !name.startsWith("go."));
-try {
+async function installForLanding() {
+  for (const name of ["etcd", "etcdctl", "twin", "h2spec"]) await goProgram(name);
+  await programOf(previousRelease);
+}
+
+async function installAll() {
+  const goPrograms = readdirSync(`${import.meta.dir}/go`).filter((name) => !name.startsWith("go."));
   for (const name of goPrograms) await goProgram(name);
   for (const name of ["etcdutl", "common"]) await etcdTool(name);
   await etcdRelease(release35);
   for (const version of Object.keys(released)) await programOf(version);
   // This leaves nfpm in Go's build cache.
   await buildArtifacts("packages", ["/bin/true"]);
+}
+
+try {
+  await (isLanding ? installForLanding() : installAll());
 } finally {
   await cleanUp();
 }

@@ -3,6 +3,7 @@ import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { Prng } from "../../../src/env/prng.ts";
 import { fromHex } from "../../../src/lib/bytes.ts";
+import { freshSeed, hasFreshSeeds } from "../repetitions.ts";
 import { allocatedBytesOf } from "./allocation-meter.ts";
 import { bytesTarget, ensure, fuzz, withinMemory } from "./fuzzer.ts";
 import { mutate } from "./mutate.ts";
@@ -11,8 +12,8 @@ import { targets } from "./targets.ts";
 
 const { SEED } = process.env;
 const fixedSeed = 20_260_722;
-/** A new seed for each run. A failure prints the seed of its case. */
-const newSeed = crypto.getRandomValues(new Uint32Array(1))[0] ?? 0;
+/** A failure prints the seed of its case. */
+const seeds = hasFreshSeeds ? [fixedSeed, freshSeed()] : [fixedSeed];
 const casesDirectory = join(import.meta.dir, "cases");
 const bounds = { casesMax: 400, secondsMax: 0.2 };
 
@@ -82,7 +83,7 @@ describe("inputs that failed before", () => {
 
 describe("a few cases of every target", () => {
   for (const target of targets)
-    for (const seed of SEED === undefined ? [fixedSeed, newSeed] : [Number(SEED)])
+    for (const seed of SEED === undefined ? seeds : [Number(SEED)])
       test(`${target.name}, ${seed === fixedSeed ? "fixed seeds" : "new seeds"}`, async () => {
         expect((await fuzz(target, seed, bounds)).cases).toBeGreaterThan(0);
       });

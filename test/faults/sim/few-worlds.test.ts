@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import { drawPlan } from "./draw-plan.ts";
 import { runPlan } from "./run-plan.ts";
 
-// Goal: `make test` runs whole clusters through faults, in a few seconds. sim.test.ts has the seeds up to 100.
+// Goal: `make test` runs whole clusters through faults, in a few seconds. sim.release.test.ts has the seeds up to 100.
 
 test.each([102, 103, 104, 105])("the world of seed %d keeps its guarantees", async (seed) => {
   const { reason, acknowledged } = await runPlan(drawPlan(seed));

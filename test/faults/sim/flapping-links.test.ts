@@ -14,7 +14,7 @@ async function leadersOf(plan: Plan): Promise<number> {
 }
 
 test("the leader stays when links break and come back all the time", async () => {
-  for (let seed = 1; seed <= repetitions(3, 6); seed++) {
+  for (let seed = 1; seed <= repetitions(3, 6, 1); seed++) {
     const incidents: Incident[] = [
       { atMs: 3000, kind: "flap", target: "leader", everyMs: 250 + 30 * (seed % 5), forMs: 3000 },
       { atMs: 7000, kind: "flap", target: seed % 3, everyMs: 200, forMs: 2000 },
@@ -24,7 +24,7 @@ test("the leader stays when links break and come back all the time", async () =>
 });
 
 test("after the death of a leader there is exactly one new leader", async () => {
-  for (let seed = 1; seed <= repetitions(2, 3); seed++) {
+  for (let seed = 1; seed <= repetitions(2, 3, 1); seed++) {
     const incidents: Incident[] = [{ atMs: 4000, kind: "kill", target: "leader", forMs: 1500 }];
     expect([seed, await leadersOf(calmWorld(seed, incidents))]).toEqual([seed, 2]);
   }

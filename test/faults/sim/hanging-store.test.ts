@@ -40,7 +40,7 @@ function run(seed: number, target: Target): { readonly slowestMs: number; readon
 }
 
 test("a leader whose store hangs transfers its leadership, so clients are answered soon", () => {
-  for (let seed = 1; seed <= repetitions(2, 4); seed++) {
+  for (let seed = 1; seed <= repetitions(2, 4, 1); seed++) {
     const { slowestMs, hangingLeaders } = run(seed, "leader");
     expect([seed, slowestMs]).toEqual([seed, Math.min(slowestMs, answerMsMax)]);
     // Otherwise the clients had nothing to wait for.

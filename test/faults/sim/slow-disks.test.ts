@@ -43,7 +43,7 @@ function expectOneChange(seed: number, seen: ReturnType<typeof run>, terms: numb
 
 test("when each write takes up to a second, a killed leader has one successor within a few terms", () => {
   for (const writeMs of [200, 400, 1000]) {
-    for (let seed = 1; seed <= repetitions(3, 12); seed++)
+    for (let seed = 1; seed <= repetitions(3, 12, 1); seed++)
       expectOneChange(
         seed,
         run(seed, () => writeMs, kill),
@@ -65,7 +65,7 @@ test("a fast candidate waits for the vote of a slow voter", () => {
 
 test("a transfer of the leadership on slow disks takes one term", () => {
   const transfer: Incident = { atMs: incidentAtMs, kind: "transfer", to: "any" };
-  for (let seed = 1; seed <= repetitions(2, 6); seed++)
+  for (let seed = 1; seed <= repetitions(2, 6, 1); seed++)
     expectOneChange(
       seed,
       run(seed, () => 700, transfer),

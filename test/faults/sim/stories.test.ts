@@ -6,7 +6,7 @@ import { stories } from "./stories/all.ts";
 import { runStory } from "./story.ts";
 
 const { SEED } = process.env;
-const seeds = SEED ? [Number(SEED)] : Array.from({ length: repetitions(3, 20) }, (_, at) => at + 1);
+const seeds = SEED ? [Number(SEED)] : Array.from({ length: repetitions(3, 20, 1) }, (_, at) => at + 1);
 
 for (const story of Object.values(stories))
   test(story.title, async () => {

@@ -1,4 +1,5 @@
 /** Goal: a change of the members never leads to more or fewer voters than the request says. */
+
 import { expect, test } from "bun:test";
 import type { ChangeMembers, NamedMember } from "../../../src/api/calls/members.ts";
 import { Prng } from "../../../src/env/prng.ts";
@@ -7,6 +8,7 @@ import { planChange } from "../../../src/replica/members/change-plan.ts";
 import type { MemberRole } from "../../../src/replica/members/member-record.ts";
 import { type Member, type Members, membersOf } from "../../../src/replica/members/members.ts";
 import { afterJoint, withVoters } from "../../../src/replica/members/membership.ts";
+import { chooseSeed } from "../../faults/repetitions.ts";
 
 const idOf = (number: number) => `${number}`.padStart(16, "0") as NodeId;
 const addressOf = (number: number) => `sim:${7000 + number}`;
@@ -73,8 +75,7 @@ const some = <T>(prng: Prng, make: () => T): T[] =>
   Array.from({ length: prng.pick([0, 0, 1, 1, 2, 3]) }, make);
 
 test("a change does everything that was asked for, and nothing else", () => {
-  const { SEED: asSeed } = process.env;
-  const seed = Number(asSeed ?? crypto.getRandomValues(new Uint32Array(1))[0]);
+  const seed = chooseSeed(1);
   const prng = new Prng(seed);
   const kinds = { done: 0, change: 0, refused: 0 };
   for (let run = 0; run < 20_000; run++) {

@@ -1,4 +1,4 @@
-// Goal: the rollbacks that rollback-chaos.long.test.ts does not make: by kubeadm, after a migration from etcd, and with a change
+// Goal: the rollbacks that rollback-chaos.landing.long.test.ts does not make: by kubeadm, after a migration from etcd, and with a change
 // of the members.
 import { afterAll, describe, expect, test } from "bun:test";
 import { existsSync, readdirSync, rmSync } from "node:fs";

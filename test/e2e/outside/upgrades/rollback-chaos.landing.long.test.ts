@@ -1,8 +1,8 @@
 // Goal: any member can be given an earlier release of its feature level at any time, and nothing is lost. SLOW=1 runs ten rounds.
 import { afterAll, expect, test } from "bun:test";
-import { repetitions } from "../../../faults/repetitions.ts";
+import { isLanding, repetitions } from "../../../faults/repetitions.ts";
 import { cleanUp } from "../../processes.ts";
-import { rollbackReleases } from "../release-programs.ts";
+import { previousRelease, rollbackReleases } from "../release-programs.ts";
 import { RollbackRun } from "./rollback-run.ts";
 
 afterAll(cleanUp);
@@ -10,7 +10,7 @@ afterAll(cleanUp);
 const seed = Number(process.env["SEED"] ?? 20_261_230);
 const rounds = Number(process.env["ROUNDS"] ?? repetitions(1, 10));
 
-for (const version of rollbackReleases)
+for (const version of isLanding ? [previousRelease] : rollbackReleases)
   for (const [at, mode] of (["server", "etcd"] as const).entries())
     test(
       `kvraft ${mode} is upgraded from ${version} and rolled back under load and kills, with a standby and encrypted backups`,

@@ -1,0 +1,93 @@
+// Goal: no test drops out of the checks unseen. Method: `make -n` prints the files that a target would run.
+import { afterAll, expect, test } from "bun:test";
+import { cpSync, mkdirSync, readFileSync, symlinkSync } from "node:fs";
+import { join } from "node:path";
+import { outputOf, run } from "../e2e/outside/programs.ts";
+import { cleanUp, temporaryDirectory } from "../e2e/processes.ts";
+
+afterAll(cleanUp);
+
+/** The `make` that runs these tests must not hand its settings down. */
+const env = { MAKEFLAGS: "", PART: "", ONLY: "" };
+
+async function filesOf(...words) {
+  const commands = await outputOf(["make", "-n", ...words], { env });
+  return (commands.match(/(?<= \.\/)test\/\S+\.test\.ts/g) ?? []).sort();
+}
+
+/** Every file that `bun test` takes for a test, wherever it lies. */
+const all = [
+  ...new Bun.Glob("{src,test,web,ops}/**/*{.,_}{test,spec}.{ts,tsx,js,jsx,mjs,cjs}").scanSync(),
+].sort();
+
+test("make test-release runs every test file", async () => {
+  expect(all.length).toBeGreaterThan(700);
+  expect([...new Set(await filesOf("test-release"))]).toEqual(all);
+});
+
+test("the targets of the kinds run each test file once", async () => {
+  expect(await filesOf("test-all", "test-outside", "test-machines")).toEqual(all);
+  expect(await filesOf("unit", "e2e", "searches", "test-outside", "test-machines")).toEqual(all);
+});
+
+test("make test and make test-landing run each file once, unless its path or suffix says otherwise", async () => {
+  const lands = (file) =>
+    file.startsWith("test/e2e/outside/")
+      ? file.includes(".landing.")
+      : !/^test\/machines\/|\.release\./.test(file);
+  expect(await filesOf("test", "test-landing")).toEqual(all.filter(lands));
+});
+
+test("no test of a landing draws a seed by itself", async () => {
+  const draws =
+    /seed\w* = (?!.*repetitions\().*(Math\.random|getRandomValues|randomUUID|Date\.now)|"rev-parse"/i;
+  const files = (await filesOf("test", "test-landing")).filter((file) => !import.meta.path.endsWith(file));
+  expect(files.filter((file) => draws.test(readFileSync(file, "utf8")))).toEqual([]);
+});
+
+test.each([
+  ["test-release PART=nothing", "Cannot run the part nothing: the parts are unit e2e"],
+  ["test-outside ONLY=nothing --old-file=build", "no test file matches"],
+])("make %s fails", async (words, message) => {
+  const { status, stderr } = await run(["make", ...words.split(" ")], { env });
+  expect(stderr).toContain(message);
+  expect(status).toBe(2);
+});
+
+/** Runs .ci/run in a project with one test file, on a machine that has these tools and cannot install others. */
+async function runCi(tools, tests) {
+  const cwd = temporaryDirectory();
+  for (const path of [".ci", "test/timed"]) cpSync(path, join(cwd, path), { recursive: true });
+  await Bun.write(`${cwd}/a.test.ts`, tests);
+  await Bun.write(`${cwd}/Makefile`, `.PHONY: test\ntest test-landing: ; ${process.execPath} test`);
+  const PATH = join(cwd, "bin");
+  mkdirSync(PATH);
+  for (const name of "bash make dirname mktemp rm tee sed awk grep sort".split(" "))
+    symlinkSync(Bun.which(name), join(PATH, name));
+  for (const name of ["git", "go", "apt-get", ...tools]) symlinkSync(Bun.which("bash"), join(PATH, name));
+  const { stdout, stderr, status } = await run([`${cwd}/.ci/run`], { env: { ...env, PATH } });
+  return { last: stdout.trimEnd().split("\n").at(-1), stdout, stderr, status };
+}
+
+const tools = ["chromium", "systemd-analyze", "zsh", "fish", "groff", "ip"];
+const passing = 'test("a", () => {}); test.skip("left out", () => {});';
+
+test(".ci/run names and counts the skipped tests, and goes on after a failure", async () => {
+  expect(await runCi(tools, passing)).toMatchObject({
+    last: "2 passed, 0 failed, 2 skipped",
+    stdout: expect.stringMatching(/\(skip\) left out\nPhase make test: .*\nPhase make test-landing: /),
+    status: 0,
+  });
+  expect(await runCi(tools, `${passing} test("b", () => expect(1).toBe(2));`)).toMatchObject({
+    last: "2 passed, 2 failed, 2 skipped",
+    status: 2,
+  });
+});
+
+test(".ci/run fails if it cannot install Chromium", async () => {
+  expect(await runCi(tools.slice(1), passing)).toMatchObject({
+    last: "0 passed, 1 failed, 0 skipped",
+    stderr: expect.stringContaining("these programs are missing: chromium;"),
+    status: 1,
+  });
+});
