@@ -13,6 +13,9 @@ defaults:
     shell: bash
 
 jobs:
+  long-check:
+    uses: ./.github/workflows/long.yml
+
   # A binary for musl gets an archive only after a smoke test, which needs Alpine's libraries.
   musl:
     strategy:
@@ -32,7 +35,7 @@ jobs:
             'apk add libstdc++; cp -L /lib/ld-musl-* /usr/lib/libstdc++.so.6 /usr/lib/libgcc_s.so.1 /out'
           # An artifact keeps no file modes.
           tar -cf "$ROOT.tar" "$ROOT"
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with:
           name: musl-${{ matrix.processor }}
           path: "*.tar"
@@ -46,10 +49,10 @@ jobs:
       image: node:22-bookworm
       options: --init
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
-      - uses: actions/setup-go@v5
+      - uses: actions/setup-go@v7
         with:
           go-version-file: test/e2e/outside/go/go.mod
           cache: false
@@ -65,7 +68,7 @@ jobs:
           git config --global --add safe.directory "$GITHUB_WORKSPACE"
           apt-get update -qq
           apt-get install -y -qq --no-install-recommends qemu-user libc6-arm64-cross
-      - uses: actions/download-artifact@v4
+      - uses: actions/download-artifact@v8
         with:
           pattern: musl-*
           merge-multiple: true
@@ -75,7 +78,7 @@ jobs:
           for archive in dist/roots/*.tar; do tar -C dist/roots -xf "$archive"; done
           make release ROOTS="$PWD/dist/roots"
           if grep '^linux.*no archive' dist/release/TARGETS.txt; then exit 1; fi
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with:
           name: release
           path: dist/release
@@ -92,10 +95,10 @@ jobs:
     runs-on: ${{ matrix.runner }}
     timeout-minutes: 20
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
-      - uses: actions/download-artifact@v4
+      - uses: actions/download-artifact@v8
         with:
           name: release
           path: dist/release
@@ -106,15 +109,15 @@ jobs:
           sh dist/release/install.sh --prefix "$RUNNER_TEMP" dist/release/kvraft-*-"$TARGET".tar.gz
           sh ops/release/smoke.sh "$RUNNER_TEMP/bin/kvraft"
           echo passed > "$TARGET"
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with:
           name: passed-${{ matrix.target }}
           path: ${{ matrix.target }}
 
   publish:
-    needs: [build, macos]
+    needs: [long-check, build, macos]
     # A failure on macOS holds back only its own archive.
-    if: ${{ !cancelled() && needs.build.result == 'success' }}
+    if: ${{ !cancelled() && needs.long-check.result == 'success' && needs.build.result == 'success' }}
     runs-on: ubuntu-24.04
     timeout-minutes: 30
     permissions:
@@ -125,7 +128,7 @@ jobs:
       # In a private repository, attestations need GitHub Enterprise Cloud. With that plan, set the variable ATTEST to true.
       ATTEST: ${{ !github.event.repository.private || vars.ATTEST == 'true' }}
     steps:
-      - uses: actions/download-artifact@v4
+      - uses: actions/download-artifact@v8
       - name: Remove the archives for macOS that have not passed
         working-directory: release
         run: |

@@ -24,8 +24,23 @@ test("shellcheck finds no mistake in the scripts of a release", async () => {
   expect(await run(command, { cwd: root })).toEqual({ status: 0, stdout: "", stderr: "" });
 });
 
+const workflow = async (name) => parse(await Bun.file(`${root}/.github/workflows/${name}.yml`).text());
+
+test("each part of make test-release runs each night, and before a release is published", async () => {
+  const { on, jobs } = await workflow("long");
+  const parts = await outputOf(["make", "-s", "--eval", "parts: ; @echo $(RELEASE_PARTS)", "parts"], {
+    cwd: root,
+  });
+  expect(jobs["test-release"].strategy.matrix.part).toEqual(parts.trim().split(" "));
+  expect(on.schedule).not.toBeEmpty();
+  expect((await workflow("release")).jobs).toMatchObject({
+    "long-check": { uses: "./.github/workflows/long.yml" },
+    publish: { if: expect.stringContaining("&& needs.long-check.result == 'success' &&") },
+  });
+});
+
 test("the release keeps only the archive for macOS that has passed its smoke test", async () => {
-  const { jobs } = parse(await Bun.file(`${root}/.github/workflows/release.yml`).text());
+  const { jobs } = await workflow("release");
   const step = jobs.publish.steps.find(({ name }) => name?.includes("macOS"));
   const cwd = `${temporaryDirectory()}/${step["working-directory"]}`;
   const targets = ["darwin-arm64", "darwin-x64", "linux-x64"];
