@@ -183,3 +183,16 @@ export function isServerUrl(text: string): boolean {
 export function isLoopbackAddress(address: Address): boolean {
   return /^(127\.[\d.]+|\[::1\]):\d+$/.test(placeOf(address));
 }
+
+export function isLoopbackHost(host: string): boolean {
+  return isLoopbackAddress({ host, port: 0 });
+}
+
+/** Whether the host is an address that is valid only on one network segment: 169.254.0.0/16 or fe80::/10. */
+export function isLinkLocalHost(host: string): boolean {
+  return /^(169\.254\.\d+\.\d+$|fe[89ab][\da-f]:)/i.test(host);
+}
+
+export function isLocalhost(host: string): boolean {
+  return withoutFinalDot(host.toLowerCase()) === "localhost";
+}

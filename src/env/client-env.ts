@@ -13,7 +13,11 @@ export function realClientEnv(options: { readonly exitsSoon?: boolean } = {}): {
 } {
   checkRuntime();
   const clock = new BunClock();
-  return { clock, net: "Bun" in globalThis ? new BunNet(options) : new NodeNet(clock), holder };
+  return {
+    clock,
+    net: "Bun" in globalThis ? new BunNet({ ...options, isClient: true }) : new NodeNet(clock),
+    holder,
+  };
 }
 
 /** Tests a feature of Node.js 20, and not the version, so that a program with polyfills goes on working. */

@@ -184,7 +184,7 @@ export class KVServer {
         each: (role, visit) => this.#ports.each(role, visit),
       });
       const name = this.address.name === undefined ? "" : ` (${this.address.name})`;
-      const node = `node ${this.#lifecycle.identity.nodeId}${name} ${describePorts(this.#config)}`;
+      const node = `node ${this.#lifecycle.identity.nodeId}${name} ${describePorts(env, this.#config)}`;
       log("info", `kvraft ${version}, level ${level}: ${node}; ${describeLimits(env, config)}`);
     } catch (error) {
       this.#abandon();
@@ -200,6 +200,11 @@ export class KVServer {
   /** @internal */
   get dataDir(): string {
     return this.#config.dataDir;
+  }
+
+  /** @internal The other servers that this one knows: from its configuration, from `--join`, and as members. */
+  get otherServers(): Address[] {
+    return this.#lifecycle.others;
   }
 
   /** Whether this server leads the cluster and answers requests as the leader. */

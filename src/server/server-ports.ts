@@ -1,5 +1,5 @@
-import { type Address, formatAddress } from "../address/address.ts";
-import { formatListenUrls } from "../address/listen-url.ts";
+import { type Address, formatAddress, isIp } from "../address/address.ts";
+import { formatListenUrl, formatListenUrls, type ListenUrl } from "../address/listen-url.ts";
 import { isPeerless } from "../address/member-url.ts";
 import { peerAddressOf, type ServerConfig } from "../config/config.ts";
 import { unlimitedConnections } from "../config/connections.ts";
@@ -256,10 +256,31 @@ export class ServerPorts implements BudgetedPort {
   }
 }
 
+/** Returns all addresses on which the server listens. */
+export function listenUrlsOf(config: ServerConfig): ListenUrl[] {
+  const { listen, peerListen, morePeerListen = [], servers, me, etcd, membership } = config;
+  const own = servers[me]!;
+  const hasPeerPort = (own.peerPort !== undefined || etcd?.nativeClients) && !isPeerless(membership);
+  return [
+    ...(etcd?.nativeClients ? [] : [listen ?? own]),
+    ...(hasPeerPort ? [peerListen ?? peerAddressOf(own), ...morePeerListen] : []),
+    ...sidePortsOf(config).flatMap((port) => port.listen),
+    ...(etcd?.httpListen ?? []),
+  ];
+}
+
 /** Returns a text for the log: where the server listens, and at which addresses others reach it. */
-export function describePorts(config: ServerConfig): string {
+export function describePorts({ net }: Env, config: ServerConfig): string {
   const { servers, me, listen, peerListen } = config;
   const address = servers[me]!;
+  const withIps = (url: ListenUrl): string => {
+    const ips = "host" in url && !isIp(url.host) ? (net.ownNames?.addressesOf(url) ?? []) : [];
+    return formatListenUrl(url) + (ips.length === 0 ? "" : ` (${ips.join(", ")})`);
+  };
+  const describePort = (listen: Address | undefined, found: Address): string =>
+    listen === undefined || formatAddress(listen) === formatAddress(found)
+      ? withIps(found)
+      : `${withIps(listen)}, and is found at ${formatAddress(found)}`;
   const parts = [
     isPeerless(config.membership)
       ? "opens no port for other members, because its peer URL is a Unix socket"
@@ -270,12 +291,6 @@ export function describePorts(config: ServerConfig): string {
   if (address.peerPort !== undefined)
     parts.push(`for other members on ${describePort(peerListen, peerAddressOf(address))}`);
   for (const port of sidePortsOf(config))
-    parts.push(`${port.title} address ${formatListenUrls(port.listen)}`);
+    parts.push(`${port.title} address ${port.listen.map(withIps).join(", ")}`);
   return parts.join("; ");
-}
-
-function describePort(listen: Address | undefined, address: Address): string {
-  const found = formatAddress(address);
-  const listens = formatAddress(listen ?? address);
-  return listens === found ? found : `${listens}, and is found at ${found}`;
 }

@@ -39,7 +39,7 @@ export function listenersOf(flags: GivenFlags): EtcdListeners {
   };
 }
 
-/** Go listens on 127.0.0.1 for `localhost`, where Bun may choose ::1, and on both families for 0.0.0.0 and `::`. */
+/** Go listens only on 127.0.0.1 for `localhost`, and on both families for 0.0.0.0 and `::`. */
 export function boundHost(host: string): string {
   if (isAnyHost(host)) return hasDualStack() ? "::" : "0.0.0.0";
   return host === "localhost" ? "127.0.0.1" : host;

@@ -1,10 +1,12 @@
 import { stringify } from "yaml";
-import { type Address, formatAddress } from "../../address/address.ts";
+import { type Address, formatAddress, isIp, isLocalhost } from "../../address/address.ts";
 import type { Me } from "./init-questions.ts";
 
 export interface Answers {
   readonly servers: readonly Address[];
   readonly me: Me;
+  /** Whether one of the servers' names has addresses only of IPv6. */
+  readonly needsIpv6?: boolean;
   readonly dataDir: string;
   readonly http: Address | "off";
   readonly etcd?: Address | undefined;
@@ -47,15 +49,18 @@ export function configurationOf(answers: Answers): string {
 }
 
 /**
- * Returns the `listen` setting: `0.0.0.0:port` if the list of servers gives this server's address as a host name, otherwise
+ * Returns the `listen` setting: all addresses if the list of servers gives this server's address as a host name, otherwise
  * undefined. Listening on that host name could make the server unreachable, because Debian resolves a machine's own name to
  * the loopback address 127.0.1.1.
  */
-function listenOf({ servers, me }: Answers): string | undefined {
+function listenOf({ servers, me, needsIpv6 }: Answers): string | undefined {
   const candidates = typeof me === "number" ? [servers[me]!] : servers;
   const { port } = candidates[0]!;
-  const isName = (host: string) => !/^[\d.]+$|:|^localhost$/.test(host);
   return candidates.every((server) => isName(server.host) && server.port === port)
-    ? `0.0.0.0:${port}`
+    ? formatAddress({ host: needsIpv6 ? "::" : "0.0.0.0", port })
     : undefined;
+}
+
+export function isName(host: string): boolean {
+  return !isIp(host) && !isLocalhost(host);
 }

@@ -5,13 +5,18 @@ import {
   type Address,
   defaultServerPort,
   formatAddress,
+  isLinkLocalHost,
   isLoopbackAddress,
+  isLoopbackHost,
   parseAddress,
   placeOf,
 } from "../../address/address.ts";
 import { defaultDataDir } from "../../config/config.ts";
 import { GivenSettings } from "../../config/given-settings.ts";
 import { parseServerConfig } from "../../config/server-config.ts";
+import { BunClock } from "../../env/bun-clock.ts";
+import { lookUpAnywhere } from "../../env/net/system-resolver.ts";
+import { withTimeout } from "../../env/tasks/waits.ts";
 import { toUtf8 } from "../../lib/bytes.ts";
 import { shellPath, shellWord } from "../../lib/text.ts";
 import { usageError } from "../args.ts";
@@ -21,7 +26,7 @@ import { exitStatus, Interruption } from "../exit-status.ts";
 import { stderrFor } from "../output/messages.ts";
 import { NewFile } from "../output/new-file.ts";
 import { jsonLine } from "../output/output.ts";
-import { type Answers, configurationOf } from "./init-file.ts";
+import { type Answers, configurationOf, isName } from "./init-file.ts";
 import {
   dataDirQuestion,
   httpQuestion,
@@ -32,6 +37,7 @@ import {
 
 /** The sentinel that `context.ask` returns after Ctrl-C or Ctrl-D. A typed answer can never equal it. */
 const cancelled = "\n";
+const lookupMsMax = 2_000;
 
 export const initCommand: Command = {
   name: "init",
@@ -123,7 +129,22 @@ async function answersOf(context: Context, call: Call, path: string): Promise<An
   const dataDir = await answerTo(dataDirQuestion(directory), context, call);
   const earlier = servers.slice(0, place).filter(({ host }) => host === servers[place]!.host);
   const http = await answerTo(httpQuestion(servers, earlier.length), context, call);
-  return { servers, me, dataDir, http, etcd, rejoin: call.flags.has("rejoin"), clusterKey };
+  const needsIpv6 = (await Promise.all(servers.map(hasOnlyIpv6))).includes(true);
+  return { servers, me, needsIpv6, dataDir, http, etcd, rejoin: call.flags.has("rejoin"), clusterKey };
+}
+
+/** A name that is unknown, or whose lookup is slow, counts as one of IPv4. */
+async function hasOnlyIpv6({ host }: Address): Promise<boolean> {
+  if (!isName(host)) return false;
+  const lookup = lookUpAnywhere(host);
+  const found = await withTimeout(
+    new BunClock(),
+    lookupMsMax,
+    lookup.addresses.catch(() => undefined),
+  );
+  lookup.cancel();
+  const ips = found?.filter((ip) => !isLoopbackHost(ip) && !isLinkLocalHost(ip)) ?? [];
+  return ips.length > 0 && ips.every((ip) => ip.includes(":"));
 }
 
 /** Returns the whole path of the key file, which exists if the flag names it, and does not yet otherwise. */

@@ -1,11 +1,10 @@
 import type { Socket as RawSocket, TCPSocketListener } from "bun";
-import { assert } from "../../lib/assert.ts";
+import { type Address, formatAddress } from "../../address/address.ts";
 import { type ErrorCode, KvraftError } from "../../lib/error.ts";
 import { codeOf } from "../error-code.ts";
 import { nodeFs } from "../node-modules.ts";
 import { BunSocket, events, type SocketEvents } from "./bun-socket.ts";
 import type { Acceptor, Socket, SocketHandler } from "./net.ts";
-import { nameForSystem } from "./resolver.ts";
 
 /**
  * The time, in ms, that a listening port may spend accepting connections in one iteration of the event loop. It equals
@@ -22,6 +21,8 @@ const iterationConnectionsMin = 256;
 /** If reopening the port fails, the next attempt follows after this many ms. */
 const retryMs = 100;
 
+const ownAddressAdvice = "check that the host is an address of this machine";
+
 /**
  * A listening TCP port that keeps a flood of new connections from blocking the event loop for long.
  *
@@ -30,12 +31,8 @@ const retryMs = 100;
  * long, this class closes the port and opens it again at once. The kernel then resets the connections that still wait in its
  * queue. Accepted connections stay open.
  */
-export class BunAcceptor implements Acceptor {
+class BunAcceptor implements Acceptor {
   readonly port: number;
-  /**
-   * The IP address that this port listens on. `#reopen` uses it instead of the host name, because a DNS lookup would block
-   * the event loop.
-   */
   readonly #ip: string;
   readonly #accept: (socket: Socket) => SocketHandler;
   /** Undefined while the port is closed. */
@@ -44,18 +41,11 @@ export class BunAcceptor implements Acceptor {
   #iterationConnections = 0;
   #iterationStartMs = 0;
 
-  /** Throws a KvraftError (IO_ERROR or NO_ADDRESS) when the port cannot be opened. */
-  constructor(host: string, port: number, accept: (socket: Socket) => SocketHandler) {
+  constructor(ip: string, port: number, accept: (socket: Socket) => SocketHandler) {
+    this.#ip = ip;
     this.#accept = accept;
-    try {
-      this.#listener = this.#listen(nameForSystem(host), port);
-    } catch (error) {
-      const address = host.includes(":") ? `[${host}]:${port}` : `${host}:${port}`;
-      const [code, problem] = problemOf(error);
-      throw new KvraftError(code, `Cannot listen on ${address}: ${problem}`, { cause: error });
-    }
+    this.#listener = this.#listen(port);
     this.port = this.#listener.port;
-    this.#ip = ipOf(this.#listener);
   }
 
   close(): void {
@@ -64,9 +54,9 @@ export class BunAcceptor implements Acceptor {
     this.#listener = undefined;
   }
 
-  #listen(hostname: string, port: number): TCPSocketListener<SocketEvents> {
+  #listen(port: number): TCPSocketListener<SocketEvents> {
     const socket = { ...events, open: (raw: RawSocket<SocketEvents>) => this.#opened(raw) };
-    return Bun.listen<SocketEvents>({ hostname, port, allowHalfOpen: true, socket });
+    return Bun.listen<SocketEvents>({ hostname: this.#ip, port, allowHalfOpen: true, socket });
   }
 
   #opened(raw: RawSocket<SocketEvents>): void {
@@ -88,7 +78,7 @@ export class BunAcceptor implements Acceptor {
   #reopen(): void {
     this.close();
     try {
-      this.#listener = this.#listen(this.#ip, this.port);
+      this.#listener = this.#listen(this.port);
     } catch {
       // Listening failed, so try again later. Another process has just taken the port, or no file descriptor is free.
       this.#retry = setTimeout(() => this.#reopen(), retryMs);
@@ -96,14 +86,48 @@ export class BunAcceptor implements Acceptor {
   }
 }
 
-/** Whether this process can have a socket of IPv6 that also takes IPv4. The kernel or a systemd unit may forbid that. */
-export function hasDualStack(): boolean {
+/**
+ * Listens on each of `ips`, the IP addresses of `address`. Throws a KvraftError (IO_ERROR or NO_ADDRESS) if one of them
+ * cannot be opened, because its clients might reach another program.
+ */
+export function acceptOnEach(
+  address: Address,
+  ips: readonly string[],
+  accept: (socket: Socket) => SocketHandler,
+): Acceptor {
+  const acceptors: Acceptor[] = [];
+  const close = (): void => {
+    for (const acceptor of acceptors) acceptor.close();
+  };
+  for (const ip of ips)
+    try {
+      acceptors.push(new BunAcceptor(ip, acceptors[0]?.port ?? address.port, accept));
+    } catch (cause) {
+      close();
+      const [code, problem] = problemOf(cause);
+      const where = `${formatAddress(address)}${ip === address.host ? "" : ` (${ip})`}`;
+      throw new KvraftError(code, `Cannot listen on ${where}: ${problem}`, { cause });
+    }
+  if (acceptors[0] !== undefined) return { port: acceptors[0].port, close };
+  throw new KvraftError(
+    "NO_ADDRESS",
+    `Cannot listen on ${formatAddress(address)}: the host is unknown; ${ownAddressAdvice}`,
+  );
+}
+
+/** Whether this process can listen on the IP address. The kernel or a systemd unit may forbid all addresses of IPv6. */
+export function hasAddress(ip: string): boolean {
   try {
-    Bun.listen({ hostname: "::ffff:127.0.0.1", port: 0, socket: { data: () => {} } }).stop(true);
+    Bun.listen({ hostname: ip, port: 0, socket: { data: () => {} } }).stop(true);
     return true;
   } catch {
     return false;
   }
+}
+
+/** Whether this process can have a socket of IPv6 that also takes IPv4. */
+export function hasDualStack(): boolean {
+  return hasAddress("::ffff:127.0.0.1");
 }
 
 export function acceptOnPath(path: string, accept: (socket: Socket) => SocketHandler): Acceptor {
@@ -122,20 +146,6 @@ export function acceptOnPath(path: string, accept: (socket: Socket) => SocketHan
   }
 }
 
-/**
- * Returns the IP address on which `listener` listens. Calls `getsockname`, which Bun's type declarations omit. The method
- * exists: Bun's own node:net module uses it.
- */
-function ipOf(listener: TCPSocketListener<SocketEvents>): string {
-  const name = { address: "" };
-  assert(
-    "getsockname" in listener && typeof listener.getsockname === "function",
-    "a listener tells its address",
-  );
-  listener.getsockname(name);
-  return name.address;
-}
-
 function problemOf(error: unknown): [ErrorCode, string] {
   const code = codeOf(error);
   if (code === "EADDRINUSE")
@@ -148,9 +158,9 @@ function problemOf(error: unknown): [ErrorCode, string] {
   if (code === "EACCES") return ["IO_ERROR", "the port needs special rights; choose one of 1024 or higher"];
   if (code === "ERR_OUT_OF_RANGE")
     return ["IO_ERROR", "the port is out of range; choose one from 0 to 65535"];
-  const advice = "check that the host is an address of this machine";
-  // Bun 1.4.5 gives no code for a failed lookup.
-  return code === undefined || /^(ENOTFOUND|ENODATA|ETIMEOUT|ESERVFAIL|EAI_\w+)$/.test(String(code))
-    ? ["NO_ADDRESS", `the host is unknown; ${advice}`]
-    : ["IO_ERROR", `${code}; ${advice}`];
+  // Bun gives no code if it cannot read the address, such as one with an unknown zone.
+  return [
+    code === undefined ? "NO_ADDRESS" : "IO_ERROR",
+    `${code ?? "the host is unknown"}; ${ownAddressAdvice}`,
+  ];
 }

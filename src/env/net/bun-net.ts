@@ -3,10 +3,12 @@ import type { SocketHandler as RawHandler, Socket as RawSocket } from "bun";
 import { assert } from "../../lib/assert.ts";
 import { BunClock } from "../bun-clock.ts";
 import { codeOf } from "../error-code.ts";
-import { acceptOnPath, BunAcceptor } from "./bun-acceptor.ts";
+import { acceptOnEach, acceptOnPath } from "./bun-acceptor.ts";
 import { BunSocket, events, type SocketEvents } from "./bun-socket.ts";
 import { HostNames } from "./host-names.ts";
 import type { Acceptor, ConnectFailure, Net, Socket, SocketHandler } from "./net.ts";
+import { BunOwnNames } from "./own-names.ts";
+import { lookUpAnywhere } from "./system-resolver.ts";
 import { type DialAttempt, type DialRuntime, nodeAttempts, TcpDial } from "./tcp-dial.ts";
 
 /**
@@ -20,21 +22,25 @@ import { type DialAttempt, type DialRuntime, nodeAttempts, TcpDial } from "./tcp
  * ended its stream, too.
  */
 export class BunNet implements Net {
+  readonly ownNames: BunOwnNames = new BunOwnNames();
   readonly #runtime: DialRuntime;
 
   /**
    * Dials go through node:net, because `Bun.connect` cannot be cancelled: if the host does not answer, it holds a descriptor
    * and keeps the process alive for two minutes. A process that `exitsSoon`, by `process.exit`, can bear that, and saves the
    * time to load node:net.
+   *
+   * Only the dials of a client may ask the resolver of the system, because its lookups could hold up a server's disk syncs.
    */
-  constructor({ exitsSoon = false } = {}) {
+  constructor({ exitsSoon = false, isClient = false } = {}) {
     const clock = new BunClock();
     const attempt = exitsSoon ? bunAttempt : nodeAttempts(adopt);
-    this.#runtime = { clock, names: new HostNames(clock), attempt, noRouteTo };
+    const names = new HostNames(clock, isClient ? lookUpAnywhere : this.ownNames.lookUpPeer);
+    this.#runtime = { clock, names, attempt, noRouteTo };
   }
 
   listen(host: string, port: number, accept: (socket: Socket) => SocketHandler): Acceptor {
-    return new BunAcceptor(host, port, accept);
+    return acceptOnEach({ host, port }, this.ownNames.addressesOf({ host, port }), accept);
   }
 
   listenOnPath(path: string, accept: (socket: Socket) => SocketHandler): Acceptor {

@@ -1,4 +1,4 @@
-import { withoutFinalDot } from "../../address/address.ts";
+import { isLocalhost } from "../../address/address.ts";
 import type { Clock, Timer } from "../clock.ts";
 import { dnsCodeOf } from "./dns-question.ts";
 import { type Lookup, lookUpAddresses } from "./resolver.ts";
@@ -18,7 +18,7 @@ export const lingerMs = 1_000;
 /**
  * The addresses of `localhost`. This name needs no resolver (RFC 6761), so it also works when the resolver does not.
  */
-const loopback = ["127.0.0.1", "::1"];
+export const loopback: readonly string[] = ["127.0.0.1", "::1"];
 
 /** The addresses of a name (at least one), or an error code such as ENOTFOUND. */
 export type LookupOutcome =
@@ -62,7 +62,7 @@ export class HostNames {
    * `cancel`. There is no timeout: for an uncached name, `done` waits as long as the resolver does.
    */
   lookUp(host: string, done: LookupDone): { cancel(): void } {
-    if (withoutFinalDot(host.toLowerCase()) === "localhost") {
+    if (isLocalhost(host)) {
       done({ ok: true, addresses: loopback });
       return { cancel: () => {} };
     }

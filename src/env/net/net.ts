@@ -1,3 +1,4 @@
+import type { Address } from "../../address/address.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import type { Certificate, HandshakeFailure, TlsContext } from "../crypto/tls.ts";
 
@@ -81,8 +82,22 @@ export interface Acceptor {
  */
 export type ConnectFailure = "refused" | "reset" | "unreachable";
 
+/** The IP addresses of the host names on which a server listens. */
+export interface OwnNames {
+  /** Looks up the names of `ports`, and `hosts`, which the server only dials. Never rejects. */
+  lookUp(ports: readonly Address[], hosts: readonly string[]): Promise<void>;
+  /** Returns the IP addresses on which `listen` listens for this address; none for a name that is unknown. */
+  addressesOf(address: Address): readonly string[];
+}
+
 export interface Net extends Dialer {
-  /** Listens on an address. Throws a KvraftError (IO_ERROR or NO_ADDRESS) with the address when this is not possible. */
+  /** A simulation has none. */
+  readonly ownNames?: OwnNames | undefined;
+  /**
+   * Listens on an address. A name other than `localhost` must have been looked up by `ownNames`, and stands for each of its
+   * addresses that this machine has. Throws a KvraftError (IO_ERROR or NO_ADDRESS) with the address when this is not
+   * possible.
+   */
   listen(host: string, port: number, accept: (socket: Socket) => SocketHandler): Acceptor;
   /** Like `listen`, on a Unix socket. Replaces a socket that an earlier process has left. A simulation has none. */
   listenOnPath?(path: string, accept: (socket: Socket) => SocketHandler): Acceptor;

@@ -25,8 +25,8 @@ export interface Lookup {
  * Resolves a host name: first in /etc/hosts, then as /etc/resolv.conf says. Neither file is cached.
  *
  * Avoids getaddrinfo, which runs in the same thread pool as file writes. That pool has one thread per processor, so a few
- * hanging lookups could block all disk syncs. The drawback is that further sources in nsswitch.conf, such as mDNS, are
- * ignored.
+ * hanging lookups could block all disk syncs. Further sources in nsswitch.conf, such as mDNS, are left to
+ * system-resolver.ts.
  */
 export function lookUpAddresses(host: string): Lookup {
   const listed = hostsOf(textOf("/etc/hosts"), host);
@@ -47,11 +47,6 @@ export function fullServiceName(host: string): string {
 
 function systemConfig(): ResolverConfig {
   return parseResolverConfig(textOf("/etc/resolv.conf"), process.env, nodeOs().hostname());
-}
-
-/** Returns `host` as the C library finds it, which matches no final dot in /etc/hosts. */
-export function nameForSystem(host: string): string {
-  return host.endsWith(".") && hostsOf(textOf("/etc/hosts"), host).length > 0 ? withoutFinalDot(host) : host;
 }
 
 /** Returns the addresses that a hosts file contains for a name. */

@@ -13,6 +13,7 @@ import { inDialect, KvraftError } from "../../lib/error.ts";
 import { isFlat } from "../../offline/layout.ts";
 import { KVServer, type KVServerOptions } from "../kv-server.ts";
 import { checkDirectory, prepareDirectory } from "../start/data-directory.ts";
+import { lookUpOwnNames, warnOfLocalName } from "../start/own-names.ts";
 import { checkSecurity } from "../start/rehearsal.ts";
 import { portHostOf } from "./port-host-of.ts";
 
@@ -36,6 +37,7 @@ export async function assembleServer(
   let config = withDirectory(given, given.dataDir);
   try {
     const keys = await checkBackups(config);
+    await lookUpOwnNames(env, config);
     config = withDirectory(given, await prepareDirectory(env, config, log, stopsPreparing));
     return await startParts(config, { ...options, env, log }, keys, stopsPreparing);
   } catch (error) {
@@ -106,6 +108,7 @@ async function startParts(
     await server.stop();
     throw error;
   }
+  void warnOfLocalName(env, config, server.otherServers, log);
   return server;
 }
 

@@ -106,7 +106,8 @@ export class ServerSecurity {
         return this.#problemOfPeer(connection, nodeId);
       },
     };
-    const net = { ...withCredentials(env.net, credentials), listen: env.net.listen.bind(env.net) };
+    const listening = { listen: env.net.listen.bind(env.net), ownNames: env.net.ownNames };
+    const net = { ...withCredentials(env.net, credentials), ...listening };
     this.env = dialsAsPeer ? { ...env, net } : env;
     this.#warn(servers.length);
   }

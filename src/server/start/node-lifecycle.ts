@@ -258,7 +258,7 @@ export class NodeLifecycle {
       if (this.#isStopped) return;
       if (this.whyGone === undefined) return this.#awaitReservation(this.node, error);
     }
-    if (config.rejoin === undefined || this.#others.length === 0) return failed(error);
+    if (config.rejoin === undefined || this.others.length === 0) return failed(error);
     if (this.#isStopped) return failed(error, isCorruption(error));
     if (this.whyGone !== undefined) return this.#beginAnew();
     if (isNoSpace(error) && this.#deleteSpareDirectories()) {
@@ -304,7 +304,7 @@ export class NodeLifecycle {
   }
 
   /** The servers that may know the cluster. */
-  get #others(): Address[] {
+  get others(): Address[] {
     const { config, join } = this.#options;
     const own = ownServer(config);
     const all = [
@@ -336,7 +336,7 @@ export class NodeLifecycle {
 
   /** Returns the error if a rejoin can mend its cause, and throws it otherwise. */
   #asLoss(error: unknown): KvraftError {
-    if (this.#options.config.rejoin === undefined || this.#others.length === 0 || !isLoss(error)) throw error;
+    if (this.#options.config.rejoin === undefined || this.others.length === 0 || !isLoss(error)) throw error;
     // A directory that was prepared from a backup has no member to replace.
     const old = this.#oldIdentity;
     if (old?.origin !== undefined && old.state !== "formed") throw error;
@@ -529,7 +529,7 @@ export class NodeLifecycle {
       mayBeNew: clusterId === undefined && !needsReservation,
     };
     const isOwn = join !== undefined && placeOf(join) === placeOf(config.servers[config.me]!);
-    const via = join !== undefined && rejoin === undefined && !isOwn ? [join] : this.#others;
+    const via = join !== undefined && rejoin === undefined && !isOwn ? [join] : this.others;
     if (via.length === 0)
       throw new KvraftError(
         "CONFIG",
@@ -619,7 +619,7 @@ export class NodeLifecycle {
     });
     this.#state = { kind: "removed", wait };
     // A node that a rejoin has replaced is removed too, but its address gets no reservation.
-    if (config.rejoin !== undefined && this.#others.length > 0) this.#pollApproval(why);
+    if (config.rejoin !== undefined && this.others.length > 0) this.#pollApproval(why);
   }
 
   #stopWaiting(): void {
@@ -641,7 +641,7 @@ export class NodeLifecycle {
       const { nodeId: oldId = noId, clusterId = noId } =
         this.node?.replica.identity ?? this.#oldIdentity ?? {};
       const rejoin = { ...config.rejoin!, oldId, mayBeNew: false };
-      const asked = { via: () => this.#others, nodeId: this.identity.nodeId, rejoin, clusterId };
+      const asked = { via: () => this.others, nodeId: this.identity.nodeId, rejoin, clusterId };
       const askLater = (): void => {
         this.#timer = env.clock.after(joinRetryMs, () => this.#orFail(ask));
       };

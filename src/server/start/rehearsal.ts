@@ -1,6 +1,4 @@
-import type { ListenUrl } from "../../address/listen-url.ts";
-import { isPeerless } from "../../address/member-url.ts";
-import { peerAddressOf, type ServerConfig } from "../../config/config.ts";
+import type { ServerConfig } from "../../config/config.ts";
 import { appendTo } from "../../env/disk/appended-file.ts";
 import { isWithinDirectory } from "../../env/disk/is-within.ts";
 import type { Env } from "../../env/env.ts";
@@ -10,7 +8,7 @@ import { checkDescriptors, descriptorsOf } from "../descriptors.ts";
 import type { KVServerOptions } from "../kv-server.ts";
 import { checkStandbyFiles } from "../node-standby.ts";
 import { ServerSecurity } from "../security/server-security.ts";
-import { sidePortsOf } from "../side-ports.ts";
+import { listenUrlsOf } from "../server-ports.ts";
 
 /** Throws a KvraftError if a certificate, key or password cannot be used. A self-signed one may not exist yet. */
 export function checkSecurity(
@@ -40,16 +38,4 @@ export function rehearseStart(env: Env, config: ServerConfig): void {
   for (const url of listenUrlsOf(config))
     if (!("path" in url)) env.net.listen(url.host, url.port, accept).close();
     else if (!comesLater(url.path)) env.net.listenOnPath!(url.path, accept).close();
-}
-
-function listenUrlsOf(config: ServerConfig): ListenUrl[] {
-  const { listen, peerListen, morePeerListen = [], servers, me, etcd, membership } = config;
-  const own = servers[me]!;
-  const hasPeerPort = (own.peerPort !== undefined || etcd?.nativeClients) && !isPeerless(membership);
-  return [
-    ...(etcd?.nativeClients ? [] : [listen ?? own]),
-    ...(hasPeerPort ? [peerListen ?? peerAddressOf(own), ...morePeerListen] : []),
-    ...sidePortsOf(config).flatMap((port) => port.listen),
-    ...(etcd?.httpListen ?? []),
-  ];
 }

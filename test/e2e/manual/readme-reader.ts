@@ -1,9 +1,11 @@
-/** Types all that a reader of the README types, in its order and in one directory. */
+/** Types all that a reader of the README types, in its order and in one shell. */
 import { expect } from "bun:test";
-import { readFileSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
+import { basename, join } from "node:path";
+import { binary } from "../binary.ts";
 import { consoleBlocks, isExpected } from "../console-blocks.ts";
-import { root, type Shell } from "../page-shell.ts";
+import { clientTarball } from "../package/project.ts";
+import { root, Shell } from "../page-shell.ts";
 
 const readme = readFileSync(join(root, "README.md"), "utf8");
 const piped = (lines: string[]) => `printf '%s\\n' ${lines.map((line) => `'${line}'`).join(" ")}`;
@@ -26,6 +28,8 @@ const replaced = {
 export async function followReadme(shell: Shell, directory: string): Promise<void> {
   const succeeds = async (command: string) =>
     expect(await shell.run(`${command}\necho "status $?"`), command).toEndWith("status 0\n");
+  // The shell has no network, and npm would wait a minute for its registry.
+  await shell.run("export npm_config_offline=true");
   const blocks = [...readme.matchAll(/^```(\w+)\n(.*?)^```$/gms)];
   for (const [at, [block, language, text]] of blocks.entries()) {
     if (language === "sh")
@@ -34,12 +38,28 @@ export async function followReadme(shell: Shell, directory: string): Promise<voi
     if (text.startsWith("$ kvraft repl\n"))
       await succeeds(`${piped(text.match(/(?<=^>> ).*/gm))} | kvraft repl`);
     if (language === "js") {
-      writeFileSync(join(directory, "example.mjs"), text);
-      expect(await shell.run("node example.mjs")).toBe(blocks[at + 1][2]);
+      expect(await shell.run(`cat > example.mjs <<'END'\n${text}END\nnode example.mjs`)).toBe(
+        blocks[at + 1][2],
+      );
     }
     for (const { command, expected } of consoleBlocks(block).flat()) {
       const output = await shell.run(command);
       expect(isExpected(expected, output), `${command}\n${output}`).toBe(true);
     }
+  }
+}
+
+/** Follows the README with the built files in place of `make`, below `home`. readme.landing.test.ts has the real `make`. */
+export async function followReadmeWithoutMake(launcher: readonly string[] | undefined, home: string) {
+  const directory = join(home, "kvraft");
+  mkdirSync(join(directory, "dist"), { recursive: true });
+  symlinkSync(binary, join(directory, "dist/kvraft"));
+  symlinkSync(clientTarball, join(directory, "dist", basename(clientTarball)));
+  const shell = new Shell(directory, join(directory, "dist"), launcher);
+  try {
+    await shell.run(`cd '${directory}'; make() { if [ "$1" = run ]; then kvraft dev --etcd; fi; }`);
+    await followReadme(shell, directory);
+  } finally {
+    await shell.end();
   }
 }

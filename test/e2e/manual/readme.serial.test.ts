@@ -2,13 +2,12 @@ import { afterAll, describe, expect, test } from "bun:test";
 import { existsSync, readFileSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { Glob } from "bun";
-import { binary } from "../binary.ts";
 import { consoleBlocks, isExpected, type Step } from "../console-blocks.ts";
-import { hasOwnNetwork, root, runBlocks, Shell } from "../page-shell.ts";
+import { hasOwnNetwork, root, runBlocks } from "../page-shell.ts";
 import { isPortFree } from "../ports.ts";
 import { cleanUp, temporaryDirectory } from "../processes.ts";
 import { until } from "../wait.ts";
-import { followReadme } from "./readme-reader.ts";
+import { followReadmeWithoutMake } from "./readme-reader.ts";
 
 // Goal: the commands in the README and in docs/ work and print what the pages show. The test runs all console
 // blocks of a page in order. Each page has its own shell and its own directory, with the binary in the PATH.
@@ -24,20 +23,11 @@ const clusterStart: readonly Step[] = [
   "kvraft health --wait 30s > health.txt || cat health.txt",
 ].map((command) => ({ command, expected: [], line: 0 }));
 
-// test/e2e/outside/readme.landing.test.ts does the same with the real make, in a copy of the checkout.
-test("the README works from its top", async () => {
-  const directory = temporaryDirectory();
-  const shell = new Shell(directory, join(directory, "dist"));
-  try {
-    await shell.run(
-      `mkdir dist node_modules; ln -s '${binary}' dist/kvraft; ln -s '${root}' node_modules/kvraft`,
-    );
-    await shell.run('make() { if [ "$1" = run ]; then kvraft dev --etcd; fi; }');
-    await followReadme(shell, directory);
-  } finally {
-    await shell.end();
-  }
-}, 110_000);
+test(
+  "the README works from its top",
+  () => followReadmeWithoutMake(undefined, temporaryDirectory()),
+  110_000,
+);
 
 test.each(pages.filter((page) => !page.startsWith("README") && consoleBlocks(textOf(page)).length > 0))(
   "the commands in %s print what the page shows",

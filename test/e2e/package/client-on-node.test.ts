@@ -87,6 +87,7 @@ test("the client and the cluster Level use only the JavaScript of Node.js 20, an
     "src/env/net/bun-acceptor.ts",
     "src/env/net/bun-net.ts",
     "src/env/net/bun-socket.ts",
+    "src/env/net/system-resolver.ts",
     "src/lib/checksum.ts",
   ]);
 });
