@@ -10,7 +10,7 @@ CODE := $(shell find src -name '*.ts' 2>/dev/null)
 SOURCES := $(CODE) dist/console dist/notices
 # A test process ends too soon to gain from the last tier of the JIT, and has no spare core for the collector. Test files share
 # the code that is loaded and compiled already. The servers of test/e2e run without these variables.
-TEST := BUN_JSC_useFTLJIT=0 BUN_JSC_numberOfGCMarkers=1 $(BUN) test --no-isolate
+TEST := BUN_JSC_useFTLJIT=0 BUN_JSC_numberOfGCMarkers=1 test/e2e/stock/with-debian-hosts $(BUN) test --no-isolate
 
 # The build and the tests set it themselves.
 unexport NODE_ENV
