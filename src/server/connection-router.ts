@@ -34,6 +34,7 @@ import {
   sendFormReply,
 } from "./start/formation-messages.ts";
 import type { NodeLifecycle } from "./start/node-lifecycle.ts";
+import { refusalToClients } from "./start/start-report.ts";
 
 export interface ConnectionRouterOptions {
   readonly env: Env;
@@ -65,7 +66,7 @@ export class ConnectionRouter implements Router {
 
   constructor(options: ConnectionRouterOptions) {
     this.#options = options;
-    this.ports = this.#openPorts();
+    this.ports = this.#makePorts();
   }
 
   get member(): MemberServices | undefined {
@@ -101,7 +102,7 @@ export class ConnectionRouter implements Router {
     this.ports.checkDescriptors();
   }
 
-  #openPorts(): ServerPorts {
+  #makePorts(): ServerPorts {
     return new ServerPorts(
       {
         env: this.#options.env,
@@ -233,7 +234,7 @@ export class ConnectionRouter implements Router {
     const node = lifecycle.servingNode;
     if (node !== undefined) return node.native.handle(connection, frame);
     if (frame.method === method.formCluster) lifecycle.allowFormation();
-    answerUnformed(connection, frame, statusJson, lifecycle.refusal);
+    answerUnformed(connection, frame, statusJson, refusalToClients(lifecycle.startState));
   }
 
   #formRequest(connection: Connection<ConnectionInfo>, frame: Frame): void {

@@ -74,7 +74,7 @@ export class KVServer {
   /** @internal */
   readonly security: ServerSecurity;
   /** @internal */
-  readonly gateway: Services;
+  readonly services: Services;
   readonly #config: ServerConfig;
   /** The limits as they were configured. `#config` has them for the present memory. */
   readonly #givenLimits: Limits;
@@ -89,7 +89,7 @@ export class KVServer {
   readonly #portsClosed = Promise.withResolvers<void>();
   readonly #otherPortsClosed: Promise<void>[] = [];
   readonly #drains: (() => Promise<void>)[] = [];
-  readonly #audit: AuditLog | undefined;
+  #audit: AuditLog | undefined;
   /** The work that outlasts a node. It ends when the server disconnects. */
   readonly #scope: Scope;
   #isStopping = false;
@@ -101,9 +101,17 @@ export class KVServer {
     checkDescriptors(descriptorsOf(env.descriptorsMax, config));
     checkStandbyFiles(config, options.readFile);
     const security = new ServerSecurity(env, config, log, options.readFile);
-    return new KVServer(config, { ...options, env: security.env, log }, security);
+    const server = new KVServer(config, { ...options, env: security.env, log }, security);
+    try {
+      server.#start();
+    } catch (error) {
+      server.#abandon();
+      throw error;
+    }
+    return server;
   }
 
+  /** Only connects the parts. */
   private constructor(
     config: ServerConfig,
     {
@@ -134,62 +142,61 @@ export class KVServer {
       openSource: () => openSourceOf(env, this.#config, openSource, readFile),
       makeNode: (own) => this.#makeNode(own, join),
       changed: (why, who) => {
-        this.gateway.changed();
+        this.services.changed();
         this.#ports.closeWhere("client", () => true, why);
         if (who === "all") this.#ports.closeWhere("peer", () => true, why);
       },
       failed: (error, isRepairedLater) => this.#fail(error, isRepairedLater),
     });
-    env.clearSpool?.(config.dataDir);
     this.stopped = this.#ended.promise;
-    try {
-      if (config.auditLog !== undefined)
-        this.#audit = new AuditLog(env.clock, appendTo(config.auditLog, "auditLog"), (line) =>
-          log("warn", line),
-        );
-      this.#router = new ConnectionRouter({
-        env,
-        config: this.#config,
-        level,
-        log,
-        security,
-        lifecycle: this.#lifecycle,
-        formReply: (request) => this.#formReply(request),
-        statusJson: () => this.monitor.statusJson(),
-      });
-      this.#ports = this.#router.ports;
-      this.gateway = new Services(this.#router);
-    } catch (error) {
-      this.#lifecycle.close(false);
-      throw error;
-    }
-    try {
-      this.#lifecycle.begin();
-      this.#ports.checkPeerPort();
-      this.#scope.every(watchDirectoryEveryMs, () => this.#watchDirectory());
-      const { version } = packageJson;
-      this.monitor = new Monitor({
-        env,
-        config,
-        version,
-        ports: this.#ports,
-        level,
-        lifecycle: this.#lifecycle,
-        security,
-        memory: this.#memory,
-        isStopping: () => this.#isStopping,
-      });
-      security.start(this.#scope, {
-        members: () => this.#node?.replica.members.inForce.list ?? [],
-        each: (role, visit) => this.#ports.each(role, visit),
-      });
-      const name = this.address.name === undefined ? "" : ` (${this.address.name})`;
-      const node = `node ${this.#lifecycle.identity.nodeId}${name} ${describePorts(env, this.#config)}`;
-      log("info", `kvraft ${version}, level ${level}: ${node}; ${describeLimits(env, config)}`);
-    } catch (error) {
-      this.#abandon();
-      throw error;
-    }
+    const shared = { env, level, security, lifecycle: this.#lifecycle };
+    this.#router = new ConnectionRouter({
+      ...shared,
+      config: this.#config,
+      log,
+      formReply: (request) => this.#formReply(request),
+      statusJson: () => this.monitor.statusJson(),
+    });
+    this.#ports = this.#router.ports;
+    this.services = new Services(this.#router);
+    this.monitor = new Monitor({
+      ...shared,
+      config,
+      version: packageJson.version,
+      ports: this.#ports,
+      memory: this.#memory,
+      isStopping: () => this.#isStopping,
+    });
+  }
+
+  #start(): void {
+    const [env, config, log] = [this.#env, this.#config, this.#log];
+    this.#lifecycle.open();
+    env.clearSpool?.(config.dataDir);
+    if (config.auditLog !== undefined)
+      this.#audit = new AuditLog(env.clock, appendTo(config.auditLog, "auditLog"), (line) =>
+        log("warn", line),
+      );
+    this.#ports.open();
+    this.#lifecycle.begin();
+    this.#ports.checkPeerPort();
+    this.#scope.every(watchDirectoryEveryMs, () => this.#watchDirectory());
+    this.monitor.measureDisk();
+    this.security.start(this.#scope, {
+      members: () => this.#node?.replica.members.inForce.list ?? [],
+      each: (role, visit) => this.#ports.each(role, visit),
+    });
+    const name = this.address.name === undefined ? "" : ` (${this.address.name})`;
+    const node = `node ${this.#lifecycle.identity.nodeId}${name} ${describePorts(env, config)}`;
+    log(
+      "info",
+      `kvraft ${packageJson.version}, level ${this.#level}: ${node}; ${describeLimits(env, config)}`,
+    );
+  }
+
+  /** @internal Another name of `services`, which programs for earlier releases may use. */
+  get gateway(): Services {
+    return this.services;
   }
 
   /** The entry of this server in the list of servers. */

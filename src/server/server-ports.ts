@@ -60,7 +60,6 @@ export class ServerPorts implements BudgetedPort {
   /** The last warning about too few file descriptors. Used to avoid logging it twice in a row. */
   #loggedProblem = "";
 
-  /** Opens the server's ports. If one cannot be opened, closes any that is already open, and throws. */
   constructor(options: ServerPortsOptions, owner: ListenerOwner<ConnectionInfo>) {
     this.#options = options;
     this.#owner = owner;
@@ -76,8 +75,13 @@ export class ServerPorts implements BudgetedPort {
     this.#nativeShare = this.budget.open("native", own, Infinity);
     this.#nativeShare.join(this);
     for (const port of sidePorts) this.budget.open(port.name, port.own, this.#wantedOf(port.connections));
+  }
+
+  /** Opens the server's ports. If one cannot be opened, closes any that is already open, and throws. */
+  open(): this {
     try {
       this.#listen();
+      return this;
     } catch (error) {
       void this.close();
       throw error;

@@ -38,7 +38,7 @@ export async function notifySystemd(
   const send = senderTo(path);
   try {
     for (let waitedMs = 0; notifyWhen === "ready" && !isReady(); waitedMs += checkEveryMs) {
-      if (server?.gateway.member === undefined && waitedMs % extendEveryMs === 0)
+      if (server?.services.member === undefined && waitedMs % extendEveryMs === 0)
         // READY=1 may still arrive in time, and its own failure is reported.
         await send(`EXTEND_TIMEOUT_USEC=${(server === undefined ? importMsMax : extendByMs) * 1000}`).catch(
           () => {},

@@ -79,14 +79,14 @@ export async function checkBackupSettings(
 
 /** Lets a running server take part in the automatic backups, until it stops. */
 export function startBackups(server: KVServer, options: BackupOptions): void {
-  const [{ gateway }, { config, settings, keys, log, env }] = [server, options];
+  const [{ services }, { config, settings, keys, log, env }] = [server, options];
   const work = new BackupWork(server, options);
   const isForced = options.isForced === true && (config.levelMax ?? Infinity) >= backupRecordLevel;
   const schedule = new BackupSchedule({
     ...{ settings, keys, log, record: work.record, clock: env.clock },
     random: () => env.random32() / 2 ** 32,
     member() {
-      const { changes, status, nodeId } = gateway.member ?? {};
+      const { changes, status, nodeId } = services.member ?? {};
       if (changes?.cluster === undefined) return undefined;
       return {
         ...changes.cluster,
@@ -97,7 +97,7 @@ export function startBackups(server: KVServer, options: BackupOptions): void {
       };
     },
     async askPeers() {
-      return (await gateway.askPeersForStatus(true)).map(({ member, result }): PeerBackups => {
+      return (await services.askPeersForStatus(true)).map(({ member, result }): PeerBackups => {
         const { nodeId, role, backup } = statusOfReply(member.address, result);
         return {
           isVoter: member.role !== "learner",
@@ -147,14 +147,14 @@ class BackupWork {
     this.#options = options;
     this.#helpers = options.helpers ?? new JobProcesses();
     this.record = new SharedRecord({
-      source: () => server.gateway.member?.changes,
+      source: () => server.services.member?.changes,
       catchUp: this.catchUp,
       commit: (...change) =>
         this.#member.db.replaceBackupRecord({ ...caller, timeoutMs: catchUpMsMax }, ...change),
     });
   }
 
-  readonly catchUp = (): Promise<boolean> => this.#server.gateway.catchUp(this.#catchUpMsMax);
+  readonly catchUp = (): Promise<boolean> => this.#server.services.catchUp(this.#catchUpMsMax);
 
   async tryStorage(): Promise<void> {
     const { cluster } = this.#member.changes;
@@ -223,7 +223,7 @@ class BackupWork {
   }
 
   get #member(): MemberServices {
-    const { member } = this.#server.gateway;
+    const { member } = this.#server.services;
     if (this.#isStopped || member?.changes.cluster === undefined)
       throw new Error("this server is not a member of a cluster now");
     return member;

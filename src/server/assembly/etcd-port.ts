@@ -17,7 +17,7 @@ export function openEtcdPort(
     () => port.close(),
     () => port.drain(),
   );
-  const most = server.gateway.connectionsMaxOf("etcd");
+  const most = server.services.connectionsMaxOf("etcd");
   const how =
     server.security.tls === undefined || etcd.listen.some(({ isTls }) => isTls === false) ? "" : " with TLS";
   log("info", `serves etcd's API${how} on ${formatListenUrls(etcd.listen)}, for up to ${most} connections`);

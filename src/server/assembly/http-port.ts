@@ -20,7 +20,7 @@ export function openHttpPort(
   const protocol = server.security.tls ? "HTTPS" : "HTTP";
   log(
     "info",
-    `serves ${protocol} on ${formatAddress(http.listen)}, for up to ${server.gateway.connectionsMax} connections`,
+    `serves ${protocol} on ${formatAddress(http.listen)}, for up to ${server.services.connectionsMax} connections`,
   );
   return port;
 }

@@ -6,7 +6,7 @@ import type { KVServer } from "../kv-server.ts";
 
 /** Returns what every port gets from a running server. */
 export function portHostOf(
-  { gateway, monitor, address, security, dataDir }: KVServer,
+  { services, monitor, address, security, dataDir }: KVServer,
   {
     limits,
     timings,
@@ -15,7 +15,7 @@ export function portHostOf(
   }: Pick<ServerConfig, "keySeparators" | "dialect" | "limits" | "timings">,
 ): Omit<PortHost<never>, "settings" | "env" | "log"> {
   return {
-    services: gateway,
+    services,
     monitor,
     address,
     tls: security.tls,

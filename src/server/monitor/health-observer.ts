@@ -18,10 +18,11 @@ import type { MemoryWatch } from "../memory-watch.ts";
 import type { Node } from "../node.ts";
 import type { ServerSecurity } from "../security/server-security.ts";
 import type { NodeLifecycle } from "../start/node-lifecycle.ts";
+import { problemOf, startConditionOf } from "../start/start-report.ts";
 
 export interface HealthSources {
   readonly config: ServerConfig;
-  readonly lifecycle: Pick<NodeLifecycle, "identity" | "node" | "servingNode" | "problem" | "startCondition">;
+  readonly lifecycle: Pick<NodeLifecycle, "identity" | "node" | "servingNode" | "startState">;
   readonly security: ServerSecurity;
   readonly memory: Pick<MemoryWatch, "observed" | "limitBytes">;
   readonly isStopping: () => boolean;
@@ -71,7 +72,7 @@ export class HealthObserver {
     return {
       found: {
         Stopping: isStopping() && "This server is stopping",
-        ...lifecycle.startCondition,
+        ...startConditionOf(lifecycle.startState),
         ...(servingNode && this.#foundIn(servingNode)),
         CannotForward: this.#parts.forwarding?.problem,
         CertificateExpiring: security.warnings,
@@ -103,7 +104,7 @@ export class HealthObserver {
   #foundIn({ replica, services: { standby, snapshots } }: Node): Messages {
     const { raft, driver, scrub, servedRole } = replica;
     // Only a server that has joined has term 0, until its first message from the cluster.
-    const isJoining = raft.term === 0 && !this.#sources.lifecycle.startCondition.Rejoining;
+    const isJoining = raft.term === 0 && problemOf(this.#sources.lifecycle.startState) === undefined;
     return {
       ...(isJoining && { Joining: "This server has joined, and waits for the cluster to contact it" }),
       TakingOver:

@@ -10,6 +10,7 @@ import { type RequestSummary, summaryOf } from "../../service/request-summary.ts
 import type { Node } from "../node.ts";
 import type { ServerPorts } from "../server-ports.ts";
 import { type SidePortName, sidePortTitles } from "../side-ports.ts";
+import { problemOf } from "../start/start-report.ts";
 import { statusReportOf } from "../status-report.ts";
 import { writeBackupMetrics } from "./backup-metrics.ts";
 import { writeEtcdMetrics } from "./etcd-metrics.ts";
@@ -46,7 +47,6 @@ export class Monitor {
   constructor(options: MonitorOptions) {
     this.#options = options;
     this.health = new HealthObserver(options.env.clock, options, this);
-    this.measureDisk();
   }
 
   /** Begins to measure the free space of the data directory's disk, unless the last measurement is still under way. */
@@ -139,7 +139,7 @@ export class Monitor {
       "1 while this member has the condition.",
       conditionCodes.map((code) => [{ code }, Number(conditions.some((each) => each.code === code))]),
     );
-    const isRejoining = lifecycle.problem !== undefined;
+    const isRejoining = problemOf(lifecycle.startState) !== undefined;
     out.gauge(
       "rejoining",
       "1 while this server replaces a lost data directory, or waits for a cluster.",

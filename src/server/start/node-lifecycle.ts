@@ -2,39 +2,22 @@ import { type Address, parseAddress, placeOf } from "../../address/address.ts";
 import { adminCalls } from "../../api/admin-calls.ts";
 import type { AdminCall } from "../../api/call.ts";
 import type { Join } from "../../api/calls/members.ts";
-import { formingMessage, type Messages } from "../../api/conditions.ts";
 import type { Logger } from "../../config/config.ts";
 import { peerAddressOf, type ServerConfig } from "../../config/config.ts";
 import { membershipSettingsOf } from "../../config/defaults.ts";
 import type { Timer } from "../../env/clock.ts";
-import type { DiskLock } from "../../env/disk/disk.ts";
 import type { Env } from "../../env/env.ts";
 import { type FeatureLevel, reservationLevel } from "../../kv/feature-level.ts";
 import { advice } from "../../lib/advice.ts";
 import { assert } from "../../lib/assert.ts";
 import { isCorruption } from "../../lib/corrupt-file.ts";
-import {
-  isNoSpace,
-  KvraftError,
-  LostDirectory,
-  messageOf,
-  NodeRemoved,
-  withoutAdvice,
-} from "../../lib/error.ts";
-import { setForceSpent } from "../../offline/forced-swap.ts";
+import { KvraftError, LostDirectory, messageOf, withoutAdvice } from "../../lib/error.ts";
 import { names } from "../../offline/layout.ts";
-import { finishInterrupted, openDirectory } from "../../offline/open.ts";
 import { endSeed, settleSeed } from "../../offline/seed-files.ts";
-import { deleteSpareDirectories, type RejoinMark, removeMark, writeMark } from "../../offline/set-aside.ts";
+import { type RejoinMark, removeMark } from "../../offline/set-aside.ts";
 import type { NodeId } from "../../raft/types.ts";
-import { type DataDirectory, openDataDirectory } from "../../replica/datadir/data-directory.ts";
-import {
-  aloneIdentity,
-  type DirectoryIdentity,
-  type Identity,
-  type Origin,
-  readIdentity,
-} from "../../replica/datadir/identity.ts";
+import type { DataDirectory } from "../../replica/datadir/data-directory.ts";
+import { aloneIdentity, type Identity, type Origin } from "../../replica/datadir/identity.ts";
 import { newId } from "../../replica/datadir/ids.ts";
 import type { Members } from "../../replica/members/members.ts";
 import {
@@ -44,8 +27,6 @@ import {
   peerAddressIn,
   titleOf,
 } from "../../replica/members/profile.ts";
-import { nameOf, placesOf, predecessorOf } from "../../replica/members/succession.ts";
-import { releaseReserves } from "../../replica/space/reserve-file.ts";
 import { noId } from "../../rpc/hello.ts";
 import type { StandbySource } from "../../standby/source.ts";
 import type { Node, NodeOptions } from "../node.ts";
@@ -55,8 +36,19 @@ import { Majority } from "./formation-majority.ts";
 import type { FormReply, FormRequest } from "./formation-messages.ts";
 import { JoinErrors } from "./join-errors.ts";
 import { Joining, type JoiningOptions, joinRetryMs } from "./joining.ts";
+import { corruptionOf, LockedDirectory, type Opened } from "./locked-directory.ts";
+import {
+  isLoss,
+  type JoinStep,
+  mayRejoin,
+  nextStep,
+  type Settings,
+  type Step,
+  stepAfter,
+} from "./next-step.ts";
 import { ReservationWait } from "./reservation-wait.ts";
 import { Seed } from "./seed.ts";
+import { joinedLine, removedStage, type StartState, stageOf } from "./start-report.ts";
 
 export interface NodeLifecycleOptions {
   readonly env: Env;
@@ -85,9 +77,6 @@ const reopenAfterMs = 1_000;
  */
 const searchAgainMs = 10_000;
 
-const removedStage =
-  'This server was removed from its cluster, and waits until "kvraft member sync" reserves its address again';
-
 /** A Formation or a Joining. */
 interface Asking<Outcome> {
   run(): Promise<Outcome>;
@@ -96,15 +85,13 @@ interface Asking<Outcome> {
 
 type State =
   | { readonly kind: "closed" }
-  /** The directory could not be opened, and only a rejoin can mend that. */
-  | { readonly kind: "lost"; readonly loss: KvraftError }
+  | Opened
   /** The node was removed, and the server waits until its address is reserved again. */
   | { readonly kind: "removed"; readonly wait: ReservationWait }
-  | { readonly kind: "open"; readonly directory: DataDirectory; readonly mark: RejoinMark | undefined }
   | { readonly kind: "running"; readonly directory: DataDirectory; readonly node: Node };
 
 /**
- * The data directory of a server, and the way from it to a running node.
+ * Takes the steps that next-step.ts decides, from the data directory of a server to a running node.
  *
  *     an empty directory --> Formation or Joining --> Node
  *     with `rejoin`: a corrupt directory --> Joining asks for approval --> set aside --> Joining --> Node, as a learner
@@ -114,7 +101,7 @@ type State =
  */
 export class NodeLifecycle {
   readonly #options: NodeLifecycleOptions;
-  #lock: DiskLock;
+  readonly #locked: LockedDirectory;
   #state: State = { kind: "closed" };
   /** The running `Formation` or `Joining`, which sends requests to the other servers. One may run in any state. */
   #asking: Asking<unknown> | undefined;
@@ -131,19 +118,12 @@ export class NodeLifecycle {
   #timer: Timer | undefined;
   #isStopped = false;
 
-  /** Locks and opens the directory. Throws a KvraftError if it cannot be used. */
   constructor(options: NodeLifecycleOptions) {
-    const { env, config } = options;
+    const { env, config, log } = options;
     this.#options = options;
     this.#majority = new Majority(env.clock);
-    this.#lock = openDirectory(env.disk, config.dataDir, "use");
+    this.#locked = new LockedDirectory(env, config, log);
     this.#standIn = aloneIdentity(config.me, (config.rejoin === undefined ? noId : newId(env)) as NodeId);
-    try {
-      this.#withRoom(() => this.#open());
-    } catch (error) {
-      this.#lock.release();
-      throw error;
-    }
   }
 
   get node(): Node | undefined {
@@ -172,48 +152,24 @@ export class NodeLifecycle {
     return this.#directory?.isWriting === true;
   }
 
-  /** `stage`, with the last refusal of another server. */
-  get problem(): string | undefined {
-    const { stage } = this;
-    const waitReason =
-      this.#state.kind !== "removed" && this.#asking instanceof Joining && this.#asking.errors.main;
-    return stage !== undefined && waitReason ? `${stage}: ${waitReason}` : stage;
+  get startState(): StartState {
+    return {
+      rejoins: this.#options.config.rejoin !== undefined,
+      nodeId: this.identity.nodeId,
+      isRemoved: this.#state.kind === "removed",
+      isOpen: this.#state.kind === "open",
+      members: this.servingNode?.replica.members.inForce,
+      seeding: this.#seed?.stage,
+      forming: this.#formation?.waitReason,
+      refused: this.#asking instanceof Joining ? this.#asking.errors.main : undefined,
+      joinRefused: this.#joinErrors.main,
+    };
   }
 
-  /** What this server does to become a voter. Empty if it is a member, and has nothing to wait for. */
-  get startCondition(): Messages {
-    const { problem } = this;
-    if (this.#seed !== undefined) return { Seeding: this.#seed.stage };
-    if (this.servingNode !== undefined) return { Rejoining: problem };
-    const waitReason = !this.#formation?.waitReason && this.#joinErrors.main;
-    if (problem === undefined && waitReason)
-      return { Joining: `This server waits to join its cluster: ${waitReason}` };
-    if (this.#formation !== undefined) return { Forming: problem ?? formingMessage };
-    return problem === undefined ? { Joining: formingMessage } : { Rejoining: problem };
-  }
-
-  /**
-   * The answer to clients while no node serves. Waiting servers ask each other, so a text that quoted the last refusal would
-   * grow without end.
-   */
-  get refusal(): string {
-    if (this.#seed !== undefined)
-      return 'This server is seeding a standby; "kvraft status" shows the progress';
-    return this.stage ?? "The cluster is not formed yet: this server waits for the others";
-  }
-
-  /** Says how far a rejoin has got; undefined if none is under way. The text names no file, because anybody may read it. */
-  get stage(): string | undefined {
-    if (this.#state.kind === "removed") return removedStage;
-    if (this.#options.config.rejoin === undefined) return undefined;
-    const node = this.servingNode;
-    if (node !== undefined) return stageOfLearner(node.replica.members.inForce, this.identity.nodeId);
-    if (this.#formation !== undefined)
-      return `This server waits for ${this.#formation.waitReason || "the other servers"}`;
-    return this.#state.kind !== "open"
-      ? "The data directory is corrupt or outdated, and this server waits for approval to set it aside. If no " +
-          "majority is left to give it, start the furthest sound member with --force-new-cluster"
-      : "This server waits to rejoin its cluster, which needs a majority of the voters";
+  /** Locks and opens the directory. Throws a KvraftError if it cannot be used. */
+  open(): void {
+    this.#locked.lock();
+    this.#open();
   }
 
   /** Starts what the directory needs. Throws a KvraftError if its node cannot start. */
@@ -243,34 +199,26 @@ export class NodeLifecycle {
       reserved: reservedFor(request.nodeId, this.node?.replica.members.inForce),
     };
     const joins = `${formatServer(ownServer(config))} waits to join an existing cluster`;
-    const problem = this.node === undefined ? (this.stage ?? joins) : undefined;
+    const problem = this.node === undefined ? (stageOf(this.startState) ?? joins) : undefined;
     return problem === undefined ? reply : { ...reply, accepted: false, text: problem };
   }
 
   /** Handles an error that ends the present node. The server ends too, unless a rejoin can mend the cause. */
   fail(error: KvraftError): void {
-    const { config, failed } = this.#options;
-    if (
-      error instanceof NodeRemoved &&
-      membershipSettingsOf(config).whenRemoved === "wait" &&
-      this.node !== undefined
-    ) {
-      if (this.#isStopped) return;
-      if (this.whyGone === undefined) return this.#awaitReservation(this.node, error);
-    }
-    if (config.rejoin === undefined || this.others.length === 0) return failed(error);
-    if (this.#isStopped) return failed(error, isCorruption(error));
-    if (this.whyGone !== undefined) return this.#beginAnew();
-    if (isNoSpace(error) && this.#deleteSpareDirectories()) {
+    const { kind } = this.#state;
+    const directory = kind === "open" || kind === "running" ? kind : "other";
+    const situation = { directory, isGone: this.whyGone !== undefined, isStopping: this.#isStopped } as const;
+    const step = stepAfter(error, situation, this.#settings);
+    if (step === "await reservation") this.#awaitReservation(this.node!, error);
+    else if (step === "begin anew") this.#beginAnew();
+    else if (step === "free space" && this.#locked.deleteSpareFiles()) {
       this.#leave();
-      return this.#orFail(() => this.#reopen());
-    }
-    // The leader may have removed this rejoining learner before the server heard that it was admitted. If so, rejoin again.
-    const wasDropped = error instanceof LostDirectory && this.#state.kind === "open";
-    if (!wasDropped && (!isLoss(error) || this.node === undefined)) return failed(error);
-    if (isCorruption(error)) this.#note("unusable", error);
-    this.#leave();
-    this.#askApproval(error);
+      this.#orFail(() => this.#reopen());
+    } else if (step === "ask") {
+      if (isCorruption(error)) this.#markCorrupt("unusable", error);
+      this.#leave();
+      this.#askApproval(error);
+    } else if (step !== "nothing") this.#options.failed(error, step === "end until repair");
   }
 
   /** Ends all asking and waiting. The caller stops the node. */
@@ -286,7 +234,7 @@ export class NodeLifecycle {
     try {
       this.#directory?.close(isInOrder);
     } finally {
-      this.#lock.release();
+      this.#locked.unlock();
     }
   }
 
@@ -315,59 +263,40 @@ export class NodeLifecycle {
     return all.filter((address) => placeOf(address) !== placeOf(joinAddressOf(own, own)));
   }
 
+  get #settings(): Settings {
+    return { config: this.#options.config, join: this.#options.join, others: this.others };
+  }
+
   #open(): void {
-    const { env, config, join, level, log } = this.#options;
-    const mark = finishInterrupted(env.disk, config.dataDir);
-    setForceSpent(env.disk, config.dataDir, config.forceNewCluster === true);
-    try {
-      if (config.rejoin !== undefined && mark?.stage === "unusable") throw corruptionOf(mark);
-      const directory = openDataDirectory(
-        env,
-        config,
-        join !== undefined,
-        (line) => log("warn", line),
-        level,
-      );
-      this.#state = { kind: "open", directory, mark };
-    } catch (error) {
-      this.#state = { kind: "lost", loss: this.#asLoss(error) };
-    }
+    this.#state = this.#locked.open(this.#options.join !== undefined, this.#options.level);
+    // Refuse before any port is opened.
+    const step = this.#state.kind === "lost" ? this.#nextStep() : undefined;
+    if (step?.kind === "refuse") throw step.error;
   }
 
-  /** Returns the error if a rejoin can mend its cause, and throws it otherwise. */
-  #asLoss(error: unknown): KvraftError {
-    if (this.#options.config.rejoin === undefined || this.others.length === 0 || !isLoss(error)) throw error;
-    // A directory that was prepared from a backup has no member to replace.
-    const old = this.#oldIdentity;
-    if (old?.origin !== undefined && old.state !== "formed") throw error;
-    return error;
+  #nextStep(answer?: string): Step {
+    const contents =
+      this.#state.kind === "lost"
+        ? { loss: this.#state.loss, old: this.#options.config.rejoin && this.#locked.oldIdentity }
+        : { identity: this.#opened.directory.identity, mark: this.#opened.mark };
+    return nextStep(contents, this.#settings, answer);
   }
 
-  get #oldIdentity(): DirectoryIdentity | undefined {
-    try {
-      return readIdentity(this.#options.env.disk, this.#options.config.dataDir);
-    } catch (error) {
-      if (isLoss(error)) return undefined;
-      throw error;
-    }
+  #take(step: Step): void {
+    if (step.kind === "run") this.#startNode();
+    else if (step.kind === "form") this.#form();
+    else if (step.kind === "join") this.#join(step);
+    else if (step.kind === "ask") this.#askApproval(step.loss);
+    else throw step.error;
   }
 
   #begin(): void {
-    const { config, join } = this.#options;
-    if (this.#state.kind === "lost") return this.#askApproval(this.#state.loss);
-    const { directory, mark } = this.#opened;
-    const { identity } = directory;
-    settleSeed(this.#options.env, config.dataDir);
-    const isEmpty = identity.state === "alone" && identity.origin === undefined;
-    if (identity.state === "formed" || identity.state === "joined") this.#startNode(identity);
-    else if (config.rejoin !== undefined && mark?.stage === "empty") this.#join(mark.clusterId);
-    else if (join === undefined && !(isEmpty && membershipSettingsOf(config).state === "existing"))
-      this.#form();
-    else this.#join(undefined);
+    if (this.#state.kind === "open") settleSeed(this.#options.env, this.#options.config.dataDir);
+    this.#take(this.#nextStep());
   }
 
   #reopen(): void {
-    this.#withRoom(() => this.#open());
+    this.#open();
     this.#begin();
   }
 
@@ -383,45 +312,16 @@ export class NodeLifecycle {
     this.#leave();
     this.#timer = env.clock.after(reopenAfterMs, () =>
       this.#orFail(() => {
-        this.#lock.release();
-        this.#lock = { release() {} };
-        this.#lock = openDirectory(env.disk, config.dataDir, "use");
+        this.#locked.lock();
         this.#reopen();
       }),
     );
   }
 
-  /** Runs `work`. If the disk is full, deletes the files that nobody needs, and runs it again. */
-  #withRoom(work: () => void): void {
-    try {
-      work();
-    } catch (error) {
-      if (!this.#makesRoom(error)) throw error;
-      work();
-    }
-  }
-
-  /** Returns whether `error` says that the disk is full, and the start has freed some space. */
-  #makesRoom(error: unknown): boolean {
-    const { env, config } = this.#options;
-    return isNoSpace(error) && (this.#deleteSpareDirectories() || releaseReserves(env.disk, config.dataDir));
-  }
-
-  /** Returns whether there were directories that were set aside and could be deleted. */
-  #deleteSpareDirectories(): boolean {
-    const { env, config, log } = this.#options;
-    const paths = deleteSpareDirectories(env.disk, config.dataDir);
-    for (const path of paths)
-      log(
-        "warn",
-        `Deleted the files in "${path}", because the disk is full; all other voters have their content`,
-      );
-    return paths.length > 0;
-  }
-
-  #startNode(identity: Identity): void {
+  #startNode(): void {
     const { env, config, makeNode, changed } = this.#options;
     const { directory, mark } = this.#opened;
+    const { identity } = directory;
     // Ignore errors that an earlier node reports after its data directory was closed.
     const whileOwn = (run: (error: KvraftError) => void) => (error: KvraftError) => {
       if (this.#directory === directory) run(error);
@@ -437,18 +337,19 @@ export class NodeLifecycle {
         spooled,
         failed: whileOwn((error) => this.fail(error)),
         retired: whileOwn((error) => this.#retired(error)),
-        becameFull: () => this.#orFail(() => this.#deleteSpareDirectories()),
+        becameFull: () => this.#orFail(() => this.#locked.deleteSpareFiles()),
       });
     } catch (error) {
       spooled?.close();
       source?.close();
-      if (this.#makesRoom(error)) {
+      if (this.#locked.freesSpaceAfter(error)) {
         this.#leave();
         return this.#reopen();
       }
-      const loss = this.#asLoss(error);
-      this.#leave();
-      return this.#askApproval(loss);
+      if (!isLoss(error)) throw error;
+      const step = nextStep({ loss: error, old: identity }, this.#settings);
+      if (step.kind === "ask") this.#leave();
+      return this.#take(step);
     }
     this.#state = { kind: "running", directory, node };
     this.#joinErrors = new JoinErrors();
@@ -489,7 +390,7 @@ export class NodeLifecycle {
       log: (line) => log("info", line),
       bootstrap: (identity, done) => directory.bootstrap(identity, done),
       found: (clusterId) => {
-        this.#join(clusterId);
+        this.#take(this.#nextStep(clusterId));
         this.#timer = env.clock.after(searchAgainMs, () => this.#form());
       },
     });
@@ -502,7 +403,7 @@ export class NodeLifecycle {
           "warn",
           `${titleOf(absent)} was absent, and joins when it comes; until then the cluster tolerates fewer failures`,
         );
-      this.#startNode(identity);
+      this.#startNode();
     });
   }
 
@@ -517,83 +418,41 @@ export class NodeLifecycle {
     this.#seed = undefined;
   }
 
-  #join(clusterId: string | undefined): void {
-    const { config, join, log } = this.#options;
-    const { directory, mark } = this.#opened;
-    const oldId = mark?.stage === "empty" ? mark.oldId : noId;
-    const isLate = clusterId !== undefined && config.rejoin === undefined;
-    const needsReservation = isLate || membershipSettingsOf(config).state === "existing";
-    const rejoin = config.rejoin && {
-      ...config.rejoin,
-      oldId,
-      mayBeNew: clusterId === undefined && !needsReservation,
-    };
-    const isOwn = join !== undefined && placeOf(join) === placeOf(config.servers[config.me]!);
-    const via = join !== undefined && rejoin === undefined && !isOwn ? [join] : this.others;
-    if (via.length === 0)
-      throw new KvraftError(
-        "CONFIG",
-        join === undefined
-          ? 'Cannot join: the state of the cluster is "existing", and the list of servers has no other; list the members'
-          : "Cannot join: --join is this server's own address, and the list of servers has no other; name a member",
-      );
-    this.#ask(
-      adminCalls.join,
-      {
-        via: () => via,
-        nodeId: this.identity.nodeId,
-        needsReservation,
-        errors: this.#joinErrors,
-        rejoin,
-        ...(clusterId && { clusterId }),
-      },
-      ({ clusterId, hasPredecessor, claimedId }) => {
-        if (isLate && claimedId === undefined)
-          throw new LostDirectory({
-            action: "join",
-            problem: `"${config.dataDir}" is a copy from before its node became a member`,
-            advice: advice.replaceNode,
-          });
-        const identity = directory.joined(clusterId, claimedId as NodeId | undefined);
-        if (claimedId !== undefined) {
-          log("info", `this server has claimed the reserved member ${claimedId} of cluster ${clusterId}`);
-          return this.#startNode(identity);
-        }
-        const next = hasPredecessor
-          ? "it replaces its earlier member when it has caught up"
-          : rejoin !== undefined && hasPredecessor === undefined
-            ? `the leader is too old to replace its earlier member, so run "kvraft member replace OLD=${identity.nodeId}"`
-            : 'make it a voter with "member add" or "member replace"';
-        log(
-          rejoin === undefined ? "info" : "warn",
-          `this server is a learner of cluster ${clusterId} now; ${next}`,
-        );
-        this.#startNode(identity);
-      },
-    );
+  #join({ via, clusterId, needsReservation, isLate, rejoin }: JoinStep): void {
+    const { config, log } = this.#options;
+    const { directory } = this.#opened;
+    const { nodeId } = directory.identity;
+    const asked = { via: () => via, nodeId, needsReservation, errors: this.#joinErrors, rejoin };
+    this.#ask(adminCalls.join, { ...asked, ...(clusterId && { clusterId }) }, (answer) => {
+      const claimedId = answer.claimedId as NodeId | undefined;
+      if (isLate && claimedId === undefined)
+        throw new LostDirectory({
+          action: "join",
+          problem: `"${config.dataDir}" is a copy from before its node became a member`,
+          advice: advice.replaceNode,
+        });
+      directory.joined(answer.clusterId, claimedId);
+      const isRepair = rejoin !== undefined && claimedId === undefined;
+      log(isRepair ? "warn" : "info", joinedLine(answer, nodeId, isRepair));
+      this.#startNode();
+    });
   }
 
   #retired(error: KvraftError): void {
     if (this.#isStopped) return;
     if (this.whyGone !== undefined) return this.#beginAnew();
-    this.#note("retired", error);
+    this.#markCorrupt("retired", error);
     this.node!.retire();
     this.#options.changed("a file of this server is corrupt", "clients");
     this.#askApproval(error);
   }
 
-  /** Marks the directory, so that the next start need not find the corruption again. */
-  #note(stage: "retired" | "unusable", damage: KvraftError): void {
-    const { env, config } = this.#options;
+  #markCorrupt(stage: "retired" | "unusable", corruption: KvraftError): void {
     const { nodeId, clusterId } = this.identity;
-    try {
-      writeMark(env.disk, config.dataDir, { stage, why: withoutAdvice(damage), oldId: nodeId, clusterId });
-    } catch (error) {
-      if (!(error instanceof KvraftError)) throw error;
-    }
+    this.#locked.markCorrupt({ stage, why: withoutAdvice(corruption), oldId: nodeId, clusterId });
   }
 
-  #awaitReservation({ replica }: Node, removal: NodeRemoved): void {
+  #awaitReservation({ replica }: Node, removal: KvraftError): void {
     const { env, config, level, log } = this.#options;
     const { identity } = replica;
     const { nodeId, clusterId } = identity;
@@ -619,7 +478,7 @@ export class NodeLifecycle {
     });
     this.#state = { kind: "removed", wait };
     // A node that a rejoin has replaced is removed too, but its address gets no reservation.
-    if (config.rejoin !== undefined && this.others.length > 0) this.#pollApproval(why);
+    if (mayRejoin(this.#settings)) this.#pollApproval(why);
   }
 
   #stopWaiting(): void {
@@ -639,7 +498,7 @@ export class NodeLifecycle {
     const { config, env } = this.#options;
     this.#orFail(() => {
       const { nodeId: oldId = noId, clusterId = noId } =
-        this.node?.replica.identity ?? this.#oldIdentity ?? {};
+        this.node?.replica.identity ?? this.#locked.oldIdentity ?? {};
       const rejoin = { ...config.rejoin!, oldId, mayBeNew: false };
       const asked = { via: () => this.others, nodeId: this.identity.nodeId, rejoin, clusterId };
       const askLater = (): void => {
@@ -659,16 +518,10 @@ export class NodeLifecycle {
   }
 
   #setAside(mark: RejoinMark, oldId = mark.oldId): void {
-    const { env, config, log } = this.#options;
+    const { config, log } = this.#options;
     if (this.whyGone !== undefined) return this.#beginAnew();
     this.#leave();
-    try {
-      this.#withRoom(() => writeMark(env.disk, config.dataDir, mark));
-    } catch (error) {
-      // A person has removed the directory while this server waited.
-      if (error instanceof KvraftError && error.code === "NOT_FOUND") return this.#beginAnew();
-      throw error;
-    }
+    if (!this.#locked.markForClearing(mark)) return this.#beginAnew();
     log(
       "warn",
       `Setting the files of node ${oldId} aside, in "${config.dataDir}/${mark.folder}"; delete them when ` +
@@ -749,27 +602,6 @@ export class NodeLifecycle {
 function mayBeWithdrawn(nodeId: string, before: Members | undefined, now: Members | undefined): boolean {
   const own = now?.list.find((member) => member.nodeId === nodeId);
   return now !== before && own !== undefined && own.mayLeave === undefined;
-}
-
-function stageOfLearner(members: Members, nodeId: NodeId): string | undefined {
-  const own = members.list.find((member) => member.nodeId === nodeId);
-  if (own?.role !== "learner" || own.claimant !== undefined) return undefined;
-  const predecessor = predecessorOf(members, own);
-  if (predecessor !== undefined)
-    return `This server has rejoined, and replaces ${nameOf(predecessor)} when it has caught up and that member is silent`;
-  // Find the voter that this learner should replace. A leader of 0.5.0 adds a rejoining server as an ordinary learner.
-  const earlier = placesOf(members, noId, own).find(({ role }) => role === "voter");
-  if (earlier === undefined) return undefined;
-  const command = `kvraft member replace ${earlier.nodeId}=${nodeId}`;
-  return `This server has rejoined, but cannot replace ${nameOf(earlier)} by itself; run "${command}"`;
-}
-
-function corruptionOf({ why }: RejoinMark): KvraftError {
-  return new KvraftError("CORRUPTION", { problem: why, advice: advice.replaceNode });
-}
-
-function isLoss(error: unknown): error is KvraftError {
-  return error instanceof LostDirectory || isCorruption(error);
 }
 
 export function asKvraftError(error: unknown): KvraftError {

@@ -82,5 +82,5 @@ function openPorts({ env, config, log }: Preparing, security: ServerSecurity): S
       closed: () => {},
       log: (line) => log("debug", line),
     },
-  );
+  ).open();
 }

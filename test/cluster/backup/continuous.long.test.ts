@@ -198,7 +198,7 @@ test("a member that stops saves the last writes", async () => {
 test("a saver does not wait for the end of a large command on a member that has stopped", async () => {
   const { site, world } = await withChain();
   const { server } = site.saver;
-  const { changes } = server.gateway.member;
+  const { changes } = server.services.member;
   await world.wait(server.stop());
   expect(() => changes.isReadable).toThrow("has stopped");
 });

@@ -93,7 +93,7 @@ test("each call and its answer have the recorded bytes", async () => {
   const record = (title: string, number: number, run: () => Promise<unknown>, ...rest) =>
     tap.record(title, number, () => world.wait(run()), ...rest);
   await world.wait(client.put("app/a", "1"));
-  const { clusterId, nodeId } = first.server!.gateway.member!;
+  const { clusterId, nodeId } = first.server!.services.member!;
   tap.name(clusterId, "cluster");
   tap.name(nodeId, "first");
 
@@ -144,7 +144,7 @@ test("each call and its answer have the recorded bytes", async () => {
   for (let count = 0; count < 60; count++) await world.wait(client.put(`key ${count}`, "x".repeat(1000)));
   const second = world.add();
   second.level = 8;
-  const idOf = (machine) => machine.server.gateway.member?.nodeId;
+  const idOf = (machine) => machine.server.services.member?.nodeId;
   await tap.record("join", method.join, async () => {
     second.join(first);
     const isInstalled = () => second.lines.some((line) => line.startsWith("Installed the state"));
@@ -189,7 +189,7 @@ test("each call and its answer have the recorded bytes", async () => {
     async () => {
       site.start({ me: 0, servers: [site.address], standby });
       await world.wait(operator.get("app/a", { timeoutMs: 15_000 }));
-      tap.name(site.server!.gateway.member!.clusterId, "standby");
+      tap.name(site.server!.services.member!.clusterId, "standby");
     },
     /^([89a-f].)*..|(?<=-> <cluster>0801).*/g,
   );

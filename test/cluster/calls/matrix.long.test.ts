@@ -119,11 +119,11 @@ class Matrix {
     { world, address, server }: Machine,
     { hello, options = 0, user, forwarded },
   ): Promise<string[]> {
-    const { member } = server!.gateway;
+    const { member } = server!.services;
     const other = world.machines.find(
       (each) => each.isRunning && each.server !== server && each !== world.leader,
     );
-    const peers = nodes.get(other?.server?.gateway.member)?.replica.peers;
+    const peers = nodes.get(other?.server?.services.member)?.replica.peers;
     const { principal, generation } = member?.users.byName.get(forwarded) ?? {};
     const cells: string[] = [];
     for (const [, number, hex, more = 0] of requests) {
@@ -213,7 +213,7 @@ test("each call has the recorded outcome, for each sender and each state of the 
   const { world, follower } = stage;
   await matrix.add("the leader", world.leader!);
   await matrix.add("a follower", follower);
-  const { authorizer } = follower.server!.gateway.member!;
+  const { authorizer } = follower.server!.services.member!;
   // A real member is in this state only for a moment (access/new-member.test.ts).
   Object.defineProperty(authorizer, "isJoining", { value: true, configurable: true });
   await matrix.add("a follower that has just joined", follower);

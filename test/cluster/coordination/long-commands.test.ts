@@ -113,7 +113,7 @@ test(
   behindLongCommand(async ({ world, admin, holder, sleep, soon, hold }) => {
     const lease = await holder.leases.grant({ ttlMs: 60_000 });
     const [first, { leaderId }] = [world.leader, await admin.members()];
-    const renew = () => first.server.gateway.member.db.renew({ source: ownSource, timeoutMs: 5000 }, lease);
+    const renew = () => first.server.services.member.db.renew({ source: ownSource, timeoutMs: 5000 }, lease);
     const followers = world.machines.filter((machine) => machine !== first);
     for (const follower of followers) follower.crash();
     for (let count = 0; count < 40; count++, await sleep(2)) renew().catch(() => {});
@@ -139,7 +139,7 @@ test.each([{ requestsInFlight: 10 }, { uncommittedBytes: 5000 }])(
       const requester = { source: ownSource, timeoutMs: 5000 };
       const members = world.machines
         .toSorted((a, b) => a.server.isLeader - b.server.isLeader)
-        .map(({ server }) => server.gateway.member.db);
+        .map(({ server }) => server.services.member.db);
       hold();
       for (const member of members) {
         for (let count = 0; count < 20; count++)

@@ -50,7 +50,7 @@ async function filled(own = settings, limits = shortLog) {
   for (const machine of world.machines) machine.start(own);
   await allReady();
   // A watch goes to the first server of the client.
-  await world.wait(client.transferLeadership(world.machines[0].server.gateway.member.nodeId));
+  await world.wait(client.transferLeadership(world.machines[0].server.services.member.nodeId));
   await world.run(250);
   return world.leader;
 }
@@ -115,7 +115,7 @@ const readers = [
   ],
   ["a rollback", ["rows"], () => world.wait(client.revisionBefore(world.clock.monotonicMs() - pausedAtMs))],
   ["a command", ["rows"], () => gives(client.compareAndSet("key20", valueFor("key20"), "new"), true)],
-  ["the time of a version", ["rows"], ({ server }) => expect(server.gateway.originOf(10)).toEqual({})],
+  ["the time of a version", ["rows"], ({ server }) => expect(server.services.originOf(10)).toEqual({})],
   ["the count for the metrics", ["heads"], ({ server }) => server.monitor.scrape()],
   ["the scrub", ["rows", "filter", "heads", ...opening], ({ server }) => server.scrub()],
   [

@@ -75,5 +75,5 @@ test.each([
   const { clock, net, machines } = new World(1, 1, limits);
   const env = { clock, net, descriptorsMax: 65_536, usage: () => ({ memoryBytesMax: 256 * 2 ** 20 }) };
   const options = { env, config: machines[0].config, security: { ofPort: () => ({}) }, memberCount: () => 1 };
-  expect(new ServerPorts(options, {}).usage.clientsMax).toBe(most);
+  expect(new ServerPorts(options, {}).open().usage.clientsMax).toBe(most);
 });

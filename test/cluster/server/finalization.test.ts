@@ -40,7 +40,7 @@ class Stage extends World {
   }
 
   get isFinalized(): boolean {
-    return this.machines.some(({ server }) => server?.gateway.member?.db.featureLevel === testLevel);
+    return this.machines.some(({ server }) => server?.services.member?.db.featureLevel === testLevel);
   }
 
   async restart(machine: Machine, level: number, config = {}): Promise<void> {
@@ -158,7 +158,7 @@ test("the strictest member's setting counts, whichever member leads", async () =
 test("the removal of the last member that was not upgraded begins the wait", async () => {
   const stage = await Stage.start();
   const old = stage.machines[2]!;
-  const { nodeId } = old.server!.gateway.member!;
+  const { nodeId } = old.server!.services.member!;
   for (const machine of stage.machines.slice(0, 2)) await stage.restart(machine, testLevel);
   await old.stop();
   await stage.run(waitMs + 1_000);
@@ -204,7 +204,7 @@ test("the call is refused while a member is old or away, or levelMax holds the l
 
 test("a member that was reserved and never started does not hold up the finalization", async () => {
   const stage = await Stage.upgraded();
-  const { membership } = stage.leader!.server!.gateway.member!;
+  const { membership } = stage.leader!.server!.services.member!;
   await stage.wait(
     membership.add(
       { source: ownSource, login: clusterLogin, timeoutMs: 5_000, isGone: false },

@@ -13,7 +13,7 @@ const stateOf = (machine) => identityOf(machine).state;
 const waitingLineOf = ({ lines }) => lines.findLast((line) => line.startsWith("waiting for"));
 const start = (machine, membership = {}, more = {}) =>
   machine.start({ membership: { formation: "majority", ...membership }, ...more });
-const membersOf = (world) => world.leader?.server.gateway.member.membership.list ?? [];
+const membersOf = (world) => world.leader?.server.services.member.membership.list ?? [];
 const voters = (world, count) =>
   world.until(
     () => membersOf(world).filter(({ role }) => role === "voter").length === count,

@@ -236,7 +236,7 @@ test("the rejoins of yesterday do not count", async () => {
 test("an empty server at another address takes the place of the member with its name", async () => {
   const named = () => world.addresses.map((address, place) => ({ ...address, name: `db${place}` }));
   const [lost] = await formed(3, () => ({ ...settings, servers: named() }));
-  const { nodeId } = lost.server.gateway.member;
+  const { nodeId } = lost.server.services.member;
   lost.crash();
   const moved = world.add();
   const servers = named().with(lost.place, { ...moved.address, name: `db${lost.place}` });

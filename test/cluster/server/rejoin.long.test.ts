@@ -30,7 +30,7 @@ async function formed(own = settings, limits = {}) {
 }
 
 const isReady = ({ server }) => server?.monitor.checks("ready").every(({ isOk }) => isOk) === true;
-const idOf = ({ server }) => server.gateway.member?.nodeId;
+const idOf = ({ server }) => server.services.member?.nodeId;
 const follower = () => world.machines.findLast((machine) => machine !== world.leader);
 const said = (machine, text) => machine.lines.some((line) => line.includes(text));
 const pathsOf = ({ disk }, directory) =>

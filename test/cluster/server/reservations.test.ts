@@ -9,8 +9,8 @@ import { type Machine, World } from "./world.ts";
 const asker = { source: ownSource, timeoutMs: 3000, isGone: false };
 const urlOf = ({ place }: Machine) => `http://sim:${8001 + place}`;
 const entryOf = ({ address, place }: Machine) => ({ ...address, peerPort: 8001 + place });
-const membershipOf = ({ server }: Machine) => server!.gateway.member!.membership;
-const idOf = ({ server }: Machine) => server?.gateway.member?.nodeId;
+const membershipOf = ({ server }: Machine) => server!.services.member!.membership;
+const idOf = ({ server }: Machine) => server?.services.member?.nodeId;
 const named = (nodeId: string) => [{ nodeId, address: "" }];
 
 async function formed(count: number, { membership, ...settings }: Partial<ServerConfig> = {}) {
@@ -151,7 +151,7 @@ test("an updated peer URL outlives the member's own setting, and the others look
   await follower.stop();
   start(follower, { peerListen: { host: "sim", port: 9000 } });
   await world.run(3000);
-  const answers = await world.wait(leader.server!.gateway.askPeersForStatus());
+  const answers = await world.wait(leader.server!.services.askPeersForStatus());
   expect(answers.map(({ result }) => result.kind)).toEqual(["answer", "answer"]);
   expect(recordOf(id)?.peerUrls).toEqual(["https://SIM:9000"]);
   expect(follower.lines.join("\n")).toContain("is ignored; at its next start, change membership.peerUrls");
@@ -166,7 +166,7 @@ test("a reservation needs level 6, outlives a restart, and does not hold the nex
     await leader.stop();
     leader.level = level;
     start(leader, { levelMax: level });
-    await world.until(() => leader.server!.gateway.member?.db.featureLevel === level, `level ${level}`);
+    await world.until(() => leader.server!.services.member?.db.featureLevel === level, `level ${level}`);
   };
   await raise(6);
   const id = await add(world.add());

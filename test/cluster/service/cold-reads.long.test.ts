@@ -144,7 +144,7 @@ test("a cold read counts as a request and as memory while it waits, and no longe
     isGone: false,
   };
   for (const name of [11, 14, 17, 2, 5].map((at) => `cold/${at}`)) {
-    const read = world.leader.server.gateway.member.db.get(requester, toUtf8(name));
+    const read = world.leader.server.services.member.db.get(requester, toUtf8(name));
     await world.until(() => fetches.length > 0, "the read is cold", 50);
     expect(memory.bytes).toBeGreaterThan(0);
     await withDisks(read);

@@ -22,7 +22,7 @@ beforeEach(async () => {
 });
 afterEach(() => world.stop());
 
-const dbOf = (machine) => machine.server.gateway.member.db;
+const dbOf = (machine) => machine.server.services.member.db;
 const follower = () => world.machines.find((machine) => machine !== world.leader);
 const textOf = ({ record }) => record && fromUtf8(record.value);
 const putOf = (key, value) => ({

@@ -50,7 +50,7 @@ async function started(role, config) {
   await fill("conf/", 5000);
   await world.run(200);
   const machine = world.machines.find((each) => (each === world.leader) === (role === "leader"));
-  return { client, fill, machine, db: machine.server.gateway.member.db };
+  return { client, fill, machine, db: machine.server.services.member.db };
 }
 
 test.each([

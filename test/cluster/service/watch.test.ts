@@ -324,7 +324,7 @@ test("a closed watch delivers none of the updates that it has received", async (
 
 test("a watch with previous values keeps up with 64 puts of 2 KB in each of its round trips", async () => {
   await start(1);
-  const { db } = world.leader!.server!.gateway.member!;
+  const { db } = world.leader!.server!.services.member!;
   let seen = 0;
   const sink = { source: ownSource, page: ({ upTo }) => (seen = upTo), progress() {}, ended() {} };
   const range = { start: toUtf8("k"), end: toUtf8("l") };
@@ -340,7 +340,7 @@ test("a watch with previous values keeps up with 64 puts of 2 KB in each of its 
 
 test("a follower has the last write for its watches without waiting for the next heartbeat", async () => {
   await start(3);
-  const { db } = follower().server!.gateway.member!;
+  const { db } = follower().server!.services.member!;
   for (let count = 0; count < 10; count++) {
     const revision = await put("a");
     await world.run(15);
@@ -351,7 +351,7 @@ test("a follower has the last write for its watches without waiting for the next
 test("the commit of a lone write is sent to the followers at once", async () => {
   // With two members, the follower has stored each entry that is committed.
   await start(2);
-  const { db } = world.leader!.server!.gateway.member!;
+  const { db } = world.leader!.server!.services.member!;
   using sends = spyOn(Raft.prototype, "takeMessages");
   let lateCount = 0;
   for (let count = 0; count < 20; count++) {

@@ -242,7 +242,7 @@ export class SimOperator {
     if (isVoter) this.#world.asked({ promote: [nodeId] });
     const requester = { source: ownSource, login: clusterLogin, timeoutMs: 2000, isGone: false };
     this.#world.timeline.after(0, process, () => {
-      server!.gateway.member?.membership.change(requester, { peer }).catch((error: unknown) => {
+      server!.services.member?.membership.change(requester, { peer }).catch((error: unknown) => {
         if (!(error instanceof ServiceError)) throw error;
       });
     });

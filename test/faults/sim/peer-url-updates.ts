@@ -12,12 +12,12 @@ export async function updatePeerUrls(own, clock, machines) {
   const { server } = own;
   for (;;) {
     await new Promise((resume) => clock.after(300, resume));
-    const { member } = server.gateway;
+    const { member } = server.services;
     if (member === undefined) continue;
     await update(own, member.membership, member.nodeId, own.peerUrl);
     // A server that has moved before it got any state cannot be asked itself.
     for (const { server, peerUrl } of machines) {
-      const { nodeId, membership } = server?.gateway.member ?? {};
+      const { nodeId, membership } = server?.services.member ?? {};
       if (membership?.list.length === 0) await update(own, member.membership, nodeId, peerUrl);
     }
   }

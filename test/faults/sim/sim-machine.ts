@@ -182,7 +182,7 @@ export class SimMachine {
   }
 
   get holdsNode(): boolean {
-    return this.server?.gateway.member !== undefined;
+    return this.server?.services.member !== undefined;
   }
 
   get isLeader(): boolean {

@@ -384,7 +384,7 @@ export class Simulation implements Observer {
     const twins = this.machines.length - this.plan.founders;
     if (members.list.some(({ mayLeave }) => mayLeave) || members.learners.length > twins) return undefined;
     const voters = this.machines.filter((machine) =>
-      members.incoming.includes(machine.server?.gateway.member?.nodeId as NodeId),
+      members.incoming.includes(machine.server?.services.member?.nodeId as NodeId),
     );
     return voters.length === this.plan.founders ? voters : undefined;
   }

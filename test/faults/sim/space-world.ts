@@ -72,7 +72,7 @@ class Machine {
   }
 
   get member() {
-    return this.server?.gateway.member;
+    return this.server?.services.member;
   }
 
   start() {

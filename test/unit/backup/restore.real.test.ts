@@ -254,7 +254,7 @@ test("entries that may not be committed are reported, and are left out unless th
   const server = await start(config);
   const client = clientOf(config.servers);
   // The leader records its boot by an entry, which must not follow the last put.
-  while (server.gateway.member?.changes.cluster === undefined) await Bun.sleep(5);
+  while (server.services.member?.changes.cluster === undefined) await Bun.sleep(5);
   for (let at = 0; at < 5; at++) await client.put(`k${at}`, "v");
   const copy = join(directory, "copy");
   Bun.spawnSync(["cp", "-r", config.dataDir, copy]);

@@ -29,7 +29,7 @@ export class Machine {
   }
 
   get member() {
-    return this.server?.gateway.member;
+    return this.server?.services.member;
   }
 
   start(): void {

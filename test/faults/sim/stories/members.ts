@@ -145,7 +145,7 @@ const byUrl = { ...five, peerPort: 6001, reservations: "by URL" };
 
 /** Whether `leader` lists the machine's member with the machine's present peer URL. */
 function isListed(scene, leader, machine): boolean {
-  const { list } = leader.server.gateway.member.membership;
+  const { list } = leader.server.services.member.membership;
   return list.find(({ nodeId }) => nodeId === scene.stateOf(machine).id).peerUrls?.[0] === machine.peerUrl;
 }
 
