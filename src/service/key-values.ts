@@ -274,7 +274,7 @@ export class KeyValues {
     return this.#service.watches.open(sink, selection, from);
   }
 
-  get watches(): Pick<Watches, "resume" | "askProgress" | "close" | "isStranded"> {
+  get watches(): Pick<Watches, "resume" | "askProgress" | "sentUpTo" | "close" | "isStranded"> {
     return this.#service.watches;
   }
 

@@ -258,6 +258,11 @@ export class Watches implements HistoryListener {
     watcher.memory.release();
   }
 
+  /** Returns the revision up to which the watcher has got all of its events. It also works in `WatchSink.ended`. */
+  sentUpTo(watcher: Watcher): number {
+    return Math.max(watcher.revision - 1, watcher.isIdle ? this.#replica.machine.revision : 0);
+  }
+
   /** Resumes the watchers of a connection that was paused by backpressure. Called when its send buffer drains. */
   hasRoomAgain(source: Source): void {
     if (this.#sources.get(source)?.blocked.first === undefined) return;
@@ -607,6 +612,7 @@ export class Watches implements HistoryListener {
   }
 
   #end(watcher: Watcher, ending: Ending): void {
+    watcher.revision = this.sentUpTo(watcher) + 1;
     this.close(watcher);
     watcher.sink.ended(ending.status, ending.text, ending);
   }

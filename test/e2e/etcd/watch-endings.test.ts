@@ -124,3 +124,42 @@ test("a corrupt value ends the stream with a final code, because each resumed wa
     const watch = await root.watch({ ...prefix("big"), startRevision: 2 });
     expect((await watch.ended).code).toBe(status.DATA_LOSS);
   }));
+
+test("quiet watches resume after a compaction, when another watch has ended their stream", () =>
+  withServer(async (root, cluster) => {
+    await root.enableUsers("app");
+    await root.call("RoleGrantPermission", { name: "app", perm: prefix("lost") });
+    using app = etcd3Of(cluster, 0, { auth });
+    const [kept, lost] = [await watcherOf(app, "app/"), await watcherOf(app, "lost/")];
+    await root.call("Compact", { revision: await putOthers(root) });
+    await root.call("RoleRevokePermission", { role: "app", ...prefix("lost") });
+    await until("the lost watch has an error", () => lost.seen.length > 0);
+    await root.call("Put", { key: "app/a", value: "after" });
+    await until("the other watch is not silent", () => kept.seen.length > 0);
+    expect(kept.seen).toEqual(["after"]);
+    await kept.cancel();
+  }));
+
+test("before its stream ends, each watch is told its position, unless it starts in the future", () =>
+  withServer(async (root, cluster) => {
+    await root.enableUsers("app");
+    await root.call("RoleGrantPermission", { name: "app", perm: prefix("lost") });
+    using app = new GrpcClient(cluster.etcdAddress(0));
+    await app.logIn("app");
+    const requests = [{ key: "lost/a" }, { key: "app/a" }, { key: "app/b", startRevision: 1000 }];
+    const stream = app.open("Watch", ...requests.map((createRequest) => ({ createRequest })));
+    await stream.response(2);
+    const revision = await putOthers(root);
+    await root.call("RoleRevokePermission", { role: "app", ...prefix("lost") });
+    await stream.ended;
+    const progress = stream.responses.slice(3).filter(({ canceled }) => !canceled);
+    expect(progress.map(({ watchId, header }) => [Number(watchId), header.revision])).toEqual([
+      [1, revision],
+    ]);
+  }));
+
+/** Returns the last revision. */
+async function putOthers(root) {
+  for (const key of ["other/1", "other/2"]) await root.call("Put", { key });
+  return (await root.call("Put", { key: "other/3" })).header.revision;
+}

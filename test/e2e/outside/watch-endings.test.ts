@@ -99,3 +99,25 @@ test("Go resumes the stream's other watch although its token has expired, and ge
   for (const [kind, count] of Object.entries({ DELETE: 61, PUT: 63 }))
     expect(go.log().split(`${kind}\n`).length - 1).toBe(count);
 });
+
+test.each([
+  ["another watch has lost its permission", "RoleRevokePermission", { role: "app", ...prefix("lost") }],
+  ["a new login", "UserChangePassword", { name: "app", password: "pw-app" }],
+])("Go resumes a quiet watch beyond a compaction after %s", async (_, name, request) => {
+  await using cluster = await Cluster.start(options);
+  using root = new GrpcClient(cluster.etcdAddress(0));
+  await root.enableUsers("app");
+  await root.call("RoleGrantPermission", { name: "app", perm: prefix("lost") });
+  for (const key of ["lost/a", "app/a"]) await root.call("Put", { key });
+  await using go = goWatch(cluster, ["--interactive"], { stdin: "pipe" });
+  go.child.stdin.write("watch --rev=2 app/a\n");
+  await prints(go, "app/a");
+  go.child.stdin.write("watch --rev=2 lost/a\n");
+  await prints(go, "lost/a");
+  for (const key of ["other/1", "other/2", "other/3"]) await root.call("Put", { key });
+  await root.call("Compact", { revision: 6 });
+  await root.call(name, request);
+  await root.call("Put", { key: "app/a", value: "after" });
+  await prints(go, /^after$|compacted/m);
+  expect(go.log()).not.toContain("compacted");
+});

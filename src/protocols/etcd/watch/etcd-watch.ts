@@ -75,6 +75,14 @@ export class EtcdWatch implements WatchSink {
     return this.watcher?.isIdle === true || this.#upTo >= applied;
   }
 
+  /** The revision after which the client may resume this watch. Undefined if a report of it would be wrong. */
+  get position(): number | undefined {
+    const { db } = this.#owner.call;
+    if (this.watcher === undefined || !this.hasBegun || this.#isInRevision) return undefined;
+    const revision = db.watches.sentUpTo(this.watcher);
+    return revision <= db.knownRevision ? revision : undefined;
+  }
+
   /** The gRPC stream has its own flow control, so the watch pauses only behind the fragments of another one. */
   get wantsNextPage(): boolean {
     return !this.#owner.responses.holds(this.id);

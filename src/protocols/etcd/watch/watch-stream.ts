@@ -34,6 +34,8 @@ const finalCodes: Partial<Record<Status, number>> = {
   ErrLevelDB: code.dataLoss,
 };
 
+type WatchPosition = Pick<EtcdWatch, "id" | "position">;
+
 /** One stream of etcd's Watch service, with any number of watches. */
 class WatchStream implements StreamReceiver<"WatchRequest">, WatchResponder {
   readonly call: GrpcCall<"WatchResponse">;
@@ -92,6 +94,7 @@ class WatchStream implements StreamReceiver<"WatchRequest">, WatchResponder {
 
   failed(watch: EtcdWatch, status: Status, text: string): void {
     const { call } = this;
+    const { id, position } = watch;
     watch.close();
     this.#watches.delete(watch.id);
     if (status === "ErrCompacted") {
@@ -112,20 +115,32 @@ class WatchStream implements StreamReceiver<"WatchRequest">, WatchResponder {
     // The clients of a standby that forwards also know etcd's members, and go on there.
     if (status === "ErrStandby" && forwards(call)) return call.fail(error);
     const cancelReason = this.#reasonOf(status, text);
-    if (watch.hasBegun) return this.#endWith(error, watch.id, cancelReason);
+    if (watch.hasBegun) return this.#endWith(error, { id, position }, cancelReason);
     this.#refuse(cancelReason);
     this.#endIfUnused(ownError(code.unavailable, text));
     this.#creation!.answered(true);
   }
 
   /** Ends the stream for the sake of one watch, because many clients ignore a cancellation that they have not asked for. */
-  #endWith(error: EtcdError, watchId: bigint, cancelReason: string): void {
-    const { call } = this;
-    if (call.metadata.userAgent?.includes("grpc-node") !== true) return call.fail(error);
+  #endWith(error: EtcdError, ended: WatchPosition, cancelReason: string): void {
+    if (this.call.metadata.userAgent?.includes("grpc-node") !== true)
+      return this.#failAfterProgress(error, [ended, ...this.#watches.values()]);
     // Node's etcd3 resumes after any status. It would then skip a revision that is too large, and after a refusal it would
     // resume no further watch. So all watches that end in this iteration are cancelled first.
-    this.responses.send({ header: this.#header(), watchId, canceled: true, cancelReason });
-    this.#scope.after(0, () => call.fail(error));
+    this.responses.send({ header: this.#header(), watchId: ended.id, canceled: true, cancelReason });
+    this.#scope.after(0, () => this.#failAfterProgress(error, this.#watches.values()));
+  }
+
+  /**
+   * A gRPC client resumes each watch from its last response. For a quiet watch that revision may be compacted, and Go's
+   * client would repeat the revision of `created`. Clients of the JSON gateway do not resume.
+   */
+  #failAfterProgress(error: EtcdError, watches: Iterable<WatchPosition>): void {
+    const { call } = this;
+    if (call.metadata.userAgent?.includes("grpc-"))
+      for (const { id, position } of watches)
+        if (position !== undefined) this.responses.send({ header: call.header(position), watchId: id });
+    call.fail(error);
   }
 
   /** Python's clients take a refusal for a success, so a stream that is left without a watch ends with the cause. */
