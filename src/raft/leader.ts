@@ -184,18 +184,20 @@ export class Leader {
     this.#confirmReads();
   }
 
+  /** If reads wait for a quorum to answer a heartbeat, sends that heartbeat to the followers that have not got it yet. */
+  askAllForReads(): void {
+    if (this.#reads.isUnderWay)
+      for (const [to, progress] of this.#progress)
+        if (progress.sentContext < this.#reads.context) this.#sendHeartbeat(to, progress);
+  }
+
   /**
    * Advances each follower's retry timer, cancels a leadership transfer that has timed out, and sends due heartbeats.
-   *
-   * If reads are waiting for a quorum to answer a heartbeat, also sends that heartbeat to the followers that have not been
-   * sent it yet.
    *
    * `writeTicks` is the time of one durable write. On slow disks it replaces `stuckTicks` as the measure of the timeouts.
    */
   tick(writeTicks: number): void {
-    if (this.#reads.isUnderWay)
-      for (const [to, progress] of this.#progress)
-        if (progress.sentContext < this.#reads.context) this.#sendHeartbeat(to, progress);
+    this.askAllForReads();
     const { heartbeatTicks, stuckTicks } = this.#options;
     const lostTicks = Math.max(stuckTicks, acknowledgementWrites * writeTicks);
     for (const progress of this.#progress.values()) progress.tick(heartbeatTicks, lostTicks);

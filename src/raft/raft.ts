@@ -258,6 +258,16 @@ export class Raft {
     return { ok: true };
   }
 
+  /** Whether this node leads, and has reads that no quorum has confirmed yet. */
+  get hasReads(): boolean {
+    return this.#leadership?.hasReads === true;
+  }
+
+  /** A read first asks only the followers that answered last, and the next tick asks the others. This asks them now. */
+  askAllForReads(): void {
+    this.#leadership?.askAllForReads();
+  }
+
   /** Call when the process of node `id` has exited. Resets its match index, because it may restart with a shorter log. */
   forget(id: NodeId): void {
     this.#leadership?.forget(id);
@@ -380,7 +390,7 @@ export class Raft {
   /** Whether this node has something to write, commit or apply, or a read to confirm. */
   get isBusy(): boolean {
     if (this.#write.current !== undefined || this.#hardStateChanged) return true;
-    return this.#log.applied !== this.#log.lastIndex || this.#leadership?.hasReads === true;
+    return this.#log.applied !== this.#log.lastIndex || this.hasReads;
   }
 
   /** The configuration in force, committed or not. */

@@ -173,6 +173,8 @@ export class Driver {
   #results!: Results;
   #answerer!: Answerer;
   #announcement: Timer | undefined;
+  /** Runs while a resting leader has unconfirmed reads. */
+  #lateReads: Timer | undefined;
   /** Up to this log index, the leader announces each commit to the followers at once; see `loneEntries`. */
   #loneUpTo: Index = 0;
   #isScheduled = false;
@@ -421,6 +423,7 @@ export class Driver {
   stop(): void {
     this.#isStopped = true;
     this.#ticker.stop();
+    this.#lateReads?.cancel();
     this.#announcement?.cancel();
   }
 
@@ -467,7 +470,24 @@ export class Driver {
       this.#owner.iterationEnds();
       this.#answerer.iterationEnds();
       if (this.#needsEachTick) this.#ticker.wake();
+      this.#timeReads();
     });
+  };
+
+  /** A read that a paused follower holds up must not wait for the end of the rest. A cancelled timer costs no wake. */
+  #timeReads(): void {
+    if (this.isResting && this.#raft.hasReads && !this.#isStopped)
+      this.#lateReads ??= this.#options.clock.after(this.#options.tickMs, this.#askAllForReads);
+    else {
+      this.#lateReads?.cancel();
+      this.#lateReads = undefined;
+    }
+  }
+
+  readonly #askAllForReads = (): void => {
+    this.#lateReads = undefined;
+    this.#raft.askAllForReads();
+    this.schedule();
   };
 
   get #needsEachTick(): boolean {

@@ -55,3 +55,29 @@ test("a trickle of requests does not make the members wake at each tick", async 
   await world.wait(client.close());
   await stop();
 });
+
+test("a paused follower holds a read of a resting leader for only one tick", async () => {
+  const { world, client, stop } = await restingWorld();
+  const { leader, clock, timings } = world;
+  const followers = world.machines.filter((machine) => machine !== leader);
+  const slowestOf = async (count) => {
+    let slowestMs = 0;
+    for (let number = 0; number < count; number++) {
+      const startMs = clock.monotonicMs();
+      await world.wait(client.get("key"));
+      slowestMs = Math.max(slowestMs, clock.monotonicMs() - startMs);
+      await world.run(10);
+    }
+    return slowestMs;
+  };
+  const delays = [];
+  for (let round = 0; round < 10; round++) {
+    await world.run(1000);
+    await slowestOf(5 + round);
+    const release = followers[round % 2].holdTo(leader);
+    delays.push(await slowestOf(3));
+    release();
+  }
+  expect(Math.max(...delays)).toBeWithin(timings.tickMs, 2 * timings.tickMs);
+  await stop();
+});
