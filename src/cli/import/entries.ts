@@ -9,13 +9,7 @@ import { chunksOf, decoded, Peeked, plainContent, readAll } from "../input.ts";
 import { assignment, envEntries } from "./env-reader.ts";
 import { jsonEntries, jsonLines } from "./json-reader.ts";
 import { propertiesEntries } from "./properties-reader.ts";
-import {
-  type Format,
-  type ImportEntry,
-  MalformedLine,
-  type Reading,
-  type ReadingOptions,
-} from "./reading.ts";
+import { type Format, type ImportEntry, MalformedLine, Reading, type ReadingOptions } from "./reading.ts";
 import { isKeyField, isValueField } from "./record.ts";
 import { namedHeader } from "./table-layout.ts";
 import { tableEntries } from "./table-reader.ts";
@@ -69,6 +63,23 @@ export async function entriesOf(
   return { yaml: yamlEntries, env: envEntries, properties: propertiesEntries }[format](input.all(), reading);
 }
 
+/** Reads up to the first entry. A malformed input counts as none of JSON lines, so its error is left to the next reader. */
+export async function isJsonLines(
+  chunks: AsyncIterable<Bytes>,
+  name: string,
+  options: ReadingOptions,
+): Promise<boolean> {
+  const reading = new Reading(options);
+  try {
+    const entries = await entriesOf(chunks, name, reading);
+    // YAML has its first entry only after the whole input is parsed.
+    if (reading.format !== "yaml") for await (const _ of entries) break;
+  } catch (error) {
+    if (!(error instanceof KvraftError)) throw error;
+  }
+  return reading.isJsonLines;
+}
+
 /** Reads the head of the file. A code fence is removed, and lone carriage returns as line ends become line feeds. */
 async function plainInput(chunks: AsyncIterable<Bytes>, { from }: ReadingOptions): Promise<Peeked> {
   const input = new Peeked(chunks);
@@ -84,8 +95,8 @@ async function plainInput(chunks: AsyncIterable<Bytes>, { from }: ReadingOptions
   return plain;
 }
 
-export function beginsWithRecord(head: Bytes): boolean {
-  return isRecord(fromUtf8(head.subarray(0, head.indexOf(0x0a) + 1)));
+function beginsWithRecord(head: Bytes): boolean {
+  return isRecord(/^\s*\{[^\n]*\n/.exec(fromUtf8(head))?.[0] ?? "");
 }
 
 async function* withLineFeeds(chunks: AsyncIterable<Bytes>): AsyncGenerator<Bytes> {

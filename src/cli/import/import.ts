@@ -13,10 +13,10 @@ import { showBytes } from "../prompt/quoting.ts";
 import { withClient } from "../with-client.ts";
 import { chosen } from "./chosen.ts";
 import { namesDirectory } from "./directory-reader.ts";
-import { entriesOf } from "./entries.ts";
+import { entriesOf, isJsonLines } from "./entries.ts";
 import { exclusionOf } from "./exclusion.ts";
 import { ImportJob } from "./import-job.ts";
-import { checkedFirst } from "./read-ahead.ts";
+import { type Checks, checkedFirst } from "./read-ahead.ts";
 import { formats, type ImportEntry, MalformedLine, Reading, type ReadingOptions } from "./reading.ts";
 import { syncPrefix } from "./sync.ts";
 import { directorySource, fileSource, tellSkipped } from "./sync-source.ts";
@@ -149,9 +149,11 @@ export const importCommand: Command = {
       try {
         const show = () => progress.show(() => `importing: ${source.share()}${job.keys} keys`);
         await untilInterrupted(context, (signal) => {
-          const check: Check = (whole) =>
-            survey(entries(paced(whole), new Reading(reading.options)), () => {}, signal);
-          return job.run(entries(source.chunks(check)), show);
+          const checks: Checks = {
+            isJsonLines: (chunks) => isJsonLines(chunks, call.positionals[0]!, reading.options),
+            check: (whole) => survey(entries(paced(whole), new Reading(reading.options)), () => {}, signal),
+          };
+          return job.run(entries(source.chunks(checks)), show);
         }).finally(endProgress);
       } catch (error) {
         return tellFailure(context, job, reading.options.from, error);
@@ -237,10 +239,8 @@ function encodingOf(name: string): string | undefined {
   }
 }
 
-type Check = Parameters<typeof checkedFirst>[2];
-
 interface Source {
-  chunks(check?: Check): AsyncIterable<Bytes>;
+  chunks(checks?: Checks): AsyncIterable<Bytes>;
   /** Returns the percentage read so far, for the progress line, such as "41%, ". Empty when the input's size is unknown. */
   share(): string;
 }
@@ -253,9 +253,11 @@ function sourceOf(context: Context, { positionals }: Call): Source {
   const total = file?.bytes ?? 0;
   let done = 0;
   return {
-    async *chunks(check) {
+    async *chunks(checks) {
       const read = file === undefined ? context.stdin.chunks() : paced(file.chunks);
-      for await (const chunk of check === undefined ? read : paced(checkedFirst(read, total === 0, check))) {
+      for await (const chunk of checks === undefined
+        ? read
+        : paced(checkedFirst(read, total === 0, checks))) {
         done += chunk.length;
         yield chunk;
       }

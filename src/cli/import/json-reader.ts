@@ -32,6 +32,7 @@ export async function* jsonLines(
   first = 1,
 ): AsyncGenerator<ImportEntry> {
   let line = first - 1;
+  reading.isJsonLines = true;
   for await (const text of readLines(chunks, first)) {
     line++;
     // Joining two files can put two records on a line.

@@ -59,6 +59,8 @@ export class Reading {
   format: Format | undefined;
   /** The number of lines, once the file has been read. */
   lineCount = 0;
+  /** Whether the reader has found a JSON record on each line. */
+  isJsonLines = false;
   /** Whether the file itself says that it lacks keys. */
   isPartial = false;
   /** Whether a record of JSON has had fields that no export writes. */

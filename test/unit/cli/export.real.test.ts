@@ -2,6 +2,7 @@ import { afterAll, beforeEach, describe, expect, test } from "bun:test";
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { constants, gzipSync } from "node:zlib";
 import { KVError } from "../../../src/client/kv-error.ts";
 import { fromUtf8, toHex, toUtf8 } from "../../../src/lib/bytes.ts";
 import { World } from "./world.ts";
@@ -240,6 +241,29 @@ describe("import", () => {
       err: "kvraft: interrupted\nkvraft: the lines before line 501 are stored; continue with --from 501\n",
     });
     expect(world.interrupt).toBeUndefined();
+  });
+
+  test.each([
+    ["an empty line", (text) => toUtf8(`\n${text}`)],
+    ["blank lines with CRLF", (text) => toUtf8(` \n\n${text}`.replaceAll("\n", "\r\n"))],
+    ["a byte order mark", (text) => toUtf8(`\ufeff${text}`)],
+    ["the mark of UTF-16", (text) => Buffer.from(`\ufeff${text}`, "utf16le")],
+    ["the header of gzip", (text) => gzipSync(text, { finishFlush: constants.Z_SYNC_FLUSH })],
+  ])("stores the lines of an open pipe that begins with %s", async (_, encode) => {
+    const world = new World();
+    const isStored = Promise.withResolvers<void>();
+    const batch = world.client.batch.bind(world.client);
+    world.client.batch = (changes) => batch(changes).finally(isStored.resolve);
+    world.stdin.chunks = async function* () {
+      const bytes = encode(lines(1, 700));
+      yield* [bytes.subarray(0, 1), bytes.subarray(1, 30), bytes.subarray(30)];
+      await new Promise(() => {});
+    };
+    const outcome = world.run("import", "-");
+    await isStored.promise;
+    world.interrupt!(130);
+    expect((await outcome).status).toBe(130);
+    expect(world.client.records.size).toBe(500);
   });
 
   test("refuses a first line that the file does not have", async () => {
