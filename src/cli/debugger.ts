@@ -18,7 +18,9 @@ export function leaveDebugger(isServer: boolean): void {
   const rest = Object.entries(process.env).filter(([name]) => !names.includes(name));
   // Restart only if no argument or variable had invalid UTF-8: the runtime has replaced those bytes, so they are lost.
   const isExact = ![...args, ...rest.flat()].some((text) => text?.includes("\ufffd"));
-  if (!isServer && isExact) process.execve?.(process.execPath, args, Object.fromEntries(rest));
+  // Without /proc, `execPath` is only the name under which the program was called.
+  const program = Bun.which(process.execPath) ?? process.execPath;
+  if (!isServer && isExact) process.execve?.(program, args, Object.fromEntries(rest));
   const problem = "the runtime lets a debugger run any code in this process";
   throw new KvraftError("USAGE", `Cannot start: ${problem}; unset ${names.join(" and ")}`);
 }

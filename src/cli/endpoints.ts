@@ -7,6 +7,7 @@ import {
   defaultTimeoutMs,
 } from "../config/config.ts";
 import { GivenSettings, misspeltClientVariables } from "../config/given-settings.ts";
+import { isClosedDirectory } from "../env/disk/read-given-file.ts";
 import { fromUtf8Strict } from "../lib/bytes.ts";
 import { KvraftError } from "../lib/error.ts";
 import { savedText } from "../lib/saved-text.ts";
@@ -162,8 +163,15 @@ async function readConfigFile(
       `Cannot look for a configuration below ${JSON.stringify(userDirectory)}: XDG_CONFIG_HOME or HOME is not valid UTF-8 ` +
         "text; correct the variable, or name the servers with --endpoints",
     );
-  for (const path of ["kvraft.client.yml", `${userDirectory}/kvraft/client.yml`]) {
-    const config = await readOne(context, path, record);
+  for (const [owner, path] of [
+    [".", "kvraft.client.yml"],
+    [context.environment.XDG_CONFIG_HOME || context.homeDir, `${userDirectory}/kvraft/client.yml`],
+  ] as const) {
+    const config = await readOne(context, path, record).catch((error: unknown) => {
+      // `sudo -u` keeps the caller's working directory, and perhaps HOME. A closed one is not this user's.
+      if (!isClosedDirectory(owner)) throw error;
+      return undefined;
+    });
     if (config !== undefined) return { path, config };
   }
   return undefined;

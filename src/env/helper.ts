@@ -9,6 +9,7 @@ import { BunClock } from "./bun-clock.ts";
 import { isBuilt, runtimeArguments } from "./own-program.ts";
 import { lowerPriority, raiseOomScore } from "./priority.ts";
 import { withTimeout } from "./tasks/waits.ts";
+import { ignoreUnusedSignals } from "./unused-signals.ts";
 
 /** A helper that is told to end has this long to remove its temporary files. */
 const endMsMax = 1_000;
@@ -156,6 +157,7 @@ export async function serveHelper(work: (parent: HelperParent) => Promise<unknow
   process.on("disconnect", () => process.exit(1));
   // systemd and terminals signal all processes, but a server that stops still needs its helper.
   for (const signal of ["SIGHUP", "SIGINT", "SIGTERM"]) process.on(signal, () => {});
+  ignoreUnusedSignals();
   lowerPriority(10);
   raiseOomScore();
   const ask = (question: unknown) =>

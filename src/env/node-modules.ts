@@ -6,8 +6,9 @@ import modules from "node:module";
 
 function atFirstUse<Module>(name: string): () => Module {
   let loaded: Module | undefined;
-  // webpack replaces each `createRequire` that it recognizes, and this one with undefined.
-  return () => (loaded ??= Reflect.get(modules, "createRequire")(process.execPath)(name) as Module);
+  // webpack replaces each `createRequire` that it recognizes, and this one with undefined. Any absolute path finds the
+  // runtime's own modules, and without /proc `process.execPath` may be relative.
+  return () => (loaded ??= Reflect.get(modules, "createRequire")("/")(name) as Module);
 }
 
 export const nodeCrypto = atFirstUse<typeof import("node:crypto")>("node:crypto");

@@ -67,10 +67,13 @@ function openDescriptors(): number {
   return statSync("/proc/self/fd").size || readdirSync("/proc/self/fd").length;
 }
 
-/** Returns the free bytes of the file system that holds `directory`. The call may block while that file system hangs. */
+/**
+ * Returns the free bytes of the file system that holds `directory`. Undefined if it reports no size, as ramfs and many FUSE
+ * mounts do. The call may block while that file system hangs.
+ */
 export function freeDiskBytes(directory: string): number | undefined {
   const system = unlessItFails(() => statfsSync(directory));
-  return system && freeBytesOf(system);
+  return system?.blocks ? freeBytesOf(system) : undefined;
 }
 
 /** statfs(2) counts blocks in units of `frsize`. `bsize` is only the best size of a transfer: 1 MiB on virtiofs. */

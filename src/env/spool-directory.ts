@@ -30,8 +30,8 @@ const roomFactor = 8;
 /** Chooses the data directory, unless that is short of room and the temporary directory of the system has more. */
 export async function chooseSpool({ dataDir, bytes }: SpoolNeed, use: SpoolUse): Promise<SpoolPlace> {
   const [own, system] = placesOf(dataDir, use);
-  const room = await roomIn(own.parent);
-  return room >= roomFactor * bytes || room >= (await roomIn(system.parent)) ? own : system;
+  const room = (await roomIn(own.parent)) ?? Number.POSITIVE_INFINITY;
+  return room >= roomFactor * bytes || room >= ((await roomIn(system.parent)) ?? 0) ? own : system;
 }
 
 /** Removes what killed processes have left, by default of each use. The server must hold the lock of its data directory. */
@@ -54,8 +54,12 @@ function placesOf(dataDir: string, use: SpoolUse | undefined): readonly [SpoolPl
   ];
 }
 
-function roomIn(directory: string): Promise<number> {
+/** Resolves with undefined if the file system reports no size. */
+function roomIn(directory: string): Promise<number | undefined> {
   return access(directory, constants.W_OK)
     .then(() => statfs(directory))
-    .then(freeBytesOf, () => 0);
+    .then(
+      (system) => (system.blocks === 0 ? undefined : freeBytesOf(system)),
+      () => 0,
+    );
 }

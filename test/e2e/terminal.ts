@@ -57,7 +57,7 @@ export class Terminal {
     this.#child.terminal!.write(keys);
   }
 
-  kill(signal: "SIGKILL" | "SIGTERM" | "SIGHUP" | "SIGINT"): void {
+  kill(signal: NodeJS.Signals): void {
     this.#child.kill(signal);
   }
 

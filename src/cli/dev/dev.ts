@@ -3,6 +3,7 @@ import { formatAddress, isAnyHost, isHost, isLoopbackAddress } from "../../addre
 import { leaderOf } from "../../api/cluster-health.ts";
 import { defaultTimeoutMs } from "../../config/config.ts";
 import type { DiskLock } from "../../env/disk/disk.ts";
+import { ignoreUnusedSignals } from "../../env/unused-signals.ts";
 import { KvraftError } from "../../lib/error.ts";
 import { usageError } from "../args.ts";
 import { loginOptions } from "../auth/login-options.ts";
@@ -88,6 +89,7 @@ export const devCommand: Command = {
     const dataDir = directoryOf(call);
     if (call.flags.has("stop")) return stop(context, call, dataDir);
     if (call.flags.has("detach") && !isDetached()) return detach(context);
+    ignoreUnusedSignals();
     const lock = lockDirectory(dataDir);
     const reservation = await reservePorts();
     let cluster: DevCluster | undefined;

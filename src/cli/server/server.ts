@@ -3,6 +3,7 @@ import type { Logger, ServerConfig } from "../../config/config.ts";
 import { defaultLogFormat } from "../../config/defaults.ts";
 import { BunClock } from "../../env/bun-clock.ts";
 import { isReadOnlyDisk } from "../../env/error-code.ts";
+import { ignoreUnusedSignals } from "../../env/unused-signals.ts";
 import { KvraftError, messageOf } from "../../lib/error.ts";
 import type { KVServer } from "../../server/kv-server.ts";
 import { usageError } from "../args.ts";
@@ -148,6 +149,9 @@ export async function runWithLog(
   options: RunOptions,
 ): Promise<number> {
   let serverLog = new ServerLog(context.stderr, new BunClock(), isStderrJournal());
+  ignoreUnusedSignals((signal) =>
+    serverLog.log("info", `${signal} is ignored; a rotated log file needs no signal`),
+  );
   try {
     serverLog.logFormat = await earlyLogFormat(context, source);
     const warnings = new Set<string>();

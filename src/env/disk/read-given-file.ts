@@ -116,6 +116,16 @@ export function* givenFileChunks(path: string, { descriptor }: GivenFile, reused
   }
 }
 
+/** Whether this user may not enter the directory, and so cannot tell which files it has. */
+export function isClosedDirectory(path: string): boolean {
+  try {
+    nodeFs().accessSync(path, nodeFs().constants.X_OK);
+    return false;
+  } catch (error) {
+    return codeOf(error) === "EACCES";
+  }
+}
+
 function failedRead(path: string, error: unknown): KvraftError {
   if (error instanceof KvraftError) return error;
   const advice = codeOf(error) === "EACCES" ? `; ${rightsAdviceFor(path)}` : "";

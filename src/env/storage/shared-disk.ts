@@ -1,5 +1,6 @@
 import { stat, statfs } from "node:fs/promises";
 import { KvraftError } from "../../lib/error.ts";
+import { spaceIn } from "../disk/file-systems.ts";
 import { inTime } from "./directory-storage.ts";
 
 const reservedBytesMax = 1024 * 1024 * 1024;
@@ -10,12 +11,12 @@ const reservedBytesMax = 1024 * 1024 * 1024;
  */
 export async function checkRoomBeside(dataDir: string, directory: string, bytes: number): Promise<void> {
   if ((await stat(dataDir)).dev !== (await inTime(stat(directory).catch(() => undefined)))?.dev) return;
-  const { bavail, blocks, bsize } = await statfs(directory);
-  // Some file systems tell no size.
-  if (blocks === 0 || bavail * bsize - bytes >= Math.min(reservedBytesMax, (blocks * bsize) / 10)) return;
+  const space = spaceIn(await statfs(directory), false);
+  if (space === undefined || space.freeBytes - bytes >= Math.min(reservedBytesMax, space.totalBytes / 10))
+    return;
   throw new KvraftError("NO_SPACE", {
     action: `write into "${directory}"`,
-    problem: `its disk has only ${bavail * bsize} bytes free, which the data directory needs`,
+    problem: `its disk has only ${space.freeBytes} bytes free, which the data directory needs`,
     advice: "lower backup.keep, or use another disk",
   });
 }

@@ -1,13 +1,24 @@
 /** Other machines, as far as files can stand for them. `make test-machines` has the real ones. */
 import { afterAll, describe, expect, test } from "bun:test";
-import { readFileSync, writeFileSync } from "node:fs";
+import {
+  chmodSync,
+  copyFileSync,
+  mkdirSync,
+  readFileSync,
+  statfsSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { join } from "node:path";
+import { chooseSpool } from "../../../src/env/spool-directory.ts";
 import { binary } from "../binary.ts";
+import { Cluster } from "../cluster.ts";
 import { linkAsEtcd, planMembers } from "../etcd/as-etcd.ts";
 import { GrpcClient } from "../etcd/clients.ts";
 import { outputOf, run } from "../outside/programs.ts";
 import { cleanUp, temporaryDirectory } from "../processes.ts";
-import { canMount } from "../tmpfs.ts";
+import { canMount, mountTmpfs } from "../tmpfs.ts";
+import { until } from "../wait.ts";
 
 afterAll(cleanUp);
 
@@ -149,3 +160,42 @@ test.each(["setpriority", "fchown"])(
     expect(server.child.exitCode).toBe(0);
   },
 );
+
+describe.if(canMount)("unusual mounts and users", () => {
+  test.each(["kvraft", "./kvraft"])("without /proc, dev starts as %s", async (name) => {
+    const cwd = temporaryDirectory();
+    symlinkSync(binary, `${cwd}/kvraft`);
+    const script = `mount -t tmpfs none /proc; ip link set lo up; PATH=$PWD:$PATH; ${name} dev --nodes 1
+      BUN_INSPECT=127.0.0.1:0 ${name} version`;
+    const output = await outputOf(["unshare", "--mount", "--net", "bash", "-ec", script], {
+      cwd,
+      stdin: "put a stored\nget a\n",
+    });
+    expect(output).toStartWith("stored\nkvraft ");
+  });
+
+  test("backups work where the file system reports no size", async () => {
+    const disk = mountTmpfs("0");
+    expect(statfsSync(disk).blocks).toBe(0);
+    await using cluster = await Cluster.start({ nodes: 1, backup: { to: `${disk}/backups` } });
+    await until("a backup", () => /made the backup|are free/.test(cluster.logOf(0)));
+    expect(cluster.logOf(0)).toContain("made the backup");
+    expect(await chooseSpool({ dataDir: disk, bytes: 1 }, "test")).toMatchObject({ parent: disk });
+  });
+
+  test("another user's closed directory holds no configuration, but an unreadable one is an error", async () => {
+    const [open, home] = [temporaryDirectory(), temporaryDirectory()];
+    copyFileSync(binary, `${open}/kvraft`);
+    chmodSync(open, 0o755);
+    const asNobody = ["setpriv", "--reuid=65534", "--regid=65534", "--clear-groups", `${open}/kvraft`];
+    const show = () =>
+      run([...asNobody, "config", "show"], { cwd: home, env: { HOME: home, XDG_CONFIG_HOME: "" } });
+    chmodSync(home, 0o700);
+    expect(await show()).toMatchObject({ status: 0, stdout: expect.stringContaining("127.0.0.1:5001") });
+    chmodSync(home, 0o755);
+    mkdirSync(`${home}/.config`, { mode: 0o700 });
+    expect((await show()).stderr).toContain(`Cannot read "${home}/.config/kvraft/client.yml"`);
+    writeFileSync(`${home}/kvraft.client.yml`, "", { mode: 0o600 });
+    expect((await show()).stderr).toContain('Cannot read "kvraft.client.yml"');
+  });
+});

@@ -2,7 +2,7 @@ import { afterAll, expect, test } from "bun:test";
 import { join } from "node:path";
 import { binary, cleanEnvironment } from "../binary.ts";
 import { Cluster } from "../cluster.ts";
-import { cleanUp, track } from "../processes.ts";
+import { cleanUp, temporaryDirectory, track } from "../processes.ts";
 import { Terminal } from "../terminal.ts";
 import { hangMs, until } from "../wait.ts";
 
@@ -81,6 +81,9 @@ test("no process is left after the terminal of dev or of a prompt closes", async
   await dev.see(">> ");
   const servers = childrenOf(dev.pid);
   expect(servers.length).toBe(3);
+  dev.kill("SIGUSR1");
+  dev.press("get survived\r");
+  await dev.see("not found");
   dev.hangUp();
   await until("the end of dev", () => !isAlive(dev.pid));
   await until("the end of its servers", () => !servers.some(isAlive));
@@ -123,6 +126,35 @@ test("SIGTERM ends a server at once while it waits for the other servers, or to 
   cluster.join(alone, 1);
   await until("it listens", () => cluster.logOf(alone).includes("listens on"));
   expect(await cluster.servers[alone]!.stop()).toBe(0);
+});
+
+test("a server and its helper survive the signals of log rotation and of timers", async () => {
+  const backup = { to: temporaryDirectory(), continuous: "200ms" };
+  await using cluster = await Cluster.start({ nodes: 1, backup });
+  const [server] = cluster.servers;
+  // A helper raises its score after it has begun to listen for signals.
+  const isReady = (pid) =>
+    Bun.file(`/proc/${pid}/oom_score_adj`)
+      .text()
+      .then(
+        (text) => text === "1000\n",
+        () => false,
+      );
+  await until("the first backup", () => cluster.logOf(0).includes("made the backup"));
+  let helper: number;
+  await until("a helper", async () => {
+    helper = childrenOf(server!.pid).at(-1)!;
+    return isReady(helper);
+  });
+  for (const signal of ["SIGUSR1", "SIGUSR2", "SIGALRM", "SIGVTALRM", "SIGPROF", "SIGIO", "SIGXCPU"]) {
+    process.kill(helper, signal);
+    server!.signal(signal);
+    await until(signal, () => cluster.logOf(0).includes(`${signal} is ignored`) || !isAlive(server!.pid));
+    expect(cluster.logOf(0)).toContain(`${signal} is ignored`);
+  }
+  await cluster.client().put("a", "1");
+  expect(await server!.stop()).toBe(0);
+  expect(cluster.logOf(0)).not.toContain("its process ended");
 });
 
 test("a second SIGINT ends a server at once", async () => {
