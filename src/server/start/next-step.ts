@@ -96,6 +96,8 @@ export function stepAfter(
 ): "nothing" | "await reservation" | "end" | "end until repair" | "begin anew" | "free space" | "ask" {
   const waits = membershipSettingsOf(settings.config).whenRemoved === "wait";
   const isRemoved = error instanceof NodeRemoved && waits && directory === "running";
+  // The leader may have removed this rejoining learner before the server heard that it was admitted.
+  const wasDropped = error instanceof LostDirectory && directory === "open";
 
   if (isRemoved && isStopping) return "nothing";
   if (isRemoved && !isGone) return "await reservation";
@@ -103,8 +105,7 @@ export function stepAfter(
   if (isStopping) return isCorruption(error) ? "end until repair" : "end";
   if (isGone) return "begin anew";
   if (isNoSpace(error)) return "free space";
-  // The leader may have removed this rejoining learner before the server heard that it was admitted.
-  if (error instanceof LostDirectory && directory === "open") return "ask";
+  if (wasDropped) return "ask";
   if (isLoss(error) && directory === "running") return "ask";
   return "end";
 }
