@@ -240,7 +240,7 @@ export class Cluster {
     return Math.max(...(await this.status()).map((node) => node.term ?? 0));
   }
 
-  /** Waits until a leader answers reads, and returns its index. */
+  /** Waits until a leader answers reads, and returns its index. It stays the leader only with `steadyTimings` or `pinLeader`. */
   async awaitLeader(timeoutMs = hangMs): Promise<number> {
     const client = this.client({ timeoutMs });
     const logs = () => this.servers.map((server) => `\n${server.log.slice(-1500)}`).join("\n--");
@@ -340,6 +340,12 @@ export class Cluster {
     await Promise.all(this.servers.map((server) => server.kill9()));
   }
 }
+
+/**
+ * For a test that remembers who leads: with these, a busy machine causes no election. A start, a stop, a transfer and a
+ * kill take no longer, because only a leader that falls silent costs an election timeout.
+ */
+export const steadyTimings = { heartbeat: "50ms", electionMin: "3s", electionMax: "4s" };
 
 /** Tests wait less with short timings. Benchmarks measure the defaults. */
 const usualTimings =

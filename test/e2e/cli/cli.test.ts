@@ -2,7 +2,7 @@ import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { binary, cleanEnvironment, kvraft } from "../binary.ts";
-import { Cluster } from "../cluster.ts";
+import { Cluster, steadyTimings } from "../cluster.ts";
 import { cleanUp, temporaryDirectory, track } from "../processes.ts";
 import { Terminal } from "../terminal.ts";
 
@@ -10,7 +10,7 @@ import { Terminal } from "../terminal.ts";
 
 let cluster: Cluster;
 beforeAll(async () => {
-  cluster = await Cluster.start();
+  cluster = await Cluster.start({ timings: steadyTimings });
 });
 afterAll(async () => {
   await cluster?.[Symbol.asyncDispose]();

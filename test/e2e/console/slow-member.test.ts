@@ -1,7 +1,7 @@
 import { afterAll, expect, test } from "bun:test";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { Cluster } from "../cluster.ts";
+import { Cluster, steadyTimings } from "../cluster.ts";
 import { freePorts } from "../ports.ts";
 import { cleanUp } from "../processes.ts";
 import { until } from "../wait.ts";
@@ -12,7 +12,7 @@ import { chromiumPath, flawsOf, launchBrowser } from "./browser.ts";
 afterAll(cleanUp);
 
 test("status, health, the log and the console name the slow disk of a follower", async () => {
-  await using cluster = new Cluster();
+  await using cluster = new Cluster({ timings: steadyTimings });
   const addresses = freePorts(3).map((port) => `127.0.0.1:${port}`);
   const slow = (at: number) => join(cluster.directory, `slow${at}`);
   for (const [at, server] of cluster.servers.entries()) {

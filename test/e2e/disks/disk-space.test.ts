@@ -3,7 +3,7 @@ import { randomBytes } from "node:crypto";
 import { mkdirSync, rmSync, statfsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { KVClient } from "../../../src/client/kv-client.ts";
-import { Cluster } from "../cluster.ts";
+import { Cluster, steadyTimings } from "../cluster.ts";
 import { failureOf, GrpcClient } from "../etcd/clients.ts";
 import { cleanUp, temporaryDirectory } from "../processes.ts";
 import { canMount, mountTmpfs, resizeTmpfs } from "../tmpfs.ts";
@@ -265,7 +265,10 @@ describe.if(canMount)("on small disks", () => {
     "when another program takes the last %s of the leader, the others go on, and it catches up",
     async (_, take, why) => {
       const disks = [0, 1, 2].map(() => mountTmpfs("64m")!);
-      await using cluster = await Cluster.start({ dataDir: (index) => join(disks[index]!, "data") });
+      await using cluster = await Cluster.start({
+        dataDir: (index) => join(disks[index]!, "data"),
+        timings: steadyTimings,
+      });
       const client = cluster.client({ timeoutMs: hangMs });
       const victim = await cluster.awaitLeader();
       take(disks[victim]!);

@@ -4,7 +4,7 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, w
 import { connect } from "node:net";
 import { join } from "node:path";
 import { sampleIn } from "../../cluster/server/scrape.ts";
-import { Cluster } from "../cluster.ts";
+import { Cluster, type ClusterOptions, steadyTimings } from "../cluster.ts";
 import { freePorts, isPortFree } from "../ports.ts";
 import { cleanUp } from "../processes.ts";
 import { smallLimits } from "../small-limits.ts";
@@ -17,8 +17,8 @@ afterAll(cleanUp);
 
 /** A cluster whose disks hang when the test asks for it. */
 class HangingCluster {
-  static async start(): Promise<HangingCluster> {
-    const cluster = new Cluster({ limits: smallLimits });
+  static async start(options: ClusterOptions = {}): Promise<HangingCluster> {
+    const cluster = new Cluster({ limits: smallLimits, ...options });
     const httpPorts = freePorts(3);
     for (const [index, server] of cluster.servers.entries()) {
       mkdirSync(directoryOf(cluster, index));
@@ -128,7 +128,7 @@ test("a leader whose log hangs steps down, and follows later", async () => {
 });
 
 test("a follower whose log or store hangs delays no client, and stops when it is asked to", async () => {
-  const hanging = await HangingCluster.start();
+  const hanging = await HangingCluster.start({ timings: steadyTimings });
   await using cluster = hanging.cluster;
   const leader = await cluster.awaitLeader();
   const [one, two] = [(leader + 1) % 3, (leader + 2) % 3] as [number, number];
@@ -157,7 +157,7 @@ test("a follower whose log or store hangs delays no client, and stops when it is
 });
 
 test("a leader that stops closes all connections before its last flush, so that no client waits for its disk", async () => {
-  const hanging = await HangingCluster.start();
+  const hanging = await HangingCluster.start({ timings: steadyTimings });
   await using cluster = hanging.cluster;
   await cluster.client().put("unflushed", "value");
   const leader = await cluster.awaitLeader();

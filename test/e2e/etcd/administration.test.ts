@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { readFileSync, writeFileSync } from "node:fs";
 import { kvraft } from "../binary.ts";
-import { Cluster } from "../cluster.ts";
+import { Cluster, steadyTimings } from "../cluster.ts";
 import { until } from "../wait.ts";
 
 function caller(cluster: Cluster, index: number, token?: string) {
@@ -18,7 +18,7 @@ function caller(cluster: Cluster, index: number, token?: string) {
 }
 
 test("members are listed, hash alike, take the leadership and leave", async () => {
-  await using cluster = await Cluster.start({ etcd: {} });
+  await using cluster = await Cluster.start({ etcd: {}, timings: steadyTimings });
   const calls = [0, 1, 2].map((index) => caller(cluster, index));
   const urls = async () =>
     (await calls[0]!("cluster/member/list")).members.flatMap((each) => each.clientURLs ?? []);

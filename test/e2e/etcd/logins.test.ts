@@ -1,6 +1,6 @@
 import { afterAll, expect, test } from "bun:test";
 import { status } from "@grpc/grpc-js";
-import { Cluster } from "../cluster.ts";
+import { Cluster, steadyTimings } from "../cluster.ts";
 import { cleanUp } from "../processes.ts";
 import { until } from "../wait.ts";
 import { failureOf, GrpcClient, prefix } from "./clients.ts";
@@ -39,7 +39,7 @@ test("use keeps a token valid, and an idle one opens no watch on its old stream"
 });
 
 test("a Campaign whose login ends leaves no key, also on a follower", async () => {
-  await using cluster = await Cluster.start({ etcd: {} });
+  await using cluster = await Cluster.start({ etcd: {}, timings: steadyTimings });
   const address = cluster.etcdAddress(((await cluster.awaitLeader()) + 1) % 3);
   using root = new GrpcClient(address);
   using app = new GrpcClient(address);
@@ -127,7 +127,7 @@ test("leases show to the users whom etcd allows it, on this port only", () =>
   }));
 
 test("a write through etcd's API has its user in the history, also through a follower", async () => {
-  await using cluster = await Cluster.start({ etcd: {} });
+  await using cluster = await Cluster.start({ etcd: {}, timings: steadyTimings });
   using etcd = new GrpcClient(cluster.etcdAddress(((await cluster.awaitLeader()) + 1) % 3));
   await etcd.enableUsers("app");
   await etcd.call("Put", { key: "app/a" });

@@ -2,7 +2,7 @@ import { afterAll, expect, test } from "bun:test";
 import { rmSync } from "node:fs";
 import { status } from "@grpc/grpc-js";
 import { GOAWAY, HEADERS, SETTINGS } from "../../unit/protocols/http2/frames.ts";
-import { Cluster } from "../cluster.ts";
+import { Cluster, steadyTimings } from "../cluster.ts";
 import { freePorts } from "../ports.ts";
 import { cleanUp } from "../processes.ts";
 import { until } from "../wait.ts";
@@ -18,7 +18,7 @@ const awaitQueue = (etcd, name, count) =>
   until("the queue", async () => (await etcd.call("Range", prefix(name))).count === count);
 
 test("a stop sends GOAWAY, finishes the calls, ends streams for a resume, and closes with FIN", async () => {
-  await using cluster = await Cluster.start({ etcd: {} });
+  await using cluster = await Cluster.start({ etcd: {}, timings: steadyTimings });
   const leader = await cluster.awaitLeader();
   const follower = (leader + 1) % 3;
   using other = new GrpcClient(cluster.etcdAddress(leader));

@@ -5,7 +5,7 @@ import { connect } from "node:http2";
 import { encode } from "../../../src/etcd-format/wire/encode.ts";
 import { isThorough } from "../../faults/repetitions.ts";
 import { credit, dataOf, framed } from "../../unit/protocols/http2/frames.ts";
-import { Cluster } from "../cluster.ts";
+import { Cluster, steadyTimings } from "../cluster.ts";
 import { cleanUp } from "../processes.ts";
 import { until } from "../wait.ts";
 import { failureOf, GrpcClient, pathOf, prefix, textOf } from "./clients.ts";
@@ -223,7 +223,7 @@ test("a full database is unhealthy, and takes a put right after compact, defrag 
 });
 
 test("a follower has applied a compaction and a change of the users when it answers them", async () => {
-  await using cluster = await Cluster.start({ etcd: {}, timings: {} });
+  await using cluster = await Cluster.start({ etcd: {}, timings: steadyTimings });
   using etcd = new GrpcClient(cluster.etcdAddress(((await cluster.awaitLeader()) + 1) % 3));
   for (let round = 0; round < 20; round++) {
     const { revision } = (await etcd.call("Put", { key: "a" })).header;

@@ -1,7 +1,7 @@
 import { afterAll, expect, test } from "bun:test";
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { kvraft } from "../binary.ts";
-import { Cluster } from "../cluster.ts";
+import { Cluster, steadyTimings } from "../cluster.ts";
 import { cleanUp, temporaryDirectory } from "../processes.ts";
 import { until } from "../wait.ts";
 import { GrpcClient, textOf } from "./clients.ts";
@@ -27,7 +27,12 @@ async function saved(client) {
 test.each(["leader", "follower"])(
   "a %s that has lost its quorum gives its own state, but only to an administrator",
   async (role) => {
-    await using cluster = await Cluster.start({ ...options, nodes: 3, settings: { bcryptCost: 4 } });
+    await using cluster = await Cluster.start({
+      ...options,
+      nodes: 3,
+      timings: steadyTimings,
+      settings: { bcryptCost: 4 },
+    });
     const survivor = ((await cluster.awaitLeader()) + Number(role === "follower")) % 3;
     using root = new GrpcClient(cluster.etcdAddress(survivor));
     using ann = new GrpcClient(cluster.etcdAddress(survivor));

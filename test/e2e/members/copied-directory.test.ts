@@ -5,7 +5,7 @@ import { BunDisk } from "../../../src/env/disk/bun-disk.ts";
 import { Prng } from "../../../src/env/prng.ts";
 import type { NodeId } from "../../../src/raft/types.ts";
 import { BootMemory } from "../../../src/replica/boots/boot-memory.ts";
-import { Cluster } from "../cluster.ts";
+import { Cluster, steadyTimings } from "../cluster.ts";
 import { freePorts } from "../ports.ts";
 import { cleanUp } from "../processes.ts";
 import { startProxied } from "../proxied-cluster.ts";
@@ -18,6 +18,8 @@ import { hangMs, until } from "../wait.ts";
 afterAll(cleanUp);
 
 const timings = { heartbeat: "20ms", electionMin: "150ms", electionMax: "300ms" };
+/** Longer than the two election timeouts of `steadyTimings` after which a silent original gives way to its copy. */
+const beyondSilenceMs = 10_000;
 /** The admission of a start is logged only at this level. */
 const logLevel = "debug";
 const numbers = Array.from({ length: 30 }, (_, at) => at);
@@ -149,8 +151,7 @@ test("a copy of a directory waits while the original node answers, and is refuse
 });
 
 test("a complete copy does not take the place of a running original, whether leader or follower", async () => {
-  // With the short timings, a busy machine could cause an election.
-  await using cluster = await Cluster.start({ logLevel });
+  await using cluster = await Cluster.start({ logLevel, timings: steadyTimings });
   await putAll(cluster, "key");
   await cluster.awaitEqual();
   const leader = await cluster.awaitLeader();
@@ -165,7 +166,7 @@ test("a complete copy does not take the place of a running original, whether lea
       hangMs,
       () => second.log,
     );
-    await Bun.sleep(4000);
+    await Bun.sleep(beyondSilenceMs);
     expect(second.isRunning).toBe(true);
     expect(cluster.logOf(index)).not.toContain("The cluster looks for this node");
     await second.kill9();
@@ -181,7 +182,7 @@ test("a complete copy does not take the place of a running original, whether lea
 });
 
 test("a complete copy waits at a member that has lost its link to the original, while the third member hears it", async () => {
-  await using cluster = new Cluster({ logLevel });
+  await using cluster = new Cluster({ logLevel, timings: steadyTimings });
   const proxies = await startProxied(cluster, new Prng(1));
   await putAll(cluster, "before");
   const leader = await cluster.awaitLeader();
@@ -192,7 +193,7 @@ test("a complete copy waits at a member that has lost its link to the original, 
   await until("the copy waits", () => second.log.includes("this process waits"));
   proxies.rows[leader]![cutOff]!.close();
   proxies.rows[cutOff]![leader]!.close();
-  await Bun.sleep(2000);
+  await Bun.sleep(beyondSilenceMs);
   expect(cluster.logOf(cutOff)).not.toContain("admitted start 2");
   await putAll(cluster, "key");
   await second.kill9();

@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { Cluster } from "../cluster.ts";
+import { Cluster, steadyTimings } from "../cluster.ts";
 import { freePorts } from "../ports.ts";
 import { cleanUp, temporaryDirectory } from "../processes.ts";
 import { ServerProcess } from "../server-process.ts";
@@ -14,7 +14,7 @@ const value = "v".repeat(1000);
 let cluster: Cluster;
 
 beforeAll(async () => {
-  cluster = await Cluster.start({ limits: { memtableBytes: "256KiB" } });
+  cluster = await Cluster.start({ limits: { memtableBytes: "256KiB" }, timings: steadyTimings });
   const client = cluster.client();
   await Promise.all(keys.map((key) => client.put(key, value)));
 });

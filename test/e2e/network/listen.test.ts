@@ -11,7 +11,7 @@ import { ClientEnd } from "../../../src/rpc/client-end.ts";
 import { makeHello, noId } from "../../../src/rpc/hello.ts";
 import { method } from "../../../src/rpc/method.ts";
 import { encodeRequestHead } from "../../../src/rpc/request.ts";
-import { Cluster } from "../cluster.ts";
+import { Cluster, steadyTimings } from "../cluster.ts";
 import { atEnd, cleanUp } from "../processes.ts";
 import { FrameProxy } from "../proxy.ts";
 import { until } from "../wait.ts";
@@ -23,7 +23,7 @@ let cluster: Cluster;
 const proxies: FrameProxy[] = [];
 
 beforeAll(async () => {
-  cluster = new Cluster();
+  cluster = new Cluster({ timings: steadyTimings });
   const prng = new Prng(1);
   for (const port of cluster.ports) proxies.push(new FrameProxy(port, prng.fork()));
   atEnd(() => {

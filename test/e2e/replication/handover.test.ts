@@ -1,5 +1,5 @@
 import { afterAll, expect, test } from "bun:test";
-import { Cluster } from "../cluster.ts";
+import { Cluster, steadyTimings } from "../cluster.ts";
 import { cleanUp } from "../processes.ts";
 import { until } from "../wait.ts";
 import { Workload } from "../workload.ts";
@@ -23,7 +23,7 @@ test("a leader that stops under load transfers its leadership", async () => {
 });
 
 test("no write fails while one leader after the other stops", async () => {
-  await using cluster = await Cluster.start();
+  await using cluster = await Cluster.start({ timings: steadyTimings });
   const workload = await loadOn(cluster);
   for (let round = 0; round < rounds; round++) {
     const leader = await cluster.awaitLeader();
@@ -38,7 +38,7 @@ test("no write fails while one leader after the other stops", async () => {
 });
 
 test("after kill -9 of the leader, writes succeed again", async () => {
-  await using cluster = await Cluster.start();
+  await using cluster = await Cluster.start({ timings: steadyTimings });
   const workload = await loadOn(cluster);
   for (let round = 0; round < rounds; round++) {
     const leader = await cluster.awaitLeader();

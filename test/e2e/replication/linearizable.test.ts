@@ -1,6 +1,6 @@
 import { afterAll, expect, test } from "bun:test";
 import { Prng } from "../../../src/env/prng.ts";
-import { Cluster } from "../cluster.ts";
+import { Cluster, steadyTimings } from "../cluster.ts";
 import { DirectReads } from "../direct-reads.ts";
 import { cleanUp } from "../processes.ts";
 import { startProxied } from "../proxied-cluster.ts";
@@ -63,7 +63,7 @@ async function sleepThroughWrites(
 
 test("reads stay linearizable when a leader can reach its client but not its peers", async () => {
   // Both followers are suspended, and the leader runs.
-  await using cluster = await Cluster.start();
+  await using cluster = await Cluster.start({ timings: steadyTimings });
   const client = cluster.client({ timeoutMs: 20_000 });
   await client.put("register", "old");
   const leader = await cluster.awaitLeader();

@@ -1,10 +1,11 @@
 import { afterAll, expect, test } from "bun:test";
 import { rmSync } from "node:fs";
 import { Prng } from "../../../src/env/prng.ts";
-import { Cluster } from "../cluster.ts";
+import { Cluster, steadyTimings } from "../cluster.ts";
 import { expectEqualStates } from "../node-states.ts";
 import { cleanUp } from "../processes.ts";
 import { startProxied } from "../proxied-cluster.ts";
+import type { FrameProxy } from "../proxy.ts";
 import { type Puts, putMany } from "../put-many.ts";
 import { smallLimits } from "../small-limits.ts";
 import { until } from "../wait.ts";
@@ -89,19 +90,16 @@ test("a transfer that kill -9 interrupts twice starts again, and completes", asy
   await putOverTheTail(cluster, largeState);
   const workload = new Workload([0, 1, 2, 3].map(() => cluster.client({ timeoutMs: 20_000 })));
   workload.slowDown();
-  // These proxies carry the pieces of the snapshot, so their delays make the transfer slow.
-  for (const proxy of proxies.rows[away]!)
-    if (proxy !== undefined)
-      proxy.weather = { lossPercent: 0, delayPercent: 100, delayMsMin: 30, delayMsMax: 40 };
   for (let fetches = 1; fetches <= 2; fetches++) {
+    const frozen = freezeInTransfer(proxies.rows[away]!);
     await restartUntilFetch(cluster, away);
-    await Bun.sleep(1_000);
+    const proxy = await frozen;
     await cluster.kill9(away);
+    proxy.isFrozen = false;
     expect(countOf(cluster, away, fetchEnds)).toBe(0);
   }
   await restartUntilFetch(cluster, away);
   await workload.speedUp();
-  for (const proxy of proxies.all) proxy.weather = undefined;
   await awaitFetched(cluster, away, 1);
   await workload.stop();
   await workload.check(cluster.client());
@@ -111,23 +109,18 @@ test("a transfer that kill -9 interrupts twice starts again, and completes", asy
 }, 300_000);
 
 test("when the source of a transfer freezes, the transfer starts again from the new leader", async () => {
-  await using cluster = new Cluster({ limits: largeLimits });
+  await using cluster = new Cluster({ limits: largeLimits, timings: steadyTimings });
   const proxies = await startProxied(cluster, new Prng(1));
   const away = ((await cluster.awaitLeader()) + 1) % 3;
   await cluster.stop(away);
   await putOverTheTail(cluster, largeState);
-  for (const proxy of proxies.rows[away]!)
-    if (proxy !== undefined)
-      proxy.weather = { lossPercent: 0, delayPercent: 100, delayMsMin: 60, delayMsMax: 80 };
   const ids = (await cluster.status()).map(({ nodeId }) => nodeId);
+  const frozen = freezeInTransfer(proxies.rows[away]!);
   cluster.restart(away);
-  const source = await until("a transfer begins", () => {
-    const from = /Fetching the state after entry .* from (\w+)/.exec(cluster.logOf(away))?.[1];
-    return from !== undefined && ids.indexOf(from);
-  });
+  const toSource = await frozen;
+  const source = proxies.rows[away]!.indexOf(toSource);
   const other = 3 - away - source;
   cluster.pause(source);
-  for (const proxy of proxies.rows[away]!) if (proxy !== undefined) proxy.weather = undefined;
   await until(
     "a transfer from the new leader begins",
     () => countOf(cluster, away, fetchBegins) >= 2,
@@ -138,6 +131,7 @@ test("when the source of a transfer freezes, the transfer starts again from the 
   expect(cluster.logOf(away)).toMatch(new RegExp(`Fetching the state after entry .* from ${ids[other]}`));
   await awaitFetched(cluster, away, 1);
   cluster.resume(source);
+  toSource.isFrozen = false;
   await expectEqualStates(cluster, [0, 1, 2]);
 });
 
@@ -149,6 +143,21 @@ async function putOverTheTail(cluster: Cluster, puts: Puts): Promise<void> {
   await until("logs without their front", async () =>
     (await cluster.status()).every(({ reachable, firstIndex }) => !reachable || firstIndex! > before + 1),
   );
+}
+
+/** Freezes the first of these proxies that has carried a sixth of the large state, so that the transfer cannot end. */
+function freezeInTransfer(row: readonly (FrameProxy | undefined)[]): Promise<FrameProxy> {
+  const proxies = row.filter((proxy) => proxy !== undefined);
+  for (const proxy of proxies) {
+    let bytes = 0;
+    proxy.onFrame = ({ length }) => {
+      bytes += length;
+      if (bytes < 2_000_000) return;
+      proxy.isFrozen = true;
+      for (const each of proxies) each.onFrame = undefined;
+    };
+  }
+  return until("a part of the state is transferred", () => proxies.find(({ isFrozen }) => isFrozen));
 }
 
 /** Starts a node, and waits until it begins a transfer. After an election, one process may begin several. */

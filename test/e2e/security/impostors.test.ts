@@ -13,7 +13,7 @@ import { ClientEnd } from "../../../src/rpc/client-end.ts";
 import { frameKind } from "../../../src/rpc/frame.ts";
 import { makeHello, noId } from "../../../src/rpc/hello.ts";
 import { method } from "../../../src/rpc/method.ts";
-import { Cluster } from "../cluster.ts";
+import { Cluster, steadyTimings } from "../cluster.ts";
 import { cleanUp } from "../processes.ts";
 import { frame, Stranger } from "../stranger.ts";
 import { hangMs, until } from "../wait.ts";
@@ -29,7 +29,7 @@ let ids: NodeId[];
 let clusterId: string;
 async function startAnew(): Promise<void> {
   await cluster?.[Symbol.asyncDispose]();
-  cluster = await Cluster.start();
+  cluster = await Cluster.start({ timings: steadyTimings });
   const nodes = await cluster.status();
   ids = nodes.map(({ nodeId }) => nodeId as NodeId);
   clusterId = nodes[0]!.clusterId!;
