@@ -8,7 +8,7 @@ import { alice, withUsers } from "./client-stage.ts";
 // revisions. The model is the list of what each revision has written, as a watch from the start delivers it; who wrote it
 // comes from the writers' own answers.
 
-const seeds = process.env["SEED"] ? [Number(process.env["SEED"])] : [...Array(repetitions(4, 40)).keys()];
+const seeds = process.env["SEED"] ? [Number(process.env["SEED"])] : [...Array(repetitions(4, 40, 1)).keys()];
 const long = "x".repeat(3000);
 
 test.each(seeds)("history --prefix and undo agree with the model; seed %d", (seed) =>

@@ -9,7 +9,7 @@ import { Program } from "./stage.ts";
 
 const ttlMs = 2000;
 
-test.each(seeds(repetitions(3, 100)))("registrations outlast all faults, seed %d", async (seed) => {
+test.each(seeds(repetitions(3, 100, 1)))("registrations outlast all faults, seed %d", async (seed) => {
   const [world, random] = [new World(3, seed), new Prng(seed)];
   world.start();
   const admin = world.client();

@@ -210,7 +210,7 @@ function drawOptions(prng: Prng, revision: number): WatchOptions {
 }
 
 test("watchers get the events of the model through pauses, compactions and state transfers", () => {
-  eachSeed(repetitions(6, 12), (prng) => {
+  eachSeed(repetitions(6, 12, 2), (prng) => {
     const scene = new Scene();
     const { watches, clock, leader } = scene;
     clock.lookMs = prng.pick([0.01, 0.3]);
