@@ -52,7 +52,7 @@ export function LocksPage({ status }: { status: Status | undefined }) {
         <Table
           rows={locks.data?.locks}
           idOf={(lock) => keyIn(lock, "name")}
-          empty="Nobody holds a lock. Try: kvraft lock backup -- sleep 60"
+          empty="Nobody holds a lock. Try: kvraft lock locks/backup -- sleep 60"
           columns={{
             Lock: (lock) => <b class="code">{keyIn(lock, "name")}</b>,
             Holder: ({ holder }) => (

@@ -41,6 +41,12 @@ export interface TimedOptions extends CallOptions {
   readonly timeoutMs: number;
 }
 
+/** What a call needs of its client in order to wait: its lifetime, and its default time limit in ms. */
+export interface CallContext {
+  readonly scope: Scope;
+  readonly timeoutMs: number;
+}
+
 /** Returns the time limit of a call, in ms. Throws TypeError when `timeoutMs` is not a number above 0. */
 export function timeoutOf({ timeoutMs }: CallOptions, defaultMs: number): number {
   return timeoutMs === undefined ? defaultMs : checkTimeout(timeoutMs);

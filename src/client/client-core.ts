@@ -1,7 +1,7 @@
 /** The parts that all calls of one client share: its connections, its search for the leader, and its queues. */
 
 import { nanoid } from "nanoid";
-import type { Address } from "../address/address.ts";
+import { type Address, formatAddress } from "../address/address.ts";
 import { defaultTimeoutMs } from "../config/config.ts";
 import { realClientEnv } from "../env/client-env.ts";
 import { Scope } from "../env/tasks/scope.ts";
@@ -18,6 +18,7 @@ import { configuredTimeoutOf, newClientEnd } from "./client-ends.ts";
 import { attemptTimeoutMs, olderClusterMs } from "./client-limits.ts";
 import type { ClientEnv, KVClientOptions } from "./client-options.ts";
 import { credentialsOf } from "./client-tls.ts";
+import { openChannels, publishConnection } from "./diagnostics.ts";
 import { KVError } from "./kv-error.ts";
 import { LeaderCalls } from "./leader/leader-calls.ts";
 import { LeaderSearch } from "./leader/leader-search.ts";
@@ -61,6 +62,8 @@ export class ClientCore {
     // Clients share no connection: it has one login, and either client would close it for both.
     const ends = checkEnds(given).map((end) => (end.isUsed ? end.twin() : end));
     const env = options.env ?? realClientEnv();
+    // The command and the servers bring their own `env`.
+    if (options.env === undefined) openChannels();
     const credentials =
       options.tls === undefined
         ? ends.find((end) => end.credentials)?.credentials
@@ -78,6 +81,8 @@ export class ClientCore {
     for (const end of ends) this.#adopt(end);
     this.search = new LeaderSearch(ends, attemptMs, (address) => this.endOf(address), options.pinned);
     this.search.guessesServers = options.guessesServers === true;
+    this.search.onLeader = ({ address }) =>
+      publishConnection({ type: "leader", address: formatAddress(address) });
     this.search.failsFast = options.failFast ?? false;
     const { clock, newName = nanoid } = this.env;
     this.newName = () => newName();
@@ -166,6 +171,11 @@ export class ClientCore {
 
   /** Sets up a connection to accept only servers of this client's cluster, and to log in if the client has credentials. */
   #adopt(end: ClientEnd): void {
+    const address = formatAddress(end.address);
+    end.onChange = (reason) =>
+      publishConnection(
+        reason === undefined ? { type: "connected", address } : { type: "disconnected", address, reason },
+      );
     end.expectCluster(this.cluster);
     end.gate = this.credentials && new ConnectionLogin(end, this.credentials, this.env.clock);
   }

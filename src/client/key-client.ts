@@ -1,5 +1,5 @@
 import { adminCalls } from "../api/admin-calls.ts";
-import type { Bytes } from "../lib/bytes.ts";
+import { type Bytes, fromUtf8 } from "../lib/bytes.ts";
 import type { ByteReader } from "../lib/codec.ts";
 import { messageOf } from "../lib/error.ts";
 import type { AnswerHead } from "../rpc/reply.ts";
@@ -17,6 +17,8 @@ import {
   type WriteOptions,
 } from "./call-options.ts";
 import type { ClientCore } from "./client-core.ts";
+import type { CollectionEntry } from "./collection/collection-entry.ts";
+import { traced } from "./diagnostics.ts";
 import { jsonOf, parseJson } from "./json-values.ts";
 import { KVError, withKey } from "./kv-error.ts";
 import { type ChangesOptions, changesOf, type RevisionChanges } from "./reads/changes.ts";
@@ -35,11 +37,18 @@ import {
   type ScannedRecord,
 } from "./reads/scanned-record.ts";
 import type { Stale, StaleOptions } from "./reads/stale-read.ts";
+import type { SendChange } from "./writes/change.ts";
 import { type BatchChange, CompoundWrites, readRevision, transactionOf } from "./writes/compound-writes.ts";
 import { runWithLifetime } from "./writes/default-lifetime.ts";
 import { readKept, readRecord, readText } from "./writes/kept-value.ts";
 import { type DeleteRangeOptions, deleteRange } from "./writes/range-deletion.ts";
-import { exactText, type NextValue, ReadThenWrite } from "./writes/read-then-write.ts";
+import {
+  exactText,
+  type Modified,
+  type Modifier,
+  type NextValue,
+  ReadThenWrite,
+} from "./writes/read-then-write.ts";
 import { NewTransaction } from "./writes/transaction-builder.ts";
 
 /** The base class of `KVClient`, with the methods that read and write keys. See `KVClient` for their guarantees. */
@@ -320,12 +329,43 @@ export class KeyClient {
   }
 
   /**
+   * Atomically replaces a key's value with `next(value)`, and never deletes the key: if `next` returns undefined, nothing
+   * is written. Resolves with the entry as it is afterwards, or with undefined if the key does not exist.
+   *
+   * `next` gets the value as text, or undefined for a missing key. When another program changes the key meanwhile, `next`
+   * runs again, until the time limit has passed. If `next` throws, nothing is changed, and the call rejects with that error.
+   * The key keeps its time to live and its lease; if it has neither, it gets those of `options`. Rejects as `put` does, or
+   * with `NotText`.
+   *
+   * @example
+   * await client.modify("stock", (count) => (Number(count) > 0 ? `${Number(count) - 1}` : undefined));
+   */
+  async modify(
+    key: GivenBytes,
+    next: Modifier<string>,
+    options: PutOptions = {},
+  ): Promise<CollectionEntry<string> | undefined> {
+    const kept = keyOf(key);
+    const nextText: NextValue<Bytes> = (value) => next(value && exactText(value, "modify"));
+    // `modifyBytes` refuses a `next` that is no function.
+    const entry = await this.modifyBytes(kept, typeof next === "function" ? nextText : next, options);
+    return entry && { key: fromUtf8(kept), value: fromUtf8(entry.value), revision: entry.revision };
+  }
+
+  /** @internal */
+  modifyBytes(key: GivenBytes, next: NextValue<Bytes>, options: PutOptions): Promise<Modified | undefined> {
+    return refusalOf("modify", options, optionsOf.put) ?? this.#readThenWrite.modify(key, next, options);
+  }
+
+  /**
+   * **Deletes the key if `next` returns undefined, also by a bare `return`. Prefer `modify`, which never deletes.**
+   *
    * Atomically replaces a key's value with `next(value)`. Resolves with the revision of the write. `next` gets the value
    * as text. A value that is not UTF-8 text is refused with the code `NotText`: use `updateBytes` for it. The key keeps
    * its time to live and its lease; if it has neither, it gets those of `options`.
    *
    * When another program changes the key meanwhile, the client calls `next` again with the newer value, until the time
-   * limit has passed. `next` gets undefined when the key does not exist. If `next` returns undefined, the key is deleted.
+   * limit has passed. `next` gets undefined when the key does not exist.
    * If `next` throws, nothing is changed and `update` rejects with that error. Other failures are those of `put`.
    *
    * @example
@@ -337,7 +377,7 @@ export class KeyClient {
     );
   }
 
-  /** Does the same as `update`, but `next` gets the value as bytes. */
+  /** **Deletes the key if `next` returns undefined.** Does the same as `update`, but `next` gets the value as bytes. */
   updateBytes(key: GivenBytes, next: NextValue<Bytes>, options: PutOptions = {}): Promise<number> {
     return (
       refusalOf("update", options, optionsOf.put) ??
@@ -362,7 +402,8 @@ export class KeyClient {
    */
   transaction(options: PutOptions = {}): NewTransaction {
     checkOptions("make the transaction", options, optionsOf.put);
-    return new NewTransaction(this.#core.send, options);
+    const send: SendChange = (...given) => traced("transaction", undefined, () => this.#core.send(...given));
+    return new NewTransaction(send, options);
   }
 
   /**

@@ -19,6 +19,7 @@ import { judgeUpgrade, type UpgradeStatus } from "../api/upgrade.ts";
 import { processVariables } from "../env/client-env.ts";
 import type { ListedLease } from "../kv/lease/lease-read.ts";
 import type { LoadRates } from "../kv/reports/activity-report.ts";
+import { recognizeCopies } from "../lib/copies.ts";
 import { ClientEnd } from "../rpc/client-end.ts";
 import { noId } from "../rpc/hello.ts";
 import { method } from "../rpc/method.ts";
@@ -27,6 +28,7 @@ import type { GivenLease, GivenLifetime } from "./arguments/given-lifetime.ts";
 import { checkWhole } from "./arguments/given-numbers.ts";
 import { checkAddress, type GivenServers } from "./arguments/given-options.ts";
 import { type GivenRange, isRange } from "./arguments/given-range.ts";
+import { checkPrefix } from "./arguments/open-prefix.ts";
 import { checkOptions, optionsOf } from "./arguments/unknown-options.ts";
 import type { CallOptions, HeldLock, PutOptions, WriteOptions } from "./call-options.ts";
 import { ClientCore } from "./client-core.ts";
@@ -50,16 +52,19 @@ import { measureUsage, type Space, type Usage, type UsageOptions } from "./clust
 import { Collection } from "./collection/collection.ts";
 import type { StandardSchema } from "./collection/schema.ts";
 import { getClientEnds } from "./configured-ends.ts";
+import { traceMethods } from "./diagnostics.ts";
 import { KeyClient } from "./key-client.ts";
 import { hasCode, KVError } from "./kv-error.ts";
-import type { Lease } from "./lease/lease.ts";
+import { Lease } from "./lease/lease.ts";
 import { type GrantOptions, type LeaseOptions, Leases } from "./lease/leases.ts";
 import { OwnLeases } from "./lease/own-leases.ts";
 import { Acquisition, type LockOptions } from "./lock/acquisition.ts";
 import { Leadership, type Lock } from "./lock/lock.ts";
 import { LockQueue, type QueueClient } from "./lock/lock-queue.ts";
 import { SpareKeys } from "./lock/spare-keys.ts";
+import { runWithLock } from "./lock/with-lock.ts";
 import { type KeySpace, Namespace } from "./namespace.ts";
+import { checkListener } from "./notify.ts";
 import {
   type CountOptions,
   type RangeOptions,
@@ -72,7 +77,7 @@ import type { Scan } from "./reads/scan.ts";
 import type { FoundRecord, KeyVersion, ScannedRecord } from "./reads/scanned-record.ts";
 import { SnapshotStream } from "./reads/snapshot-stream.ts";
 import type { Stale, StaleOptions } from "./reads/stale-read.ts";
-import type { RegisterOptions, Registration } from "./registration/registration.ts";
+import { type RegisterOptions, Registration } from "./registration/registration.ts";
 import { Registrations } from "./registration/registrations.ts";
 import type { KeyRecord } from "./remaining-time.ts";
 import { Auth, type Token } from "./users/client-auth.ts";
@@ -88,7 +93,7 @@ import { type Comparable, type Comparison, compare } from "./writes/comparisons.
 import { type BatchChange, valueBytes } from "./writes/compound-writes.ts";
 import type { Operation } from "./writes/operation.ts";
 import { type FoundRange, operations, type Previous } from "./writes/operations.ts";
-import type { NextValue } from "./writes/read-then-write.ts";
+import type { Modifier, NextValue } from "./writes/read-then-write.ts";
 import type {
   CompleteTransaction,
   ConditionalTransaction,
@@ -122,10 +127,11 @@ export type {
 export type {
   CollectionCache,
   CollectionCacheOptions,
-  CollectionEntry,
   CollectionEvent,
   CollectionUpdate,
 } from "./collection/collection-cache.ts";
+export type { CollectionEntry } from "./collection/collection-entry.ts";
+export type { ConnectionEvent, TracedCall } from "./diagnostics.ts";
 export type { KVErrorCode, Outcome, ValueIssue } from "./kv-error.ts";
 export type { ChangedKey, ChangesOptions, RevisionChanges } from "./reads/changes.ts";
 export type { AuthStatus, Role, RolePermission, User } from "./users/user-list.ts";
@@ -172,6 +178,7 @@ export type {
   MemberList,
   MemberReference,
   MemberStatus,
+  Modifier,
   Namespace,
   NewTransaction,
   NextValue,
@@ -297,6 +304,24 @@ export class KVClient extends KeyClient implements KeySpace {
   /** `scan` and `watch` for the client's own use, with options that were checked for another call. */
   readonly #reader: QueueClient;
 
+  static {
+    recognizeCopies(KVClient, "KVClient");
+    // The other calls make one of these, or are traced where they send their requests.
+    const ofKeys = `get getBytes getRecord getStale put delete expire persist putIfAbsent compareAndSet
+      putIfRevision increment rename modifyBytes update updateBytes`;
+    traceMethods(KeyClient, "", "getMany count batch deleteRange compact revisionBefore", ofKeys);
+    const others = `cache lease status scrub activity usage finalizeUpgrade allowFormation members changeMembers
+      transferLeadership snapshot`;
+    traceMethods(KVClient, "", others, "register lock elect leaderOf");
+    traceMethods(Lease, "lease.", "revoke");
+    traceMethods(Registration, "registration.", "update release");
+    traceMethods(Leases, "leases.", "grant renew revoke show");
+    traceMethods(Users, "users.", "add setPassword delete grant revoke list show");
+    traceMethods(Roles, "roles.", "add delete grant revoke list show");
+    traceMethods(Auth, "auth.", "enable disable status login");
+    traceMethods(StandbyControl, "standby.", "plan promote abort detach verify");
+  }
+
   constructor(ends: readonly ClientEnd[], options: KVClientOptions) {
     const core = new ClientCore(ends, options);
     super(core);
@@ -327,7 +352,8 @@ export class KVClient extends KeyClient implements KeySpace {
    * await client.namespace("app/").put("a", "1"); // writes app/a
    */
   namespace(prefix: GivenBytes): Namespace {
-    return new Namespace(this, prefix, this.#core.scope);
+    checkPrefix(prefix);
+    return new Namespace(this, prefix, this.#core);
   }
 
   /**
@@ -384,14 +410,15 @@ export class KVClient extends KeyClient implements KeySpace {
 
   /**
    * Loads a range into a map in memory, which follows the cluster through outages and compactions until it is closed.
-   * Rejects as `get` does, and with `ErrTooLarge` if the keys take more than `maxBytes`.
+   * Rejects as `get` does, and with `ErrTooLarge` if the keys take more than `maxBytes`. With `stale`, it also opens while
+   * the cluster has no leader.
    *
    * @example
    * const settings = await client.cache({ prefix: "settings/" });
    * settings.onChange(() => console.log(settings.get("settings/colour")));
    */
   cache(options: CacheOptions = {}): Promise<KeyCache> {
-    return KeyCache.open(this.#reader, this.#core.scope, options);
+    return KeyCache.open(this.#reader, this.#core, options);
   }
 
   /**
@@ -425,13 +452,14 @@ export class KVClient extends KeyClient implements KeySpace {
   /**
    * Acquires the lock `name`. The lock is not reentrant. Waiters get it in the order in which their requests reached the
    * servers. To join the queue, the call writes a key with the prefix `name + "/"`. This write can fail like `put`.
-   * The key's value names this process: `{"host":"web1","pid":123}`.
+   * The key's value names this process: `{"host":"web1","pid":123}`. Keep locks below a prefix of their own, such as
+   * `locks/`, because scans and caches of your data would find these keys.
    *
    * While another holder has the lock, a queued call keeps waiting, even if the cluster is down. It rejects with `Locked`
    * after `waitMs`, and with `Aborted` if `signal` is aborted. `signal` does not release an acquired lock.
    *
    * @example
-   * const lock = await client.lock("report");
+   * const lock = await client.lock("locks/report");
    * try {
    *   await client.put("result", await compute(lock.signal), { whileHeld: lock });
    * } finally {
@@ -440,6 +468,24 @@ export class KVClient extends KeyClient implements KeySpace {
    */
   lock(name: GivenBytes, options: LockOptions = {}): Promise<Lock> {
     return this.#acquire(name, this.#core.env.holder?.() ?? "", options);
+  }
+
+  /**
+   * Acquires the lock `name` as `lock` does, runs `work`, and releases the lock, also if `work` throws. Resolves with the
+   * result of `work`. If the lock was lost meanwhile, rejects with the code `LockLost` and the outcome `unknown`.
+   *
+   * `signal` and `timeoutMs` limit the wait for the lock. They do not stop `work`, which should watch `lock.signal`.
+   *
+   * @example
+   * await client.withLock("locks/report", (lock) => client.put("report", "done", { whileHeld: lock }));
+   */
+  async withLock<Result>(
+    name: GivenBytes,
+    work: (lock: Lock) => Result | PromiseLike<Result>,
+    options: LockOptions = {},
+  ): Promise<Result> {
+    checkListener("the work of withLock", work);
+    return runWithLock(this.#core, this.#ownLeases, await this.lock(name, options), work, options);
   }
 
   /**

@@ -1,6 +1,7 @@
 import type { DecidedStatus, Status } from "../kv/result-status.ts";
 import { leaseKeysMax, leasesMax, visitedKeysMax, wideLeaseKeysMax } from "../kv/state-limits.ts";
 import { type Bytes, fromUtf8 } from "../lib/bytes.ts";
+import { recognizeCopies } from "../lib/copies.ts";
 
 /**
  * The effect of a failed call on the data:
@@ -45,11 +46,11 @@ export interface ValueIssue {
  * - `Closed`: the client was closed
  * - `Unreachable`: no server answered a stale read, or with `failFast` nothing listens on any port
  * - `ErrStale`: servers answered a stale read, but the state of each was too old or had an unknown age
- * - `NotText`: `update` found a value that is not UTF-8 text; use `updateBytes` instead
+ * - `NotText`: `modify` or `update` found a value that is not UTF-8 text; use `updateBytes` instead
  * - `NotJson`: `getJson` or a collection found a value that is not JSON
  * - `NotValid`: a value does not match the schema of its collection; `issues` says where and why
  * - `Locked`: another program still held the lock after `waitMs`
- * - `LockLost`: the lock passed as `whileHeld` is not held any more
+ * - `LockLost`: the lock passed as `whileHeld` is not held any more, or that of `withLock` was lost while its function ran
  * - `LeaseLost`, `Released`: the abort reason of the signals `lease.lost` and `lock.signal`; `Released` is also the
  *   error of updating a released registration
  * - `Damaged`: the checksum of a snapshot is wrong
@@ -68,6 +69,10 @@ export class KVError extends Error {
   declare readonly revision?: number;
   /** Only with the code `ErrResultGone`: whether the conditions were true. Servers below feature level 5 do not know it. */
   declare readonly isTrue?: boolean;
+
+  static {
+    recognizeCopies(KVError, "KVError");
+  }
 
   constructor(outcome: Outcome, code: KVErrorCode, message: string, oldestRevision?: number) {
     super(message);

@@ -1,9 +1,10 @@
-import type { Scope } from "../env/tasks/scope.ts";
 import { type Bytes, concatBytes, fromUtf8 } from "../lib/bytes.ts";
 import type { GivenBytes } from "./arguments/given-bytes.ts";
 import { type GivenRange, keyOf, rangeOf, rangeToDelete } from "./arguments/given-range.ts";
-import type { CallOptions, PutOptions, WriteOptions } from "./call-options.ts";
+import { checkPrefix } from "./arguments/open-prefix.ts";
+import type { CallContext, CallOptions, PutOptions, WriteOptions } from "./call-options.ts";
 import { Collection } from "./collection/collection.ts";
+import type { CollectionEntry } from "./collection/collection-entry.ts";
 import type { StandardSchema } from "./collection/schema.ts";
 import type { KeyClient } from "./key-client.ts";
 import type { Lease } from "./lease/lease.ts";
@@ -30,11 +31,14 @@ import { WatchEvent, type WatchUpdate } from "./watch/watch-event.ts";
 import { type FollowOptions, selectionOf, type WatchOptions } from "./watch/watch-options.ts";
 import type { BatchChange } from "./writes/compound-writes.ts";
 import type { DeleteRangeOptions } from "./writes/range-deletion.ts";
-import type { NextValue } from "./writes/read-then-write.ts";
+import type { Modified, Modifier, NextValue } from "./writes/read-then-write.ts";
 import { NewTransaction } from "./writes/transaction-builder.ts";
 
 type WholeClient = KeyClient &
-  Pick<Namespace, "watch" | "follow" | "lease" | "lock" | "elect" | "leaderOf" | "observe" | "register">;
+  Pick<
+    Namespace,
+    "watch" | "follow" | "lease" | "lock" | "withLock" | "elect" | "leaderOf" | "observe" | "register"
+  >;
 
 /** The calls that `KVClient` and `Namespace` share. A function that takes this type works with both. */
 export interface KeySpace extends Pick<Namespace, keyof Namespace> {}
@@ -46,24 +50,25 @@ export interface KeySpace extends Pick<Namespace, keyof Namespace> {}
 export class Namespace implements Omit<KeyClient, "compact" | "revisionBefore"> {
   readonly #client: WholeClient;
   readonly #prefix: Bytes;
-  readonly #scope: Scope;
+  readonly #context: CallContext;
 
-  constructor(client: WholeClient, prefix: GivenBytes, scope: Scope) {
-    this.#scope = scope;
+  constructor(client: WholeClient, prefix: GivenBytes, context: CallContext) {
+    this.#context = context;
     this.#client = client;
     this.#prefix = keyOf(prefix);
   }
 
   /** Returns a namespace within this one. */
   namespace(prefix: GivenBytes): Namespace {
-    return new Namespace(this.#client, this.#key(prefix), this.#scope);
+    checkPrefix(prefix);
+    return new Namespace(this.#client, this.#key(prefix), this.#context);
   }
 
   collection<Value = unknown, Input = Value>(
     prefix: string,
     schema?: StandardSchema<Input, Value>,
   ): Collection<Value, Input> {
-    return new Collection(this, this.#scope.clock, prefix, schema, fromUtf8(this.#prefix));
+    return new Collection(this, this.#context.scope.clock, prefix, schema, fromUtf8(this.#prefix));
   }
 
   async get(key: GivenBytes, options: ReadOptions = {}): Promise<string | undefined> {
@@ -136,6 +141,26 @@ export class Namespace implements Omit<KeyClient, "compact" | "revisionBefore"> 
     return this.#client.rename(this.#key(from), this.#key(to), options);
   }
 
+  async modify(
+    key: GivenBytes,
+    next: Modifier<string>,
+    options: PutOptions = {},
+  ): Promise<CollectionEntry<string> | undefined> {
+    const own = keyOf(key);
+    const entry = await this.#client.modify(this.#key(own), next, options);
+    return entry && { ...entry, key: fromUtf8(own) };
+  }
+
+  /** @internal */
+  async modifyBytes(
+    key: GivenBytes,
+    next: NextValue<Bytes>,
+    options: PutOptions,
+  ): Promise<Modified | undefined> {
+    return this.#client.modifyBytes(this.#key(key), next, options);
+  }
+
+  /** **Deletes the key if `next` returns undefined, also by a bare `return`. Prefer `modify`, which never deletes.** */
   async update(key: GivenBytes, next: NextValue, options: PutOptions = {}): Promise<number> {
     return this.#client.update(this.#key(key), next, options);
   }
@@ -154,6 +179,14 @@ export class Namespace implements Omit<KeyClient, "compact" | "revisionBefore"> 
 
   async lock(name: GivenBytes, options: LockOptions = {}): Promise<Lock> {
     return this.#client.lock(this.#name(name), options);
+  }
+
+  async withLock<Result>(
+    name: GivenBytes,
+    work: (lock: Lock) => Result | PromiseLike<Result>,
+    options: LockOptions = {},
+  ): Promise<Result> {
+    return this.#client.withLock(this.#name(name), work, options);
   }
 
   async elect(name: GivenBytes, value: GivenBytes, options: LockOptions = {}): Promise<Leadership> {
@@ -242,7 +275,7 @@ export class Namespace implements Omit<KeyClient, "compact" | "revisionBefore"> 
   }
 
   cache(options: CacheOptions = {}): Promise<KeyCache> {
-    return KeyCache.open(this, this.#scope, options);
+    return KeyCache.open(this, this.#context, options);
   }
 
   async leaderOf(name: GivenBytes, options: CallOptions = {}): Promise<ScannedRecord | undefined> {

@@ -12,6 +12,8 @@ function atFirstUse<Module>(name: string): () => Module {
 }
 
 export const nodeCrypto = atFirstUse<typeof import("node:crypto")>("node:crypto");
+export const nodeDiagnostics =
+  atFirstUse<typeof import("node:diagnostics_channel")>("node:diagnostics_channel");
 export const nodeDns = atFirstUse<typeof import("node:dns")>("node:dns");
 export const nodeFs = atFirstUse<typeof import("node:fs")>("node:fs");
 export const nodeHttp2 = atFirstUse<typeof import("node:http2")>("node:http2");

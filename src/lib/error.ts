@@ -1,4 +1,5 @@
 import type { Advice, Dialect } from "./advice.ts";
+import { recognizeCopies } from "./copies.ts";
 
 /**
  * All kinds of failures that the environment can cause. Programs may rely on the codes. The messages are for people
@@ -69,6 +70,10 @@ const explanations = new WeakMap<Error, Explanation>();
 export class KvraftError extends Error {
   override readonly name = "KvraftError";
   readonly code: ErrorCode;
+
+  static {
+    recognizeCopies(KvraftError, "KvraftError");
+  }
 
   constructor(code: ErrorCode, message: string | Explanation, options?: ErrorOptions) {
     super(typeof message === "string" ? message : textOf(message), options);

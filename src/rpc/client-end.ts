@@ -85,6 +85,12 @@ export class ClientEnd {
   readonly address: Address;
   /** Called when the connection has become silent: several checks in a row have found no sign of life from the peer. */
   onSilent: () => void = () => {};
+  /**
+   * Called with undefined for each new connection, and with the reason for its end.
+   *
+   * @internal
+   */
+  onChange: (reason: string | undefined) => void = () => {};
   /** Delays requests until the connection has logged in. Undefined if the client does not log in. */
   gate: CallGate | undefined = undefined;
   #cluster: ExpectedCluster | undefined = undefined;
@@ -425,6 +431,7 @@ export class ClientEnd {
     this.#silence.reset();
     this.#sendWaiting(connection);
     if (this.#options.keepConnected !== undefined) this.#checkLater();
+    this.onChange(undefined);
     this.#options.onConnected?.(reply);
   }
 
@@ -458,6 +465,7 @@ export class ClientEnd {
     const text = `Lost the connection to ${this.#name}: ${why}`;
     for (const call of this.#calls.takeWhere(true))
       call.resolve(failure("lost", connection.link.hasTaken(call.offset), text));
+    this.onChange(why);
     this.#options.onLost?.(text, connection.isSilent);
   }
 
@@ -546,6 +554,7 @@ export class ClientEnd {
   #lost(connection: Connection<undefined>, closing: Closing): void {
     this.#connection = undefined;
     if (this.#closed !== undefined) {
+      this.onChange("the client has closed it");
       this.#closed.resolve();
       return;
     }

@@ -30,7 +30,10 @@ export const electCommand: Command = {
     "",
     ...lockStatuses,
   ].join("\n"),
-  examples: ["kvraft elect scheduler host1:8080 -- ./scheduler", "kvraft elect --observe scheduler"],
+  examples: [
+    "kvraft elect locks/scheduler host1:8080 -- ./scheduler",
+    "kvraft elect --observe locks/scheduler",
+  ],
   run: async (context, call) => {
     const { positionals, flags, settings, program = [] } = call;
     const name = nameIn(call, electCommand);

@@ -24,7 +24,10 @@ export const lockCommand: Command = {
     "",
     ...lockStatuses,
   ].join("\n"),
-  examples: ["kvraft lock migration -- ./migrate.sh", "kvraft lock nightly --wait 0 -- make report"],
+  examples: [
+    "kvraft lock locks/migration -- ./migrate.sh",
+    "kvraft lock locks/nightly --wait 0 -- make report",
+  ],
   run: async (context, call) => {
     const name = nameIn(call, lockCommand);
     return runUnderLock(context, call, lockCommand, (client, options) => client.lock(name, options));

@@ -87,7 +87,7 @@ const bounds = ["prefix", "start", "end"];
 const scan = [...read, ...bounds, "reverse", "limit", "keysOnly"];
 const stale = ["stale", "maxAgeMs"];
 const watch = [...call, ...bounds, "key", "previous", "progress", "onDelay", "types"];
-const cache = [...call, ...bounds, "maxBytes", "onDelay"];
+const cache = [...call, ...bounds, "maxBytes", "onDelay", "stale"];
 const cacheTraps = [
   trap(/^(max|limit|maxsize|bytesmax)$/, ["maxBytes"], "use maxBytes"),
   trap(/^(onchange|onupdate|listener)$/, [], "call onChange of the cache"),

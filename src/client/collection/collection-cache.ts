@@ -1,17 +1,12 @@
 import type { Clock } from "../../env/clock.ts";
 import { warn } from "../../env/warn.ts";
+import type { CallOptions } from "../call-options.ts";
 import { KVError } from "../kv-error.ts";
 import { checkListener, notify } from "../notify.ts";
 import { inspect, type ScannedRecord } from "../reads/scanned-record.ts";
 import type { CacheOptions, KeyCache } from "../watch/key-cache.ts";
 import type { WatchUpdate } from "../watch/watch-event.ts";
-
-/** A key of a collection, without the prefix, with its value and the revision of its last change. */
-export interface CollectionEntry<Value> {
-  readonly key: string;
-  readonly value: Value;
-  readonly revision: number;
-}
+import type { CollectionEntry } from "./collection-entry.ts";
 
 export interface CollectionCacheOptions extends CacheOptions {
   /** Called with the error, `NotValid` or `NotJson`, for each invalid value. Default: a warning of the process. */
@@ -117,6 +112,11 @@ export class CollectionCache<Value> implements ReadonlyMap<string, Value> {
     checkListener("the listener of onChange", listener);
     this.#listeners.add(listener);
     return () => void this.#listeners.delete(listener);
+  }
+
+  /** Resolves when the cache shows `revision` or a later one. See `KeyCache.waitFor`. */
+  waitFor(revision: number, options: CallOptions = {}): Promise<void> {
+    return this.#stored.waitFor(revision, options);
   }
 
   /** Stops following the cluster. The keys stay readable. */

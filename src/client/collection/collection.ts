@@ -16,7 +16,9 @@ import type { ScannedRecord } from "../reads/scanned-record.ts";
 import type { RegisterOptions, Registration } from "../registration/registration.ts";
 import type { CacheOptions, KeyCache } from "../watch/key-cache.ts";
 import type { DeleteRangeOptions } from "../writes/range-deletion.ts";
-import { CollectionCache, type CollectionCacheOptions, type CollectionEntry } from "./collection-cache.ts";
+import type { Modifier, NextValue } from "../writes/read-then-write.ts";
+import { CollectionCache, type CollectionCacheOptions } from "./collection-cache.ts";
+import type { CollectionEntry } from "./collection-entry.ts";
 import { checkSchema, type StandardSchema, validated } from "./schema.ts";
 
 /** The client or the namespace that has made a collection. */
@@ -94,26 +96,43 @@ export class Collection<Value = unknown, Input = Value> {
   }
 
   /**
-   * Atomically replaces a value with `next(value)`, and resolves with the revision of the write. `next` runs again after a
-   * conflict. It gets undefined for a missing key, and returns undefined to delete the key.
+   * Atomically replaces a value with `next(value)`, and never deletes the key: if `next` returns undefined, nothing is
+   * written. Resolves with the entry as it is afterwards, or with undefined if the key does not exist. `next` gets undefined
+   * for a missing key, and runs again after a conflict.
    *
    * `next` gets the value as it is stored, once the schema has accepted it. So no transform runs twice, and
    * `{...value}` keeps the fields that only a newer schema knows.
+   *
+   * @example
+   * await accounts.modify("ada", (account) => account && { ...account, balance: account.balance + 5 });
+   */
+  modify(
+    key: string,
+    next: Modifier<Input>,
+    options: PutOptions = {},
+  ): Promise<CollectionEntry<Value> | undefined> {
+    return awaited(async () => {
+      const entry = await this.#parent.modifyBytes(
+        this.#key(key),
+        this.#onJson("modify", key, next),
+        options,
+      );
+      return entry && { key, value: this.#decode("modify", key, entry.value), revision: entry.revision };
+    });
+  }
+
+  /**
+   * **Deletes the key if `next` returns undefined, also by a bare `return`. Prefer `modify`, which never deletes.**
+   *
+   * Otherwise it does what `modify` does, and resolves with the revision of the write.
    */
   update(
     key: string,
     next: (value: Input | undefined) => Input | undefined | Promise<Input | undefined>,
     options: PutOptions = {},
   ): Promise<number> {
-    const nextJson = async (bytes: Bytes | undefined): Promise<string | undefined> => {
-      // A schema may change its input, so `next` gets a copy of its own.
-      if (bytes !== undefined) this.#decode("update", key, bytes);
-      const value = await next(bytes && (parseJson(bytes) as Input));
-      return value === undefined ? undefined : this.#encode("update", key, value);
-    };
-    // The client refuses a `next` that is no function.
     return awaited(() =>
-      this.#parent.updateBytes(this.#key(key), typeof next === "function" ? nextJson : next, options),
+      this.#parent.updateBytes(this.#key(key), this.#onJson("update", key, next), options),
     );
   }
 
@@ -164,6 +183,18 @@ export class Collection<Value = unknown, Input = Value> {
 
   #key(key: string): string {
     return this.#prefix + checkString("a key", key);
+  }
+
+  /** Turns a function of values into one of their JSON. */
+  #onJson(action: string, key: string, next: Modifier<Input>): NextValue<Bytes> {
+    // The client refuses a `next` that is no function.
+    if (typeof next !== "function") return next;
+    return async (bytes) => {
+      // A schema may change its input, so `next` gets a copy of its own.
+      if (bytes !== undefined) this.#decode(action, key, bytes);
+      const value = await next(bytes && (parseJson(bytes) as Input));
+      return value === undefined ? undefined : this.#encode(action, key, value);
+    };
   }
 
   #entry(action: string, { keyText: key, value, modified }: ScannedRecord): CollectionEntry<Value> {

@@ -26,6 +26,8 @@ export interface LeaderRequest<T> {
   readonly silentMs?: number;
   /** True if the request changes the cluster's state. If such a call fails after a lost reply, its outcome is `unknown`. */
   readonly isChange?: true;
+  /** Many administrative calls are answered by any member, so their answers do not show the leader. */
+  readonly isAdministrative?: true;
   /**
    * Checks a successful answer from the server `end`. Return undefined to accept the answer. Return `{leader}` to send the
    * request again; `leader` is the leader's address, if known.
@@ -155,7 +157,7 @@ export class LeaderCall<T> implements PendingCall {
       const redirect = this.#request.redirect?.(reply.payload, end);
       if (redirect !== undefined) return clock.soon(() => this.#askLeader(redirect));
     }
-    search.found(end);
+    search.found(end, this.#request.isAdministrative !== true);
     if (reply.status === "OK") this.#receiver.found(reply.payload, end);
     else this.#receiver.missing();
   }

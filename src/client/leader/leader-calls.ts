@@ -82,6 +82,7 @@ export class LeaderCalls {
     const asked: LeaderRequest<Result> = {
       name,
       method: call.id,
+      isAdministrative: true,
       attemptMs: attemptTimeoutMs,
       ...attempts,
       ...(call.isChange?.(request) && { isChange: true }),

@@ -54,6 +54,9 @@ export class LeaderSearch {
   failsFast: boolean | "tls" = false;
   /** The client option of this name: the configured addresses are only defaults. */
   guessesServers = false;
+  /** Called when another server than before has answered as the leader. */
+  onLeader: (end: ClientEnd) => void = () => {};
+  #leader: ClientEnd | undefined;
   /** The most recent failure of a request to each server, for error messages. Cleared when a request succeeds. */
   readonly #failureByEnd = new Map<ClientEnd, Pick<Failure, "code" | "text">>();
   /** The servers that were passed to the client's constructor. Their connections stay open even if they are not members. */
@@ -192,11 +195,16 @@ export class LeaderSearch {
 
   /**
    * Call when the server `end` has successfully handled a request that needs the leader. Resets the backoff if the client
-   * still uses that server (`current`).
+   * still uses that server (`current`). `needsLeader` is false for a request that any member may answer.
    */
-  found(end: ClientEnd): void {
+  found(end: ClientEnd, needsLeader = true): void {
     this.#learnFrom(end);
     if (end !== this.current) return;
+    const leader = this.#detour?.leader ?? end;
+    if (leader !== this.#leader && needsLeader && !this.isPinned) {
+      this.#leader = leader;
+      this.onLeader(leader);
+    }
     if (this.#detour !== undefined) this.#tryLeader(this.#detour.leader);
     if (this.#failureByEnd.size > 0) this.#failureByEnd.clear();
     if (this.#namedLeaders.size > 0) this.#namedLeaders.clear();

@@ -9,6 +9,7 @@ import { type GivenRange, keyOf, rangeOf } from "../arguments/given-range.ts";
 import { abortable, type CallOptions, timeoutOf } from "../call-options.ts";
 import type { ClientCore } from "../client-core.ts";
 import { keyBytesPerRequestMax, keysPerRequestMax, pageBytes } from "../client-limits.ts";
+import { traced } from "../diagnostics.ts";
 import { KVError } from "../kv-error.ts";
 import { nameOfKey } from "../writes/key-turns.ts";
 import { Scan } from "./scan.ts";
@@ -169,7 +170,10 @@ export class RangeReads {
   }
 
   #scan<Row>(read: PagedRead<Row>, asked: RangeRead, options: CallOptions, stale?: StaleOptions): Scan<Row> {
-    return new Scan(asked, options.signal, this.#pager(read, options, stale));
+    const [ask, name] = [this.#pager(read, options, stale), asked.reads === "versions" ? "versions" : "scan"];
+    return new Scan(asked, options.signal, (page, signal) =>
+      traced(name, undefined, () => ask(page, signal)),
+    );
   }
 
   async count(options: CountOptions): Promise<number> {

@@ -11,6 +11,7 @@ import { DeadlineTimer } from "../deadline-timer.ts";
 import { hasCode, KVError, restartAdvice } from "../kv-error.ts";
 import type { LeaderRequest } from "../leader/leader-call.ts";
 import { OpenWatch, type Watch, type WatchOwner } from "./open-watch.ts";
+import { warnOfTimeoutSignal } from "./timeout-signal.ts";
 import { type Notice, WatchConnection, type WatchConnectionOwner } from "./watch-connection.ts";
 import { selectionOf, type WatchOptions } from "./watch-options.ts";
 
@@ -57,6 +58,7 @@ export class ClientWatches implements WatchOwner, WatchConnectionOwner {
    */
   readonly #failed = new Map<string, string | undefined>();
   #lastFailure: string | undefined;
+  #hasWarned = false;
 
   constructor(core: ClientCore) {
     this.#core = core;
@@ -100,6 +102,12 @@ export class ClientWatches implements WatchOwner, WatchConnectionOwner {
     this.#watches.delete(watch.id);
     this.#starting.delete(watch);
     this.#delayed.delete(watch);
+  }
+
+  /** Warns once, because a program may limit its many waits in this way on purpose. */
+  timedOut(): void {
+    if (!this.#hasWarned) warnOfTimeoutSignal("watch");
+    this.#hasWarned = true;
   }
 
   // ---- called by WatchConnection ----

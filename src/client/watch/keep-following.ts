@@ -5,6 +5,7 @@ import { hasCode, KVError } from "../kv-error.ts";
 import type { ScanOptions } from "../reads/range-reads.ts";
 import type { ScannedRecord } from "../reads/scanned-record.ts";
 import type { RangeReader } from "./follow.ts";
+import type { Watch } from "./open-watch.ts";
 import type { WatchUpdate } from "./watch-event.ts";
 import { selectionOf, type WatchOptions } from "./watch-options.ts";
 
@@ -17,6 +18,8 @@ export interface RangeFollower {
   has(records: AsyncIterable<ScannedRecord>): Promise<boolean>;
   /** Gets each later revision that changes the range, and progress reports. */
   update(update: WatchUpdate): void;
+  /** Gets each new watch, in order to ask it for progress. */
+  watches?(watch: Watch): void;
   /** Called whenever updates begin to flow, also the first time. */
   connected(): void;
   /** Called once when they stop. */
@@ -25,19 +28,23 @@ export interface RangeFollower {
 
 type Followed = Omit<WatchOptions, "from" | "progress" | "onDelay"> & { readonly signal: AbortSignal };
 
-const reloadPauseMs = 250;
+export const reloadPauseMs = 250;
 
-/** Runs until the signal is aborted. Rejects then, when the start fails, and at a failure that no retry can mend. */
+/**
+ * Runs until the signal is aborted. Rejects then, when the start fails, and at a failure that no retry can mend. A follower
+ * that has started by itself passes `loaded`, with the revision of its load if that was linearizable.
+ */
 export async function keepFollowing(
   client: RangeReader,
   scope: Scope,
   options: Followed,
   follower: RangeFollower,
+  loaded?: { readonly revision: number | undefined },
 ): Promise<never> {
   const { signal, timeoutMs } = options;
   const { start, end } = selectionOf(options).range;
   const range = { start, ...(end && { end }), signal, ...(timeoutMs !== undefined && { timeoutMs }) };
-  let [hasStarted, isConnected] = [false, false];
+  let [hasStarted, isConnected] = [loaded !== undefined, loaded?.revision !== undefined];
   const tell = (reason: string | undefined): void => {
     if (isConnected === (reason === undefined)) return;
     isConnected = !isConnected;
@@ -45,11 +52,15 @@ export async function keepFollowing(
     else follower.cutOff(reason);
   };
   /** The revision up to which the follower knows the range. Undefined while it must load. */
-  let revision: number | undefined;
-  for (;;) {
+  let revision = loaded?.revision;
+  for (let isFirst = true; ; isFirst = false) {
     let isWatching = false;
     try {
-      if (revision !== undefined && !(await stillHolds(client.scan({ ...range, revision }), follower)))
+      if (
+        !isFirst &&
+        revision !== undefined &&
+        !(await stillHolds(client.scan({ ...range, revision }), follower))
+      )
         revision = undefined;
       revision ??= await follower.load(range);
       // During an outage the cluster may be reverted, and reuse revisions for other changes. So after an outage, ignore the
@@ -63,6 +74,7 @@ export async function keepFollowing(
       const watch = client.watch({ ...options, from: revision + 1, progress: true, onDelay });
       await watch.started;
       hasStarted = isWatching = true;
+      follower.watches?.(watch);
       tell(undefined);
       for await (const update of watch) {
         if (wasDelayed) break;

@@ -1,17 +1,21 @@
 import { newPromise } from "../../env/new-promise.ts";
-import type { Scope } from "../../env/tasks/scope.ts";
 import { warn } from "../../env/warn.ts";
 import { compareBytes, equalBytes, fromUtf8Strict, toHex } from "../../lib/bytes.ts";
 import type { GivenBytes } from "../arguments/given-bytes.ts";
 import { checkWhole } from "../arguments/given-numbers.ts";
 import { type GivenRange, keyOf, rangeOf } from "../arguments/given-range.ts";
 import { checkOptions, optionsOf } from "../arguments/unknown-options.ts";
+import type { CallContext, CallOptions } from "../call-options.ts";
 import { hasCode, KVError, withCaller } from "../kv-error.ts";
 import { notify } from "../notify.ts";
 import type { ScanOptions } from "../reads/range-reads.ts";
 import { inspect, type ScannedRecord } from "../reads/scanned-record.ts";
+import { CacheWaits } from "./cache-waits.ts";
+import { loadFromAny } from "./first-load.ts";
 import type { RangeReader } from "./follow.ts";
 import { keepFollowing } from "./keep-following.ts";
+import type { Watch } from "./open-watch.ts";
+import { isTimedOut, warnOfTimeoutSignal } from "./timeout-signal.ts";
 import { WatchEvent, type WatchUpdate } from "./watch-event.ts";
 
 export interface CacheOptions extends GivenRange {
@@ -19,8 +23,13 @@ export interface CacheOptions extends GivenRange {
   readonly maxBytes?: number;
   /** The time limit of each request, in ms. Only at the start does a timeout end the cache. */
   readonly timeoutMs?: number;
-  /** Aborting this signal closes the cache. */
+  /** Aborting this signal closes the cache, at any time. To limit only the start, use `timeoutMs`. */
   readonly signal?: AbortSignal;
+  /**
+   * If no leader answers within 2 s, the first load takes any member's data, which may lack the newest writes. `isCurrent`
+   * is then false until the cache has loaded again from a leader. Default: false.
+   */
+  readonly stale?: boolean;
   /** Called with the reason when the cache is cut off or fails, and with undefined when it is current again. */
   readonly onDelay?: (reason: string | undefined) => void;
 }
@@ -30,10 +39,11 @@ const recordOverheadBytes = 256;
 
 /**
  * A read-only map of keys to their values as text, which follows the cluster. It always holds one whole revision, and
- * changes only while the program awaits something. A write shows a moment after it is acknowledged.
+ * changes only while the program awaits something. A write shows a moment after it is acknowledged: see `waitFor`.
  */
 export class KeyCache implements ReadonlyMap<string, string> {
-  readonly #scope: Scope;
+  readonly #context: CallContext;
+  readonly #waits: CacheWaits;
   readonly #maxBytes: number;
   readonly #listeners = new Set<(update: WatchUpdate) => void>();
   readonly #closing = new AbortController();
@@ -42,19 +52,26 @@ export class KeyCache implements ReadonlyMap<string, string> {
   #bytes = 0;
   #revision = 0;
   #isConnected = false;
+  #isOpen = false;
+  #watch: Watch | undefined;
 
-  private constructor(scope: Scope, maxBytes: number) {
-    this.#scope = scope;
+  private constructor(context: CallContext, maxBytes: number) {
+    this.#context = context;
+    this.#waits = new CacheWaits(context, () => this.#watch?.requestProgress());
     this.#maxBytes = maxBytes;
   }
 
   /** Programs call `client.cache`. */
-  static async open(client: RangeReader, scope: Scope, options: CacheOptions): Promise<KeyCache> {
+  static async open(client: RangeReader, context: CallContext, options: CacheOptions): Promise<KeyCache> {
     const { start, end } = rangeOf(options);
     checkOptions("cache the keys", options, optionsOf.cache);
-    const { maxBytes = defaultMaxBytes, timeoutMs, signal, onDelay } = options;
-    const cache = new KeyCache(scope, checkWhole("maxBytes", maxBytes, 1));
-    const close = (): void => cache.close();
+    const { maxBytes = defaultMaxBytes, timeoutMs, signal, onDelay, stale = false } = options;
+    if (typeof stale !== "boolean") throw new TypeError("Cannot cache the keys: wanted a boolean as stale");
+    const cache = new KeyCache(context, checkWhole("maxBytes", maxBytes, 1));
+    const close = (): void => {
+      if (cache.#isOpen && !cache.#closing.signal.aborted && isTimedOut(signal)) warnOfTimeoutSignal("cache");
+      cache.close();
+    };
     if (signal?.aborted) close();
     signal?.addEventListener("abort", close);
     void cache.ended.then(() => signal?.removeEventListener("abort", close));
@@ -62,6 +79,7 @@ export class KeyCache implements ReadonlyMap<string, string> {
       await cache.#follow(
         client,
         { start, ...(end && { end }), ...(timeoutMs !== undefined && { timeoutMs }) },
+        stale,
         onDelay,
       );
     } catch (error) {
@@ -140,8 +158,20 @@ export class KeyCache implements ReadonlyMap<string, string> {
     return () => void this.#listeners.delete(listener);
   }
 
+  /**
+   * Resolves when the cache shows `revision` or a later one, also if that revision has changed none of its keys. Rejects
+   * with `Deadline`, with `Aborted`, or with `Closed` if the cache has ended before that revision.
+   *
+   * @example
+   * await settings.waitFor(await client.put("settings/colour", "red"));
+   */
+  waitFor(revision: number, options: CallOptions = {}): Promise<void> {
+    return this.#waits.waitFor(revision, options);
+  }
+
   /** Stops following the cluster. The keys stay readable. */
   close(): void {
+    this.#waits.end("the cache is closed");
     this.#closing.abort();
   }
 
@@ -153,35 +183,50 @@ export class KeyCache implements ReadonlyMap<string, string> {
     return new Map(this);
   }
 
-  /** Resolves when the keys are loaded and watched. */
-  #follow(client: RangeReader, range: ScanOptions, onDelay: CacheOptions["onDelay"]): Promise<void> {
+  /** Resolves when the keys are loaded and watched. With `stale`, it does not wait for the watch. */
+  #follow(
+    client: RangeReader,
+    given: ScanOptions,
+    stale: boolean,
+    onDelay: CacheOptions["onDelay"],
+  ): Promise<void> {
+    const { scope } = this.#context;
+    const range = { ...given, signal: this.#closing.signal };
     const opened = newPromise<void>();
-    let isOpen = false;
     const setDelay = (reason?: string): void => {
       this.#isConnected = reason === undefined;
-      if (isOpen && onDelay !== undefined) notify(this.#scope.clock, onDelay, reason);
-      isOpen = true;
+      if (this.#isOpen && onDelay !== undefined) notify(scope.clock, onDelay, reason);
+      this.#isOpen = true;
       opened.resolve();
     };
     const follower = {
       load: (range: ScanOptions) => this.#load(client, range),
       has: (records: AsyncIterable<ScannedRecord>) => this.#has(records),
       update: (update: WatchUpdate) => this.#apply(update),
+      watches: (watch: Watch) => {
+        this.#watch = watch;
+      },
       connected: setDelay,
       cutOff: setDelay,
     };
-    keepFollowing(client, this.#scope, { ...range, signal: this.#closing.signal }, follower).catch(
-      (error: Error) => {
-        const isWanted = hasCode(error, "Aborted") || hasCode(error, "Closed");
-        this.close();
-        this.#ended.resolve(isWanted ? undefined : error);
-        if (!isOpen) return opened.reject(error);
-        if (isWanted) return;
-        if (onDelay === undefined)
-          warn("KVRAFT_CACHE_ENDED", `A cache of kvraft has ended: ${error.message}`);
-        else setDelay(error.message);
-      },
-    );
+    const run = async (): Promise<never> => {
+      const loaded = stale ? await loadFromAny(this.#context, range, follower.load) : undefined;
+      if (loaded !== undefined) setDelay(loaded.outage);
+      // The program has the cache only a moment later, and its listener may use it.
+      if (loaded?.outage !== undefined && (await scope.sleep(0)) && !range.signal.aborted)
+        setDelay(loaded.outage);
+      return keepFollowing(client, scope, range, follower, loaded);
+    };
+    run().catch((error: Error) => {
+      const isWanted = hasCode(error, "Aborted") || hasCode(error, "Closed");
+      if (!isWanted) this.#waits.end(`the cache has ended: ${error.message}`);
+      this.close();
+      this.#ended.resolve(isWanted ? undefined : error);
+      if (!this.#isOpen) return opened.reject(error);
+      if (isWanted) return;
+      if (onDelay === undefined) warn("KVRAFT_CACHE_ENDED", `A cache of kvraft has ended: ${error.message}`);
+      else setDelay(error.message);
+    });
     return opened.promise;
   }
 
@@ -234,8 +279,9 @@ export class KeyCache implements ReadonlyMap<string, string> {
     }
     this.#bytes = bytes;
     this.#revision = revision;
+    this.#waits.reached(revision);
     if (events.length > 0)
-      for (const listener of [...this.#listeners]) notify(this.#scope.clock, listener, update);
+      for (const listener of [...this.#listeners]) notify(this.#context.scope.clock, listener, update);
   }
 
   #checkSize(bytes: number): void {

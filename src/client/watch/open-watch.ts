@@ -1,6 +1,7 @@
 import { newPromise } from "../../env/new-promise.ts";
 import type { Selection, WatchOrder } from "../../kv/history/watch-messages.ts";
 import { KVError } from "../kv-error.ts";
+import { isTimedOut } from "./timeout-signal.ts";
 import type { UpdatePage, WatchEvent, WatchUpdate } from "./watch-event.ts";
 import type { WatchOptions } from "./watch-options.ts";
 
@@ -28,6 +29,8 @@ export interface WatchOwner {
    */
   order(order: WatchOrder): void;
   ended(watch: OpenWatch): void;
+  /** The signal of a timeout has closed a watch that ran. */
+  timedOut(): void;
 }
 
 type Next = IteratorResult<WatchUpdate, undefined>;
@@ -62,7 +65,11 @@ export class OpenWatch implements Watch, AsyncIterator<WatchUpdate, undefined> {
   /** The calls of `next` that wait for an update. */
   readonly #readers: ((next: Promise<Next> | Next) => void)[] = [];
   #end: { error: unknown } | undefined;
-  readonly #abort = () => this.stop(new KVError("not-done", "Aborted", "Cannot watch: the call was aborted"));
+  #hasStarted = false;
+  readonly #abort = (): void => {
+    if (this.#hasStarted && isTimedOut(this.options.signal)) this.#owner.timedOut();
+    this.stop(new KVError("not-done", "Aborted", "Cannot watch: the call was aborted"));
+  };
 
   constructor(owner: WatchOwner, id: number, selection: Selection, options: WatchOptions) {
     this.#owner = owner;
@@ -84,7 +91,7 @@ export class OpenWatch implements Watch, AsyncIterator<WatchUpdate, undefined> {
   }
 
   requestProgress(): void {
-    if (!this.#isProgressAsked && this.#state !== "unopened")
+    if (!this.#isProgressAsked && this.#state !== "unopened" && !this.isEnded)
       this.#owner.order({ type: "progress", id: this.id });
     this.#isProgressAsked = true;
   }
@@ -126,6 +133,7 @@ export class OpenWatch implements Watch, AsyncIterator<WatchUpdate, undefined> {
   }
 
   takePage({ updates, upTo }: UpdatePage): void {
+    this.#hasStarted = true;
     this.#started.resolve(this.from - 1);
     for (const update of updates) {
       if (this.#part.length > 0 && update.revision !== this.#part[0]!.revision) this.#completePart();

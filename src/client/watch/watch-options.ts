@@ -23,7 +23,10 @@ export interface FollowOptions extends GivenRange {
    * the client.
    */
   readonly timeoutMs?: number;
-  /** Aborting this signal ends the watch: a `for await` loop over it throws a KVError with the code `Aborted`. */
+  /**
+   * Aborting this signal ends the watch: a `for await` loop over it throws a KVError with the code `Aborted`. To limit only
+   * the start, use `timeoutMs`.
+   */
   readonly signal?: AbortSignal;
   /**
    * Reports interruptions. Called with a reason when a running watch loses its server, and with undefined once it has a

@@ -1,4 +1,5 @@
 import type { TxnComparison as WireComparison } from "../../kv/transaction/comparison.ts";
+import { recognizeCopies } from "../../lib/copies.ts";
 import { bytesOf, type GivenBytes, keepBytes } from "../arguments/given-bytes.ts";
 import { checkWhole } from "../arguments/given-numbers.ts";
 import { shown } from "../arguments/given-options.ts";
@@ -9,6 +10,10 @@ import { checkOptions, optionsOf } from "../arguments/unknown-options.ts";
 export class Comparison {
   /** The comparison in the form that is sent to the servers. */
   readonly asked: WireComparison;
+
+  static {
+    recognizeCopies(Comparison, "Comparison");
+  }
 
   constructor(asked: WireComparison) {
     this.asked = asked;

@@ -1,6 +1,7 @@
 import type { TxnOperation as WireOperation } from "../../kv/transaction/transaction.ts";
 import type { OperationResult } from "../../kv/transaction/transaction-result.ts";
 import type { Bytes } from "../../lib/bytes.ts";
+import { recognizeCopies } from "../../lib/copies.ts";
 
 /** Data from a transaction's reply that is needed to build the result of each operation. */
 export interface ResultContext {
@@ -19,6 +20,10 @@ export class Operation<Result> {
   readonly resultOf: (result: OperationResult, context: ResultContext) => Result;
   /** For an inner transaction, the prefix of the namespace that has made it. */
   readonly prefix: Bytes | undefined;
+
+  static {
+    recognizeCopies(Operation, "Operation");
+  }
 
   constructor(
     asked: WireOperation,

@@ -30,6 +30,15 @@ export type NextValue<Value extends string | Bytes = string> = (
   value: Value | undefined,
 ) => GivenBytes | undefined | Promise<GivenBytes | undefined>;
 
+/** The function of `modify`. It gets undefined for a missing key, and returns undefined to write nothing. */
+export type Modifier<Value> = (value: Value | undefined) => Value | undefined | Promise<Value | undefined>;
+
+/** The value of a key after `modify`, and the revision of its last change. */
+export interface Modified {
+  readonly value: Bytes;
+  readonly revision: number;
+}
+
 export interface ReadThenWriteOptions {
   readonly scope: Scope;
   readonly send: SendChange;
@@ -46,8 +55,8 @@ type Written = TransactionResult & { readonly revision: number };
 type OperationsFor = (record: KeyRecord | undefined) => Promise<readonly TxnOperation[] | undefined>;
 
 /**
- * Implements `update` and `rename` with optimistic concurrency: reads the key, writes only if the key is still unchanged,
- * and retries after a conflict.
+ * Implements `modify`, `update` and `rename` with optimistic concurrency: reads the key, writes only if the key is still
+ * unchanged, and retries after a conflict.
  */
 export class ReadThenWrite {
   readonly #options: ReadThenWriteOptions;
@@ -80,6 +89,20 @@ export class ReadThenWrite {
       ];
     });
     return written!.revision;
+  }
+
+  async modify(key: GivenBytes, next: NextValue<Bytes>, options: PutOptions): Promise<Modified | undefined> {
+    const [kept, lifetime] = [keyOf(key), lifetimeOf(options)];
+    if (typeof next !== "function")
+      throw new TypeError("Cannot modify: wanted a function that returns the new value of the key");
+    let last: Modified | undefined;
+    const written = await this.#write("modify", kept, options, async (record) => {
+      const given = await next(record?.value);
+      const value = given === undefined ? undefined : valueBytes(given);
+      last = value ? { value, revision: 0 } : record && { value: record.value, revision: record.modified };
+      return value && [putOf(kept, value, lifetimeOr(record, lifetime))];
+    });
+    return written === undefined ? last : { value: last!.value, revision: written.revision };
   }
 
   async rename(
@@ -184,11 +207,11 @@ export class ReadThenWrite {
  * Decodes a value as UTF-8. Throws `NotText` for invalid bytes, because replacing them with U+FFFD would corrupt the
  * value when `update` writes it back.
  */
-export function exactText(value: Bytes): string {
+export function exactText(value: Bytes, name = "update"): string {
   const text = fromUtf8Strict(value);
   if (text !== undefined) return text;
   const why = "the present value is not UTF-8 text; use updateBytes for it";
-  throw unchanged("refused", "NotText", "update", why);
+  throw unchanged("refused", "NotText", name, why);
 }
 
 /**

@@ -5,6 +5,7 @@ import {
 } from "../../kv/transaction/transaction-result.ts";
 import { type Bytes, emptyBytes, equalBytes } from "../../lib/bytes.ts";
 import type { ByteReader } from "../../lib/codec.ts";
+import { recognizeCopies } from "../../lib/copies.ts";
 import type { AnswerHead } from "../../rpc/reply.ts";
 import { givesLifetime } from "../arguments/given-lifetime.ts";
 import { shown } from "../arguments/given-options.ts";
@@ -129,6 +130,10 @@ export class ConditionalTransaction {
 export class ReadyTransaction<Result> implements PromiseLike<Result> {
   protected readonly parts: Parts;
   #result: Promise<Result> | undefined;
+
+  static {
+    recognizeCopies(ReadyTransaction, "ReadyTransaction");
+  }
 
   constructor(parts: Parts) {
     this.parts = parts;

@@ -57,6 +57,10 @@ const ofKeys = {
   },
   "update after a conflict": (kv, { key, other }, options) =>
     kv.update(key, (value) => value ?? other.put(key, "1").then(() => "2"), options),
+  modify: (kv, { key }, options) => kv.modify(key, () => "1", options),
+  "modify with a slow function": (kv, given, options) =>
+    kv.modify(given.key, () => slowly(given, undefined), options),
+  modifyBytes: (kv, { key }, options) => kv.modifyBytes(key, () => "1", options),
   updateBytes: (kv, { key }, options) => kv.updateBytes(key, () => "1", options),
   transaction: (kv, { key }, options) => kv.transaction(options).then(put(key)).run(),
   watch: { isEndless: true, run: (kv, _, options) => kv.watch({ key: "tick", ...options }) },
@@ -66,6 +70,8 @@ const ofKeys = {
   },
   follow: { isEndless: true, run: (kv, _, options) => kv.follow({ key: "tick", ...options }) },
   cache: (kv, _, options) => kv.cache({ prefix: "small", ...options }),
+  "cache with stale": (kv, _, options) =>
+    kv.cache({ prefix: "small", stale: true, onDelay() {}, ...options }),
   lease: (kv, { ttlMs }, options) => kv.lease({ ttlMs, ...options }),
   register: (kv, { key, ttlMs }, options) => kv.register(key, "1", { ttlMs, onDelay() {}, ...options }),
   lock: (kv, { key, ttlMs }, options) => kv.lock(key, { ttlMs, ...options }),
@@ -75,6 +81,11 @@ const ofKeys = {
       kv.lock(key, { ttlMs, waitMs: options.timeoutMs ?? slowMs, ...options }),
     of: (client, { key, hold }) => hold(key).then(() => client),
   },
+  withLock: (kv, { key, ttlMs }, options) =>
+    kv.withLock(key, (lock) => kv.put(`${key}-data`, "1", { ...options, whileHeld: lock }), {
+      ttlMs,
+      ...options,
+    }),
   elect: (kv, { key, ttlMs }, options) => kv.elect(key, "1", { ttlMs, ...options }),
   leaderOf: (kv, _, options) => kv.leaderOf("election", options),
   observe: { isEndless: true, run: (kv, _, options) => kv.observe("election", options) },
@@ -84,6 +95,12 @@ const unusedId = "0123456789abcdef";
 const refused = (refusal, run) => ({ refusal, run });
 const lockOf = (client, { key, ttlMs }) => client.lock(key, { ttlMs });
 const disposed = (object) => object[Symbol.asyncDispose]();
+
+/** The revision arrives later, and changes no key of the cache. */
+function waitFor(cache, { other, key }, options) {
+  void other.put(key, "1");
+  return cache.waitFor(cache.revision + 1, options);
+}
 
 const classes = {
   KVClient: {
@@ -120,6 +137,7 @@ const classes = {
       putIfAbsent: ofKeys.putIfAbsent,
       putIfRevision: ofKeys.putIfRevision,
       update: ofKeys.update,
+      modify: ofKeys.modify,
       delete: ofKeys.delete,
       deleteRange: ofKeys.deleteRange,
       count: ofKeys.count,
@@ -133,8 +151,13 @@ const classes = {
     of: (client, { key }) => ({ ready: client.transaction().if(compare.missing(key)).then(put(key)) }),
     uses: { run: ({ ready }, _, options) => ready.run(options), "then by await": ({ ready }) => ready },
   },
+  CollectionCache: {
+    of: (client) => client.collection("").cache({ prefix: "small", onDelay() {} }),
+    uses: { waitFor },
+  },
   KeyCache: {
     uses: {
+      waitFor: { of: (client) => client.cache({ prefix: "small", onDelay() {} }), run: waitFor },
       "ended through an outage": {
         isEndless: true,
         run: async (client, _, options) => {

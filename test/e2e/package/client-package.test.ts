@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
-import { readdirSync } from "node:fs";
+import { cpSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { checkPackage, createPackageFromTarballData } from "@arethetypeswrong/core";
 import { publint } from "publint";
@@ -57,11 +57,75 @@ test("each format has all exports, reads a configuration, and shares its classes
       );
 });
 
+test("two copies of the package accept each other's errors, transactions and clients", async () => {
+  cpSync(join(project.directory, "node_modules/kvraft-client"), join(project.directory, "copy"), {
+    recursive: true,
+  });
+  const source = `import * as first from "kvraft-client";
+    import second from "./copy/index.js";
+    import level from "./copy/cluster-level.js";
+    const { compare, operations } = second;
+    const [client, other] = [first, second].map((each) => each.makeKVClientFromEnv({ timeoutMs: 60_000 }));
+    const inner = operations.transaction(client.transaction().then(first.operations.get("copies")));
+    const { results } = await client.transaction().if(compare.missing("none")).then(operations.put("copies", "x"), inner);
+    const errors = await Promise.all([client, other].map((each) => each.increment("copies").catch((error) => error)));
+    try { first.getClientEnds("missing.yml"); } catch (error) { errors.push(error); }
+    class Own extends first.KVError {}
+    const classes = [first.KVError, second.KVError, second.KvraftError, Own];
+    console.log(first.KVError === second.KVError, results[1].results[0].valueText);
+    for (const error of [...errors, new Error(), null]) console.log(classes.map((each) => +(error instanceof each)).join(""));
+    console.log(await new level.KvraftClusterLevel(client).get("copies"));
+    await Promise.all([client.close(), other.close()]);`;
+  for (const runtime of [node, bun])
+    expect(await runWith({}, runtime, project.write("copies.js", source))).toBe(
+      "false x\n1100\n1100\n0010\n0000\n0000\nx\n",
+    );
+});
+
+test("a prefix that ends in a letter or a digit gets one warning, and so does a timeout that closes a cache", async () => {
+  const source = `import { once } from "node:events";
+    import { makeKVClientFromEnv } from "kvraft-client";
+    const client = makeKVClientFromEnv({ timeoutMs: 60_000 });
+    process.on("warning", ({ code, message }) => console.log(code, /"(.*?)"|timeoutMs/.exec(message)[0]));
+    for (const prefix of ["orders", "orders", "orders/", "orders:", "", "订单"]) client.collection(prefix);
+    client.namespace("v2").namespace("/").collection("users");
+    client.namespace(Uint8Array.of(0x61));
+    const late = new AbortController();
+    await client.cache({ prefix: "none/", signal: late.signal });
+    const timeout = AbortSignal.timeout(1);
+    await once(timeout, "abort");
+    late.abort(timeout.reason);
+    await client.close();`;
+  const lines = ["orders", "订单", "v2", "users"].map(
+    (prefix) => `KVRAFT_PREFIX_WITHOUT_SEPARATOR "${prefix}"\n`,
+  );
+  for (const runtime of [node, bun])
+    expect(await runWith({}, runtime, project.write("warnings.js", source))).toBe(
+      `${lines.join("")}KVRAFT_TIMEOUT_SIGNAL timeoutMs\n`,
+    );
+});
+
+test("a subscriber of the diagnostics channels sees a call, and a failure that nobody awaits stays unhandled", async () => {
+  const source = `import { subscribe } from "node:diagnostics_channel";
+    import { makeKVClientFromEnv } from "kvraft-client";
+    const client = makeKVClientFromEnv({ timeoutMs: 60_000 });
+    subscribe("kvraft:connection", ({ type }) => console.log(type));
+    subscribe("tracing:kvraft:call:asyncEnd", ({ name, key, error }) => console.log(name, key, error?.code));
+    await client.put("traced", "x");
+    process.on("unhandledRejection", ({ code }) => (console.log("unhandled", code), client.close()));
+    client.increment("traced");`;
+  for (const runtime of [node, bun])
+    expect(await runWith({}, runtime, project.write("channels.js", source))).toBe(
+      "connected\nleader\nput traced undefined\nincrement traced ErrNotNumber\nunhandled ErrNotNumber\ndisconnected\n",
+    );
+});
+
 test("the stack of an error has the caller: of any call on Node.js, and of a collection's on Bun", async () => {
   const ofCollections = [
     'get("a")',
     'put("a", 1)',
     'update("a", () => 1)',
+    'modify("a", () => 1)',
     'register("a", 1)',
     "cache()",
   ].map((call) => `collection("c/").${call}`);
