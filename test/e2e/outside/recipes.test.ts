@@ -1,6 +1,8 @@
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { mkdirSync, readFileSync, rmSync, symlinkSync } from "node:fs";
+import { connect } from "node:net";
 import { join } from "node:path";
+import { text } from "node:stream/consumers";
 import { binary, cleanEnvironment } from "../binary.ts";
 import { Cluster } from "../cluster.ts";
 import { Project } from "../package/project.ts";
@@ -47,8 +49,8 @@ beforeAll(async () => {
 });
 afterAll(cleanUp);
 
-async function siteOf(commandOf) {
-  const cluster = await Cluster.start({ nodes: 1 });
+async function siteOf(commandOf, nodes = 1) {
+  const cluster = await Cluster.start({ nodes });
   const variables = {
     KVRAFT_ENDPOINTS: cluster.endpoints,
     DENO_DIR: temporaryDirectory(),
@@ -121,7 +123,7 @@ describe.each(Object.entries(ways))("with %s", (_, commandOf) => {
     const first = start("election");
     await first.prints(/^Leading/);
     const second = start("election");
-    await until("both campaign", async () => (await client.count({ prefix: "scheduler/" })) === 2);
+    await until("both campaign", async () => (await client.count({ prefix: "locks/scheduler/" })) === 2);
     expect(second.output).toBe("");
     await first.stop();
     await second.prints(/^Leading/);
@@ -137,6 +139,71 @@ describe.each(Object.entries(ways))("with %s", (_, commandOf) => {
     expect(worker.output.match(/^(Attempt \d|Sent)/gm).slice(3)).toEqual(["Attempt 2", "Attempt 3"]);
     expect(await client.count({ prefix: "mail/" })).toBe(2);
   });
+});
+
+test.each(["node", "bun", "deno"])(
+  "with %s, SIGTERM under load fails no request that has arrived",
+  async (way) => {
+    const { cluster, start } = await siteOf(ways[way]);
+    const [flags, instance] = [start("flags"), start("discovery")];
+    await Promise.all([flags.answers("old checkout\n"), instance.answers(listOf(instance))]);
+    const statuses = [];
+    // Each caller keeps its connection busy until the server ends it.
+    const load = async ({ url }, method) => {
+      for (let count = 0; count < 100_000; count++) {
+        const answer = await fetch(url, { method }).catch(() => undefined);
+        if (answer === undefined) return;
+        await answer.text();
+        statuses.push(answer.status);
+      }
+      throw new Error("The server never ends a busy connection");
+    };
+    const loads = [flags, flags, flags, flags].map((each) => load(each, "POST"));
+    loads.push(load(instance, "GET"), load(flags, "GET"));
+    await flags.answers("new checkout\n");
+    await instance.stop();
+    // While the cluster is paused, each POST waits for it.
+    cluster.pause(0);
+    const socket = connect(Number(new URL(flags.url).port), "127.0.0.1");
+    await new Promise((sent) =>
+      socket.write("POST / HTTP/1.1\r\nHost: a\r\nContent-Length: 0\r\n\r\n", sent),
+    );
+    const answer = text(socket);
+    // When later requests are answered, that one has arrived.
+    await flags.ask();
+    await flags.ask();
+    flags.child.kill();
+    await flags.answers("");
+    cluster.resume(0);
+    await Promise.all(loads);
+    expect([(await answer).split("\r")[0], new Set(statuses), await flags.child.exited]).toEqual([
+      "HTTP/1.1 200 OK",
+      new Set([200]),
+      0,
+    ]);
+  },
+);
+
+test("the recipes start without any server and without a quorum, and go on when the cluster is back", async () => {
+  const { cluster, client, start } = await siteOf(ways.node, 3);
+  await client.putJson("flags/checkout", { percent: 100 });
+  const revision = await client.putJson("mail/jobs/1", { to: "ada@a" });
+  await until("all have the writes", async () =>
+    (await client.status()).every((node) => node.revision === revision),
+  );
+  for (const place of [0, 1, 2]) await cluster.stop(place);
+  const [flags, instance, leader, worker] = services.map((name) => start(name));
+  // By then a call with the default time limit has failed.
+  await Promise.all([leader.prints(/Not leading/), worker.prints(/Cannot/)]);
+  cluster.restart(0);
+  const stopped = start("discovery");
+  await Promise.all([flags.answers("new checkout\n"), instance.answers("[]"), stopped.answers("[]")]);
+  await stopped.stop();
+  await leader.prints(/(Not leading.*){3}/s);
+  cluster.restart(1);
+  await Promise.all([instance.answers(listOf(instance)), flags.prints(/current again/)]);
+  await Promise.all([leader.prints(/\nLeading/), worker.prints(/Sent/)]);
+  for (const each of [flags, instance, leader, worker]) await each.stop();
 });
 
 test("the recipes and lease renew --keep-alive outlast a long outage, and a restore ends the services", async () => {
