@@ -148,7 +148,7 @@ function Pages({ usersOn, user, writesAllowed }: Access) {
             This console is read-only. To make changes, turn users on or set http.allowWrites.
           </p>
         )}
-        {shown === "Cluster" && <ClusterPage {...cluster} />}
+        {shown === "Cluster" && <ClusterPage {...cluster} usersOn={usersOn} />}
         {shown === "Keys" && <KeysPage query={query} />}
         {shown === "Watch" && <WatchPage prefix={query.get("prefix") ?? ""} />}
         {shown === "Locks" && <LocksPage status={cluster.data?.status} />}

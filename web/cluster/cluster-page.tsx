@@ -11,7 +11,7 @@ import { backupHealthOf, backupLagOf, progressOf, restoreTestOf, type Status } f
 import { RoleCard } from "./role.tsx";
 import type { Cluster, Size } from "./use-cluster.ts";
 
-export function ClusterPage({ data, error }: Cluster) {
+export function ClusterPage({ data, error, usersOn }: Cluster & { usersOn: boolean }) {
   const backup = useAction();
   const points = data?.points ?? [];
   return (
@@ -24,7 +24,7 @@ export function ClusterPage({ data, error }: Cluster) {
       <Problem error={error ?? backup.error} />
       {data && !error && (
         <>
-          <Summary status={data.status} held={data.held} />
+          <Summary status={data.status} held={data.held} usersOn={usersOn} />
           <RoleCard status={data.status} />
           <Members status={data.status} />
           {leaderOf(data.status.nodes)?.reserved?.map(({ nodeId, address, role }) => (
@@ -59,7 +59,7 @@ async function downloadBackup(): Promise<void> {
 const delay = (ms: number | undefined) => (ms === undefined ? "–" : `${ms}\u00a0ms`);
 const nameOf = ({ name, address }: NodeStatus) => name ?? address;
 
-function Summary({ status, held }: { status: Status; held: Size }) {
+function Summary({ status, held, usersOn }: { status: Status; held: Size; usersOn: boolean }) {
   const { leader, shared } = judgeCluster(status.nodes);
   if (leader === undefined)
     return (
@@ -72,6 +72,10 @@ function Summary({ status, held }: { status: Status; held: Size }) {
   const backup = backupHealthOf(status);
   const lag = backupLagOf(status);
   const test = restoreTestOf(status);
+  const lacks = [
+    backup === undefined && 'Automatic backups are off; see the setting "backup".',
+    !usersOn && 'Authentication is disabled; see "kvraft help auth enable".',
+  ].filter(Boolean);
   return (
     <div class="card summary">
       <Facts
@@ -89,6 +93,7 @@ function Summary({ status, held }: { status: Status; held: Size }) {
         }}
       />
       <SharedConditions of={shared} topic="backup" />
+      {lacks.length > 0 && <small>{lacks.join(" ")}</small>}
     </div>
   );
 }

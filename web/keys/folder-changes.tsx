@@ -5,15 +5,11 @@ import { Button, Dialog, Form } from "../parts/controls.tsx";
 import { emptyKey, Problem, Table } from "../parts/layout.tsx";
 import { useLoad } from "../parts/use-load.ts";
 import { count, keysText } from "../quantities.ts";
+import { type Changes, valuesOf, withValues } from "./change-values.tsx";
 import { changesIn, EffectTable, type Rollback } from "./folder-rollback.tsx";
-import { type Change, timeOf } from "./key-history.tsx";
+import { timeOf } from "./key-history.tsx";
 import { queryOf } from "./listing.ts";
 import { readKeys } from "./local-copy.tsx";
-
-interface Changes extends Omit<Change, "type"> {
-  readonly counts: Record<keyof typeof verbs, number>;
-  readonly keys: readonly Parameters<typeof keyIn>[0][];
-}
 
 const verbs = { put: "put", delete: "deleted", expired: "expired" };
 const revisionsPerPage = 10;
@@ -53,34 +49,38 @@ function ChangeList({
 }) {
   const [newest, setNewest] = useState<number>();
   const query = { ...queryOf(prefix), limit: revisionsPerPage, revision: newest };
-  const { data, error } = useLoad(
-    () => readKeys<{ changes: Changes[]; more: boolean }>("changes", query),
-    [newest],
-  );
+  const { data, error } = useLoad(async () => {
+    const { changes, more } = await readKeys<{ changes: Changes[]; more: boolean }>("changes", query);
+    return { changes: await Promise.all(changes.map(withValues)), more };
+  }, [newest]);
   return (
     <>
       <Problem error={error} />
-      <Table
-        rows={data?.changes}
-        idOf={({ revision }) => revision}
-        empty="The history has no change of these keys."
-        columns={{
-          Revision: ({ revision }) => revision,
-          Time: timeOf,
-          User: ({ user }) => user,
-          Change: summaryOf,
-          Actions: ({ revision }) => (
-            <Button
-              writes
-              class="quiet"
-              aria-label={`Undo revision ${revision}`}
-              onClick={() => undo(revision)}
-            >
-              Undo
-            </Button>
-          ),
-        }}
-      />
+      <div class="changes">
+        <Table
+          rows={data?.changes}
+          idOf={({ revision }) => revision}
+          empty="The history has no change of these keys."
+          columns={{
+            Revision: ({ revision }) => revision,
+            Time: timeOf,
+            ...(data?.changes.some(({ user }) => user) && { User: ({ user }: Changes) => user }),
+            Change: summaryOf,
+            Value: valuesOf,
+            Actions: ({ revision, canUndo }) =>
+              canUndo && (
+                <Button
+                  writes
+                  class="quiet"
+                  aria-label={`Undo revision ${revision}`}
+                  onClick={() => undo(revision)}
+                >
+                  Undo
+                </Button>
+              ),
+          }}
+        />
+      </div>
       <div class="buttons">
         {newest && <Button onClick={() => setNewest(undefined)}>Newest</Button>}
         {data?.more && <Button onClick={() => setNewest(data.changes.at(-1)!.revision - 1)}>Older</Button>}

@@ -15,6 +15,7 @@ export interface Change {
   /** Up to a minute early. Absent for a version from before the last compaction. */
   readonly time?: string;
   readonly user?: string;
+  readonly lease?: string;
 }
 
 const versionsPerPage = 10;

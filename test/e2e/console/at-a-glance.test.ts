@@ -1,7 +1,7 @@
 import { afterAll, expect, test } from "bun:test";
 import { rmSync } from "node:fs";
 import { Cluster } from "../cluster.ts";
-import { cleanUp } from "../processes.ts";
+import { cleanUp, temporaryDirectory } from "../processes.ts";
 import { patient, startAll, withHttp } from "../standby/sites.ts";
 import { chromiumPath, flawsOf, launchBrowser } from "./browser.ts";
 
@@ -92,5 +92,64 @@ browserTest(
     const { y, height } = await page.locator('[aria-label="Members"] tbody').boundingBox();
     expect(y + height).toBeLessThan(600);
     expect(await flawsOf(page)).toEqual([]);
+  },
+);
+
+browserTest("the list of changes has values, no empty column, and no undo of a lock's key", async () => {
+  await using cluster = new Cluster({ nodes: 1 });
+  const url = withHttp(cluster);
+  startAll(cluster);
+  const client = cluster.client(patient);
+  await client.put("app/port", "8080");
+  await client.put("app/port", "<b>8081</b>");
+  await (await client.lock("app/deploy")).release();
+  await client.put("app/theme", "dark ".repeat(50));
+  await client.delete("app/port");
+  await using browser = await launchBrowser();
+  const page = await browser.newPage();
+  await page.goto(`${url}/#keys?prefix=app/`);
+  await page.getByRole("button", { name: "Changes of" }).click();
+  await page.getByRole("button", { name: "Undo revision 2" }).waitFor();
+  const cells = (column) => page.locator(`dialog td[data-column="${column}"]`).allInnerTexts();
+  expect(await page.locator("dialog th").allTextContents()).toEqual([
+    "Revision",
+    "Time",
+    "Change",
+    "Value",
+    "Actions",
+  ]);
+  expect(await cells("Actions")).toEqual(["Undo", "Undo", "", "", "Undo", "Undo"]);
+  const values = await cells("Value");
+  expect([values[0], ...values.slice(4)]).toEqual(["was <b>8081</b>", "<b>8081</b>\nwas 8080", "8080"]);
+  expect(await flawsOf(page)).toEqual([]);
+});
+
+browserTest(
+  "the page Cluster says that backups and authentication are off, and only while they are",
+  async () => {
+    await using cluster = new Cluster({ nodes: 1 });
+    const url = withHttp(cluster);
+    startAll(cluster);
+    const client = cluster.client(patient);
+    await client.put("a", "1");
+    await using browser = await launchBrowser();
+    const page = await browser.newPage();
+    await page.goto(url);
+    const summary = page.locator(".summary");
+    expect(await summary.innerText()).toMatch(/Automatic backups are off.* Authentication is disabled/);
+    expect(await page.locator(".note.warn, .note.bad").count()).toBe(0);
+    await cluster.stop(0);
+    cluster.configure(0, undefined, { backup: { to: temporaryDirectory() } });
+    cluster.restart(0);
+    await summary.getByText("Last backup").waitFor();
+    expect(await summary.innerText()).not.toContain("backups are off");
+    await client.users.add("root", "long-enough-password");
+    await client.users.grant("root", "admin");
+    await client.auth.enable();
+    await page.reload();
+    await page.getByLabel("User").fill("root");
+    await page.getByLabel("Password").fill("long-enough-password");
+    await page.getByRole("button", { name: "Log in" }).click();
+    expect(await summary.innerText()).not.toContain("Authentication");
   },
 );
