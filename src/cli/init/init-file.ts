@@ -33,6 +33,12 @@ export function configurationOf(answers: Answers): string {
         listen,
       }),
     part("The directory of this server's data.", { dataDir }),
+    part(
+      "How far undo and watches reach back. At most a million writes or 256 MiB are kept. The same on each server.",
+      {
+        history: { age: "7d" },
+      },
+    ),
     http !== "off" &&
       part("The web console, /metrics, /readyz and the JSON API.", { http: { listen: formatAddress(http) } }),
     etcd &&

@@ -41,6 +41,7 @@ test("init asks four questions, repeats one after a wrong answer, and overwrites
     ],
     listen: "0.0.0.0:7000",
     dataDir: "/srv/a: #b",
+    history: { age: "7d" },
     http: { listen: "127.0.0.1:8001" },
   });
 });
@@ -48,7 +49,12 @@ test("init asks four questions, repeats one after a wrong answer, and overwrites
 test("init finds this machine in the list, and gives servers on one machine their own directories and ports", async () => {
   expect((await written("--servers", `a.test,b.test,${hostname()}`)).me).toBe(2);
   const { servers: _, ...second } = await written("--servers", "[::1]:1,[::1]:2,[::1]:3", "--me", "[::1]:2");
-  expect(second).toEqual({ me: 1, dataDir: "data/server2", http: { listen: "127.0.0.1:8002" } });
+  expect(second).toEqual({
+    me: 1,
+    dataDir: "data/server2",
+    history: { age: "7d" },
+    http: { listen: "127.0.0.1:8002" },
+  });
 });
 
 test.each([
@@ -94,4 +100,16 @@ test("init names a directory that does not exist", async () => {
   );
   expect(status).toBe(2);
   expect(err).toContain(`there is no directory "${directory}"`);
+});
+
+test.each([
+  "README.md",
+  "README.zh-CN.md",
+  ...["backup", "deployment", "http", "security", "standby"].map((name) => `docs/${name}.md`),
+])("each server that %s configures keeps a week of history, as that of init does", (page) => {
+  const text = readFileSync(join(import.meta.dir, "../../..", page), "utf8");
+  const servers = text.match(/servers: \[|KVRAFT_SERVERS=|^helm .* install /gm);
+  expect(text.match(/history: \{age: 7d\}|KVRAFT_HISTORY_AGE=7d|history.age=7d/g)).toHaveLength(
+    servers.length,
+  );
 });
