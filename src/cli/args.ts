@@ -19,8 +19,8 @@ export const globalFlags: readonly Flag[] = [
   {
     name: "endpoints",
     short: "e",
-    value: "HOST:PORT,...",
-    summary: "the servers to ask, instead of the configured ones",
+    value: "HOST[:PORT],...",
+    summary: "the servers to ask, instead of the configured ones (default port: 5001)",
   },
   {
     name: "timeout",
@@ -34,6 +34,7 @@ export const globalFlags: readonly Flag[] = [
   },
   ...tlsFlags,
   { name: "output", short: "o", value: "plain|json", summary: "the format of results (default: plain)" },
+  { name: "json", summary: "the same as -o json" },
   { name: "hex", summary: "read and print keys and values as hexadecimal digits" },
   { name: "base64", summary: "read and print keys and values as base64 digits" },
   { name: "help", short: "h", summary: "show help for kvraft or for a command" },
@@ -272,7 +273,10 @@ function tokenize(
       given.push({ name, raw, value: flagProgram[0], isInline: false });
       return { positionals, given, beforeDashes, flagProgram };
     }
-    given.push({ name, raw, value, isInline });
+    const isJson = name === "json" && !isInline && all.some((flag) => flag.name === name);
+    given.push(
+      isJson ? { name: "output", raw, value: "json", isInline: true } : { name, raw, value, isInline },
+    );
   }
   return { positionals, given, beforeDashes };
 }
@@ -308,7 +312,9 @@ function checkFlag(
     throw usageError(`Unknown flag ${given.raw}${hintForFlag(given, known, command)}`, command);
   // Detect a missing value: with an unset variable in `--a $X --b`, --a would take --b as its value.
   const next = given.isInline || flag.takesProgram ? undefined : given.value;
-  const isFlagNext = next !== undefined && isFlagOf(next, known);
+  // `put --value --json` is older than the flag --json, and stores that text.
+  const isFlagNext =
+    next !== undefined && isFlagOf(next, known) && !(flag.name === "value" && next === "--json");
   const lacksValue = flag.value !== undefined && (given.value === undefined || isFlagNext);
   const problem = `${given.raw} needs a value`;
   // etcdctl's --prefix is a switch, and its prefix is a positional.

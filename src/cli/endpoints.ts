@@ -1,4 +1,10 @@
-import { type Address, formatAddress, parseAddress, splitServers } from "../address/address.ts";
+import {
+  type Address,
+  defaultServerPort,
+  formatAddress,
+  parseAddress,
+  splitServers,
+} from "../address/address.ts";
 import { defaultServers, withoutHttpSchemes } from "../client/connection-rules.ts";
 import {
   type ClientConfig,
@@ -100,7 +106,7 @@ export async function checkTlsForPassword(context: Context, settings: Settings):
 }
 
 /**
- * Parses `host:port,host:port`, with an optional `kvraft://` prefix, and drops duplicates. Throws a KvraftError (USAGE)
+ * Parses `host:port,host`, with an optional `kvraft://` prefix, and drops duplicates. Throws a KvraftError (USAGE)
  * for an invalid address. `source` names the flag or variable in that error.
  */
 export function parseEndpointList(text: string, source: string): Address[] {
@@ -111,7 +117,7 @@ export function parseEndpointList(text: string, source: string): Address[] {
       `Cannot use ${source}: an address takes no user; use --user and KVRAFT_PASSWORD`,
     );
   for (const part of splitServers(text)) {
-    const address = parseAddress(part);
+    const address = parseAddress(part) ?? parseAddress(`${part}:${defaultServerPort}`);
     if (address === undefined)
       throw new KvraftError(
         "USAGE",

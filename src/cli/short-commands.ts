@@ -2,6 +2,9 @@ import { globalFlags, parseCommandLine } from "./args.ts";
 import type { Command, Context } from "./context.ts";
 import { runCall } from "./run-call.ts";
 
+const loadPut = async () => (await import("./kv/put.ts")).putKeyCommand;
+const loadList = async () => (await import("./kv/list.ts")).listCommand;
+const loadIncrement = async () => (await import("./kv/increment.ts")).incrementCommand;
 const loadDelete = async () => (await import("./kv/delete.ts")).deleteCommand;
 
 /**
@@ -10,11 +13,15 @@ const loadDelete = async () => (await import("./kv/delete.ts")).deleteCommand;
  */
 export const shortCommands: ReadonlyMap<string, () => Promise<Command>> = new Map([
   ["get", async () => (await import("./kv/get.ts")).getCommand],
-  ["put", async () => (await import("./kv/put.ts")).putKeyCommand],
+  ["put", loadPut],
+  ["set", loadPut],
   ["delete", loadDelete],
   ["del", loadDelete],
-  ["list", async () => (await import("./kv/list.ts")).listCommand],
-  ["increment", async () => (await import("./kv/increment.ts")).incrementCommand],
+  ["rm", loadDelete],
+  ["list", loadList],
+  ["ls", loadList],
+  ["increment", loadIncrement],
+  ["incr", loadIncrement],
   ["cas", async () => (await import("./kv/cas.ts")).casCommand],
   ["version", async () => (await import("./version.ts")).versionCommand],
 ]);

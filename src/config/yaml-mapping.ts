@@ -14,6 +14,7 @@ import {
   YAMLMap,
 } from "yaml";
 import { KvraftError } from "../lib/error.ts";
+import { beginsLikeToml } from "../lib/saved-text.ts";
 import { abridged, withoutControls } from "../lib/text.ts";
 import { GivenSettings, variableOf } from "./given-settings.ts";
 import { plainYaml, yamlProblem } from "./plain-yaml.ts";
@@ -136,6 +137,10 @@ export function parseMapping(
     prettyErrors: false,
     uniqueKeys: false,
   });
+  if ((document.errors.length > 0 || !isMap(document.contents)) && beginsLikeToml(plain)) {
+    problems.add(1, "", "TOML, or other lines of name = value", `YAML with ${wanted}`);
+    problems.throwIfAny();
+  }
   const plainLines = plain.split("\n");
   for (const error of [...document.errors, ...document.warnings]) {
     const { line, problem } = yamlProblem(plainLines, lines.linePos(error.pos[0]).line, error.message);

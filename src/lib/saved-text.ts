@@ -33,3 +33,15 @@ export function withoutFence(text: string): string {
   const inside = text.replace(/```[\w+.-]*/, "");
   return inside.trimEnd().endsWith("```") ? inside.trimEnd().slice(0, -3) : inside;
 }
+
+/** Whether the text begins like TOML: with an assignment, or with a table and an assignment. So do INI and `.env` files. */
+export function beginsLikeToml(text: string): boolean {
+  const [first = "", second = ""] = text.split(/[\r\n]/).filter((line) => !/^\s*(#|$)/.test(line));
+  const assignment = /^\s*[\w."-]+\s*=/;
+  return (
+    assignment.test(first) || (tomlTable.test(first) && (assignment.test(second) || tomlTable.test(second)))
+  );
+}
+
+/** Matches a line such as `[server]` or `[[servers]]`. */
+export const tomlTable: RegExp = /^\s*\[\[?[\w."-]+\]\]?\s*(#|$)/;

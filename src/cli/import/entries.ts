@@ -3,7 +3,7 @@
 import { pipeline, Readable } from "node:stream";
 import { type Bytes, fromUtf8 } from "../../lib/bytes.ts";
 import { KvraftError, messageOf } from "../../lib/error.ts";
-import { fenceAtStart } from "../../lib/saved-text.ts";
+import { beginsLikeToml, fenceAtStart, tomlTable } from "../../lib/saved-text.ts";
 import { abridged } from "../../lib/text.ts";
 import { chunksOf, decoded, Peeked, plainContent, readAll } from "../input.ts";
 import { assignment, envEntries } from "./env-reader.ts";
@@ -42,6 +42,45 @@ export async function entriesOf(
   const input = await plainInput(decoded(await unpacked(chunks), options.encoding), options);
   const head = textOf(input);
   const lines = head.split(/\r\n|\n|\r/);
+  const read = () => formatEntries(input, head, lines, name, reading);
+  const isToml =
+    /\.toml(\.gz)?$/i.test(name) || (beginsLikeToml(head) && lines.some((line) => tomlTable.test(line)));
+  return isToml ? namingToml(read) : read();
+}
+
+/** Simple TOML is also a `.env` file, and is read as one. So TOML is named only in the error. */
+async function* namingToml(entries: () => AsyncIterable<ImportEntry>): AsyncGenerator<ImportEntry> {
+  const named = (error: unknown): unknown => {
+    if (error instanceof KvraftError && ["USAGE", "INVALID_ARGUMENT"].includes(error.code))
+      error.message +=
+        "; the file looks like TOML or INI, which kvraft does not read: convert it to JSON or YAML";
+    return error;
+  };
+  try {
+    for await (const entry of entries())
+      yield {
+        ...entry,
+        read() {
+          try {
+            return entry.read();
+          } catch (error) {
+            throw named(error);
+          }
+        },
+      };
+  } catch (error) {
+    throw named(error);
+  }
+}
+
+function formatEntries(
+  input: Peeked,
+  head: string,
+  lines: readonly string[],
+  name: string,
+  reading: Reading,
+): AsyncIterable<ImportEntry> {
+  const { options } = reading;
   const hasTableFlag = options.hasHeader !== undefined || options.delimiter !== undefined;
   if (!hasTableFlag && !options.isNested && continuesInRecords(lines, options))
     return jsonLines(input.all(), reading);

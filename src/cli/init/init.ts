@@ -26,6 +26,7 @@ import { exitStatus, Interruption } from "../exit-status.ts";
 import { stderrFor } from "../output/messages.ts";
 import { NewFile } from "../output/new-file.ts";
 import { jsonLine } from "../output/output.ts";
+import { initFileName } from "../server/server-file.ts";
 import { type Answers, configurationOf, isName } from "./init-file.ts";
 import {
   dataDirQuestion,
@@ -87,7 +88,7 @@ export const initCommand: Command = {
   ].join("\n"),
   examples: ["kvraft init", "kvraft init /etc/kvraft/kvraft.yml --servers db1,db2,db3 --me db1 --yes"],
   run: async (context, call) => {
-    const [path = "kvraft.yml"] = call.positionals;
+    const [path = initFileName] = call.positionals;
     // Fail now if the file cannot be written, before the user spends time on the setup questions.
     if (path !== "-") new NewFile(path).close();
     const answers = await answersOf(context, call, path);

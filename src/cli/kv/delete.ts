@@ -11,8 +11,8 @@ import { bytesFlag, prefixFlag } from "./range-flags.ts";
 
 export const deleteCommand: Command = {
   name: "delete",
-  aliases: ["del"],
-  foreignNames: ["rm", "remove", "unlink", "erase", "drop", "flushall", "flushdb", "truncate"],
+  aliases: ["del", "rm"],
+  foreignNames: ["remove", "unlink", "erase", "drop", "flushall", "flushdb", "truncate"],
   summary: "Remove keys",
   usage: "<key>... | --prefix P",
   argumentsMin: 0,

@@ -1,5 +1,6 @@
 import type { StaleOptions } from "../../client/kv-client.ts";
 import type { Bytes } from "../../lib/bytes.ts";
+import { jsonField } from "../../protocols/json/records.ts";
 import { usageError } from "../args.ts";
 import type { Call, Client, Command, Context } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
@@ -9,6 +10,7 @@ import { decodeArgument, encodeOutput, jsonLine } from "../output/output.ts";
 import { quoteWord, showBytes } from "../prompt/quoting.ts";
 import { withClient } from "../with-client.ts";
 import { decodedTextOf, decodedTreeOf } from "./decoded-value.ts";
+import { waitMsOf } from "./lifetime-flags.ts";
 import { bytesFlag, numberFlag, prefixFlag, revisionFlag } from "./range-flags.ts";
 import { printRecord, recordFields, writeField } from "./record-lines.ts";
 import {
@@ -19,6 +21,7 @@ import {
   statusIfTooOld,
   withRange,
 } from "./stale-flag.ts";
+import { waitForKey } from "./wait-for-key.ts";
 
 export const getCommand: Command = {
   name: "get",
@@ -32,6 +35,13 @@ export const getCommand: Command = {
   flags: [
     { name: "raw", summary: "print only the bytes: no newline, and no escapes at a terminal" },
     { ...prefixFlag, summary: "print the values of all keys that begin with P" },
+    {
+      name: "default",
+      value: "VALUE",
+      summary: "print this value if the key does not exist",
+      takesBytes: true,
+    },
+    { name: "wait", value: "DURATION", summary: "wait at most this long for the key, and for a server" },
     revisionFlag,
     staleFlag,
     { name: "decode", summary: "show a value of Kubernetes as text" },
@@ -48,6 +58,9 @@ export const getCommand: Command = {
     "  created, modified  the revisions of the first and the last version of the value",
     "  count              the number of versions",
     "",
+    "--default and --wait are for one key. With --default, a missing key gives the status 0, but an outage stays an error,",
+    "and -o json has the field isDefault in place of the revisions. With both, the default is printed after the wait.",
+    "",
     ...staleDetails,
     "For one key, -o json has the age in the field ageMs.",
     "",
@@ -58,11 +71,14 @@ export const getCommand: Command = {
     "  0  all keys exist",
     '  1  a key does not exist; stderr says "key not found"',
     "  1  with --stale=AGE, no server had an answer that was new enough",
+    "  3  no leader answered; with --wait, at the end of that time",
     "  4  with --revision, this revision is not kept any more, or is not there yet",
   ].join("\n"),
   examples: [
     "kvraft get greeting",
     "kvraft get alice bob",
+    "kvraft get app/port --default 8080",
+    "kvraft get app/ready --wait 30s",
     "kvraft get --raw photo > photo.jpg",
     "kvraft get -o json greeting",
     "kvraft get --revision 120 greeting",
@@ -81,8 +97,11 @@ export const getCommand: Command = {
         printValues(context, client, call, range),
       );
     const stale = staleOptionsOf(call, getCommand);
-    return withClient(context, settings, async (client) => {
+    const waitMs = call.flags.has("wait") ? waitMsOf(call, getCommand) : undefined;
+    return withClient(context, settings, async (client, timeoutMs) => {
       if (keys.length > 1) return printRecords(context, client, call, keys, at);
+      if (waitMs !== undefined)
+        return printFound(context, call, keys[0]!, await waitForKey(client, keys[0]!, waitMs, timeoutMs));
       return stale === undefined
         ? printOne(context, client, call, keys[0]!, at)
         : printStale(context, client, call, keys[0]!, stale);
@@ -91,13 +110,20 @@ export const getCommand: Command = {
 };
 
 /** Throws a UsageError when some of the flags and arguments do not fit together. */
-function checkFlags({ flags, positionals }: Call): void {
-  const count = positionals.length;
+function checkFlags(call: Call): void {
+  const { flags } = call;
+  const count = call.positionals.length;
   if (count === 0 && !flags.has("prefix")) throw usageError("get needs a key, or --prefix P", getCommand);
   if (count > 0 && flags.has("prefix"))
     throw usageError("get found a key and --prefix; give only one of them", getCommand);
-  if (flags.has("raw") && count !== 1)
-    throw usageError(`--raw works with one key, found ${count === 0 ? "--prefix" : count}`, getCommand);
+  const single = ["raw", "default", "wait"].find((name) => flags.has(name));
+  if (single !== undefined && count !== 1)
+    throw usageError(`--${single} works with one key, found ${count === 0 ? "--prefix" : count}`, getCommand);
+  const past = ["stale", "revision"].find((name) => flags.has(name));
+  if (flags.has("wait") && past !== undefined)
+    throw usageError(`--wait and --${past} cannot be used together`, getCommand);
+  // A malformed default must not stay unnoticed until the key is missing.
+  bytesFlag(call, "default");
   if (flags.has("stale") && count > 1)
     throw usageError(`--stale works with one key or with --prefix, found ${count} keys`, getCommand);
   if (flags.has("decode") && flags.has("raw"))
@@ -119,16 +145,39 @@ async function printOne(
   key: Bytes,
   at: AtRevision,
 ): Promise<number> {
-  const { settings } = call;
-  if (settings.format === "json") {
-    const record = await client.getRecord(key, at);
-    if (record === undefined) return keyNotFound(context);
-    context.stdout.write(jsonLine(fieldsOf(call, key, record)));
-    return exitStatus.done;
-  }
+  if (call.settings.format === "json") return printFound(context, call, key, await client.getRecord(key, at));
   const value = await client.getBytes(key, at);
-  if (value === undefined) return keyNotFound(context);
+  if (value === undefined) return printMissing(context, call, key);
   printValue(context, call, value);
+  return exitStatus.done;
+}
+
+/** `more` has further fields for -o json. */
+function printFound(
+  context: Context,
+  call: Call,
+  key: Bytes,
+  record: PrintedRecord | undefined,
+  more = {},
+): number {
+  if (record === undefined) return printMissing(context, call, key, more);
+  if (call.settings.format === "json")
+    context.stdout.write(jsonLine({ ...fieldsOf(call, key, record), ...more }));
+  else printValue(context, call, record.value);
+  return exitStatus.done;
+}
+
+function printMissing(context: Context, call: Call, key: Bytes, more = {}): number {
+  const value = bytesFlag(call, "default");
+  if (value === undefined) return keyNotFound(context);
+  const { format, encoding } = call.settings;
+  const fields = {
+    ...jsonField("key", key, encoding),
+    ...jsonField("value", value, encoding),
+    isDefault: true,
+  };
+  if (format === "json") context.stdout.write(jsonLine({ ...fields, ...more }));
+  else printValue(context, call, value);
   return exitStatus.done;
 }
 
@@ -207,15 +256,10 @@ async function printStale(
   key: Bytes,
   options: StaleOptions,
 ): Promise<number> {
-  const { settings } = call;
   try {
     const { value: record, ageMs } = await client.getStale(key, options);
     context.stderr.write(`${describeAge(ageMs)}\n`);
-    if (record === undefined) return keyNotFound(context);
-    if (settings.format === "json")
-      context.stdout.write(jsonLine({ ...fieldsOf(call, key, record), ageMs: ageMs ?? null }));
-    else printValue(context, call, record.value);
-    return exitStatus.done;
+    return printFound(context, call, key, record, { ageMs: ageMs ?? null });
   } catch (error) {
     return statusIfTooOld(context, error);
   }

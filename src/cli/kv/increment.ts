@@ -8,7 +8,8 @@ import { withClient } from "../with-client.ts";
 
 export const incrementCommand: Command = {
   name: "increment",
-  foreignNames: ["incr", "incrby", "decr", "decrby", "decrement", "inc", "counter"],
+  aliases: ["incr"],
+  foreignNames: ["incrby", "decr", "decrby", "decrement", "inc", "counter"],
   summary: "Add a number to the value of a key, and print the sum",
   usage: "<key> [by]",
   argumentsMin: 1,

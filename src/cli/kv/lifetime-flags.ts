@@ -39,6 +39,14 @@ export function durationWithUnit(text: string): number | undefined {
   return /[a-z]$/i.test(text) ? parseDuration(text) : undefined;
 }
 
+/** Returns the value of --wait in ms, or 0 without that flag. */
+export function waitMsOf({ flags }: Call, command: Syntax): number {
+  const text = flags.get("wait");
+  const waitMs = typeof text === "string" && text !== "0" ? durationWithUnit(text) : 0;
+  if (waitMs !== undefined) return waitMs;
+  throw usageError(`--wait is ${JSON.stringify(text)}, must be a duration with its unit, like 30s`, command);
+}
+
 export function parseLeaseId(text: string, command: Syntax): string {
   if (isLeaseId(text)) return text.toLowerCase();
   const wanted = "16 hexadecimal digits that are not all 0, as lease grant prints them";

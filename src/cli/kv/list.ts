@@ -21,7 +21,8 @@ import { staleDetails, staleFlag, withRange } from "./stale-flag.ts";
 
 export const listCommand: Command = {
   name: "list",
-  foreignNames: ["ls", "keys", "scan", "range", "find", "dir", "all", "show", "count", "dbsize", "tree"],
+  aliases: ["ls"],
+  foreignNames: ["keys", "scan", "range", "find", "dir", "all", "show", "count", "dbsize", "tree"],
   summary: "Print keys and their values, in the order of the keys",
   usage: "[prefix]",
   argumentsMin: 0,

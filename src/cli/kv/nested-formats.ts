@@ -1,11 +1,14 @@
 /** The formats of `export --nested`, in which each folder of keys is a mapping. Its keys are neighbours, so both stream. */
 
-import { equalBytes, fromUtf8Strict, toUtf8 } from "../../lib/bytes.ts";
+import { type Bytes, equalBytes, fromUtf8Strict, toUtf8 } from "../../lib/bytes.ts";
 import { compactJson } from "../../protocols/json/value-bytes.ts";
 import { jsonText } from "../output/output.ts";
 import { type ExportFormat, exportFormats, yamlSafe, yamlString, yamlValue } from "./export-formats.ts";
 
 const levelsMax = 200;
+const changedNumber =
+  "--nested writes a number that readers will change, as they take 3.10 for 3.1 and round long ids; " +
+  "without --nested, every value stays text";
 
 /** Whether a value is written without quotes. Importing that must give the same bytes, so a list must be compact. */
 export function isTypedLeaf(text: string): boolean {
@@ -23,6 +26,7 @@ export const nestedFormats: ReadonlyMap<string, ExportFormat> = new Map(
   Object.entries<ExportFormat>({
     json: {
       problemOf: problemIn("json"),
+      warningsOf,
       entryOf(key, value, previous) {
         const { names, shared } = pathOf(key, previous);
         const text = fromUtf8Strict(value)!;
@@ -34,6 +38,7 @@ export const nestedFormats: ReadonlyMap<string, ExportFormat> = new Map(
     },
     yaml: {
       problemOf: problemIn("yaml"),
+      warningsOf,
       entryOf(key, value, previous) {
         const { names, shared } = pathOf(key, previous);
         const text = fromUtf8Strict(value) ?? "";
@@ -44,6 +49,19 @@ export const nestedFormats: ReadonlyMap<string, ExportFormat> = new Map(
     },
   }),
 );
+
+function warningsOf(value: Bytes): string[] {
+  const text = fromUtf8Strict(value) ?? "";
+  const tokens = isTypedLeaf(text) ? text.replaceAll(/\\./g, "").matchAll(/"[^"]*"|(-?\d[\d.eE+-]*)/g) : [];
+  for (const [, number] of tokens)
+    if (number !== undefined && changesAsNumber(number)) return [changedNumber];
+  return [];
+}
+
+/** Whether a reader that keeps a double would print other digits. It may print a small fraction with an exponent. */
+function changesAsNumber(text: string): boolean {
+  return String(Number(text)) !== text && !/^-?0\.0{6,300}(\d{0,14}[1-9])$/.test(text);
+}
 
 function problemIn(flatFormat: string): ExportFormat["problemOf"] {
   return (key, value) => {

@@ -17,7 +17,8 @@ import { numberFlag } from "./range-flags.ts";
 
 export const putKeyCommand: Command = {
   name: "put",
-  foreignNames: ["set", "store", "write", "insert", "add", "update", "setnx", "create", "mset", "setex"],
+  aliases: ["set"],
+  foreignNames: ["store", "write", "insert", "add", "update", "setnx", "create", "mset", "setex"],
   summary: "Store a value under a key",
   usage: "<key> <value>",
   argumentsMin: 1,
@@ -46,6 +47,8 @@ export const putKeyCommand: Command = {
     "  put KEY @FILE    only in a shell: the content of a file",
     "  put KEY -        only in a shell: everything from stdin; - may be left out when stdin is a pipe or a file",
     "",
+    `-- does not change that. So a script writes --value="$text" for a text that may be - or begin with @.`,
+    "",
     "Every byte is stored, also a newline at the end. Prints OK when the value is stored. Keys and values may be any",
     "bytes on Linux. On other systems, use --hex or --base64 for bytes that are not UTF-8 text. At the prompt of repl and",
     "dev, the value is always the text itself.",
@@ -63,6 +66,7 @@ export const putKeyCommand: Command = {
     "kvraft put greeting 'hello, world'",
     "kvraft put photo @photo.jpg",
     "date | kvraft put now",
+    'kvraft put --value="$value" -- "$key"',
     "kvraft put --ttl 30m session/alice token",
     "kvraft put --if-absent owner alice",
     "kvraft put --if-revision 120 greeting hi",

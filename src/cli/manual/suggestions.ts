@@ -74,7 +74,9 @@ export function hintForCommand(
   const advice = foreignAdvice.get(first);
   if (advice !== undefined) return `; ${advice}`;
   const knownAs = (name: string): string[] =>
-    commands.filter(({ foreignNames = [] }) => foreignNames.includes(name)).map((command) => command.name);
+    commands
+      .filter(({ aliases = [], foreignNames = [] }) => [...aliases, ...foreignNames].includes(name))
+      .map((command) => command.name);
   const similar =
     group.length > 0 ? similarName(`${first} `, second, group) : similarName("", first, commands);
   const names = [knownAs(`${first} ${second}`), knownAs(first), similar].find(({ length }) => length > 0);

@@ -28,6 +28,13 @@ export function labelOf(nodes: readonly NodeStatus[]): ClusterLabel {
   return { text: `${endpoint.address} (leader ${leader.name ?? address})` };
 }
 
+/** A client stays with the cluster that it has met first, so that no command goes to other data unnoticed. */
+export const replacedProblem: string =
+  "the servers belong to another cluster than this prompt; if the database was restored or made anew, leave with exit, " +
+  "correct any clusterId in the configuration, and open the prompt again";
+
+export const replacedLabel: ClusterLabel = { text: "(another cluster)", warning: replacedProblem };
+
 export const refusedText = "(not logged in)";
 
 /** Returns the prompt's label "(not logged in)" if the status request was refused, and undefined for any other error. */

@@ -3,7 +3,7 @@ import { toUtf8 } from "../../lib/bytes.ts";
 import { KvraftError } from "../../lib/error.ts";
 import type { Context } from "../context.ts";
 import { describeError, exitStatus, exitStatusOf } from "../exit-status.ts";
-import { labelOf, labelOfError, refusedText } from "./cluster-label.ts";
+import { labelOf, labelOfError, refusedText, replacedLabel } from "./cluster-label.ts";
 import { type Completion, complete } from "./completion.ts";
 import { historyLinesMax, historyPath, PromptHistory } from "./history-file.ts";
 import { HistorySearch } from "./history-search.ts";
@@ -90,7 +90,7 @@ class Prompt {
     this.#isLooking = true;
     const label = await this.#session.client.status().then((nodes) => {
       this.#keySeparators = nodes.find((node) => node.keySeparators)?.keySeparators ?? this.#keySeparators;
-      return labelOf(nodes);
+      return this.#session.client.isClusterReplaced() ? replacedLabel : labelOf(nodes);
     }, labelOfError);
     this.#isLooking = false;
     if (label === undefined || label.text === this.#label || !this.#isIdle) return;

@@ -26,6 +26,7 @@ import { chunksOf } from "../input.ts";
 import { stderrFor, tellError } from "../output/messages.ts";
 import { wrapWords } from "../output/wrap.ts";
 import { txnCommand } from "../transaction/txn.ts";
+import { replacedProblem } from "./cluster-label.ts";
 import { OpenQuote } from "./open-quote.ts";
 import { OpenTransaction } from "./open-transaction.ts";
 import { type Split, splitWords } from "./quoting.ts";
@@ -74,7 +75,7 @@ const clearCommand: Command = {
 
 /** The global flags allowed at the prompt. Connection flags such as --endpoints are excluded: the client already exists. */
 const promptFlags: readonly Flag[] = [
-  ...globalFlags.filter(({ name }) => ["output", "hex", "base64", "help"].includes(name)),
+  ...globalFlags.filter(({ name }) => ["output", "json", "hex", "base64", "help"].includes(name)),
   { name: "text", summary: "read and print keys and values as they are, also in repl --hex" },
   { name: "full", summary: "do not shorten long lines" },
 ];
@@ -263,7 +264,7 @@ export class ReplSession {
     return withoutProgramName(() => this.#runCommand(txnCommand, transaction.call, terminal, input));
   }
 
-  #runCommand(
+  async #runCommand(
     command: Command,
     call: Call,
     terminal: PromptTerminal | undefined,
@@ -289,7 +290,13 @@ export class ReplSession {
         };
       },
     };
-    return command.run(context, call, this.#groups);
+    try {
+      return await command.run(context, call, this.#groups);
+    } catch (error) {
+      if (failedOutcomeOf(error) === "not-done" && this.#client.isClusterReplaced())
+        (error as Error).message = `Cannot run ${command.name}, and nothing was changed: ${replacedProblem}`;
+      throw error;
+    }
   }
 
   #stdout(): Output {
@@ -312,9 +319,11 @@ export class ReplSession {
 /** The commands whose keys and values may look like flags or comments, with the number of these. */
 const literalCounts: ReadonlyMap<string, number> = new Map([
   ["put", 2],
+  ["set", 2],
   ["get", 1],
   ["delete", 1],
   ["del", 1],
+  ["rm", 1],
 ]);
 
 /** Returns the words of a line, with the command in lower case. Throws if they are too long for a request. */

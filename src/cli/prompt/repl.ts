@@ -32,7 +32,8 @@ export const replCommand: Command = {
     "begins with a space is not kept.",
     "",
     "If stdin is a pipe or a file, kvraft runs its lines without a prompt. Only values go to stdout. The first error",
-    "ends the command, with its line number and exit status. An answer that is no, such as a missing key, is no error.",
+    "ends the command, with its line number and exit status. A missing key or a false condition, as of cas or txn, is no",
+    "error, so the next line runs. Put the writes that depend on a condition into one txn.",
   ].join("\n"),
   examples: [
     "kvraft repl",

@@ -4,10 +4,13 @@ import { GivenSettings, type UsedSetting } from "../../config/given-settings.ts"
 import { parseServerConfig } from "../../config/server-config.ts";
 import { memoryLimit } from "../../env/memory-limit.ts";
 import { KvraftError } from "../../lib/error.ts";
-import { shellPath } from "../../lib/text.ts";
+import { shellPath, shellWord } from "../../lib/text.ts";
 import { usageError } from "../args.ts";
 import type { Call, Command, Context } from "../context.ts";
 import { configText } from "../endpoints.ts";
+
+/** The file that `kvraft init` writes by default. */
+export const initFileName = "kvraft.yml";
 
 /** The sources of a server's configuration, apart from environment variables: the file and the command-line flags. */
 export interface ServerSource {
@@ -44,6 +47,20 @@ export function checkSource(
   throw usageError(
     `${command.name} takes a configuration: a file, or KVRAFT_SERVERS and KVRAFT_ME in the environment; found none${advice}`,
     command,
+  );
+}
+
+/** Throws a KvraftError (USAGE) with the complete command if only the file of `init` could configure the server. */
+export async function checkForgottenFile(context: Context, { flags, settings }: Call): Promise<void> {
+  if (settings.configPath !== undefined || new GivenSettings({ ...context.environment }).hasServers) return;
+  if ((await context.readFile(initFileName, configBytesMax).catch(() => undefined)) === undefined) return;
+  // Without --join or --check-config, the command would do something else.
+  const words = [...flags].map(
+    ([name, value]) => ` --${name}${value === true ? "" : ` ${shellWord(value)}`}`,
+  );
+  throw new KvraftError(
+    "USAGE",
+    `server needs the name of its file; for the one here, run: kvraft server ${initFileName}${words.join("")}`,
   );
 }
 

@@ -15,7 +15,13 @@ import { isStderrJournal } from "./journal.ts";
 import { ServerLog } from "./log.ts";
 import { logOutputOf } from "./log-output.ts";
 import { notifySystemd } from "./notify-systemd.ts";
-import { checkSource, earlyLogFormat, readServerConfig, type ServerSource } from "./server-file.ts";
+import {
+  checkForgottenFile,
+  checkSource,
+  earlyLogFormat,
+  readServerConfig,
+  type ServerSource,
+} from "./server-file.ts";
 import { ServerReload } from "./server-reload.ts";
 import { announceReady, directoryWarnings } from "./start-messages.ts";
 
@@ -98,6 +104,7 @@ export const serverCommand: Command = {
   ],
   run: async (context, call) => {
     const source = sourceOf(call);
+    if (source.path === undefined) await checkForgottenFile(context, call);
     checkSource(context, call, source, serverCommand, tryingAdvice);
     const join = joinOf(call);
     if (!call.flags.has("check-config"))

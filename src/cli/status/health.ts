@@ -1,10 +1,9 @@
 import { type ClusterHealth, isError, judgeCluster } from "../../api/cluster-health.ts";
 import { clusterRoleOf } from "../../api/cluster-role.ts";
 import type { HealthCondition, NodeStatus } from "../../api/status.ts";
-import { usageError } from "../args.ts";
-import type { Call, Command } from "../context.ts";
+import type { Command } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
-import { durationWithUnit } from "../kv/lifetime-flags.ts";
+import { waitMsOf } from "../kv/lifetime-flags.ts";
 import { jsonLine } from "../output/output.ts";
 import { withClient } from "../with-client.ts";
 import { ownLines, slowPartsOf } from "./condition-lines.ts";
@@ -51,7 +50,7 @@ export const healthCommand: Command = {
   ].join("\n"),
   examples: ["kvraft health", "kvraft health --wait 30s && kvraft import keys.jsonl"],
   run: (context, call) => {
-    const waitMs = waitOf(call);
+    const waitMs = waitMsOf(call, healthCommand);
     return withClient(context, call.settings, async (client) => {
       const deadlineMs = performance.now() + waitMs;
       let verdict = verdictOn(await client.status());
@@ -69,14 +68,6 @@ export const healthCommand: Command = {
     });
   },
 };
-
-function waitOf({ flags }: Call): number {
-  const text = flags.get("wait");
-  const waitMs = typeof text === "string" && text !== "0" ? durationWithUnit(text) : 0;
-  if (waitMs !== undefined) return waitMs;
-  const problem = `--wait is ${JSON.stringify(text)}, must be a duration with its unit, like 30s`;
-  throw usageError(problem, healthCommand);
-}
 
 export function verdictOn(nodes: readonly NodeStatus[]): Verdict {
   const cluster = judgeCluster(nodes);

@@ -130,3 +130,42 @@ test.each(seeds)("a random document comes back equal, except for leaves with a w
     }
   })(),
 );
+
+test(
+  "export --nested names the numbers that readers change, and still writes them",
+  onStage(async (stage) => {
+    const [run, { client }] = [shellOf(stage), stage];
+    const changed = [
+      "3.10",
+      "1.0",
+      "12345678901234567890",
+      "1234e56",
+      "-0",
+      "1e999",
+      '["a",9007199254740993]',
+    ];
+    const kept = [
+      "3.1",
+      "8080",
+      "-5",
+      "0",
+      "0.0000001",
+      "9007199254740991",
+      "007",
+      "v3.10",
+      '["\\"3.10",2.5]',
+    ];
+    for (const value of [...changed, ...kept]) {
+      await client.put("app/version", value);
+      for (const format of ["json", "yaml"])
+        expect(await run(exported(`--format ${format} --nested`))).toEqual({
+          status: 0,
+          out: expect.stringContaining(value),
+          err: changed.includes(value)
+            ? expect.stringMatching(/^kvraft: warning: app\/version: --nested/)
+            : "",
+        });
+      expect((await run(exported("--format json"))).err).toBe("");
+    }
+  }),
+);
