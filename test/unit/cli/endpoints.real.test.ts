@@ -46,7 +46,7 @@ test("wrong endpoints, and a missing or wrong file, end with status 2", async ()
   world.files.set("bad.yml", toUtf8("servers:\n"));
   world.files.set("latin.yml", Uint8Array.of(0xff));
   const golden: [string[], string][] = [
-    [["-e", "a:1,b"], 'kvraft: Cannot use --endpoints "a:1,b": "b" is not a host:port; write it like'],
+    [["-e", "a:1,b:"], 'kvraft: Cannot use --endpoints "a:1,b:": "b:" is not a host:port; write it like'],
     [["-e", ""], 'kvraft: Cannot use --endpoints "": "" is not a host:port'],
     [["-c", "no.yml"], 'kvraft: Cannot read the configuration "no.yml": there is no such file\n'],
     [["-c", "bad.yml"], "kvraft: bad.yml:1: servers: found nothing; wanted a list of 1 to 15 servers"],
@@ -56,8 +56,8 @@ test("wrong endpoints, and a missing or wrong file, end with status 2", async ()
     const { status, err } = await world.run("get", "k", ...args);
     expect([status, err.slice(0, message.length)]).toEqual([2, message]);
   }
-  world.environment = { KVRAFT_ENDPOINTS: "x" };
-  expect((await world.run("get", "k")).err).toContain('Cannot use KVRAFT_ENDPOINTS "x"');
+  world.environment = { KVRAFT_ENDPOINTS: "x:" };
+  expect((await world.run("get", "k")).err).toContain('Cannot use KVRAFT_ENDPOINTS "x:"');
 });
 
 test("a variable that is nearly one of a client gives a warning, and one of a server gives none", async () => {

@@ -99,6 +99,10 @@ export class FakeClient implements Client {
     return [...keys].map((key) => this.database.at(revision).get(toHex(keyOf(key))));
   }
 
+  isClusterReplaced(): boolean {
+    return false;
+  }
+
   scan(options?: ScanOptions) {
     this.#mayFail();
     return scanOf(this.database.scan(options));
