@@ -21,7 +21,13 @@ const world = new World(1);
 const [machine] = world.machines;
 machine.diskBytes = 1024 * mebibyte;
 // Lease time, by which the history ages, stops in a jump that is longer than an election timeout.
-world.timings = { ...defaultTimings, tickMs: 1000, heartbeatMs: 1000, electionMinMs: 200_000, electionMaxMs: 300_000 };
+world.timings = {
+  ...defaultTimings,
+  tickMs: 1000,
+  heartbeatMs: 1000,
+  electionMinMs: 200_000,
+  electionMaxMs: 300_000,
+};
 machine.start({ history: { ...defaultHistory, ageMs: 7 * daySeconds * 1000 } });
 for (; !machine.server.isLeader; world.clock.run(1000)) await world.run(5);
 const client = world.client();
