@@ -86,7 +86,8 @@ export function replyOf<Payload>(
 
 export function lostReplyOf({ reason, wasSent, text }: CallFailure): Failure {
   const isDialling = reason === "dialling";
-  return { ...unreachable(wasSent, text, isDialling || reason === "deadline"), isDialling, lost: reason };
+  const failure = unreachable(wasSent, text, isDialling || reason === "deadline");
+  return { ...failure, retryable: reason !== "two clusters", isDialling, lost: reason };
 }
 
 /** Like `replyOf`, for an administrative call. */
@@ -103,9 +104,12 @@ export function adminReplyOf<Payload>(
   };
 }
 
-/** Whether the request failed authentication or a permission check. Retrying does not help, even on another server. */
-export function isDenial({ code }: Failure): boolean {
-  return code === "ErrUnauthenticated" || code === "ErrPermission";
+/**
+ * Whether the request failed authentication, a permission check, or the check of the clusters. Retrying does not help, even
+ * on another server.
+ */
+export function isDenial({ code, lost }: Failure): boolean {
+  return code === "ErrUnauthenticated" || code === "ErrPermission" || lost === "two clusters";
 }
 
 /** Derives the reason for a refusal from its text, for leaders up to 0.6.0, which send no reason. Their texts are fixed. */

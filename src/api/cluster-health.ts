@@ -1,5 +1,5 @@
 /** Judges a cluster's health from the conditions of its members, and from comparing their reports. */
-import { conditionsOf, ruleFor, withoutInhibited } from "./conditions.ts";
+import { conditionsOf, ruleFor, twoClustersRemedy, withoutInhibited } from "./conditions.ts";
 import type { HealthCondition, NodeStatus } from "./status.ts";
 
 export interface MemberHealth {
@@ -27,7 +27,7 @@ const unreachable = {
 } as const;
 /** Starting a former member, as after a quorum recovery, could bring the old cluster back. */
 const formerMemberRemedy =
-  "The cluster has no other member. Remove this address from the endpoints, or wipe that server and add it";
+  'The cluster has no other member. Remove this address from the endpoints, or see "kvraft help member add"';
 const otherTerm: HealthCondition = {
   code: "OtherTerm",
   severity: "error",
@@ -58,8 +58,8 @@ export function judgeCluster(nodes: readonly NodeStatus[]): ClusterHealth {
     return judgeMember(node ?? { address, reachable: false }, { leader, shared });
   });
   const voters = members.filter((_, at) => listed[at]!.role !== "learner");
-  // Also list servers of another cluster. A client stays with the cluster that answers first, and that may be a wiped member
-  // which has formed its own.
+  // Also list servers of another cluster. A client stays with the cluster that answers first, and that may be a member that
+  // has lost its data directory and formed its own.
   for (const node of nodes)
     if (node.isForeign && !members.some((member) => member.node === node))
       members.push(judgeMember(node, { leader, shared }));
@@ -80,7 +80,7 @@ export function judgeMember(
 ): MemberHealth {
   const isOfOtherTerm = leader !== undefined && Boolean(node.leader) && node.term !== leader.term;
   // The endpoints may name a member by another address than the leader does, so only a cluster of one can tell.
-  const isFormer = !node.reachable && leader?.followers?.length === 0;
+  const isFormer = !node.reachable && !node.isForeign && leader?.followers?.length === 0;
   const conditions = [
     ...shownConditions(node).map((condition) =>
       isFormer ? { ...condition, remedy: formerMemberRemedy } : condition,
@@ -101,5 +101,6 @@ export function isError({ severity }: HealthCondition): boolean {
 
 function shownConditions(node: NodeStatus): HealthCondition[] {
   if (node.reachable) return withoutInhibited(conditionsOf(node));
-  return [{ ...unreachable, message: node.error ?? "no answer" }];
+  const cause = node.isForeign ? { code: "TwoClusters", remedy: twoClustersRemedy } : {};
+  return [{ ...unreachable, ...cause, message: node.error ?? "no answer" }];
 }

@@ -75,6 +75,10 @@ interface Rule {
 
 export const formingMessage = "This server is no member of a cluster yet";
 
+export const twoClustersRemedy =
+  'Keep all data directories, and compare the clusters with "kvraft list --count -e ADDRESS". Give clients the addresses ' +
+  'of only one. To move a server into that one, see "kvraft help member replace"';
+
 const error = (remedy: string, more?: Partial<Rule>): Rule => ({ severity: "error", remedy, ...more });
 const warning = (remedy: string, more?: Partial<Rule>): Rule => ({ severity: "warning", remedy, ...more });
 const ofStandby = { topic: "standby", isShared: true } as const;
@@ -82,7 +86,10 @@ const ofBackup = { topic: "backup", isImplied: true } as const;
 const ofAllBackups = { ...ofBackup, isShared: true } as const;
 const checkDisk = "Check the disk of the data directory";
 const freeDisk =
-  "Delete keys and compact, or free space on the disk; see docs/monitoring.md#the-disk-is-full";
+  'Delete keys and run "kvraft compact", or free space on the disk; "kvraft du" shows what takes the space';
+const recoverQuorum =
+  'Keep all data directories. If a majority is lost for good, see --force-new-cluster in "kvraft help server"';
+const seedAgain = "stop the standby's servers, move their data directories aside, and start them";
 const starts = ["Forming", "Joining", "Seeding", "Rejoining"];
 
 // `kvraft status | grep leader` must find only the leader's row, so no message or remedy has that word.
@@ -97,15 +104,18 @@ const rules = {
     ready: "member",
     reason: "This server is seeding a standby",
   }),
-  Rejoining: error("Keep a majority of the voters running; see docs/members.md#self-repair", {
+  Rejoining: error("Keep a majority of the voters running", {
     ready: "member",
   }),
+  /** Only an error fails the probe. A server that has data reports this as a warning. */
+  TwoClusters: error(twoClustersRemedy, { ready: "member", reason: "Another cluster misses this server" }),
   NoQuorum: error(
-    "Start the missing servers, and check the network. If they are lost for good, see docs/backup.md#disaster-recovery",
+    "Start the missing servers, and check the network. If members have moved, list all new addresses in servers on " +
+      `each of them. ${recoverQuorum}`,
     {
       ready: "leader",
       reason: "This node knows no leader",
-      inhibitedBy: [...starts, "MembersRefused", "VotersMissing"],
+      inhibitedBy: [...starts, "TwoClusters", "MembersRefused", "VotersMissing"],
       isImplied: true,
     },
   ),
@@ -124,30 +134,31 @@ const rules = {
   LogHung: error(`${checkDisk}, and restart the server`, { live: "log" }),
   StoreHung: error(`${checkDisk}, and restart the server`, { live: "store" }),
   // The member stays ready, because clients must be able to delete keys.
-  OverQuota: error("See docs/monitoring.md#the-database-is-full"),
+  OverQuota: error(
+    'Delete keys and run "kvraft compact", or raise the quota; "kvraft du" shows what takes the space',
+  ),
   DiskFull: error(freeDisk),
-  NoSpaceForSnapshot: error(
-    "Enlarge the disk, or replace the member; see docs/monitoring.md#the-disk-is-full",
-  ),
+  NoSpaceForSnapshot: error("Enlarge the disk, or replace the member"),
   DiskLow: warning(freeDisk, { inhibitedBy: ["DiskFull"] }),
-  LeaseMemoryFull: error(
-    "Revoke leases, or give the server more memory; see docs/reference/deployment.md#memory",
-  ),
-  MemoryLow: warning("Give the server more memory; see docs/reference/deployment.md#memory", {
+  LeaseMemoryFull: error("Revoke leases, or give the server more memory"),
+  MemoryLow: warning("Give the server more memory", {
     inhibitedBy: ["LeaseMemoryFull"],
   }),
-  MembersRefused: error("See docs/backup.md#disaster-recovery"),
-  VotersMissing: error("See docs/backup.md#disaster-recovery"),
-  Corrupt: error("See docs/monitoring.md#detect-corruption"),
+  MembersRefused: error(recoverQuorum),
+  VotersMissing: error(recoverQuorum),
+  Corrupt: error(
+    'Replace the member ("kvraft help member replace"). If it is the only one, restore a backup ' +
+      '("kvraft help snapshot restore")',
+  ),
   Fenced: error(
-    "Send clients to the new primary, and make this cluster its standby; see docs/standby.md#a-fenced-cluster",
+    "Send clients to the new primary, and make this cluster its standby with the setting standby.of",
     {
       ...ofStandby,
       ready: "role",
       reason: "This cluster is fenced",
     },
   ),
-  CannotForward: error("See docs/etcd.md#2-forward", {
+  CannotForward: error("Check that etcd runs, and the setting standby", {
     ready: "role",
     inhibitedBy: [
       "StandbyHalted",
@@ -157,7 +168,7 @@ const rules = {
       "StandbyMisconfigured",
     ],
   }),
-  StandbyMisconfigured: error("See docs/etcd.md#2-forward"),
+  StandbyMisconfigured: error(`Remove standby.forward. Or, to copy etcd, ${seedAgain}`),
   SourceFull: error('Compact and defragment etcd, and then run "etcdctl alarm disarm"', {
     ...ofStandby,
     alarm: "NOSPACE",
@@ -168,9 +179,15 @@ const rules = {
     inhibitedBy: ["StandbyHalted"],
   }),
   SourceUnreachable: error("Check the other site, and the link to it", ofStandby),
-  StandbyHalted: error("See docs/standby.md#after-a-halt", ofStandby),
-  StandbyDiverged: error("See docs/standby.md#after-a-halt", ofStandby),
-  SplitBrain: error("See docs/standby.md#split-brain", ofStandby),
+  StandbyHalted: error(`Remove the cause. If the standby cannot catch up then, ${seedAgain}`, ofStandby),
+  StandbyDiverged: error(
+    `If the standby has the better data, see "kvraft help standby promote". Otherwise ${seedAgain}`,
+    ofStandby,
+  ),
+  SplitBrain: error(
+    "Stop the writers of one cluster, save a backup of it, and make it the standby of the other",
+    ofStandby,
+  ),
   StandbyLagging: error("Check the link to the source, and the disks of the standby", {
     ...ofStandby,
     inhibitedBy: ["SourceUnreachable", "StandbyHalted", "StandbyDiverged"],
@@ -178,9 +195,10 @@ const rules = {
   }),
   StandbyIncomplete: error("Start all servers of the standby", { ...ofStandby, isImplied: true }),
   Promoting: error('Run "kvraft standby promote" again, or with --abort', { ...ofStandby, isImplied: true }),
-  StandbyWarning: warning("See docs/standby.md"),
+  StandbyWarning: warning('Check the setting standby, and "kvraft standby status"'),
+  ServersOutdated: warning("List all members in the setting servers"),
   CertificateExpiring: warning("Replace the file, and send SIGHUP to the server"),
-  SnapshotIncomplete: warning("See docs/etcd.md"),
+  SnapshotIncomplete: warning('For a complete backup, use "kvraft snapshot save"'),
   BackupKeyMissing: warning("Give this server the backup.keyFile of the other members", ofBackup),
   BackupFailed: warning("Check the backup storage and the setting backup", {
     ...ofBackup,
@@ -192,7 +210,7 @@ const rules = {
   BackupGap: warning("Find out who has removed or changed the files", ofAllBackups),
   BackupForked: warning("Stop the copy of the cluster, or give it another backup.to", ofAllBackups),
   RestoreTestFailed: warning("Check the backup storage", ofAllBackups),
-  RestoreTestSkipped: warning("See docs/reference/backup.md#the-restore-test", ofAllBackups),
+  RestoreTestSkipped: warning("Remove the cause, and the next test runs by itself", ofAllBackups),
   /** A server before 0.10.0 reports some causes only as a text. */
   OtherError: error("See the log of the server"),
   OtherWarning: warning("See the log of the server"),
@@ -208,8 +226,14 @@ export function ruleFor(code: string): Partial<Rule> {
   return Object.hasOwn(rules, code) ? rules[code as ConditionCode] : {};
 }
 
+/** A condition whose remedy or severity is not that of its rule. */
+export type ConditionDetails = Pick<HealthCondition, "message"> &
+  Partial<Pick<HealthCondition, "remedy" | "severity">>;
+
 /** The messages of conditions, by their codes. An empty or missing one means that the condition does not hold. */
-export type Messages = { readonly [Code in ConditionCode]?: string | readonly string[] | false | undefined };
+export type Messages = {
+  readonly [Code in ConditionCode]?: string | readonly string[] | ConditionDetails | false | undefined;
+};
 
 export interface MemoryObservation {
   readonly limitBytes: number;
@@ -252,7 +276,10 @@ export function judge(observed: Observations): HealthCondition[] {
     ...observed.found,
   };
   return Object.entries(rules).flatMap(([code, { severity, remedy }]) =>
-    [messages[code as ConditionCode] || []].flat().map((message) => ({ code, severity, message, remedy })),
+    [messages[code as ConditionCode] || []].flat().map((found) => ({
+      ...{ code, severity, message: "", remedy },
+      ...(typeof found === "string" ? { message: found } : found),
+    })),
   );
 }
 
@@ -277,11 +304,12 @@ export function conditionsOf(node: NodeStatus): readonly HealthCondition[] {
   return judge({ found, knowsLeader: !isWaiting && node.leader !== "", standby, reserved, backup });
 }
 
-/** Leaves out the conditions that another one explains. */
+/** Leaves out the conditions that another one explains. A warning hides no error. */
 export function withoutInhibited(conditions: readonly HealthCondition[]): HealthCondition[] {
-  return conditions.filter(
-    ({ code }) => !conditions.some((other) => ruleFor(code).inhibitedBy?.includes(other.code)),
-  );
+  const hides = (other: HealthCondition, { code, severity }: HealthCondition) =>
+    ruleFor(code).inhibitedBy?.includes(other.code) &&
+    (other.severity !== "warning" || severity === "warning");
+  return conditions.filter((condition) => !conditions.some((other) => hides(other, condition)));
 }
 
 /** Returns the field `problems` or `warnings` of a status. */
@@ -313,7 +341,9 @@ export function checksOf(
 ): HealthCheck[] {
   const kind = probe === "live" ? "live" : "ready";
   const checks = (probe === "live" ? liveChecks : readyChecks).map((name) => {
-    const failed = conditions.find(({ code }) => ruleFor(code)[kind] === name);
+    const failed = conditions.find(
+      ({ code, severity }) => ruleFor(code)[kind] === name && severity !== "warning",
+    );
     return check(name, failed && (ruleFor(failed.code).reason ?? failed.message));
   });
   if (probe !== "primary") return checks;

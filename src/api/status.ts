@@ -225,6 +225,16 @@ const upgradeFields = {
 /** What a member reports about upgrades and rollbacks. */
 export interface MemberUpgradeStatus extends Shape<typeof upgradeFields> {}
 
+const configurationFields = {
+  /** The addresses of the setting `servers`, separated by spaces. */
+  servers: withDefault(textField, ""),
+  dataDir: withDefault(textField, ""),
+  /** The setting `history` in YAML. Absent if it is the default. */
+  history: textField,
+};
+/** What a member's configuration said when it was last read. */
+export interface ConfigurationStatus extends Shape<typeof configurationFields> {}
+
 const conditionFields = {
   /** A stable name in PascalCase, such as `NoQuorum`. Later versions add codes. */
   code: withDefault(textField, ""),
@@ -300,6 +310,8 @@ const statusFields = {
   /** The number of leases in the cluster. Servers before 0.8.0 tell neither this nor their setting `keySeparators`. */
   leases: numberField,
   keySeparators: textField,
+  /** Absent before 0.13.0, and if Helm or the tools of etcd manage the members. */
+  configuration: record<ConfigurationStatus>(configurationFields),
   /** When the server last replaced a lost data directory, in ms since 1970. Absent if that is more than a day ago. */
   rejoinedAtMs: numberField,
   /** The number of complete checks of all files since the start of the node. */

@@ -18,6 +18,7 @@ import { configuredTimeoutOf, newClientEnd } from "./client-ends.ts";
 import { attemptTimeoutMs, olderClusterMs } from "./client-limits.ts";
 import type { ClientEnv, KVClientOptions } from "./client-options.ts";
 import { credentialsOf } from "./client-tls.ts";
+import { ClusterCheck } from "./cluster/cluster-check.ts";
 import { openChannels, publishConnection } from "./diagnostics.ts";
 import { KVError } from "./kv-error.ts";
 import { LeaderCalls } from "./leader/leader-calls.ts";
@@ -53,6 +54,7 @@ export class ClientCore {
     this.write(name, () => change, read, options),
   );
   readonly #writes: WriteQueue;
+  readonly #check: ClusterCheck | undefined;
   /** The connections that `endOf` has made, also those that are still closing. */
   readonly #ends = new Set<ClientEnd>();
   #olderUntilMs = Number.NEGATIVE_INFINITY;
@@ -78,6 +80,9 @@ export class ClientCore {
     );
     const usesCertificate = options.usesCertificate ?? credentials?.tls?.().own !== undefined;
     this.credentials = Credentials.of({ ...options, usesCertificate }, env.clock);
+    // The default addresses are only guesses.
+    if (ends.length > 1 && this.cluster.clusterId === noId && !options.guessesServers)
+      this.#check = new ClusterCheck(this.env, this.scope, ends, this.cluster);
     for (const end of ends) this.#adopt(end);
     this.search = new LeaderSearch(ends, attemptMs, (address) => this.endOf(address), options.pinned);
     this.search.guessesServers = options.guessesServers === true;
@@ -178,6 +183,7 @@ export class ClientCore {
       );
     end.expectCluster(this.cluster);
     end.gate = this.credentials && new ConnectionLogin(end, this.credentials, this.env.clock);
+    this.#check?.guard(end);
   }
 }
 

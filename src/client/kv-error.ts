@@ -1,3 +1,4 @@
+import type { Failure } from "../api/call-reply.ts";
 import type { DecidedStatus, Status } from "../kv/result-status.ts";
 import { leaseKeysMax, leasesMax, visitedKeysMax, wideLeaseKeysMax } from "../kv/state-limits.ts";
 import { type Bytes, fromUtf8 } from "../lib/bytes.ts";
@@ -20,6 +21,7 @@ export type KVErrorCode =
   | "Aborted"
   | "Closed"
   | "Unreachable"
+  | "TwoClusters"
   | "ErrStale"
   | "NotText"
   | "NotJson"
@@ -45,6 +47,7 @@ export interface ValueIssue {
  * - `Aborted`: the signal of the call was aborted
  * - `Closed`: the client was closed
  * - `Unreachable`: no server answered a stale read, or with `failFast` nothing listens on any port
+ * - `TwoClusters`: the addresses of the client lead to two clusters, and it does not choose between them
  * - `ErrStale`: servers answered a stale read, but the state of each was too old or had an unknown age
  * - `NotText`: `modify` or `update` found a value that is not UTF-8 text; use `updateBytes` instead
  * - `NotJson`: `getJson` or a collection found a value that is not JSON
@@ -80,6 +83,13 @@ export class KVError extends Error {
     this.code = code;
     if (oldestRevision !== undefined) this.oldestRevision = oldestRevision;
   }
+}
+
+/** Returns the error of a call that was certainly not applied, and that is not retried. */
+export function refusalError({ code, text, oldestRevision, lost }: Failure): KVError {
+  if (lost === "two clusters")
+    return new KVError("not-done", "TwoClusters", `Cannot choose a cluster: ${text}`);
+  return new KVError("refused", code, text, oldestRevision);
 }
 
 /** Gives a KVError its `key`, unless it has one. */

@@ -1,7 +1,7 @@
 import { defaultKeySeparators } from "../lib/key-separators.ts";
 import { fullTlsRules } from "../lib/tls-rules.ts";
 import type { History, Limits, SecurityConfig, ServerConfig } from "./config.ts";
-import { defaultScrubEveryMs } from "./defaults.ts";
+import { defaultHistory, defaultScrubEveryMs } from "./defaults.ts";
 import { defaultsOf, fieldOfSetting, presetsOf, type Setting, type SettingRows } from "./setting.ts";
 import { serverSettings } from "./settings.ts";
 import { formatDuration, formatSize } from "./units.ts";
@@ -83,6 +83,16 @@ function limitOf({ limits }: ServerConfig, key: keyof Limits): number {
 
 function modeOf({ peerTls }: SecurityConfig): string {
   return `${fullTlsRules(peerTls?.rules).verify} ${peerTls?.dialling === undefined} ${peerTls?.selfSignedMs}`;
+}
+
+/** Returns the setting `history` in YAML, without its defaults. Empty if it has only those. */
+export function changedHistoryText(history: History): string {
+  const defaults = historyText(defaultHistory).slice(1, -1).split(", ");
+  const changed = historyText(history)
+    .slice(1, -1)
+    .split(", ")
+    .filter((field) => !defaults.includes(field));
+  return changed.length === 0 ? "" : `{${changed.join(", ")}}`;
 }
 
 function historyText({ revisions, ageMs, bytes, automatic }: History): string {

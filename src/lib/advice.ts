@@ -1,6 +1,7 @@
 /** Advice that names a flag, a setting or a command. It is a value with one wording for each dialect. */
+import { shellWord } from "./text.ts";
 
-/** `etcdFlat` is etcd's dialect on a flat data directory, where removing `member` wipes nothing. */
+/** `etcdFlat` is etcd's dialect on a flat data directory, where `member` holds no data. */
 export type Dialect = "kvraft" | "etcd" | "etcdFlat";
 
 export type Advice = Readonly<Record<Dialect, string>>;
@@ -29,40 +30,54 @@ export const etcdLines = {
 export const addAgain =
   'run "etcdctl member remove" and "etcdctl member add", and start it with --initial-cluster-state=existing';
 
-/** The advice to wipe another server's data directory, whose layout this server does not know. */
-const wipeOther = "empty its --data-dir";
-const wipe = { ...joined(wipeOther), etcd: 'remove the directory "member" from its --data-dir' };
+/**
+ * No advice empties or deletes a data directory, because a program cannot know that another copy exists. This one is for
+ * another server, whose layout this server does not know.
+ */
+const moveOther = "move the contents of its --data-dir aside";
+const moveAside = { ...joined(moveOther), etcd: 'move the directory "member" out of its --data-dir' };
 const compact = 'delete keys and run "etcdctl compact" and "etcdctl defrag", or raise --quota-backend-bytes';
 const peerTls = "give all members https peer URLs with --peer-cert-file and --peer-key-file";
+
+/** For a server that has formed an empty cluster, while the cluster of `member` misses it. `kvraft etcd` never yields. */
+export function returnToCluster(member: string): string {
+  return (
+    `If it has lost its data directory, stop it, move the new directory aside, start it with --join ${shellWord(member)}, ` +
+    'and run "kvraft member replace". If it is meant to be a new database, remove it from that cluster, or stop that ' +
+    "cluster"
+  );
+}
 
 export const advice = {
   /** Never advise a copy of the directory: it lacks votes and entries that the node has confirmed to other members. */
   replaceNode: either(
-    "replace this node: move its data directory aside, start the server with --join, then run kvraft member replace",
-    "replace this member: ",
-    wipe,
-    `, ${addAgain}`,
+    "if the cluster has other members, replace this node: move its data directory aside, start the server with --join, " +
+      "then run kvraft member replace; if it has none, move the directory aside and run kvraft snapshot restore " +
+      "with a backup",
+    "if the cluster has other members, replace this member: ",
+    moveAside,
+    `, ${addAgain}; if it has none, keep the directory, and restore a snapshot into another one`,
   ),
   joinAgain: (directory: string): Advice =>
-    either(`empty "${directory}" and start it with --join`, wipe, `, ${addAgain}`),
+    either(`move "${directory}" aside and start it with --join`, moveAside, `, ${addAgain}`),
   /**
    * The advice for a member whose data directory was reverted. `directory` is undefined if that member is another server.
    */
   replaceSetBack: (nodeId: string, directory: string | undefined): Advice =>
     either(
-      `empty ${directory === undefined ? "the directory that was refused, on its own machine" : `"${directory}"`}, ` +
-        "start the " +
+      `move ${directory === undefined ? "the directory that was refused" : `"${directory}"`} aside, start the ` +
         `server with --join HOST:PORT of a member, and run "kvraft member replace ${nodeId}=NEWID"`,
       `replace member ${nodeId}: `,
-      directory === undefined ? wipeOther : wipe,
+      directory === undefined ? moveOther : moveAside,
       `, ${addAgain}`,
     ),
-  startEmpty: either("start with an empty folder", `${wipeOther}, ${addAgain}`),
-  joinEmpty: either("empty its data directory and start it with --join", `${wipeOther}, ${addAgain}`),
+  /** Members of earlier releases match this text (`api/call-reply.ts`). */
+  startEmpty: either("start with an empty folder", `${moveOther}, ${addAgain}`),
+  joinAnew: either("move its data directory aside and start it with --join", `${moveOther}, ${addAgain}`),
   joinNew: either('start it with --join and run "kvraft member add"', 'run "etcdctl member add"'),
-  comeBackEmpty: either("as a new member: empty the directory", "as a new member: ", wipe),
-  emptyCopy: either("stop this server and empty the directory", `stop this server and ${wipeOther}`),
-  emptyAll: either("empty the directories of all servers", `for each server ${wipeOther}`),
+  comeBack: either("as a new member: move the directory aside", "as a new member: ", moveAside),
+  moveCopy: either("stop this server and move the directory aside", `stop this server and ${moveOther}`),
+  moveAll: either("move the data directories of all servers aside", `for each server ${moveOther}`),
   removeGone: either(
     'remove those that are gone with "kvraft member remove"',
     'remove those that are gone with "etcdctl member remove"',
@@ -77,9 +92,9 @@ export const advice = {
   otherPlace: (given: number, own: number): Advice =>
     either(
       `"me" is ${given}; choose another dataDir, or set "me" to ${own}; if the directory is a copy of that ` +
-        "server's, empty it",
+        "server's, move it aside",
       `this server has place ${given}; give the --name and --initial-cluster of its first start, or `,
-      wipe,
+      moveAside,
     ),
   peerSettings: either(
     "membership.peerUrls and the address at which it listens",

@@ -47,8 +47,8 @@ export function moveFlatDirectory(env: Env, config: ServerConfig, log: Logger, r
     if (reason !== undefined) {
       log(
         "warn",
-        `The data stays beside "${member}", because ${reason}. So a copy of "member" holds no data, and removing ` +
-          `it wipes nothing: copy or remove all of "${dataDir}"`,
+        `The data stays beside "${member}", because ${reason}. So a copy of "member" holds no data, and moving ` +
+          `it aside resets nothing: copy or move all of "${dataDir}"`,
       );
       return dataDir;
     }
@@ -120,7 +120,7 @@ function checkNotWiped(env: Env, config: ServerConfig): void {
     action: `use "${config.dataDir}"`,
     problem: `"member" is missing, but beside it lies the data of a cluster without the listed server ${titleOf(stranger)}`,
     advice:
-      "To wipe this member, empty the whole directory. To go on with its data, list only its members in " +
+      "To begin without data, move the whole directory aside. To go on with its data, list only its members in " +
       `--initial-cluster: ${members.map(titleOf).join(", ")}`,
   });
 }

@@ -159,7 +159,7 @@ function objectionTo(disk: Disk, { member, db, wal }: MemberLayout): Objection |
   if (isDirectory(disk, wal) || !disk.exists(`${db}/${names.identity}`)) return undefined;
   return {
     problem: `"${wal}" is missing, but the data and the log of the member are still in "${db}"`,
-    advice: `To wipe the member, remove all of "${member}". To go on with its data, create the missing directory`,
+    advice: `To begin without data, move all of "${member}" aside. To go on with its data, create the missing directory`,
   };
 }
 
@@ -181,7 +181,7 @@ function remainsOf(disk: Disk, { member, db }: MemberLayout): Objection | undefi
   if (file === undefined) return undefined;
   return {
     problem: `it has the file "${file}", but the data, "${db}", is missing`,
-    advice: `Put a whole copy of "member" there. To begin without data, remove all of "${member}"`,
+    advice: `Put a whole copy of "member" there. To begin without data, move all of "${member}" aside`,
   };
 }
 

@@ -184,7 +184,7 @@ const refusals: Record<Purpose, (disk: Disk, state: DirectoryState) => Refusal> 
       problem: "the directory is not empty",
       advice:
         "move what is there away, or name another one by --data-dir. One server of a cluster that lives is never " +
-        "restored: empty its directory and start it with --join",
+        "restored: move its directory aside and start it with --join",
     };
   },
   mark: (disk, state) => {

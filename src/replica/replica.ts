@@ -396,7 +396,7 @@ export class Replica extends MemberContext {
     log(
       "warn",
       `The previous process was killed while it ${work}. Nothing is lost.${memory} If it was killed for lack of ` +
-        "memory, raise the limit; see docs/reference/deployment.md#memory",
+        "memory, raise the limit",
     );
   }
 

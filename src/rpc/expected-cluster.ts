@@ -16,6 +16,11 @@ export class ExpectedCluster {
     return this.#clusterId;
   }
 
+  /** Lets the next server that reports an id decide again. */
+  forget(): void {
+    this.#clusterId = noId;
+  }
+
   /**
    * Returns whether the client may use a server that reports `clusterId`. If the client does not know its cluster's id yet,
    * it adopts `clusterId`. A server without a cluster (`noId`) is always allowed, because it has no data.

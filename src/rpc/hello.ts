@@ -21,6 +21,7 @@
  *     9    hello    a nonce, if the sender has a cluster key (key-proof.ts)
  *     10   hello    the address that the sender dialled, host:port; only together with tag 9
  *     11   hello    a log index that the sender has applied, and at which it was a member, varint
+ *     12   reply    "1" if the server's cluster is a primary, which takes writes; sent only to clients, from 0.13.0 on
  *
  * A boot is one start of a server's process. Its id is random.
  *
@@ -190,6 +191,8 @@ export interface HelloReply {
    * the cluster is formed.
    */
   readonly start?: ProcessStart;
+  /** Absent if the server's cluster is a standby or fenced, and if the server does not tell. */
+  readonly isPrimary?: boolean;
 }
 
 /** Makes a hello, the first message on a connection. It contains the protocol versions that this build supports. */
@@ -262,6 +265,7 @@ export function encodeHelloReply(output: ByteWriter, reply: HelloReply): void {
   writeField(output, bootIdTag, reply.bootId);
   writeField(output, serversTag, reply.servers);
   writeStart(output, reply.start);
+  writeField(output, primaryTag, reply.isPrimary ? "1" : "");
 }
 
 /**
@@ -280,8 +284,16 @@ export function decodeHelloReply(input: ByteReader): HelloReply {
     valueBytesMax: input.u32(),
   };
   if (reply.timeMs > timeMsMax) throw new DecodeError("the hello's answer has an invalid timestamp");
-  const { text, leader, bootId, servers, start } = readFields(input);
-  return { ...reply, text, leader, bootId, servers, ...(start && { start }) };
+  const { text, leader, bootId, servers, start, isPrimary } = readFields(input);
+  return {
+    ...reply,
+    text,
+    leader,
+    bootId,
+    servers,
+    ...(start && { start }),
+    ...(isPrimary && { isPrimary }),
+  };
 }
 
 /**
@@ -320,6 +332,7 @@ const levelTag = 8;
 const nonceTag = 9;
 const toTag = 10;
 const memberAtTag = 11;
+const primaryTag = 12;
 
 function readMagic(input: ByteReader): void {
   if (input.u32() !== magic) throw new DecodeError("the hello does not start with KVRF");
@@ -371,7 +384,7 @@ function readStart(bytes: Bytes): ProcessStart {
 }
 
 /** The optional fields of a hello (the first message on a connection) or of its answer. */
-interface Fields extends Pick<HelloReply, "text" | "leader" | "bootId" | "servers"> {
+interface Fields extends Pick<HelloReply, "text" | "leader" | "bootId" | "servers" | "isPrimary"> {
   readonly address: string;
   readonly clientAddress: string;
   readonly start: ProcessStart | undefined;
@@ -382,7 +395,16 @@ interface Fields extends Pick<HelloReply, "text" | "leader" | "bootId" | "server
 }
 
 function readFields(input: ByteReader): Fields {
-  const fields = { text: "", leader: "", bootId: "", servers: "", address: "", clientAddress: "", to: "" };
+  const fields = {
+    text: "",
+    leader: "",
+    bootId: "",
+    servers: "",
+    address: "",
+    clientAddress: "",
+    to: "",
+    isPrimary: false,
+  };
   let nonce: Bytes | undefined;
   let start: ProcessStart | undefined;
   let level: number | undefined;
@@ -396,6 +418,7 @@ function readFields(input: ByteReader): Fields {
     if (tag === memberAtTag) memberAt = new ByteReader(bytes).varint();
     const text = printable(fromUtf8(cut(tag, bytes)));
     if (tag === textTag) fields.text = text;
+    else if (tag === primaryTag) fields.isPrimary = text === "1";
     else if (tag === toTag) fields.to = text;
     else if (tag === leaderTag) fields.leader = text;
     else if (tag === addressTag) fields.address = text;

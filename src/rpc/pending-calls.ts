@@ -12,11 +12,13 @@ import { deadlineGrainMs } from "./wire-limits.ts";
  * - `dialling`    the call has waited too long for a connection attempt that is still running
  * - `withdrawn`   the caller gave up the call while it waited for a connection
  * - `full`        too many calls or bytes wait already
+ * - `two clusters` the addresses of the client lead to two clusters
  * - `closed`      this ClientEnd was closed
  */
 export type FailureReason =
   | "unreachable"
   | "refused"
+  | "two clusters"
   | "lost"
   | "deadline"
   | "dialling"

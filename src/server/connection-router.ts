@@ -146,24 +146,30 @@ export class ConnectionRouter implements Router {
   #greet(hello: Hello, connection: Connection<ConnectionInfo>): Greeting {
     const distrust = this.#options.security.problemOf(connection, hello);
     if (distrust !== undefined) return refuse("credentials", distrust);
-    const { nodeId, clusterId, state } = this.#options.lifecycle.identity;
+    const { lifecycle } = this.#options;
+    lifecycle.heard(hello);
+    // A client would keep to the cluster that it meets first.
+    const isHidden = lifecycle.yields && hello.role === "client";
+    const replica = isHidden ? undefined : this.node?.replica;
+    const { nodeId, clusterId, state } = lifecycle.identity;
     const { keyBytes, valueBytes } = this.#options.config.limits;
-    const leader = this.node?.replica.leaderAddress ?? "";
-    const timeMs = this.node?.replica.time.leaseMs ?? 0;
+    const leader = replica?.leaderAddress ?? "";
+    const timeMs = replica?.time.leaseMs ?? 0;
     const welcome = {
       // Send no cluster id while forming: the proposed cluster may be withdrawn, but a client keeps the first id that it
       // gets.
-      clusterId: state === "forming" ? noId : clusterId,
+      clusterId: state === "forming" || isHidden ? noId : clusterId,
       nodeId,
       timeMs,
       keyBytesMax: keyBytes,
       valueBytesMax: valueBytes,
       leader,
-      bootId: this.#options.lifecycle.bootId,
-      servers: this.node?.replica.serverAddresses.join(" ") ?? "",
-      ...(this.node && { start: this.node.replica.boots.start }),
+      bootId: lifecycle.bootId,
+      servers: replica?.serverAddresses.join(" ") ?? "",
+      ...(replica && { start: replica.boots.start }),
+      ...(hello.role === "client" && replica?.servedRole.role === "primary" && { isPrimary: true }),
     };
-    const refusal = helloRefusalOf(hello, this.node?.replica);
+    const refusal = helloRefusalOf(hello, replica);
     if (refusal !== undefined) return { ...welcome, refusal };
     const isPeer = hello.purpose === "control" || hello.purpose === "bulk";
     const peer = isPeer ? (hello.nodeId as NodeId) : undefined;

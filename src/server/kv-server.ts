@@ -92,6 +92,8 @@ export class KVServer {
   #audit: AuditLog | undefined;
   /** The work that outlasts a node. It ends when the server disconnects. */
   readonly #scope: Scope;
+  /** The setting `servers` as it was last read. The running server keeps that of its start. */
+  #listedServers: ServerConfig["servers"];
   #isStopping = false;
 
   /** @internal */
@@ -128,6 +130,7 @@ export class KVServer {
     // Copy the settings `limits` and `history`, because `reload` modifies them and the caller's object must not change.
     this.#config = { ...config, limits: { ...config.limits }, history: { ...config.history } };
     this.#givenLimits = { ...config.limits };
+    this.#listedServers = config.servers;
     this.#memory = new MemoryWatch(env, log);
     this.#level = level;
     this.#env = env;
@@ -166,6 +169,8 @@ export class KVServer {
       ports: this.#ports,
       memory: this.#memory,
       isStopping: () => this.#isStopping,
+      file: () => ({ ...this.#config, servers: this.#listedServers }),
+      hasJoinFlag: join !== undefined,
     });
   }
 
@@ -263,8 +268,11 @@ export class KVServer {
   reload({
     history,
     limits,
+    servers = this.#listedServers,
     ...files
-  }: Pick<ServerConfig, "history"> & { readonly limits: Partial<Limits> } & SecurityConfig): void {
+  }: Pick<ServerConfig, "history"> &
+    Partial<Pick<ServerConfig, "servers">> & { readonly limits: Partial<Limits> } & SecurityConfig): void {
+    this.#listedServers = servers;
     this.security.reload(files);
     Object.assign(this.#config.history, { automatic: defaultHistory.automatic }, history);
     for (const key of liveLimits)
@@ -329,6 +337,7 @@ export class KVServer {
   #watchDirectory(): void {
     this.monitor.measureDisk();
     if (this.#memory.measure()) this.#applyLimits();
+    this.#lifecycle.checkForeignDials();
     this.monitor.health.conditions();
     const gone = this.#lifecycle.whyGone;
     if (gone !== undefined) this.#lifecycle.fail(gone);

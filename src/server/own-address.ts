@@ -133,10 +133,13 @@ export class OwnAddress {
 
   #compareLists(members: readonly Member[]): void {
     const listed = this.#replica.config.servers.map(formatAddress).toSorted().join(" ");
-    const found = [...new Set(members.map(({ address }) => address))].toSorted().join(" ");
+    // This node's own record is about to follow its configuration.
+    const addressOf = ({ nodeId, address }: Member): string =>
+      nodeId === this.#replica.identity.nodeId ? this.#own.address : address;
+    const found = [...new Set(members.map(addressOf))].toSorted().join(" ");
     if (found === "" || listed === found || found === this.#loggedMembers) return;
     this.#loggedMembers = found;
-    // A server that has joined, or has grown into a cluster, rightly lists only itself.
+    // For a server that lists only itself, the condition `ServersOutdated` warns.
     this.#replica.log(
       found.split(" ").includes(listed) ? "info" : "warn",
       `The configuration lists ${listed}, and the members of the cluster are ${found}: this server uses the members`,

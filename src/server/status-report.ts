@@ -2,9 +2,11 @@
 import { messagesOf } from "../api/conditions.ts";
 import type { Sent } from "../api/shape.ts";
 import type { BackupStatus, HealthCondition, ServerStatus } from "../api/status.ts";
+import type { ServerConfig } from "../config/config.ts";
 import type { Identity } from "../replica/datadir/identity.ts";
 import type { Profile } from "../replica/members/profile.ts";
 import { type RequestSummary, summaryOf } from "../service/request-summary.ts";
+import { fileReportOf } from "./file-report.ts";
 import type { Node } from "./node.ts";
 
 /** Only other members read `requests`, for the figures of the whole cluster. */
@@ -19,6 +21,7 @@ interface Reporter {
   readonly node: Node | undefined;
   readonly backup: BackupStatus | undefined;
   readonly memoryLimitBytes: number | undefined;
+  readonly file: ServerConfig;
 }
 
 export function statusReportOf({
@@ -29,6 +32,7 @@ export function statusReportOf({
   node,
   backup,
   memoryLimitBytes,
+  file,
 }: Reporter): StatusReport {
   const report: StatusReport = {
     ...profile,
@@ -49,6 +53,7 @@ export function statusReportOf({
     behind,
     backup,
     memoryLimitBytes,
+    configuration: fileReportOf(file),
   };
 }
 

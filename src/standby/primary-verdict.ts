@@ -138,7 +138,7 @@ function idleWarning(
   // Two primaries get here only if this cluster has never had another role. A new standby may have been meant.
   const remedy =
     found.role === "primary"
-      ? "Correct the setting, or empty the data directories of all servers to seed a standby"
+      ? "Correct the setting, or move the data directories of all servers aside to seed a standby"
       : "Correct the setting, or seed that cluster from this one";
   return warning("does not follow this cluster", remedy);
 }

@@ -195,7 +195,7 @@ export function stateOrFailureOf(source: StandbySource): Promise<SourceState | S
 }
 
 const seedAgain =
-  "To seed it again, stop the standby's servers, empty their data directories, and start them";
+  "To seed it again, stop the standby's servers, move their data directories aside, and start them";
 
 /** The error for a standby whose history has diverged from the source's. `why` says how the two histories differ. */
 export function divergence(why: string): SourceError {

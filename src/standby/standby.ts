@@ -137,7 +137,7 @@ export class Standby {
       return undefined;
     return (
       `This cluster has standby.forward but is no standby, so ${this.settings.of} would never get its writes. To seed ` +
-      "it, stop all its servers, empty their data directories, and start them. To keep its data, remove standby.forward"
+      "it, stop all its servers, move their data directories aside, and start them. To keep its data, remove standby.forward"
     );
   }
 

@@ -121,7 +121,7 @@ export function flagsOfArguments(args: readonly string[]): Map<string, FlagValue
       if (name === "join")
         throw new KvraftError(
           "USAGE",
-          `Cannot start: etcd has no --join; remove the directory "member" from --data-dir, ${addAgain}`,
+          `Cannot start: etcd has no --join; move the directory "member" out of --data-dir, ${addAgain}`,
         );
       const near = suggest(name, [...etcdFlags.keys(), ...actions]);
       const advice = near === undefined ? "remove it" : `did you mean --${near}?`;

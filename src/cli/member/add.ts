@@ -16,6 +16,8 @@ export const memberAddCommand: Command = {
     "it receives all data and does not vote. Then run this command. It waits until the learner has nearly all data,",
     "however long that takes, and makes it a voter. Ctrl-C stops waiting, and the server stays a learner.",
     "",
+    "Afterwards it prints the lines that the servers' configurations need, so that each lists all members.",
+    "",
     "If two members have the same address, use the id. kvraft member list shows the ids.",
     "",
     "Exit status:",
@@ -27,7 +29,12 @@ export const memberAddCommand: Command = {
   run: (context, call) => {
     const name = parseMemberName(call.positionals[0]!, memberAddCommand);
     return withClient(context, call.settings, async (client) =>
-      tellChange(context, call, await changeWhenCaughtUp(context, client, { promote: [name], replace: [] })),
+      tellChange(
+        context,
+        call,
+        client,
+        await changeWhenCaughtUp(context, client, { promote: [name], replace: [] }),
+      ),
     );
   },
 };

@@ -1,7 +1,9 @@
+import { isLoopbackHost, parseAddress } from "../../address/address.ts";
 import { isToldByLeader, type MemberList, type MemberStatus } from "../../client/cluster/member-list.ts";
 import { KVError } from "../../client/kv-error.ts";
 import { titleOf } from "../../replica/members/profile.ts";
 import type { Client, Context } from "../context.ts";
+import { tellWarning } from "../output/messages.ts";
 import { ProgressLine } from "../output/progress-line.ts";
 import { type DoneChange, doneChange } from "./done-change.ts";
 import { type FoundNode, findNode, type MemberName, neverMember, noMember } from "./name.ts";
@@ -47,9 +49,10 @@ export async function changeWhenCaughtUp(
   try {
     for (;;) {
       const list = await client.members();
-      const found = isToldByLeader(list) ? find(wanted, list) : undefined;
+      const found = isToldByLeader(list) ? find(wanted, list, patience.mayAppear) : undefined;
       const missing = patience.check(list, found);
       if (found !== undefined && missing === undefined && (isFirst || !found.coming.some(isBehind))) {
+        if (isFirst) warnOfLoopback(context, list, found);
         isFirst = false;
         if (await isMade(client, found)) return doneChange(found.coming, found.going);
       }
@@ -76,14 +79,16 @@ interface Found {
 
 /**
  * Resolves the names in a requested membership change to nodes of `list`. Throws if a name matches several members, or if a
- * node to be replaced is neither a member nor recently removed.
+ * node to be replaced is neither a member nor recently removed. While a server `mayAppear`, it is also awaited at the
+ * address or with the name of a removed node.
  */
-function find({ promote, replace }: WantedChange, list: MemberList): Found {
+function find({ promote, replace }: WantedChange, list: MemberList, mayAppear: boolean): Found {
   const gone = replace.find(({ old }) => findNode(list, old) === undefined);
   if (gone !== undefined) throw neverMember("replace", gone.old, list);
-  const missing = [...promote, ...replace.map((pair) => pair.new)].find(
-    (name) => findNode(list, name) === undefined,
-  );
+  const missing = [...promote, ...replace.map((pair) => pair.new)].find((name) => {
+    const node = findNode(list, name);
+    return node === undefined || (mayAppear && node.member === undefined && node.nodeId !== name);
+  });
   const promoted = promote.flatMap((name) => findNode(list, name) ?? []);
   const replaced = replace.flatMap((pair) => {
     const next = findNode(list, pair.new);
@@ -91,6 +96,19 @@ function find({ promote, replace }: WantedChange, list: MemberList): Found {
   });
   const coming = [...promoted, ...replaced.map((pair) => pair.new)];
   return { promote: promoted, replace: replaced, coming, going: replaced.map(({ old }) => old), missing };
+}
+
+/** No server refuses such a list, because the move that corrects it passes through one. */
+function warnOfLoopback(context: Context, { members }: MemberList, { going }: Found): void {
+  const staying = members.filter(({ nodeId }) => !going.some((node) => node.nodeId === nodeId));
+  const isLocal = ({ address }: MemberStatus): boolean => isLoopbackHost(parseAddress(address)?.host ?? "");
+  const [local, remote] = [staying.find(isLocal), staying.find((member) => !isLocal(member))];
+  if (local === undefined || remote === undefined) return;
+  tellWarning(
+    context,
+    `${local.address} is a loopback address, which ${remote.address} and clients on other machines cannot reach. Move ` +
+      "that member: give it its machine's network address in the setting servers, and restart it",
+  );
 }
 
 function isBehind({ member }: FoundNode): boolean {
@@ -123,6 +141,10 @@ class WaitLimits {
 
   constructor({ replace }: WantedChange) {
     this.#action = replace.length > 0 ? "replace a member by" : "add";
+  }
+
+  get mayAppear(): boolean {
+    return performance.now() - this.#startMs < appearMsMax - 10 * pollMs;
   }
 
   /**

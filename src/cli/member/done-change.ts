@@ -1,7 +1,8 @@
-import type { Call, Context } from "../context.ts";
+import type { Call, Client, Context } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
 import { jsonLine } from "../output/output.ts";
 import type { FoundNode } from "./name.ts";
+import { tellOutdatedFiles } from "./outdated-files.ts";
 
 /** The result of a finished change of the members. */
 export interface DoneChange {
@@ -28,7 +29,12 @@ export function doneChange(coming: readonly FoundNode[], going: readonly FoundNo
 }
 
 /** Prints which nodes were promoted or removed. Returns exit status 0, even if no node needed a change. */
-export function tellChange(context: Context, call: Call, { promoted, removed, notes }: DoneChange): number {
+export async function tellChange(
+  context: Context,
+  call: Call,
+  client: Client,
+  { promoted, removed, notes }: DoneChange,
+): Promise<number> {
   for (const note of notes) context.stderr.write(`kvraft: ${note}\n`);
   const brief = ({ nodeId, address }: FoundNode) => ({ nodeId, address });
   if (call.settings.format === "json")
@@ -38,6 +44,7 @@ export function tellChange(context: Context, call: Call, { promoted, removed, no
     for (const { nodeId, title } of removed)
       context.stdout.write(`${title} is no longer a member (${nodeId})\n`);
   }
+  if (promoted.length + removed.length > 0) await tellOutdatedFiles(context, client);
   return exitStatus.done;
 }
 

@@ -26,7 +26,7 @@ export const memberPromoteCommand: Command = {
       const node = findNode(list, name);
       if (node === undefined) throw noMember("promote", name, list);
       await client.changeMembers({ promote: [node.reference] });
-      return tellChange(context, call, doneChange([node], []));
+      return tellChange(context, call, client, doneChange([node], []));
     });
   },
 };

@@ -12,7 +12,7 @@ export const memberRemoveCommand: Command = {
   argumentsMax: Number.POSITIVE_INFINITY,
   flags: [],
   details: [
-    "A removed server stops by itself. Then its data directory can be deleted. If the leader is removed, another server",
+    "A removed server stops by itself. Its data directory stays as it is. If the leader is removed, another server",
     "becomes the leader.",
     "",
     "If two members have the same address, use the id. kvraft member list shows the ids.",
@@ -32,7 +32,7 @@ export const memberRemoveCommand: Command = {
         return node;
       });
       await client.changeMembers({ remove: nodes.map(({ reference }) => reference) });
-      return tellChange(context, call, doneChange([], nodes));
+      return tellChange(context, call, client, doneChange([], nodes));
     });
   },
 };

@@ -37,6 +37,7 @@ export const memberReplaceCommand: Command = {
       tellChange(
         context,
         call,
+        client,
         await changeWhenCaughtUp(context, client, { promote: [], replace: replacements }),
       ),
     );

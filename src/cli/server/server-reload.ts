@@ -57,7 +57,7 @@ export class ServerReload {
       const { config, changed, restart } = reloadConfig(this.#config, file);
       this.#config = config;
       this.#logSettings.logLevel = config.logLevel;
-      this.#server?.reload(config);
+      this.#server?.reload({ ...config, servers: file.servers });
       const what =
         changed.join(", ") || (restart.length > 0 ? "no change takes effect now" : "nothing has changed");
       this.#log("warn", `SIGHUP: read ${this.#source.path ?? "the environment"} again: ${what}`);

@@ -3,6 +3,7 @@ import type { RestoreOptions } from "../../offline/restore.ts";
 import type { Command, Context } from "../context.ts";
 import { directoryFlag } from "../directory-flag.ts";
 import { exitStatus } from "../exit-status.ts";
+import { tellWarning } from "../output/messages.ts";
 import { jsonLine, keysText } from "../output/output.ts";
 import { ProgressLine, percentOf } from "../output/progress-line.ts";
 import { checkSource, readServerConfig } from "../server/server-file.ts";
@@ -41,7 +42,7 @@ export const snapshotRestoreCommand: Command = {
     "is another moment on each machine, so the command prints the --to for the other servers. Every lease gets its full",
     "time to live. This needs space for three times the data in $TMPDIR or /tmp.",
     "",
-    "Do not use this command for one server of a running cluster. Empty the data directory of that server instead, start it",
+    "Do not use this command for one server of a running cluster. Move its data directory aside instead, start it",
     "with --join, and run kvraft member replace.",
     "",
     "Each key keeps its history: created, modified and count. New revisions begin 2^32 after the last one of the backup,",
@@ -99,6 +100,12 @@ export const snapshotRestoreCommand: Command = {
           );
         if (replayed !== undefined && servers.length > 1 && replayed.to !== call.flags.get("to"))
           context.stderr.write(`restore the other servers with --to ${replayed.to}\n`);
+        if (servers.length === 1)
+          tellWarning(
+            context,
+            "the configuration lists one server, so this makes a cluster of one. Do not restore other servers in this " +
+              "way, or each becomes a separate cluster: start them with --join, or list all servers and restore again",
+          );
         context.stdout.write(
           call.settings.format === "json"
             ? jsonLine({ dataDir, me, servers: servers.length, keys, revision, checksum, point: replayed })

@@ -79,7 +79,9 @@ async function promote(context: Context, call: Call, client: Client): Promise<nu
     const found = await verify(context, settings, client);
     if (!isJson || found.differingCount > 0) context.stdout.write(verificationText(found, settings));
     if (found.differingCount > 0) {
-      context.stderr.write("nothing was changed; empty the standby's data directories to seed it again\n");
+      context.stderr.write(
+        "nothing was changed; move the standby's data directories aside to seed it again\n",
+      );
       return exitStatus.negative;
     }
   }

@@ -3,14 +3,12 @@ import type { HealthCondition, NodeStatus } from "../../api/status.ts";
 
 /** Returns a line for each of a member's own conditions that `isWanted`. Each line has the address of the member. */
 export function ownLines(
-  { node: { address }, own }: MemberHealth,
+  { node: { address, reachable }, own }: MemberHealth,
   isWanted: (each: HealthCondition) => boolean,
 ): string[] {
   return own
     .filter(isWanted)
-    .map(({ code, message }) =>
-      code === "Unreachable" && message.includes(address) ? message : `${address}: ${message}`,
-    );
+    .map(({ message }) => (!reachable && message.includes(address) ? message : `${address}: ${message}`));
 }
 
 /** Returns a line for each error of a server, whatever the other servers report. */

@@ -97,5 +97,7 @@ function summarize({ leader, members }: ClusterHealth): string {
   const reserved =
     leader.reserved === undefined ? "" : `, ${leader.reserved.length} reserved and not started`;
   const source = standby?.role === "following" ? `; standby of ${standby.other?.address}` : "";
-  return `${answered} of ${nodes.length} members answer, ${leader.address} leads${reserved}${source}`;
+  const foreign = nodes.filter(({ isForeign }) => isForeign).length;
+  const other = foreign === 0 ? "" : `; another cluster answers at ${foreign} of the addresses`;
+  return `${answered} of ${nodes.length} members answer, ${leader.address} leads${reserved}${source}${other}`;
 }

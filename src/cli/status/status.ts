@@ -54,6 +54,7 @@ export const statusCommand: Command = {
     "  follower     copies the log of the leader",
     "  candidate    asks for votes; a pre-candidate first asks whether it could win",
     "  waiting      is in no cluster yet",
+    "  foreign      answers as a member of another cluster",
     "  unreachable  does not answer; the reason is below the table",
     "",
     "SYNC, RTT and LOOP are the recent delays of disk, network and event loop. A line names one that stands out.",
@@ -116,7 +117,10 @@ export function statusTable(nodes: readonly NodeStatus[], hasLegend: boolean): s
   const isUpgrade = nodes.some(({ level = 1, supportedLevel = level }) => supportedLevel > level);
   const columns: Column<NodeStatus>[] = [
     { title: "ADDRESS", isLong: true, cell: ({ address }) => address },
-    { title: "ROLE", cell: ({ reachable, role }) => (reachable ? role : "unreachable") },
+    {
+      title: "ROLE",
+      cell: ({ reachable, role, isForeign }) => (reachable ? role : isForeign ? "foreign" : "unreachable"),
+    },
     { title: "TERM", meaning: "the number of the last election", cell: ({ term }) => term },
     { title: "COMMIT", meaning: "the last log entry that a majority has", cell: ({ commit }) => commit },
     {
@@ -167,9 +171,6 @@ export function statusTable(nodes: readonly NodeStatus[], hasLegend: boolean): s
       ...standbyLines(clusterRoleOf(nodes)),
       ...shared.map(({ message }) => message),
       ...new Set(remedies),
-      ...(hasLegend && remedies.some((remedy) => remedy.includes(" docs/"))
-        ? ["The directory docs is in kvraft's release archive, and in its repository."]
-        : []),
     ],
     hasLegend,
   );

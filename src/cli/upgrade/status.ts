@@ -93,7 +93,7 @@ function rollbackOf(
   nowMs: number,
 ): string {
   if (rollbackTo === undefined)
-    return `only through a backup, if it is to a release that lacks level ${level}; see docs/upgrades.md`;
+    return `only through a backup, if it is to a release that lacks level ${level}; see "kvraft help snapshot restore"`;
   const possible = `possible to ${rollbackTo}`;
   if (finalizesInMs !== undefined) {
     const time = `${new Date(nowMs + finalizesInMs).toISOString().slice(0, 16)}Z`;

@@ -86,6 +86,9 @@ export function displacedOf(nodes: readonly NodeStatus[]): NodeStatus[] {
     const other = nodes.find((node) => node.reachable && node.address === address);
     if (nodeId === undefined || address === undefined || known.has(nodeId) || other?.nodeId === undefined)
       return [];
+    // That server says itself what has happened to the member, and how it returns.
+    if (other.conditions?.some(({ code, severity }) => code === "TwoClusters" && severity === "error"))
+      return [];
     const error = `node ${nodeId} is expected at this address, but node ${other.nodeId} answers there`;
     return [{ address, reachable: false, nodeId, error }];
   });

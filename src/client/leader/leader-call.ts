@@ -9,7 +9,7 @@ import type { CallResult, PendingCall } from "../../rpc/pending-calls.ts";
 import type { AnswerHead } from "../../rpc/reply.ts";
 import { encodeRequestHead, mayForward } from "../../rpc/request.ts";
 import { connectPatienceMs, lastMomentMs, noneAsked } from "../client-limits.ts";
-import { KVError } from "../kv-error.ts";
+import { KVError, refusalError } from "../kv-error.ts";
 import type { LeaderSearch, SearchFailure } from "./leader-search.ts";
 
 /** A request for the leader. It must be safe to execute more than once, because the client retries it. */
@@ -183,11 +183,7 @@ export class LeaderCall<T> implements PendingCall {
     if (reply.retryable) return this.#retry(reply);
     // The outcome `refused` promises that nothing was changed. If any attempt may have taken effect, report `unknown`.
     const isRefused = this.#openAttempts === 0;
-    this.#receiver.failed(
-      isRefused
-        ? new KVError("refused", reply.code, reply.text, reply.oldestRevision)
-        : this.#errorOf(reply.code),
-    );
+    this.#receiver.failed(isRefused ? refusalError(reply) : this.#errorOf(reply.code));
   }
 
   #retry(failure: SearchFailure): void {

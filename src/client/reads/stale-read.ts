@@ -9,7 +9,7 @@ import { encodeRequestHead, isStale, withLife } from "../../rpc/request.ts";
 import { bytesOf, type KeptBytes } from "../arguments/given-bytes.ts";
 import { abortable, type CallOptions, timeoutOf } from "../call-options.ts";
 import { attemptTimeoutMs, connectPatienceMs } from "../client-limits.ts";
-import { KVError } from "../kv-error.ts";
+import { KVError, refusalError } from "../kv-error.ts";
 import { reportFailures } from "../leader/failure-report.ts";
 import type { LeaderSearch } from "../leader/leader-search.ts";
 
@@ -106,7 +106,7 @@ export class StaleReads {
       };
       const reply = replyOf(await end.call(request.method, write, timeoutMs, connectPatienceMs), request);
       if (reply.kind === "failure") {
-        if (isDenial(reply)) throw new KVError("refused", reply.code, reply.text);
+        if (isDenial(reply)) throw refusalError(reply);
         failures.set(end, reply);
         continue;
       }

@@ -8,7 +8,7 @@ import { timeoutOf } from "../call-options.ts";
 import type { ClientCore } from "../client-core.ts";
 import { attemptTimeoutMs } from "../client-limits.ts";
 import { DeadlineTimer } from "../deadline-timer.ts";
-import { hasCode, KVError, restartAdvice } from "../kv-error.ts";
+import { hasCode, KVError, refusalError, restartAdvice } from "../kv-error.ts";
 import type { LeaderRequest } from "../leader/leader-call.ts";
 import { OpenWatch, type Watch, type WatchOwner } from "./open-watch.ts";
 import { warnOfTimeoutSignal } from "./timeout-signal.ts";
@@ -134,12 +134,13 @@ export class ClientWatches implements WatchOwner, WatchConnectionOwner {
     }
   }
 
-  denied({ code, text }: Failure): void {
+  denied(failure: Failure): void {
+    const { code, text } = failure;
     if (code === "ErrUnauthenticated" && this.#core.credentials?.awaitsNewSecret)
       return this.failed(`${this.#server}: ${text}`, false);
     void this.#connection?.close();
     this.#connection = undefined;
-    for (const watch of this.#watches.values()) watch.finish(new KVError("refused", code, text));
+    for (const watch of this.#watches.values()) watch.finish(refusalError(failure));
   }
 
   works(): void {

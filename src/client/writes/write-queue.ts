@@ -17,7 +17,7 @@ import {
   sessionIdleMsMax,
 } from "../client-limits.ts";
 import { DeadlineTimer } from "../deadline-timer.ts";
-import { failureOf, KVError, resultGone, unchanged, withKey } from "../kv-error.ts";
+import { failureOf, KVError, refusalError, resultGone, unchanged, withKey } from "../kv-error.ts";
 import type { LeaderSearch } from "../leader/leader-search.ts";
 import { encodeChange, onlyReads, sizeOf, soleKeyOf } from "./change.ts";
 import { type QueuedWrite, type Sender, type Session, WriteAttempt } from "./write-attempt.ts";
@@ -329,7 +329,7 @@ export class WriteQueue {
     const session = write.session!;
     this.#remove(write);
     if (!mayBeApplied(write)) {
-      if (!write.isAbandoned) fail(write, new KVError("refused", failure.code, failure.text));
+      if (!write.isAbandoned) fail(write, refusalError(failure));
       return this.#renew(session, write.sequence);
     }
     // The server refused this attempt, but an earlier attempt may have put the write into the log, for example on a server

@@ -120,7 +120,7 @@ function checkRights(path: string, { uid, mode }: fs.Stats): void {
 
 const rightsAdvice =
   "run as the user that owns the data directory, or give this user the whole directory (chown -R)";
-const removeAdvice = "make sure that no server uses the directory, remove it, and try again";
+const removeAdvice = "make sure that no server uses the directory, remove this lock file, and try again";
 
 function unusable(path: string, found: string, advice: string, options?: ErrorOptions): KvraftError {
   return new KvraftError("IO_ERROR", `Cannot lock "${path}": ${found}; ${advice}`, options);

@@ -32,6 +32,7 @@ export function forceAdvice(members: readonly HeardMember[]): string {
   );
   return (
     "If a majority was set back, stop all servers, and start the furthest member once with --force-new-cluster. Of " +
-    `those that this server has heard of, that is ${furthest!.name}. Then wipe the others, and add them as new members`
+    `those that this server has heard of, that is ${furthest!.name}. Then move the others' data directories aside, ` +
+    "and add them as new members"
   );
 }

@@ -407,7 +407,7 @@ function checkPrepared(disk: Disk, { dataDir, servers }: ServerConfig, { origin 
     throw new KvraftError(
       "IDENTITY",
       `Cannot use "${dataDir}": it was prepared from a backup for the servers ${origin!.servers}, and the configuration ` +
-        `lists ${found}; give that list, or empty the directory and run "kvraft snapshot restore" again on every server`,
+        `lists ${found}; give that list, or move the directory aside and run "kvraft snapshot restore" again on each server`,
     );
   const store = `${dataDir}/store`;
   const manifest = disk.exists(manifestPath(store)) ? readManifest(disk, store) : undefined;
@@ -416,7 +416,7 @@ function checkPrepared(disk: Disk, { dataDir, servers }: ServerConfig, { origin 
   if (isRestored(manifest?.applied) && isRestored(manifest?.logStart)) return;
   throw new KvraftError(
     "CORRUPTION",
-    `Cannot use "${dataDir}/store": it does not hold the data that the restore wrote; empty the directory and run ` +
+    `Cannot use "${dataDir}/store": it does not hold the data that the restore wrote; move the directory aside and run ` +
       '"kvraft snapshot restore" again',
   );
 }
@@ -449,13 +449,13 @@ function checkMayJoin(
   if (state === "formed")
     report(
       `--join does nothing: "${dataDir}" belongs to a server that helped to form cluster ${clusterId}, and this server ` +
-        "goes on there. If it is to join another cluster, stop it, and start it with --join and an empty directory",
+        "goes on there. If it is to join another cluster, stop it, move the directory aside, and start it with --join",
     );
   if (state === "formed" || state === "joined" || (state === "alone" && origin === undefined)) return;
   const why = origin === undefined ? "has begun to form one" : "was prepared from a backup, to form one";
   throw new KvraftError(
     "IDENTITY",
-    `Cannot join a cluster: the data directory "${dataDir}" ${why}; empty it first, or start without --join`,
+    `Cannot join a cluster: the data directory "${dataDir}" ${why}; move it aside first, or start without --join`,
   );
 }
 

@@ -98,7 +98,7 @@ function problemOfPromotion(members: Members, named: NamedMember, action: string
   const standing = standingOf(members, named);
   const name = nameOf(members, named);
   if (standing === "removed")
-    return `Cannot ${action} ${name}: it was removed from the cluster; empty its directory and start it with --join`;
+    return `Cannot ${action} ${name}: it was removed from the cluster; move its directory aside and start it with --join`;
   if (standing === "unknown")
     return `Cannot ${action} ${name}: it is not a member; start it with "kvraft server CONFIG --join HOST:PORT" first`;
   return undefined;

@@ -11,10 +11,12 @@ import { advice, worded } from "../../lib/advice.ts";
 import { isCorruption } from "../../lib/corrupt-file.ts";
 import { inDialect, KvraftError } from "../../lib/error.ts";
 import { isFlat } from "../../offline/layout.ts";
+import { followMemberIndex } from "../../offline/member-index.ts";
 import { KVServer, type KVServerOptions } from "../kv-server.ts";
 import { checkDirectory, prepareDirectory } from "../start/data-directory.ts";
 import { lookUpOwnNames, warnOfLocalName } from "../start/own-names.ts";
 import { checkSecurity } from "../start/rehearsal.ts";
+import { warnOfShortList } from "../start/start-report.ts";
 import { portHostOf } from "./port-host-of.ts";
 
 /**
@@ -39,6 +41,7 @@ export async function assembleServer(
     const keys = await checkBackups(config);
     await lookUpOwnNames(env, config);
     config = withDirectory(given, await prepareDirectory(env, config, log, stopsPreparing));
+    await followMemberIndex(env, config);
     return await startParts(config, { ...options, env, log }, keys, stopsPreparing);
   } catch (error) {
     throw error instanceof KvraftError ? inDialect(error, config.dialect) : error;
@@ -127,6 +130,7 @@ export async function checkServer(
   }
   await checkBackups(config);
   checkSecurity(env, config, { log });
+  warnOfShortList(config, log);
 }
 
 async function signOwnCertificates(

@@ -14,11 +14,12 @@ import { roleRefusalOf } from "../../kv/standby/refusal.ts";
 import { inDialect } from "../../lib/error.ts";
 import { lateVoterProblemOf } from "../../replica/members/late-voters.ts";
 import type { ForwardingReport } from "../../service/port-host.ts";
+import { outdatedServersOf } from "../file-report.ts";
 import type { MemoryWatch } from "../memory-watch.ts";
 import type { Node } from "../node.ts";
 import type { ServerSecurity } from "../security/server-security.ts";
 import type { NodeLifecycle } from "../start/node-lifecycle.ts";
-import { problemOf, startConditionOf } from "../start/start-report.ts";
+import { rejoinProblemOf, startConditionOf } from "../start/start-report.ts";
 
 export interface HealthSources {
   readonly config: ServerConfig;
@@ -26,6 +27,9 @@ export interface HealthSources {
   readonly security: ServerSecurity;
   readonly memory: Pick<MemoryWatch, "observed" | "limitBytes">;
   readonly isStopping: () => boolean;
+  /** The configuration with `servers` and `history` as they were last read. */
+  readonly file: () => ServerConfig;
+  readonly hasJoinFlag: boolean;
 }
 
 /** The parts of a server that start after its member, and only with their settings. */
@@ -104,7 +108,7 @@ export class HealthObserver {
   #foundIn({ replica, services: { standby, snapshots } }: Node): Messages {
     const { raft, driver, scrub, servedRole } = replica;
     // Only a server that has joined has term 0, until its first message from the cluster.
-    const isJoining = raft.term === 0 && problemOf(this.#sources.lifecycle.startState) === undefined;
+    const isJoining = raft.term === 0 && rejoinProblemOf(this.#sources.lifecycle.startState) === undefined;
     return {
       ...(isJoining && { Joining: "This server has joined, and waits for the cluster to contact it" }),
       TakingOver:
@@ -113,6 +117,7 @@ export class HealthObserver {
       MembersRefused: replica.boots.problem,
       VotersMissing: lateVoterProblemOf(replica),
       Corrupt: scrub.damage && inDialect(scrub.damage, this.#sources.config.dialect).message,
+      ServersOutdated: !this.#sources.hasJoinFlag && outdatedServersOf(this.#sources.file(), replica),
       Fenced: servedRole.role === "fenced" && roleRefusalOf(servedRole).text,
       StandbyMisconfigured: standby.misconfiguration,
       StandbyWarning: standby.warnings,

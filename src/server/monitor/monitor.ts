@@ -10,7 +10,7 @@ import { type RequestSummary, summaryOf } from "../../service/request-summary.ts
 import type { Node } from "../node.ts";
 import type { ServerPorts } from "../server-ports.ts";
 import { type SidePortName, sidePortTitles } from "../side-ports.ts";
-import { problemOf } from "../start/start-report.ts";
+import { rejoinProblemOf } from "../start/start-report.ts";
 import { statusReportOf } from "../status-report.ts";
 import { writeBackupMetrics } from "./backup-metrics.ts";
 import { writeEtcdMetrics } from "./etcd-metrics.ts";
@@ -94,7 +94,16 @@ export class Monitor {
     const backup = this.backups?.status;
     const memoryLimitBytes = this.#options.env.memory?.limitBytes();
     return JSON.stringify(
-      statusReportOf({ version, profile, identity, conditions, node, backup, memoryLimitBytes }),
+      statusReportOf({
+        version,
+        profile,
+        identity,
+        conditions,
+        node,
+        backup,
+        memoryLimitBytes,
+        file: this.#options.file(),
+      }),
     );
   }
 
@@ -139,7 +148,7 @@ export class Monitor {
       "1 while this member has the condition.",
       conditionCodes.map((code) => [{ code }, Number(conditions.some((each) => each.code === code))]),
     );
-    const isRejoining = problemOf(lifecycle.startState) !== undefined;
+    const isRejoining = rejoinProblemOf(lifecycle.startState) !== undefined;
     out.gauge(
       "rejoining",
       "1 while this server replaces a lost data directory, or waits for a cluster.",

@@ -32,7 +32,8 @@ export class OutageDetector {
       this.#replica.log(
         "warn",
         lateVoterProblemOf(this.#replica) ||
-          `This node has known no leader for ${absentMsMax} ms: check that it reaches a majority of the voters`,
+          `This node has known no leader for ${absentMsMax} ms: check that it reaches a majority of the voters. ` +
+            "If members have moved, list all new addresses in servers on each of them",
       );
     for (const peer of peers.all.values())
       if (this.#isWarningDue(peer, !peer.isReachable))

@@ -46,7 +46,7 @@ export async function importEtcdData(
   });
   log(
     "info",
-    `imported ${imported} from etcd's files; you may delete "${memberLayoutOf(config.dataDir).imported}"`,
+    `imported ${imported} from etcd's files, which stay unused in "${memberLayoutOf(config.dataDir).imported}"`,
   );
 }
 

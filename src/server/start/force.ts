@@ -32,8 +32,8 @@ type Forcing = KVServerOptions & NodeForcing;
 
 const action = "force a new cluster from";
 const afterwards =
-  "Remove --force-new-cluster now. Wipe the data of each old member before it starts again: a majority of them would " +
-  "go on serving the old cluster";
+  "Remove --force-new-cluster now. Move the data directory of each old member aside before it starts again: a " +
+  "majority of them would go on serving the old cluster";
 
 /**
  * Performs a quorum recovery: turns the data directory into a new cluster of one. Call it before `KVServer.start`, which

@@ -107,7 +107,7 @@ export function differenceOfDirectories(
     .map(([place, backup]) => `${formatServer(servers[place]!)} has ${describeBackup(backup)}`);
   const wayOut =
     identity.origin?.founders === undefined
-      ? `${worded(advice.restoreAll, dialect)}, or ${worded(advice.emptyAll, dialect)}`
+      ? `${worded(advice.restoreAll, dialect)}, or ${worded(advice.moveAll, dialect)}`
       : "stop the members, move their data directories aside, and " +
         "run etcdutl snapshot restore on each machine with the same snapshot, members, token and --bump-revision";
   return `the data directories differ: ${told.join(", ")}; ${wayOut}`;

@@ -1,4 +1,4 @@
-import { formatAddress } from "../../address/address.ts";
+import { formatAddress, placeOfText } from "../../address/address.ts";
 import type { MembershipSettings } from "../../config/config.ts";
 import { type ListedServer, peerAddressOf, type ServerConfig } from "../../config/config.ts";
 import type { Clock } from "../../env/clock.ts";
@@ -216,7 +216,7 @@ export class Formation {
     if (!this.#takesMajority && (request.place !== 0 || members.list.length !== servers.length))
       return "It forms a cluster only with all servers of the list";
     if (!members.incoming.includes(nodeId))
-      return `Its directory was emptied while the cluster was formed; ${worded(advice.emptyAll, dialect)} and start again`;
+      return `Its directory was emptied while the cluster was formed; ${worded(advice.moveAll, dialect)} and start again`;
     this.#become({ ...this.#identity, state: "forming", clusterId, members });
     return undefined;
   }
@@ -455,9 +455,19 @@ export class Formation {
     if (reply.state !== "formed" || this.#identity.clusterId === reply.clusterId) return;
     const { directory } = this.#options;
     const member = formatAddress(server);
-    const way = this.#options.membership.reservedOnly
-      ? addAgain
-      : `start it with --join ${shellWord(member)}, and run kvraft member replace`;
+    const join = `start it with --join ${shellWord(member)}, and run kvraft member`;
+    const { servers, membership } = this.#options;
+    const { state, origin, place } = this.#identity;
+    const own = formatAddress(servers[place]!);
+    const members = this.#ends.get(servers.indexOf(server))?.servers.split(" ").map(placeOfText) ?? [""];
+    const isNew = members[0] !== "" && !members.includes(placeOfText(own));
+    if (isNew && state === "alone" && origin === undefined && membership.peerUrls === undefined)
+      throw new KvraftError("IDENTITY", {
+        action: "join",
+        problem: `${member} belongs to the formed cluster ${reply.clusterId}, and an entry in servers adds no member`,
+        advice: `to add this server, ${join} add ${shellWord(own)}`,
+      });
+    const way = membership.reservedOnly ? addAgain : `${join} replace`;
     throw new KvraftError("IDENTITY", {
       action: "join",
       problem:
@@ -466,9 +476,9 @@ export class Formation {
         "was restored",
       advice: joined(
         "Bring this server back ",
-        advice.comeBackEmpty,
-        `, ${way}. If another cluster is to take the place of that one, stop all its servers, and empty or restore the ` +
-          "directories of all of them",
+        advice.comeBack,
+        `, ${way}. If another cluster is to take the place of that one, stop all its servers, and move the ` +
+          "directories of all of them aside",
       ),
     });
   }
@@ -491,7 +501,7 @@ export class Formation {
       `Cannot form a cluster: ${formatServer(server)} has begun to form cluster ${reply.clusterId}, and the data ` +
         `directory "${this.#options.directory}" ${state === "alone" ? "knows nothing of it" : `belongs to ${clusterId}`}. ` +
         "If any server has ever said that the cluster is formed, start that one: it tells how this one comes back. " +
-        "If none has, then no data was written: empty or restore the directories of all servers and start them again",
+        "If none has, then no data was written: move the directories of all servers aside, and start or restore them again",
     );
   }
 

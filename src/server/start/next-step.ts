@@ -9,7 +9,7 @@ import type { RejoinMark } from "../../offline/set-aside.ts";
 import type { DirectoryIdentity, Identity } from "../../replica/datadir/identity.ts";
 import { noId } from "../../rpc/hello.ts";
 
-export interface Settings {
+export interface StartSettings {
   readonly config: ServerConfig;
   /** The address of `--join`. */
   readonly join: Address | undefined;
@@ -34,7 +34,7 @@ export interface JoinStep {
   readonly rejoin: Rejoin | undefined;
 }
 
-export type Step =
+export type StartStep =
   | { readonly kind: "run" }
   /** Forms a cluster with the listed servers, or finds the one that they have. */
   | { readonly kind: "form" }
@@ -44,7 +44,7 @@ export type Step =
   | { readonly kind: "refuse"; readonly error: KvraftError };
 
 /** `answer` is the id of the cluster that the other servers have said to belong to. The first row that applies decides. */
-export function nextStep(contents: Contents, settings: Settings, answer?: string): Step {
+export function nextStep(contents: Contents, settings: StartSettings, answer?: string): StartStep {
   const { config, join } = settings;
   if ("loss" in contents) {
     const { loss, old } = contents;
@@ -65,7 +65,11 @@ export function nextStep(contents: Contents, settings: Settings, answer?: string
   return { kind: "form" };
 }
 
-function joinStepOf({ config, join, others }: Settings, clusterId: string | undefined, oldId: string): Step {
+function joinStepOf(
+  { config, join, others }: StartSettings,
+  clusterId: string | undefined,
+  oldId: string,
+): StartStep {
   const isLate = clusterId !== undefined && config.rejoin === undefined;
   const needsReservation = isLate || membershipSettingsOf(config).state === "existing";
   const mayBeNew = clusterId === undefined && !needsReservation;
@@ -92,7 +96,7 @@ export interface Situation {
 export function stepAfter(
   error: KvraftError,
   { directory, isGone, isStopping }: Situation,
-  settings: Settings,
+  settings: StartSettings,
 ): "nothing" | "await reservation" | "end" | "end until repair" | "begin anew" | "free space" | "ask" {
   const waits = membershipSettingsOf(settings.config).whenRemoved === "wait";
   const isRemoved = error instanceof NodeRemoved && waits && directory === "running";
@@ -110,7 +114,7 @@ export function stepAfter(
   return "end";
 }
 
-export function mayRejoin({ config, others }: Settings): boolean {
+export function mayRejoin({ config, others }: StartSettings): boolean {
   return config.rejoin !== undefined && others.length > 0;
 }
 

@@ -27,9 +27,10 @@ import {
   peerAddressIn,
   titleOf,
 } from "../../replica/members/profile.ts";
-import { noId } from "../../rpc/hello.ts";
+import { type Hello, noId } from "../../rpc/hello.ts";
 import type { StandbySource } from "../../standby/source.ts";
 import type { Node, NodeOptions } from "../node.ts";
+import { ForeignDials } from "./foreign-dials.ts";
 import { Formation, foundingServers } from "./formation.ts";
 import { answerFormed, formatServer, isSeeded, reservedFor } from "./formation-answers.ts";
 import { Majority } from "./formation-majority.ts";
@@ -42,13 +43,13 @@ import {
   type JoinStep,
   mayRejoin,
   nextStep,
-  type Settings,
-  type Step,
+  type StartSettings,
+  type StartStep,
   stepAfter,
 } from "./next-step.ts";
 import { ReservationWait } from "./reservation-wait.ts";
 import { Seed } from "./seed.ts";
-import { joinedLine, removedStage, type StartState, stageOf } from "./start-report.ts";
+import { joinedLine, removedStage, type StartState, stageOf, warnOfShortList } from "./start-report.ts";
 
 export interface NodeLifecycleOptions {
   readonly env: Env;
@@ -117,11 +118,14 @@ export class NodeLifecycle {
   #lastMembers: readonly Address[] = [];
   #timer: Timer | undefined;
   #isStopped = false;
+  readonly #foreignDials: ForeignDials;
+  #yields = false;
 
   constructor(options: NodeLifecycleOptions) {
     const { env, config, log } = options;
     this.#options = options;
     this.#majority = new Majority(env.clock);
+    this.#foreignDials = new ForeignDials(env.clock);
     this.#locked = new LockedDirectory(env, config, log);
     this.#standIn = aloneIdentity(config.me, (config.rejoin === undefined ? noId : newId(env)) as NodeId);
   }
@@ -138,9 +142,13 @@ export class NodeLifecycle {
     return this.#directory?.boots.boot.id ?? this.#standIn.nodeId;
   }
 
-  /** The node, unless it has retired. */
+  get yields(): boolean {
+    return this.#yields;
+  }
+
+  /** The node, unless it has retired or yields to another cluster. */
   get servingNode(): Node | undefined {
-    return this.node?.replica.driver.isRetired === true ? undefined : this.node;
+    return this.#yields || this.node?.replica.driver.isRetired === true ? undefined : this.node;
   }
 
   /** An error if the data directory was removed or replaced. */
@@ -163,6 +171,7 @@ export class NodeLifecycle {
       forming: this.#formation?.waitReason,
       refused: this.#asking instanceof Joining ? this.#asking.errors.main : undefined,
       joinRefused: this.#joinErrors.main,
+      twoClusters: this.node && this.#foreignDials.conditionOf(this.node.replica, this.#yields),
     };
   }
 
@@ -175,12 +184,30 @@ export class NodeLifecycle {
   /** Starts what the directory needs. Throws a KvraftError if its node cannot start. */
   begin(): void {
     const { config, join, log } = this.#options;
-    if (config.rejoin !== undefined && config.servers.length < 3 && join === undefined)
-      log(
-        "warn",
-        "With rejoin, a lost directory is replaced only by a majority of the other voters, so list at least three servers",
-      );
+    if (join === undefined) warnOfShortList(config, log);
     this.#begin();
+  }
+
+  /** Called for each hello of a trusted peer. A member of another cluster may miss this server. */
+  heard(hello: Hello): void {
+    if (this.#isStopped || !this.#foreignDials.hears(hello, this.identity.clusterId)) return;
+    const { clusterId, address } = this.#foreignDials.dialler!;
+    const { state, origin } = this.identity;
+    const isSearching = this.#formation !== undefined && state === "alone" && origin === undefined;
+    if (!isSearching || this.#options.config.rejoin === undefined || this.others.length > 0)
+      return this.checkForeignDials();
+    this.#lastMembers = [address];
+    this.#orFail(() => this.#found(clusterId));
+  }
+
+  /** Begins or ends to yield. The server keeps running, because a supervisor would restart it until it wins. */
+  checkForeignDials(): void {
+    const yields = this.node !== undefined && this.#foreignDials.isYieldedTo(this.node.replica);
+    if (yields === this.#yields) return;
+    this.#yields = yields;
+    const { message, remedy } = (yields && this.startState.twoClusters) || {};
+    this.#options.log("warn", yields ? `${message}. ${remedy}` : "This server serves clients again");
+    this.#options.changed(message ?? "the server serves clients again", "clients");
   }
 
   /** Called for each request of `kvraft form`. */
@@ -263,7 +290,7 @@ export class NodeLifecycle {
     return all.filter((address) => placeOf(address) !== placeOf(joinAddressOf(own, own)));
   }
 
-  get #settings(): Settings {
+  get #settings(): StartSettings {
     return { config: this.#options.config, join: this.#options.join, others: this.others };
   }
 
@@ -274,7 +301,7 @@ export class NodeLifecycle {
     if (step?.kind === "refuse") throw step.error;
   }
 
-  #nextStep(answer?: string): Step {
+  #nextStep(answer?: string): StartStep {
     const contents =
       this.#state.kind === "lost"
         ? { loss: this.#state.loss, old: this.#options.config.rejoin && this.#locked.oldIdentity }
@@ -282,7 +309,7 @@ export class NodeLifecycle {
     return nextStep(contents, this.#settings, answer);
   }
 
-  #take(step: Step): void {
+  #take(step: StartStep): void {
     if (step.kind === "run") this.#startNode();
     else if (step.kind === "form") this.#form();
     else if (step.kind === "join") this.#join(step);
@@ -356,6 +383,7 @@ export class NodeLifecycle {
     if (mark?.stage === "retired" && mark.oldId === identity.nodeId)
       node.replica.metCorruption(corruptionOf(mark));
     else if (mark !== undefined) removeMark(env.disk, config.dataDir);
+    this.checkForeignDials();
     // When clients connect again, the handshake gives them the cluster id and the members.
     changed("the server is a member of a cluster now", "clients");
   }
@@ -389,10 +417,7 @@ export class NodeLifecycle {
       newId: () => newId(env),
       log: (line) => log("info", line),
       bootstrap: (identity, done) => directory.bootstrap(identity, done),
-      found: (clusterId) => {
-        this.#take(this.#nextStep(clusterId));
-        this.#timer = env.clock.after(searchAgainMs, () => this.#form());
-      },
+      found: (clusterId) => this.#found(clusterId),
     });
     this.#run(formation, (identity) => {
       log("info", `the cluster ${identity.clusterId} is formed`);
@@ -405,6 +430,11 @@ export class NodeLifecycle {
         );
       this.#startNode();
     });
+  }
+
+  #found(clusterId: string): void {
+    this.#take(this.#nextStep(clusterId));
+    this.#timer = this.#options.env.clock.after(searchAgainMs, () => this.#form());
   }
 
   #beginSeed(): Promise<Origin | undefined> {
@@ -586,6 +616,7 @@ export class NodeLifecycle {
     this.#stopWaiting();
     this.#dropSeed();
     this.#state = { kind: "closed" };
+    this.#yields = false;
     node?.abandon();
     directory?.close(false);
     this.#options.changed(why, "all");

@@ -1,6 +1,7 @@
 /** What a server says about itself until it is a voter. The texts name no file, because anybody may read them. */
 import type { JoinAnswer } from "../../api/calls/members.ts";
-import { formingMessage, type Messages } from "../../api/conditions.ts";
+import { type ConditionDetails, formingMessage, type Messages } from "../../api/conditions.ts";
+import type { Logger, ServerConfig } from "../../config/config.ts";
 import type { NodeId } from "../../raft/types.ts";
 import type { Members } from "../../replica/members/members.ts";
 import { nameOf, placesOf, predecessorOf } from "../../replica/members/succession.ts";
@@ -22,6 +23,8 @@ export interface StartState {
   readonly refused: string | undefined;
   /** The last refusal of any request to join. */
   readonly joinRefused: string | undefined;
+  /** Present while another cluster dials the node. */
+  readonly twoClusters: ConditionDetails | undefined;
 }
 
 export const removedStage =
@@ -43,20 +46,21 @@ export function stageOf({
   return isOpen
     ? "This server waits to rejoin its cluster, which needs a majority of the voters"
     : "The data directory is corrupt or outdated, and this server waits for approval to set it aside. If no " +
-        "majority is left to give it, start the furthest sound member with --force-new-cluster";
+        "majority is left to give it, start the most up-to-date intact member with --force-new-cluster";
 }
 
 /** The stage, with the last refusal of another server. */
-export function problemOf(state: StartState): string | undefined {
+export function rejoinProblemOf(state: StartState): string | undefined {
   const stage = stageOf(state);
   return stage !== undefined && state.refused && !state.isRemoved ? `${stage}: ${state.refused}` : stage;
 }
 
 /** Returns no condition for a member that has nothing to wait for. */
 export function startConditionOf(state: StartState): Messages {
-  const [problem, { seeding, members, forming, joinRefused }] = [problemOf(state), state];
+  const [problem, { seeding, members, forming, joinRefused, twoClusters }] = [rejoinProblemOf(state), state];
   if (seeding !== undefined) return { Seeding: seeding };
-  if (members !== undefined) return { Rejoining: problem };
+  if (members !== undefined) return { Rejoining: problem, TwoClusters: twoClusters };
+  if (twoClusters !== undefined) return { TwoClusters: twoClusters };
   if (problem === undefined && !forming && joinRefused)
     return { Joining: `This server waits to join its cluster: ${joinRefused}` };
   if (forming !== undefined) return { Forming: problem ?? formingMessage };
@@ -70,7 +74,16 @@ export function startConditionOf(state: StartState): Messages {
 export function refusalToClients(state: StartState): string {
   if (state.seeding !== undefined)
     return 'This server is seeding a standby; "kvraft status" shows the progress';
+  if (state.twoClusters !== undefined) return state.twoClusters.message;
   return stageOf(state) ?? "The cluster is not formed yet: this server waits for the others";
+}
+
+export function warnOfShortList({ rejoin, servers }: ServerConfig, log: Logger): void {
+  if (rejoin !== undefined && servers.length < 3)
+    log(
+      "warn",
+      "With rejoin, a lost directory is replaced only by a majority of the other voters, so list at least three servers",
+    );
 }
 
 /** The log line of a server that the leader has admitted. */

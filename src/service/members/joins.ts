@@ -160,7 +160,7 @@ export class Joins {
     if (isSameProfile(member, profile) || announced === undefined || announced === address) return undefined;
     const text =
       `The admitted process of node ${member.nodeId} announces the address ${announced}, not ${address}; if the data ` +
-      `directory of this server is a copy, ${worded(advice.emptyCopy, this.#context.config.dialect)}`;
+      `directory of this server is a copy, ${worded(advice.moveCopy, this.#context.config.dialect)}`;
     return { status: "ErrBusy", text };
   }
 }

@@ -169,7 +169,7 @@ export class Successions {
     if (members.inForce.removed.some((gone) => gone.nodeId === oldId && gone.wasReplaced === undefined))
       return final(
         `node ${oldId} was removed from the cluster by a command; to use this server again, ` +
-          worded(advice.joinEmpty, dialect),
+          worded(advice.joinAnew, dialect),
       );
     const places = placesOf(members.inForce, oldId, profile);
     const place = places[0];

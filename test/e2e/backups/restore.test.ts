@@ -5,6 +5,7 @@ import { join } from "node:path";
 import type { KeyRecord, KVClient } from "../../../src/client/kv-client.ts";
 import { kvraft } from "../binary.ts";
 import { Cluster } from "../cluster.ts";
+import { restoreNote } from "../notes.ts";
 import { cleanUp, temporaryDirectory } from "../processes.ts";
 import { until } from "../wait.ts";
 
@@ -57,7 +58,7 @@ async function restored(nodes: number): Promise<Cluster> {
   for (const { configPath } of next.servers)
     expect(await kvraft(["snapshot", "restore", backup, configPath])).toMatchObject({
       code: 0,
-      stderr: "",
+      stderr: restoreNote(nodes),
     });
   return next;
 }

@@ -3,6 +3,7 @@ import { cpSync, existsSync, readdirSync, readFileSync, rmSync, writeFileSync } 
 import { join } from "node:path";
 import { binary, cleanEnvironment, kvraft } from "../binary.ts";
 import { Cluster } from "../cluster.ts";
+import { restoreNote } from "../notes.ts";
 import { cleanUp, temporaryDirectory, track } from "../processes.ts";
 import { until } from "../wait.ts";
 
@@ -30,7 +31,7 @@ afterAll(cleanUp);
 async function restore(cluster: Cluster, index: number, from = backup): Promise<void> {
   expect(await kvraft(["snapshot", "restore", from, cluster.servers[index]!.configPath])).toMatchObject({
     code: 0,
-    stderr: "",
+    stderr: restoreNote(cluster.servers.length),
   });
 }
 
@@ -254,7 +255,7 @@ test("a server names an interrupted restore, and the restore starts again from t
   );
   const doctor = await kvraft(["doctor", cluster.dataDir(0)]);
   expect(doctor).toMatchObject({ code: 1, stdout: expect.stringContaining("an unfinished restore") });
-  expect(await kvraft(command)).toMatchObject({ code: 0, stderr: "" });
+  expect(await kvraft(command)).toMatchObject({ code: 0, stderr: restoreNote(cluster.servers.length) });
   expect(await kvraft(["doctor", cluster.dataDir(0)])).toMatchObject({ code: 0 });
   server!.start();
   await cluster.awaitLeader();

@@ -112,7 +112,7 @@ test("doctor reports corruption in the log, in a run and in MANIFEST for each fi
     new RegExp(`wrong: "${first}" block \\d+; found: the checksum does not match; wanted: `),
   );
   expect(stdout).toContain(
-    `wrong: "${second}"; found: no such file; wanted: the file that MANIFEST names; replace this node`,
+    `wrong: "${second}"; found: no such file; wanted: the file that MANIFEST names; if the cluster has other members, replace this node`,
   );
   expect(stdout).toEndWith(`3 findings in "${directory}"; nothing was changed\n`);
   const manifest = join(directory, "store/MANIFEST");

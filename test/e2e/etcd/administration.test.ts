@@ -2,6 +2,7 @@ import { expect, test } from "bun:test";
 import { readFileSync, writeFileSync } from "node:fs";
 import { kvraft } from "../binary.ts";
 import { Cluster, steadyTimings } from "../cluster.ts";
+import { restoreNote } from "../notes.ts";
 import { until } from "../wait.ts";
 
 function caller(cluster: Cluster, index: number, token?: string) {
@@ -52,7 +53,7 @@ test.each(["3.4", "3.7"])("a snapshot of etcd %s keeps its keys, leases and user
   writeFileSync(path, Bun.gunzipSync(readFileSync(`${import.meta.dir}/snapshots/etcd-${version}.db.gz`)));
   expect((await kvraft(["snapshot", "inspect", path])).stdout).toContain("206 keys");
   expect(await kvraft(["snapshot", "restore", path, cluster.servers[0]!.configPath])).toMatchObject({
-    stderr: "",
+    stderr: restoreNote(1),
     code: 0,
   });
   cluster.restart(0);

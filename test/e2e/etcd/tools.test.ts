@@ -183,7 +183,7 @@ test("advice names etcd's flags, and does not undo a member update", async () =>
   );
   await server.kill();
   writeFileSync(`${a.cwd}/a.etcd/member/snap/db/identity`, "damaged");
-  const way = 'remove the directory "member" from its --data-dir, run "etcdctl member remove"';
+  const way = 'move the directory "member" out of its --data-dir, run "etcdctl member remove"';
   await using damaged = a.start();
   await damaged.logs(way);
   expect((await kvraft(["doctor", `${a.cwd}/a.etcd`])).stdout).toContain(way);

@@ -105,7 +105,7 @@ describe("an empty directory that meets an initialised peer never votes and says
       expect(await cluster.servers[place]!.ended()).toBe(2);
       expect(cluster.logOf(place)).toContain("a server that lost its directory must not vote again");
       expect(cluster.logOf(place)).toContain(
-        "Bring this server back as a new member: empty the directory, start it with --join",
+        "Bring this server back as a new member: move the directory aside, start it with --join",
       );
       await Bun.sleep(700);
       expect((await cluster.status())[other]!.role).not.toBe("leader");

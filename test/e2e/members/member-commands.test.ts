@@ -2,6 +2,7 @@ import { afterAll, beforeAll, expect, test } from "bun:test";
 import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Cluster, steadyTimings } from "../cluster.ts";
+import { fileLines } from "../notes.ts";
 import { freePorts } from "../ports.ts";
 import { cleanUp, temporaryDirectory } from "../processes.ts";
 import { ServerProcess } from "../server-process.ts";
@@ -70,7 +71,7 @@ test("leader transfer makes the named server the leader", async () => {
 test("a server joins as a learner, becomes a voter, and is removed; each command may be run again", async () => {
   const { address, server } = startJoining();
   const added = await cluster.cli(["member", "add", address], { timeoutMs: 60_000 });
-  expect(added).toMatchObject({ code: 0, stderr: "" });
+  expect(added).toMatchObject({ code: 0, stderr: fileLines });
   const id = (await members()).find((member) => member.address === address)!.nodeId;
   expect(added.stdout).toBe(`${address} is a voter now (${id})\n`);
   expect(await cluster.cli(["member", "add", address])).toMatchObject({
@@ -127,7 +128,7 @@ test("member replace puts a new server in the place of a dead one, in one change
   const replaced = await cluster.cli(["member", "replace", `${cluster.address(old)}=${address}`], {
     timeoutMs: 60_000,
   });
-  expect(replaced).toMatchObject({ code: 0, stderr: "" });
+  expect(replaced).toMatchObject({ code: 0, stderr: fileLines });
   expect((await members()).map((member) => member.address)).not.toContain(cluster.address(old));
   // With a third server down, the cluster needs the new server for a majority.
   const third = [0, 1, 2].find((index) => index !== old)!;
@@ -196,7 +197,7 @@ test("a member command that is mistyped or in the wrong order changes nothing, a
 
   const pair = `${three.address}=${address}`;
   const replaced = await cluster.cli(["member", "replace", pair], { timeoutMs: 60_000 });
-  expect(replaced).toMatchObject({ code: 0, stderr: "" });
+  expect(replaced).toMatchObject({ code: 0, stderr: fileLines });
   expect(replaced.stdout).toBe(
     `${address} is a voter now (${learner.nodeId})\n${three.address} is no longer a member (${three.nodeId})\n`,
   );

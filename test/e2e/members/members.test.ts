@@ -2,6 +2,7 @@ import { afterAll, expect, test } from "bun:test";
 import type { MemberStatus } from "../../../src/client/kv-client.ts";
 import { Cluster } from "../cluster.ts";
 import { expectEqualStates } from "../node-states.ts";
+import { fileLines } from "../notes.ts";
 import { cleanUp } from "../processes.ts";
 import { hangMs, until } from "../wait.ts";
 import { Workload } from "../workload.ts";
@@ -28,7 +29,7 @@ test("three servers are replaced one by one under load", async () => {
       "replace",
       pairOf(cluster, old, place),
     ]);
-    expect(replaced.stderr).not.toContain("kvraft:");
+    expect(replaced.stderr.replace("kvraft: Write these lines", "")).not.toContain("kvraft:");
     expect(replaced.code).toBe(0);
     await expectRemoved(cluster, old);
   }
@@ -95,7 +96,7 @@ test("a learner receives all data and does not vote until it is promoted", async
     return member?.lag === 0 && member.behind === undefined;
   });
   const promoted = await cluster.cli(["member", "promote", cluster.address(learner)]);
-  expect(promoted).toMatchObject({ code: 0, stderr: "" });
+  expect(promoted).toMatchObject({ code: 0, stderr: fileLines });
   expect(promoted.stdout).toContain(`${cluster.address(learner)} is a voter now`);
   const { members } = await client.members();
   expect(members.map(({ role }) => role)).toEqual(["voter", "voter", "voter", "voter"]);

@@ -68,7 +68,7 @@ describe("a server that cannot start says why, with status 2", () => {
   test("its data directory belongs to another node", async () => {
     const servers = freePorts(3).map((port) => ({ ip: "127.0.0.1", port }));
     const said = await refused({ me: 2, servers, dataDir: copyOf(single.dataDir(0)) });
-    expect(said).toContain("belongs to the server in place 0");
+    expect(said).toContain("list it at index 0 of servers");
   });
 
   test("its log belongs to another cluster", async () => {
@@ -106,7 +106,9 @@ describe("a server that cannot start says why, with status 2", () => {
       const identity = readFileSync(join(dataDir, "identity"));
       identity[offset] = identity[offset]! ^ 4;
       writeFileSync(join(dataDir, "identity"), identity);
-      expect(await refused(singleServer(dataDir))).toMatch(/Cannot (read|use) ".*; replace this node: /);
+      expect(await refused(singleServer(dataDir))).toMatch(
+        /Cannot (read|use) ".*; if the cluster has other members, replace this node: /,
+      );
     }
   });
 
@@ -114,7 +116,9 @@ describe("a server that cannot start says why, with status 2", () => {
     for (const parts of [["identity"], ["log"], ["log", "store"]]) {
       const dataDir = copyOf(single.dataDir(0));
       for (const part of parts) rmSync(join(dataDir, part), { recursive: true });
-      expect(await refused(singleServer(dataDir))).toMatch(/Cannot use ".*; replace this node: /);
+      expect(await refused(singleServer(dataDir))).toMatch(
+        /Cannot use ".*; if the cluster has other members, replace this node: /,
+      );
     }
   });
 
@@ -198,7 +202,7 @@ test("a node whose directory was emptied never votes again, and tells how to rep
   expect(await cluster.servers[lost]!.ended()).toBe(2);
   expect(cluster.logOf(lost)).toContain("a server that lost its directory must not vote again");
   expect(cluster.logOf(lost)).toMatch(
-    /Bring this server back as a new member: empty the directory, start it with --join .*member replace/,
+    /Bring this server back as a new member: move the directory aside, start it with --join .*member replace/,
   );
   // Another voter is down. The server with the empty directory must not form a majority with the remaining one.
   await cluster.kill9(other);

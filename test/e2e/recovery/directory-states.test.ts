@@ -238,7 +238,7 @@ test.each([
   [
     "it has another place",
     { me: 1, servers: [1, port].map((port) => ({ ip: "127.0.0.1", port })) },
-    "in place 0",
+    "at index 0",
   ],
 ])(
   "a start that fails because %s leaves the directory of 0.7.0 as it is",

@@ -29,7 +29,7 @@ test("the survivor of three keeps its keys, leases and revision, and grows, alth
   });
   await using first = await serve([c], forced);
   expect(first[0].log()).toMatch(
-    /forcing a new cluster: .*%.*Forced the new cluster .* 2 keys .*Wipe the data/s,
+    /forcing a new cluster: .*%.*Forced the new cluster .* 2 keys .*Move the data directory of each old member aside/s,
   );
   const after = await readAll(c);
   expect(after).toMatchObject({ kvs: before.kvs, header: { revision: before.header.revision } });

@@ -73,7 +73,7 @@ test("a member that is half removed or half restored is refused, and its data st
   const wal = "wal/0000000000000000-0000000000000000.wal";
   for (const [change, words] of [
     [(at) => remove(`${at}/wal`), /wal" is missing.*create the missing directory/],
-    [(at) => remove(`${at}/snap`), /db", is missing.*remove all of/],
+    [(at) => remove(`${at}/snap`), /db", is missing.*move all of/],
     [(at) => remove(`${at}/snap/db`), /db", is missing/],
     [
       (at) => writeFileSync(`${at}/snap/db/snapshot.db`, snapshot),

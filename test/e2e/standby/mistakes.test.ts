@@ -98,7 +98,7 @@ test("a restored source halts it, and it is seeded again from empty directories"
   });
   startAll(source);
   expect(await awaitTrouble(standby, "halted")).toMatch(
-    /empty their data directories.*restored.*first stop that cluster/,
+    /move their data directories aside.*restored.*first stop that cluster/,
   );
   await restartAll(standby);
   await awaitTrouble(standby, "halted");
@@ -126,7 +126,7 @@ test("a source that is set back to a copy of its disk halts it, also when the re
   const again = source.client(patient);
   for (let count = 0; count < 20; count++) await again.put("k", "other");
   startAll(standby);
-  expect(await awaitTrouble(standby, "diverged")).toContain("empty their data directories");
+  expect(await awaitTrouble(standby, "diverged")).toContain("move their data directories aside");
   expect(await staleOf(atStandby, "k")).toBe("lost");
   expect(await standby.cli(["standby", "verify"])).toMatchObject(prints(1, /^value +k\ndifferent: 1 key;/));
   const { stdout } = await standby.cli(["standby", "verify", "-o", "json"]);
@@ -140,7 +140,9 @@ test("a cut beyond the source's history halts it", async () => {
   await atSource.delete("seeded");
   await atSource.compact(await atSource.put("k", "v"));
   startAll(sites.standby);
-  expect(await awaitTrouble(sites.standby, "diverged")).toMatch(/compacted.*empty their data directories/);
+  expect(await awaitTrouble(sites.standby, "diverged")).toMatch(
+    /compacted.*move their data directories aside/,
+  );
   expect(await staleOf(atStandby, "seeded")).toBe("1");
 });
 

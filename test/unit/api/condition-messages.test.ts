@@ -66,7 +66,7 @@ test("each condition has a remedy that begins a sentence", () => {
 });
 
 test.each([
-  ["NoQuorum", "Forming Joining Seeding Rejoining MembersRefused VotersMissing"],
+  ["NoQuorum", "Forming Joining Seeding Rejoining TwoClusters MembersRefused VotersMissing"],
   ["Behind", "NoQuorum TakingOver"],
   ["LogStalled", "LogHung"],
   ["StoreStalled", "StoreHung"],

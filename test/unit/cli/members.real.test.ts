@@ -134,7 +134,7 @@ describe("member add", () => {
       status: 2,
       out: "",
       err:
-        `kvraft: Cannot make a voter of 127.0.0.1:5004 (${id4}): it was removed from the cluster; empty its directory and start ` +
+        `kvraft: Cannot make a voter of 127.0.0.1:5004 (${id4}): it was removed from the cluster; move its directory aside and start ` +
         "it with --join\n",
     });
     world.client.memberList.push({ ...memberOf(5, "learner", 0), address: "127.0.0.1:5003" });

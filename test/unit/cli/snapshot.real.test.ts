@@ -52,6 +52,10 @@ function sourceOf(chunks: readonly Bytes[], rowCount: number | undefined, failur
 
 const chunks = [chunkOf(stateOf(users).slice(0, 2)), chunkOf([]), chunkOf(stateOf(users).slice(2))];
 
+const clusterOfOne = expect.stringMatching(
+  /^kvraft: warning: .* makes a cluster of one\. .* with --join, .*\n$/,
+);
+
 describe("snapshot save", () => {
   test("with - writes a whole backup or nothing to a pipe, and leaves no temporary file", async () => {
     const [directory, before] = [temporaryDirectory(), process.env["TMPDIR"] ?? ""];
@@ -178,7 +182,7 @@ describe("snapshot inspect and restore", () => {
       KVRAFT_DATADIR: join(directory, "data"),
     };
     const made = await world.run("snapshot", "restore", path);
-    expect([made.status, made.err]).toEqual([0, ""]);
+    expect([made.status, made.err]).toEqual([0, clusterOfOne]);
     expect(made.out).toContain(`prepared "${directory}/data" with 2 keys`);
   });
 
@@ -189,13 +193,13 @@ describe("snapshot inspect and restore", () => {
     const world = new World();
     world.files.set("n.yml", config(join(directory, "data")));
     const made = await world.run("snapshot", "restore", path, "n.yml");
-    expect(made).toMatchObject({ status: 0, err: "" });
+    expect(made).toMatchObject({ status: 0, err: clusterOfOne });
     expect(made.out).toMatch(
       /^prepared ".*data" with 2 keys at revision 4294967396, for place 0 of 1; start the server\n$/,
     );
     expect(await world.run("snapshot", "restore", path, "n.yml", "--data-dir", directory)).toMatchObject({
       status: 2,
-      err: `kvraft: Cannot restore into "${directory}": the directory is not empty; move what is there away, or name another one by --data-dir. One server of a cluster that lives is never restored: empty its directory and start it with --join\n`,
+      err: `kvraft: Cannot restore into "${directory}": the directory is not empty; move what is there away, or name another one by --data-dir. One server of a cluster that lives is never restored: move its directory aside and start it with --join\n`,
     });
     const other = [`--data-dir=${directory}/other/`, "-o", "json"];
     const { out } = await world.run("snapshot", "restore", path, "n.yml", ...other);

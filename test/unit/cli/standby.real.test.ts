@@ -16,8 +16,7 @@ test("the leader's lag counts, and a halt is told once", () => {
   expect(notesOf(nodes)).toEqual([
     "standby of kvraft://a:1 (cluster c1): halted, lag 0.2s, its history bridges a cut of 10m",
     "The standby has ?[2Jhalted",
-    "StandbyHalted: See docs/standby.md#after-a-halt",
-    "The directory docs is in kvraft's release archive, and in its repository.",
+    expect.stringMatching(/^StandbyHalted: Remove the cause\. .* move their data directories aside/),
   ]);
   expect(verdictOn(nodes)).toMatchObject({ health: "degraded", problems: ["The standby has ?[2Jhalted"] });
 });

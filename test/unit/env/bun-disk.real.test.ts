@@ -248,7 +248,7 @@ describe("a lock", () => {
       const { code, message } = errorOf(() => disk.lock(path(name)));
       expect(code).toBe("IO_ERROR");
       expect(message).toContain(`Cannot lock "${path(name)}": ${text}`);
-      expect(message).toContain("remove it, and try again");
+      expect(message).toContain("remove this lock file, and try again");
     }
     expect(fs.readFileSync(path("written"), "utf8")).toBe("1234\n");
     expect(fs.existsSync(path("nowhere"))).toBe(false);

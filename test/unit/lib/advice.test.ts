@@ -8,7 +8,7 @@ test("each piece of advice has a wording for etcd", () => {
     const { kvraft, etcd, etcdFlat } = typeof piece === "function" ? piece("1", "2") : piece;
     for (const text of [etcd, etcdFlat]) {
       expect(text).not.toBe(kvraft);
-      expect(text).not.toMatch(/kvraft|--join|"me"|dataDir|limits\.|empty (?!its --data-dir)/);
+      expect(text).not.toMatch(/kvraft|--join|"me"|dataDir|limits\.|empty /);
     }
     expect(etcdFlat).not.toContain('directory "member"');
   }
@@ -16,10 +16,10 @@ test("each piece of advice has a wording for etcd", () => {
 
 test("a set-back member is wiped as its layout needs, and the warnings stay", () => {
   expect(directoryAdvice("ab12", "/var/lib/etcd; old", "etcd")).toMatch(
-    /have a leader, replace member ab12: remove the directory "member".*keep every directory$/,
+    /have a leader, replace member ab12: move the directory "member" out.*keep every directory$/,
   );
-  expect(directoryAdvice("ab12", "data", "etcdFlat")).toContain("empty its --data-dir");
-  expect(directoryAdvice("ab12", undefined, "etcd")).toContain("empty its --data-dir");
+  expect(directoryAdvice("ab12", "data", "etcdFlat")).toContain("move the contents of its --data-dir aside");
+  expect(directoryAdvice("ab12", undefined, "etcd")).toContain("move the contents of its --data-dir aside");
 });
 
 test("an error keeps its advice on the way to another thread, and a user's text is never taken for advice", () => {

@@ -113,7 +113,7 @@ function judge(
     expect(error.message).toContain(`"${path}"`);
     if (error.code === "CORRUPTION")
       expect(error.message).toMatch(
-        /at byte \d+: expected .*, found .*; nothing was changed; replace this node/,
+        /at byte \d+: expected .*, found .*; nothing was changed; if the cluster has other members, replace this node/,
       );
     expect(copy.snapshot()).toEqual(before);
     return "refused";

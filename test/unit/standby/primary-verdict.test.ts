@@ -101,11 +101,7 @@ test("etcd and a primary that was meant to forward to it are a split brain", () 
 test.each([
   [{}, silence, /west, which does not answer\. .*Unless the setting names its standby, remove it$/],
   [{ epoch: 1 }, cluster({}, ownId), /which is this cluster itself\. .*Name the other site's servers$/],
-  [
-    {},
-    cluster(),
-    /which does not follow this cluster\. .*Correct the setting, or empty the data directories/,
-  ],
+  [{}, cluster(), /which does not follow this cluster\. .*Correct the setting, or move the data directories/],
   [{}, cluster({ role: "following", other: named(thirdId) }), /or seed that cluster from this one$/],
   [{ epoch: 1 }, cluster({ role: "fenced", other: named(ownId) }), /or seed that cluster from this one$/],
   [detached, silence, /^After "kvraft standby detach".* until west follows it again.*remove standby.of if/],

@@ -220,7 +220,9 @@ test("a member that was once started without standby.of acknowledges no write, a
   await using second = member.start({}, { KVRAFT_STANDBY_OF: etcd.urls[0], KVRAFT_STANDBY_FORWARD: "true" });
   await second.logs("takes no clients of etcd's API: This cluster has standby.forward but is no standby");
   for (const path of ["readyz", "health"])
-    expect(await pageAt(`${member.url}/${path}`)).toMatch(/^503 .*no standby.*empty their data directories/s);
+    expect(await pageAt(`${member.url}/${path}`)).toMatch(
+      /^503 .*no standby.*move their data directories aside/s,
+    );
   expect(await pageAt(`${member.url}/livez`)).toStartWith("200");
   expect(await postTo(member.url, "kv/put", { key: "aw==" })).toMatchObject({ code: 14 });
   expect(await failureOf(etcd.ctl("--command-timeout=1s put k v", [member.url]))).toContain("deadline");

@@ -41,7 +41,7 @@ test("a directory of 0.7.0 without its note is refused only if the list has stra
   const [member] = planMembers(["a", "b", "c"]);
   await whileServing([underOldRelease(member)], put, alone);
   remove(`${directoryOf(member)}/member`);
-  expect(await refusalOf(member)).toContain("To wipe this member, empty the whole directory");
+  expect(await refusalOf(member)).toContain("To begin without data, move the whole directory aside");
   expect(await whileServing([member], get, alone)).toBe("yes");
   expect(readdirSync(directoryOf(member))).toEqual(["member"]);
 });

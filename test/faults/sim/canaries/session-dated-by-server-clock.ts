@@ -6,7 +6,7 @@ export const canary: Canary = {
   edits: [
     {
       file: "src/server/connection-router.ts",
-      from: "this.node?.replica.time.leaseMs ?? 0",
+      from: "replica?.time.leaseMs ?? 0",
       to: "this.#options.env.clock.wallMs()",
     },
     {

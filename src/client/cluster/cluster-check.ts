@@ -1,0 +1,100 @@
+import { formatAddress, placeOf } from "../../address/address.ts";
+import { Scope } from "../../env/tasks/scope.ts";
+import type { CallGate } from "../../rpc/call-gate.ts";
+import type { ClientEnd, ClientEndEnv } from "../../rpc/client-end.ts";
+import type { ExpectedCluster } from "../../rpc/expected-cluster.ts";
+import { type HelloReply, noId } from "../../rpc/hello.ts";
+import { method } from "../../rpc/method.ts";
+import type { CallResult, PendingCall } from "../../rpc/pending-calls.ts";
+import { newClientEnd } from "../client-ends.ts";
+
+const greetMsMax = 300;
+/** These calls diagnose, so they must work among two clusters. A login only follows a call that has passed the check. */
+const unchecked: ReadonlySet<number> = new Set([method.status, method.members, method.login]);
+
+/**
+ * Keeps a client that was given several addresses from choosing between two clusters. If it first reaches a cluster of one
+ * member, it greets the other addresses before its first request. A greeting has no password.
+ */
+export class ClusterCheck {
+  readonly #env: ClientEndEnv;
+  readonly #scope: Scope;
+  readonly #given: readonly ClientEnd[];
+  readonly #cluster: ExpectedCluster;
+  /** The connections whose calls wait for the greetings. */
+  readonly #held = new Set<ClientEnd>();
+  #hasPassed = false;
+
+  constructor(env: ClientEndEnv, scope: Scope, given: readonly ClientEnd[], cluster: ExpectedCluster) {
+    this.#env = env;
+    this.#scope = scope;
+    this.#given = given;
+    this.#cluster = cluster;
+  }
+
+  /** Puts the check before the gate that the connection has. */
+  guard(end: ClientEnd): void {
+    const next = end.gate;
+    const gate: CallGate = {
+      holds: (call) => {
+        if (this.#hasPassed) end.gate = next;
+        return this.#holds(end, call) || next?.holds(call) === true;
+      },
+      repeats: (call, reply) => next?.repeats(call, reply) === true,
+    };
+    end.gate = gate;
+  }
+
+  #holds(end: ClientEnd, call: PendingCall): boolean {
+    const reply = end.helloReply;
+    if (this.#hasPassed || unchecked.has(call.method) || reply === undefined || reply.clusterId === noId)
+      return false;
+    // The only member of a cluster leads it, also if its election is still under way.
+    this.#hasPassed = this.#held.size === 0 && (!reply.isPrimary || reply.servers.includes(" "));
+    if (this.#hasPassed) return false;
+    if (this.#held.size === 0) this.#greetOthers(end, reply);
+    this.#held.add(end);
+    return true;
+  }
+
+  #greetOthers(first: ClientEnd, { clusterId }: HelloReply): void {
+    const scope = new Scope(this.#scope);
+    const others = this.#given.filter(({ address }) => placeOf(address) !== placeOf(first.address));
+    let openCount = others.length;
+    const finish = (problem?: string): void => {
+      if (scope.isClosed) return;
+      scope.close();
+      this.#finish(problem);
+    };
+    scope.after(openCount === 0 ? 0 : greetMsMax, () => finish());
+    for (const { address } of others) {
+      const heard = (reply?: HelloReply): void => {
+        if (reply?.isPrimary && reply.leader !== "" && reply.clusterId !== clusterId)
+          finish(
+            `the addresses lead to two clusters: ${formatAddress(first.address)} is the only member of ${clusterId}, ` +
+              `and ${formatAddress(address)} belongs to ${reply.clusterId}; give the addresses of only one of them, ` +
+              'which "kvraft status" helps to choose',
+          );
+        else if (--openCount === 0) finish();
+      };
+      const end = newClientEnd(address, this.#env, noId, { onConnected: heard, onDialFailed: () => heard() });
+      scope.onClose(() => void end.close());
+      end.connect(greetMsMax);
+    }
+  }
+
+  #finish(problem: string | undefined): void {
+    const held = [...this.#held];
+    this.#held.clear();
+    this.#hasPassed = problem === undefined;
+    const failure: CallResult | undefined =
+      problem === undefined
+        ? undefined
+        : { ok: false, reason: "two clusters", wasSent: false, text: problem };
+    for (const end of held) end.release(failure);
+    if (problem === undefined) return;
+    // The next call begins anew, so that the client recovers when only one cluster is left.
+    for (const end of new Set([...held, ...this.#given])) end.disconnect(problem);
+    this.#cluster.forget();
+  }
+}

@@ -1,0 +1,87 @@
+/** A member is known by its address, so its index in the setting `servers` may change when that list is edited. */
+import { formatAddress, placeOfText } from "../address/address.ts";
+import { defaultDataDir, type ServerConfig } from "../config/config.ts";
+import type { Env } from "../env/env.ts";
+import { KvraftError } from "../lib/error.ts";
+import { type DirectoryIdentity, readIdentity, writeIdentity } from "../replica/datadir/identity.ts";
+import { openDirectory } from "./open.ts";
+
+/**
+ * Stores the new index of a founder that the configuration lists at its address, because releases before 0.13.0 go by the
+ * index alone. Throws a KvraftError (IDENTITY) if the directory is another member's, or if the default directory is new only
+ * because `me` has changed. Leaves all other faults of a directory to the start.
+ */
+export async function followMemberIndex(env: Env, config: ServerConfig): Promise<void> {
+  const { dataDir, me, servers } = config;
+  if (config.etcd?.nativeClients) return;
+  if (!env.disk.exists(`${dataDir}/identity`)) return refuseSibling(env, config);
+  const found = identityIn(env, dataDir);
+  if (found?.state !== "formed" || found.place === me || found.origin?.founders !== undefined) return;
+  using _locked = openDirectory(env.disk, dataDir, "use");
+  const own = formatAddress(servers[me]!);
+  const known = (await addressIn(env, dataDir, found)) ?? foundingAddressOf(found);
+  if (placeOfText(known) === placeOfText(own))
+    return writeIdentity(env.disk, dataDir, { ...found, place: me });
+  throw new KvraftError("IDENTITY", {
+    action: `use "${dataDir}"`,
+    problem: `it belongs to the member at ${known}, and the configuration names this server ${own}`,
+    advice:
+      `if this is another server, give it its own dataDir; if that member has moved here, list it at index ${found.place} ` +
+      `of servers, with "me: ${found.place}", or list it at ${known} for one start`,
+  });
+}
+
+async function refuseSibling(env: Env, { dataDir, me, servers }: ServerConfig): Promise<void> {
+  if (dataDir !== defaultDataDir(me)) return;
+  const [own, parent] = [formatAddress(servers[me]!), dataDir.slice(0, dataDir.lastIndexOf("/"))];
+  const listed = new Set(servers.map((server) => placeOfText(formatAddress(server))));
+  const siblings = env.disk.listFolders(parent);
+  for (const sibling of siblings
+    .filter((name) => /^server\d+$/.test(name))
+    .map((name) => `${parent}/${name}`)) {
+    const identity = identityIn(env, sibling);
+    if (identity?.state !== "formed" && identity?.state !== "joined") continue;
+    // The servers of one machine share the parent. Their stores are not read, because that would delay a repair.
+    const founded = placeOfText(foundingAddressOf(identity));
+    if (founded !== placeOfText(own) && listed.has(founded)) continue;
+    if (placeOfText((await addressIn(env, sibling, identity)) ?? founded) !== placeOfText(own)) continue;
+    throw new KvraftError("IDENTITY", {
+      action: `use "${dataDir}"`,
+      problem: `it is new, and "${sibling}" holds the member at ${own}; the default directory changes with "me"`,
+      advice: `to go on with that data, set "dataDir: ${sibling}"; to begin without it, move it aside`,
+    });
+  }
+}
+
+function identityIn({ disk }: Env, directory: string): DirectoryIdentity | undefined {
+  try {
+    return readIdentity(disk, directory);
+  } catch (error) {
+    if (error instanceof KvraftError) return undefined;
+    throw error;
+  }
+}
+
+function foundingAddressOf({ members, nodeId }: DirectoryIdentity): string {
+  return members.list.find((member) => member.nodeId === nodeId)?.address ?? "";
+}
+
+/** Returns the node's address in the newest list of members that its directory has. It writes nothing, and takes no lock. */
+async function addressIn(
+  env: Env,
+  directory: string,
+  { nodeId }: DirectoryIdentity,
+): Promise<string | undefined> {
+  const { StoppedNode } = await import("./stopped-node.ts");
+  try {
+    const node = StoppedNode.openLocked({ env, directory, withUncommitted: true, report: () => {} });
+    try {
+      return node.readMembers().list.find((member) => member.nodeId === nodeId)?.address;
+    } finally {
+      node.close();
+    }
+  } catch (error) {
+    if (error instanceof KvraftError) return undefined;
+    throw error;
+  }
+}

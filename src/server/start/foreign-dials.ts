@@ -1,0 +1,60 @@
+import { type Address, formatAddress, parseFindableAddress } from "../../address/address.ts";
+import type { ConditionDetails } from "../../api/conditions.ts";
+import type { Clock } from "../../env/clock.ts";
+import { returnToCluster } from "../../lib/advice.ts";
+import type { Replica } from "../../replica/replica.ts";
+import { type Hello, noId } from "../../rpc/hello.ts";
+
+/** Members dial a missing member about once a second. After this many ms without a dial, they have stopped. */
+const diallingEndsMs = 5_000;
+
+/**
+ * The dials of another cluster that takes this server for its member. Most likely the server has lost its data directory,
+ * and its configuration lists only itself, so it could not find that cluster.
+ */
+export class ForeignDials {
+  readonly #clock: Clock;
+  #last: { readonly clusterId: string; readonly address: Address; readonly atMs: number } | undefined;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  /** The cluster, and the address for clients of the member that has dialled last. */
+  get dialler(): { readonly clusterId: string; readonly address: Address } | undefined {
+    return this.#last && this.#clock.monotonicMs() - this.#last.atMs < diallingEndsMs
+      ? this.#last
+      : undefined;
+  }
+
+  /** Returns whether the hello is that of a member of another cluster than `own`. */
+  hears({ purpose, clusterId, address = "", clientAddress = address }: Hello, own: string): boolean {
+    const found = purpose === "control" ? parseFindableAddress(clientAddress) : undefined;
+    if (found === undefined || clusterId === noId || clusterId === own) return false;
+    this.#last = { clusterId, address: found, atMs: this.#clock.monotonicMs() };
+    return true;
+  }
+
+  /** Whether the node must refuse clients. Only a cluster of one that never had a write does, because it loses nothing. */
+  isYieldedTo({ config, identity, members, machine }: Replica): boolean {
+    if (this.dialler === undefined || this.dialler.clusterId === identity.clusterId) return false;
+    const hasData = machine.revision > 1 || machine.leases.size > 0 || machine.users.meta.isEnabled;
+    return members.inForce.list.length === 1 && !hasData && !config.etcd?.dialect;
+  }
+
+  conditionOf({ identity }: Replica, yields: boolean): ConditionDetails | undefined {
+    const { clusterId, address } = this.dialler ?? {};
+    if (address === undefined || clusterId === identity.clusterId) return undefined;
+    const member = formatAddress(address);
+    const dials = `${member} of cluster ${clusterId} dials this server as its member`;
+    return yields
+      ? {
+          message: `${dials}, but this server has begun an empty cluster of its own, and refuses clients`,
+          remedy: returnToCluster(member),
+        }
+      : {
+          message: `${dials}, but this server belongs to cluster ${identity.clusterId}`,
+          severity: "warning",
+        };
+  }
+}
