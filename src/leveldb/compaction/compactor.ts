@@ -45,6 +45,7 @@ import type { MemtableParts } from "../memtable/memtable.ts";
 import { EntryMemory } from "../memtable/memtable-entry.ts";
 import { MemtableSource } from "../memtable/memtable-source.ts";
 import type { FileSample } from "../run/key-sample.ts";
+import { orphansOf } from "../run/own-runs.ts";
 import { RunSource } from "../run/run-source.ts";
 import { type BuiltFile, RunWriter, type RunWriterOptions } from "../run/run-writer.ts";
 import { Table } from "../run/table.ts";
@@ -180,8 +181,24 @@ export class Compactor implements WorkerService {
     return this.#hasFailed ? "idle" : pace;
   }
 
-  /** Cancels any running flush, merge step and install. The next `open` removes their leftover files. */
+  /**
+   * Cancels all work, and removes the files that MANIFEST does not list: those of the cancelled work, and the inputs of a
+   * merge that has ended while the store was closing. So the next `open` finds leftovers only after a crash or a failure.
+   */
   end(): void {
+    this.#cancelWork();
+    // After a failure, the file MANIFEST may be newer than `#manifest`.
+    this.#guard(() => {
+      if (this.#manifest === undefined) return;
+      for (const name of orphansOf(this.#env.disk, this.#directory, this.#manifest)) {
+        const number = Number.parseInt(name, 10);
+        if (number < this.#nextNumber) this.#remove(number);
+      }
+    });
+  }
+
+  /** Cancels any running flush, merge step and install. */
+  #cancelWork(): void {
     this.#abandonBuilds();
     this.#compaction?.search?.return(new Set());
     this.#incoming?.abandon();
@@ -629,7 +646,7 @@ export class Compactor implements WorkerService {
 
   /** Replaces the store's content: cancels all flushes and merges, and writes a MANIFEST with only `incoming`'s files. */
   #replace(incoming: InstallBuild, { sequence, applied, historyFloor = sequence }: InstallState): void {
-    this.end();
+    this.#cancelWork();
     this.#mergeFirstBytes = 0;
     // Replacing the content cancels all merges. So a pending `compactRange` request must start again.
     this.#compaction &&= { range: this.#compaction.range };
@@ -716,9 +733,9 @@ export class Compactor implements WorkerService {
     try {
       change();
     } catch (error) {
-      if (!(error instanceof KvraftError)) throw error;
       this.#hasFailed = true;
-      this.end();
+      if (!(error instanceof KvraftError)) throw error;
+      this.#cancelWork();
       const isUnreadable = error instanceof UnreadableFile;
       this.#send({ kind: "failed", code: error.code, explanation: explanationOf(error), isUnreadable });
     }

@@ -34,6 +34,11 @@ export class MemoryWorkers implements Workers {
     return isBusy;
   }
 
+  /** Does slices of work, and holds their reports back. */
+  workUnheard(slices: number): void {
+    for (const thread of this.#threads) for (let left = slices; left > 0; left--) thread.work();
+  }
+
   /** Counts a slice for each worker, as if each had ended a slice of something long. */
   seemToWork(): void {
     for (const thread of this.#threads) thread.slices++;
@@ -88,7 +93,7 @@ class MemoryThread implements WorkerThread {
   }
 
   wait(): void {
-    while (this.#outbox.length === 0 && this.#work());
+    while (this.#outbox.length === 0 && this.work());
     this.#deliver();
   }
 
@@ -102,13 +107,13 @@ class MemoryThread implements WorkerThread {
   /** Returns whether there was any work. */
   step(): boolean {
     if (this.#isEnded) return false;
-    const isBusy = this.#work();
+    const isBusy = this.work();
     const isTold = this.#outbox.length > 0;
     this.#deliver();
     return isBusy || isTold;
   }
 
-  #work(): boolean {
+  work(): boolean {
     const messages = this.#inbox.splice(0);
     for (const message of messages) this.#service.receive(message);
     this.slices++;

@@ -152,6 +152,21 @@ describe("a corrupt directory", () => {
     }
   });
 
+  test("a close leaves no file for the next open to remove, however far a merge has come", () => {
+    for (let slices = 0; slices < 12; slices++) {
+      const db = new TextStore();
+      for (let run = 0; run < 8; run++) {
+        db.put(`key${run}`, "1");
+        db.flushOnly();
+      }
+      // The worker goes on while the store closes, and nobody reads its reports.
+      db.workers.workUnheard(slices);
+      db.reopen();
+      expect(db.lines.filter((line) => line.includes("crash")), `after ${slices} slices`).toEqual([]);
+      expect(db.all().split(" ")).toHaveLength(8);
+    }
+  });
+
   test("open removes files that MANIFEST does not name, and reports each run that it removes", () => {
     const db = new TextStore();
     db.put("a", "1");
