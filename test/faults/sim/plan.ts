@@ -316,6 +316,8 @@ export interface Plan {
   readonly machines: readonly MachinePlan[];
   /** The first machines, this many, form the cluster. The others can join later. */
   readonly founders: number;
+  /** Each file lists only its own server, as in a cluster that has grown from one. */
+  readonly hasListsOfOne?: boolean;
   /** When each founder first starts. Present if a majority of them may form the cluster. */
   readonly startsMs?: readonly number[];
   /** During the faults, every fortieth entry takes so long to apply. */

@@ -349,6 +349,12 @@ export class SimMachine {
     this.moveTo(host);
   }
 
+  /** Loses the disk. Without `--join`, a file that lists only this server then gives a cluster of its own. */
+  loseDiskAndCluster(): void {
+    this.wipe();
+    [this.isWiped, this.isForeign, this.joinVia] = [true, true, undefined];
+  }
+
   /** Replaces the disk by a new one. The machine is down, and stays down until it is started. */
   wipe(): void {
     this.kill();
@@ -406,14 +412,15 @@ export class SimMachine {
     const others = this.#world.machines.filter((machine) => machine !== this && !machine.isSpare);
     const isFounder = this.joinVia === undefined;
     const listed = isFounder ? this.#founders : [this.address, ...others.map(({ address }) => address)];
-    const { peerPort, losses } = this.#world.plan;
-    const servers = (this.isForeign ? [this.address] : listed).map((address, at) => ({
+    const { peerPort, losses, hasListsOfOne } = this.#world.plan;
+    const isAlone = this.isForeign || hasListsOfOne;
+    const servers = (isAlone ? [this.address] : listed).map((address, at) => ({
       ...address,
       ...(peerPort !== undefined && { peerPort }),
       ...(losses && { name: `member${at + 1}` }),
     }));
     return {
-      me: isFounder && !this.isForeign ? this.place : 0,
+      me: isFounder && !isAlone ? this.place : 0,
       servers,
       dataDir,
       timings,

@@ -319,6 +319,10 @@ export class Simulation implements Observer {
     };
   }
 
+  get operator(): SimOperator {
+    return this.#operator;
+  }
+
   /** The core of the machine's present or last process. */
   coreOf(machine: SimMachine): Raft {
     return this.#cores.get(machine)!;
@@ -964,6 +968,7 @@ export class Simulation implements Observer {
     const { running } = this.timeline;
     if (running === undefined) return false;
     for (const { process } of this.#foreigners) if (process === running) return true;
+    if (this.plan.hasListsOfOne && this.#running()?.isForeign) return true;
     if (this.#copies.size === 0) return false;
     for (const { process } of this.#copies.keys()) if (process === running) return true;
     return false;

@@ -1,7 +1,7 @@
 import { testLevel } from "../../../../src/kv/feature-level.ts";
 import { assert } from "../../../../src/lib/assert.ts";
 import { forEver } from "../scene.ts";
-import { busyClients, five, machines, type Story } from "../story.ts";
+import { busyClients, clients, five, machines, type Story } from "../story.ts";
 
 export const joinAfterLeaderDied: Story = {
   title: "a new server joins although the leader that it was sent to has died",
@@ -191,3 +191,43 @@ export const moveBesideWipedMember = moveBelowLevel("wiped", (scene, machine) =>
   scene.wait(2000);
   scene.begin({ kind: "wipe", target: machine.place, forMs: forEver });
 });
+
+export const grownClusterLosesDisk: Story = {
+  title: "a grown cluster whose files list one server each stays one cluster when a disk is lost",
+  world: { machines: machines(3), founders: 1, hasListsOfOne: true, clients: [...clients(), busyClients[0]] },
+  script(scene, all) {
+    const { operator, plan, net } = scene.world;
+    const [newcomer, steady] = scene.world.clients;
+    const voters = () =>
+      scene.world.coreOf(all.find(({ isLeader }) => isLeader) ?? all[0]).configuration.incoming;
+    for (const count of [2, 3]) {
+      scene.begin({ kind: "join", isPromoted: true });
+      scene.until(`the cluster has ${count} voters`, () => operator.isIdle && voters().length === count);
+    }
+    // The seeds go through each server as the one that loses its disk, both as the leader and as a follower.
+    const lost = all[plan.seed % 3];
+    const others = all.filter((machine) => machine !== lost);
+    if (!(plan.seed % 2 === 0 ? lost : others[0]).isLeader)
+      scene.begin({ kind: "transfer", to: (plan.seed % 2 === 0 ? lost : others[0]).place });
+    scene.until("the leadership has moved", () => operator.isIdle);
+    scene.put(steady);
+    lost.loseDiskAndCluster();
+    scene.start(lost);
+    scene.see(new RegExp(`${lost.name} info: created a new, empty database`));
+    scene.wait(3000);
+    // A client that has never met the real cluster, and cannot reach it, has no defence of its own.
+    scene.cut([newcomer], others);
+    assert(scene.send(newcomer, "put")() !== "ok", "no second cluster acknowledges a put");
+    net.healAll();
+    scene.get(steady);
+    // The remedy: the directory is moved aside, and the server joins in the place of its old member.
+    lost.kill();
+    lost.isForeign = false;
+    operator.readmit(lost);
+    scene.until("the server votes again", () => operator.isIdle && lost.holdsNode);
+    scene.until(
+      "it has replaced its old member",
+      () => voters().length === 3 && voters().includes(scene.stateOf(lost).id),
+    );
+  },
+};
