@@ -18,6 +18,8 @@ export interface ClusterHealth {
   readonly members: readonly MemberHealth[];
   /** The conditions of the whole cluster. */
   readonly shared: readonly HealthCondition[];
+  /** Whether the cluster has shown a quorum, although too few of its members can be reached from here. */
+  readonly isOutOfReach: boolean;
 }
 
 const unreachable = {
@@ -28,6 +30,9 @@ const unreachable = {
 /** Starting a former member, as after a quorum recovery, could bring the old cluster back. */
 const formerMemberRemedy =
   'The cluster has no other member. Remove this address from the endpoints, or see "kvraft help member add"';
+const outOfReachRemedy =
+  "The cluster has a quorum, but these members cannot be reached from here. Run this command where their addresses " +
+  "can be reached, or give an address for each member with -e. With TLS, use the names in their certificates";
 const otherTerm: HealthCondition = {
   code: "OtherTerm",
   severity: "error",
@@ -47,28 +52,31 @@ export function judgeCluster(nodes: readonly NodeStatus[]): ClusterHealth {
   // The leader talks to the other site, so its view of the whole cluster is the most recent.
   const witness = leader ?? nodes.find(({ standby, backup }) => standby ?? backup);
   const shared = witness ? shownConditions(witness).filter(({ code }) => ruleFor(code).isShared) : [];
+  const isOutOfReach = nodes.some(({ hasQuorum }) => hasQuorum);
+  const cluster = { leader, shared, isOutOfReach };
+  // A member whose own status is missing may be down, so such a cluster is never healthy.
+  const withoutMajority = isOutOfReach ? "degraded" : "unavailable";
   if (leader === undefined) {
-    const health = nodes.some(({ reachable }) => reachable) ? "unavailable" : "unreachable";
-    return { health, leader, shared, members: nodes.map((node) => judgeMember(node, { leader, shared })) };
+    const health = nodes.some(({ reachable }) => reachable) ? withoutMajority : "unreachable";
+    return { ...cluster, health, members: nodes.map((node) => judgeMember(node, cluster)) };
   }
   const listed = [leader, ...(leader.followers ?? [])];
   const members = listed.map(({ nodeId, address = "" }) => {
     const node =
       nodes.find((each) => each.nodeId === nodeId) ?? nodes.find((each) => each.address === address);
-    return judgeMember(node ?? { address, reachable: false }, { leader, shared });
+    return judgeMember(node ?? { address, reachable: false }, cluster);
   });
   const voters = members.filter((_, at) => listed[at]!.role !== "learner");
   // Also list servers of another cluster. A client stays with the cluster that answers first, and that may be a member that
   // has lost its data directory and formed its own.
   for (const node of nodes)
     if (node.isForeign && !members.some((member) => member.node === node))
-      members.push(judgeMember(node, { leader, shared }));
+      members.push(judgeMember(node, cluster));
   const following = voters.filter(({ node }) => node.term === leader.term && node.leader);
-  if (2 * following.length <= voters.length) return { health: "unavailable", leader, shared, members };
+  if (2 * following.length <= voters.length) return { ...cluster, health: withoutMajority, members };
   return {
+    ...cluster,
     health: members.every(({ isHealthy }) => isHealthy) ? "healthy" : "degraded",
-    leader,
-    shared,
     members,
   };
 }
@@ -76,14 +84,16 @@ export function judgeCluster(nodes: readonly NodeStatus[]): ClusterHealth {
 /** Judges the health of one server. It need not be in the leader's list of members. */
 export function judgeMember(
   node: NodeStatus,
-  { leader, shared }: Pick<ClusterHealth, "leader" | "shared">,
+  { leader, shared, isOutOfReach }: Pick<ClusterHealth, "leader" | "shared"> & Partial<ClusterHealth>,
 ): MemberHealth {
   const isOfOtherTerm = leader !== undefined && Boolean(node.leader) && node.term !== leader.term;
   // The endpoints may name a member by another address than the leader does, so only a cluster of one can tell.
   const isFormer = !node.reachable && !node.isForeign && leader?.followers?.length === 0;
+  const isHidden = !node.reachable && !node.isForeign && isOutOfReach;
+  const remedy = isFormer ? formerMemberRemedy : isHidden ? outOfReachRemedy : undefined;
   const conditions = [
     ...shownConditions(node).map((condition) =>
-      isFormer ? { ...condition, remedy: formerMemberRemedy } : condition,
+      remedy === undefined ? condition : { ...condition, remedy },
     ),
     ...(isOfOtherTerm ? [otherTerm] : []),
   ];

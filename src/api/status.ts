@@ -356,6 +356,8 @@ export interface NodeStatus extends ServerStatus {
   readonly error?: string;
   /** Present if the reason is that a server of another cluster answers at the address. */
   readonly isForeign?: true;
+  /** @internal Present if the node has just shown that its cluster has a quorum, although too few members answer here. */
+  readonly hasQuorum?: true;
   /** A sentence for each delay that stands out: "the disk needs 400 ms for a sync, the others 2 ms". Absent if none does. */
   readonly findings?: readonly string[];
 }

@@ -127,6 +127,7 @@ export type Client = Pick<
   | "tlsProblems"
   | "isClusterReplaced"
   | "scrubOnly"
+  | "statusFromHere"
   | "transferLeadership"
   | "close"
 > & {

@@ -48,6 +48,7 @@ import {
 } from "./cluster/member-calls.ts";
 import type { MemberList, MemberStatus } from "./cluster/member-list.ts";
 import { StandbyControl } from "./cluster/standby-control.ts";
+import { statusFromHere } from "./cluster/status-from-here.ts";
 import { measureUsage, type Space, type Usage, type UsageOptions } from "./cluster/usage.ts";
 import { Collection } from "./collection/collection.ts";
 import type { StandardSchema } from "./collection/schema.ts";
@@ -525,6 +526,15 @@ export class KVClient extends KeyClient implements KeySpace {
    */
   status(): Promise<NodeStatus[]> {
     return statusOfAll(this.#core, adminCalls.status, false);
+  }
+
+  /**
+   * Like `status`, but if too few members answer to show a quorum, also finds out whether the cluster has one.
+   *
+   * @internal
+   */
+  statusFromHere(): Promise<NodeStatus[]> {
+    return statusFromHere(this.#core);
   }
 
   /**

@@ -43,8 +43,8 @@ export const healthCommand: Command = {
     "",
     "Exit status:",
     "  0  healthy: every member answers, has caught up with the leader, and reports no problem",
-    "  1  degraded: there is a leader, but a member is missing, is catching up, or has a problem; or the cluster is",
-    "     fenced, or is a standby that has halted or lags more than 10 s",
+    "  1  degraded: there is a leader, but a member cannot be reached from here, is catching up, or has a problem; or",
+    "     the cluster is fenced, or is a standby that has halted or lags more than 10 s",
     "  1  unavailable: servers answer, but no leader has a majority",
     "  3  unreachable: no server answers",
   ].join("\n"),
@@ -53,10 +53,10 @@ export const healthCommand: Command = {
     const waitMs = waitMsOf(call, healthCommand);
     return withClient(context, call.settings, async (client) => {
       const deadlineMs = performance.now() + waitMs;
-      let verdict = verdictOn(await client.status());
+      let verdict = verdictOn(await client.statusFromHere());
       while (verdict.health !== "healthy" && performance.now() < deadlineMs) {
         await Bun.sleep(pollMs);
-        verdict = verdictOn(await client.status());
+        verdict = verdictOn(await client.statusFromHere());
       }
       const lines = [
         `${verdict.health}: ${verdict.summary}`,
@@ -88,9 +88,11 @@ export function verdictOn(nodes: readonly NodeStatus[]): Verdict {
   };
 }
 
-function summarize({ leader, members }: ClusterHealth): string {
+function summarize({ leader, members, isOutOfReach }: ClusterHealth): string {
   const nodes = members.map(({ node }) => node);
   const answered = nodes.filter(({ reachable }) => reachable).length;
+  if (isOutOfReach)
+    return `the cluster has a quorum, but ${nodes.length - answered} of ${nodes.length} members cannot be reached from here`;
   if (leader === undefined)
     return `${answered} of ${nodes.length} servers answer${answered === 0 ? "" : ", and none of them leads"}`;
   const standby = clusterRoleOf(nodes);

@@ -72,7 +72,7 @@ export const statusCommand: Command = {
   run: (context, call) =>
     withClient(context, call.settings, async (client) => {
       if (call.flags.has("watch")) return watchStatus(context, client, call);
-      const nodes = await client.status();
+      const nodes = await client.statusFromHere();
       context.stdout.write(textOf(nodes, call, context.stdout.isTerminal));
       return statusOf(nodes);
     }),
@@ -90,7 +90,7 @@ async function watchStatus(context: Context, client: Client, call: Call): Promis
   const start = stdout.isTerminal && !stdout.isDumb ? clearScreen : "\n";
   await untilStopped(context, async (signal) => {
     for (;;) {
-      const text = textOf(await client.status(), call, stdout.isTerminal);
+      const text = textOf(await client.statusFromHere(), call, stdout.isTerminal);
       const heading = call.settings.format === "json" ? "" : `${start}${new Date().toISOString()}\n`;
       if (!(await stdout.send(toUtf8(heading + text)))) return;
       const { setTimeout: sleep } = await import("node:timers/promises");

@@ -5,14 +5,20 @@ import type { NodeStatus } from "../../api/status.ts";
 import type { ClientEnd } from "../../rpc/client-end.ts";
 import { noId } from "../../rpc/hello.ts";
 
+export interface MemberAddress {
+  readonly nodeId?: string | undefined;
+  readonly address?: string | undefined;
+}
+
 /**
  * A server can have several addresses, such as localhost and 127.0.0.1, or a forwarded port. The first that answers stands
  * for it. If none does, the last one stays, which is the address in the list of members.
  */
-export function onePerServer(nodes: readonly NodeStatus[]): NodeStatus[] {
-  const idByPlace = new Map(
-    membersIn(nodes).map(({ address = "", nodeId }) => [placeOfText(address), nodeId]),
-  );
+export function onePerServer(
+  nodes: readonly NodeStatus[],
+  members: readonly MemberAddress[] = membersIn(nodes),
+): NodeStatus[] {
+  const idByPlace = new Map(members.map(({ address = "", nodeId }) => [placeOfText(address), nodeId]));
   const rows = new Map<string, NodeStatus>();
   for (const node of nodes) {
     const place = placeOfText(node.address);
@@ -38,9 +44,7 @@ export function withoutWrongGuesses(nodes: NodeStatus[], ends: readonly ClientEn
 }
 
 /** The members as the leader reports them. Empty without a leader. */
-function membersIn(
-  nodes: readonly NodeStatus[],
-): { nodeId?: string | undefined; address?: string | undefined }[] {
+function membersIn(nodes: readonly NodeStatus[]): MemberAddress[] {
   const leader = leaderOf(nodes);
   return leader ? [{ nodeId: leader.nodeId, address: leader.leader }, ...(leader.followers ?? [])] : [];
 }

@@ -110,6 +110,7 @@ const classes = {
       revisionBefore: (client, _, options) => client.revisionBefore(0, options),
       status: (client) => client.status(),
       scrub: (client) => client.scrub(),
+      statusFromHere: (client) => client.statusFromHere(),
       scrubOnly: (client) => client.scrubOnly(() => false),
       activity: (client) => client.activity(),
       usage: (client, _, options) => client.usage({ prefix: "small", ...options }),

@@ -195,6 +195,10 @@ export class FakeClient implements Client {
   declare elect: Client["elect"];
   declare observe: Client["observe"];
 
+  statusFromHere() {
+    return this.status();
+  }
+
   async status(): Promise<NodeStatus[]> {
     this.#mayFail();
     return this.nodes;
