@@ -22,6 +22,8 @@ export interface FileHead
   readonly writer?: Writer | undefined;
   /** The cluster id. Only a full backup stores it. */
   readonly clusterId?: string;
+  /** The number of keys. Only a full backup stores it. */
+  readonly keys?: number;
 }
 
 export interface UnreadHead {
@@ -86,12 +88,12 @@ export class FileHeads {
     if (found === undefined) throw new DecodeError("the file does not begin with the header of a backup");
     if (start.total < found.bytes) throw new DecodeError("it is cut short");
     const { fields } = found;
-    const { createdAt, clusterId, revision, index, term, level, clockMs } = backupOf(
+    const { createdAt, clusterId, revision, index, term, level, clockMs, keys } = backupOf(
       name,
       isOldBackup(fields) ? fromOldFields(fields) : fields,
     );
     return {
-      ...{ clusterId, revision, index, term, level, clockMs },
+      ...{ clusterId, revision, index, term, level, clockMs, keys },
       timeMs: Date.parse(createdAt) || 0,
       checksum: String(fields.get("checksum")),
       writer: fields.has("writer") ? decodeWriter(String(fields.get("writer"))) : undefined,

@@ -183,12 +183,12 @@ export class FeatureLevelRaiser {
   }
 
   #noticeRise(): void {
-    const { machine, driver, log, identity } = this.#replica;
+    const { machine, driver, log, identity, members } = this.#replica;
     if (machine.featureLevel === this.#told) return;
     this.#told = machine.featureLevel;
     const line = `The cluster has level ${machine.featureLevel} now`;
     // The first log entries already contain the level with which the cluster was founded.
-    if (machine.featureLevel <= foundingLevel(identity)) return log("info", line);
+    if (machine.featureLevel <= foundingLevel(identity)) return log(members.isAlone ? "debug" : "info", line);
     log("info", `${line}: older servers cannot join it any more`);
     // Flush the store, so that the new feature level is on disk. An older kvraft release then sees the level, and refuses to
     // start on this data directory.

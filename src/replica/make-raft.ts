@@ -38,7 +38,7 @@ export function makeRaft(replica: MemberParts, prng: Prng): Raft {
       // Warn if a leader gives way although it is still a voter and has seen no newer term. That happens only after a
       // fault: it has lost its quorum, or has stalled.
       const isFault = raft.isLeader && term === raft.term && isVoter(raft.configuration, identity.nodeId);
-      replica.log(isFault ? "warn" : "info", line);
+      replica.log(isFault ? "warn" : replica.members.isAlone ? "debug" : "info", line);
     },
   });
 }

@@ -193,10 +193,8 @@ export class KVServer {
     });
     const name = this.address.name === undefined ? "" : ` (${this.address.name})`;
     const node = `node ${this.#lifecycle.identity.nodeId}${name} ${describePorts(env, config)}`;
-    log(
-      "info",
-      `kvraft ${packageJson.version}, level ${this.#level}: ${node}; ${describeLimits(env, config)}`,
-    );
+    const level = this.otherServers.length === 0 ? "" : `, level ${this.#level}`;
+    log("info", `kvraft ${packageJson.version}${level}: ${node}; ${describeLimits(env, config)}`);
   }
 
   /** @internal Another name of `services`, which programs for earlier releases may use. */
@@ -217,6 +215,17 @@ export class KVServer {
   /** @internal The other servers that this one knows: from its configuration, from `--join`, and as members. */
   get otherServers(): Address[] {
     return this.#lifecycle.others;
+  }
+
+  /** @internal Whether this server has formed its cluster, and without data from a backup or another cluster. */
+  get hasBegunEmpty(): boolean {
+    const { state, origin } = this.#lifecycle.identity;
+    return state === "formed" && origin === undefined;
+  }
+
+  /** @internal The IP addresses on which this server listens for one of its own addresses. */
+  ipsOf(address: Address): readonly string[] {
+    return this.#env.net.ownNames?.addressesOf(address) ?? [address.host];
   }
 
   /** Whether this server leads the cluster and answers requests as the leader. */

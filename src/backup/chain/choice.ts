@@ -106,12 +106,21 @@ export class ChainChoice {
       sides.map(async ({ chain, name }) => {
         const address = this.#storage.addressOf(name);
         const host = (await this.lineage.heads.find(lastNameOf(chain)))?.writer?.host;
-        const saved = `, up to ${describeMoment(endOfChain(chain))}${host ? `, saved by ${withoutControls(host)}` : ""}`;
+        const state = describeMoment(endOfChain(chain)) + (await this.#keysOf(chain));
+        const saved = `, up to ${state}${host ? `, saved by ${withoutControls(host)}` : ""}`;
         const command = this.#commandFor?.(address);
         return `\n  ${address}${saved}${command === undefined ? "" : `\n    ${command}`}`;
       }),
     );
     return new KvraftError("INVALID_ARGUMENT", `Cannot ${action}: ${cause}; name a file:${lines.join("")}`);
+  }
+
+  /** Only a full backup counts its keys, so the text names its revision if the chain goes on. */
+  async #keysOf(chain: Chain): Promise<string> {
+    const { keys, revision } = (await this.lineage.heads.find(chain.name)) ?? {};
+    if (keys === undefined) return "";
+    const when = revision === endOfChain(chain).revision ? "" : ` at revision ${revision}`;
+    return `, ${keys} ${keys === 1 ? "key" : "keys"}${when}`;
   }
 
   async #withWhole(chains: readonly Chain[], wanted: readonly Chain[]): Promise<Chain[]> {

@@ -30,6 +30,8 @@ export interface StorageOwnershipParts {
   /** See `Writer.host`. */
   readonly host: string;
   readonly newId: () => string;
+  /** Whether this member has formed its cluster without data, and not from a backup or another cluster. */
+  readonly hasBegunEmpty: boolean;
 }
 
 /** The numbers of earlier writer ids and of parent incarnations that fit into the first pages of a full backup. */
@@ -103,6 +105,9 @@ export class StorageOwnership {
       last?.to === settings.to ? last.name : undefined,
       damaged,
     );
+    // The listing may be long, and must neither delay nor fail the first backup.
+    if (this.#parts.hasBegunEmpty && last === undefined && tip === undefined)
+      this.#warnOfOthers(cluster).catch(() => {});
     const isOwn = await this.#take(findings, cluster);
     return isOwn && !isBroken(record.value) ? tip : undefined;
   }
@@ -163,6 +168,19 @@ export class StorageOwnership {
     if (record.value.damaged.includes(chain)) return;
     log("error", `the backup is corrupt, and a full backup begins a new chain: ${problem}`);
     await record.update((old) => withCorruption(old, { chain, problem, timeMs: clock.wallMs() }));
+  }
+
+  /** A server that has lost its data directory, or is started in the wrong place, begins a new database without an error. */
+  async #warnOfOthers(cluster: ClusterName): Promise<void> {
+    const { watch, log } = this.#parts;
+    const newest = await watch.newestOfOthers(cluster);
+    if (newest === undefined) return;
+    log(
+      "warn",
+      `This database is new, but its backup storage has backups of another cluster, such as ${JSON.stringify(newest)}. ` +
+        'If you expected that data here, stop the server, and check dataDir or see "kvraft help snapshot restore". ' +
+        "Those backups are kept",
+    );
   }
 
   /**

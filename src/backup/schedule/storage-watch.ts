@@ -75,6 +75,18 @@ export class StorageWatch {
     await (await this.#storage()).listPage(clusterPrefix(cluster), "");
   }
 
+  /** Returns the address of the newest automatic backup of any cluster with another id. */
+  async newestOfOthers({ clusterId }: ClusterName): Promise<string | undefined> {
+    const storage = await this.#storage();
+    const files = await storage.list(
+      "kvraft-",
+      (name) => (parseBackupName(name)?.clusterId ?? clusterId) !== clusterId,
+    );
+    const timeOf = ({ name }: StoredFile): number => parseBackupName(name)!.timeMs;
+    const newest = files.sort((a, b) => timeOf(a) - timeOf(b)).at(-1);
+    return newest && storage.addressOf(newest.name);
+  }
+
   /** Lists all of the cluster's files, and finds the end of the newest chain. `last` is a full backup that should exist. */
   async survey(
     cluster: ClusterName,

@@ -112,7 +112,7 @@ export const serverCommand: Command = {
       return runWithLog(context, source, { join, endsWithStdin: call.flags.has("exit-with-stdin") });
     const formatted = { ...context, stderr: stderrFor(call.settings.format, context.stderr) };
     const config = await readServerConfig(formatted, source);
-    for (const text of directoryWarnings(source, config)) tellWarning(formatted, text);
+    for (const text of await directoryWarnings(source, config)) tellWarning(formatted, text);
     const { checkServer } = await import("../../server/assembly/assemble.ts");
     await checkServer(config, (_, line) => formatted.stderr.write(`kvraft: warning: ${line}\n`));
     printDone(context, call.settings, "OK", { valid: true });
@@ -170,7 +170,8 @@ export async function runWithLog(
     serverLog.logLevel = config.logLevel;
     serverLog.logFormat = config.logFormat ?? defaultLogFormat;
     serverLog.hasEtcdFields = config.etcd?.dialect === true;
-    for (const text of [...warnings, ...directoryWarnings(source, config)]) serverLog.log("warn", text);
+    for (const text of [...warnings, ...(await directoryWarnings(source, config))])
+      serverLog.log("warn", text);
     return await runServer(context, source, config, serverLog, options);
   } catch (error) {
     if (!(error instanceof KvraftError)) throw error;

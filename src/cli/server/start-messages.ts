@@ -1,8 +1,9 @@
 /** What a starting server tells the person who has started it. */
-import { existsSync } from "node:fs";
-import { dirname, resolve } from "node:path";
+import { existsSync, realpathSync } from "node:fs";
+import { dirname, join, resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { type Address, formatAddress, isAnyHost } from "../../address/address.ts";
+import { type Address, formatAddress, isAnyHost, isLoopbackHost } from "../../address/address.ts";
+import { tcpUrlsOf } from "../../address/listen-url.ts";
 import type { Logger, ServerConfig } from "../../config/config.ts";
 import { shellWord } from "../../lib/text.ts";
 import type { KVServer } from "../../server/kv-server.ts";
@@ -11,15 +12,27 @@ import type { ServerSource } from "./server-file.ts";
 const pauseStepMs = 10;
 const pauseMsMax = 1_000;
 
-/** Warns if the same file was probably started from its own directory before, so that its data lies there. */
-export function directoryWarnings({ path, generate }: ServerSource, { dataDir }: ServerConfig): string[] {
+/**
+ * Warns if the same file was probably started from its own directory, so that data lies there. It warns at each start,
+ * because one start in the wrong directory is enough to create a second database.
+ */
+export async function directoryWarnings(
+  { path, generate }: ServerSource,
+  { dataDir }: ServerConfig,
+): Promise<string[]> {
   if (path === undefined || generate !== undefined) return [];
-  const beside = resolve(dirname(path), dataDir);
-  if (existsSync(dataDir) || !existsSync(beside)) return [];
+  const [used, beside] = [resolve(dataDir), resolve(dirname(path), dataDir)];
+  if (used === beside) return [];
+  const { names } = await import("../../offline/layout.ts");
+  const identityIn = (directory: string): string => join(directory, names.identity);
+  if (!existsSync(identityIn(beside))) return [];
+  const isNew = !existsSync(identityIn(used));
+  if (!isNew && realpathSync(used) === realpathSync(beside)) return [];
   return [
-    `The data directory ${JSON.stringify(resolve(dataDir))} is new, but another one exists beside the configuration. ` +
-      "A relative dataDir depends on the working directory. " +
-      `To use the existing data, restart with dataDir: ${JSON.stringify(beside)}`,
+    `The data directory ${JSON.stringify(used)} is ${isNew ? "new" : "in use"}, but another one exists beside the ` +
+      "configuration. A relative dataDir depends on the working directory. " +
+      `To use the other data, restart with dataDir: ${JSON.stringify(beside)}. ` +
+      `To keep this directory, set dataDir: ${JSON.stringify(used)}`,
   ];
 }
 
@@ -30,9 +43,28 @@ export async function announceReady(server: KVServer, config: ServerConfig, log:
     isStopped = true;
   });
   for (let pauseMs = pauseStepMs; !isStopped; pauseMs += pauseStepMs) {
-    if (server.monitor.isWorking) return log("info", readyLine(server, config));
+    if (server.monitor.isWorking) {
+      // Only a member that has caught up knows whether authentication is enabled.
+      if (!server.services.member?.authorizer.isEnabled) warnOfOpenPorts(server, config, log);
+      return log("info", readyLine(server, config));
+    }
     await sleep(Math.min(pauseMs, pauseMsMax), undefined, { ref: false });
   }
+}
+
+function warnOfOpenPorts(server: KVServer, { listen, http, etcd, tls }: ServerConfig, log: Logger): void {
+  const ofEtcd = tcpUrlsOf([...(etcd?.listen ?? []), ...(etcd?.httpListen ?? [])]);
+  const ports =
+    tls?.clientAuth === "required"
+      ? ofEtcd.filter(({ isTls }) => isTls === false)
+      : [listen ?? server.address, ...(http ? [http.listen] : []), ...ofEtcd];
+  const open = ports.filter((address) => !server.ipsOf(address).every(isLoopbackHost));
+  if (open.length === 0) return;
+  log(
+    "warn",
+    `Authentication is not enabled, and other machines can reach ${open.map(formatAddress).join(", ")}, so anybody ` +
+      'there has access to all keys. See "kvraft help auth enable", or listen only on 127.0.0.1',
+  );
 }
 
 function readyLine({ address, dataDir }: KVServer, { http, tls }: ServerConfig): string {

@@ -32,6 +32,11 @@ export class KnownMembers {
     this.#applied = this.stored;
   }
 
+  /** Whether the cluster has a single member, and expects no other. */
+  get isAlone(): boolean {
+    return this.inForce.list.length === 1 && this.inForce.reserved.length === 0;
+  }
+
   /** The members in the configuration that the Raft core uses now. This configuration may not be committed yet. */
   get inForce(): Members {
     // The cast is safe: Raft returns the object that `decodeConfiguration` has made, which is a `Members`.

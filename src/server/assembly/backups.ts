@@ -180,6 +180,7 @@ class BackupWork {
         catchUp: this.catchUp,
       },
       source: member.changes,
+      hasBegunEmpty: this.#server.hasBegunEmpty,
       incrementBytes: helpers.incrementBytes,
       host: `${abridged(nodeOs().hostname(), 64)} (${abridged(formatAddress(config.servers[config.me]!), 128)})`,
       newId: () => newId(env),

@@ -57,7 +57,7 @@ test("a server whose terminal closes stops in an orderly way", async () => {
   const cluster = new Cluster({ nodes: 1 });
   await using _ = cluster;
   const terminal = new Terminal(["server", cluster.servers[0]!.configPath], cluster.directory);
-  await terminal.see("follower→pre-candidate");
+  await terminal.see("ready:");
   terminal.kill("SIGHUP");
   await terminal.see("stopping: SIGHUP: the terminal is gone");
   // The shell and the system may both send SIGHUP.
@@ -65,7 +65,7 @@ test("a server whose terminal closes stops in an orderly way", async () => {
   expect(await terminal.ended()).toBe(0);
 
   const gone = new Terminal(["server", cluster.servers[0]!.configPath], cluster.directory);
-  await gone.see("follower→pre-candidate");
+  await gone.see("ready:");
   gone.hangUp();
   await until("its end", () => !isAlive(gone.pid));
 });

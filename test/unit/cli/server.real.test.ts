@@ -48,7 +48,7 @@ async function startServer(text: string) {
 
 test("a server that gets a signal to stop ends with status 0, and logs the reason", async () => {
   for (const signal of ["SIGTERM", "SIGINT"] as const) {
-    const { child, ended } = await startServer("leader");
+    const { child, ended } = await startServer("ready:");
     child.kill(signal);
     const { status, log } = await ended();
     expect(status).toBe(0);
@@ -57,7 +57,7 @@ test("a server that gets a signal to stop ends with status 0, and logs the reaso
 });
 
 test("a server whose directory was removed ends with status 1 at its stop, and prints the reason", async () => {
-  const { child, directory, port, ended } = await startServer("→leader");
+  const { child, directory, port, ended } = await startServer("ready:");
   // So the server has something to store.
   const put = [process.execPath, main, "put", "a", "1", "-e", `127.0.0.1:${port}`, "--timeout", "1m"];
   expect(await Bun.spawn(put).exited).toBe(0);

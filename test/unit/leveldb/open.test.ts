@@ -162,7 +162,10 @@ describe("a corrupt directory", () => {
       // The worker goes on while the store closes, and nobody reads its reports.
       db.workers.workUnheard(slices);
       db.reopen();
-      expect(db.lines.filter((line) => line.includes("crash")), `after ${slices} slices`).toEqual([]);
+      expect(
+        db.lines.filter((line) => line.includes("crash")),
+        `after ${slices} slices`,
+      ).toEqual([]);
       expect(db.all().split(" ")).toHaveLength(8);
     }
   });

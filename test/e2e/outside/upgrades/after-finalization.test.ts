@@ -72,7 +72,7 @@ async function restoreWith(program, cluster) {
   const outcome = await kvraft(["snapshot", "restore", path, server.configPath], { binary: program });
   expect(outcome.code, outcome.stderr).toBe(0);
   Object.assign(server, { binary: program }).start();
-  await until("it leads or ends", () => !server.isRunning || /→leader/.test(server.log));
+  await until("it leads or ends", () => !server.isRunning || /→leader|ready:/.test(server.log));
   return restored;
 }
 

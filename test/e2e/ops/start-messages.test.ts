@@ -1,0 +1,77 @@
+// Goal: a starting server warns of what is probably a mistake, and of nothing else.
+import { afterAll, expect, test } from "bun:test";
+import { mkdirSync, symlinkSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { makeKVClient } from "../../../src/client/kv-client.ts";
+import { binary, cleanEnvironment } from "../binary.ts";
+import { freePorts } from "../ports.ts";
+import { cleanUp, temporaryDirectory } from "../processes.ts";
+import { until } from "../wait.ts";
+
+afterAll(cleanUp);
+
+function configured(settings = {}) {
+  const [directory, [port]] = [temporaryDirectory(), freePorts(1)];
+  const path = join(directory, "kvraft.yml");
+  const more = typeof settings === "function" ? settings(port) : settings;
+  writeFileSync(path, JSON.stringify({ servers: [`localhost:${port}`], ...more }));
+  return { directory, path, port };
+}
+
+/** Runs a server until it is ready or has failed, then runs `meanwhile`, and returns the log. */
+async function logOfStart(path, cwd, meanwhile = async () => {}) {
+  await using server = Bun.spawn([binary, "server", "--exit-with-stdin", path], {
+    cwd,
+    env: cleanEnvironment(),
+    stdin: "pipe",
+    stderr: "pipe",
+  });
+  let log = "";
+  const read = (async () => {
+    for await (const chunk of server.stderr) log += Buffer.from(chunk);
+  })();
+  await until("it is ready or has ended", () => log.includes("ready:") || server.exitCode !== null);
+  await meanwhile();
+  server.kill();
+  await read;
+  return log;
+}
+
+test("the log of a lone server has no warning, no election and no level", async () => {
+  const { directory, path } = configured();
+  for (const _ of ["first start", "restart"]) {
+    const log = await logOfStart(path, directory);
+    expect(log).toContain("ready:");
+    expect(log.replaceAll(directory, "")).not.toMatch(/ warn |candidate|term|level/);
+  }
+});
+
+test("each start warns of data beside the configuration, also after a failed one", async () => {
+  const { directory, path, port } = configured();
+  const [elsewhere, link] = [join(directory, "elsewhere"), join(temporaryDirectory(), "link")];
+  mkdirSync(elsewhere);
+  symlinkSync(directory, link);
+  const warning = "another one exists beside the configuration";
+  await logOfStart(path, directory, async () => {
+    const failed = await logOfStart(path, elsewhere);
+    expect(failed).toContain(`${port}`);
+    expect(failed).not.toContain("ready:");
+    expect(failed).toContain(warning);
+  });
+  for (const _ of ["first start", "restart"]) expect(await logOfStart(path, elsewhere)).toContain(warning);
+  expect(await logOfStart(join(link, "kvraft.yml"), directory)).not.toContain(warning);
+});
+
+test("a server that other machines can reach warns until authentication is enabled", async () => {
+  const { directory, path, port } = configured((port) => ({ listen: `0.0.0.0:${port}` }));
+  const warning = `Authentication is not enabled, and other machines can reach 0.0.0.0:${port}`;
+  const log = await logOfStart(path, directory, async () => {
+    const client = makeKVClient(`127.0.0.1:${port}`);
+    await client.users.add("root", "a long password");
+    await client.users.grant("root", "admin");
+    await client.auth.enable();
+    await client.close();
+  });
+  expect(log).toContain(warning);
+  expect(await logOfStart(path, directory)).not.toContain(warning);
+});
