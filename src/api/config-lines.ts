@@ -9,13 +9,21 @@ export interface ListedMember {
 
 /** Returns the lines `servers`, `me` and `dataDir` for the member at `own`. The default directory would change with `me`. */
 export function configLinesOf(members: readonly ListedMember[], own: string, dataDir?: string): string[] {
-  // A learner has the address of the voter that it replaces.
-  const listed = new Map(members.map((member) => [placeOfText(member.address), entryOf(member)]));
+  const entries = new Map(members.map((member) => [placeOfText(member.address), entryOf(member)]));
+  const order = listOrderOf(members);
   return [
-    `servers: [${[...listed.values()].join(", ")}]`,
-    `me: ${[...listed.keys()].indexOf(placeOfText(own))}`,
+    `servers: [${order.map((address) => entries.get(address)).join(", ")}]`,
+    `me: ${order.indexOf(placeOfText(own))}`,
     ...(dataDir === undefined ? [] : [`dataDir: ${scalarOf(dataDir)}`]),
   ];
+}
+
+/**
+ * Returns each address once, because a learner has that of the voter that it replaces. The addresses are sorted, so that
+ * files that are written at different times agree: a restore needs the same order in all.
+ */
+export function listOrderOf(members: readonly ListedMember[]): string[] {
+  return [...new Set(members.map(({ address }) => placeOfText(address)))].sort();
 }
 
 function entryOf({ address, peerAddress, name }: ListedMember): string {

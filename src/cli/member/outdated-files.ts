@@ -1,6 +1,6 @@
 import { placeOfText } from "../../address/address.ts";
 import { leaderOf } from "../../api/cluster-health.ts";
-import { configLinesOf } from "../../api/config-lines.ts";
+import { configLinesOf, listOrderOf } from "../../api/config-lines.ts";
 import type { NodeStatus } from "../../api/status.ts";
 import type { MemberList } from "../../client/cluster/member-list.ts";
 import { KVError } from "../../client/kv-error.ts";
@@ -20,14 +20,19 @@ export async function tellOutdatedFiles(context: Context, client: Client): Promi
 function outdatedFiles({ members, removed }: MemberList, nodes: readonly NodeStatus[]): string {
   const leading = leaderOf(nodes)?.configuration;
   if (leading === undefined) return "";
-  const present = members.map(({ address }) => placeOfText(address));
+  const present = listOrderOf(members);
   const gone = removed.map(({ address }) => placeOfText(address)).filter((each) => !present.includes(each));
-  const blocks = members.flatMap(({ nodeId, address }) => {
-    const { servers, dataDir, history } = nodes.find((node) => node.nodeId === nodeId)?.configuration ?? {};
-    const listed = servers?.split(" ").map(placeOfText) ?? [];
-    // A file may list servers that are still to be added.
-    const isCurrent =
-      present.every((each) => listed.includes(each)) && !gone.some((each) => listed.includes(each));
+  const files = members.map(({ nodeId, address }) => {
+    const file = nodes.find((node) => node.nodeId === nodeId)?.configuration;
+    return { ...file, address, listed: file?.servers.split(" ").map(placeOfText) ?? [] };
+  });
+  // The files may list servers that are still to be added.
+  const areCurrent = files.every(
+    ({ listed }) =>
+      present.every((each) => listed.includes(each)) && !gone.some((each) => listed.includes(each)),
+  );
+  const blocks = files.flatMap(({ address, listed, dataDir, history }) => {
+    const isCurrent = areCurrent || `${listed}` === `${present}`;
     const lines = [
       ...(isCurrent ? [] : configLinesOf(members, address, dataDir)),
       // Only the setting of the member that leads counts, so the history would shrink at the next election.

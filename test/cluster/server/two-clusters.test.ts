@@ -73,7 +73,7 @@ test.each(["data/a", "no", "1.10", "a b: #c", "/var/lib/kvraft"])(
       expect(config).toMatchObject({
         me: 2,
         dataDir,
-        servers: [{ host: "::1" }, { host: "10.0.0.2" }, { host: "db3" }],
+        servers: [{ host: "10.0.0.2" }, { host: "::1" }, { host: "db3" }],
       });
     }
   },

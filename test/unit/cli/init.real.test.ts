@@ -105,7 +105,9 @@ test("init names a directory that does not exist", async () => {
 test.each([
   "README.md",
   "README.zh-CN.md",
-  ...["backup", "deployment", "http", "security", "standby"].map((name) => `docs/${name}.md`),
+  ...["backup", "deployment", "getting-started", "http", "members", "security", "standby"].map(
+    (name) => `docs/${name}.md`,
+  ),
 ])("each server that %s configures keeps a week of history, as that of init does", (page) => {
   const text = readFileSync(join(import.meta.dir, "../../..", page), "utf8");
   const servers = text.match(/servers: \[|KVRAFT_SERVERS=|^helm .* install /gm);
