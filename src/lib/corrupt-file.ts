@@ -1,5 +1,5 @@
 import { advice } from "./advice.ts";
-import { type Explanation, KvraftError } from "./error.ts";
+import { type Explanation, KvraftError, LostDirectory } from "./error.ts";
 
 /** A file whose bytes are lost: the device cannot read them (EIO), or a table that is in use has gone. */
 export class UnreadableFile extends KvraftError {
@@ -17,4 +17,9 @@ export function isCorruption(error: unknown): error is KvraftError {
 export function corruptFile(action: string, damage: string, cause?: unknown): KvraftError {
   const explanation = { action, problem: "the file is corrupt", damage, advice: advice.replaceNode };
   return new KvraftError("CORRUPTION", explanation, { cause });
+}
+
+/** Whether a data directory is corrupt, outdated or incomplete, so that only a new member can take its place. */
+export function isLoss(error: unknown): error is KvraftError {
+  return error instanceof LostDirectory || isCorruption(error);
 }

@@ -4,9 +4,9 @@ import type { Sent } from "../api/shape.ts";
 import type { BackupStatus, HealthCondition, ServerStatus } from "../api/status.ts";
 import type { ServerConfig } from "../config/config.ts";
 import type { Identity } from "../replica/datadir/identity.ts";
+import { fileReportOf } from "../replica/members/file-report.ts";
 import type { Profile } from "../replica/members/profile.ts";
 import { type RequestSummary, summaryOf } from "../service/request-summary.ts";
-import { fileReportOf } from "./file-report.ts";
 import type { Node } from "./node.ts";
 
 /** Only other members read `requests`, for the figures of the whole cluster. */

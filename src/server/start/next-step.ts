@@ -3,7 +3,7 @@ import { type Address, placeOf } from "../../address/address.ts";
 import type { Rejoin } from "../../api/calls/members.ts";
 import type { ServerConfig } from "../../config/config.ts";
 import { membershipSettingsOf } from "../../config/defaults.ts";
-import { isCorruption } from "../../lib/corrupt-file.ts";
+import { isCorruption, isLoss } from "../../lib/corrupt-file.ts";
 import { isNoSpace, KvraftError, LostDirectory, NodeRemoved } from "../../lib/error.ts";
 import type { RejoinMark } from "../../offline/set-aside.ts";
 import type { DirectoryIdentity, Identity } from "../../replica/datadir/identity.ts";
@@ -116,8 +116,4 @@ export function stepAfter(
 
 export function mayRejoin({ config, others }: StartSettings): boolean {
   return config.rejoin !== undefined && others.length > 0;
-}
-
-export function isLoss(error: unknown): error is KvraftError {
-  return error instanceof LostDirectory || isCorruption(error);
 }

@@ -10,9 +10,10 @@ import type { Env } from "../../env/env.ts";
 import { type FeatureLevel, reservationLevel } from "../../kv/feature-level.ts";
 import { advice } from "../../lib/advice.ts";
 import { assert } from "../../lib/assert.ts";
-import { isCorruption } from "../../lib/corrupt-file.ts";
+import { isCorruption, isLoss } from "../../lib/corrupt-file.ts";
 import { KvraftError, LostDirectory, messageOf, withoutAdvice } from "../../lib/error.ts";
 import { names } from "../../offline/layout.ts";
+import { corruptionOf, LockedDirectory, type Opened } from "../../offline/locked-directory.ts";
 import { endSeed, settleSeed } from "../../offline/seed-files.ts";
 import { type RejoinMark, removeMark } from "../../offline/set-aside.ts";
 import type { NodeId } from "../../raft/types.ts";
@@ -27,19 +28,17 @@ import {
   peerAddressIn,
   titleOf,
 } from "../../replica/members/profile.ts";
+import { ForeignDials } from "../../replica/peers/foreign-dials.ts";
 import { type Hello, noId } from "../../rpc/hello.ts";
 import type { StandbySource } from "../../standby/source.ts";
 import type { Node, NodeOptions } from "../node.ts";
-import { ForeignDials } from "./foreign-dials.ts";
 import { Formation, foundingServers } from "./formation.ts";
 import { answerFormed, formatServer, isSeeded, reservedFor } from "./formation-answers.ts";
 import { Majority } from "./formation-majority.ts";
 import type { FormReply, FormRequest } from "./formation-messages.ts";
 import { JoinErrors } from "./join-errors.ts";
 import { Joining, type JoiningOptions, joinRetryMs } from "./joining.ts";
-import { corruptionOf, LockedDirectory, type Opened } from "./locked-directory.ts";
 import {
-  isLoss,
   type JoinStep,
   mayRejoin,
   nextStep,

@@ -4,7 +4,7 @@ export const canary: Canary = {
   fault: "A start without the flag does not finish the swap that a crash has interrupted.",
   edits: [
     {
-      file: "src/server/start/locked-directory.ts",
+      file: "src/offline/locked-directory.ts",
       from: "finishInterrupted(env.disk, config.dataDir);",
       to: "undefined;",
     },

@@ -4,7 +4,7 @@ export const canary: Canary = {
   fault: "A start on a full disk does not release the reserve files.",
   edits: [
     {
-      file: "src/server/start/locked-directory.ts",
+      file: "src/offline/locked-directory.ts",
       from: " || releaseReserves(env.disk, config.dataDir)",
       to: "",
     },

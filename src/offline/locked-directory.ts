@@ -1,16 +1,16 @@
-import type { Logger, ServerConfig } from "../../config/config.ts";
-import type { DiskLock } from "../../env/disk/disk.ts";
-import type { Env } from "../../env/env.ts";
-import type { FeatureLevel } from "../../kv/feature-level.ts";
-import { advice } from "../../lib/advice.ts";
-import { isNoSpace, KvraftError } from "../../lib/error.ts";
-import { setForceSpent } from "../../offline/forced-swap.ts";
-import { finishInterrupted, openDirectory } from "../../offline/open.ts";
-import { deleteSpareDirectories, type RejoinMark, writeMark } from "../../offline/set-aside.ts";
-import { type DataDirectory, openDataDirectory } from "../../replica/datadir/data-directory.ts";
-import { type DirectoryIdentity, readIdentity } from "../../replica/datadir/identity.ts";
-import { releaseReserves } from "../../replica/space/reserve-file.ts";
-import { isLoss } from "./next-step.ts";
+import type { Logger, ServerConfig } from "../config/config.ts";
+import type { DiskLock } from "../env/disk/disk.ts";
+import type { Env } from "../env/env.ts";
+import type { FeatureLevel } from "../kv/feature-level.ts";
+import { advice } from "../lib/advice.ts";
+import { isLoss } from "../lib/corrupt-file.ts";
+import { isNoSpace, KvraftError } from "../lib/error.ts";
+import { type DataDirectory, openDataDirectory } from "../replica/datadir/data-directory.ts";
+import { type DirectoryIdentity, readIdentity } from "../replica/datadir/identity.ts";
+import { releaseReserves } from "../replica/space/reserve-file.ts";
+import { setForceSpent } from "./forced-swap.ts";
+import { finishInterrupted, openDirectory } from "./open.ts";
+import { deleteSpareDirectories, type RejoinMark, writeMark } from "./set-aside.ts";
 
 export type Opened =
   | { readonly kind: "open"; readonly directory: DataDirectory; readonly mark: RejoinMark | undefined }

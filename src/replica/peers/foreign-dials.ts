@@ -2,8 +2,8 @@ import { type Address, formatAddress, parseFindableAddress } from "../../address
 import type { ConditionDetails } from "../../api/conditions.ts";
 import type { Clock } from "../../env/clock.ts";
 import { returnToCluster } from "../../lib/advice.ts";
-import type { Replica } from "../../replica/replica.ts";
 import { type Hello, noId } from "../../rpc/hello.ts";
+import type { Replica } from "../replica.ts";
 
 /** Members dial a missing member about once a second. After this many ms without a dial, they have stopped. */
 const diallingEndsMs = 5_000;

@@ -1,11 +1,11 @@
 /** What a member reports about its configuration file, which is all that outlives its disk. */
-import { formatAddresses, placeOf, placeOfText } from "../address/address.ts";
-import type { ConditionDetails } from "../api/conditions.ts";
-import { configLinesOf } from "../api/config-lines.ts";
-import type { ConfigurationStatus } from "../api/status.ts";
-import type { ServerConfig } from "../config/config.ts";
-import { changedHistoryText } from "../config/reload.ts";
-import type { Replica } from "../replica/replica.ts";
+import { formatAddresses, placeOf, placeOfText } from "../../address/address.ts";
+import type { ConditionDetails } from "../../api/conditions.ts";
+import { configLinesOf } from "../../api/config-lines.ts";
+import type { ConfigurationStatus } from "../../api/status.ts";
+import type { ServerConfig } from "../../config/config.ts";
+import { changedHistoryText } from "../../config/reload.ts";
+import type { Replica } from "../replica.ts";
 
 /** Whether the server finds its cluster without `servers`: under the chart, or by the peer URLs of etcd's flags. */
 function isManaged({ membership, etcd }: ServerConfig): boolean {
