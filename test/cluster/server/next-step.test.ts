@@ -28,7 +28,12 @@ test.each([
   ["a loss ends the start", { loss: corrupt }, {}, { kind: "refuse", error: corrupt }],
   ["with rejoin, a loss needs approval", { loss: corrupt }, { rejoin }, { kind: "ask" }],
   ["approval needs another server", { loss: corrupt }, { rejoin, others: [] }, { kind: "refuse" }],
-  ["a restore has no member to repair", { loss: corrupt, old: { origin: {} } }, { rejoin }, { kind: "refuse" }],
+  [
+    "a restore has no member to repair",
+    { loss: corrupt, old: { origin: {} } },
+    { rejoin },
+    { kind: "refuse" },
+  ],
 ])("%s", (_, contents, settings, step) => {
   expect(nextStep(contents, settingsOf(settings))).toMatchObject(step);
 });
