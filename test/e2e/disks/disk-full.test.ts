@@ -9,7 +9,7 @@ import { canMount, mountTmpfs, resizeTmpfs } from "../tmpfs.ts";
 import { until } from "../wait.ts";
 
 // The disk is full or refuses a write. The node keeps every acknowledged write, and works again when the disk does.
-// disk-space.test.ts fills disks under load.
+// disk-space.release.test.ts fills disks under load.
 
 afterAll(cleanUp);
 
