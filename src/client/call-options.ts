@@ -45,6 +45,7 @@ export interface TimedOptions extends CallOptions {
 export interface CallContext {
   readonly scope: Scope;
   readonly timeoutMs: number;
+  readonly search: { readonly isClusterReplaced: boolean };
 }
 
 /** Returns the time limit of a call, in ms. Throws TypeError when `timeoutMs` is not a number above 0. */

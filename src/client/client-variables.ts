@@ -1,5 +1,5 @@
 /** Reads the command line's environment variables for `makeKVClientFromEnv`. An empty variable counts as unset. */
-import type { Address } from "../address/address.ts";
+import { type Address, defaultServerPort, parseAddress, splitServers } from "../address/address.ts";
 import { passwordBytesMax } from "../api/calls/users.ts";
 import { misspeltClientVariables } from "../config/given-settings.ts";
 import { readGivenFile } from "../env/disk/read-given-file.ts";
@@ -33,10 +33,16 @@ export function clientArgumentsOf(
   if (needsTls && tls === undefined)
     throw unusable("KVRAFT_ENDPOINTS", "https needs TLS; name the servers' CA in KVRAFT_CACERT");
   try {
-    return [checkServers(addresses), merged];
+    return [checkServers(splitServers(addresses).map(withPort).join(",")), merged];
   } catch (error) {
     throw unusable("KVRAFT_ENDPOINTS", messageOf(error));
   }
+}
+
+/** The command takes a host without a port, and reads the same variable. */
+function withPort(server: string): string {
+  const completed = `${server}:${defaultServerPort}`;
+  return parseAddress(server) === undefined && parseAddress(completed) !== undefined ? completed : server;
 }
 
 function tlsOf(variables: Variables): TlsOptions | undefined {

@@ -192,7 +192,9 @@ export class Collection<Value = unknown, Input = Value> {
     return async (bytes) => {
       // A schema may change its input, so `next` gets a copy of its own.
       if (bytes !== undefined) this.#decode(action, key, bytes);
-      const value = await next(bytes && (parseJson(bytes) as Input));
+      const given = bytes && (parseJson(bytes) as Input);
+      const value = await next(given);
+      if (action === "modify" && this.#schema === undefined) checkModified(key, given, value);
       return value === undefined ? undefined : this.#encode(action, key, value);
     };
   }
@@ -236,4 +238,15 @@ async function awaited<Result>(call: () => Promise<Result>): Promise<Result> {
 function checkString(what: string, given: string): string {
   if (typeof given === "string") return given;
   throw new TypeError(`Cannot use ${shown(given)} as ${what} of a collection: wanted a string`);
+}
+
+/** Without a schema, nothing else notices a function that returns the value of an expression such as `a && b`. */
+function checkModified(key: string, given: unknown, result: unknown): void {
+  const isObject = (value: unknown): boolean => typeof value === "object" && value !== null;
+  if (result === undefined || !isObject(given) || isObject(result)) return;
+  const found = result === null ? "null" : `a ${typeof result}`;
+  throw new TypeError(
+    `Cannot modify ${JSON.stringify(key)}: the function has returned ${found} for an object; return the new object, or ` +
+      "undefined to write nothing. To store another kind of value, use put",
+  );
 }

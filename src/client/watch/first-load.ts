@@ -1,3 +1,4 @@
+import { warn } from "../../env/warn.ts";
 import { type CallContext, timeoutOf } from "../call-options.ts";
 import { hasCode } from "../kv-error.ts";
 import type { ScanOptions } from "../reads/range-reads.ts";
@@ -5,6 +6,8 @@ import { isOutage, reloadPauseMs } from "./keep-following.ts";
 
 /** Long enough for an election, and for leaving a leader that hangs. */
 const leaderPatienceMs = 2000;
+/** A longer wait for the first server gets a warning, because a wrong address looks like an outage. */
+const silentMsMax = 10_000;
 
 /** A linearizable load has its revision. A stale one has the reason why no leader answered. */
 export type FirstLoad =
@@ -20,6 +23,7 @@ export async function loadFromAny(
   const timeoutMs = timeoutOf(range, defaultMs);
   const deadlineMs = scope.clock.monotonicMs() + timeoutMs;
   const leftMs = (): number => Math.max(1, deadlineMs - scope.clock.monotonicMs());
+  let warnAtMs = scope.clock.monotonicMs() + silentMsMax;
   for (;;) {
     let outage: Error;
     try {
@@ -34,6 +38,10 @@ export async function loadFromAny(
     } catch (error) {
       // The leader is `Unreachable` only with the client's option `failFast`.
       if (!mayPass(error) || hasCode(outage, "Unreachable") || leftMs() <= 2 * reloadPauseMs) throw error;
+    }
+    if (scope.clock.monotonicMs() >= warnAtMs) {
+      warnAtMs = Number.POSITIVE_INFINITY;
+      warn("KVRAFT_CACHE_WAITS", `A cache of kvraft still waits for a server: ${outage.message}`);
     }
     await scope.sleep(reloadPauseMs);
   }

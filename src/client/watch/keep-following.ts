@@ -1,7 +1,7 @@
 /** The loop of `client.cache` and of `kvraft watch --on-change`: load, watch, and load again when the watch has a gap. */
 
 import type { Scope } from "../../env/tasks/scope.ts";
-import { hasCode, KVError } from "../kv-error.ts";
+import { hasCode, KVError, restartAdvice } from "../kv-error.ts";
 import type { ScanOptions } from "../reads/range-reads.ts";
 import type { ScannedRecord } from "../reads/scanned-record.ts";
 import type { RangeReader } from "./follow.ts";
@@ -20,6 +20,8 @@ export interface RangeFollower {
   update(update: WatchUpdate): void;
   /** Gets each new watch, in order to ask it for progress. */
   watches?(watch: Watch): void;
+  /** Whether all servers belong to another cluster now. Only a watch finds that out by itself. */
+  isClusterReplaced?(): boolean;
   /** Called whenever updates begin to flow, also the first time. */
   connected(): void;
   /** Called once when they stop. */
@@ -88,6 +90,8 @@ export async function keepFollowing(
       const mayPass = hasCode(error, "ErrStandby") || (!isWatching && isOutage(error));
       if (hasCode(error, "ErrCompacted")) revision = undefined;
       else if (!hasStarted || !mayPass) throw error;
+      if (follower.isClusterReplaced?.())
+        throw new KVError("not-done", "Unreachable", `${(error as KVError).message}; ${restartAdvice}`);
       tell((error as KVError).message);
       await scope.sleep(reloadPauseMs);
     }

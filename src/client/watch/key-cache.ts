@@ -206,6 +206,7 @@ export class KeyCache implements ReadonlyMap<string, string> {
       watches: (watch: Watch) => {
         this.#watch = watch;
       },
+      isClusterReplaced: () => this.#context.search.isClusterReplaced,
       connected: setDelay,
       cutOff: setDelay,
     };

@@ -80,3 +80,18 @@ test(
     expect(await client.put("next", "")).toBe(revision + 1);
   }),
 );
+
+test.each([
+  ["null", (account) => (account.balance < 500 ? null : account)],
+  ["a boolean", (account) => account.balance >= 500 && account],
+  ["a number", (account) => (account.balance += 5)],
+])("without a schema, a function that slips and returns %s is refused", (what, slip) =>
+  onStage(async ({ client }) => {
+    const accounts = client.collection("accounts/");
+    await accounts.put("ada", { balance: 100 });
+    expect((await errorOf(accounts.modify("ada", slip))).message).toContain(`returned ${what}`);
+    expect(await accounts.get("ada")).toEqual({ balance: 100 });
+    await accounts.put("count", 1);
+    expect((await accounts.modify("count", (count) => count + 1)).value).toBe(2);
+  })(),
+);

@@ -1,5 +1,6 @@
 import { expect, test } from "bun:test";
 import { makeKVClient } from "../../../src/client/kv-client.ts";
+import { CrashDisk } from "../../unit/raftlog/crash-disk.ts";
 import { errorOf, onStage } from "./stage.ts";
 
 // Goal: what outlasts an outage ends with a remedy when a cluster with a new id answers, as after a restore.
@@ -24,4 +25,19 @@ test.each([
     for (const timeoutMs of guessesServers ? [300, 400, 500, 600] : [])
       expect((await errorOf(client.get("a", { timeoutMs }))).message).toContain("This is cluster");
   })(),
+);
+
+test(
+  "a new cluster ends a cache that has opened stale, and never had a watch",
+  onStage(async ({ world, client, sleep }) => {
+    await client.put("flags/a", "1");
+    await sleep(100);
+    for (const machine of world.machines.slice(1)) machine.crash("kept");
+    await sleep(1000);
+    const cache = await world.client(1000).cache({ stale: true, onDelay: () => {} });
+    world.machines[0].crash();
+    for (const machine of [...world.machines]) machine.disk = new CrashDisk();
+    world.start();
+    expect(await Promise.race([cache.ended.then(String), sleep(6000)])).toMatch(/restart this program/);
+  }, 3),
 );

@@ -37,3 +37,15 @@ test(
     ]);
   }),
 );
+
+test(
+  "a cache that waits without end for its first server says so once",
+  onStage(async ({ world, sleep }) => {
+    await world.stop();
+    const client = world.client(1000);
+    const opening = errorOf(client.cache({ stale: true, timeoutMs: Infinity }));
+    await sleep(15_000);
+    expect(warnings()).toEqual([expect.stringMatching(/^KVRAFT_CACHE_WAITS: .*sim:7001/)]);
+    await Promise.all([client.close(), opening]);
+  }),
+);
