@@ -1,4 +1,5 @@
 /** Judges a cluster's health from the conditions of its members, and from comparing their reports. */
+import { placeOfText } from "../address/address.ts";
 import { conditionsOf, ruleFor, twoClustersRemedy, withoutInhibited } from "./conditions.ts";
 import type { HealthCondition, NodeStatus } from "./status.ts";
 
@@ -63,7 +64,8 @@ export function judgeCluster(nodes: readonly NodeStatus[]): ClusterHealth {
   const listed = [leader, ...(leader.followers ?? [])];
   const members = listed.map(({ nodeId, address = "" }) => {
     const node =
-      nodes.find((each) => each.nodeId === nodeId) ?? nodes.find((each) => each.address === address);
+      nodes.find((each) => each.nodeId === nodeId) ??
+      nodes.find((each) => placeOfText(each.address) === placeOfText(address));
     return judgeMember(node ?? { address, reachable: false }, cluster);
   });
   const voters = members.filter((_, at) => listed[at]!.role !== "learner");

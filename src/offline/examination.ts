@@ -242,7 +242,7 @@ class Examination {
     };
   }
 
-  #checkMembers(file: string, { state, place, nodeId, members }: DirectoryIdentity): void {
+  #checkMembers(file: string, { state, nodeId, members }: DirectoryIdentity): void {
     if (state === "restoring")
       this.#find(
         "IDENTITY",
@@ -250,9 +250,12 @@ class Examination {
         "an unfinished restore",
         "a directory that was prepared: run kvraft snapshot restore again",
       );
-    if ((state !== "forming" && state !== "formed") || members.list[place]?.nodeId === nodeId) return;
-    const there = members.list[place]?.nodeId ?? "none";
-    this.#find("CORRUPTION", file, `node ${there} in place ${place} of its members`, `this node, ${nodeId}`);
+    // The node's index among the founders says nothing: the list of servers may have changed since.
+    if (
+      (state === "forming" || state === "formed") &&
+      !members.list.some((member) => member.nodeId === nodeId)
+    )
+      this.#find("CORRUPTION", file, "members without this node", `this node, ${nodeId}, among them`);
   }
 
   /**

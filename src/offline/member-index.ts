@@ -8,14 +8,14 @@ import { openDirectory } from "./open.ts";
 
 /**
  * Stores the new index of a founder that the configuration lists at its address, because releases before 0.13.0 go by the
- * index alone. Throws a KvraftError (IDENTITY) if the directory is another member's, or if the default directory is new only
- * because `me` has changed. Leaves all other faults of a directory to the start.
+ * index alone. Throws a KvraftError (IDENTITY) if the directory is another member's, or if the member's data is in the
+ * default directory of its earlier index. Leaves all other faults of a directory to the start.
  */
 export async function followMemberIndex(env: Env, config: ServerConfig): Promise<void> {
   const { dataDir, me, servers } = config;
   if (config.etcd?.nativeClients) return;
-  if (!env.disk.exists(`${dataDir}/identity`)) return refuseSibling(env, config);
   const found = identityIn(env, dataDir);
+  if (dataDir === defaultDataDir(me)) await refuseSibling(env, config, found);
   if (found?.state !== "formed" || found.place === me || found.origin?.founders !== undefined) return;
   using _locked = openDirectory(env.disk, dataDir, "use");
   const own = formatAddress(servers[me]!);
@@ -31,23 +31,34 @@ export async function followMemberIndex(env: Env, config: ServerConfig): Promise
   });
 }
 
-async function refuseSibling(env: Env, { dataDir, me, servers }: ServerConfig): Promise<void> {
-  if (dataDir !== defaultDataDir(me)) return;
+/** `found` is the identity in the default directory. It may be that of a removed member, which had this index. */
+async function refuseSibling(
+  env: Env,
+  { dataDir, me, servers }: ServerConfig,
+  found: DirectoryIdentity | undefined,
+): Promise<void> {
   const [own, parent] = [formatAddress(servers[me]!), dataDir.slice(0, dataDir.lastIndexOf("/"))];
+  const isOwn = (address = ""): boolean => placeOfText(address) === placeOfText(own);
+  // These two tests keep an ordinary start from reading any store.
+  if (found === undefined ? env.disk.exists(`${dataDir}/identity`) : isOwn(foundingAddressOf(found))) return;
+  if (found !== undefined && found.state !== "formed" && servers.length > 1) return;
   const listed = new Set(servers.map((server) => placeOfText(formatAddress(server))));
-  const siblings = env.disk.listFolders(parent);
-  for (const sibling of siblings
-    .filter((name) => /^server\d+$/.test(name))
-    .map((name) => `${parent}/${name}`)) {
-    const identity = identityIn(env, sibling);
+  for (const name of env.disk.listFolders(parent)) {
+    const [sibling, number] = [`${parent}/${name}`, Number(/^server(\d+)$/.exec(name)?.[1])];
+    const identity = number > 0 && sibling !== dataDir ? identityIn(env, sibling) : undefined;
     if (identity?.state !== "formed" && identity?.state !== "joined") continue;
-    // The servers of one machine share the parent. Their stores are not read, because that would delay a repair.
-    const founded = placeOfText(foundingAddressOf(identity));
-    if (founded !== placeOfText(own) && listed.has(founded)) continue;
-    if (placeOfText((await addressIn(env, sibling, identity)) ?? founded) !== placeOfText(own)) continue;
+    // The servers of one machine share the parent, and this directory is that of another one.
+    const founded = foundingAddressOf(identity);
+    if (!isOwn(founded) && listed.has(placeOfText(founded))) continue;
+    if (!isOwn((await addressIn(env, sibling, identity)) ?? founded)) continue;
+    const known = found && (await addressIn(env, dataDir, found));
+    // Two members may swap their addresses.
+    if (isOwn(known) || (known !== undefined && number <= servers.length)) return;
     throw new KvraftError("IDENTITY", {
       action: `use "${dataDir}"`,
-      problem: `it is new, and "${sibling}" holds the member at ${own}; the default directory changes with "me"`,
+      problem:
+        `it is ${found === undefined ? "new" : "another node's"}, and "${sibling}" holds the member at ${own}; the ` +
+        'default directory changes with "me"',
       advice: `to go on with that data, set "dataDir: ${sibling}"; to begin without it, move it aside`,
     });
   }

@@ -115,11 +115,12 @@ export class ChainChoice {
     return new KvraftError("INVALID_ARGUMENT", `Cannot ${action}: ${cause}; name a file:${lines.join("")}`);
   }
 
-  /** Only a full backup counts its keys, so the text names its revision if the chain goes on. */
+  /** Only a full backup counts its keys, so the text also counts the writes that follow it. */
   async #keysOf(chain: Chain): Promise<string> {
     const { keys, revision } = (await this.lineage.heads.find(chain.name)) ?? {};
     if (keys === undefined) return "";
-    const when = revision === endOfChain(chain).revision ? "" : ` at revision ${revision}`;
+    const later = endOfChain(chain).revision - (revision ?? 0);
+    const when = later === 0 ? "" : ` and then ${later} ${later === 1 ? "write" : "writes"}`;
     return `, ${keys} ${keys === 1 ? "key" : "keys"}${when}`;
   }
 

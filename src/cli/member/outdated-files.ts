@@ -1,4 +1,4 @@
-import { placeOfText } from "../../address/address.ts";
+import { isLoopbackHost, parseAddress, placeOfText } from "../../address/address.ts";
 import { leaderOf } from "../../api/cluster-health.ts";
 import { configLinesOf, listOrderOf } from "../../api/config-lines.ts";
 import type { NodeStatus } from "../../api/status.ts";
@@ -19,19 +19,30 @@ export async function tellOutdatedFiles(context: Context, client: Client): Promi
 
 function outdatedFiles({ members, removed }: MemberList, nodes: readonly NodeStatus[]): string {
   const leading = leaderOf(nodes)?.configuration;
-  if (leading === undefined) return "";
+  const localCount = members.filter(({ address }) =>
+    isLoopbackHost(parseAddress(address)?.host ?? ""),
+  ).length;
+  // A loopback address among remote ones has a warning of its own, and must not spread.
+  if (leading === undefined || (localCount > 0 && localCount < members.length)) return "";
   const present = listOrderOf(members);
   const gone = removed.map(({ address }) => placeOfText(address)).filter((each) => !present.includes(each));
   const files = members.map(({ nodeId, address }) => {
-    const file = nodes.find((node) => node.nodeId === nodeId)?.configuration;
-    return { ...file, address, listed: file?.servers.split(" ").map(placeOfText) ?? [] };
+    const { configuration: file, reachable } = nodes.find((node) => node.nodeId === nodeId) ?? {};
+    return {
+      ...file,
+      address,
+      isOlder: reachable && file === undefined,
+      listed: file?.servers.split(" ").map(placeOfText) ?? [],
+    };
   });
   // The files may list servers that are still to be added.
   const areCurrent = files.every(
     ({ listed }) =>
       present.every((each) => listed.includes(each)) && !gone.some((each) => listed.includes(each)),
   );
-  const blocks = files.flatMap(({ address, listed, dataDir, history }) => {
+  const blocks = files.flatMap(({ address, listed, dataDir, history, isOlder }) => {
+    // A founder that runs a release before 0.13.0 refuses to start with another index.
+    if (isOlder) return [`  ${address}: upgrade it first, and then list the same servers`];
     const isCurrent = areCurrent || `${listed}` === `${present}`;
     const lines = [
       ...(isCurrent ? [] : configLinesOf(members, address, dataDir)),
@@ -45,5 +56,6 @@ function outdatedFiles({ members, removed }: MemberList, nodes: readonly NodeSta
   });
   if (blocks.length === 0) return "";
   const why = "Without them, a restore or a lost disk can split the cluster";
-  return `kvraft: Write these lines into the servers' configurations. ${why}.\n${blocks.join("\n")}\n`;
+  const what = "Write these lines into the servers' configurations, and restart the servers one at a time";
+  return `kvraft: ${what}. ${why}.\n${blocks.join("\n")}\n`;
 }

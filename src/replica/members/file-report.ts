@@ -39,6 +39,6 @@ export function outdatedServersOf(
   return {
     message:
       "The setting servers lists no other member, so a restore or the loss of this disk would split the cluster",
-    remedy: `Write ${lines.join(", ")} into the configuration of ${own}, with today's addresses, and restart it`,
+    remedy: `Write ${lines.join(", ")} into the configuration of ${own}, and restart it`,
   };
 }

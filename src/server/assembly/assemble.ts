@@ -39,7 +39,7 @@ export async function assembleServer(
   let config = withDirectory(given, given.dataDir);
   try {
     const keys = await checkBackups(config);
-    await lookUpOwnNames(env, config);
+    await lookUpOwnNames(env, config, stopsPreparing);
     config = withDirectory(given, await prepareDirectory(env, config, log, stopsPreparing));
     await followMemberIndex(env, config);
     return await startParts(config, { ...options, env, log }, keys, stopsPreparing);

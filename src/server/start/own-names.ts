@@ -14,10 +14,19 @@ import { lookUpAddresses } from "../../env/net/resolver.ts";
 import { listenUrlsOf } from "../server-ports.ts";
 
 /** Looks up the names of all ports. Call it before the node starts, because a lookup may hold a thread that syncs files. */
-export async function lookUpOwnNames({ net }: Env, config: ServerConfig): Promise<void> {
+export async function lookUpOwnNames(
+  { net }: Env,
+  config: ServerConfig,
+  signal?: AbortSignal,
+): Promise<void> {
   const { host } = config.servers[config.me]!;
   const isShared = config.servers.filter((server) => server.host === host).length > 1;
-  await net.ownNames?.lookUp(tcpUrlsOf(listenUrlsOf(config)), isShared ? [host] : []);
+  // A silent name server must not delay a stop.
+  const stopped = new Promise((_, reject) => signal?.addEventListener("abort", () => reject(signal.reason)));
+  await Promise.race([
+    net.ownNames?.lookUp(tcpUrlsOf(listenUrlsOf(config)), isShared ? [host] : []),
+    stopped,
+  ]);
 }
 
 /**

@@ -34,6 +34,6 @@ test("a new database warns of another cluster's backups, and the choice among th
   const question = await store.restore().catch(({ message }) => message);
   const lineOf = (file) => question.split("\n").find((line) => line.includes(file));
   expect(lineOf(name)).toMatch(/, \d keys?\b/);
-  expect(lineOf(newest)).toContain(", 2 keys at revision ");
+  expect(lineOf(newest)).toMatch(/, 2 keys and then \d+ writes?, /);
   expect(lineOf(empty.status.last)).toContain(", 0 keys, saved by");
 });

@@ -206,7 +206,10 @@ describe("damage", () => {
     expect(briefly(moved)).toEqual(["data/log: another first entry"]);
     const misplaced = stopped.copy();
     writeIdentity(misplaced, directory, { ...identity, place: 1 });
-    expect(briefly(misplaced)).toEqual(["data/identity: node none in place 1 of its members"]);
+    expect(briefly(misplaced)).toEqual([]);
+    const others = membersOf([{ ...identity.members.list[0]!, nodeId: "00000000000000fe" }], []);
+    writeIdentity(misplaced, directory, { ...identity, members: others });
+    expect(briefly(misplaced)).toContain("data/identity: members without this node");
     const alone = stopped.copy();
     writeIdentity(alone, directory, { ...identity, state: "alone" });
     expect(briefly(alone)).toContain("data/log: a log, although the identity names no cluster");

@@ -30,7 +30,11 @@ test.skipIf(!canMakeMachines)(
     expect(await shell.run("kvraft member remove localhost:5001 localhost:5003")).toEndWith(
       "  localhost:5002:\n    servers: [localhost:5002]\n    me: 0\n    dataDir: data/server2\n",
     );
-    await shell.run("stop 2; stop 1; stop 3; mv data/server1 removed");
+    await shell.run("stop 2; stop 1; stop 3");
+    expect(await shell.run("refusal 'servers: [localhost:5002]'")).toMatch(
+      /another node's, .*"dataDir: data\/server2"/,
+    );
+    await shell.run("mv data/server1 removed");
     expect(await shell.run("refusal 'servers: [localhost:5002]'")).toMatch(
       /"data\/server2" holds the member at localhost:5002.*set "dataDir: data\/server2".*\nstatus 2\n$/,
     );
@@ -40,8 +44,9 @@ test.skipIf(!canMakeMachines)(
     );
     await shell.run("serve 2 'servers: [localhost:5002]\\ndataDir: data/server2'");
     expect(await shell.run("kvraft -e localhost:5002 get kept --timeout 60s")).toBe("yes\n");
+    expect(await shell.run("stop 2; kvraft doctor data/server2 > /dev/null; echo $?")).toBe("0\n");
     // The index is stored, so the member may move now.
-    await shell.run("stop 2; serve 2 'servers: [localhost:5008]\\ndataDir: data/server2'");
+    await shell.run("serve 2 'servers: [localhost:5008]\\ndataDir: data/server2'");
     expect(
       await shell.run("kvraft -e localhost:5008 get kept --timeout 60s; grep -c 'uses the members' 2.log"),
     ).toBe("yes\n0\n");

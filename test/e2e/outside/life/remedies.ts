@@ -30,7 +30,7 @@ const byCode: Record<string, Remedy> = {
   },
   TwoClusters: (life, server, remedy) => {
     const [, member] =
-      /move the new directory aside, start it with --join (\S+), and run "kvraft member replace"/.exec(
+      /move the new directory aside, start it with --join (\S+), and run "kvraft member replace OLD=NEW"/.exec(
         remedy,
       ) ?? [];
     if (member === undefined) throw new Error(`There are two clusters: ${remedy}`);
