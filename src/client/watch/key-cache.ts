@@ -72,9 +72,9 @@ export class KeyCache implements ReadonlyMap<string, string> {
       if (cache.#isOpen && !cache.#closing.signal.aborted && isTimedOut(signal)) warnOfTimeoutSignal("cache");
       cache.close();
     };
-    if (signal?.aborted) close();
     signal?.addEventListener("abort", close);
-    void cache.ended.then(() => signal?.removeEventListener("abort", close));
+    cache.#closing.signal.addEventListener("abort", () => signal?.removeEventListener("abort", close));
+    if (signal?.aborted) close();
     try {
       await cache.#follow(
         client,
