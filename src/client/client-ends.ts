@@ -66,7 +66,8 @@ export function newClientEnd(
   env: ClientEndEnv,
   clusterId = noId,
   options: ClientEndOptions = {},
+  asked: { readonly asksRole?: boolean } = {},
 ): ClientEnd {
   const all = { ...options, closeGraceMs: clientCloseGraceMs };
-  return new ClientEnd(env, checkAddress(address), { ...hello, clusterId }, all);
+  return new ClientEnd(env, checkAddress(address), { ...hello, ...asked, clusterId }, all);
 }

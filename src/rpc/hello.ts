@@ -21,7 +21,7 @@
  *     9    hello    a nonce, if the sender has a cluster key (key-proof.ts)
  *     10   hello    the address that the sender dialled, host:port; only together with tag 9
  *     11   hello    a log index that the sender has applied, and at which it was a member, varint
- *     12   reply    "1" if the server's cluster is a primary, which takes writes; sent only to clients, from 0.13.0 on
+ *     12   both     "1": a client asks whether the cluster is a primary, and the server says that it is; from 0.13.0 on
  *
  * A boot is one start of a server's process. Its id is random.
  *
@@ -126,6 +126,8 @@ export interface Hello {
    * on to a real server.
    */
   readonly to?: string;
+  /** Whether a client wants `isPrimary` in the reply. */
+  readonly asksRole?: boolean;
 }
 
 /**
@@ -191,7 +193,7 @@ export interface HelloReply {
    * the cluster is formed.
    */
   readonly start?: ProcessStart;
-  /** Absent if the server's cluster is a standby or fenced, and if the server does not tell. */
+  /** Absent if the server's cluster is a standby or fenced, and unless the hello has `asksRole`. */
   readonly isPrimary?: boolean;
 }
 
@@ -215,6 +217,7 @@ export function encodeHello(output: ByteWriter, hello: Hello): void {
   output.id(hello.clusterId);
   output.id(hello.nodeId);
   writeField(output, addressTag, hello.address ?? "");
+  writeField(output, primaryTag, hello.asksRole ? "1" : "");
   writeField(output, clientAddressTag, hello.clientAddress ?? "");
   writeStart(output, hello.start);
   writeLevel(output, hello.level);
@@ -239,7 +242,7 @@ export function decodeHello(input: ByteReader): Hello {
   if (role === undefined || role === "") throw new DecodeError("the hello has an unknown role");
   if (purpose === undefined || purpose === "") throw new DecodeError("the hello has an unknown purpose");
   const hello = { versionMin, versionMax, role, purpose, clusterId: input.id(), nodeId: input.id() };
-  const { address, clientAddress, start, level, memberAt, nonce, to } = readFields(input);
+  const { address, clientAddress, start, level, memberAt, nonce, to, isPrimary } = readFields(input);
   return {
     ...hello,
     ...(address !== "" && { address }),
@@ -247,6 +250,7 @@ export function decodeHello(input: ByteReader): Hello {
     ...(start && { start }),
     ...(level !== undefined && { level }),
     ...(memberAt !== undefined && { memberAt }),
+    ...(isPrimary && { asksRole: true }),
     ...(nonce && { nonce, ...(to !== "" && { to }) }),
   };
 }

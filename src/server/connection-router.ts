@@ -167,7 +167,7 @@ export class ConnectionRouter implements Router {
       bootId: lifecycle.bootId,
       servers: replica?.serverAddresses.join(" ") ?? "",
       ...(replica && { start: replica.boots.start }),
-      ...(hello.role === "client" && replica?.servedRole.role === "primary" && { isPrimary: true }),
+      ...(hello.asksRole && replica?.servedRole.role === "primary" && { isPrimary: true }),
     };
     const refusal = helloRefusalOf(hello, replica);
     if (refusal !== undefined) return { ...welcome, refusal };

@@ -49,35 +49,38 @@ export class ClusterCheck {
     const reply = end.helloReply;
     if (this.#hasPassed || unchecked.has(call.method) || reply === undefined || reply.clusterId === noId)
       return false;
-    // The only member of a cluster leads it, also if its election is still under way.
-    this.#hasPassed = this.#held.size === 0 && (!reply.isPrimary || reply.servers.includes(" "));
+    this.#hasPassed = this.#held.size === 0 && reply.servers.includes(" ");
     if (this.#hasPassed) return false;
-    if (this.#held.size === 0) this.#greetOthers(end, reply);
+    if (this.#held.size === 0) this.#greetAll(end, reply);
     this.#held.add(end);
     return true;
   }
 
-  #greetOthers(first: ClientEnd, { clusterId }: HelloReply): void {
+  /** Also greets `first` again, because only a greeting asks for the role of a cluster. */
+  #greetAll(first: ClientEnd, { clusterId }: HelloReply): void {
     const scope = new Scope(this.#scope);
-    const others = this.#given.filter(({ address }) => placeOf(address) !== placeOf(first.address));
-    let openCount = others.length;
-    const finish = (problem?: string): void => {
+    const addresses = new Map([...this.#given, first].map(({ address }) => [placeOf(address), address]));
+    let [openCount, isPrimary] = [addresses.size, false];
+    let rival: string | undefined;
+    const finish = (): void => {
       if (scope.isClosed) return;
       scope.close();
-      this.#finish(problem);
+      const problem =
+        `the addresses lead to two clusters: ${formatAddress(first.address)} is the only member of ${clusterId}, and ` +
+        `${rival}; give the addresses of only one of them, which "kvraft status" helps to choose`;
+      this.#finish(isPrimary && rival !== undefined ? problem : undefined);
     };
-    scope.after(openCount === 0 ? 0 : greetMsMax, () => finish());
-    for (const { address } of others) {
+    scope.after(greetMsMax, finish);
+    for (const address of addresses.values()) {
       const heard = (reply?: HelloReply): void => {
-        if (reply?.isPrimary && reply.leader !== "" && reply.clusterId !== clusterId)
-          finish(
-            `the addresses lead to two clusters: ${formatAddress(first.address)} is the only member of ${clusterId}, ` +
-              `and ${formatAddress(address)} belongs to ${reply.clusterId}; give the addresses of only one of them, ` +
-              'which "kvraft status" helps to choose',
-          );
-        else if (--openCount === 0) finish();
+        // The only member of a cluster leads it, also if its election is still under way.
+        if (reply?.isPrimary && reply.clusterId === clusterId) isPrimary = true;
+        else if (reply?.isPrimary && reply.leader !== "")
+          rival ??= `${formatAddress(address)} belongs to ${reply.clusterId}`;
+        if (--openCount === 0 || (isPrimary && rival !== undefined)) finish();
       };
-      const end = newClientEnd(address, this.#env, noId, { onConnected: heard, onDialFailed: () => heard() });
+      const options = { onConnected: heard, onDialFailed: () => heard() };
+      const end = newClientEnd(address, this.#env, noId, options, { asksRole: true });
       scope.onClose(() => void end.close());
       end.connect(greetMsMax);
     }
