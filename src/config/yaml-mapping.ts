@@ -138,7 +138,12 @@ export function parseMapping(
     uniqueKeys: false,
   });
   if ((document.errors.length > 0 || !isMap(document.contents)) && beginsLikeToml(plain)) {
-    problems.add(1, "", "TOML, or other lines of name = value", `YAML with ${wanted}`);
+    problems.add(
+      1,
+      "",
+      "TOML, or other lines of name = value",
+      wanted.startsWith("YAML") ? wanted : `YAML with ${wanted}`,
+    );
     problems.throwIfAny();
   }
   const plainLines = plain.split("\n");

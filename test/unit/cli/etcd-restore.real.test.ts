@@ -1,5 +1,6 @@
 import { afterAll, expect, test } from "bun:test";
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
+import { restoreNote } from "../../e2e/notes.ts";
 import { cleanUp, temporaryDirectory } from "../backup/directories.ts";
 import { World } from "./world.ts";
 
@@ -27,7 +28,7 @@ test("a key above limits.keyBytes is refused before anything is written, until t
     false,
     expect.stringMatching(/"long\/x+".* 100000 bytes.*limits.keyBytes/),
   ]);
-  expect(await restore("long-key", "{keyBytes: 100000}")).toEqual([0, true, ""]);
+  expect(await restore("long-key", "{keyBytes: 100000}")).toEqual([0, true, restoreNote(1)]);
 });
 
 test("a value that fits into no reply is refused", async () => {

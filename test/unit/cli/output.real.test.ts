@@ -36,7 +36,7 @@ describe("with -o json", () => {
     ["import no-file", "NOT_FOUND"],
     ["server --check-config no-file", "NOT_FOUND"],
     ["watch a --exec no-such-program", "CannotStart"],
-    ["set a 1", "USAGE"],
+    ["store a 1", "USAGE"],
     ...[
       "get a --stale",
       "list",
@@ -83,8 +83,8 @@ test.each([
   ["set", "put"],
   ["ls", "list"],
   ["rm", "delete"],
-])("%s suggests %s", async (typed, meant) => {
-  expect((await new World().run(typed, "-r", "a")).err).toContain(`did you mean "${meant}"?`);
+])("%s is another name of %s", async (typed, meant) => {
+  expect((await new World().run(typed, "-r", "a")).err).toContain(`Usage: kvraft ${meant} `);
 });
 
 test("control characters are quoted at a terminal, and raw in a pipe", async () => {

@@ -1,4 +1,5 @@
 import { expect, test } from "bun:test";
+import { formatAddresses } from "../../../src/address/address.ts";
 import { clientArgumentsOf } from "../../../src/client/client-variables.ts";
 
 test("empty variables give the servers of kvraft dev, and options override the variables", () => {
@@ -20,7 +21,7 @@ test("empty variables give the servers of kvraft dev, and options override the v
 });
 
 test.each([
-  [{ KVRAFT_ENDPOINTS: "db1" }, /KVRAFT_ENDPOINTS.*host:port/],
+  [{ KVRAFT_ENDPOINTS: "db1:x" }, /KVRAFT_ENDPOINTS.*host:port/],
   [{ KVRAFT_ENDPOINTS: "kvraft://ada:secret@db1:1" }, /^(?!.*secret).*KVRAFT_ENDPOINTS/],
   [{ KVRAFT_ENDPOINTS: "https://db1:1" }, /https needs TLS/],
   [{ KVRAFT_USER: "ada" }, /needs both/],
@@ -32,4 +33,9 @@ test.each([
   [{ KVRAFT_INSECURE_SKIP_VERIFY: "no" }, /true or false/],
 ])("the variables %j are refused", (variables, message) => {
   expect(() => clientArgumentsOf(variables, {})).toThrow(message);
+});
+
+test("a host without a port in KVRAFT_ENDPOINTS has the default port, as for the command", () => {
+  const [servers] = clientArgumentsOf({ KVRAFT_ENDPOINTS: "kvraft://db1,db2:5002,[::1]" }, {});
+  expect(formatAddresses(servers)).toBe("db1:5001 db2:5002 [::1]:5001");
 });
