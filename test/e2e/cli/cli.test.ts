@@ -93,7 +93,7 @@ describe("on pipes", () => {
       ["get", "--rwa", "a"],
       ["--timeout", "soon", "get", "a"],
       ["-o", "xml", "get", "a"],
-      ["-e", "nonsense", "get", "a"],
+      ["-e", "non:sense", "get", "a"],
       ["put", "a", "@absent"],
     ]) {
       const { stdout, stderr, code } = await kvraft(args, { cwd: cluster.directory });

@@ -2,6 +2,7 @@ import { afterAll, beforeAll, expect, test } from "bun:test";
 import { join } from "node:path";
 import { clientEndsOf, type KVClient, makeKVClient } from "../../../src/client/kv-client.ts";
 import { binary, cleanEnvironment, kvraft } from "../binary.ts";
+import { fileLines } from "../notes.ts";
 import { freePorts } from "../ports.ts";
 import { atEnd, cleanUp, temporaryDirectory, track } from "../processes.ts";
 import { until } from "../wait.ts";
@@ -113,7 +114,7 @@ test("a member is replaced by name, also the leader, and nothing is lost", async
   const old = await leader();
   start("delta", "--join", `127.0.0.1:${ports[names.indexOf(old)]}`);
   const replaced = await run("member", "replace", `${old}=delta`);
-  expect([replaced.code, replaced.stderr]).toEqual([0, ""]);
+  expect([replaced.code, replaced.stderr]).toEqual([0, fileLines]);
   expect(replaced.stdout).toContain(`delta at 127.0.0.1:${ports[3]} is a voter now`);
   expect(replaced.stdout).toContain(`${old} at 127.0.0.1:${ports[names.indexOf(old)]} is no longer a member`);
   await children.get(old)!.exited;

@@ -131,10 +131,18 @@ test("a lock file that is a link or has content is named in the message, with a 
   const lock = join(cluster.dataDir(0), "LOCK");
   rmSync(lock);
   symlinkSync(join(cluster.directory, "elsewhere"), lock);
-  expectRefused(cluster, [], /LOCK": it is a symbolic link, and must be an ordinary file; .* remove it/);
+  expectRefused(
+    cluster,
+    [],
+    /LOCK": it is a symbolic link, and must be an ordinary file; .* remove this lock file/,
+  );
   rmSync(lock);
   writeFileSync(lock, "4711\n");
-  expectRefused(cluster, [], /LOCK": it has 5 bytes, and a lock file of kvraft is empty; .* remove it/);
+  expectRefused(
+    cluster,
+    [],
+    /LOCK": it has 5 bytes, and a lock file of kvraft is empty; .* remove this lock file/,
+  );
   rmSync(lock);
   cluster.restart(0);
   await cluster.awaitLeader();
