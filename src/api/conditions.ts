@@ -195,7 +195,7 @@ const rules = {
   }),
   StandbyIncomplete: error("Start all servers of the standby", { ...ofStandby, isImplied: true }),
   Promoting: error('Run "kvraft standby promote" again, or with --abort', { ...ofStandby, isImplied: true }),
-  StandbyWarning: warning('Check the setting standby, and "kvraft standby status"'),
+  StandbyWarning: warning("Check the setting standby, and the cluster at the other site"),
   ServersOutdated: warning("List all members in the setting servers", { inhibitedBy: ["NoQuorum"] }),
   CertificateExpiring: warning("Replace the file, and send SIGHUP to the server"),
   SnapshotIncomplete: warning('For a complete backup, use "kvraft snapshot save"'),

@@ -32,3 +32,13 @@ test("no message says to wipe, empty or delete a data directory", () => {
 test("no remedy cites a page of the manual", () => {
   expect(matchesOf(/\bsee docs\/\S+/gi)).toEqual([]);
 });
+
+test("each command that a remedy names exists", () => {
+  const reference = readFileSync("docs/reference/commands.md", "utf8");
+  const remedies = sources.filter(({ file }) => /\/(conditions|cluster-health|advice)\.ts$/.test(file));
+  const named = remedies.flatMap(
+    ({ code }) => code.match(/(?<="kvraft (help )?)(?!help)[a-z]+( [a-z]+)?/g) ?? [],
+  );
+  expect(named.length).toBeGreaterThan(10);
+  expect(named.filter((name) => !reference.includes(`Usage: kvraft ${name}`))).toEqual([]);
+});

@@ -46,7 +46,7 @@ test("the setting on a cluster with data changes nothing, and the status says so
   await restartAll(other);
   await client.put("own", "2");
   expect((await recordsOf(client)).map(({ keyText }) => keyText)).toEqual(["own"]);
-  expect(await other.cli(["status"])).toMatchObject(prints(0, /standby\.of[\s\S]*empty/));
+  expect(await other.cli(["status"])).toMatchObject(prints(0, /standby\.of[\s\S]*aside/));
 });
 
 test("a cluster that is its own source under another name says so, and forms nothing", async () => {
