@@ -40,5 +40,5 @@ test("each command that a remedy names exists", () => {
     ({ code }) => code.match(/(?<="kvraft (help )?)(?!help)[a-z]+( [a-z]+)?/g) ?? [],
   );
   expect(named.length).toBeGreaterThan(10);
-  expect(named.filter((name) => !reference.includes(`Usage: kvraft ${name}`))).toEqual([]);
+  expect(named.filter((name) => !reference.includes(`\n### ${name}\n`))).toEqual([]);
 });

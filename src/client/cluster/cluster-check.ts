@@ -49,7 +49,7 @@ export class ClusterCheck {
     const reply = end.helloReply;
     if (this.#hasPassed || unchecked.has(call.method) || reply === undefined || reply.clusterId === noId)
       return false;
-    this.#hasPassed = this.#held.size === 0 && reply.servers.includes(" ");
+    this.#hasPassed = this.#held.size === 0 && reply.servers.match(/\S+/g)?.length !== 1;
     if (this.#hasPassed) return false;
     if (this.#held.size === 0) this.#greetAll(end, reply);
     this.#held.add(end);
