@@ -11,7 +11,7 @@ import { onStage } from "../coordination/stage.ts";
 
 const frameMs = 0.1;
 /** A turn also answers all puts that have committed together. How many those are depends on the seed: 35 to 65 ms of them. */
-const seed = 1;
+const seed = 2;
 
 /** Makes each call of a method cost virtual time. */
 function charge(world, { prototype }, name, ms) {
