@@ -24,7 +24,7 @@ async function copyOfCheckout(): Promise<string> {
   mkdirSync(join(directory, ".path"), { recursive: true });
   await $`tar -C ${root} -c --anchored --exclude=./.git --exclude=./dist --exclude=./data --exclude=./kvraft.yml --exclude=./node_modules/.cache . | tar -C ${directory} -x`;
   chmodSync(dirname(directory), 0o755);
-  if (isRoot) await $`chown -R ${nobody}:${nobody} ${directory}`;
+  if (isRoot) await $`chown -R ${nobody}:${nobody} ${dirname(directory)}`;
   return directory;
 }
 
