@@ -31,6 +31,8 @@ export interface RangeFollower {
 type Followed = Omit<WatchOptions, "from" | "progress" | "onDelay"> & { readonly signal: AbortSignal };
 
 export const reloadPauseMs = 250;
+/** A read without a time limit would never notice that another cluster answers. After this time, the loop repeats it. */
+const reloadMsMax = 5_000;
 
 /**
  * Runs until the signal is aborted. Rejects then, when the start fails, and at a failure that no retry can mend. A follower
@@ -45,7 +47,7 @@ export async function keepFollowing(
 ): Promise<never> {
   const { signal, timeoutMs } = options;
   const { start, end } = selectionOf(options).range;
-  const range = { start, ...(end && { end }), signal, ...(timeoutMs !== undefined && { timeoutMs }) };
+  const given = { start, ...(end && { end }), signal, ...(timeoutMs !== undefined && { timeoutMs }) };
   let [hasStarted, isConnected] = [loaded !== undefined, loaded?.revision !== undefined];
   const tell = (reason: string | undefined): void => {
     if (isConnected === (reason === undefined)) return;
@@ -57,6 +59,7 @@ export async function keepFollowing(
   let revision = loaded?.revision;
   for (let isFirst = true; ; isFirst = false) {
     let isWatching = false;
+    const range = hasStarted && timeoutMs === Infinity ? { ...given, timeoutMs: reloadMsMax } : given;
     try {
       if (
         !isFirst &&

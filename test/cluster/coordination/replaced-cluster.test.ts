@@ -34,10 +34,10 @@ test(
     await sleep(100);
     for (const machine of world.machines.slice(1)) machine.crash("kept");
     await sleep(1000);
-    const cache = await world.client(1000).cache({ stale: true, onDelay: () => {} });
+    const cache = await world.client(1000).cache({ stale: true, timeoutMs: Infinity, onDelay() {} });
     world.machines[0].crash();
     for (const machine of [...world.machines]) machine.disk = new CrashDisk();
     world.start();
-    expect(await Promise.race([cache.ended.then(String), sleep(6000)])).toMatch(/restart this program/);
+    expect(await Promise.race([cache.ended.then(String), sleep(8000)])).toMatch(/restart this program/);
   }, 3),
 );
