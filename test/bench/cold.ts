@@ -1,6 +1,6 @@
 /**
  * @benchmark Keys in memory, while other clients read tables with 5 ms added to each read: KEYS=500000, ROUNDS=5,
- * SECONDS=2
+ * SECONDS=2, WARM_UP=6
  */
 import { join } from "node:path";
 import { Cluster } from "../e2e/cluster.ts";

@@ -4,8 +4,8 @@
  * a promotion. Before that, etcd-standby-cost.ts measures what a standby costs etcd while it is not current.
  * ONLY=cost or ONLY=following runs one part.
  *
- * @benchmark The lag of a standby of etcd, forwarded beside direct writes, and its promotion (needs Go): ROUNDS=5,
- * SECONDS=3
+ * @benchmark The lag of a standby of etcd, forwarded and direct writes, its promotion, and its cost to etcd (needs Go):
+ * ONLY=following or ONLY=cost, ROUNDS=5, SECONDS=3
  */
 import { goProgram, outputOf } from "../e2e/outside/programs.ts";
 import { EtcdStandby, recordAt } from "../e2e/outside/standby/standbys.ts";

@@ -3,9 +3,10 @@
  * against both, and kvraft's own client against kvraft. Each load has one shared client. A measurement ends
  * when the watch has every event and the servers rest.
  *
- * @benchmark Real workloads in turns with etcd, by both clients (needs Go):
- * ONLY=page,queue,lock,compare,paced,overwrite,mixed,put,get,shapes, AGED=1, SIZE=10, BUSY=1, THROUGH=port,library,
- * OTHERS=binary, ROUNDS=5, SECONDS=3, WARM_UP=3, CLIENTS=64
+ * @benchmark Typical workloads by both clients, interleaved with etcd (needs Go):
+ * ONLY=page,queue,lock,compare,paced,overwrite,mixed,put,get, THROUGH=port,library, OTHERS=binary, ROUNDS=5, SECONDS=3,
+ * WARM_UP=3, CLIENTS=64. ONLY=shapes runs the hardest workloads, which test/bench/shapes/shapes.ts names: AGED=1 (with
+ * history between their keys), SIZE=10 (ten times as large), BUSY=1 (with busy cores and a busy disk)
  */
 
 import { Cluster } from "../e2e/cluster.ts";

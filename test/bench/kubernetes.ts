@@ -2,8 +2,8 @@
  * Two real API servers, one on three members of etcd and one on three of kvraft, get the load of a Kubernetes cluster in
  * turns. Requests leave at a fixed rate, and a latency counts from the time at which its request was due.
  *
- * @benchmark Node leases, pods and lists through kube-apiserver, in turns with etcd (needs Go, micromamba): NODES=5000,
- * ROUNDS=5, SECONDS=20, WARM_UP=30
+ * @benchmark Node leases, pods and lists through kube-apiserver, interleaved with etcd (needs Go, micromamba):
+ * NODES=5000, ROUNDS=5, SECONDS=20, WARM_UP=30
  */
 
 import { loadavg } from "node:os";

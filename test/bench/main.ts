@@ -8,9 +8,17 @@ for (const file of [...new Bun.Glob("**/*.ts").scanSync(import.meta.dir)].sort()
   if (summary) benchmarks.set(file.replace(/(\/main)?\.ts$/, ""), { path, summary });
 }
 
+function printList() {
+  console.log("Usage: make bench NAME=etcd ONLY=put,get ROUNDS=1");
+  console.log("WARM_UP is in seconds. OTHERS names further binaries of kvraft to compare.\n");
+  for (const [name, { summary }] of benchmarks) {
+    const lines = Bun.wrapAnsi(summary.replaceAll(": ", ":\n"), 80);
+    console.log(`  ${name.padEnd(16)} ${lines.replaceAll("\n", "\n".padEnd(20))}`);
+  }
+}
+
 const name = process.argv[2];
-if (name === "list")
-  for (const [each, { summary }] of benchmarks) console.log(`  ${each.padEnd(16)} ${summary}`);
+if (name === "list") printList();
 else if (benchmarks.has(name))
   process.exitCode = await Bun.spawn([process.execPath, benchmarks.get(name).path], { stdio: [0, 1, 2] })
     .exited;

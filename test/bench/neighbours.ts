@@ -2,7 +2,7 @@
  * The p99 of a quiet client: alone, and beside one loud connection. Meanwhile, a second server without a loud client shows
  * what the shared cores and the shared disk cost.
  *
- * @benchmark A quiet client beside a loud one, on each port and on etcd (needs Go): ONLY=lists,large,watches,
+ * @benchmark A quiet client with a noisy neighbour, on each port and on etcd (needs Go): ONLY=lists,large,watches,
  * THROUGH=etcd,port,library,http, ROUNDS=3, SECONDS=2
  */
 

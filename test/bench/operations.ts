@@ -8,7 +8,9 @@
  * the state that is transferred [1 GB], ROUNDS of compaction [5], KILLS [20], STOPS [10], ENTRIES to replay [1000000],
  * PUTS over KEYS for the directory [5000000, 10000], MISSED puts of a follower [1000000]; TMPDIR for the data.
  *
- * @benchmark What transfers, compaction, a lost leader, restarts cost: ONLY=kills,stops, BYTES, KILLS, PUTS, ENTRIES
+ * @benchmark What transfers, compaction, a lost leader and restarts cost:
+ * ONLY=transfer,compaction,kills,replay,stops,directory,catch-up, BYTES=1000000000 (to transfer), ROUNDS=5, KILLS=20,
+ * STOPS=10, ENTRIES=1000000 (to replay), PUTS=5000000, KEYS=10000, MISSED=1000000 (puts that a follower misses)
  */
 import { cleanUp } from "../e2e/processes.ts";
 import { measureCompaction } from "./operations-compaction.ts";

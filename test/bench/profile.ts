@@ -1,4 +1,7 @@
-/** @benchmark The top functions and the counters of leader and follower (needs perf): ONLY=put,get,scan, SECONDS=5, TOP=20 */
+/**
+ * @benchmark The top functions and the counters of leader and follower (needs perf, and a binary that is compiled ahead
+ * of time): ONLY=put,get,scan, SECONDS=5, WARM_UP=6, TOP=20, CLIENTS=64, KEYS=100000, BYTES=256 (of a value)
+ */
 import { counterTable } from "../../src/cli/status/counter-table.ts";
 import type { NodeStatus } from "../../src/client/kv-client.ts";
 import { Cluster } from "../e2e/cluster.ts";

@@ -1,8 +1,8 @@
 /**
  * The steps of a recovery, on one member of etcd and one of `kvraft etcd` with the same values of 2 KB, in turns.
  *
- * @benchmark A force, the import from etcd, and the save and the restore of a snapshot, in turns with etcd (needs Go):
- * GB=0.2,2, ONLY=save,force,import,restore, ROUNDS=3, OTHERS=binary
+ * @benchmark Quorum recovery, the import from etcd, and saving and restoring a snapshot, interleaved with etcd (needs
+ * Go): GB=0.2,2 (needs twelve times as much disk), ONLY=save,force,import,restore, ROUNDS=3, OTHERS=binary
  */
 import { readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";

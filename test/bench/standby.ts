@@ -1,6 +1,6 @@
 /**
  * @benchmark The lag of a standby, what it costs its source, a promotion and a seed: ONLY=follow,promote,seed, ROUNDS=3,
- * SECONDS=15, GB=2, NODES=3
+ * SECONDS=15, GB=2 (the seed needs ten times as much disk), NODES=3
  */
 import { randomBytes } from "node:crypto";
 import { readFileSync } from "node:fs";

@@ -1,6 +1,6 @@
 /**
- * @benchmark A large state is loaded, sent to a new node, opened again and deleted: GB=12 (needs four times as much disk),
- * BYTES=4096, ROUNDS=5
+ * @benchmark A large state is loaded, sent to a new node, opened again and deleted: GB=12 (needs four times as much
+ * disk), BYTES=4096 (of a value), ROUNDS=5, SECONDS=2, WARM_UP=6, JOINS=5 (only joins, under a full load of puts)
  */
 import { readdirSync, readFileSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
