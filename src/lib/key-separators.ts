@@ -1,11 +1,11 @@
-/** Divides keys into folders. A folder is a prefix that ends with a separator. */
+/** Groups keys by their prefixes, each of which ends with a separator. */
 import type { Bytes } from "./bytes.ts";
 
 export const defaultKeySeparators = "/:";
 
 /**
  * Returns the first of `separators` that the bytes from `start` to `end` contain, or -1. Only that one divides the key, so
- * `/roles/system:node` has no folder `system:`.
+ * `/roles/system:node` has no prefix `system:`.
  */
 export function keySeparatorOf(key: Bytes, separators: Bytes, start = 0, end = key.length): number {
   for (let rank = 0; rank < separators.length; rank++) {
@@ -15,14 +15,14 @@ export function keySeparatorOf(key: Bytes, separators: Bytes, start = 0, end = k
   return -1;
 }
 
-/** Returns the key's folder directly below a prefix of `prefixBytes`, or undefined if the key lies in none. */
-export function nextFolderOf(key: Bytes, prefixBytes: number, separators: Bytes): Bytes | undefined {
+/** Returns the key's next prefix after its first `prefixBytes`, or undefined if it has none. */
+export function nextPrefixOf(key: Bytes, prefixBytes: number, separators: Bytes): Bytes | undefined {
   const separator = keySeparatorOf(key, separators);
-  return separator < 0 ? undefined : folderAtDepth(key, prefixBytes, Uint8Array.of(separator), 1);
+  return separator < 0 ? undefined : prefixAtDepth(key, prefixBytes, Uint8Array.of(separator), 1);
 }
 
-/** Returns the key's folder `depth` levels below a prefix of `prefixBytes`. Here one separator may have several bytes. */
-export function folderAtDepth(
+/** Returns the key's prefix `depth` levels below its first `prefixBytes`. Here one separator may have several bytes. */
+export function prefixAtDepth(
   key: Bytes,
   prefixBytes: number,
   separator: Bytes,

@@ -87,7 +87,7 @@ export const clusterCalls = {
   usage: declareCall({
     id: method.usage,
     request: struct<UsageRequest>({ prefix: bytes, depth, place }),
-    response: struct<UsagePage>({ diskBytes: varint, folders: sizes, largest: sizes, next: place }),
+    response: struct<UsagePage>({ diskBytes: varint, prefixes: sizes, largest: sizes, next: place }),
     permission: "usage",
     isCheckedLater: true,
     route: "local",

@@ -31,7 +31,7 @@ export async function checkDocument(
   records: AsyncIterable<Exported>,
   layout: DocumentLayout,
 ): Promise<number> {
-  const clashOf = { keys: () => undefined, variables: sameNames(), nested: keysAsFolders() }[layout.names];
+  const clashOf = { keys: () => undefined, variables: sameNames(), nested: keysAsPrefixes() }[layout.names];
   const warnings = new Map<string, { shown: string[]; count: number }>();
   let [count, expiring] = [0, 0];
   for await (const record of records) {
@@ -80,15 +80,16 @@ export async function writeDocument(
   await output.send(toUtf8(piece + layout.format.endOf(previous)));
 }
 
-/** Returns undefined for the empty key by which Consul marks a folder, unless the document holds it as an ordinary key. */
+/** Returns undefined for the empty key by which Consul marks a directory, unless the document holds it as a normal key. */
 function nameOf(
   { key, value }: Exported,
   { format, strippedBytes, names }: DocumentLayout,
 ): string | undefined {
   const name = fromUtf8Strict(key.subarray(strippedBytes));
   if (name === undefined) throw cannotExport(key, "it is not UTF-8 text");
-  const isFolder = value.length === 0 && key.at(-1) === 0x2f;
-  if (isFolder && (names !== "keys" || format.problemOf(name, value) !== undefined)) return undefined;
+  const isDirectoryMarker = value.length === 0 && key.at(-1) === 0x2f;
+  if (isDirectoryMarker && (names !== "keys" || format.problemOf(name, value) !== undefined))
+    return undefined;
   return names === "variables" ? variableOf(name) : name;
 }
 
@@ -111,7 +112,7 @@ function sameNames(): ClashFinder {
 }
 
 /** Returns a check for a key that is also the prefix of others, as `a` is of `a/b`. Keys between the two begin with `a`. */
-function keysAsFolders(): ClashFinder {
+function keysAsPrefixes(): ClashFinder {
   let starts: { name: string; key: string }[] = [];
   return (name, key) => {
     starts = starts.filter((start) => name.startsWith(start.name));

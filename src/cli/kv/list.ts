@@ -1,7 +1,7 @@
-import { FolderScan } from "../../client/reads/folder-scan.ts";
+import { PrefixScan } from "../../client/reads/prefix-scan.ts";
 import type { ScannedRecord } from "../../client/reads/scanned-record.ts";
 import { type Bytes, toUtf8 } from "../../lib/bytes.ts";
-import { folderAtDepth } from "../../lib/key-separators.ts";
+import { prefixAtDepth } from "../../lib/key-separators.ts";
 import { usageError } from "../args.ts";
 import type { Call, Command } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
@@ -67,7 +67,7 @@ export const listCommand: Command = {
   ],
   run: async (context, call) => {
     const wanted = optionsOf(call);
-    const folderOf = folderRuleOf(call);
+    const prefixRule = prefixRuleOf(call);
     if (!call.flags.has("count"))
       return withRange(context, call, listCommand, wanted, async (client, options) => {
         const { settings } = call;
@@ -76,13 +76,13 @@ export const listCommand: Command = {
             ? writeKey(lines, record.key, settings)
             : printRecord(lines, record.key, record, settings);
         const count =
-          folderOf === undefined
+          prefixRule === undefined
             ? await writeLines(context.stdout, client.scan(options), print)
             : await writeLines(
                 context.stdout,
-                new FolderScan(client, options, folderOf),
-                (lines, { record, folder }) =>
-                  folder === undefined ? print(lines, record) : writeKey(lines, folder, settings, "prefix"),
+                new PrefixScan(client, options, prefixRule),
+                (lines, { record, prefix }) =>
+                  prefix === undefined ? print(lines, record) : writeKey(lines, prefix, settings, "prefix"),
               );
         if (count === 0 && context.stderr.isTerminal && prefixOf(call)?.at(-1) === "*".charCodeAt(0))
           context.stderr.write("no keys: list takes a prefix, not a pattern; leave out the *\n");
@@ -105,14 +105,14 @@ function prefixOf(call: Call): Bytes | undefined {
   return decodeArgument(text, call.settings.encoding, "prefix");
 }
 
-function folderRuleOf(call: Call): ((key: Bytes) => Bytes | undefined) | undefined {
+function prefixRuleOf(call: Call): ((key: Bytes) => Bytes | undefined) | undefined {
   const depth = numberFlag(call, "depth", listCommand);
   if (depth === undefined && call.flags.has("separator"))
     throw usageError("--separator divides the keys for --depth; add --depth 1", listCommand);
   const separator = bytesFlag(call, "separator") ?? toUtf8("/");
   if (separator.length === 0) throw usageError("--separator is empty; give one such as :", listCommand);
   const prefixBytes = prefixOf(call)?.length ?? 0;
-  return depth === undefined ? undefined : (key) => folderAtDepth(key, prefixBytes, separator, depth);
+  return depth === undefined ? undefined : (key) => prefixAtDepth(key, prefixBytes, separator, depth);
 }
 
 function optionsOf(call: Call) {

@@ -1,4 +1,4 @@
-/** The formats of `export --nested`, in which each folder of keys is a mapping. Its keys are neighbours, so both stream. */
+/** The formats of `export --nested`, in which each prefix of keys is a mapping. Its keys are neighbours, so both stream. */
 
 import { type Bytes, equalBytes, fromUtf8Strict, toUtf8 } from "../../lib/bytes.ts";
 import { compactJson } from "../../protocols/json/value-bytes.ts";
@@ -72,10 +72,10 @@ function problemIn(flatFormat: string): ExportFormat["problemOf"] {
   };
 }
 
-/** `shared` counts the folders that the previous key has opened already. */
+/** `shared` counts the parents that the previous key has opened already. */
 function pathOf(key: string, previous = ""): { names: string[]; shared: number } {
-  const [names, folders] = [key.split("/"), previous.split("/").slice(0, -1)];
-  return { names, shared: names.findIndex((name, at) => at === names.length - 1 || name !== folders[at]) };
+  const [names, parents] = [key.split("/"), previous.split("/").slice(0, -1)];
+  return { names, shared: names.findIndex((name, at) => at === names.length - 1 || name !== parents[at]) };
 }
 
 /** Returns the closing braces of the JSON objects around `key`, except for the outermost `kept` ones. */

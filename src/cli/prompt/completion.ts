@@ -1,20 +1,20 @@
-import { FolderScan } from "../../client/reads/folder-scan.ts";
+import { PrefixScan } from "../../client/reads/prefix-scan.ts";
 import { type Bytes, emptyBytes, fromUtf8, fromUtf8Strict, toUtf8 } from "../../lib/bytes.ts";
-import { defaultKeySeparators, nextFolderOf } from "../../lib/key-separators.ts";
+import { defaultKeySeparators, nextPrefixOf } from "../../lib/key-separators.ts";
 import type { Client, Command } from "../context.ts";
 import { quoteWord, splitWords } from "./quoting.ts";
 
 /** The result of a Tab completion for readline: the candidates, and the typed text that a candidate would replace. */
 export type Completion = [candidates: string[], replaced: string];
 
-/** A key or a folder, and how it is typed. */
+/** A key or a prefix, and how it is typed. */
 interface Choice {
   readonly name: Bytes;
   readonly word: string;
-  readonly isFolder?: boolean;
+  readonly isPrefix?: boolean;
 }
 
-/** Tab completion lists at most this many keys and folders. */
+/** Tab completion lists at most this many keys and prefixes. */
 const choicesMax = 40;
 /** The timeout, in ms, of each request that fetches keys for Tab completion. */
 const patienceMs = 1000;
@@ -74,7 +74,7 @@ function bytesOf(word: string): Bytes | undefined {
 /**
  * Returns the Tab completions for a partly typed key. If all matching keys share more than `typed`, that is the only one, up
  * to the end of the level: with the keys `user/1` and `user/2`, `u` completes to `user/`. Otherwise they are the keys and
- * folders of this level.
+ * prefixes of this level.
  */
 async function keysFrom(
   client: Pick<Client, "scan">,
@@ -85,17 +85,17 @@ async function keysFrom(
   const range = { prefix: typed, keysOnly: true, timeoutMs: patienceMs };
   const read = (limit: number, reverse: boolean): Promise<Choice[]> =>
     Array.fromAsync(
-      new FolderScan(client, { ...range, limit, reverse }, (key) =>
-        nextFolderOf(key, typed.length, separators),
+      new PrefixScan(client, { ...range, limit, reverse }, (key) =>
+        nextPrefixOf(key, typed.length, separators),
       ),
-      ({ record, folder }) =>
-        folder === undefined
+      ({ record, prefix }) =>
+        prefix === undefined
           ? { name: record.key, word: quoteWord(record.key) }
-          : { name: folder, word: openWord(folder), isFolder: true },
+          : { name: prefix, word: openWord(prefix), isPrefix: true },
     );
   const [[first], [last]] = await Promise.all([read(1, false), read(1, true)]);
   if (first === undefined || last === undefined) return [];
-  if (first.word === last.word) return [first.isFolder ? first.word : `${first.word} `];
+  if (first.word === last.word) return [first.isPrefix ? first.word : `${first.word} `];
   const common = commonStart(first.name, last.name);
   if (common.length > typed.length) return [openWord(common)];
   // readline inserts the common prefix of all candidates. To keep that prefix right, include the last match, and also the

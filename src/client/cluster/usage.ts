@@ -58,13 +58,13 @@ export async function measureUsage(core: ClientCore, options: UsageOptions): Pro
   if (depth > usageDepthMax) throw new TypeError(`depth is ${depth}, must be at most ${usageDepthMax}`);
   const prefix = bytesOf(keepBytes("key", given));
   const total: NamedSize = { name: prefix, keys: 0, liveBytes: 0, historyBytes: 0 };
-  const [bySlash, byOthers] = [new FolderSums(prefix.length), new FolderSums(prefix.length)];
+  const [bySlash, byOthers] = [new PrefixSums(prefix.length), new PrefixSums(prefix.length)];
   let largest: NamedSize[] = [];
   for (let place: UsagePlace | undefined; ; ) {
     const page: UsagePage = await core.calls.ask(action, adminCalls.usage, { prefix, depth, place }, options);
-    for (const folder of page.folders) {
-      addSize(total, folder);
-      (folder.name.at(-1) === slashByte ? bySlash : byOthers).add(folder);
+    for (const sum of page.prefixes) {
+      addSize(total, sum);
+      (sum.name.at(-1) === slashByte ? bySlash : byOthers).add(sum);
     }
     largest = largestOf([...largest, ...page.largest], largestKeysMax);
     const { name: _, ...sum } = total;
@@ -92,7 +92,7 @@ function largestOf(sizes: NamedSize[], count: number): NamedSize[] {
 /**
  * Adds the size of each prefix to its parent prefixes. Prefixes arrive in key order, so one stack per separator is enough.
  */
-class FolderSums {
+class PrefixSums {
   count = 0;
   readonly #prefixBytes: number;
   readonly #paths = new Map<number, NamedSize[]>();
@@ -102,8 +102,8 @@ class FolderSums {
     this.#prefixBytes = prefixBytes;
   }
 
-  add(folder: NamedSize): void {
-    const { name } = folder;
+  add(sum: NamedSize): void {
+    const { name } = sum;
     if (name.length <= this.#prefixBytes) return;
     const separator = name.at(-1)!;
     const path = this.#paths.get(separator) ?? [];
@@ -117,7 +117,7 @@ class FolderSums {
       path.push({ name: name.slice(0, at + 1), keys: 0, liveBytes: 0, historyBytes: 0 });
       this.count++;
     }
-    for (const above of path) addSize(above, folder);
+    for (const above of path) addSize(above, sum);
   }
 
   largest(): Usage["prefixes"] {

@@ -28,8 +28,8 @@ export interface UsageRequest {
 
 export interface UsagePage {
   readonly diskBytes: number;
-  /** The sums of neighbouring keys that have the same folder, in the order of the keys. Its last byte is its separator. */
-  readonly folders: readonly NamedSize[];
+  /** The sums of neighbouring keys that have the same prefix, in the order of the keys. Its last byte is its separator. */
+  readonly prefixes: readonly NamedSize[];
   readonly largest: readonly NamedSize[];
   readonly next: UsagePlace | undefined;
 }

@@ -30,7 +30,7 @@ export class UsageWalk implements VersionVisitor {
   readonly #size = { keys: 0, liveBytes: 0, historyBytes: 0 };
   readonly #request: UsageRequest;
   readonly #separators: Bytes;
-  readonly #folders: NamedSize[] = [];
+  readonly #prefixes: NamedSize[] = [];
   readonly #largest: NamedSize[] = [];
   #isDone = false;
   #floor = 0;
@@ -53,7 +53,7 @@ export class UsageWalk implements VersionVisitor {
 
   get page(): Omit<UsagePage, "diskBytes"> {
     const next = this.#isDone ? undefined : { ...this.#size, name: this.key.subarray(1), below: this.below };
-    return { folders: this.#folders, largest: this.#largest, next };
+    return { prefixes: this.#prefixes, largest: this.#largest, next };
   }
 
   /** Visits only readable keys, because even the place of the next page names a key. After a ColdRead it can go on. */
@@ -96,7 +96,7 @@ export class UsageWalk implements VersionVisitor {
   nextKey(key: Bytes): void {
     const size = this.#size;
     if (size.keys + size.historyBytes > 0) {
-      addSize(this.#folder(), size);
+      addSize(this.#prefixSum(), size);
       this.#rank();
     }
     size.keys = size.liveBytes = size.historyBytes = 0;
@@ -109,21 +109,21 @@ export class UsageWalk implements VersionVisitor {
     this.#isDone = true;
   }
 
-  #folder(): NamedSize {
+  #prefixSum(): NamedSize {
     const { key } = this;
     let end = Math.min(key.length, 1 + this.#request.prefix.length);
     const separator = keySeparatorOf(key, this.#separators, 1);
-    // A separator at the very start of a key ends no folder.
+    // A separator at the very start of a key ends no prefix.
     for (let at = Math.max(2, end), left = this.#request.depth; left > 0 && at < key.length; at++) {
       if (key[at] !== separator) continue;
       end = at + 1;
       left--;
     }
-    const last = this.#folders.at(-1);
+    const last = this.#prefixes.at(-1);
     if (last !== undefined && compareRange(key, 1, end, last.name) === 0) return last;
     this.#pageBytes += end + 8;
-    this.#folders.push({ name: copyBetween(key, 1, end), keys: 0, liveBytes: 0, historyBytes: 0 });
-    return this.#folders.at(-1)!;
+    this.#prefixes.push({ name: copyBetween(key, 1, end), keys: 0, liveBytes: 0, historyBytes: 0 });
+    return this.#prefixes.at(-1)!;
   }
 
   #rank(): void {

@@ -4,7 +4,7 @@ import { printableKey } from "../../leveldb/printable-key.ts";
 import { toHex } from "../../lib/bytes.ts";
 import type { DriverMeter } from "../../replica/driver-meter.ts";
 import type { ActivityCounter } from "../../service/activity/activity-counter.ts";
-import { folderOfRequest } from "../../service/activity/metered-request.ts";
+import { prefixOfRequest } from "../../service/activity/metered-request.ts";
 import type { RequestGroup } from "../../service/request-meter.ts";
 
 /** One stage of handling a request, such as "log sync", and the time at which it ended, in monotonic ms. */
@@ -37,8 +37,8 @@ export function noteSlowRequests(
   const request = group.largest!;
   const [sender, bytes] = [activity.describe(request), request.movedBytes];
   // For the log, cut the key only at a slash. With other separators, `session:TOKEN:user` would reveal its secret middle.
-  const prefix = folderOfRequest(request, Uint8Array.of(slashByte));
-  const otherPrefix = folderOfRequest(request, activity.separators);
+  const prefix = prefixOfRequest(request, Uint8Array.of(slashByte));
+  const otherPrefix = prefixOfRequest(request, activity.separators);
   activity.wasSlow({
     ...origin,
     ...sender,

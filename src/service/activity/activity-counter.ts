@@ -242,9 +242,9 @@ export class ActivityCounter {
     const tables = separator === slashByte ? this.#prefixes : this.#otherPrefixes;
     let high = hashStart;
     let low = hashStart;
-    let folderHigh = high;
-    let folderLow = low;
-    let folderLength = 0;
+    let prefixHigh = high;
+    let prefixLow = low;
+    let prefixLength = 0;
     let level = 0;
     for (let at = 0; at < length; at++) {
       const byte = key[at]!;
@@ -253,11 +253,11 @@ export class ActivityCounter {
       if (byte !== separator || at === 0) continue;
       if (level < upperLevels) tables[level]!.add(key, at + 1, high, low, counts);
       level++;
-      folderHigh = high;
-      folderLow = low;
-      folderLength = at + 1;
+      prefixHigh = high;
+      prefixLow = low;
+      prefixLength = at + 1;
     }
-    if (level > upperLevels) tables[upperLevels]!.add(key, folderLength, folderHigh, folderLow, counts);
+    if (level > upperLevels) tables[upperLevels]!.add(key, prefixLength, prefixHigh, prefixLow, counts);
     if (level === 0 || separator !== slashByte)
       this.#prefixes[upperLevels]!.add(key, 0, hashStart, hashStart, counts);
     if (level === 0) this.#otherPrefixes[upperLevels]!.add(key, 0, hashStart, hashStart, counts);

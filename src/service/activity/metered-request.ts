@@ -46,7 +46,7 @@ export function sharedLengthOf(start: Bytes, end: Bytes): number {
 }
 
 /** Returns the request's key up to its last separator. */
-export function folderOfRequest({ key = emptyBytes, rangeEnd }: MeteredRequest, separators: Bytes): Bytes {
+export function prefixOfRequest({ key = emptyBytes, rangeEnd }: MeteredRequest, separators: Bytes): Bytes {
   const shared = sharedLengthOf(key, rangeEnd);
   const start = key.subarray(0, Math.min(countedNameBytesMax, shared < 0 ? key.length : shared));
   const separator = keySeparatorOf(start, separators);

@@ -1,11 +1,11 @@
 import { rangeOf } from "../../../client/arguments/given-range.ts";
 import type { KeyVersion, ScannedRecord } from "../../../client/kv-client.ts";
-import { FolderScan } from "../../../client/reads/folder-scan.ts";
+import { PrefixScan } from "../../../client/reads/prefix-scan.ts";
 import { presentRevisionOf } from "../../../client/reads/present-revision.ts";
 import type { ChangeOrigin } from "../../../kv/history/origin.ts";
 import type { KeyRange } from "../../../kv/key-range.ts";
 import { type Bytes, compareBytes, emptyBytes, successorOf, toHex } from "../../../lib/bytes.ts";
-import { folderAtDepth, nextFolderOf } from "../../../lib/key-separators.ts";
+import { nextPrefixOf, prefixAtDepth } from "../../../lib/key-separators.ts";
 import { badRequest } from "../../http1/http-error.ts";
 import { type HttpResponse, jsonResponse } from "../../http1/response.ts";
 import { jsonField, originJson, recordJson, versionJson } from "../../json/records.ts";
@@ -59,12 +59,12 @@ async function list(call: ApiCall): Promise<HttpResponse> {
   const { revision, rest } = await readRange(call, page);
   const nextQuery = rest && queryOf({ ...given, revision, ...boundsOf(rest) });
   const records = page.rows.filter((row): row is ScannedRecord => !(row instanceof Uint8Array));
-  const folders = page.rows.filter((row) => row instanceof Uint8Array);
+  const prefixes = page.rows.filter((row) => row instanceof Uint8Array);
   return page.response(
     () => ({
       revision,
       records: records.map((row) => (given.keys ? jsonField("key", row.key) : recordJson(row.key, row))),
-      folders: (given.separator ?? given.separators) && folders.map((key) => jsonField("key", key)),
+      folders: (given.separator ?? given.separators) && prefixes.map((key) => jsonField("key", key)),
       next: nextQuery && path + nextQuery,
       nextQuery,
     }),
@@ -107,21 +107,21 @@ async function readRange(
     keysOnly: given.keys === true,
     reverse: given.reverse === true,
   };
-  const scan = new FolderScan(client, options, folderRuleOf(given));
-  for await (const { record, folder, rest } of scan)
-    if (!page.add(folder ?? record, record.key.length + record.value.length))
+  const scan = new PrefixScan(client, options, prefixRuleOf(given));
+  for await (const { record, prefix, rest } of scan)
+    if (!page.add(prefix ?? record, record.key.length + record.value.length))
       return { revision: scan.revision!, rest };
   return { revision: scan.revision! };
 }
 
-function folderRuleOf(given: GivenParameters): ((key: Bytes) => Bytes | undefined) | undefined {
+function prefixRuleOf(given: GivenParameters): ((key: Bytes) => Bytes | undefined) | undefined {
   const { prefix = emptyBytes, separator, separators } = given;
   if (separator && separators)
     throw badRequest("separator and separators do not go together; leave one of them out");
   if ((separator ?? separators)?.length === 0)
     throw badRequest("separator is empty; give one such as /, or leave it out");
-  if (separator !== undefined) return (key) => folderAtDepth(key, prefix.length, separator, 1);
-  return separators && ((key) => nextFolderOf(key, prefix.length, separators));
+  if (separator !== undefined) return (key) => prefixAtDepth(key, prefix.length, separator, 1);
+  return separators && ((key) => nextPrefixOf(key, prefix.length, separators));
 }
 
 function queryOf({ after: _, ...given }: GivenParameters): string {

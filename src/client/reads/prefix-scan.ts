@@ -5,41 +5,41 @@ import type { KeyClient } from "../key-client.ts";
 import type { ScanOptions } from "./range-reads.ts";
 import type { ScannedRecord } from "./scanned-record.ts";
 
-/** A key, or with `folder` the first key that was found in that folder. */
-export interface FolderRow {
+/** A key, or with `prefix` the first key that was found with that prefix. */
+export interface PrefixRow {
   readonly record: ScannedRecord;
-  readonly folder: Bytes | undefined;
+  readonly prefix: Bytes | undefined;
   /** The range of this row and all later ones. */
   readonly rest: KeyRange;
 }
 
-/** One key is enough to find a folder. So a scan begins small, and grows only while it skips nothing. */
+/** One key is enough to find a prefix. So a scan begins small, and grows only while it skips nothing. */
 const [scanKeysMin, scanKeysMax] = [32, 4096];
 
-/** Lists the keys and folders of a range at one revision, and jumps over the keys in the folders. `limit` counts rows. */
-export class FolderScan implements AsyncIterable<FolderRow> {
+/** Lists the keys and prefixes of a range at one revision, and skips the keys below each prefix. `limit` counts rows. */
+export class PrefixScan implements AsyncIterable<PrefixRow> {
   /** Undefined until the first page has arrived. */
   revision: number | undefined;
   readonly #client: Pick<KeyClient, "scan">;
   readonly #options: ScanOptions;
-  readonly #folderOf: ((key: Bytes) => Bytes | undefined) | undefined;
+  readonly #prefixOf: ((key: Bytes) => Bytes | undefined) | undefined;
 
-  /** Without `folderOf`, each key is a row. */
+  /** Without `prefixOf`, each key is a row. */
   constructor(
     client: Pick<KeyClient, "scan">,
     options: ScanOptions,
-    folderOf?: (key: Bytes) => Bytes | undefined,
+    prefixOf?: (key: Bytes) => Bytes | undefined,
   ) {
     this.#client = client;
     this.#options = options;
-    this.#folderOf = folderOf;
+    this.#prefixOf = prefixOf;
   }
 
-  async *[Symbol.asyncIterator](): AsyncGenerator<FolderRow, undefined> {
+  async *[Symbol.asyncIterator](): AsyncGenerator<PrefixRow, undefined> {
     const options = this.#options;
     let { start, end } = rangeOf(options);
     let rowsLeft = options.limit ?? Number.MAX_SAFE_INTEGER;
-    for (let limit = this.#folderOf === undefined ? rowsLeft : scanKeysMin; ; ) {
+    for (let limit = this.#prefixOf === undefined ? rowsLeft : scanKeysMin; ; ) {
       const { revision } = this;
       const scan = this.#client.scan({
         ...options,
@@ -57,11 +57,11 @@ export class FolderScan implements AsyncIterable<FolderRow> {
           skipped++;
           continue;
         }
-        const folder = this.#folderOf?.(key);
-        yield { record, folder, rest: { start: options.reverse ? start : key, end } };
+        const prefix = this.#prefixOf?.(key);
+        yield { record, prefix, rest: { start: options.reverse ? start : key, end } };
         if (--rowsLeft === 0) return;
-        const next = folder === undefined ? successorOf(key) : rangeOfPrefix(folder).end;
-        if (options.reverse) end = folder ?? key;
+        const next = prefix === undefined ? successorOf(key) : rangeOfPrefix(prefix).end;
+        if (options.reverse) end = prefix ?? key;
         else if (next === undefined) return;
         else start = next;
       }
