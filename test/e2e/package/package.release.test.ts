@@ -54,6 +54,7 @@ test("the package holds no tests and no binary, its pages have no dead links, an
     (file) => !/^(dist\/(console|library|program)|src|docs|config|ops)\/|\.md$/.test(file),
   );
   expect(others.sort()).toEqual(["LICENSE", "THIRD-PARTY-NOTICES", "package.json"]);
+  expect(files).not.toContain("test/faults/FIELD-REPORTS.md");
   const dead = files
     .filter((file) => /^(README|docs\/).*\.md$/.test(file))
     .flatMap((page) =>
