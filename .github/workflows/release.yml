@@ -102,17 +102,21 @@ jobs:
         with:
           name: release
           path: dist/release
-      - name: Install the archive and run the smoke test
+      - name: Verify the code signature, and sign again if it is invalid
         env:
           TARGET: ${{ matrix.target }}
+        run: ops/release/sign-macos.sh dist/release/kvraft-*-"$TARGET".tar.gz dist/signed
+      - name: Install the archive and run the smoke test
         run: |
-          sh dist/release/install.sh --prefix "$RUNNER_TEMP" dist/release/kvraft-*-"$TARGET".tar.gz
+          sh dist/release/install.sh --prefix "$RUNNER_TEMP" dist/signed
+          codesign --verify --strict "$RUNNER_TEMP/bin/kvraft"
           sh ops/release/smoke.sh "$RUNNER_TEMP/bin/kvraft"
-          echo passed > "$TARGET"
       - uses: actions/upload-artifact@v7
         with:
           name: passed-${{ matrix.target }}
-          path: ${{ matrix.target }}
+          path: dist/signed/*.tar.gz
+          if-no-files-found: error
+          compression-level: 0
 
   publish:
     needs: [long-check, build, macos]
@@ -129,11 +133,13 @@ jobs:
       ATTEST: ${{ !github.event.repository.private || vars.ATTEST == 'true' }}
     steps:
       - uses: actions/download-artifact@v8
-      - name: Remove the archives for macOS that have not passed
+      - name: Take the signed archives for macOS, and remove those that have not passed
         working-directory: release
         run: |
           for target in darwin-arm64 darwin-x64; do
             if [ -e "../passed-$target" ]; then
+              find "../passed-$target" -name "kvraft-*-$target.tar.gz" -exec cp {} . ';'
+              sed -i "s/.*-$target.tar.gz\$/$(sha256sum kvraft-*-"$target".tar.gz)/" SHA256SUMS
               sed -i "/^$target /s/not started/passed the smoke test on macOS/" TARGETS.txt
             else
               rm kvraft-*-"$target".tar.gz

@@ -45,7 +45,7 @@ for target in linux-x64 linux-arm64 linux-x64-musl linux-arm64-musl darwin-arm64
   if [[ ,${TARGETS:-$target}, != *,$target,* ]]; then
     report "$target" "no archive: not in TARGETS"
   elif [[ $target = darwin-* ]]; then
-    # The release workflow runs the smoke test on macOS, and removes an archive that fails it.
+    # The release workflow repairs the code signature on macOS, and removes an archive that fails the smoke test there.
     make --silent "$binary"
     pack "$target"
     report "$target" "for the commands and dev; not started"

@@ -1,5 +1,5 @@
 import { afterAll, expect, test } from "bun:test";
-import { readdirSync } from "node:fs";
+import { readdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { parse } from "yaml";
 import { root } from "../page-shell.ts";
 import { cleanUp, temporaryDirectory } from "../processes.ts";
@@ -57,5 +57,52 @@ test("the release keeps only the archive for macOS that has passed its smoke tes
   expect((await Bun.file(`${cwd}/SHA256SUMS`).text()).match(/kvraft\S+/g)).toEqual(kept);
   expect(await Bun.file(`${cwd}/TARGETS.txt`).text()).toMatch(
     /arm64 .*passed the smoke test on macOS\n.*x64 +no archive/,
+  );
+});
+
+/** Runs sign-macos.sh on an archive whose binary is the text `content`. The mock of codesign signs by appending `signature`. */
+async function sign(content, signature) {
+  const directory = temporaryDirectory();
+  const name = "kvraft-1.2.3-darwin-x64";
+  const shell = (script) => outputOf(["bash", "-ec", script], { cwd: directory });
+  await shell(`mkdir release ${name}; echo ${content} > ${name}/kvraft; chmod +x ${name}/kvraft; ln -s kvraft ${name}/etcd
+    tar -czf release/${name}.tar.gz ${name}; rm -r ${name}`);
+  const codesign = `case $1 in --verify) grep -qx valid "$3" ;; *) echo ${signature} >> "$4" ;; esac`;
+  writeFileSync(`${directory}/codesign`, `#!/bin/sh\n${codesign}\n`, { mode: 0o755 });
+  symlinkSync(Bun.which("tar"), `${directory}/gtar`);
+  const command = [
+    "ops/release/sign-macos.sh",
+    `${directory}/release/${name}.tar.gz`,
+    `${directory}/passed-darwin-x64`,
+  ];
+  const { status } = await run(command, { cwd: root, env: { PATH: `${directory}:${process.env.PATH}` } });
+  return { status, shell };
+}
+
+test("an archive with a valid code signature stays as it is", async () => {
+  const { status, shell } = await sign("valid", "valid");
+  expect(status).toBe(0);
+  await shell("cd passed-darwin-x64; cmp *.gz ../release/*.gz; sha256sum --check SHA256SUMS");
+});
+
+test("a binary whose new code signature is invalid gets no archive", async () => {
+  const { status, shell } = await sign("stale", "invalid");
+  expect([status, await shell("ls passed-darwin-x64")]).toEqual([1, ""]);
+});
+
+test("a binary that was signed again is the one that gets the checksum and the attestations", async () => {
+  const { status, shell } = await sign("stale", "valid");
+  expect(status).toBe(0);
+  const { steps } = (await workflow("release")).jobs.publish;
+  const index = steps.findIndex(({ name }) => name?.includes("macOS"));
+  expect(index).toBeLessThan(steps.findIndex(({ uses }) => uses?.startsWith("actions/attest")));
+  await shell(
+    `cd release; touch TARGETS.txt kvraft-1.2.3-darwin-arm64.tar.gz; sha256sum *.gz > SHA256SUMS\n${steps[index].run}`,
+  );
+  expect(await shell("cd release; sha256sum --check SHA256SUMS")).toBe(
+    "kvraft-1.2.3-darwin-x64.tar.gz: OK\n",
+  );
+  expect(await shell("tar -xzf release/*.gz; test -x kvraft-*/kvraft; cat kvraft-*/etcd")).toBe(
+    "stale\nvalid\n",
   );
 });
