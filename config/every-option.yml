@@ -108,7 +108,7 @@ servers: ["127.0.0.1:5001"]
 #   maxVersion: 1.3
 ##   The cipher suites for TLS 1.2, such as [TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384]. Default: all supported suites.
 #   ciphers:
-##   If cert is missing or has expired, a start makes cert and key, valid for this long. 0 turns that off.
+##   If cert is missing or has expired, a start makes cert and key, valid for this long. 0 disables that.
 #   selfSigned: 0ms
 ##   With entries, the date and the signature of a revocation list do not matter, as in etcd.
 #   crlCheck: strict
@@ -141,7 +141,7 @@ servers: ["127.0.0.1:5001"]
 #   maxVersion: 1.3
 ##   The cipher suites for TLS 1.2, such as [TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384]. Default: all supported suites.
 #   ciphers:
-##   If cert is missing or has expired, a start makes cert and key, valid for this long. 0 turns that off.
+##   If cert is missing or has expired, a start makes cert and key, valid for this long. 0 disables that.
 #   selfSigned: 0ms
 ##   With entries, the date and the signature of a revocation list do not matter, as in etcd.
 #   crlCheck: strict
@@ -167,7 +167,7 @@ servers: ["127.0.0.1:5001"]
 #   keep: 48
 ##   Also saves the changes, after at most this long, such as 5s. Default: only full backups.
 #   continuous:
-##   How often the cluster tests its own restore. 0 turns that off. Since 0.9.0.
+##   How often the cluster tests its own restore. 0 disables that. Since 0.9.0.
 #   testEvery: 1d
 ##   The file from kvraft snapshot keygen. Its first key encrypts the backups, and all its keys decrypt. Default: no
 ##   encryption. Since 0.9.0.
@@ -236,7 +236,7 @@ servers: ["127.0.0.1:5001"]
 ##   The entries that a compaction of the log keeps, so that a lagging follower needs no snapshot. SIGHUP applies a
 ##   change.
 #   logTailEntries: 100000
-##   The members compare the hashes of their states once in so many entries. 0 turns that off.
+##   The members compare the hashes of their states once in so many entries. 0 disables that.
 #   agreementEntries: 4096
 ##   The most bytes of logTailEntries. SIGHUP applies a change.
 #   logTailBytes: 64MiB

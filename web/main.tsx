@@ -145,7 +145,7 @@ function Pages({ usersOn, user, writesAllowed }: Access) {
         {refusal && <p class="note plain">{refusal}</p>}
         {!writesAllowed && !refusal && (
           <p class="note plain">
-            This console is read-only. To make changes, turn users on or set http.allowWrites.
+            This console is read-only. To make changes, enable authentication or set http.allowWrites.
           </p>
         )}
         {shown === "Cluster" && <ClusterPage {...cluster} usersOn={usersOn} />}

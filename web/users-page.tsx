@@ -34,7 +34,7 @@ export function UsersPage({ usersOn }: { usersOn: boolean }) {
       <PageHead title="Users and roles" />
       {!usersOn && (
         <p class="note warn">
-          Users are off, so nobody has to log in. Give a user the role admin, and run{" "}
+          Authentication is disabled, so nobody has to log in. Give a user the role admin, and run{" "}
           <code>kvraft auth enable</code>.
         </p>
       )}

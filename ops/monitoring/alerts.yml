@@ -331,7 +331,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The standby {{ $labels.job }} is {{ $value | humanizeDuration }} behind its source."
-          description: "kvraft status says why, and how long a cut the source's history bridges."
+          description: "kvraft status says why, and how long an outage the source's history covers."
           runbook: "docs/standby.md#check-the-replication"
 
       - alert: KvraftStandbyMissing

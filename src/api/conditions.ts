@@ -378,7 +378,7 @@ function describeAge(age: NonNullable<Observations["age"]>): string | false {
 }
 
 export function describeStall(part: StallPart, ms: number): string {
-  if (part === "loop") return `The event loop stood still for ${ms} ms`;
+  if (part === "loop") return `The event loop was blocked for ${ms} ms`;
   if (part === "log") return `A write of the log has not finished for ${ms} ms`;
   if (part === "apply") return `One command has been running for ${ms} ms, and all later ones wait for it`;
   return `The store has done nothing for ${ms} ms, and committed entries wait for it`;

@@ -62,7 +62,7 @@ export function parseCommandLine<Command extends Syntax>(
   // Check for --password before any other error. Another error message could print the next word: the password.
   if (given.some(({ name }) => name === "password"))
     throw usageError(
-      "There is no flag --password, because other programs can see it; set KVRAFT_PASSWORD",
+      "There is no flag --password, because other processes can see it; set KVRAFT_PASSWORD",
       undefined,
     );
   // Without a known command, report a flag of another tool first: its value may have been mistaken for the command.

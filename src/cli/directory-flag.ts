@@ -11,7 +11,7 @@ export function directoryFlag(call: Call, name: string, command: Command): strin
   if (directory === "") throw usageError(`--${name} is "", must be a directory`, command);
   if (directory.startsWith("~"))
     throw usageError(
-      `--${name} is ${JSON.stringify(directory)}: the shell has not expanded ~; write the whole path, ` +
+      `--${name} is ${JSON.stringify(directory)}: the shell has not expanded ~; write the full path, ` +
         `or ./${directory} for a ` +
         "directory whose name begins with ~",
       command,

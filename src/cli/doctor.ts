@@ -19,7 +19,7 @@ export const doctorCommand: Command = {
     "Prints a summary. For each problem, prints the file, what was found, what was wanted, and what to do.",
     "",
     "Exit status:",
-    "  0  the directory is whole",
+    "  0  the directory is intact",
     "  1  the directory is corrupt",
     "  2  the directory is in use, or is not a data directory",
   ].join("\n"),
@@ -27,8 +27,11 @@ export const doctorCommand: Command = {
   run: async (context, call) => {
     const directory = directoryOf(call.positionals[0]!);
     const diagnosis = await examine(directory, context.stderr);
+    const wording = context.stdout.isTerminal ? terminalWording : pipedWording;
     context.stdout.write(
-      call.settings.format === "json" ? diagnosisJson(diagnosis) : diagnosisText(directory, diagnosis),
+      call.settings.format === "json"
+        ? diagnosisJson(diagnosis)
+        : diagnosisText(directory, diagnosis, wording),
     );
     return diagnosis.ok ? exitStatus.done : exitStatus.negative;
   },
@@ -64,14 +67,23 @@ function diagnosisJson({ identity, log, store, ...rest }: Diagnosis): string {
   return jsonLine({ ...rest, identity: identity ?? null, log: log ?? null, store: store ?? null });
 }
 
+interface Wording {
+  readonly intact: string;
+  server(index: number): string;
+}
+
+const terminalWording: Wording = { intact: "intact", server: (index) => `server ${index + 1}` };
+/** Scripts match the piped text, so it stays as earlier releases print it. */
+const pipedWording: Wording = { intact: "whole", server: (index) => `place ${index}` };
+
 /** Returns the diagnosis as text for people. */
-function diagnosisText(directory: string, diagnosis: Diagnosis): string {
+function diagnosisText(directory: string, diagnosis: Diagnosis, wording: Wording): string {
   const { findings, notes, ok } = diagnosis;
   const result = ok
-    ? `"${directory}" is whole`
+    ? `"${directory}" is ${wording.intact}`
     : `${count(findings.length, "finding")} in "${directory}"; nothing was changed`;
   return [
-    ...summaryOf(diagnosis),
+    ...summaryOf(diagnosis, wording),
     ...notes.map((note) => `note: ${note}`),
     ...findings.map((finding) => `wrong: ${findingText(finding)}`),
     result,
@@ -79,9 +91,9 @@ function diagnosisText(directory: string, diagnosis: Diagnosis): string {
   ].join("\n");
 }
 
-function summaryOf({ identity, log, store }: Diagnosis): string[] {
+function summaryOf({ identity, log, store }: Diagnosis, wording: Wording): string[] {
   const lines: string[] = [];
-  if (identity !== undefined) lines.push(`identity: ${identityText(identity)}`);
+  if (identity !== undefined) lines.push(`identity: ${identityText(identity, wording)}`);
   if (log !== undefined) {
     // Print the last term and index: operators compare them between data directories to find the most up-to-date Raft log.
     const { firstIndex, lastIndex, lastTerm, segments, bytes } = log;
@@ -99,18 +111,21 @@ function summaryOf({ identity, log, store }: Diagnosis): string[] {
   return lines;
 }
 
-function identityText({ nodeId, state, clusterId, place, members }: DirectoryIdentity): string {
+function identityText(
+  { nodeId, state, clusterId, place, members }: DirectoryIdentity,
+  wording: Wording,
+): string {
   switch (state) {
     case "restoring":
     case "prepared":
-      return `${state} from a backup for place ${place}, and no server has started on it`;
+      return `${state} from a backup for ${wording.server(place)}, and no server has started on it`;
     case "alone":
-      return `node ${nodeId} in no cluster yet, place ${place}`;
+      return `node ${nodeId} in no cluster yet, ${wording.server(place)}`;
     case "joined":
       // Omit `place`: it is a position in the cluster's initial list of servers, and this node joined later.
       return `node ${nodeId} of cluster ${clusterId}, joined`;
     default:
-      return `node ${nodeId} of cluster ${clusterId}, ${state}, place ${place} of ${members.list.length}`;
+      return `node ${nodeId} of cluster ${clusterId}, ${state}, ${wording.server(place)} of ${members.list.length}`;
   }
 }
 

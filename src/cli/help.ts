@@ -217,7 +217,7 @@ export function promptOverview(): string {
       ["history greeting", "Show the earlier values, with their revisions"],
       ["undo 12", "Take back the change of that revision"],
       ["status", "Show the state of each server"],
-      ["exit", "Leave the prompt, like Ctrl-D"],
+      ["exit", "Leave the REPL, like Ctrl-D"],
     ]),
     "",
     'Quote a value that has spaces: put greeting "hello, world"',

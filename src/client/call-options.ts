@@ -9,7 +9,7 @@ export interface CallOptions {
   /** The time limit of the call, in ms. Default: the `timeoutMs` of the client. */
   readonly timeoutMs?: number;
   /**
-   * Ends the call at once when the program aborts this signal. The call then rejects with a KVError with the code
+   * Ends the call at once when the application aborts this signal. The call then rejects with a KVError with the code
    * `Aborted`. The outcome is `unknown` when a write was sent already, because the servers may still apply the write.
    */
   readonly signal?: AbortSignal;

@@ -3,7 +3,7 @@ import type { Dialer } from "../env/net/net.ts";
 
 /**
  * A password or a token, or a function that gives it. The client calls it for its first login, and again after each
- * refusal. So the secret can change while the program runs.
+ * refusal. So the secret can change while the application runs.
  */
 export type Secret = string | (() => string | Promise<string>);
 
@@ -49,12 +49,12 @@ export interface KVClientOptions extends LoginOptions {
    * settings, and otherwise waits for servers that are starting. Default: false.
    *
    * The option applies only until the client first connects to a server. After that, calls retry as usual, so that a running
-   * program survives a restart of all servers.
+   * application survives a restart of all servers.
    */
   readonly failFast?: boolean | "tls";
   /** @internal The addresses are defaults, so the client expects no server at those that are no members. */
   readonly guessesServers?: boolean;
-  /** Turns TLS on for all connections. Default: the `tls` of the configuration file. If there is none, no TLS. */
+  /** Enables TLS for all connections. Default: the `tls` of the configuration file. If there is none, no TLS. */
   readonly tls?: TlsOptions | undefined;
   /** The clock and the network. Tests and simulations replace them. Default: the real ones. */
   readonly env?: ClientEnv;

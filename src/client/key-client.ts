@@ -195,7 +195,7 @@ export class KeyClient {
    * applied. Resolves with the revision of the write. Rejects with a KVError, whose `outcome` is `unknown` if the write
    * was sent and no answer came in time.
    *
-   * With `ttlMs` or `lease`, the servers delete the key later. A put without these options clears any time to live or
+   * With `ttlMs` or `lease`, the servers delete the key later. A put without these options clears any TTL or
    * lease that the key had.
    */
   put(key: GivenBytes, value: GivenBytes, options: PutOptions = {}): Promise<number> {
@@ -227,21 +227,16 @@ export class KeyClient {
   }
 
   /**
-   * Sets a key's time to live, from 10 ms to 10 years, without changing its value or lease. Resolves with false when the
+   * Sets a key's TTL, from 10 ms to 10 years, without changing its value or lease. Resolves with false when the
    * key does not exist. Rejects as `put` does.
    */
   expire(key: GivenBytes, ttlMs: number, options: WriteOptions = {}): Promise<boolean> {
-    return (
-      refusalOf("set the time to live", options, optionsOf.write) ??
-      this.#compound.expire(key, ttlMs, options)
-    );
+    return refusalOf("set the TTL", options, optionsOf.write) ?? this.#compound.expire(key, ttlMs, options);
   }
 
-  /** Removes the time to live of a key. Its value and its lease stay. Resolves and rejects as `expire` does. */
+  /** Removes the TTL of a key. Its value and its lease stay. Resolves and rejects as `expire` does. */
   persist(key: GivenBytes, options: WriteOptions = {}): Promise<boolean> {
-    return (
-      refusalOf("remove the time to live", options, optionsOf.write) ?? this.#compound.persist(key, options)
-    );
+    return refusalOf("remove the TTL", options, optionsOf.write) ?? this.#compound.persist(key, options);
   }
 
   /** Creates a key only if it does not exist yet, and resolves with whether it did so. Rejects as `put` does. */
@@ -281,7 +276,7 @@ export class KeyClient {
 
   /**
    * Adds `by` to a key's value, and resolves with the sum. The value is a signed 64-bit integer, stored as decimal text. A
-   * missing key counts as 0. The key keeps its time to live and its lease; if it has neither, it gets those of `options`.
+   * missing key counts as 0. The key keeps its TTL and its lease; if it has neither, it gets those of `options`.
    *
    * Rejects as `put` does. Also rejects if the value is not such an integer (`ErrNotNumber`), or if the sum does not fit
    * (`ErrOverflow`). In these two cases the key is unchanged, but the error's `outcome` is `done`, because the servers ran
@@ -295,7 +290,7 @@ export class KeyClient {
   }
 
   /**
-   * Puts and deletes several keys atomically: other programs see all changes or none. Resolves with the revision of the
+   * Puts and deletes several keys atomically: other clients see all changes or none. Resolves with the revision of the
    * changes. If a key appears more than once, its last change wins. At most 10,000 changes are possible. A put without
    * a lifetime gets that of `options`. Rejects as `put` does.
    */
@@ -317,7 +312,7 @@ export class KeyClient {
 
   /**
    * Moves the value of the key `from` to the key `to`, atomically. Resolves with false, and changes nothing, when `from`
-   * does not exist, or when `to` exists and `overwrite` is not true. The time to live and the lease move with the value.
+   * does not exist, or when `to` exists and `overwrite` is not true. The TTL and the lease move with the value.
    * If it has neither, it gets those of `options`. Rejects as `put` does.
    */
   rename(
@@ -332,9 +327,9 @@ export class KeyClient {
    * Atomically replaces a key's value with `next(value)`, and never deletes the key: if `next` returns undefined, nothing
    * is written. Resolves with the entry as it is afterwards, or with undefined if the key does not exist.
    *
-   * `next` gets the value as text, or undefined for a missing key. When another program changes the key meanwhile, `next`
+   * `next` gets the value as text, or undefined for a missing key. When another client changes the key meanwhile, `next`
    * runs again, until the time limit has passed. If `next` throws, nothing is changed, and the call rejects with that error.
-   * The key keeps its time to live and its lease; if it has neither, it gets those of `options`. Rejects as `put` does, or
+   * The key keeps its TTL and its lease; if it has neither, it gets those of `options`. Rejects as `put` does, or
    * with `NotText`.
    *
    * @example
@@ -362,9 +357,9 @@ export class KeyClient {
    *
    * Atomically replaces a key's value with `next(value)`. Resolves with the revision of the write. `next` gets the value
    * as text. A value that is not UTF-8 text is refused with the code `NotText`: use `updateBytes` for it. The key keeps
-   * its time to live and its lease; if it has neither, it gets those of `options`.
+   * its TTL and its lease; if it has neither, it gets those of `options`.
    *
-   * When another program changes the key meanwhile, the client calls `next` again with the newer value, until the time
+   * When another client changes the key meanwhile, the client calls `next` again with the newer value, until the time
    * limit has passed. `next` gets undefined when the key does not exist.
    * If `next` throws, nothing is changed and `update` rejects with that error. Other failures are those of `put`.
    *
@@ -387,7 +382,7 @@ export class KeyClient {
 
   /**
    * Returns a transaction builder. Create conditions with `compare`, and reads and writes with `operations`. Await the
-   * builder to run the transaction. All changes have one revision, and other programs see all of them or none.
+   * builder to run the transaction. All changes have one revision, and other clients see all of them or none.
    *
    * A false condition is not an error: the result's `isTrue` says which branch ran. Rejects as `put` does. If the option
    * `whileHeld` names a lock that is no longer held, neither `then` nor `else` runs. A lifetime in `options` is for

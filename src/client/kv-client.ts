@@ -235,7 +235,7 @@ export interface SnapshotOptions {
 /**
  * Makes a client of a cluster. `servers` is a URL such as `kvraft://db1:5001,db2:5001`, a list such as
  * `["db1:5001", "db2:5001"]`, or the connections that `getClientEnds` or `clientEndsOf` has made. Closing the client closes
- * these connections. In the place of one that belongs to another client, the client makes its own. Throws TypeError when an
+ * these connections. Instead of one that belongs to another client, the client makes its own. Throws TypeError when an
  * argument is not valid.
  */
 export function makeKVClient(
@@ -251,7 +251,7 @@ export function makeKVClient(
  *
  * - KVRAFT_ENDPOINTS. Default: 127.0.0.1:5001 to 5003, where `kvraft dev` listens.
  * - KVRAFT_USER, with KVRAFT_PASSWORD or KVRAFT_PASSWORD_FILE.
- * - KVRAFT_CACERT, KVRAFT_CERT, KVRAFT_KEY_FILE and KVRAFT_INSECURE_SKIP_VERIFY, each of which turns TLS on.
+ * - KVRAFT_CACERT, KVRAFT_CERT, KVRAFT_KEY_FILE and KVRAFT_INSECURE_SKIP_VERIFY, each of which enables TLS.
  */
 export function makeKVClientFromEnv(options: KVClientOptions = {}): KVClient {
   if (typeof options !== "object" || options === null || Array.isArray(options))
@@ -279,7 +279,7 @@ function areAddresses(servers: GivenServers | readonly ClientEnd[]): servers is 
  * - A call that fails rejects with a KVError. Its `outcome` says whether the call may have changed anything.
  * - A call with an argument that is not valid rejects with a TypeError, and nothing is sent.
  *
- * Keys and values are byte strings. Text is stored as UTF-8. The program may change a buffer as soon as the call has
+ * Keys and values are byte strings. Text is stored as UTF-8. The application may change a buffer as soon as the call has
  * returned its promise. Any number of calls may be in flight at the same time.
  *
  * The client belongs to the cluster with the id `clusterId`, or else to the cluster of the first server that answers.
@@ -384,7 +384,7 @@ export class KVClient extends KeyClient implements KeySpace {
    * - `ErrCompacted`: the next events are not kept any more. `oldestRevision` is the lowest possible `from`.
    * - `ErrBusy`: the client has 20,000 watches already, or the server has 100,000.
    * - `ErrPermission`, `ErrUnauthenticated`: the user may not read the keys any more, or cannot log in any more.
-   * - `ErrFenced`: a standby has taken the place of this cluster. Go on there, with `from`.
+   * - `ErrFenced`: a standby has replaced this cluster. Go on there, with `from`.
    * - `ErrStandby`: the cluster is a standby that has halted, so no more changes come. The message has the cause.
    * - `Deadline`: the watch did not start within its time limit.
    * - `Unreachable`: all known servers belong to another cluster now.
@@ -423,8 +423,8 @@ export class KVClient extends KeyClient implements KeySpace {
   }
 
   /**
-   * Makes a lease that this client renews until the program revokes it or closes the client. The signal `lease.lost` is
-   * aborted when the program cannot rely on the lease any more. Rejects as `put` does.
+   * Makes a lease that this client renews until the application revokes it or closes the client. The signal `lease.lost` is
+   * aborted when the application cannot rely on the lease any more. Rejects as `put` does.
    *
    * @example
    * const lease = await client.lease({ ttlMs: 10_000 });
@@ -490,8 +490,8 @@ export class KVClient extends KeyClient implements KeySpace {
   }
 
   /**
-   * Campaigns in the election `name`, and resolves once this program has won. The election is between client programs, and
-   * is not a Raft election. Other programs can read the winner's `value`, such as its address, with `leaderOf` and
+   * Campaigns in the election `name`, and resolves once this client has won. The election is between clients, and
+   * is not a Raft election. Other clients can read the winner's `value`, such as its address, with `leaderOf` and
    * `observe`. An election is a lock with a value, so the call waits and rejects as `lock` does.
    */
   async elect(name: GivenBytes, value: GivenBytes, options: LockOptions = {}): Promise<Leadership> {
@@ -683,7 +683,7 @@ export class KVClient extends KeyClient implements KeySpace {
   }
 
   /**
-   * Opens a snapshot: the whole state of one node at one moment. The program reads it chunk by chunk (see
+   * Opens a snapshot: the whole state of one node at one moment. The application reads it chunk by chunk (see
    * SnapshotStream), and must read it to its end or close it. Rejects with a KVError when the client finds no leader or
    * the node cannot open a snapshot. The client's `timeoutMs` applies separately to finding the leader, opening the
    * snapshot and fetching each chunk.

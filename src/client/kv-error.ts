@@ -52,7 +52,7 @@ export interface ValueIssue {
  * - `NotText`: `modify` or `update` found a value that is not UTF-8 text; use `updateBytes` instead
  * - `NotJson`: `getJson` or a collection found a value that is not JSON
  * - `NotValid`: a value does not match the schema of its collection; `issues` says where and why
- * - `Locked`: another program still held the lock after `waitMs`
+ * - `Locked`: another client still held the lock after `waitMs`
  * - `LockLost`: the lock passed as `whileHeld` is not held any more, or that of `withLock` was lost while its function ran
  * - `LeaseLost`, `Released`: the abort reason of the signals `lease.lost` and `lock.signal`; `Released` is also the
  *   error of updating a released registration
@@ -105,7 +105,7 @@ export function withCaller(error: unknown): unknown {
 }
 
 /** The remedy when all servers belong to another cluster. */
-export const restartAdvice = "if the cluster was restored or made anew, restart this program";
+export const restartAdvice = "if the cluster was restored or made anew, restart this application";
 
 const problems = new WeakMap<KVError, string>();
 

@@ -1,9 +1,9 @@
 import type { KeyRecord as ServerRecord } from "../kv/key-record.ts";
 
-/** The value of a key, its revisions, and its lease and time to live if it has them. */
+/** The value of a key, its revisions, and its lease and TTL if it has them. */
 export interface KeyRecord extends ServerRecord {
   /**
-   * The key's remaining time to live when the server answered, in ms. Absent if the key has no time to live. It is
+   * The key's remaining TTL when the server answered, in ms. Absent if the key has no TTL. It is
    * computed from the cluster's clock, so a wrong local clock does not affect it.
    */
   readonly remainingMs?: number;

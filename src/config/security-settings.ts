@@ -26,7 +26,7 @@ export function readSecurity(
   if (isExposed && peerTls?.rules?.verify === "none")
     file.mapping("peerTls").refuse("verify", "none", "clusterKey or insecurePeers beside it");
   if (isExposed && tls !== undefined && peerTls === undefined && servers.length > 1) {
-    const wanted = "one of them, because otherwise a stranger can connect as a member and read everything";
+    const wanted = "one of them, because otherwise anybody can connect as a member and read everything";
     file.mapping("tls").refuse("cert", "neither peerTls nor clusterKey", wanted);
   }
   return {

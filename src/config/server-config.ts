@@ -72,7 +72,7 @@ export function parseServerConfig(
   if (servers && membership) checkPeerless(file, { servers, ...ports, membership });
   if (rejoin && servers?.every(isLoopbackAddress) === false && !authenticatesPeers(security)) {
     const wanted =
-      "false, or clusterKey or peerTls beside it: without them any machine could take the place of a member";
+      "false, or clusterKey or peerTls beside it: without them any machine could replace a member";
     file.refuse("rejoin", "true", wanted);
   }
   checkTracing(file.mapping("tracing"), ports.etcd !== undefined || ports.http !== undefined);
@@ -244,9 +244,8 @@ function warningsOf(config: ServerConfig, file: Mapping): string[] {
   const count = config.servers.length;
   // Warn about an even number of servers, except for a joining server: its list only says which members to contact.
   if (count % 2 === 1 || file.mapping("membership").get("state")?.scalar === "existing") return [];
-  const survived = (count - 1) >> 1;
   return [
     `${file.problems.nameOf(file.lineOf("servers"))}: servers: found ${count}; wanted an odd number: ` +
-      `${count} servers survive the failure of ${survived}, no more than ${count - 1} ${count === 2 ? "does" : "do"}`,
+      `${count} servers tolerate ${count === 2 ? "no failure" : `no more failures than ${count - 1}`}; use ${count + 1}`,
   ];
 }

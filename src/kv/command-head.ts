@@ -112,7 +112,7 @@ export function encodeHead(writer: ByteWriter, type: number, head: CommandHead):
 export function decodeTypeNumber(reader: ByteReader): number {
   const found = reader.u8();
   if (found !== commandVersion)
-    throw new DecodeError(`a command has version ${found}, ${commandVersion} is known`);
+    throw new DecodeError(`a command has version ${found}, but this kvraft reads ${commandVersion}`);
   return reader.u8();
 }
 

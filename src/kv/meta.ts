@@ -115,7 +115,8 @@ export function readMeta(store: Pick<StateStore, "get">, supported = supportedLe
   if (version !== stateVersion)
     throw new KvraftError(
       "FORMAT",
-      `Cannot read the state: it has version ${version}, ${stateVersion} is known; use the version that wrote it`,
+      `Cannot read the state: it has version ${version}, but this kvraft reads ${stateVersion}; ` +
+        "use the version that wrote it",
     );
   const level = reader.u16();
   checkFeatureLevel("the stored state", level, supported);

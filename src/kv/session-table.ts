@@ -476,7 +476,7 @@ function decodeSession(name: string, record: Bytes): Session {
   const reader = new ByteReader(record);
   const version = reader.u8();
   if (version !== sessionVersion)
-    throw new DecodeError(`a session has version ${version}, ${sessionVersion} is known`);
+    throw new DecodeError(`a session has version ${version}, but this kvraft reads ${sessionVersion}`);
   const principal = reader.varint();
   const bornMs = reader.varint();
   const activeMs = reader.varint();

@@ -93,7 +93,7 @@ export const advice = {
     either(
       `"me" is ${given}; choose another dataDir, or set "me" to ${own}; if the directory is a copy of that ` +
         "server's, move it aside",
-      `this server has place ${given}; give the --name and --initial-cluster of its first start, or `,
+      `this server has index ${given}; give the --name and --initial-cluster of its first start, or `,
       moveAside,
     ),
   peerSettings: either(

@@ -51,7 +51,7 @@ export async function replaceEtcdFiles<Result>(
     disk.removeFolder?.(newDb);
     throw error;
   }
-  assert(readIdentity(disk, newDb)?.state === "prepared", "an import is whole before it counts");
+  assert(readIdentity(disk, newDb)?.state === "prepared", "an import is complete before it counts");
   disk.rename(db, importMark);
   finishImport(disk, config);
   return result;

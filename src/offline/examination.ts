@@ -132,7 +132,7 @@ class Examination {
         );
     } catch (error) {
       if (!(error instanceof KvraftError)) throw error;
-      this.#find(error.code, file, problemOf(error), "a whole identity");
+      this.#find(error.code, file, problemOf(error), "an intact identity");
     }
   }
 
@@ -150,7 +150,7 @@ class Examination {
       ["boots", "a list of all starts", () => BootList.check(disk, this.#directory)],
       [
         "admitted",
-        "a slot that is whole",
+        "an intact slot",
         () => {
           this.#batchMin = BootMemory.check(disk, this.#directory).logBatch;
         },

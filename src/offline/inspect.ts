@@ -181,7 +181,7 @@ function remainsOf(disk: Disk, { member, db }: MemberLayout): Objection | undefi
   if (file === undefined) return undefined;
   return {
     problem: `it has the file "${file}", but the data, "${db}", is missing`,
-    advice: `Put a whole copy of "member" there. To begin without data, move all of "${member}" aside`,
+    advice: `Put a complete copy of "member" there. To begin without data, move all of "${member}" aside`,
   };
 }
 

@@ -322,7 +322,7 @@ function warningsAbout(disk: Disk, directory: string, lastBatch: number): string
   }
   if (lastBatch < logBatchOf(disk, directory))
     warnings.push(
-      `the log in "${directory}" was longer: its newest files are missing, or were set back, and acknowledged writes with ` +
+      `the log in "${directory}" was longer: its newest files are missing, or were reverted, and acknowledged writes with ` +
         "them; put the files back, or use another node's directory if there is one",
     );
   return warnings;

@@ -146,7 +146,7 @@ export class Raft {
   overslept(ticks: number): void {
     const voterCount = voters(this.configuration).length;
     if (this.#role === "leader" && ticks >= this.#options.electionTicksMin && voterCount > 1)
-      this.#becomeFollower(this.#term, undefined, `stood still for ${ticks} ticks`);
+      this.#becomeFollower(this.#term, undefined, `was paused for ${ticks} ticks`);
   }
 
   /**

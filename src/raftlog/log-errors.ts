@@ -40,7 +40,7 @@ export function setBackError(directory: string, batchMin: number, lastBatch: num
     {
       action: "use the Raft log",
       problem:
-        `"${directory}" was set back to an earlier state, or has lost its end: wanted ${wanted}, found ${found}. The node ` +
+        `"${directory}" was reverted to an earlier state, or has lost its end: wanted ${wanted}, found ${found}. The node ` +
         "would forget writes that it acknowledged. Nothing was changed",
       advice: joined("put the newest files back, or ", advice.replaceNode),
     },

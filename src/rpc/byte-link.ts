@@ -518,7 +518,7 @@ export class ByteLink implements SocketHandler {
   }
 
   #watchProgress(): void {
-    const text = `it stood still for ${this.#options.closeGraceMs} ms while closing`;
+    const text = `it stalled for ${this.#options.closeGraceMs} ms while closing`;
     this.#startTimer(this.#options.closeGraceMs, () => this.terminate({ cause: "lost", text }));
   }
 

@@ -194,7 +194,7 @@ export class Connection<Context = unknown> implements LinkOwner {
     this.#checked = { bytes, frames: this.#frameCount };
     const isSame = before > 0 && frames === this.#frameCount && !this.link.isInputWaiting;
     if (this.isOpen && isSame && bytes - before < bytesMin)
-      this.link.terminate({ cause: "protocol", text: `a frame stands still after ${bytes} bytes` });
+      this.link.terminate({ cause: "protocol", text: `a frame has stalled after ${bytes} bytes` });
   }
 
   // ---- Pings and pongs, which detect an unresponsive peer ----

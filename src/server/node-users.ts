@@ -125,17 +125,18 @@ export class NodeUsers {
   #reset(mark: ResetMark): void {
     if (!isFresh(mark, this.#replica.env.clock.wallMs()))
       return this.#dropMark(
-        'The reset of the users is ignored: its mark is corrupt or over an hour old; run "kvraft auth reset" again',
+        'The authentication reset is ignored: its mark is corrupt or over an hour old; run "kvraft auth reset" again',
       );
     this.#propose({ type: "reset", id: mark.id }, (status) => {
       if (status === "OK")
         this.#dropMark(
-          'Users are off after a reset, and everybody may do everything; set a password, then run "kvraft auth enable"',
+          "Authentication is disabled after a reset, and everybody may do everything; " +
+            'set a password, then run "kvraft auth enable"',
         );
       else if (status === "ErrUsers")
-        this.#dropMark('The reset of the users was done before; see "kvraft auth status"');
+        this.#dropMark('The authentication reset was done before; see "kvraft auth status"');
       else if (status === "ErrLevel")
-        this.#dropMark("The reset of the users is ignored: the cluster has no users");
+        this.#dropMark("The authentication reset is ignored: the cluster has no users");
     });
   }
 

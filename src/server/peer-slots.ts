@@ -62,7 +62,7 @@ export class PeerSlots {
       -(isAdmitted() ? connectionsOfOneKindMax : unadmittedConnectionsMax),
     )) {
       connections.delete(oldest);
-      oldest.close("newer connections of the same node have taken its place");
+      oldest.close("newer connections of the same node have replaced it");
     }
     return undefined;
   }

@@ -160,7 +160,7 @@ export class ServerPorts implements BudgetedPort {
     const problem = problemOfDescriptors(this.#descriptors);
     if (problem === undefined || problem === this.#loggedProblem) return;
     this.#loggedProblem = problem;
-    this.#owner.log(`There may be no room for clients: ${problem}`);
+    this.#owner.log(`Clients may be refused: ${problem}`);
   }
 
   #sum(countOf: (listener: Listener<ConnectionInfo>) => number): number {

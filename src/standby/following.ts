@@ -263,7 +263,7 @@ export function problemOfSource(
     ? halt(
         `its source ${address} has the alarm CORRUPT of member ${foreign}, ` +
           "so it is corrupt, or another standby has fenced it",
-        'it goes on when that is mended or aborted ("etcdctl alarm list" shows it)',
+        'it goes on when that is fixed or aborted ("etcdctl alarm list" shows it)',
       )
     : halt(
         `another standby has fenced its source ${address}`,

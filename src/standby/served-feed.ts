@@ -105,7 +105,7 @@ export class ServedFeed {
     if (position !== undefined && (index < position.index || term < position.term))
       throw new KvraftError(
         "COMPACTED",
-        `the cluster was set back: its log ends at entry ${index} of term ${term}, and had reached entry ` +
+        `the cluster was reverted: its log ends at entry ${index} of term ${term}, and had reached entry ` +
           `${position.index} of term ${position.term}`,
       );
     const feed = machine.openFeed(() => {});

@@ -1,5 +1,6 @@
 // Goal: no message advises destroying a data directory, because a program cannot know that another copy exists. And none
-// cites a page of the manual as its remedy, because the binary comes without the pages.
+// cites a page of the manual as its remedy, because the binary comes without the pages. Messages use
+// the field's usual terms.
 import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 
@@ -31,6 +32,27 @@ test("no message says to wipe, empty or delete a data directory", () => {
 
 test("no remedy cites a page of the manual", () => {
   expect(matchesOf(/\bsee docs\/\S+/gi)).toEqual([]);
+});
+
+test.each([
+  ["authentication is enabled", /\busers (are )?(on|off)\b/gi],
+  ["directory or prefix", /\b(an?|the|its|each|data|empty) folders?\b/gi],
+  ["intact", /\b(is|are) (whole|sound)\b|\bsound (member|one)\b/gi],
+  ["most up-to-date", /\bthe furthest\b/gi],
+  ["index", /\b(for|in|has|claim) place (\$|\d)|\bplace in the list\b/gi],
+  ["REPL", /\b(open|leave|at) (a|the) prompt\b/gi],
+  ["reverted", /\bset back\b/gi],
+  ["paused or stalled", /\b(stands?|stood) still\b/gi],
+  ["outage", /\ba cut of\b/gi],
+  ["unauthenticated client", /\ba stranger\b/gi],
+])('help and messages say "%s"', (_, pattern) => {
+  // Earlier releases match the first two texts, and the third is the content of a file on disk.
+  const kept = [
+    "src/api/call-reply.ts: empty folder",
+    "src/lib/advice.ts: empty folder",
+    "src/offline/layout.ts: the folder",
+  ];
+  expect(matchesOf(pattern).filter((match) => !kept.includes(match))).toEqual([]);
 });
 
 test("each command that a remedy names exists", () => {

@@ -32,7 +32,7 @@ export function RoleCard({ status }: { status: Status }) {
           Role: <Badge tone="accent">{isPromoting ? "Being promoted" : roleTitles[role]}</Badge>,
           [otherTitles[role]]: other?.address,
           "Standby lag": lagMs === undefined ? undefined : <Lag ms={lagMs} />,
-          "History bridges a cut of": bridgeMs === undefined ? undefined : duration(bridgeMs),
+          "Can catch up after an outage of": bridgeMs === undefined ? undefined : duration(bridgeMs),
         }}
       />
       <SharedConditions of={judgeCluster(status.nodes).shared} topic="standby" />

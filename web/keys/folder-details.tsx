@@ -45,11 +45,11 @@ export function FolderDetails({ prefix, linkOf }: { prefix: string; linkOf: (key
   if (hasStatus(page.error, 403))
     return (
       <div class="card">
-        <p class="empty">Choose a key or a folder that your roles allow.</p>
+        <p class="empty">Choose a key or a prefix that your roles allow.</p>
       </div>
     );
   return (
-    <section class="card folder" aria-label="Folder">
+    <section class="card folder" aria-label="Selected prefix">
       <div class="head">
         <h2>
           {!isFolder && (prefix ? "Keys that start with " : "All keys")}
@@ -112,8 +112,8 @@ function DeletionWarning({ prefix }: { prefix: string }) {
   const { data: total } = useLoad(() => countOf(prefix), []);
   return (
     <p>
-      This deletes <b>{total === undefined ? "the keys" : keysText(total)}</b>, including those in deeper
-      folders. Roll back undoes it, as long as the history has the deletion.
+      This deletes <b>{total === undefined ? "the keys" : keysText(total)}</b>, including those below longer
+      prefixes. Roll back undoes it, as long as the history has the deletion.
     </p>
   );
 }

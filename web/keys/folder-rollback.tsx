@@ -10,7 +10,7 @@ const effects = {
   restore: "comes back",
   revert: "gets its old value",
   delete: "is deleted",
-  skip: "stays: it has a lease, or its time to live is over",
+  skip: "stays: it has a lease, or its TTL has expired",
   conflict: "stays: it has changed since",
 };
 

@@ -62,7 +62,7 @@ async function restMsOf(expires: string): Promise<number> {
   if (restMs === undefined) throw new Error("The cluster has no leader. Nothing was written.");
   if (restMs > 0) return restMs;
   throw new Error(
-    "The key's time to live is over. Restore a version from the history to keep the key without one.",
+    "The key's TTL has expired. Restore a version from the history to keep the key without one.",
   );
 }
 

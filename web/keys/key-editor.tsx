@@ -70,7 +70,7 @@ function KeyForm({ name, version, close, script }: EditorProps & { script: Edito
   const save: Submit = async (field) => {
     const ttl = field("ttl").trim();
     if (ttl === "keep" && version?.expires && !seen?.expires)
-      throw new Error("The key has no time to live to keep any more. Enter a new one, or empty the field.");
+      throw new Error("The key has no TTL to keep any more. Enter a new one, or empty the field.");
     const value = draft ? bytesOf(draft) : (seen ?? version!).value;
     const newWarning = draft && !warning && warningOf(script, format, value);
     if (newWarning) return setWarned({ draft, warning: newWarning });
@@ -101,7 +101,7 @@ function KeyForm({ name, version, close, script }: EditorProps & { script: Edito
         <p>The value is too large to edit here. Use kvraft put.</p>
       )}
       <Field
-        label="Time to live"
+        label="TTL"
         name="ttl"
         defaultValue={keptTtl(version)}
         placeholder="none, or such as 30s, 10m, 24h"

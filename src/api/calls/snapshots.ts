@@ -79,7 +79,8 @@ const head: Codec<SnapshotHead> = {
   },
   read(reader) {
     const found = reader.u8();
-    if (found !== version) throw new DecodeError(`a snapshot has version ${found}, ${version} is known`);
+    if (found !== version)
+      throw new DecodeError(`a snapshot has version ${found}, but this kvraft reads ${version}`);
     const head = headFields.read(reader);
     if (Math.max(head.index, head.term, head.revision) > placeMax)
       throw new DecodeError(`a snapshot's index, term or revision is larger than ${placeMax}`);

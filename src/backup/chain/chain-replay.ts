@@ -68,7 +68,7 @@ export class ChainReplay implements Disposable {
         // Ignore a corrupt file if the point is already reached. Otherwise the earlier point that the error suggests would
         // fail too.
         if (this.#mark === before && hasReached(this.#link, this.#point)) return;
-        const problem = `the increment "${storage.addressOf(file.name)}" cannot be used (${why})`;
+        const problem = `the incremental backup "${storage.addressOf(file.name)}" cannot be used (${why})`;
         throw outOfReach(this.#point, problem, this.#link);
       }
       yield { done: Math.min(this.incrementCount, total), total };

@@ -197,8 +197,8 @@ export class ChainChoice {
 
 export function causeOf(rivals: readonly Rival[]): string {
   return rivals.some(({ isProven }) => isProven)
-    ? "the backups have two histories, because a copy of the cluster has saved here too, or it was set back to a copy"
-    : "a lower revision has a later time, because a clock was wrong, or the cluster was set back to a copy";
+    ? "the backups have two histories, because a copy of the cluster has saved here too, or it was reverted to a copy"
+    : "a lower revision has a later time, because a clock was wrong, or the cluster was reverted to a copy";
 }
 
 function sidesOf(chosen: Chain, rivals: readonly Rival[]): Side[] {
@@ -221,7 +221,7 @@ function checkReach(chain: Chain, own: readonly Chain[], point: RestorePoint): C
   if (name === undefined) throw outOfReach(point, `the full backup of "${stranded!.name}" is missing`, last);
   if (hasReached(reach, point)) return { ...chain, name };
   if (stranded !== undefined)
-    throw outOfReach(point, `increment ${path.length + 1} of "${name}" is missing`, last);
+    throw outOfReach(point, `incremental backup ${path.length + 1} of "${name}" is missing`, last);
   const next = own.find(({ full }) => isBeyond(full, point) && full.revision >= reach.revision)?.full;
   if (next !== undefined && next.revision > reach.revision)
     throw outOfReach(point, `it lies in a gap, which ends with ${describeMoment(next)}`, last);
@@ -239,6 +239,8 @@ function tooEarly(chains: readonly Chain[], point: RestorePoint): KvraftError {
     action: actionOf(point),
     problem: first === undefined ? "there is no backup" : `the first saved state is ${describeMoment(first)}`,
     advice:
-      first === undefined ? "check the directory or the prefix" : "choose a later moment, or an older backup",
+      first === undefined
+        ? "check the directory or the prefix"
+        : "choose a later point in time, or an older backup",
   });
 }

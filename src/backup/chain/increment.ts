@@ -172,18 +172,19 @@ function checkedDigest(hash: Sha256, stored: Bytes): string {
 }
 
 function decodeHead(reader: ByteReader): IncrementHead {
-  if (!equalBytes(reader.raw(magic.length), magic)) throw new DecodeError("it is no increment");
+  if (!equalBytes(reader.raw(magic.length), magic)) throw new DecodeError("it is not an incremental backup");
   const found = reader.u8();
   if (found !== plainFormat && found !== writerFormat)
     throw new KvraftError(
       "FORMAT",
-      `Cannot read an increment: it has format ${found}, ${plainFormat} and ${writerFormat} are known; ` +
+      `Cannot read an incremental backup: it has format ${found}, ` +
+        `but this kvraft reads ${plainFormat} and ${writerFormat}; ` +
         "use the build that wrote it",
     );
   const [chain, previous] = [toHex(reader.raw(checksumBytes)), toHex(reader.raw(checksumBytes))];
   const numbers = Object.fromEntries(numberNames.map((name) => [name, reader.varint()]));
   const head = { chain, previous, ...(numbers as Record<(typeof numberNames)[number], number>) };
-  checkFeatureLevel("an increment", head.level, supportedLevel);
+  checkFeatureLevel("an incremental backup", head.level, supportedLevel);
   for (const ms of [head.timeMs, head.clockMs]) checkTime(ms);
   const origin = found === writerFormat && {
     bytesBefore: reader.varint(),

@@ -23,7 +23,7 @@ export function outOfReach(point: RestorePoint, problem: string, last: Moment | 
   const advice =
     last === undefined
       ? "kvraft snapshot list shows what can be restored"
-      : `the last moment that can be reached is ${describeMoment(last)}: use --to ${last.revision}`;
+      : `the latest recoverable point is ${describeMoment(last)}: use --to ${last.revision}`;
   return new KvraftError("CORRUPTION", { action: actionOf(point), problem, advice });
 }
 

@@ -208,7 +208,7 @@ class RestoreTest {
   ): Promise<TestResult> {
     const storage = this.#storage;
     if (stranded !== undefined)
-      return failed(name!, `increment ${path.length + 1} of ${storage.addressOf(name!)} is gone`);
+      return failed(name!, `incremental backup ${path.length + 1} of ${storage.addressOf(name!)} is gone`);
     return storage.withFile(name!, async (file) => {
       using opened = new DisposableStack();
       const reader = opened.adopt(new BackupReader(file), (each) => each.close());

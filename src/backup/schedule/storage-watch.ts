@@ -215,7 +215,7 @@ export class StorageWatch {
   ): Promise<ChainTip | string | undefined> {
     const { full, path, stranded } = chain;
     const address = storage.addressOf(file.name);
-    if (stranded !== undefined) return `increment ${path.length + 1} of ${address} is gone`;
+    if (stranded !== undefined) return `incremental backup ${path.length + 1} of ${address} is gone`;
     const names = [file.name, lastNameOf(chain)];
     const [first, last] = await this.#heads.readAll(names);
     for (const [at, head] of [first!, last!].entries())
@@ -229,7 +229,7 @@ export class StorageWatch {
     )
       return undefined;
     if ((last.chain ?? first.checksum) !== first.checksum)
-      return `${address} is not the backup that its increments follow`;
+      return `${address} is not the backup that its incremental backups follow`;
     const bytes = path.reduce((sum, each) => sum + each.bytes, file.bytes);
     if (last.bytesBefore !== undefined && last.bytesBefore + path.at(-1)!.bytes !== bytes)
       return `a file of the chain of ${address} has changed its size`;

@@ -6,13 +6,13 @@ import { jsonLine } from "../output/output.ts";
 import { changingCommand, showingCommand } from "./admin-command.ts";
 
 const openPeersWarning =
-  "kvraft: warning: a stranger can still connect as a member, and needs no user; set clusterKey or peerTls on all servers\n";
+  "kvraft: warning: anybody can still connect as a member, without a login; set clusterKey or peerTls on all servers\n";
 
 const enable = changingCommand(
   {
     name: "auth enable",
     foreignNames: ["auth on"],
-    summary: "Turn users on: demand a login, and check permissions",
+    summary: "Enable authentication: require a login, and check permissions",
     usage: "",
     details: [
       "First add a user with the role admin. Clients without a login are refused from then on.",
@@ -44,9 +44,9 @@ function checkLockOut(users: readonly User[], own: string | undefined): void {
   throw new KVError(
     "done",
     "ErrUsers",
-    "Cannot turn users on: no administrator has a password, and this command is not logged in with the certificate of " +
-      'one; set a password with "kvraft user password", or give --cert and --key of an administrator (the servers then ' +
-      "need tls.clientCa)",
+    "Cannot enable authentication: no administrator has a password, and this command is not logged in with " +
+      'the certificate of one; set a password with "kvraft user password", or give --cert and --key of an ' +
+      "administrator (the servers then need tls.clientCa)",
   );
 }
 
@@ -54,7 +54,7 @@ const disable = changingCommand(
   {
     name: "auth disable",
     foreignNames: ["auth off"],
-    summary: "Turn users off: everybody may do everything",
+    summary: "Disable authentication: everybody may do everything",
     usage: "",
     details: "The users and roles are kept for a later kvraft auth enable.",
     examples: ["kvraft auth disable --user root"],
@@ -68,15 +68,19 @@ const status = showingCommand(
     foreignNames: ["whoami", "login", "auth login"],
     summary: "Print whether authentication is enabled, and your own user",
     usage: "",
-    details: "This command needs no login.",
+    details: "This command needs no login. In scripts, read the field enabled of -o json.",
     examples: ["kvraft auth status", "kvraft auth status --user alice"],
   },
-  ({ settings }, { stderr }) =>
+  ({ settings }, { stdout, stderr }) =>
     async (client) => {
       const { isEnabled, user, checksPeers } = await client.auth.status();
       if (isEnabled && checksPeers === false) stderr.write(openPeersWarning);
       if (settings.format === "json") return jsonLine({ enabled: isEnabled, user: user ?? null });
-      return `users are ${isEnabled ? "on" : "off"}; ${user === undefined ? "not logged in" : `logged in as ${user}`}\n`;
+      // Scripts match the piped text, so it stays as earlier releases print it.
+      const state = stdout.isTerminal
+        ? `authentication is ${isEnabled ? "enabled" : "disabled"}`
+        : `users are ${isEnabled ? "on" : "off"}`;
+      return `${state}; ${user === undefined ? "not logged in" : `logged in as ${user}`}\n`;
     },
 );
 

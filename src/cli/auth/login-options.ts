@@ -50,7 +50,7 @@ export function nameArgument(what: "user" | "role", name = ""): string {
   if (bytes === 0 || bytes > nameBytesMax) throw fail(`found ${bytes} bytes, wanted 1 to ${nameBytesMax}`);
   if (what === "user" && name.includes(":"))
     throw fail(
-      "it has a colon; give only the name, because other programs can see a password in the arguments",
+      "it has a colon; give only the name, because other processes can see a password in the arguments",
     );
   return name;
 }

@@ -5,15 +5,15 @@ import { jsonLine } from "../output/output.ts";
 
 export const authResetCommand: Command = {
   name: "auth reset",
-  summary: "Switch users off when no administrator can log in",
+  summary: "Disable authentication when no administrator can log in",
   usage: "<data directory>",
   argumentsMin: 1,
   argumentsMax: 1,
   flags: [],
   details: [
     "Stop one server, run this command on its data directory (dataDir), and start the server within an hour.",
-    "The server then switches users off in the whole cluster, once. That needs a majority of the servers.",
-    "Keys, users and roles stay. All tokens end. Until `kvraft auth enable`, every client may do everything.",
+    "The server then disables authentication in the whole cluster, once. That needs a majority of the servers.",
+    "Keys, users and roles stay. All tokens are revoked. Until `kvraft auth enable`, every client may do everything.",
     "",
     "Exit status:",
     "  0  the directory is marked",
@@ -28,7 +28,7 @@ export const authResetCommand: Command = {
     const { writeResetMark } = await import("../../offline/reset-mark.ts");
     writeResetMark(realEnv(), directory);
     const advice =
-      "Marked. Start this server within an hour: it will switch users off in the whole cluster.\n";
+      "Marked. Start this server within an hour: it will disable authentication in the whole cluster.\n";
     context.stdout.write(
       call.settings.format === "json" ? jsonLine({ folder: directory, marked: true }) : advice,
     );

@@ -34,7 +34,7 @@ const pollMs = 50;
 
 export const devCommand: Command = {
   name: "dev",
-  summary: "Start a cluster on this machine, and open a prompt",
+  summary: "Start a cluster on this machine, and open a REPL",
   usage: "",
   argumentsMin: 0,
   argumentsMax: 0,
@@ -66,7 +66,7 @@ export const devCommand: Command = {
   ],
   details: [
     "Starts each server in a process of its own, on 127.0.0.1 from port 5001 upwards. A new cluster skips ports that are",
-    "in use, unless --port is given. The servers stop when you leave the prompt. The data is kept, and the next kvraft dev",
+    "in use, unless --port is given. The servers stop when you leave the REPL. The data is kept, and the next kvraft dev",
     "continues with it.",
     "",
     "If stdin is a pipe or a file, kvraft runs its lines, as kvraft repl does, and then stops the servers.",
@@ -74,7 +74,7 @@ export const devCommand: Command = {
     "With --listen, everybody who reaches that address may read and write, and without a terminal or input the servers",
     "run until a signal ends the command. That suits a container.",
     "",
-    "With --detach there is no prompt, and the servers run until kvraft dev --stop. The command prints a value for",
+    "With --detach there is no REPL, and the servers run until kvraft dev --stop. The command prints a value for",
     "--endpoints. With -o json it prints endpoints, url, http, etcd and dataDir.",
   ].join("\n"),
   examples: [

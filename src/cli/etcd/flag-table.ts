@@ -61,7 +61,7 @@ const translated: Rows = [
 ];
 
 const withoutEffect: Rows = [
-  ["snapshot-count max-snapshots max-wals", "the log is cut after each flush of the store"],
+  ["snapshot-count max-snapshots max-wals", "the log is truncated after each flush of the store"],
   [
     "backend-batch-interval backend-batch-limit backend-bbolt-freelist-type memory-mlock?* compaction-batch-limit* " +
       "compaction-sleep-interval* bootstrap-defrag-threshold-megabytes* experimental-stop-grpc-service-on-defrag? " +

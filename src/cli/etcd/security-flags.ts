@@ -98,7 +98,7 @@ function ciphersOf(flags: GivenFlags, warn: Warn): string[] | undefined {
   if (kept.length === 0)
     throw flags.wrong(
       "cipher-suites",
-      `one of ${[...cipherSuites.keys()].join(", ")}; or --tls-min-version=TLS1.3 in its place`,
+      `one of ${[...cipherSuites.keys()].join(", ")}; or --tls-min-version=TLS1.3 instead`,
     );
   const dropped = given.filter((name) => !cipherSuites.has(name) && !/^TLS_(AES|CHACHA20)_/.test(name));
   if (dropped.length > 0)

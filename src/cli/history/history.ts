@@ -32,7 +32,7 @@ export const historyCommand: Command = {
     longFlag,
     {
       name: "since",
-      value: "MOMENT",
+      value: "POINT",
       summary: "only changes after a revision, a time, or how long ago, such as 10m",
     },
     limitFlag,

@@ -102,7 +102,7 @@ async function* withProgress(
   }
 }
 
-const reasons: Partial<Record<Action, string>> = { skip: " (a lease, or a time to live that is over)" };
+const reasons: Partial<Record<Action, string>> = { skip: " (a lease, or an expired TTL)" };
 
 function linesOf(
   { settings: { encoding } }: Call,

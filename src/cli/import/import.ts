@@ -85,7 +85,7 @@ export const importCommand: Command = {
     "program; stderr tells the number. Other fields are ignored. If a file can be read in two ways, the import stops and",
     "names the flag that decides.",
     "",
-    "A file of up to 16 MiB is checked whole first, so a malformed one stores nothing. A larger file, and JSON lines from",
+    "A file of up to 16 MiB is validated first, so a malformed one stores nothing. A larger file, and JSON lines from",
     "stdin, are stored as they are read.",
     "",
     "An import overwrites the values of keys that exist. It can be repeated: the result is the same. When it ends early,",

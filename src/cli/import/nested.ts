@@ -62,7 +62,8 @@ export const openJson: Opener<Bytes> = (json) => {
 function changeOf(names: readonly string[], { stored, isText }: Leaf): string | undefined {
   if (names.some((name) => name.includes("/")))
     return "has a / in a name, and will be exported one level deeper";
-  if (names.at(-1) === "" && stored.length === 0) return "looks like a folder, and will not be exported";
+  if (names.at(-1) === "" && stored.length === 0)
+    return "looks like a directory marker, and will not be exported";
   if (typeof stored !== "string")
     return fromUtf8Strict(stored) === undefined ? undefined : "is binary, and will be exported as text";
   if (isText !== isTypedLeaf(stored)) return undefined;

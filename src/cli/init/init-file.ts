@@ -22,7 +22,7 @@ export function configurationOf(answers: Answers): string {
   const listen = listenOf(answers);
   return [
     part(
-      'This server\'s place in the list below, from 0. With "hostname", the name of the machine decides.',
+      'This server\'s index in the list below, from 0. With "hostname", the name of the machine decides.',
       { me },
     ),
     part("The servers that form the cluster, in the same order on each of them.", {

@@ -48,7 +48,7 @@ export function meQuestion(servers: readonly Address[], hostName: string): Quest
     const places = placesOfHost(servers, name);
     return places.length === 1 ? places[0] : undefined;
   };
-  const choices = `its host, its place from 0 to ${servers.length - 1}, or "${byHostName}" to decide at each start`;
+  const choices = `its host, its index from 0 to ${servers.length - 1}, or "${byHostName}" to decide at each start`;
   return {
     flag: "me",
     text: `Which of them is this machine? (${choices})`,

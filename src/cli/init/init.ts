@@ -207,7 +207,7 @@ function nextSteps(path: string, { servers, rejoin, http, etcd }: Answers): stri
   const endpoints = `-e ${shellWord(servers.map(formatAddress).join(","))}`;
   const isLocal = [servers, http === "off" ? [] : http, etcd ?? []].flat().every(isLoopbackAddress);
   const who = isLocal ? "on this machine" : "who reaches the port";
-  const access = `Anybody ${who} can read and write, until you set up TLS and users.`;
+  const access = `Anybody ${who} can read and write, until you enable TLS and authentication.`;
   const flag = placeOf(servers[0]!) === `127.0.0.1:${defaultServerPort}` ? "" : ` ${endpoints}`;
   if (servers.length === 1 && !rejoin)
     return [

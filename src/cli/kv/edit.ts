@@ -29,7 +29,7 @@ export const editCommand: Command = {
   keyArguments: 1,
   flags: [{ name: "yes", summary: "store also an emptied value, or JSON that has become invalid" }],
   details: [
-    "Opens the value in $VISUAL, $EDITOR or vi, and stores what you save. The key keeps its lease and its time to live. A",
+    "Opens the value in $VISUAL, $EDITOR or vi, and stores what you save. The key keeps its lease and its TTL. A",
     "missing key is created. The line break that editors add at the end is left out, unless the value had one. A value that",
     "is not text needs --hex or --base64.",
     "",

@@ -23,7 +23,7 @@ export const expireKeyCommand: Command = {
   keyArguments: 1,
   flags: [],
   details: [
-    "Gives the key a new time to live, from 10ms to 10 years. Its value and its lease stay.",
+    "Gives the key a new TTL (time to live), from 10ms to 10 years. Its value and its lease stay.",
     ...statuses,
   ].join("\n"),
   examples: ["kvraft expire session/alice 30m"],
@@ -32,16 +32,17 @@ export const expireKeyCommand: Command = {
 
 export const persistCommand: Command = {
   name: "persist",
-  summary: "Remove the time to live of a key",
+  summary: "Remove the TTL of a key",
   usage: "<key>",
   argumentsMin: 1,
   argumentsMax: 1,
   takesBytes: true,
   keyArguments: 1,
   flags: [],
-  details: ["The value of the key stays. A key with a lease still ends with that lease.", ...statuses].join(
-    "\n",
-  ),
+  details: [
+    "The value of the key stays. A key with a lease still expires with that lease.",
+    ...statuses,
+  ].join("\n"),
   examples: ["kvraft persist session/alice"],
   run: (context, call) => setTtl(context, call, undefined),
 };

@@ -54,7 +54,7 @@ export async function checkDocument(
       `${shown.join(", ")}${count > shown.length ? ` and ${count - shown.length} more` : ""}: ${text}`,
     );
   if (expiring > 0)
-    tellWarning(context, `this format leaves out the lease or the time to live of ${keysText(expiring)}`);
+    tellWarning(context, `this format leaves out the lease or the TTL of ${keysText(expiring)}`);
   return count;
 }
 
@@ -118,7 +118,7 @@ function keysAsPrefixes(): ClashFinder {
     starts = starts.filter((start) => name.startsWith(start.name));
     const other = starts.find((start) => name[start.name.length] === "/");
     starts.push({ name, key: shown(key) });
-    return other && `its folder ${other.key} is a key, too, and --nested has no place for both`;
+    return other && `its prefix ${other.key} is a key, too, and --nested cannot represent both`;
   };
 }
 

@@ -28,7 +28,7 @@ export function parseTtl(text: string, command: Syntax): number {
   const ttlMs = durationWithUnit(text);
   if (ttlMs !== undefined && ttlMs >= ttlMsMin && ttlMs <= ttlMsMax) return ttlMs;
   const wanted = `a duration from ${formatDuration(ttlMsMin)} to 10 years with its unit (ms, s, m, h, d), like 10s`;
-  throw usageError(`The time to live is ${JSON.stringify(text)}, must be ${wanted}`, command);
+  throw usageError(`The TTL is ${JSON.stringify(text)}, must be ${wanted}`, command);
 }
 
 /**

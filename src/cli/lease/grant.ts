@@ -15,7 +15,7 @@ export const leaseGrantCommand: Command = {
     { name: "id", value: "ID", summary: "use these 16 hexadecimal digits as the id (default: random)" },
   ],
   details: [
-    "A lease ends when nobody has renewed it for the duration, which is from 10ms to 10 years. Then the servers delete",
+    "A lease expires when nobody has renewed it for the duration, which is from 10ms to 10 years. Then the servers delete",
     "all keys that were stored with put --lease ID, in one step. Time without a leader does not count.",
     "",
     "Exit status:",

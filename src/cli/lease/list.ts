@@ -16,7 +16,7 @@ export const leaseListCommand: Command = {
   argumentsMax: 0,
   flags: [],
   details:
-    "Prints one line for each lease: its id, its remaining and its whole time to live, and the number of its keys.",
+    "Prints one line for each lease: its id, its remaining and its full TTL, and the number of its keys.",
   examples: ["kvraft lease list", "kvraft lease list -o json"],
   run: (context, { settings }) =>
     withClient(context, settings, async (client) => {

@@ -16,7 +16,7 @@ export const leaseRenewCommand = commandOnLease(
   {
     name: "lease renew",
     foreignNames: ["lease keep-alive", "lease keepalive", "lease refresh"],
-    summary: "Give a lease its whole time to live again",
+    summary: "Give a lease its full TTL again",
     flags: [{ name: "keep-alive", summary: "renew again and again, until Ctrl-C or the end of the lease" }],
     details:
       "A lease that has ended cannot be renewed. With --keep-alive, the command outlasts failures of the servers.",

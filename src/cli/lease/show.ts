@@ -11,7 +11,7 @@ export const leaseShowCommand = commandOnLease(
     summary: "Print the remaining time and the keys of a lease",
     flags: [],
     details:
-      "The first line is that of kvraft lease list. Each further line is a key that ends with the lease.",
+      "The first line is that of kvraft lease list. Each further line is a key that is attached to the lease.",
   },
   async ({ stdout }, { settings }, { leases }, id) => {
     const lease = await leases.show(id);

@@ -11,7 +11,7 @@ export const lockCommand: Command = {
   runsProgram: true,
   flags: lockFlags,
   details: [
-    "Waits for the lock, runs the command without a shell, and releases the lock. Programs get the lock in the order in",
+    "Waits for the lock, runs the command without a shell, and releases the lock. Clients get the lock in the order in",
     "which they asked. --timeout does not limit the wait. The command gets these environment variables:",
     "",
     "  KVRAFT_FENCE  the fencing token: a number that is greater for each later holder",

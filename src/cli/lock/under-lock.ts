@@ -36,7 +36,7 @@ export const lockFlags: readonly Flag[] = [
 
 export const lockStatuses = [
   "Exit status: that of the command, or one of these with a line on stderr:",
-  "  1    another program still held the lock after --wait; the command did not run",
+  "  1    another client still held the lock after --wait; the command did not run",
   "  3    the servers did not answer; the command did not run",
   "  5    the lock was lost while the command ran",
   "  126  the command cannot be started",
@@ -157,7 +157,7 @@ async function release({ stderr }: Context, lock: Lock): Promise<void> {
     await lock.release();
   } catch (error) {
     stderr.write(
-      `${describeError(error)}; the lock ends by itself after ${formatDuration(lock.lease.ttlMs)}\n`,
+      `${describeError(error)}; the lock expires by itself after ${formatDuration(lock.lease.ttlMs)}\n`,
     );
   }
 }

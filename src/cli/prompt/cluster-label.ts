@@ -30,8 +30,8 @@ export function labelOf(nodes: readonly NodeStatus[]): ClusterLabel {
 
 /** A client stays with the cluster that it has met first, so that no command goes to other data unnoticed. */
 export const replacedProblem: string =
-  "the servers belong to another cluster than this prompt; if the database was restored or made anew, leave with exit, " +
-  "correct any clusterId in the configuration, and open the prompt again";
+  "the servers belong to another cluster than this REPL; if the database was restored or made anew, leave with exit, " +
+  "correct any clusterId in the configuration, and open the REPL again";
 
 export const replacedLabel: ClusterLabel = { text: "(another cluster)", warning: replacedProblem };
 

@@ -73,7 +73,7 @@ export class PromptHistory {
     if (this.#isBroken || this.#path === undefined) return undefined;
     try {
       if (this.#path.startsWith("~"))
-        throw new Error("the shell has not expanded ~; write the whole path into KVRAFT_HISTFILE");
+        throw new Error("the shell has not expanded ~; write the full path into KVRAFT_HISTFILE");
       return run(this.#path);
     } catch (error) {
       this.#isBroken = true;

@@ -53,7 +53,7 @@ const lineHelp = [
 const exitCommand: Command = {
   name: "exit",
   aliases: ["quit"],
-  summary: "Leave the prompt, like Ctrl-D",
+  summary: "Leave the REPL, like Ctrl-D",
   usage: "",
   argumentsMin: 0,
   argumentsMax: 0,
@@ -225,7 +225,7 @@ export class ReplSession {
 
   async #runWords(words: readonly string[], terminal: PromptTerminal | undefined): Promise<number | "leave"> {
     if (words[0] === "kvraft")
-      throw new KvraftError("USAGE", 'At the prompt, write the command without "kvraft"');
+      throw new KvraftError("USAGE", 'In the REPL, write the command without "kvraft"');
     const parsed = parseCommandLine(words, this.#known, promptFlags);
     if (parsed.kind === "help" && parsed.topic !== undefined) return this.#help(parsed.topic);
     if (parsed.kind !== "call") return this.#help(undefined);
@@ -236,7 +236,7 @@ export class ReplSession {
     if (command.isShellOnly)
       throw new KvraftError(
         "USAGE",
-        `Cannot run ${command.name} at the prompt; run kvraft ${command.name} in a shell`,
+        `Cannot run ${command.name} in the REPL; run kvraft ${command.name} in a shell`,
       );
     if (command === exitCommand) return "leave";
     if (command === helpCommand)
@@ -338,7 +338,7 @@ const noInput: Input = {
   isTerminal: false,
   hasContent: false,
   chunks: () => {
-    throw new KvraftError("USAGE", "Cannot read from stdin at the prompt; give the name of a file");
+    throw new KvraftError("USAGE", "Cannot read from stdin in the REPL; give the name of a file");
   },
 };
 

@@ -15,7 +15,7 @@ import { ReplSession } from "./repl-session.ts";
 export const replCommand: Command = {
   name: "repl",
   foreignNames: ["shell", "prompt", "cli", "console", "connect"],
-  summary: "Open a prompt for the commands on keys and on the cluster",
+  summary: "Open a REPL for the commands on keys and on the cluster",
   usage: "[CONFIG]",
   argumentsMin: 0,
   argumentsMax: 1,

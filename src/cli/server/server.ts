@@ -57,7 +57,7 @@ export const serverCommand: Command = {
       name: "force-new-cluster",
       summary: "after the loss of a majority: go on alone, with the data of this server",
     },
-    { name: "me", value: "N", summary: "this server's place in the list of servers, from 0" },
+    { name: "me", value: "N", summary: "this server's index in the list of servers, from 0" },
     {
       name: "log-level",
       value: "error|warn|info|debug",

@@ -12,7 +12,7 @@ import { withBackup } from "./with-backup.ts";
 
 export const snapshotConvertCommand: Command = {
   name: "snapshot convert",
-  summary: "Turn a backup into a snapshot of etcd, or a moment into a backup",
+  summary: "Turn a backup into a snapshot of etcd, or a point in time into a backup",
   usage: "(<file> | <directory> | s3://... | -) <new-file>",
   argumentsMin: 2,
   argumentsMax: 2,
@@ -27,15 +27,15 @@ export const snapshotConvertCommand: Command = {
     ...storageFlags,
   ],
   details: [
-    "With --to, the new file has that moment of a continuous backup. See kvraft snapshot restore --help.",
+    "With --to, the new file has that point in time of a continuous backup. See kvraft snapshot restore --help.",
     "The new file is never encrypted: --backup-key only opens the old ones.",
     "",
     "etcdutl snapshot restore takes etcd's format, for etcd 3.5 or later. It has the keys with their revisions, versions",
-    "and leases, and the users and roles. A key's time to live becomes a lease. Only passwords hashed by bcrypt survive.",
+    "and leases, and the users and roles. A key's TTL becomes a lease. Only passwords hashed by bcrypt survive.",
     "",
     "Exit status:",
     "  0  the snapshot is complete",
-    "  1  the backup is corrupt, or the moment lies behind a gap or a corrupt increment",
+    "  1  the backup is corrupt, or --to lies after a gap or a corrupt incremental backup",
     "  2  the new file already exists, or the conversion needs --force",
   ].join("\n"),
   examples: [

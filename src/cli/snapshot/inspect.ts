@@ -19,11 +19,11 @@ export const snapshotInspectCommand: Command = {
     "Reads the whole file, and compares the checksum of all keys and values. Changes nothing.",
     "Of a directory or a prefix in S3 it takes the newest backup, as kvraft snapshot restore does.",
     "With -, it reads a backup from stdin. An encrypted one needs --backup-key.",
-    "With --to it also checks the increments of a continuous backup up to that moment, and shows the state then.",
+    "With --to it also checks the incremental backups up to that point in time, and shows the state then.",
     "",
     "Exit status:",
-    "  0  the backup is whole",
-    "  1  the file is corrupt, or is not a backup; or the moment lies behind a gap or a corrupt increment",
+    "  0  the backup is intact",
+    "  1  the file is corrupt, or is not a backup; or --to lies after a gap or a corrupt incremental backup",
     "  2  the file does not exist, has the format of another version, or its key is missing",
   ].join("\n"),
   examples: [
@@ -39,34 +39,40 @@ export const snapshotInspectCommand: Command = {
     const point = pointOf(call, snapshotInspectCommand);
     return withBackup(context, { place: path, access, point }, async ({ checked, replayed }) => {
       context.stdout.write(
-        call.settings.format === "json" ? jsonLine({ ...checked, point: replayed }) : describe(checked),
+        call.settings.format === "json"
+          ? jsonLine({ ...checked, point: replayed })
+          : describe(checked, context.stdout.isTerminal),
       );
       return exitStatus.done;
     });
   },
 };
 
-function describe({
-  clusterId,
-  index,
-  term,
-  level,
-  revision,
-  keys,
-  bytes,
-  leases,
-  expiringKeys,
-  createdAt,
-  version,
-  checksum,
-}: CheckedBackup): string {
+function describe(
+  {
+    clusterId,
+    index,
+    term,
+    level,
+    revision,
+    keys,
+    bytes,
+    leases,
+    expiringKeys,
+    createdAt,
+    version,
+    checksum,
+  }: CheckedBackup,
+  isTerminal: boolean,
+): string {
   return [
     `cluster: ${clusterId}`,
     `state: revision ${revision}, entry ${index} of term ${term}, level ${level}`,
     `content: ${keysText(keys)}, ${bytes} bytes`,
     ...(leases === undefined ? [] : [`leases: ${leases}, keys with a time to live: ${expiringKeys}`]),
     version === "etcd" ? "made: by etcd" : `made: ${createdAt} by kvraft ${version}`,
-    `checksum: ${checksum}, whole`,
+    // Scripts match the piped text, so it stays as earlier releases print it.
+    `checksum: ${checksum}, ${isTerminal ? "valid" : "whole"}`,
     "",
   ].join("\n");
 }

@@ -141,7 +141,7 @@ export async function withBackupFile<T>(
   if (given.endsWith(incrementEnding))
     throw new KvraftError("INVALID_ARGUMENT", {
       action: `use "${given}"`,
-      problem: "it is an increment, which has only changes",
+      problem: "it is an incremental backup, which has only changes",
       advice: "add --to, to restore its chain",
     });
   const { place, name } = await locate(context, given, access);

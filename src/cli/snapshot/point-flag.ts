@@ -4,7 +4,7 @@ import { momentFlag } from "../history/moment.ts";
 
 export const pointFlag: Flag = {
   name: "to",
-  value: "MOMENT",
+  value: "POINT",
   summary: "latest, a revision, a time with its zone, or how long ago, such as 10m",
 };
 

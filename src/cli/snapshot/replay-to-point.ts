@@ -70,7 +70,7 @@ export async function replayToPoint(
         context.stderr.write(`its last file was saved by ${withoutControls(replay.host)}\n`);
       context.stderr.write(
         `chose ${describeMoment(moment)}, ${roundedAge(Math.max(0, nowMs - moment.timeMs))} ago, from ${increments} of ` +
-          `${chain.path.length} increments; ${keysText(expiredKeys)} expired since\n`,
+          `${chain.path.length} incremental backups; ${keysText(expiredKeys)} expired since\n`,
       );
       const to = await repeatablePoint(replay, point, choose, chain.name);
       return {

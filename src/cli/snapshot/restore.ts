@@ -38,9 +38,9 @@ export const snapshotRestoreCommand: Command = {
     "backup.endpoint and backup.region of the configuration apply. With -, it reads a backup from stdin. That one, one from",
     "S3 and an encrypted one need space in $TMPDIR or /tmp.",
     "",
-    "With --to it adds the changes that backup.continuous has saved, up to that moment. A time needs its zone. A duration",
-    "is another moment on each machine, so the command prints the --to for the other servers. Every lease gets its full",
-    "time to live. This needs space for three times the data in $TMPDIR or /tmp.",
+    "With --to it adds the changes that backup.continuous has saved, up to that point. A time needs its zone. A duration",
+    "is another point on each machine, so the command prints the --to for the other servers. Every lease gets its full",
+    "TTL. This needs space for three times the data in $TMPDIR or /tmp.",
     "",
     "Do not use this command for one server of a running cluster. Move its data directory aside instead, start it",
     "with --join, and run kvraft member replace.",
@@ -52,7 +52,7 @@ export const snapshotRestoreCommand: Command = {
     "",
     "Exit status:",
     "  0  the directory is ready",
-    "  1  the backup is corrupt, or the moment lies behind a gap or a corrupt increment",
+    "  1  the backup is corrupt, or --to lies after a gap or a corrupt incremental backup",
     "  2  the directory is not empty, or the configuration cannot be used; nothing was changed",
   ].join("\n"),
   examples: [
@@ -96,7 +96,7 @@ export const snapshotRestoreCommand: Command = {
         const { keys, checksum } = checked;
         if (target.kind === "prepared")
           context.stderr.write(
-            `replaced an earlier restore for place ${target.identity.place}, which no server had used\n`,
+            `replaced an earlier restore for server ${target.identity.place + 1}, which no server had used\n`,
           );
         if (replayed !== undefined && servers.length > 1 && replayed.to !== call.flags.get("to"))
           context.stderr.write(`restore the other servers with --to ${replayed.to}\n`);
@@ -109,8 +109,8 @@ export const snapshotRestoreCommand: Command = {
         context.stdout.write(
           call.settings.format === "json"
             ? jsonLine({ dataDir, me, servers: servers.length, keys, revision, checksum, point: replayed })
-            : `prepared ${JSON.stringify(dataDir)} with ${keysText(keys)} at revision ${revision}, for place ${me} of ` +
-                `${servers.length}; ${nextStep(servers.length)}\n`,
+            : `prepared ${JSON.stringify(dataDir)} with ${keysText(keys)} at revision ${revision}, ` +
+                `for server ${me + 1} of ${servers.length}; ${nextStep(servers.length)}\n`,
         );
         return exitStatus.done;
       } finally {

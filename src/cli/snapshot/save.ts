@@ -81,7 +81,7 @@ export const snapshotSaveCommand: Command = {
       throw usageError('snapshot save found "", wanted the name of a file', snapshotSaveCommand);
     if (path === "-" && (context.stdout.isTerminal || context.prompt !== undefined))
       throw usageError(
-        "Cannot write a backup to a terminal or a prompt; name a file, or use a pipe",
+        "Cannot write a backup to a terminal or the REPL; name a file, or use a pipe",
         snapshotSaveCommand,
       );
     warnOfCompressedName(context, path);

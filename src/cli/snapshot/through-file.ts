@@ -31,7 +31,7 @@ export function receiveThroughFile<T>(context: Context, use: (path: string) => P
   const refusal = (problem: string, advice: string, code: ErrorCode = "USAGE") =>
     new KvraftError(code, { action: "read a backup from stdin", problem, advice });
   if (context.stdin.isTerminal || context.prompt !== undefined)
-    throw refusal("it is a terminal or a prompt", "name a file, or use a pipe");
+    throw refusal("it is a terminal or the REPL", "name a file, or use a pipe");
   const receive = async (directory: string): Promise<T> => {
     const [path, line] = [`${directory}/stdin`, new ProgressLine(context.stderr)];
     let bytes = 0;

@@ -43,7 +43,7 @@ export function withBackup(
     if (point !== undefined)
       throw new KvraftError(
         "USAGE",
-        "--to needs the increments beside the backup; name a directory or a prefix, and not -",
+        "--to needs the incremental backups next to the full one; name a directory or a prefix, and not -",
       );
     return receiveThroughFile(context, (path) => withFullBackup(context, path, access, use, place));
   }

@@ -19,7 +19,7 @@ export const standbyDetachCommand: Command = {
     "After a drill, run it at the primary that you keep. That cluster then does not fence itself until the other site",
     "follows it again.",
     "",
-    "Leases of etcd that nobody renews here then expire after their time to live, so their locks go to others. While",
+    "Leases of etcd that nobody renews here then expire after their TTL, so their locks go to others. While",
     "etcd answers at standby.of and has leases of this cluster, the command is refused. Stop etcd first.",
     "",
     "Exit status:",

@@ -30,13 +30,13 @@ function plannedLines({ other, revision, lagMs, isPromoting }: PromotionPlan): s
 }
 
 function forcedLines({ role, other, revision, lagMs, obstacle }: PromotionPlan): string[] {
-  const age = lagMs === undefined ? "unknown" : `at most ${lagText(lagMs)}`;
+  const loss = lagMs === undefined ? "An unknown number" : `Up to ${lagText(lagMs)}`;
   const name = role === "fenced" ? "successor" : "source";
   return [
     `No planned promotion is possible: ${obstacle}`,
     role === "fenced"
       ? `The last revision here is ${revision}. Whatever the successor has written since is lost.`
-      : `The last revision here is ${revision}, and its age is ${age}. Later writes of the source are lost.`,
+      : `The last revision here is ${revision}. ${loss} of writes may be lost.`,
     `The ${name}${other === undefined ? "" : ` ${clusterTitle(other)}`} is not fenced. Make sure that it stays stopped.`,
     "Locks may have two holders. The revision will jump, and the history will be gone, so watches must start again.",
   ];

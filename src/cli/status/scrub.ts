@@ -19,7 +19,7 @@ export const scrubCommand: Command = {
     "waiting, not the check.",
     "",
     "Exit status:",
-    "  0  all servers are sound",
+    "  0  the files of all servers are intact",
     "  1  a server has found corruption",
     "  3  a server could not be checked",
   ].join("\n"),

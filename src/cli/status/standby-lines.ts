@@ -18,7 +18,7 @@ function roleLines({ role, other, lagMs, bridgeMs, isPromoting, trouble }: Stand
     ...(isPromoting ? ["is being promoted"] : []),
     ...(trouble === undefined ? [] : [trouble.kind === "unreachable" ? "source unreachable" : "halted"]),
     lagMs === undefined ? "lag unknown" : `lag ${lagText(lagMs)}`,
-    ...(bridgeMs === undefined ? [] : [`its history bridges a cut of ${roundedAge(bridgeMs)}`]),
+    ...(bridgeMs === undefined ? [] : [`can catch up after an outage of up to ${roundedAge(bridgeMs)}`]),
   ];
   return [`standby of ${clusterTitle(other)}: ${facts.join(", ")}`];
 }
@@ -28,7 +28,8 @@ function seenLine(
   bridgeMs: number | undefined,
 ): string {
   const silence = silentMs < silentMsMin ? "" : `, silent for ${roundedAge(silentMs)}`;
-  const bridge = bridgeMs === undefined ? "" : `; the history here bridges a cut of ${roundedAge(bridgeMs)}`;
+  const bridge =
+    bridgeMs === undefined ? "" : `; it can catch up after an outage of up to ${roundedAge(bridgeMs)}`;
   return `followed by ${clusterTitle({ address, clusterId })}: lag ${lagText(lagMs)}${silence}${bridge}`;
 }
 

@@ -1,6 +1,6 @@
 import { type Bytes, copyBytes, toUtf8 } from "../../lib/bytes.ts";
 
-/** A key or a value as a program passes it: text, which is stored as UTF-8, or bytes in any form. */
+/** A key or a value as an application passes it: text, which is stored as UTF-8, or bytes in any form. */
 export type GivenBytes = string | ArrayBufferLike | ArrayBufferView;
 
 /**

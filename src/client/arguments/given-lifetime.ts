@@ -6,7 +6,7 @@ import { shown } from "./given-options.ts";
 export type GivenLease = string | { readonly id: string };
 
 /**
- * Options of a put that make its key expire. By default, a put clears the key's previous time to live and lease;
+ * Options of a put that make its key expire. By default, a put clears the key's previous TTL and lease;
  * `ttlMs: "keep"` and `lease: "keep"` preserve them. A key with both is deleted as soon as either expires.
  */
 export interface GivenLifetime {

@@ -24,7 +24,7 @@ export interface MemberChange {
   readonly promote?: readonly MemberReference[];
   /** Members that leave the cluster. */
   readonly remove?: readonly MemberReference[];
-  /** Voters that leave the cluster, each with the learner that takes its place. */
+  /** Voters that leave the cluster, each with the learner that replaces it. */
   readonly replace?: readonly { readonly old: MemberReference; readonly new: MemberReference }[];
 }
 

@@ -25,7 +25,7 @@ export interface CollectionUpdate<Value> {
 
 /**
  * A read-only map of a collection, which follows the cluster as a `KeyCache` does. A key whose value is invalid keeps its
- * last valid value, or is missing. All readers get the same objects, so the program must not change them.
+ * last valid value, or is missing. All readers get the same objects, so the application must not change them.
  */
 export class CollectionCache<Value> implements ReadonlyMap<string, Value> {
   readonly #stored: KeyCache;

@@ -50,7 +50,7 @@ export class LeaseState {
     if (!signal.aborted && this.#leftMs() <= 0)
       this.end(
         "LeaseLost",
-        `the servers have confirmed no renewal in time; its time to live is ${this.ttlMs} ms` +
+        `the servers have confirmed no renewal in time; its TTL is ${this.ttlMs} ms` +
           (this.refusal === undefined ? "" : `. ${this.refusal}`),
       );
     return signal;

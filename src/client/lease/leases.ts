@@ -14,7 +14,7 @@ import { readRevision, transactionOf } from "../writes/compound-writes.ts";
 import { renew } from "./renewals.ts";
 
 export interface LeaseOptions extends CallOptions {
-  /** The lease ends when nobody has renewed it for this time, in ms: from 10 ms to 10 years. */
+  /** The lease expires when nobody has renewed it for this time, in ms: from 10 ms to 10 years. */
   readonly ttlMs: number;
 }
 
@@ -49,7 +49,7 @@ export class Leases {
     return lease;
   }
 
-  /** Renews a lease once. Returns its full time to live in ms, or undefined if the lease does not exist. */
+  /** Renews a lease once. Returns its full TTL in ms, or undefined if the lease does not exist. */
   async renew(lease: GivenLease, options: CallOptions = {}): Promise<number | undefined> {
     checkOptions("renew the lease", options, optionsOf.call);
     const [ttlMs] = (await renew(this.#core, [leaseIdOf(lease)], options)).ttlsMs;

@@ -70,7 +70,7 @@ export class OwnLeases {
       }
       await this.awaitBriefly(this.#leases.revoke(id));
       if (grants < slowGrantsMax) continue;
-      const why = `the servers need ${Math.ceil(tookMs)} ms to answer; choose a longer time to live`;
+      const why = `the servers need ${Math.ceil(tookMs)} ms to answer; choose a longer TTL`;
       throw new KVError("not-done", "Deadline", `Cannot keep a lease of ${ttlMs} ms alive: ${why}`);
     }
   }

@@ -231,7 +231,7 @@ export class Acquisition {
   #tooLate(): KVError {
     const text = `Cannot ${this.#name}${this.#waitMs === 0 ? "" : ` within ${this.#waitMs} ms`}`;
     return this.#isWaiting
-      ? new KVError("not-done", "Locked", `${text}: another program holds it`)
+      ? new KVError("not-done", "Locked", `${text}: another client holds it`)
       : new KVError("not-done", "Deadline", `${text}: its lease was lost before the servers answered`);
   }
 }

@@ -5,7 +5,7 @@ import type { KeyClient } from "../key-client.ts";
 import type { Lease } from "../lease/lease.ts";
 
 /**
- * A lock that this program has acquired. `await using` releases it.
+ * A lock that this client has acquired. `await using` releases it.
  *
  * A process can be suspended at any moment, and lose the lock before it can notice. To be safe, pass `{whileHeld: lock}`
  * with each write to kvraft, and the fencing token `fence` with each write to an external system.
@@ -38,21 +38,21 @@ export class Lock implements HeldLock {
 
   /**
    * Releases the lock, so that the next waiter gets it. Also succeeds if the lock was already lost or released. Rejects
-   * with a KVError when the servers do not answer; then the lock ends after its time to live.
+   * with a KVError when the servers do not answer; then the lock expires after its TTL.
    */
   release(options: CallOptions = {}): Promise<void> {
     return this.lease.revoke(options);
   }
 
   /**
-   * Releases the lock. Does not reject when the servers do not answer, because the lock then expires after its time to live.
+   * Releases the lock. Does not reject when the servers do not answer, because the lock then expires after its TTL.
    */
   [Symbol.asyncDispose](): Promise<void> {
     return this.lease[Symbol.asyncDispose]();
   }
 }
 
-/** The lock that the winner of an election holds. Other programs can observe its value. Call `release` to resign. */
+/** The lock that the winner of an election holds. Other clients can observe its value. Call `release` to resign. */
 export class Leadership extends Lock {
   readonly #client: KeyClient;
 

@@ -3,8 +3,8 @@ import { type Bytes, emptyBytes } from "../../lib/bytes.ts";
 import type { RowPage } from "./scanned-record.ts";
 
 /**
- * The result of `client.scan()` or `client.versions()`. A program reads it with `for await`. The client requests the next
- * page while the program uses the present one, so at most two pages are in memory. Leaving the loop early cancels the
+ * The result of `client.scan()` or `client.versions()`. Read it with `for await`. The client requests the next
+ * page while the application uses the present one, so at most two pages are in memory. Leaving the loop early cancels the
  * scan.
  *
  * All rows come from one revision, even when the leader changes meanwhile. A second loop reads the same revision again.

@@ -21,7 +21,7 @@ export function readable({ key, value, ...rest }: { readonly key: Bytes; readonl
   };
 }
 
-/** The record of a key that the program has named. */
+/** The record of a key that the application has named. */
 export interface FoundRecord extends KeyRecord {
   readonly key: Bytes;
   /** The key as text. Bytes that are not UTF-8 become U+FFFD. */
@@ -84,10 +84,10 @@ export class ScannedRecord {
   readonly count: number;
   /** The id of the key's lease, 16 hexadecimal digits. Absent when the key has no lease. */
   declare readonly lease?: string;
-  /** The time at which the key expires, in ms since 1970 on the clock of the cluster. Absent without a time to live. */
+  /** The time at which the key expires, in ms since 1970 on the clock of the cluster. Absent without a TTL. */
   declare readonly expires?: number;
   /**
-   * The key's remaining time to live when the server answered, in ms. Absent if the key has no time to live. Always absent
+   * The key's remaining TTL when the server answered, in ms. Absent if the key has no TTL. Always absent
    * in watch events.
    */
   declare readonly remainingMs?: number;
@@ -144,7 +144,7 @@ export class KeyVersion {
   readonly count: number;
   /** The id of the key's lease, 16 hexadecimal digits. Absent when the key has no lease. */
   declare readonly lease?: string;
-  /** The time at which the key expires, in ms since 1970 on the clock of the cluster. Absent without a time to live. */
+  /** The time at which the key expires, in ms since 1970 on the clock of the cluster. Absent without a TTL. */
   declare readonly expires?: number;
   /** With the option `authors`: when the change was made, in ms since 1970. Up to a second early. */
   declare readonly timeMs?: number;

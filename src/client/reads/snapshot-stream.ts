@@ -34,10 +34,10 @@ export interface SnapshotStreamOptions {
 }
 
 /**
- * The replicated state of one node at one moment. A program reads it with `for await`, once, in chunks. A chunk holds
+ * The replicated state of one node at one moment. An application reads it with `for await`, once, in chunks. A chunk holds
  * rows of the store in the order of their keys (leveldb/install/row-chunk.ts describes the bytes).
  *
- * The client requests the next chunk while the program uses the present one. So at most two chunks are in memory. When
+ * The client requests the next chunk while the application uses the present one. So at most two chunks are in memory. When
  * a chunk is lost on the way, the client requests it again from the same node. The loop ends normally only when all
  * chunks have arrived and their checksum is right.
  */
@@ -96,7 +96,7 @@ export class SnapshotStream implements AsyncIterable<Bytes> {
   }
 
   /**
-   * The number of rows in the whole snapshot; undefined until the last chunk has arrived. A program that decodes the
+   * The number of rows in the whole snapshot; undefined until the last chunk has arrived. An application that decodes the
    * chunks should compare this number with the rows that it found.
    */
   get rowCount(): number | undefined {

@@ -118,7 +118,7 @@ export class RegisteredKey {
 
   #confirm(isOwn: boolean): void {
     if (!isOwn)
-      return this.delay("Taken", "another program has written the key; give each process a key of its own");
+      return this.delay("Taken", "another client has written the key; give each process a key of its own");
     this.#confirmedMs = this.#nowMs();
     if (this.#delay === undefined || this.scope.isClosed) return;
     this.#delay = undefined;

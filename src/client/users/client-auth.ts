@@ -25,22 +25,26 @@ export class Auth {
 
   /** Makes the servers demand a login and check permissions. Rejects with `ErrUsers` when no user has the role `admin`. */
   enable(options: CallOptions = {}): Promise<void> {
-    return sendUserChange(this.#core, "turn users on", { type: "enable" }, options);
+    return sendUserChange(this.#core, "enable authentication", { type: "enable" }, options);
   }
 
   /** Disables authentication, which gives every client full access. The stored users and roles are kept. */
   disable(options: CallOptions = {}): Promise<void> {
-    return sendUserChange(this.#core, "turn users off", { type: "disable" }, options);
+    return sendUserChange(this.#core, "disable authentication", { type: "disable" }, options);
   }
 
   /** Returns whether authentication is enabled, and which user this client is logged in as. Works without a login. */
   async status(options: CallOptions = {}): Promise<AuthStatus> {
-    const { isEnabled, user, checksPeers } = await readUsers(this.#core, "ask whether users are on", options);
+    const { isEnabled, user, checksPeers } = await readUsers(
+      this.#core,
+      "ask whether authentication is enabled",
+      options,
+    );
     return { isEnabled, user, checksPeers };
   }
 
   /**
-   * Exchanges a user name and password for a token, for example to give to another program. Does not change this client's
+   * Exchanges a user name and password for a token, for example to give to another client. Does not change this client's
    * own login. Rejects with `ErrUnauthenticated` if the name or the password is wrong.
    */
   async login(user: string, password: string, options: CallOptions = {}): Promise<Token> {
@@ -59,7 +63,7 @@ export class Auth {
     throw new KVError(
       "refused",
       "ErrUnauthenticated",
-      "Cannot log in: the server gives no token; check that users are on",
+      "Cannot log in: the server gives no token; check that authentication is enabled",
     );
   }
 }

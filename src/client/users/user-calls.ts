@@ -70,7 +70,11 @@ export async function pickFromUsers<T>(
 export function checkComplete(list: UserList, name: string): UserList {
   if (list.isComplete) return list;
   if (list.user === undefined)
-    throw new KVError("refused", "ErrUnauthenticated", `Cannot ${name}: users are on; log in first`);
+    throw new KVError(
+      "refused",
+      "ErrUnauthenticated",
+      `Cannot ${name}: authentication is enabled; log in first`,
+    );
   throw new KVError(
     "refused",
     "ErrPermission",

@@ -36,7 +36,7 @@ export class CacheWaits {
       this.#asking.run();
       try {
         const late =
-          "the cache has not reached it in time, because it is cut off, or the revision does not exist yet";
+          "the cache has not reached it in time, because it is disconnected, or the revision does not exist yet";
         await abandonable(this.#context.scope, name, promise, rest, late);
       } finally {
         this.#waits.delete(wait);

@@ -39,7 +39,7 @@ const recordOverheadBytes = 256;
 
 /**
  * A read-only map of keys to their values as text, which follows the cluster. It always holds one whole revision, and
- * changes only while the program awaits something. A write shows a moment after it is acknowledged: see `waitFor`.
+ * changes only while the application awaits something. A write shows a moment after it is acknowledged: see `waitFor`.
  */
 export class KeyCache implements ReadonlyMap<string, string> {
   readonly #context: CallContext;
@@ -61,7 +61,7 @@ export class KeyCache implements ReadonlyMap<string, string> {
     this.#maxBytes = maxBytes;
   }
 
-  /** Programs call `client.cache`. */
+  /** Applications call `client.cache`. */
   static async open(client: RangeReader, context: CallContext, options: CacheOptions): Promise<KeyCache> {
     const { start, end } = rangeOf(options);
     checkOptions("cache the keys", options, optionsOf.cache);
@@ -119,7 +119,7 @@ export class KeyCache implements ReadonlyMap<string, string> {
     return this.getRecord(key)?.valueText;
   }
 
-  /** Returns the value as bytes, with its metadata. The program must not change them. */
+  /** Returns the value as bytes, with its metadata. The application must not change them. */
   getRecord(key: GivenBytes): ScannedRecord | undefined {
     return this.#records.get(nameOf(key));
   }

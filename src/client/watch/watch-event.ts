@@ -7,7 +7,7 @@ import type { ByteReader } from "../../lib/codec.ts";
 import { inspect, readable, ScannedRecord, withOrigin } from "../reads/scanned-record.ts";
 import { keptValue } from "../writes/kept-value.ts";
 
-/** A change of a key. Several watches of one client may get the same object, so a program must not change its bytes. */
+/** A change of a key. Several watches of one client may get the same object, so an application must not change its bytes. */
 export class WatchEvent {
   /** `put`, `delete`, or `expired` when the servers deleted the key because it had expired. */
   readonly type: EventKind;
@@ -56,7 +56,7 @@ export class WatchEvent {
 
 /**
  * All changes that one revision made to the watched keys. Updates arrive in the order of their revisions. Several watches
- * of one client may get the same object, so a program must not change it.
+ * of one client may get the same object, so an application must not change it.
  */
 export interface WatchUpdate {
   readonly revision: number;

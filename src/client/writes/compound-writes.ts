@@ -49,17 +49,12 @@ export class CompoundWrites {
 
   async expire(key: GivenBytes, ttlMs: number, options: WriteOptions): Promise<boolean> {
     const lifetime = { lease: "keep", expiry: { ttlMs: checkTtl(ttlMs) } };
-    return this.#ifExists(
-      "set the time to live",
-      keyOf(key),
-      (kept) => putOf(kept, undefined, lifetime),
-      options,
-    );
+    return this.#ifExists("set the TTL", keyOf(key), (kept) => putOf(kept, undefined, lifetime), options);
   }
 
   async persist(key: GivenBytes, options: WriteOptions): Promise<boolean> {
     return this.#ifExists(
-      "remove the time to live",
+      "remove the TTL",
       keyOf(key),
       (kept) => putOf(kept, undefined, { lease: "keep" }),
       options,

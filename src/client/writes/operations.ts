@@ -54,20 +54,20 @@ export const operations = {
   put,
 
   /**
-   * Writes the present value of a key again, so that the key gets a new revision. As with `put`, the key loses its time to
-   * live and its lease unless `lifetime` gives them. A missing key fails the whole transaction with `ErrNoKey`.
+   * Writes the present value of a key again, so that the key gets a new revision. As with `put`, the key loses its TTL
+   * and its lease unless `lifetime` gives them. A missing key fails the whole transaction with `ErrNoKey`.
    */
   touch(key: GivenBytes, lifetime: GivenLifetime = {}): Operation<undefined> {
     checkOptions("touch", lifetime, optionsOf.touchOperation);
     return new Operation(putOf(keyOf(key), undefined, lifetimeOf(lifetime)), nothing);
   },
 
-  /** Sets a key's time to live in ms, keeping its value and lease. A missing key fails the transaction with `ErrNoKey`. */
+  /** Sets a key's TTL in ms, keeping its value and lease. A missing key fails the transaction with `ErrNoKey`. */
   expire(key: GivenBytes, ttlMs: number): Operation<undefined> {
     return operations.touch(key, { lease: "keep", ttlMs: checkTtl(ttlMs) });
   },
 
-  /** Removes a key's time to live, keeping its value and lease. A missing key fails the transaction with `ErrNoKey`. */
+  /** Removes a key's TTL, keeping its value and lease. A missing key fails the transaction with `ErrNoKey`. */
   persist(key: GivenBytes): Operation<undefined> {
     return operations.touch(key, { lease: "keep" });
   },

@@ -154,7 +154,7 @@ export class ReadThenWrite {
     } catch (error) {
       const isLate = error instanceof KVError && error.outcome === "not-done" && error.code === "Deadline";
       if (!isLate || conflicts === 0) throw withKey(error, key);
-      const why = `other programs have changed the key after ${conflicts} reads, until the time was up`;
+      const why = `other clients have changed the key after ${conflicts} reads, until the time was up`;
       throw withKey(unchanged("not-done", "Deadline", name, why), key);
     } finally {
       this.#turns.end(key);

@@ -47,7 +47,7 @@ export function etcdContentOf(
   return {
     problem: `it holds data of etcd (${found}), and kvraft has another format; nothing was changed`,
     advice:
-      "To bring the data over, stop the programs that write, and while etcd runs:\n" +
+      "To bring the data over, stop the applications that write, and while etcd runs:\n" +
       "  etcdctl snapshot save etcd.db\n" +
       "Then give each server a new, empty dataDir, and run with its configuration:\n" +
       "  kvraft snapshot restore etcd.db kvraft.yml",

@@ -32,7 +32,7 @@ const advice: ReadonlyMap<string, string> = new Map([
   ["SignatureDoesNotMatch", credentialsAdvice],
   ["ExpiredToken", credentialsAdvice],
   ["InvalidToken", credentialsAdvice],
-  ["InvalidObjectState", "it lies in cold storage: bring it back with the tools of the store"],
+  ["InvalidObjectState", "it lies in cold storage: bring it back with the tools of the storage service"],
   ["NoSuchBucket", "make the bucket first"],
   ["RequestTimeTooSkewed", "check the clock of this machine"],
 ]);

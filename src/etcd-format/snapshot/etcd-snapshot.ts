@@ -290,7 +290,7 @@ export class EtcdSnapshot {
   #readLeases(): void {
     for (const [, place] of this.#bolt.entries("lease")) {
       const { ID, TTL, RemainingTTL } = this.#decode("StoredLease", place);
-      if (ID === 0n || TTL < 1n) throw new DecodeError("a lease has no id, or no time to live");
+      if (ID === 0n || TTL < 1n) throw new DecodeError("a lease has no id, or no TTL");
       this.#need(this.#leases.size < leasesMax, `it has more than ${leasesMax} leases`);
       const ttlMs = ttlMsOf(TTL);
       if (ttlMs < TTL * 1000n) this.warning ??= shortenedTtlWarning(leaseOf(ID));

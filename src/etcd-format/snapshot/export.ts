@@ -104,7 +104,7 @@ class Export {
     if (locksOut)
       this.#lose(
         "administrators",
-        "users are on, and no administrator has a password that etcd can check",
+        "authentication is enabled, and no administrator has a password that etcd can check",
         'run "kvraft auth disable" first, and set the passwords in etcd',
       );
     const counts = yield* this.#writeKeys();
@@ -174,7 +174,7 @@ class Export {
     const revision = this.#writeDeletions(overdue > 0);
     this.#bolt.endBucket("key");
     if (withBoth > 0)
-      this.#warnings.push(`keys with both a lease and a time to live keep only the lease: ${withBoth}`);
+      this.#warnings.push(`keys with both a lease and a TTL keep only the lease: ${withBoth}`);
     return { keys, bytes, revision };
   }
 

@@ -127,7 +127,7 @@ export class ChangeFeed {
       throw new KvraftError("COMPACTED", `the history was compacted beyond revision ${after}`);
     const found = yield* view.stampOf(after);
     if (after > view.revision || (wanted !== undefined && wanted !== found))
-      throw new KvraftError("COMPACTED", `the cluster was set back to before revision ${after}`);
+      throw new KvraftError("COMPACTED", `the cluster was reverted to before revision ${after}`);
     this.position = { revision: after, stamp: found };
     yield* view.keysAfter(after, (revision, stamp) => {
       this.position = { revision, stamp };

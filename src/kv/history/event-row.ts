@@ -92,6 +92,7 @@ export function writeRowHead(writer: ByteWriter, { timeMs, wallMs, bytesBefore }
 /** Decodes the header of a row, which is a stored batch of events (changes of keys). Throws DecodeError. */
 export function readRowHead(reader: ByteReader): RowHead {
   const found = reader.u8();
-  if (found !== format) throw new DecodeError(`a row of events has format ${found}, ${format} is known`);
+  if (found !== format)
+    throw new DecodeError(`a row of events has format ${found}, but this kvraft reads ${format}`);
   return { timeMs: reader.u53(), wallMs: reader.u53(), bytesBefore: reader.u53() };
 }

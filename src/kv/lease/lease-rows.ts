@@ -68,7 +68,7 @@ export function decodeLeaseTimes(value: Bytes): LeaseTimes {
 export function decodeTtl(reader: ByteReader): number {
   const ttlMs = reader.varint();
   if (ttlMs >= ttlMsMin && ttlMs <= ttlMsMax) return ttlMs;
-  throw new DecodeError(`a time to live is ${ttlMs} ms, wanted ${ttlMsMin} ms to 10 years`);
+  throw new DecodeError(`a TTL is ${ttlMs} ms, wanted ${ttlMsMin} ms to 10 years`);
 }
 
 function rowKey(prefix: number, id: string, key: Bytes): Bytes {

@@ -73,7 +73,7 @@ export interface MemberLoad extends LoadTables<LoadRow[]> {
   readonly slow: (SlowFacts & { readonly prefix: string; readonly otherPrefix?: string })[];
 }
 
-/** A member, and whether its load is in the figures. */
+/** A member, and whether its load is in the totals. */
 export interface CountedMember {
   readonly name?: string | undefined;
   readonly address: string;

@@ -62,8 +62,8 @@ export class RequestGuard {
     }
     if (head.method === "GET" || head.method === "HEAD" || this.allowsWrites) return login;
     if (visitor?.isUnsure) throw usersUnknown();
-    const problem = "users are off, and other machines can reach this HTTP port";
-    const advice = 'turn users on with "kvraft auth enable", or set http.allowWrites to true';
+    const problem = "authentication is disabled, and other machines can reach this HTTP port";
+    const advice = 'enable authentication with "kvraft auth enable", or set http.allowWrites to true';
     throw new HttpError(403, "WritesOff", `Cannot write: ${problem}; ${advice}`);
   }
 

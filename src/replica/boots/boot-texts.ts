@@ -21,7 +21,7 @@ export function refusalText(nodeId: NodeId, boot: Boot, problem: BootProblem): s
           `entry ${problem.remembered}`;
   return (
     `The data directory of node ${nodeId}, ${bootName(boot)}, ${what}: it is a copy of the node's directory, or was ` +
-    "set back " +
+    "reverted " +
     "to an earlier state, and has lost what the node promised"
   );
 }

@@ -146,7 +146,7 @@ export class MemberBoots {
     if (raft.leader !== undefined) return "";
     const refused = this.#heardIds.filter((id) => this.#isRefused(id)).map(nameOf);
     if (refused.length === 0) return "";
-    return `Members are refused, because their data directories were set back: ${refused.join(", ")}. ${this.#forceAdvice}`;
+    return `Members are refused, because their data directories were reverted: ${refused.join(", ")}. ${this.#forceAdvice}`;
   }
 
   // ---- connections ----

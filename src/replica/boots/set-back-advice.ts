@@ -31,7 +31,7 @@ export function forceAdvice(members: readonly HeardMember[]): string {
     (a, b) => Number(a.isRefused) - Number(b.isRefused) || b.term - a.term || b.index - a.index,
   );
   return (
-    "If a majority was set back, stop all servers, and start the furthest member once with --force-new-cluster. Of " +
+    "If a majority was reverted, stop all servers, and start the most up-to-date member once with --force-new-cluster. Of " +
     `those that this server has heard of, that is ${furthest!.name}. Then move the others' data directories aside, ` +
     "and add them as new members"
   );

@@ -212,7 +212,7 @@ export class DataDirectory {
       if (isInOrder) this.memory.writeEnd();
     } catch (error) {
       this.#report(
-        `Could not store how far the log goes: ${messageOf(error)}. The next start may not notice a log that was set back`,
+        `Could not store how far the log goes: ${messageOf(error)}. The next start may not notice a log that was reverted`,
       );
     }
     this.#log?.close();
@@ -464,7 +464,7 @@ function checkIdentity(config: ServerConfig, identity: DirectoryIdentity): void 
   if (identity.state !== "joined" && identity.origin?.founders === undefined && identity.place !== me)
     throw new KvraftError("IDENTITY", {
       action: `use "${dataDir}"`,
-      problem: `it belongs to the server in place ${identity.place} of the list`,
+      problem: `it belongs to the server at index ${identity.place} of the list`,
       advice: advice.otherPlace(me, identity.place),
     });
 }

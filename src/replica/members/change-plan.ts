@@ -59,7 +59,7 @@ function namedTwice(members: Members, { promote, remove, replace }: ChangeMember
   const name = nameOf(members, { nodeId: twice, address: "" });
   if (coming.includes(twice) && going.includes(twice))
     return `Cannot change the members: ${name} is named both as one that comes and as one that goes; ask for one thing`;
-  return `Cannot change the members: ${name} is named in two places; name each node once`;
+  return `Cannot change the members: ${name} is named twice; name each node once`;
 }
 
 function problemOf(members: Members, { promote, remove, replace }: ChangeMembers): string | undefined {

@@ -101,7 +101,7 @@ export function writeMembers(writer: ByteWriter, members: Members): void {
 export function readMembers(reader: ByteReader): Members {
   const found = reader.u8();
   if (found !== version)
-    throw new DecodeError(`the member list has format version ${found}, ${version} is known`);
+    throw new DecodeError(`the member list has format version ${found}, but this kvraft reads ${version}`);
   const list: Member[] = [];
   for (let count = reader.varint(); count > 0; count--) {
     const record = readMemberRecord(reader);

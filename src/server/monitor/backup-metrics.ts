@@ -32,7 +32,7 @@ export function writeBackupMetrics(out: Exposition, status: BackupStatus | undef
   seconds("backup_gap_age_seconds", "The time since the last gap, if there was one.", status?.gapAgeMs);
   seconds(
     "backup_fork_age_seconds",
-    "The time since a copy of the cluster has shown in the store, while the backups of both are there.",
+    "The time since a copy of the cluster appeared in the backup storage, while the backups of both are there.",
     status?.forkAgeMs,
   );
   flag("backup_rotation_failed", "1 while this server cannot remove old backups.", status?.rotationProblem);

@@ -38,7 +38,7 @@ function writeRaft(out: Exposition, { replica, cluster, requestMeter: requests }
   );
   out.gauge("proposals_pending", "Log entries that are not applied yet.", last.index - applied.index);
   out.histogram("commit_duration_seconds", "From a leader's log write to its commit.", meter.commit);
-  out.histogram("apply_duration_seconds", "Applying the entries of one turn.", meter.apply);
+  out.histogram("apply_duration_seconds", "Applying the entries of one event loop iteration.", meter.apply);
   const { ageMs } = freshness;
   const age = ageMs === "unknown" ? undefined : ageMs / 1000;
   out.gauge("data_age_seconds", "How far the data of this node may be out of date.", age);
@@ -184,7 +184,7 @@ function writeLoop(out: Exposition, { replica, stalls }: Node): void {
   const { meter } = replica.driver;
   const seconds = (ms: typeof stalls.stalledMs) =>
     stallParts.map((part) => [{ part }, ms[part] / 1000] as const);
-  out.counter("event_loop_turns_total", "Turns of the event loop that ran Raft.", meter.turns);
+  out.counter("event_loop_turns_total", "Iterations of the event loop that ran Raft.", meter.turns);
   out.histogram("event_loop_delay_seconds", "By how much each tick was late.", meter.loopDelay);
   out.gauge("stall_seconds", "The length of the present stall, or 0.", seconds(stalls.stalledMs));
   out.counter("stalls_total", "Stalls of a second or more.", by("part", stalls.counts));

@@ -15,12 +15,12 @@ export function writeStandbyMetrics(out: Exposition, status: StandbyStatus | und
   );
   out.gauge(
     "standby_lag_seconds",
-    "This standby has every write that its source acknowledged longer ago than this.",
+    "This standby is at most this far behind its source.",
     lagMs && lagMs / 1000,
   );
   out.gauge(
     "standby_bridge_seconds",
-    "About how long the link may be cut before the source has compacted what this standby needs.",
+    "About how long an outage may last before the source has compacted what this standby needs.",
     bridgeMs && bridgeMs / 1000,
   );
   out.gauge(

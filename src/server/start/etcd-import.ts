@@ -25,7 +25,7 @@ import { rehearseStart } from "./rehearsal.ts";
 import { startProgress } from "./start-progress.ts";
 
 const saveFirst =
-  "Start etcd on it, stop the programs that write, and run:\n  etcdctl snapshot save etcd.db\n" +
+  "Start etcd on it, stop the applications that write, and run:\n  etcdctl snapshot save etcd.db\n" +
   "Then stop etcd, move the directory away on each machine, and run there, with the flags of that member:\n" +
   "  etcdutl snapshot restore etcd.db --data-dir DIR --name NAME --initial-cluster LIST --initial-advertise-peer-urls URL " +
   "--initial-cluster-token NEW_TOKEN";

@@ -130,7 +130,7 @@ export function disagreementWith(
   if (request.servers !== own)
     return `The server lists differ: ${here} has ${own}, ${there} has ${request.servers}; ${sameList}`;
   if (request.place === identity.place || request.place >= servers.length)
-    return `Two servers claim place ${identity.place} of the list; give each ${worded(advice.ownPlace, dialect)}`;
+    return `Two servers claim index ${identity.place} of the list; give each ${worded(advice.ownPlace, dialect)}`;
   const backup = originChecksum(identity);
   if (request.backup !== backup)
     return (

@@ -258,7 +258,7 @@ export class Formation {
       if (!reply.accepted || reply.place === place) return reply;
       const server = formatServer(this.#options.servers[place]!);
       const own = worded(advice.ownPlace, this.#options.dialect);
-      const text = `${server} says that its place is ${reply.place}; give each server ${own}`;
+      const text = `${server} says that its index is ${reply.place}; give each server ${own}`;
       return { ...reply, accepted: false, text };
     } catch (error) {
       if (!(error instanceof DecodeError)) throw error;
@@ -477,7 +477,7 @@ export class Formation {
       advice: joined(
         "Bring this server back ",
         advice.comeBack,
-        `, ${way}. If another cluster is to take the place of that one, stop all its servers, and move the ` +
+        `, ${way}. If another cluster is to replace that one, stop all its servers, and move the ` +
           "directories of all of them aside",
       ),
     });

@@ -185,7 +185,7 @@ export class Successions {
       (member) => member.nodeId !== nodeId && this.#isHeard(member.nodeId),
     );
     if (living !== undefined)
-      return busy(`the member ${nameOf(living)} answers, so this server cannot take its place`);
+      return busy(`the member ${nameOf(living)} answers, so this server cannot replace it`);
     const count = rejoinsOf(members.inForce, place, clock.wallMs()).length;
     if (count < perDay) return place;
     return final(
@@ -198,7 +198,7 @@ export class Successions {
     const { members, machine } = this.#context.replica;
     if (machine.featureLevel < approvalLevel)
       return (
-        `the cluster has level ${machine.featureLevel}, and permits need level ${approvalLevel}; stop this ` +
+        `the cluster has level ${machine.featureLevel}, and approvals need level ${approvalLevel}; stop this ` +
         "server, move its data directory away, and start it again"
       );
     const holder = members.inForce.list.find(({ mayLeave }) => mayLeave);

@@ -221,7 +221,7 @@ export class VoterChanges {
     else if (after.every((id) => clusterSpace.peers.all.get(id)?.report?.role === "waiting"))
       caller.refused(
         "ErrMembers",
-        "Cannot change the members: only corrupt voters would stay; keep a sound one until they are repaired",
+        "Cannot change the members: only corrupt voters would stay; keep an intact one until they are repaired",
         { reason: "no-quorum" },
       );
     else if (!this.#hasEnough(change, keepsUp)) {

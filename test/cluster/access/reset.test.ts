@@ -26,7 +26,7 @@ test("a mark on one follower switches users off on all nodes, once, and only whi
   expect(() => writeResetMark(env, "elsewhere")).toThrow("there is no such directory");
   writeResetMark(env, "data");
   const mark = follower.disk.read(path)!;
-  expect(await restart(mark, "Users are off after a reset")).toBe("ErrNoKey");
+  expect(await restart(mark, "Authentication is disabled after a reset")).toBe("ErrNoKey");
   const chosenKey = usersCommand({ type: "add-signing-key", secret: new Uint8Array(32) });
   expect(await stage.status(stage.stranger().propose(chosenKey))).toBe("ErrPermission");
 

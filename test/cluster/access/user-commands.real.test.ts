@@ -8,12 +8,13 @@ const ok = { status: 0, out: "OK\n", err: "" };
 const asRoot = { KVRAFT_USER: root.user, KVRAFT_PASSWORD: root.password };
 
 /** Returns a function that runs a command line. `input` is the content of stdin, or the lines typed at a terminal. */
-function shellOf({ as }: ClientStage, environment: Environment = asRoot) {
+function shellOf({ as }: ClientStage, environment: Environment = asRoot, isTerminal = false) {
   return (line: string, input: string | string[] = "") => {
     const shell = new Shell();
     const openClient: Context["openClient"] = async (_, __, ___, options) => as(options);
     Object.assign(shell, { environment, openClient });
     shell.files.set("alice.txt", toUtf8(`${alice.password}\r\n`));
+    shell.stdout.isTerminal = isTerminal;
     shell.stdin.isTerminal = Array.isArray(input);
     if (Array.isArray(input)) shell.answers.push(...input);
     else shell.input = [toUtf8(input)];
@@ -67,6 +68,9 @@ test(
     expect(await run("user password bob", ["two", "two"])).toMatchObject({ status: 0 });
     expect((await shellOf(stage, {})("auth status --user bob", ["two"])).out).toBe(
       "users are on; logged in as bob\n",
+    );
+    expect((await shellOf(stage, asRoot, true)("auth status")).out).toBe(
+      "authentication is enabled; logged in as root\n",
     );
     for (const line of ["user grant bob shop", "user revoke alice shop", "user password bob --no-password"])
       expect(await run(line)).toEqual(ok);

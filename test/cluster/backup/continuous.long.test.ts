@@ -98,7 +98,7 @@ test("a missing, corrupt or foreign increment ends a restore with the last momen
     ["checksum fails", () => writeFileSync(path, whole.subarray(0, -1))],
     ["checksum fails", () => writeFileSync(path, "")],
     ["that of another incremental backup", () => writeFileSync(path, readFileSync(other.paths[2]))],
-    ["increment 3 of .* is missing", () => rmSync(path)],
+    ["incremental backup 3 of .* is missing", () => rmSync(path)],
     ["another chain", () => [rmSync(paths[3]), renameSync(other.paths[2], disguised)]],
   ];
   for (const [why, harm] of cases) {

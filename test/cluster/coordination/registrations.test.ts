@@ -50,7 +50,7 @@ test(
     await sleep(2 * ttlMs);
     expect([await client.get("a"), first.delays]).toEqual([
       "newer",
-      [expect.stringContaining("another program"), undefined],
+      [expect.stringContaining("another client"), undefined],
     ]);
     expect([(await errorOf(second.update(""))).code, (await errorOf(third.update(""))).code]).toEqual([
       "Released",
@@ -140,7 +140,7 @@ test(
     await sleep(11_000);
     expect(me.delays).toEqual([
       expect.stringContaining("Cannot reach"),
-      expect.stringMatching(/This is cluster.*restart this program/),
+      expect.stringMatching(/This is cluster.*restart this application/),
     ]);
   }),
 );

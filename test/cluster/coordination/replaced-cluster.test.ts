@@ -6,7 +6,7 @@ import { errorOf, onStage } from "./stage.ts";
 // Goal: what outlasts an outage ends with a remedy when a cluster with a new id answers, as after a restore.
 
 test.each([
-  ["ends a cache if the silent addresses are only defaults", true, /restart this program/],
+  ["ends a cache if the silent addresses are only defaults", true, /restart this application/],
   ["ends no cache while an address that the user gave is silent", false, /^running$/],
 ])("a new cluster %s", (_, guessesServers, expected) =>
   onStage(async ({ world, sleep }) => {
@@ -38,6 +38,6 @@ test(
     world.machines[0].crash();
     for (const machine of [...world.machines]) machine.disk = new CrashDisk();
     world.start();
-    expect(await Promise.race([cache.ended.then(String), sleep(8000)])).toMatch(/restart this program/);
+    expect(await Promise.race([cache.ended.then(String), sleep(8000)])).toMatch(/restart this application/);
   }, 3),
 );

@@ -108,7 +108,7 @@ test("two servers with the same place form no cluster", async () => {
   world.machines[2]!.start({ me: 1, servers: [first!, second!, third!] });
   await world.run(2500);
   expect(world.machines.map(stateOf)).toEqual(["alone", "alone", "alone"]);
-  expect(world.machines[0]!.lines.join("\n")).toContain("sim:7003 says that its place is 1");
+  expect(world.machines[0]!.lines.join("\n")).toContain("sim:7003 says that its index is 1");
   await world.stop();
 });
 
@@ -202,7 +202,7 @@ test("a directory of another place is refused and not changed, and a directory w
   const machine = world.machines[1]!;
   const before = machine.disk.snapshot();
   expect(() => machine.start({ me: 0 })).toThrow(
-    'it belongs to the server in place 1 of the list; "me" is 0',
+    'it belongs to the server at index 1 of the list; "me" is 0',
   );
   expect(machine.disk.snapshot()).toEqual(before);
   machine.start({ servers: world.addresses.slice(0, 2) });

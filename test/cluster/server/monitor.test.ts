@@ -190,7 +190,7 @@ test("a stalled loop shows in metrics, checks, log and status, ends the leadersh
   await world.run(20);
   leader.isDiskHung = false;
   spyOn(leader.clock!, "monotonicMs").mockImplementation(() => world.clock.monotonicMs() + 2000);
-  const text = /The event loop stood still for 20\d\d ms/;
+  const text = /The event loop was blocked for 20\d\d ms/;
   expect(failing(leader)["loop"]).toMatch(text);
   await world.run(20);
   expect(metric(leader, "is_leader")).toBe(0);

@@ -41,7 +41,7 @@ test("a log that was set back to an earlier state is refused at each start, and 
   renameSync(older!, log!);
   for (let attempt = 0; attempt < 2; attempt++)
     await expect(startKVServer(cluster.configOf(1))).rejects.toThrow(
-      /was set back to an earlier state.*Nothing was changed/,
+      /was reverted to an earlier state.*Nothing was changed/,
     );
   rmSync(log!, { recursive: true });
   renameSync(kept!, log!);

@@ -86,7 +86,7 @@ test("the lag is shown, a moment becomes a file, and a broken chain changes noth
 
   const third = `${to}/${incrementsIn(to)[2]}`;
   expect(statSync(third).mode & 0o777).toBe(0o600);
-  expect(await snapshot("inspect", third)).toMatchObject(says(2, "it is an increment"));
+  expect(await snapshot("inspect", third)).toMatchObject(says(2, "it is an incremental backup"));
   const restore = [
     "restore",
     to,

@@ -166,7 +166,7 @@ test("a prepared directory starts only at its own place, with its own list, and 
   expect(await refused()).toContain("was prepared from a backup for the servers");
   cluster.configure(0);
   writeFileSync(server!.configPath, readFileSync(server!.configPath, "utf8").replace('"me": 0', '"me": 1'));
-  expect(await refused()).toContain('it belongs to the server in place 0 of the list; "me" is 1');
+  expect(await refused()).toContain('it belongs to the server at index 0 of the list; "me" is 1');
   cluster.configure(0);
   expect(await refused(["--join", cluster.address(1)])).toMatch(
     /Cannot join a cluster: the data directory ".*" was prepared from a backup/,
@@ -322,5 +322,5 @@ test("lease renew --keep-alive outlasts an outage, and ends at a restored cluste
   await until("it retries", () => readFileSync(log, "utf8").includes("trying again"));
   cluster.restart(0);
   expect(await keeper.exited).toBe(3);
-  expect(readFileSync(log, "utf8")).toContain("restart this program");
+  expect(readFileSync(log, "utf8")).toContain("restart this application");
 });

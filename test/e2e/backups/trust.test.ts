@@ -165,7 +165,7 @@ test("backups by hand are encrypted with a key, pass through pipes, and tell wha
     says(1, 'decrypt "-".*changed or cut short'),
   );
   expect(inShell(`${restore} --to latest < ${file}`, env)).toMatchObject(
-    says(2, "--to needs the increments"),
+    says(2, "--to needs the incremental backups"),
   );
   expect(readdirSync(TMPDIR)).toEqual([]);
 

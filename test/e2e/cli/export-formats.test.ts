@@ -72,7 +72,7 @@ test("no keys are an empty object, and a time to live that is left out gives a w
   await client.put("ttl", "1", { ttlMs: 3_600_000 });
   expect(await run("export --prefix ttl --format env")).toMatchObject({
     stdout: "ttl='1'\n",
-    stderr: expect.stringContaining("time to live of 1 key"),
+    stderr: expect.stringContaining("TTL of 1 key"),
   });
 });
 

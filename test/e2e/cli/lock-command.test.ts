@@ -77,7 +77,7 @@ test("--wait and Ctrl-C end the wait, leave the queue, and run nothing", async (
     expect(await start("lock", "taken", "--wait", wait, "--", "echo").ended).toEqual({
       code: 1,
       stdout: "",
-      stderr: expect.stringContaining("another program holds it"),
+      stderr: expect.stringContaining("another client holds it"),
     });
   const waiter = start("lock", "taken", "--ttl", "1h", "--", "echo");
   await queued("taken", 2);

@@ -166,10 +166,10 @@ describe.skipIf(chromiumPath === null)("the web console", () => {
     await client.put("many/100", "Müller");
     await client.put("many0", "stays");
     await page.goto(`${url}#keys`);
-    await see(/All keys.*greetingon/, "[aria-label=Folder]");
+    await see(/All keys.*greetingon/, "[aria-label='Selected prefix']");
     expect(await page.getByRole("button", { name: "Delete" }).count()).toBe(0);
     await click("many/");
-    await see(/many\/131 keys.*100Müller/, "[aria-label=Folder]");
+    await see(/many\/131 keys.*100Müller/, "[aria-label='Selected prefix']");
     await expectAccessible();
     await click("Next");
     await see(/^150/, ".folder tbody");
@@ -183,7 +183,7 @@ describe.skipIf(chromiumPath === null)("the web console", () => {
     await click("Delete all keys that start with many/");
     await see("132 keys", "dialog");
     await save();
-    await see("0 keys", "[aria-label=Folder]");
+    await see("0 keys", "[aria-label='Selected prefix']");
     expect(await client.count({ prefix: "many" })).toBe(1);
   });
 
@@ -335,7 +335,7 @@ describe.skipIf(chromiumPath === null)("the web console", () => {
     await send();
     await see("has been deleted", "dialog");
     await send();
-    await see("no time to live to keep", "dialog");
+    await see("no TTL to keep", "dialog");
     await save({ ttl: "1h" });
     expect((await client.getRecord("edited"))!.expires).toBeDefined();
   });

@@ -101,11 +101,11 @@ test.skipIf(chromiumPath === null)("the console shows all of that", async () => 
   await tree.getByText("plain").waitFor();
   expect(await tree.locator("li").allTextContents()).toEqual(["session:", "settings/", "user/", "plain"]);
   await tree.getByText("session:").click();
-  await region("Folder").getByText("100,000 keys").waitFor();
+  await region("Selected prefix").getByText("100,000 keys").waitFor();
   await tree.getByText("Show more").click();
   await tree.getByText("00199", { exact: true }).waitFor();
   await tree.getByText("settings/").click();
-  await region("Folder").getByText("Secret (JSON)").waitFor();
+  await region("Selected prefix").getByText("Secret (JSON)").waitFor();
   await tree.getByText("secret").click();
   await page.getByText("Show secret").first().waitFor();
   expect(await page.content()).not.toContain("c2Vj");

@@ -122,7 +122,7 @@ test("a server refuses to start when its log lacks entries that its store holds"
   expect(segment.batches.length).toBeGreaterThan(1);
   const refusal = await saidAtStart(async () => expect(await cluster.servers[0]!.ended()).toBe(2));
   expect(refusal).toMatch(
-    /Cannot use the Raft log: ".*\/log" was set back .* or has lost its end.* replace this node: /,
+    /Cannot use the Raft log: ".*\/log" was reverted .* or has lost its end.* replace this node: /,
   );
   expect(refusal).not.toContain("Cut a torn write");
 });

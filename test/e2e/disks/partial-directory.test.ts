@@ -14,7 +14,7 @@ afterAll(cleanUp);
 
 const timings = { heartbeat: "20ms", electionMin: "150ms", electionMax: "300ms" };
 const keys = Array.from({ length: 20 }, (_, at) => `key ${at}`);
-const setBackText = /was set back to an earlier state, or has lost its end.*Nothing was changed/;
+const setBackText = /was reverted to an earlier state, or has lost its end.*Nothing was changed/;
 
 /** Writes values that only nodes 0 and 1 acknowledge. Returns a copy of the directory of node 1 from before these writes. */
 async function acknowledgedWithout2(cluster: Cluster, isMidway: boolean): Promise<string> {

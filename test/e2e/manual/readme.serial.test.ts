@@ -17,11 +17,25 @@ afterAll(cleanUp);
 const pages = ["README*.md", "docs/**/*.md"].flatMap((place) => [...new Glob(place).scanSync(root)].sort());
 const textOf = (page: string) => readFileSync(join(root, page), "utf8");
 
-/** These steps run first on a page that has the comment `<!-- on a cluster -->`. */
-const clusterStart: readonly Step[] = [
-  ...[1, 2, 3].map((number) => `kvraft server config/server${number}.yml 2> server${number}.txt &`),
-  "kvraft health --wait 30s > health.txt || cat health.txt",
-].map((command) => ({ command, expected: [], line: 0 }));
+/** These commands run first on a page that has the comment. */
+const starts = {
+  "<!-- on a server -->": [
+    "KVRAFT_SERVERS='[127.0.0.1:5001]' KVRAFT_HISTORY_AGE=7d kvraft server 2> server.txt &",
+  ],
+  "<!-- on a cluster -->": [1, 2, 3].map(
+    (number) => `kvraft server config/server${number}.yml 2> server${number}.txt &`,
+  ),
+};
+
+const startOf = (text: string): Step[] =>
+  Object.entries(starts)
+    .filter(([comment]) => text.includes(comment))
+    .flatMap(([, commands]) => [...commands, "kvraft health --wait 30s > health.txt || cat health.txt"])
+    .map((command) => ({ command, expected: [], line: 0 }));
+
+test("the guide starts one server as this test does", () => {
+  expect(textOf("docs/getting-started.md")).toContain(starts["<!-- on a server -->"][0]);
+});
 
 test(
   "the README works from its top",
@@ -38,7 +52,7 @@ test.each(pages.filter((page) => !page.startsWith("README") && consoleBlocks(tex
       () => hasOwnNetwork || ports.every(isPortFree),
     );
     const text = textOf(page);
-    await runBlocks([text.includes("<!-- on a cluster -->") ? clusterStart : [], ...consoleBlocks(text)]);
+    await runBlocks([startOf(text), ...consoleBlocks(text)]);
   },
   110_000,
 );

@@ -126,7 +126,7 @@ function flagsOfEtcd(): string[] {
   const sections = {
     translated: ["Translated", "settings"],
     "without effect": ["Without effect", "why"],
-    refused: ["Refused", "the way out"],
+    refused: ["Refused", "remedy"],
   };
   return [
     "What [`kvraft etcd`](../etcd.md) does with each flag of etcd 3.5 to 3.7. [Settings](settings.md) explains the settings.",

@@ -64,7 +64,7 @@ async function awaitAdmitted(cluster: Cluster): Promise<void> {
     await until(`node ${index} admits node 2`, () => cluster.logOf(index).includes("admitted start 2"));
 }
 
-const saysWhatToDo = /it is a copy of the node's directory, or was set back.*must not vote.*--join/s;
+const saysWhatToDo = /it is a copy of the node's directory, or was reverted.*must not vote.*--join/s;
 
 test("a directory that is set back to an older copy is condemned, and no write is lost", async () => {
   await using cluster = await Cluster.start({ timings, logLevel });

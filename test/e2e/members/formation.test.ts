@@ -91,7 +91,7 @@ test("the formation of a cluster continues after a crash", async () => {
 
 describe("an empty directory that meets an initialised peer never votes and says how to be replaced", () => {
   for (const place of [0, 1, 2])
-    test(`the server in place ${place}`, async () => {
+    test(`the server at index ${place}`, async () => {
       await using cluster = await Cluster.start();
       await cluster.client().put("kept", "safe");
       const clusterIds = new Set((await cluster.status()).map((node) => node.clusterId));

@@ -175,7 +175,7 @@ test("a member command that is mistyped or in the wrong order changes nothing, a
   await expectRefused(["member", "replace", `${address}=${one.address}`], "is a learner");
   await expectRefused(
     ["member", "replace", `${one.address}=${address}`, `${two.address}=${address}`],
-    "two places",
+    "is named twice",
   );
   // Half an id with a letter in it could be a name.
   const half = one.nodeId.slice(0, 8);

@@ -127,7 +127,7 @@ test("clients with unfinished large frames are cut off when their frames take to
   expect(await cluster.client().get("large")).toHaveLength(4 * mebibyte);
   await until("the others are, too, since they stand still", () => cut() === 40);
   // The server writes this line shortly after it closes the connection.
-  await until("the reason", () => /a frame stands still after \d+ bytes/.test(cluster.logOf(leader)));
+  await until("the reason", () => /a frame has stalled after \d+ bytes/.test(cluster.logOf(leader)));
   process.stdout.write(
     `unfinished frames: ${before} MiB before, ${most} at the most, ${await live()} in the end\n`,
   );

@@ -38,7 +38,7 @@ test("a suspended server shows in the metrics of its peer, and afterwards in its
     .split("\n")
     .map((line) => JSON.parse(line));
   expect(entries.filter(({ level }) => level !== "warn")).toEqual([]);
-  expect(entries.some(({ message }) => /^The event loop stood still for \d+ ms/.test(message))).toBe(true);
+  expect(entries.some(({ message }) => /^The event loop was blocked for \d+ ms/.test(message))).toBe(true);
 });
 
 test("an error in a file that asks for JSON logs is JSON", async () => {

@@ -105,7 +105,7 @@ describe.each(["3.4", "3.7"])("etcdctl %s", (version) => {
     await using first = ctl.start("lock X");
     await printed(first, "X/");
     expect((await cluster.cli(["lock", "X", "--wait", "0", "--", "true"])).stderr).toContain(
-      "another program holds it",
+      "another client holds it",
     );
     await using second = background(
       [binary, "-e", cluster.endpoints, "lock", "X", "--", "sh", "-c", "echo held; cat"],

@@ -204,7 +204,7 @@ test("--force tells no age if the standby has restarted with a clock that is beh
   setVariables(standby, { KVRAFT_TEST_CLOCK: behind });
   startAll(standby);
   expect(await standby.cli(["standby", "promote", "--yes", "--force"], patient)).toMatchObject(
-    prints(0, "its age is unknown"),
+    prints(0, "An unknown number of writes may be lost"),
   );
 });
 

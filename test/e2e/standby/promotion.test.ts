@@ -223,7 +223,7 @@ test("--force tells what is lost, and an old primary that comes back raises the 
   await atStandby.get("last");
   await killAll(source);
   expect(await promote(standby)).toMatchObject(says(4, "--force"));
-  const told = `last revision here is ${revision}, and its age is at most \\d[^]*two holders[^]*promoted`;
+  const told = `last revision here is ${revision}\\. Up to \\d.* of writes may be lost[^]*two holders[^]*promoted`;
   expect(await promote(standby, "--force")).toMatchObject(prints(0, told));
   expect(await atStandby.get("last")).toBe("1");
   expect(await atStandby.put("new", "1")).toBeGreaterThan(revision + 2 ** 31);

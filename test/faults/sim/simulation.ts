@@ -862,7 +862,7 @@ export class Simulation implements Observer {
       (code === "CORRUPTION" || code === "FORMAT" || code === "IDENTITY")
     ) {
       machine.isBroken = true;
-      if (failure.message.includes("set back")) this.#condemned++;
+      if (failure.message.includes("reverted")) this.#condemned++;
       return;
     }
     // A server that is too old is not let in. A member must never become too old.
@@ -923,7 +923,7 @@ export class Simulation implements Observer {
     const ended: Ended = (copy, failure) => {
       const isOriginalHeard = hasOnlyCopies && !incidents.hasCutOneLink && this.#survivors === undefined;
       // The copy was quarantined. This is right when its original is away. Until then, the members let the copy wait.
-      if (failure?.code === "IDENTITY" && failure.message.includes("set back") && !isOriginalHeard) return;
+      if (failure?.code === "IDENTITY" && failure.message.includes("reverted") && !isOriginalHeard) return;
       this.#loop.fail(`${copy.name} has ended by itself: ${failure?.code} ${failure?.message}`);
     };
     const copy = new SimMachine(this, of.place, this.#prng.fork(), ended, `x${this.#copies.size + 1}`);

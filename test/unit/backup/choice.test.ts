@@ -54,7 +54,7 @@ test("a time between two chains is a gap, unless the cluster was idle", async ()
 
 test.each([
   ["2 clusters", "00000000000000ee"],
-  ["set back", undefined],
+  ["reverted", undefined],
 ])(
   "a point that could mean two histories is refused, with a command for each (%s)",
   async (why, incarnation) => {

@@ -109,6 +109,14 @@ test("doctor prints a summary of a whole directory, and does not change it", asy
   expect(stateOf(directory)).toEqual(before);
 });
 
+test("at a terminal, doctor counts servers from 1, and calls the directory intact", async () => {
+  const world = new World();
+  world.stdout.isTerminal = true;
+  expect((await world.run("doctor", copyOf("terminal"))).out).toMatch(
+    /formed, server 1 of 1\n.* is intact\n$/s,
+  );
+});
+
 test("doctor describes the identity of a joined server, and of a directory that was restored from a backup", async () => {
   const directory = copyOf("identities");
   const lineOf = async (changed: DirectoryIdentity) => {
@@ -145,7 +153,7 @@ test("doctor prints every problem to stdout, with status 1", async () => {
   expect([status, err]).toEqual([1, ""]);
   const advice = pieces.replaceNode.kvraft;
   expect(out).toContain(
-    `wrong: "${directory}/identity"; found: its checksum fails; wanted: a whole identity; ${advice}\n`,
+    `wrong: "${directory}/identity"; found: its checksum fails; wanted: an intact identity; ${advice}\n`,
   );
   expect(out).toMatch(
     new RegExp(

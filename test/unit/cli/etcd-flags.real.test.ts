@@ -135,7 +135,9 @@ test("a directory with data ignores the flags for the first start, and can never
 
 test("members that need no authentication cannot rejoin", () => {
   const yaml = translateFlags(new GivenFlags(argumentsOf(peerTls)), false, () => {});
-  expect(() => parseServerConfig(`${yaml}rejoin: true`, "flags")).toThrow("any machine could take the place");
+  expect(() => parseServerConfig(`${yaml}rejoin: true`, "flags")).toThrow(
+    "any machine could replace a member",
+  );
 });
 
 test("a reload changes neither how peers are verified, nor the quota to less than two segments", () => {

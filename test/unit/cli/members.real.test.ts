@@ -290,8 +290,8 @@ describe("member replace", () => {
     };
     const [two, three, four, five] = [2, 3, 4, 5].map((number) => `127.0.0.1:500${number}`);
     for (const [pairs, why] of [
-      [[`${two}=${four}`, `${three}=${four}`], "is named in two places"],
-      [[`${two}=${four}`, `${two}=${five}`], "is named in two places"],
+      [[`${two}=${four}`, `${three}=${four}`], "is named twice"],
+      [[`${two}=${four}`, `${two}=${five}`], "is named twice"],
       [[`${two}=${four}`, `${four}=${five}`], "is named both as one that comes and as one that goes"],
       [[`${two}=${four}`, `${three}=127.0.0.1:5001`], "is a voter already"],
     ] as const) {

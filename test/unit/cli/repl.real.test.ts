@@ -91,7 +91,7 @@ describe("commands from a pipe", () => {
         "Unknown flag -e; write -- before a key or value that starts with -\nUsage: get <key>... | --prefix P",
       ],
       ['put a "b', 'Cannot read the line: the quote " is not closed'],
-      ["kvraft get a", 'At the prompt, write the command without "kvraft"'],
+      ["kvraft get a", 'In the REPL, write the command without "kvraft"'],
       ["gte a", 'Unknown command "gte"; did you mean "get"?'],
       ["keys", 'Unknown command "keys"; did you mean "list"?'],
       ["frobnicate", 'Unknown command "frobnicate"; help lists the commands'],
@@ -177,7 +177,7 @@ describe("commands from a pipe", () => {
 
   test("store values as they are written, and read no file for them", async () => {
     expect((await pipe(new World(), "put a @b\nput c -\nget a c")).out).toBe("a\t@b\nc\t-\n");
-    expect((await pipe(new World(), "import -")).err).toContain("Cannot read from stdin at the prompt");
+    expect((await pipe(new World(), "import -")).err).toContain("Cannot read from stdin in the REPL");
   });
 });
 

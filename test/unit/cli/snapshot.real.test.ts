@@ -89,6 +89,9 @@ describe("snapshot save", () => {
       err: "",
     });
     expect(world.client.snapshots).toEqual([{ fresh: true }]);
+    const terminal = new World();
+    terminal.stdout.isTerminal = true;
+    expect((await terminal.run("snapshot", "inspect", path)).out).toMatch(/checksum: \w{64}, valid\n$/);
     const { status, out } = await world.run("snapshot", "inspect", path);
     expect({ status, out: out.replace(/made: .*/, "made: ...").replace(/: \w{64}/, ": ...") }).toEqual({
       status: 0,
@@ -195,7 +198,7 @@ describe("snapshot inspect and restore", () => {
     const made = await world.run("snapshot", "restore", path, "n.yml");
     expect(made).toMatchObject({ status: 0, err: clusterOfOne });
     expect(made.out).toMatch(
-      /^prepared ".*data" with 2 keys at revision 4294967396, for place 0 of 1; start the server\n$/,
+      /^prepared ".*data" with 2 keys at revision 4294967396, for server 1 of 1; start the server\n$/,
     );
     expect(await world.run("snapshot", "restore", path, "n.yml", "--data-dir", directory)).toMatchObject({
       status: 2,

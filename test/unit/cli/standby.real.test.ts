@@ -14,7 +14,7 @@ test("the leader's lag counts, and a halt is told once", () => {
   const fields = (lagMs) => ({ standby: { ...following, lagMs, trouble }, problems: [trouble.text] });
   const nodes = [nodeOf("b:2", "follower", fields(90_000)), nodeOf("b:1", "leader", fields(120))];
   expect(notesOf(nodes)).toEqual([
-    "standby of kvraft://a:1 (cluster c1): halted, lag 0.2s, its history bridges a cut of 10m",
+    "standby of kvraft://a:1 (cluster c1): halted, lag 0.2s, can catch up after an outage of up to 10m",
     "The standby has ?[2Jhalted",
     expect.stringMatching(/^StandbyHalted: Remove the cause\. .* move their data directories aside/),
   ]);
@@ -36,8 +36,8 @@ test("a source shows each standby once, with the least lag that a member knows",
     nodeOf("b:4", "follower", {}),
   ];
   expect(notesOf(nodes)).toEqual([
-    "followed by kvraft://x:1 (cluster x): lag 0.3s; the history here bridges a cut of 10m",
-    "followed by kvraft://y:1 (cluster y): lag 30s, silent for 30s; the history here bridges a cut of 10m",
+    "followed by kvraft://x:1 (cluster x): lag 0.3s; it can catch up after an outage of up to 10m",
+    "followed by kvraft://y:1 (cluster y): lag 30s, silent for 30s; it can catch up after an outage of up to 10m",
   ]);
 });
 

@@ -152,7 +152,7 @@ test("update changes nothing when its function throws, and gives up when its tim
       .update("a", always, { timeoutMs })
       .catch((error: unknown) => error)) as KVError;
     expect([late.outcome, late.code]).toEqual(["not-done", "Deadline"]);
-    expect(late.message).toContain("other programs have changed the key after 2 reads");
+    expect(late.message).toContain("other clients have changed the key after 2 reads");
     expect(await client.get("a")).toBe("other");
   }));
 

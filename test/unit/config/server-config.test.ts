@@ -182,7 +182,7 @@ limits: {keyBytes: 1, valueBytes: 1MiB, clientOutputBytes: 1052673, segmentBytes
       expect(warnings.length).toBe(count % 2 === 0 ? 1 : 0);
       if (count === 4)
         expect(warnings[0]).toBe(
-          "n.yml:2: servers: found 4; wanted an odd number: 4 servers survive the failure of 1, no more than 3 do",
+          "n.yml:2: servers: found 4; wanted an odd number: 4 servers tolerate no more failures than 3; use 5",
         );
     }
   });

@@ -139,7 +139,7 @@ test("impossible numbers of a session are refused", () => {
 test("a newer version or type is refused, and the message names its number", () => {
   const bytes = encode(put);
   bytes[0] = 4;
-  expect(() => decodeCommand(bytes)).toThrow("version 4, 3 is known");
+  expect(() => decodeCommand(bytes)).toThrow("version 4, but this kvraft reads 3");
   bytes.set([3, 77]);
   expect(() => decodeCommand(bytes)).toThrow("unknown type 77");
 });

@@ -126,7 +126,7 @@ test("a corrupt stored state is reported as a corrupt directory, with advice", (
     "Cannot read the state: a record ends early",
   );
   expect(broken(metaKey, new Uint8Array([5, 1, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0]))).toThrow("follow the end");
-  expect(broken(metaKey, new Uint8Array([1]))).toThrow("version 1, 5 is known");
+  expect(broken(metaKey, new Uint8Array([1]))).toThrow("version 1, but this kvraft reads 5");
   expect(broken(sessionKey("s"), new Uint8Array([1]))).toThrow("Cannot read the state");
   expect(broken(new Uint8Array([0x73, 0xff]), new Uint8Array([1]))).toThrow("no UTF-8");
 });

@@ -245,7 +245,7 @@ test("a log that has lost a durable batch is refused at each start, and is not c
   const before = disk.list(directory);
   for (let attempt = 0; attempt < 3; attempt++)
     expect(() => openLog(disk, { ...smallOptions, batchMin: batchMin + 2 })).toThrow(
-      /was set back to an earlier state, or has lost its end: wanted batch \d+, which was written and synced/,
+      /was reverted to an earlier state, or has lost its end: wanted batch \d+, which was written and synced/,
     );
   expect(disk.list(directory)).toEqual(before);
 });

@@ -200,7 +200,7 @@ test("the members have the bytes of their grammar", () => {
     `0401${"1d"}${"01081122334455667788"}${"020e"}${toHex(toUtf8("127.0.0.1:5001"))}${"040100"}00`,
   );
   expect(decodeMembers(encodeMembers(members))).toEqual(members);
-  expect(() => decodeMembers(new Uint8Array([1, 0]))).toThrow("version 1, 4 is known");
+  expect(() => decodeMembers(new Uint8Array([1, 0]))).toThrow("version 1, but this kvraft reads 4");
 });
 
 test("messages before the formation of a cluster can be read back, and other bytes throw a DecodeError", () => {

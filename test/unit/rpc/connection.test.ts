@@ -143,7 +143,7 @@ test("a close without progress is cut off after closeGraceMs", () => {
   clock.run(49);
   expect(nearOwner.closings).toEqual([]);
   clock.run(2);
-  expect(nearOwner.closings).toEqual([{ cause: "lost", text: "it stood still for 50 ms while closing" }]);
+  expect(nearOwner.closings).toEqual([{ cause: "lost", text: "it stalled for 50 ms while closing" }]);
   expect(farOwner.closings.map((closing) => closing.cause)).toEqual(["lost"]);
 });
 

@@ -174,5 +174,5 @@ test("a frame without progress is cut off, and a slow frame is not", () => {
   connection.link.data(bytes.subarray(1_501, 2_500));
   connection.checkProgress(1_000);
   clock.run(1);
-  expect(closings).toEqual(["a frame stands still after 2500 bytes"]);
+  expect(closings).toEqual(["a frame has stalled after 2500 bytes"]);
 });

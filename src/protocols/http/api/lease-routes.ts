@@ -32,7 +32,7 @@ export const leaseRoutes: readonly Route[] = [
     required: { ttl: leaseTtl },
     responses: { 201: "Lease" },
     answer: async ({ client, host, metered, given: { ttl: ttlMs } }) => {
-      if (typeof ttlMs !== "number") throw badRequest("a lease needs a time to live, such as ?ttl=30s");
+      if (typeof ttlMs !== "number") throw badRequest("a lease needs a TTL, such as ?ttl=30s");
       host.services.counter?.askedForLease(metered);
       return jsonResponse({ id: await client.leases.grant({ ttlMs }), ttlMs }, 201);
     },
@@ -67,7 +67,7 @@ export const leaseRoutes: readonly Route[] = [
     path: "/v1/leases/{id}/renew",
     name: "renewLease",
     isCoordination: true,
-    summary: "Start the time to live of a lease again",
+    summary: "Start the TTL of a lease again",
     responses: { 200: "Lease" },
     answer: async ({ client, given: { id } }) =>
       jsonResponse({ id, ttlMs: (await client.leases.renew(id!)) ?? noLease() }),

@@ -82,7 +82,7 @@ export class LockRequest {
       }
       if (!stop.aborted) continue;
       const text =
-        "Cannot take the lock: another program holds it; try again, or give a longer wait such as wait=30s";
+        "Cannot take the lock: another client holds it; try again, or give a longer wait such as wait=30s";
       throw new HttpError(409, "Locked", text, "not-done");
     }
   }
@@ -101,7 +101,7 @@ export class LockRequest {
     const why =
       at < 0
         ? "its lease has ended, or its key was deleted; use a lease that outlasts the wait, or renew it meanwhile"
-        : "a newer request with the same lease has taken its place; give each contender a lease of its own";
+        : "a newer request with the same lease has replaced it; give each contender a lease of its own";
     throw new HttpError(409, "LockLost", `The request cannot get the lock: ${why}`, "not-done");
   }
 

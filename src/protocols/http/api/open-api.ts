@@ -27,7 +27,7 @@ const recordHeaders = {
   "Kvraft-Modified": "The revision of the last change of the key.",
   "Kvraft-Count": "How often the key was written since it was created.",
   "Kvraft-Lease": "The id of the lease, if the key has one.",
-  "Kvraft-Expires": "When the key expires, if it has a time to live.",
+  "Kvraft-Expires": "When the key expires, if it has a TTL.",
   "Kvraft-Age-Ms":
     "For a stale read: by how many milliseconds the data may be out of date, if that is known.",
 };

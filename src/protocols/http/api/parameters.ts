@@ -59,7 +59,7 @@ const duration = "[0-9]{1,12}(\\.[0-9]+)?(ms|s|m|h|d)";
 
 /** The parameter `ttl` where `keep` has no meaning. */
 export const leaseTtl = {
-  description: "The time to live, such as 10s.",
+  description: "The TTL, such as 10s.",
   schema: { type: "string", pattern: `^${duration}$`, examples: ["10s"] },
 };
 
@@ -81,7 +81,9 @@ export const parameters = {
   start: bytes("Only this key and higher keys."),
   end: bytes("Only keys below this key."),
   after: bytes("Only keys above this key."),
-  separator: bytes("Keys that have these bytes after the prefix are listed as folders."),
+  separator: bytes(
+    "Keys that have these bytes after the prefix are grouped into prefixes, in the field `folders`.",
+  ),
   separators: bytes(
     "Like separator, but each byte is one. A key is divided at the first of them that it contains.",
   ),
@@ -118,8 +120,7 @@ export const parameters = {
     parse: (text) => (text === "hex" ? text : undefined),
   },
   ttl: {
-    description:
-      "The time to live, such as 10s. A put with keep does not change the time to live of the key.",
+    description: "The TTL, such as 10s. A put with keep does not change the TTL of the key.",
     schema: { type: "string", pattern: `^(keep|${duration})$`, examples: ["10s"] },
     wanted: "a duration with a unit, from 10ms to 10 years, such as 30s",
     parse: (text): number | "keep" | undefined => {
@@ -137,7 +138,7 @@ export const parameters = {
     },
   },
   lease: {
-    description: "The id of the lease with which the key ends. With keep, the key keeps its lease.",
+    description: "The id of the lease with which the key expires. With keep, the key keeps its lease.",
     schema: { type: "string", pattern: "^(keep|[0-9a-f]{16})$" },
     wanted: "keep, or the 16 hexadecimal digits of a lease",
     parse: (text) => (text === "keep" || isLeaseId(text) ? text : undefined),

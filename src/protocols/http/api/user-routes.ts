@@ -18,7 +18,7 @@ export const userRoutes: readonly Route[] = [
     path: "/v1/auth",
     name: "whoAmI",
     summary:
-      "Show whether users are on, whose credentials the request has, and whether this port takes writes",
+      "Show whether authentication is enabled, whose credentials the request has, and whether this port takes writes",
     responses: { 200: "Auth" },
     isPublic: true,
     counts: "nothing",
@@ -44,7 +44,7 @@ export const userRoutes: readonly Route[] = [
       const { token, lifeMs, isUnsure } = await call.guard.logIn(passwordOf(user, password), call.exchange);
       if (isUnsure) throw usersUnknown();
       if (token === "")
-        throw unauthenticated("There is no such user. Users are off, so requests need no token");
+        throw unauthenticated("There is no such user. Authentication is disabled, so requests need no token");
       return jsonResponse({ token, lifeMs });
     },
   },

@@ -176,7 +176,7 @@ test.each([
     a.start();
     for (let at = 0; at < writes; at++) await a.client({ timeoutMs: 20_000 }).put("other", `${at}`);
     world.net.healAll();
-    expect(await halts()).toEqual({ kind: "diverged", text: expect.stringContaining("was set back") });
+    expect(await halts()).toEqual({ kind: "diverged", text: expect.stringContaining("was reverted") });
     const reader = b.client();
     expect((await reader.get("lost").catch(expected)).code).toBe("ErrStandby");
     expect((await reader.getStale("lost")).value).toBeDefined();
@@ -203,7 +203,7 @@ test("a source that was set back within the second of its last write halts the s
     a.start();
     for (let at = 0; at < 20; at++) await a.client({ timeoutMs: 20_000 }).put("k", `${at}`);
     world.net.healAll();
-    expect(await halts()).toEqual({ kind: "diverged", text: expect.stringContaining("was set back") });
+    expect(await halts()).toEqual({ kind: "diverged", text: expect.stringContaining("was reverted") });
   }));
 
 /** No build has that level yet, so the source only claims it. */
