@@ -215,7 +215,13 @@ export class Life {
           each.write(`servers: ${each.file.get("servers").replace(old, address)}`);
       }
     });
-    if (moving.length === 1) await settle(this);
+    if (moving.length > 1) return;
+    await settle(this);
+    // The cluster can be healthy before the leader has stored the new address.
+    await until(`the members include ${moving[0].address}`, async () => {
+      const { stdout } = await this.site.must(["member", "list", "-o", "json", ...patient]);
+      return JSON.parse(stdout).members.some(({ address }) => address === moving[0].address);
+    });
   }
 
   async restart(servers: readonly Server[] = this.#someServers(), meanwhile = () => {}): Promise<void> {
