@@ -92,7 +92,7 @@ build: dist/kvraft library client dist/program/main.js ## Build the one binary, 
 
 library: dist/.library ## Compile the library to JavaScript with declarations, which `npm pack` makes a package of
 
-run: dist/kvraft ## Build, start a three-node cluster on this machine, and open a prompt on it
+run: dist/kvraft ## Build, start a three-node cluster on this machine, and open a REPL on it
 	@dist/kvraft dev --etcd
 
 PREFIX ?= /usr/local

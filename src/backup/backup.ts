@@ -69,7 +69,7 @@ export function backupOf(path: string, fields: ReadonlyMap<string, unknown>): Ba
   if (format !== plainFormat && format !== lifetimesFormat && typeof format === "number")
     throw new KvraftError(
       "FORMAT",
-      `Cannot read the backup "${path}": it has format ${format}, 1 to ${lifetimesFormat} are known; ` +
+      `Cannot read the backup "${path}": it has format ${format}, but this kvraft reads 1 to ${lifetimesFormat}; ` +
         "use the build that wrote it",
     );
   if (typeof format !== "number") throw corruptBackup(path, "it says nothing of a format");

@@ -16,7 +16,7 @@ import { scratchName } from "../replica/datadir/scratch.ts";
  * What a name in a data directory is. Any other name, such as that of an audit log or a key, is a person's, and stays as it
  * is.
  *
- * - `node`: a small file of the node. `replica/directory` reads and writes it.
+ * - `node`: a small file of the node. `replica/datadir` reads and writes it.
  * - `part`: a directory of the node.
  * - `mark`: a note for the next start, which stays when the node is replaced.
  * - `swap`: exists only while a forced node is built and takes the place of the old one.

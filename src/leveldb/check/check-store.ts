@@ -99,7 +99,7 @@ function findManifest(
     return readManifest(disk, directory);
   } catch (error) {
     if (!(error instanceof KvraftError)) throw error;
-    const wanted = error.code === "FORMAT" ? "a format that this program knows" : "a whole MANIFEST";
+    const wanted = error.code === "FORMAT" ? "a format that this program knows" : "an intact MANIFEST";
     if (error.code !== "NOT_FOUND")
       findings.push({ code: error.code, file, found: problemOf(error), wanted });
     // A missing MANIFEST is corruption only if the directory has `.run` files. Otherwise there is simply no store here.

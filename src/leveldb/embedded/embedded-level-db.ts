@@ -282,7 +282,7 @@ export class LevelDB {
     if (typeof options === "object" && options !== null && Symbol.dispose in options)
       throw new KvraftError(
         "INVALID_ARGUMENT",
-        "Cannot read: a snapshot stands in the place of the options; pass { snapshot }",
+        "Cannot read: a snapshot was given instead of the options; pass { snapshot }",
       );
     if (!options?.snapshot) return fillCache === undefined ? undefined : { fillCache };
     this.#checkOpen();

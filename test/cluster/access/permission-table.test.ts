@@ -99,7 +99,7 @@ const requests: Record<Request["type"], string | Record<string, object>> = {
   "list-users": "list all users and roles",
   "hash-password": "hash a new password",
   users: {
-    "change users, passwords or roles; switch users on or off": { change: { type: "enable" } },
+    "change users, passwords or roles; enable or disable authentication": { change: { type: "enable" } },
     "reset the users": { change: { type: "reset" } },
     "add a key that signs tokens": { change: { type: "add-signing-key" } },
   },

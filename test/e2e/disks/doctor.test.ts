@@ -120,7 +120,7 @@ test("doctor reports corruption in the log, in a run and in MANIFEST for each fi
   const without = await kvraft(["doctor", directory]);
   expect(without.code).toBe(1);
   expect(without.stdout).toContain(
-    `wrong: "${manifest}"; found: its checksum does not match; wanted: a whole MANIFEST`,
+    `wrong: "${manifest}"; found: its checksum does not match; wanted: an intact MANIFEST`,
   );
 });
 
