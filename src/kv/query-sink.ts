@@ -1,5 +1,6 @@
 import { assert } from "../lib/assert.ts";
 import { copyBetween, emptyBytes } from "../lib/bytes.ts";
+import type { KeyRange } from "./key-range.ts";
 import { userKey } from "./keys.ts";
 import type { Pin } from "./pinned/pin.ts";
 import { isWithinBounds, type Query, type SelectedRow, Selector } from "./query.ts";
@@ -41,6 +42,8 @@ export class QuerySink implements ScanSink {
   #output!: RowSink;
   #sorted: readonly SelectedRow[] | undefined;
   #shownCount = 0;
+  /** Where a pass begins: the keys that it reads, and the number of rows before them. */
+  #mark: { readonly range: KeyRange; readonly shownCount: number };
   /** Whether the keys that are left are only counted. */
   #isCounting = false;
 
@@ -53,6 +56,7 @@ export class QuerySink implements ScanSink {
       (bound) => bound !== 0,
     );
     this.#at = { sequence: revision };
+    this.#mark = { range: query.range, shownCount: 0 };
     if (query.sortBy !== "key" && query.reads !== "count")
       this.selector = new Selector({ ...query, reads: "heads" });
     this.#scan = this.#beginScan();
@@ -74,10 +78,14 @@ export class QuerySink implements ScanSink {
     return this.#isCounting && this.#pin.canCount(this.#at.sequence);
   }
 
-  /** Begins with the first row again. */
+  mark(): void {
+    this.#mark = { range: this.#scan.rest, shownCount: this.#shownCount };
+  }
+
+  /** Begins again with the first row, or with the row that was next at `mark`. */
   rewind(): void {
     assert(this.#scan.isAtEnd, "a query is rewound after its last row");
-    this.#shownCount = 0;
+    this.#shownCount = this.#mark.shownCount;
     if (this.#sorted !== undefined) return;
     this.#scan = this.#beginScan();
     // Only the second pass may keep its iterator between slices: in the first, `needsValues` can change.
@@ -112,9 +120,9 @@ export class QuerySink implements ScanSink {
   }
 
   #beginScan(): RangeScan {
-    const { range, reads, isDescending, sortBy } = this.#query;
+    const { reads, isDescending, sortBy } = this.#query;
     this.#isCounting = reads === "count";
-    return new RangeScan(this.#pin, range, isDescending && sortBy === "key", this.#at);
+    return new RangeScan(this.#pin, this.#mark.range, isDescending && sortBy === "key", this.#at);
   }
 
   take(row: StoredRow): boolean {

@@ -93,7 +93,12 @@ export class QueryReader {
     return this.#progress === "done";
   }
 
-  /** The next `read` gives the same rows again. */
+  /** Makes `rewind` return to the row for which the sink was full, and not to the first row. */
+  mark(): void {
+    this.#cursor!.mark();
+  }
+
+  /** The next `read` gives the same rows again. `count` is then no longer valid. */
   rewind(): void {
     this.#cursor!.rewind();
   }
@@ -143,6 +148,7 @@ class ListCursor {
   readonly selector = undefined;
   readonly #rows: readonly Row[];
   #at = 0;
+  #markedAt = 0;
 
   constructor({ rows = [], count = 0, hasMore = false }: OperationResult) {
     [this.#rows, this.count, this.hasMore] = [rows, count, hasMore];
@@ -167,8 +173,12 @@ class ListCursor {
     return "done";
   }
 
+  mark(): void {
+    this.#markedAt = this.#at;
+  }
+
   rewind(): void {
-    this.#at = 0;
+    this.#at = this.#markedAt;
   }
 
   close(): void {}

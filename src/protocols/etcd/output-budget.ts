@@ -25,15 +25,25 @@ export class OutputBudget {
   readonly consumers = new Set<Consumer>();
   readonly #check: Task;
   readonly #tightBytes: number;
+  readonly #spareBytesMax: number;
   readonly #waiting = new Set<Consumer>();
   #bytes = 0;
 
-  constructor(scope: Scope, { clientBytes }: Pick<Limits, "clientBytes">) {
+  constructor(
+    scope: Scope,
+    { clientBytes, clientOutputBytes }: Pick<Limits, "clientBytes" | "clientOutputBytes">,
+  ) {
     this.#check = new Task(scope, () => {
       for (const consumer of this.consumers) consumer.cutOffStalled();
       return this.#bytes === 0 ? undefined : checkEveryMs;
     });
     this.#tightBytes = Math.floor(clientBytes / 4);
+    this.#spareBytesMax = Math.min(Math.floor(clientBytes / 8), clientOutputBytes);
+  }
+
+  /** How many more bytes large lists may collect, to avoid a second pass. That alone never makes memory tight. */
+  get spareBytes(): number {
+    return this.#spareBytesMax - this.#bytes;
   }
 
   get isTight(): boolean {
@@ -50,10 +60,13 @@ export class OutputBudget {
 
   /** Counts more bytes, or fewer. */
   add(bytes: number): void {
+    if (bytes > 0) {
+      this.#bytes += bytes;
+      return void this.#check.start(checkEveryMs);
+    }
     const { isTight, isFull } = this;
     this.#bytes += bytes;
-    if (bytes > 0) this.#check.start(checkEveryMs);
-    else if (isTight !== this.isTight || isFull !== this.isFull)
+    if (isTight !== this.isTight || isFull !== this.isFull)
       for (const consumer of [...this.#waiting]) {
         this.#waiting.delete(consumer);
         consumer.resume();

@@ -36,6 +36,7 @@ export const shapes = {
     once: [fill(50_000 * size, 500), thin(50_000 * size, 4)],
     run: [lists(45, 2000 * size)],
   }),
+  "list-all": (size) => ({ once: [fill(100_000 * size, 256)], run: [lists(6, 100_000 * size)] }),
   "list-keys": (size) => ({
     once: [fill(100_000 * size, 256)],
     run: [lists(6, 100_000 * size, { keysOnly: true })],

@@ -1,5 +1,6 @@
 import { code, ownError } from "../../../etcd-format/errors.ts";
 import { keyValueOf, showsLease } from "../../../etcd-format/translation.ts";
+import { chunkBytes } from "../../../etcd-format/wire/chunk-pool.ts";
 import { encode } from "../../../etcd-format/wire/encode.ts";
 import type { Draft } from "../../../etcd-format/wire/messages.ts";
 import { isOneKey } from "../../../kv/key-range.ts";
@@ -14,9 +15,7 @@ import { RowEncoder } from "./row-encoder.ts";
 
 type Sizes = readonly { readonly length: number }[];
 
-/**
- * A Range response up to this size is collected in memory in one pass. A larger one is measured first, and then read again.
- */
+/** A Range response up to this size is collected in memory in one pass. A larger one needs spare memory for that. */
 const collectedBytesMax = 4 * 1024 * 1024;
 /**
  * The limit of `collectedBytesMax` for a keys-only response. It is higher, because measuring one costs as much as reading
@@ -62,8 +61,8 @@ async function ofOneKey(
 }
 
 /**
- * A message of gRPC begins with its length. So a large list is measured first, without its values, and is then read again
- * from the same state, as fast as its client takes it.
+ * A message of gRPC begins with its length. So the rows that do not fit into memory are measured first, without their
+ * values, and are then read again from the same state, as fast as the client takes them.
  */
 async function sendList(call: GrpcCall<"RangeResponse">, query: Query, isStale: boolean): Promise<undefined> {
   const reader = openQuery(call, query, isStale);
@@ -73,22 +72,45 @@ async function sendList(call: GrpcCall<"RangeResponse">, query: Query, isStale: 
     query.reads === "records" ? collectedBytesMax : collectedHeadsBytesMax,
   );
   call.atEnd(() => rows.drop());
+  rows.usesSpare = true;
   const isCollected = await reader.read(rows);
+  rows.usesSpare = false;
   if (!isCollected) {
-    rows.drop();
+    // The collected rows stay, unless other calls have used up the spare memory.
+    if (!call.budget.isTight && call.budget.spareBytes + rows.heldBytes > 0) reader.mark();
+    else rows.drop();
     rows.needsValues = false;
     await reader.read(rows);
   }
+  const restBytes = rows.totalBytes - rows.heldBytes;
   const head = call.encode({ header: call.header(reader.revision) });
   const tail = call.encode({ more: reader.hasMore, count: reader.count });
   beginResponse(call, [head, { length: rows.totalBytes }, tail]);
   call.write(head);
-  if (isCollected) for (const part of rows.take()) call.write(part);
-  else {
+  if (rows.heldBytes > collectedBytesMax) await writeGradually(call, rows);
+  for (const part of rows.take()) call.write(part);
+  if (!isCollected) {
     reader.rewind();
-    await writeRows(call, reader, rows, rows.totalBytes);
+    await writeRows(call, reader, rows, restBytes);
   }
   call.write(tail);
+}
+
+/**
+ * Sends collected rows as fast as the client takes them, because the other answers of a connection wait behind a large
+ * backlog. Returns early if memory is tight: the call could then wait for the memory that it holds itself.
+ */
+async function writeGradually(call: GrpcCall, rows: RowEncoder): Promise<void> {
+  const memory = call.source.memory.reserve();
+  try {
+    while (rows.heldBytes > 0 && !call.budget.isTight) {
+      memory.resize(rows.heldBytes);
+      await call.room();
+      for (const part of rows.take(stepBytes / chunkBytes)) call.write(part);
+    }
+  } finally {
+    memory.release();
+  }
 }
 
 export function beginResponse(call: GrpcCall, parts: Sizes): void {

@@ -19,6 +19,8 @@ export class RowEncoder implements RowSink {
   needsValues = true;
   /** How many bytes the encoder collects before the caller must `take` them. */
   bytesMax: number;
+  /** Whether the encoder collects beyond `bytesMax` while the budget has spare memory. */
+  usesSpare = false;
   readonly #budget: OutputBudget;
   readonly #showsValue: boolean;
   readonly #showsLease: boolean;
@@ -39,17 +41,25 @@ export class RowEncoder implements RowSink {
    * up the budget for which their own call then waits.
    */
   get isFull(): boolean {
-    if (this.#budget.isFull) return this.#heldBytes > 0;
-    return this.#heldBytes >= (this.#budget.isTight ? chunkBytes / 8 : this.bytesMax);
+    if (!this.needsValues) return false;
+    const budget = this.#budget;
+    if (budget.isTight) return this.#heldBytes >= (budget.isFull ? 1 : chunkBytes / 8);
+    return this.#heldBytes >= this.bytesMax && !(this.usesSpare && budget.spareBytes > 0);
+  }
+
+  /** The size of the rows that are not taken yet. */
+  get heldBytes(): number {
+    return this.#heldBytes;
   }
 
   add({ bytes, keyStart, keyEnd, created, modified, count, lease, valueStart, valueBytes }: QueryRow): void {
-    const keyBytes = keyEnd - keyStart - 1;
-    const shownBytes = this.#showsValue ? valueBytes : 0;
+    // `| 0` keeps sizes and offsets integers. The compiled binary would otherwise convert each from a double, at every call.
+    const keyBytes = (keyEnd - keyStart - 1) | 0;
+    const shownBytes = this.#showsValue ? valueBytes | 0 : 0;
     const leaseField = this.#showsLease && lease !== undefined ? this.#fieldOf(lease) : emptyBytes;
     const numberBytes = 3 + varintBytes(created) + varintBytes(modified) + varintBytes(count);
     const length =
-      fieldBytes(keyBytes) + numberBytes + (shownBytes && fieldBytes(shownBytes)) + leaseField.length;
+      (fieldBytes(keyBytes) + numberBytes + (shownBytes && fieldBytes(shownBytes)) + leaseField.length) | 0;
     const rowBytes = fieldBytes(length);
     this.totalBytes += rowBytes;
     if (!this.needsValues) return;
@@ -79,12 +89,14 @@ export class RowEncoder implements RowSink {
     return this.#lastLease.field;
   }
 
-  /** Returns the rows since the last call. */
-  take(): Bytes[] {
+  /** Returns the rows since the last call, or only their first `partsMax` parts. */
+  take(partsMax = Number.POSITIVE_INFINITY): Bytes[] {
     this.#seal();
-    this.#budget.add(-this.#heldBytes);
-    this.#heldBytes = 0;
-    return this.#parts.splice(0);
+    const parts = this.#parts.splice(0, partsMax);
+    const bytes = parts.reduce((sum, { length }) => sum + length, 0);
+    this.#heldBytes -= bytes;
+    this.#budget.add(-bytes);
+    return parts;
   }
 
   drop(): void {
@@ -106,11 +118,13 @@ export class RowEncoder implements RowSink {
 }
 
 function fieldBytes(length: number): number {
-  return 1 + varintBytes(length) + length;
+  return (1 + varintBytes(length) + length) | 0;
 }
 
 /** Writes a tag with a number or a length, and returns the offset after them. */
 function writeField(output: Bytes, at: number, tag: number, value: number): number {
   output[at] = tag;
-  return writeVarint(output, at + 1, value);
+  if (value >= 0x80) return writeVarint(output, (at + 1) | 0, value) | 0;
+  output[at + 1] = value;
+  return (at + 2) | 0;
 }
