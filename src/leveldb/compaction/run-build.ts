@@ -57,6 +57,10 @@ export class RunBuild {
    * reached.
    */
   work(): boolean {
+    return this.#withSourceNames(() => this.#work());
+  }
+
+  #work(): boolean {
     const untilMs = this.#env.monotonicMs() + sliceMs;
     do {
       for (let count = 0; count < keysPerLook; count++) {
@@ -79,7 +83,7 @@ export class RunBuild {
 
   #step(): void {
     this.#keys++;
-    this.#withSourceNames(() => this.#merge.step(this.#writer));
+    this.#merge.step(this.#writer);
     // A file may end only between two keys, because all versions of a key must be in the same file.
     if (this.#merge.isBetweenKeys && this.#writer.isFull(this.#options.tableBytesMax)) this.#writer.endFile();
   }

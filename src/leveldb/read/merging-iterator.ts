@@ -294,7 +294,8 @@ export class MergingIterator {
   }
 
   #step(current: Cursor, direction: 1 | -1): void {
-    this.#leave(direction);
+    if (this.#holderCount === 1) this.#advance(current, direction);
+    else this.#leave(direction);
     const other = this.#runnerUp;
     if (
       this.#holderCount === 1 &&
@@ -417,9 +418,10 @@ export class MergingIterator {
   }
 
   #validCursor(): Cursor {
-    this.#openCursors();
-    assert(this.#current !== undefined, "only a valid iterator is moved or read");
-    return this.#current;
+    const current = this.#current;
+    if (current === undefined) this.#openCursors();
+    assert(current !== undefined, "only a valid iterator is moved or read");
+    return current;
   }
 
   #openCursors(): readonly Cursor[] {

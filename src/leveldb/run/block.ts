@@ -173,15 +173,22 @@ export class RowPointer {
 
   #varint(): number {
     const { bytes } = this;
-    let byte = bytes[this.#at++]!;
-    if (byte < 0x80) return byte;
-    let value = byte & 0x7f;
-    let scale = 128;
-    for (let count = 1; count < 8; count++) {
-      byte = bytes[this.#at++]!;
+    const at = this.#at | 0;
+    // Integer operations are faster, and suffice for the first four bytes.
+    let low = 0;
+    for (let count = 0; count < 4; count++) {
+      const byte = bytes[at + count]!;
+      low |= (byte & 0x7f) << (7 * count);
+      if (byte < 0x80) {
+        this.#at = (at + count + 1) | 0;
+        return low;
+      }
+    }
+    this.#at = at + 4;
+    for (let value = low, scale = 2 ** 28; scale < 2 ** 56; scale *= 128) {
+      const byte = bytes[this.#at++]!;
       value += (byte & 0x7f) * scale;
       if (byte < 0x80) return value;
-      scale *= 128;
     }
     throw new DecodeError("a varint in a row is larger than 2^53 - 1");
   }

@@ -102,7 +102,7 @@ export class TableWriter {
    * rows ascend by key, and that the versions of a key descend by sequence number.
    */
   add(bytes: Bytes, keyStart: number, keyEnd: number, recordEnd: number, sequence: number): void {
-    const order = this.#compareLast(bytes, keyStart, keyEnd);
+    const order = this.#replaceLast(bytes, keyStart, keyEnd);
     assert(order < 0 || (order === 0 && sequence < this.#lastSequence), "rows go into a run in order");
     if (order !== 0) this.#noteKey(bytes, keyStart, keyEnd, recordEnd, sequence);
     // This row has the same key as the previous row, so it is an older version. It was overwritten at `#lastSequence`. Count
@@ -182,16 +182,21 @@ export class TableWriter {
     return isTombstone && this.#isBottom ? this.#deleted : this.#newest;
   }
 
-  #compareLast(bytes: Bytes, keyStart: number, keyEnd: number): number {
-    if (this.#lastLength < 0) return -1;
-    const last = this.#last;
+  /** Compares the last key with the given one, which replaces it. Only the bytes after their common prefix are copied. */
+  #replaceLast(bytes: Bytes, keyStart: number, keyEnd: number): number {
+    let last = this.#last;
     const length = keyEnd - keyStart;
     const limit = Math.min(this.#lastLength, length);
-    for (let at = 0; at < limit; at++) {
-      const difference = last[at]! - bytes[keyStart + at]!;
-      if (difference !== 0) return difference;
+    let at = 0;
+    while (at < limit && last[at] === bytes[keyStart + at]) at++;
+    const order = at < limit ? last[at]! - bytes[keyStart + at]! : this.#lastLength - length;
+    if (length > last.length) {
+      this.#last = last = new Uint8Array(2 * length);
+      at = 0;
     }
-    return this.#lastLength - length;
+    for (; at < length; at++) last[at] = bytes[keyStart + at]!;
+    this.#lastLength = length;
+    return order;
   }
 
   #noteKey(bytes: Bytes, keyStart: number, keyEnd: number, recordEnd: number, sequence: number): void {
@@ -201,12 +206,7 @@ export class TableWriter {
     if (this.#keys === this.#hashes.length) this.#hashes = grown(this.#hashes);
     this.#hashes[this.#keys++] = hash;
     this.#sampler.add(hash, isTombstoneAt(bytes, keyEnd) ? 0 : recordEnd - keyStart);
-    const length = keyEnd - keyStart;
     if (this.#rows === 0) this.#smallest = copyBytes(bytes.subarray(keyStart, keyEnd));
-    if (length > this.#last.length) this.#last = new Uint8Array(2 * length);
-    const last = this.#last;
-    for (let at = 0; at < length; at++) last[at] = bytes[keyStart + at]!;
-    this.#lastLength = length;
   }
 
   #noteRow(contentBytes: number, sequence: number): void {
