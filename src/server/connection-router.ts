@@ -108,7 +108,7 @@ export class ConnectionRouter implements Router {
         env: this.#options.env,
         config: this.#options.config,
         security: this.#options.security,
-        memberCount: () => this.node?.replica.serverAddresses.length ?? 0,
+        memberCount: () => this.node?.replica.members.inForce.list.length ?? 0,
         openRequestsMax: () => this.node?.service.reads.openRequestsMax ?? openRequestsMax,
       },
       {

@@ -46,6 +46,8 @@ export class OwnAddress {
   /** Outlives each request, so that a repeated request does not log the same redirect again. */
   readonly #errors = new JoinErrors();
   #joinAgainAtMs = 0;
+  /** The last record of this node in which `tick` found nothing to correct. */
+  #checked: Member | undefined;
 
   constructor(replica: Replica, join: Address | undefined) {
     this.#replica = replica;
@@ -74,8 +76,9 @@ export class OwnAddress {
     const { nodeId } = this.#replica.identity;
     if (members.inForce.list.length === 0 && raft.leader === undefined) return this.#joinAgain();
     const known = members.inForce.list.find((member) => member.nodeId === nodeId);
-    if (known === undefined) return;
-    if (isSameProfile({ ...known, level }, { ...this.#own, level }) || this.#hasMoved(known)) return;
+    if (known === undefined || known === this.#checked) return;
+    if (isSameProfile({ ...known, level }, { ...this.#own, level })) this.#checked = known;
+    if (known === this.#checked || this.#hasMoved(known)) return;
     if (raft.leader === undefined || raft.leader === nodeId || machine.featureLevel < wideLevel) return;
     if (env.clock.monotonicMs() < this.#backoff.untilMs) return;
     this.#backoff.pause(env.clock.monotonicMs());
