@@ -47,15 +47,28 @@ export function processContext({ exitsSoon = false } = {}): Omit<Context, "stdou
 
 /** Like `readGivenFile`. A missing or an ordinary file needs no node:fs, which is slow to load. */
 async function readWithBun(path: string, bytesMax: number): Promise<Bytes | undefined> {
+  if (isMissing(path)) return undefined;
   try {
     // Bun would take a path such as s3://name for a URL.
     const file = Bun.file(path.startsWith("/") ? path : `./${path}`);
     const found = await file.stat();
     if (found.isFile() && found.size > 0 && found.size <= bytesMax) return await file.bytes();
-  } catch (error) {
-    if (codeOf(error) === "ENOENT") return undefined;
+  } catch {
+    // `readGivenFile` explains the error.
   }
   return readGivenFile(path, bytesMax);
+}
+
+/** Opens the path as a directory. `stat` would start a thread pool, and `exists` is also false for a lack of permission. */
+function isMissing(path: string): boolean {
+  // Bun would resolve `..` without regard to symbolic links.
+  if (path.includes("..")) return false;
+  try {
+    new Bun.Glob("*").scanSync(path).next();
+    return false;
+  } catch (error) {
+    return codeOf(error) === "ENOENT";
+  }
 }
 
 /**

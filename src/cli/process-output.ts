@@ -1,3 +1,4 @@
+import { nodeFs } from "../env/node-modules.ts";
 import type { Bytes } from "../lib/bytes.ts";
 import type { Output } from "./context.ts";
 import { isTerminal } from "./terminal-modes.ts";
@@ -10,17 +11,25 @@ export interface ProcessOutput extends Output {
 
 type Write = (data: string | Bytes) => Promise<boolean>;
 
+/** pipe(7): a pipe takes this many bytes in one piece, and has room for them unless other programs have filled it. */
+const blockingBytesMax = 4096;
+
 /**
  * Opens stdout or stderr. A short command avoids `process.stdout`, whose first use takes longer than all of `kvraft get`.
  */
-export async function openOutput(
+export function openOutput(
   descriptor: 1 | 2,
   isShort: boolean,
   failed: (error: Error) => void,
-): Promise<ProcessOutput> {
-  const pipe = await reopenPipe(descriptor);
-  if (pipe === undefined && !isShort) return streamOutput(descriptor, failed);
-  return directOutput(descriptor, failed, () => pipe ?? fileOf(descriptor).writer());
+): ProcessOutput {
+  if (isShort) {
+    const open = () => reopenPipe(descriptor) ?? fileOf(descriptor).writer();
+    return directOutput(descriptor, failed, open, isTerminal(descriptor) ? 0 : blockingBytesMax);
+  }
+  const pipe = reopenPipe(descriptor);
+  return pipe === undefined
+    ? streamOutput(descriptor, failed)
+    : directOutput(descriptor, failed, () => pipe, 0);
 }
 
 const fileOf = (descriptor: 1 | 2): Bun.BunFile => (descriptor === 1 ? Bun.stdout : Bun.stderr);
@@ -30,9 +39,9 @@ const fileOf = (descriptor: 1 | 2): Bun.BunFile => (descriptor === 1 ? Bun.stdou
  * A pipe that is opened anew has a mode of its own. Returns undefined for what is no pipe, for the pipe of another user, and
  * on a system without /proc.
  */
-async function reopenPipe(descriptor: 1 | 2): Promise<Bun.FileSink | undefined> {
+function reopenPipe(descriptor: 1 | 2): Bun.FileSink | undefined {
   try {
-    if (!(await fileOf(descriptor).stat()).isFIFO()) return undefined;
+    if (isTerminal(descriptor) || !nodeFs().fstatSync(descriptor).isFIFO()) return undefined;
     return Bun.file(`/proc/self/fd/${descriptor}`).writer();
   } catch {
     return undefined;
@@ -47,20 +56,34 @@ export function streamOutput(descriptor: 1 | 2, failed: (error: Error) => void):
   return { ...kindOf(descriptor), write: (data) => void stream.write(data), send, written: () => send("") };
 }
 
-/** Writes through Bun's own writer, which `open` makes at the first write. */
+/**
+ * Writes through Bun's own writer, which `open` makes when it is needed. That takes a tenth of the time of `kvraft get`, so
+ * the first `blockingBytes` are written without it.
+ */
 function directOutput(
   descriptor: 1 | 2,
   failed: (error: Error) => void,
   open: () => Bun.FileSink,
+  blockingBytes: number,
 ): ProcessOutput {
   let writer: Bun.FileSink | undefined;
   let hasFailed = false;
+  let totalBytes = 0;
+  /** If a non-blocking output is full, `Bun.write` goes on in a thread, and later writes could overtake it. */
+  let mustWait = false;
   let all: Promise<unknown> = Promise.resolve();
   const write: Write = async (data) => {
     if (hasFailed) return false;
     try {
-      writer ??= open();
-      await Promise.all([writer.write(data), writer.flush()]);
+      totalBytes += Buffer.byteLength(data);
+      if (totalBytes < blockingBytes) {
+        const written = Bun.write(fileOf(descriptor), data);
+        mustWait ||= Bun.peek.status(written) !== "fulfilled";
+        await written;
+      } else {
+        writer ??= open();
+        await Promise.all([writer.write(data), writer.flush()]);
+      }
     } catch (error) {
       if (!hasFailed) failed(error as Error);
       hasFailed = true;
@@ -68,7 +91,7 @@ function directOutput(
     return !hasFailed;
   };
   const send: Write = (data) => {
-    const sent = write(data);
+    const sent = mustWait ? all.then(() => write(data)) : write(data);
     all = all.then(() => sent);
     return sent;
   };

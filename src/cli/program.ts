@@ -28,7 +28,7 @@ export async function runProgram(): Promise<void> {
   return run((context) => runCommandLine(context, args), false);
 }
 
-async function run(command: (context: Context) => Promise<number>, isShort: boolean): Promise<void> {
+function run(command: (context: Context) => Promise<number>, isShort: boolean): void {
   /** The exit status of the command. Undefined while it still runs. */
   let status: number | undefined;
   let isOutputLost = false;
@@ -42,8 +42,8 @@ async function run(command: (context: Context) => Promise<number>, isShort: bool
 
   keepTerminalModesAtExit();
   // An error of stderr is ignored, because there is no other place to report it.
-  const stderr = await openOutput(2, isShort, () => {});
-  const stdout = await openOutput(1, isShort, (error) => {
+  const stderr = openOutput(2, isShort, () => {});
+  const stdout = openOutput(1, isShort, (error) => {
     // The reader has closed the pipe, as `head` does. This is not an error.
     if ("code" in error && error.code === "EPIPE") return;
     isOutputLost = true;

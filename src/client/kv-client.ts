@@ -17,6 +17,7 @@ import { adminCalls } from "../api/admin-calls.ts";
 import type { NodeStatus } from "../api/status.ts";
 import { judgeUpgrade, type UpgradeStatus } from "../api/upgrade.ts";
 import { processVariables } from "../env/client-env.ts";
+import { isBuilt } from "../env/own-program.ts";
 import type { ListedLease } from "../kv/lease/lease-read.ts";
 import type { LoadRates } from "../kv/reports/activity-report.ts";
 import { recognizeCopies } from "../lib/copies.ts";
@@ -307,6 +308,11 @@ export class KVClient extends KeyClient implements KeySpace {
 
   static {
     recognizeCopies(KVClient, "KVClient");
+    // Nobody can subscribe in the command, whose start the wrappers would only delay.
+    if (!isBuilt) KVClient.#traceCalls();
+  }
+
+  static #traceCalls(): void {
     // The other calls make one of these, or are traced where they send their requests.
     const ofKeys = `get getBytes getRecord getStale put delete expire persist putIfAbsent compareAndSet
       putIfRevision increment rename modifyBytes update updateBytes`;

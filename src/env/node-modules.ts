@@ -11,6 +11,7 @@ function atFirstUse<Module>(name: string): () => Module {
   return () => (loaded ??= Reflect.get(modules, "createRequire")("/")(name) as Module);
 }
 
+export const nodeBuffer = atFirstUse<typeof import("node:buffer")>("node:buffer");
 export const nodeCrypto = atFirstUse<typeof import("node:crypto")>("node:crypto");
 export const nodeDiagnostics =
   atFirstUse<typeof import("node:diagnostics_channel")>("node:diagnostics_channel");

@@ -11,7 +11,7 @@
  *
  * Example: `put "a b" 'c"d' "\x00\n"` is the four words `put`, `a b`, `c"d` and the bytes 00 0A.
  */
-import { isUtf8 } from "node:buffer";
+import { isUtf8 } from "../../env/is-utf8.ts";
 import { type Bytes, fromUtf8, toHex, toUtf8 } from "../../lib/bytes.ts";
 import { endOfValue, opens } from "../../protocols/json/value-bytes.ts";
 

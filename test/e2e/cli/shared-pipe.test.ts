@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
-import { readFileSync } from "node:fs";
+import { closeSync, constants, openSync, readFileSync, writeSync } from "node:fs";
 import { join } from "node:path";
 import { binary, cleanEnvironment } from "../binary.ts";
 import { Cluster } from "../cluster.ts";
@@ -52,6 +52,20 @@ describe.if(process.platform === "linux")("a pipe", () => {
     const [inFile, inPipe] = bytes.split("\n").map(Number);
     expect(inFile).toBeGreaterThan(700_000);
     expect(inPipe).toBe(inFile);
+  });
+
+  test("that is full and does not block gets each value before its newline", async () => {
+    const path = join(temporaryDirectory(), "pipe");
+    await shell(`mkfifo ${path}`);
+    for (let round = 0; round < 5; round++) {
+      const pipe = openSync(path, constants.O_RDWR | constants.O_NONBLOCK);
+      const filled = writeSync(pipe, Buffer.alloc(1 << 21));
+      const command = [binary, "-e", cluster.endpoints, "get", "small"];
+      const child = track(Bun.spawn(command, { env: cleanEnvironment(), stdout: pipe }));
+      expect(await shell(`sleep 0.1; head -c ${filled + 6} ${path} | tail -c 6`)).toBe("value\n");
+      expect(await child.exited).toBe(0);
+      closeSync(pipe);
+    }
   });
 
   test("whose reader has gone is no error", async () => {

@@ -44,7 +44,7 @@ test("a short command imports no module that is slow to load; env/node-modules.t
     for (const { kind, path } of transpiler.scan(readFileSync(file)).imports) {
       if (kind !== "import-statement") continue;
       if (path.startsWith(".")) files.add(join(dirname(file), path));
-      else if (!["node:buffer", "node:module", "nanoid", "kvraft/package.json"].includes(path))
+      else if (!["node:module", "nanoid", "kvraft/package.json"].includes(path))
         slow.push(`${file} imports ${path}`);
     }
   }
