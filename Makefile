@@ -149,7 +149,7 @@ FILES_OF_landing := $(filter-out $(call WITH,release,$(FILES_OF_rest)),$(FILES_O
 PHASE = $(if $(2),test/timed $(1) env $(3) $(addprefix ./,$(2)) || status=1;)
 RUN = status=0; $(if $(strip $(1)),,echo 'Cannot run the tests: no test file matches' >&2; status=1;) \
 	$(call PHASE,unit,$(filter $(UNIT),$(1)),$(TEST) --timeout 120000 --parallel=2) \
-	$(call PHASE,e2e,$(filter-out $(SERIAL),$(filter $(E2E),$(1))),$(TEST) --timeout 120000 --parallel=2) \
+	$(call PHASE,e2e,$(filter-out $(SERIAL),$(filter $(E2E),$(1))),$(TEST) --timeout 120000 --parallel=3) \
 	$(call PHASE,serial,$(filter $(SERIAL),$(1)),$(TEST) --timeout 120000) \
 	$(call PHASE,outside,$(filter $(OUTSIDE),$(1)),test/e2e/outside/run-files $(or $(LANES),2) env $(TEST) --timeout 600000) \
 	$(call PHASE,searches,$(filter $(SEARCHES),$(1)),nice env $(TEST) --timeout 5400000 --parallel=2) \
