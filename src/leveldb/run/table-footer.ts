@@ -79,7 +79,9 @@ export function decodeFooter(payload: Bytes): TableFooter {
     throw new DecodeError("its footer does not begin with the right bytes");
   const format = reader.u16();
   if (format !== plainFormat && format !== splitFormat)
-    throw new DecodeError(`its footer has format ${format}, but this kvraft reads ${plainFormat} and ${splitFormat}`);
+    throw new DecodeError(
+      `its footer has format ${format}, but this kvraft reads ${plainFormat} and ${splitFormat}`,
+    );
   const footer = {
     rows: reader.varint(),
     keys: reader.varint(),

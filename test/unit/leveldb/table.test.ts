@@ -75,7 +75,9 @@ test("a footer that is cut or has an unknown kind or format is a DecodeError", (
     expect(() => decodeFooter(bytes.slice(0, length))).toThrow(DecodeError);
   expect(() => decodeFooter(new Uint8Array([...bytes, 0]))).toThrow(DecodeError);
   expect(() => decodeFooter(bytes.with(0, 0x4b))).toThrow("its footer does not begin with the right bytes");
-  expect(() => decodeFooter(bytes.with(8, 3))).toThrow("its footer has format 3, but this kvraft reads 1 and 2");
+  expect(() => decodeFooter(bytes.with(8, 3))).toThrow(
+    "its footer has format 3, but this kvraft reads 1 and 2",
+  );
 });
 
 test("a block fills one page, unless a single row is larger, and the next block has the usual size", () => {
