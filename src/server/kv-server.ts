@@ -170,7 +170,6 @@ export class KVServer {
       memory: this.#memory,
       isStopping: () => this.#isStopping,
       file: () => ({ ...this.#config, servers: this.#listedServers }),
-      hasJoinFlag: join !== undefined,
     });
   }
 

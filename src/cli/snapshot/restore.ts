@@ -104,7 +104,7 @@ export const snapshotRestoreCommand: Command = {
           tellWarning(
             context,
             "the configuration lists one server, so this makes a cluster of one. Do not restore other servers in this " +
-              "way, or each becomes a separate cluster: start them with --join, or list all servers and restore again",
+              "way, or each becomes a separate cluster: start them empty with --join, or list all servers and restore again",
           );
         context.stdout.write(
           call.settings.format === "json"

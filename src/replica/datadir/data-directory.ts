@@ -288,7 +288,7 @@ export function checkDataDirectory(
     found = { ...found, place: config.me };
   if (!hasNoPlace || found.state !== "formed") checkIdentity(config, found);
   checkFeatureLevel(`"${dataDir}"`, found.origin?.level ?? 1, level);
-  if (isJoining) checkMayJoin(dataDir, found, report);
+  if (isJoining) checkMayJoin(config, found, report);
   if (found.state === "formed") checkHasLog(disk, dataDir);
   if (found.origin !== undefined && found.state !== "formed") checkPrepared(disk, config, found);
   const quarantine = quarantineOf(disk, dataDir);
@@ -442,7 +442,7 @@ function checkHasLog(disk: Disk, dataDir: string): void {
  * different cluster.
  */
 function checkMayJoin(
-  dataDir: string,
+  { dataDir, servers }: ServerConfig,
   { state, clusterId, origin }: DirectoryIdentity,
   report: (line: string) => void,
 ): void {
@@ -453,9 +453,13 @@ function checkMayJoin(
     );
   if (state === "formed" || state === "joined" || (state === "alone" && origin === undefined)) return;
   const why = origin === undefined ? "has begun to form one" : "was prepared from a backup, to form one";
+  const otherwise =
+    servers.length > 1
+      ? ", or start without --join"
+      : ". Without --join, the server forms a separate cluster";
   throw new KvraftError(
     "IDENTITY",
-    `Cannot join a cluster: the data directory "${dataDir}" ${why}; move it aside first, or start without --join`,
+    `Cannot join a cluster: the data directory "${dataDir}" ${why}; move it aside first${otherwise}`,
   );
 }
 

@@ -29,7 +29,6 @@ export interface HealthSources {
   readonly isStopping: () => boolean;
   /** The configuration with `servers` and `history` as they were last read. */
   readonly file: () => ServerConfig;
-  readonly hasJoinFlag: boolean;
 }
 
 /** The parts of a server that start after its member, and only with their settings. */
@@ -117,7 +116,7 @@ export class HealthObserver {
       MembersRefused: replica.boots.problem,
       VotersMissing: lateVoterProblemOf(replica),
       Corrupt: scrub.damage && inDialect(scrub.damage, this.#sources.config.dialect).message,
-      ServersOutdated: !this.#sources.hasJoinFlag && outdatedServersOf(this.#sources.file(), replica),
+      ServersOutdated: outdatedServersOf(this.#sources.file(), replica),
       Fenced: servedRole.role === "fenced" && roleRefusalOf(servedRole).text,
       StandbyMisconfigured: standby.misconfiguration,
       StandbyWarning: standby.warnings,

@@ -46,7 +46,8 @@ test("a member that lists no other has a warning with its lines, until it reload
     severity: "warning",
     remedy: expect.stringContaining('`servers: [sim:7001, sim:7002, sim:7003]`, `me: 0`, `dataDir: "data"`'),
   });
-  expect(conditionOf(others[0], "ServersOutdated")).toBeUndefined();
+  // This server still runs with --join, which does not keep a restore from splitting the cluster.
+  expect(conditionOf(others[0], "ServersOutdated").remedy).toContain("`me: 1`");
   await others[0].stop();
   others[0].start(alone(others[0]));
   expect(conditionOf(others[0], "ServersOutdated").remedy).toContain("`me: 1`");
