@@ -1,4 +1,4 @@
-import { formatAddress } from "../../address/address.ts";
+import { formatAddress, placeOfText } from "../../address/address.ts";
 import { adminCalls } from "../../api/admin-calls.ts";
 import { type AdminCall, askOnce } from "../../api/call.ts";
 import { type AdminReply, isDenial } from "../../api/call-reply.ts";
@@ -83,7 +83,9 @@ export function displacedOf(nodes: readonly NodeStatus[]): NodeStatus[] {
   const known = new Set(nodes.map(({ nodeId }) => nodeId));
   const followers = nodes.flatMap((node) => node.followers ?? []);
   return followers.flatMap(({ nodeId, address }): NodeStatus[] => {
-    const other = nodes.find((node) => node.reachable && node.address === address);
+    const other = nodes.find(
+      (node) => node.reachable && placeOfText(node.address) === placeOfText(address ?? ""),
+    );
     if (nodeId === undefined || address === undefined || known.has(nodeId) || other?.nodeId === undefined)
       return [];
     // That server says itself what has happened to the member, and how it returns.

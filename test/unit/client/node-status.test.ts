@@ -70,6 +70,15 @@ test("the status reports a member at whose address another node answers", () => 
   ]);
 });
 
+test("a learner at 127.0.0.1 does not stand for the lost voter at localhost", () => {
+  const followers = ["lost", "new"].map((nodeId) => ({ nodeId, address: "localhost:2" }));
+  const nodes = [
+    { address: "127.0.0.1:1", reachable: true, nodeId: "a", followers },
+    { address: "127.0.0.1:2", reachable: true, nodeId: "new" },
+  ];
+  expect(displacedOf(nodes)).toMatchObject([{ nodeId: "lost", reachable: false }]);
+});
+
 test("a node that answers at two addresses is reported once", async () => {
   const cluster = new FakeCluster(3);
   const [named, own, other] = cluster.servers as [FakeServer, FakeServer, FakeServer];
