@@ -35,15 +35,19 @@ function outdatedFiles({ members, removed }: MemberList, nodes: readonly NodeSta
       listed: file?.servers.split(" ").map(placeOfText) ?? [],
     };
   });
-  // The files may list servers that are still to be added.
+  // The files may list servers that are still to be added. A restore needs the same list in all, and in the same spelling.
   const areCurrent = files.every(
-    ({ listed }) =>
-      present.every((each) => listed.includes(each)) && !gone.some((each) => listed.includes(each)),
+    ({ listed, servers }) =>
+      servers === files[0]!.servers &&
+      present.every((each) => listed.includes(each)) &&
+      !gone.some((each) => listed.includes(each)),
   );
-  const blocks = files.flatMap(({ address, listed, dataDir, history, isOlder }) => {
+  const spellings = new Map(members.map(({ address }) => [placeOfText(address), address]));
+  const wanted = present.map((each) => spellings.get(each)).join(" ");
+  const blocks = files.flatMap(({ address, servers, dataDir, history, isOlder }) => {
     // A founder that runs a release before 0.13.0 refuses to start with another index.
     if (isOlder) return [`  ${address}: upgrade it first, and then list the same servers`];
-    const isCurrent = areCurrent || `${listed}` === `${present}`;
+    const isCurrent = areCurrent || servers === wanted;
     const lines = [
       ...(isCurrent ? [] : configLinesOf(members, address, dataDir)),
       // Only the setting of the member that leads counts, so the history would shrink at the next election.
@@ -57,5 +61,7 @@ function outdatedFiles({ members, removed }: MemberList, nodes: readonly NodeSta
   if (blocks.length === 0) return "";
   const why = "Without them, a restore or a lost disk can split the cluster";
   const what = "Write these lines into the servers' configurations, and restart the servers one at a time";
-  return `kvraft: ${what}. ${why}.\n${blocks.join("\n")}\n`;
+  const outage =
+    members.length === 2 ? " Two servers tolerate no failure, so each restart is a short outage." : "";
+  return `kvraft: ${what}. ${why}.${outage}\n${blocks.join("\n")}\n`;
 }
