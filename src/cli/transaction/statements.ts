@@ -7,8 +7,11 @@ import type { TxnOperation } from "../../kv/transaction/transaction.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import { usageError } from "../args.ts";
 import type { Call, Flag, Syntax } from "../context.ts";
-import { summandOf } from "../kv/increment.ts";
+import { deleteCommand } from "../kv/delete.ts";
+import { incrementCommand, summandOf } from "../kv/increment.ts";
 import { lifetimeFlags, lifetimeIn, parseLeaseId, parseTtl } from "../kv/lifetime-flags.ts";
+import { listCommand } from "../kv/list.ts";
+import { putKeyCommand } from "../kv/put.ts";
 import {
   bytesFlag,
   limitFlag,
@@ -157,6 +160,9 @@ function action(
   const self: Action = {
     kind: "action",
     name,
+    aliases:
+      [putKeyCommand, listCommand, deleteCommand, incrementCommand].find((each) => each.name === name)
+        ?.aliases ?? [],
     usage,
     argumentsMin,
     argumentsMax,

@@ -38,6 +38,11 @@ describe("txn", () => {
     expect(world.client.database.revision).toBe(3);
   });
 
+  test("takes the other names of the commands", async () => {
+    const { out } = await txn(await withBalances(), "set carl 1\nincr carl\nrm alice\ndel bob\nls");
+    expect(out).toBe("OK\n2\n1\n1\ncarl\t2\n");
+  });
+
   test("prints what the command with the same name prints", async () => {
     const world = await withBalances();
     const text = [
