@@ -59,7 +59,7 @@ async function refuseSibling(
       problem:
         `it is ${found === undefined ? "new" : "another node's"}, and "${sibling}" holds the member at ${own}; the ` +
         'default directory changes with "me"',
-      advice: `to go on with that data, set "dataDir: ${sibling}"; to begin without it, move it aside`,
+      advice: `to go on with that data, set "dataDir: ${sibling}"; to begin without it, move "${sibling}" aside`,
     });
   }
 }
