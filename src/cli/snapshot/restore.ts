@@ -106,11 +106,13 @@ export const snapshotRestoreCommand: Command = {
             "the configuration lists one server, so this makes a cluster of one. Do not restore other servers in this " +
               "way, or each becomes a separate cluster: start them empty with --join, or list all servers and restore again",
           );
+        // Scripts may read the released words and number.
+        const server = context.stdout.isTerminal ? `server ${me + 1}` : `place ${me}`;
         context.stdout.write(
           call.settings.format === "json"
             ? jsonLine({ dataDir, me, servers: servers.length, keys, revision, checksum, point: replayed })
             : `prepared ${JSON.stringify(dataDir)} with ${keysText(keys)} at revision ${revision}, ` +
-                `for server ${me + 1} of ${servers.length}; ${nextStep(servers.length)}\n`,
+                `for ${server} of ${servers.length}; ${nextStep(servers.length)}\n`,
         );
         return exitStatus.done;
       } finally {

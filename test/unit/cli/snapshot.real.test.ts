@@ -198,7 +198,7 @@ describe("snapshot inspect and restore", () => {
     const made = await world.run("snapshot", "restore", path, "n.yml");
     expect(made).toMatchObject({ status: 0, err: clusterOfOne });
     expect(made.out).toMatch(
-      /^prepared ".*data" with 2 keys at revision 4294967396, for server 1 of 1; start the server\n$/,
+      /^prepared ".*data" with 2 keys at revision 4294967396, for place 0 of 1; start the server\n$/,
     );
     expect(await world.run("snapshot", "restore", path, "n.yml", "--data-dir", directory)).toMatchObject({
       status: 2,
