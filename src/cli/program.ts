@@ -1,4 +1,4 @@
-import { isBuilt } from "../env/own-program.ts";
+import { isBuilt } from "../env/is-built.ts";
 import { processArguments } from "./argument-bytes.ts";
 import type { Context } from "./context.ts";
 import { leaveDebugger } from "./debugger.ts";

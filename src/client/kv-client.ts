@@ -17,7 +17,7 @@ import { adminCalls } from "../api/admin-calls.ts";
 import type { NodeStatus } from "../api/status.ts";
 import { judgeUpgrade, type UpgradeStatus } from "../api/upgrade.ts";
 import { processVariables } from "../env/client-env.ts";
-import { isBuilt } from "../env/own-program.ts";
+import { isBuilt } from "../env/is-built.ts";
 import type { ListedLease } from "../kv/lease/lease-read.ts";
 import type { LoadRates } from "../kv/reports/activity-report.ts";
 import { recognizeCopies } from "../lib/copies.ts";

@@ -6,7 +6,8 @@
 import { existsSync } from "node:fs";
 import { messageOf } from "../lib/error.ts";
 import { BunClock } from "./bun-clock.ts";
-import { isBuilt, runtimeArguments } from "./own-program.ts";
+import { isBuilt } from "./is-built.ts";
+import { runtimeArguments } from "./own-program.ts";
 import { lowerPriority, raiseOomScore } from "./priority.ts";
 import { withTimeout } from "./tasks/waits.ts";
 import { ignoreUnusedSignals } from "./unused-signals.ts";
