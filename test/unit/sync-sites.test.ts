@@ -13,7 +13,7 @@ const embeddedOnly = {
 const checkedLogEnd = {
   because:
     "the furthest member must die during a write, and lose power between its check and the force, which happens in one " +
-    "world of thousands; test/faults/sim/force-steps.test.ts",
+    "world of thousands; test/faults/sim/force-steps.release.test.ts",
 };
 
 /** For each place, the canary that removes it, or the reason why the simulator cannot see its removal. */
@@ -81,7 +81,7 @@ const sites: Record<string, { readonly canary: string } | { readonly because: st
   },
   "src/leveldb/linked-copy.ts: file.sync();": {
     because:
-      "a server has synced its files, and only a person's copy may not be; test/faults/sim/force-steps.test.ts",
+      "a server has synced its files, and only a person's copy may not be; test/faults/sim/force-steps.release.test.ts",
   },
   "src/leveldb/repair/repair-files.ts: this.#disk.syncFolder(this.#directory);": {
     because: "no node repairs its store; test/unit/leveldb/repair.test.ts",

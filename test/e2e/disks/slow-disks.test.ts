@@ -6,7 +6,7 @@ import { cleanUp } from "../processes.ts";
 import { smallLimits } from "../small-limits.ts";
 import { hangMs } from "../wait.ts";
 
-// Goal: real servers work on slow disks. Method: injection/faults.ts delays their syncs. test/faults/sim/slow-disks.test.ts
+// Goal: real servers work on slow disks. Method: injection/faults.ts delays their syncs. test/faults/sim/slow-disks.release.test.ts
 // counts the elections.
 
 afterAll(cleanUp);
