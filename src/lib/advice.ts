@@ -42,7 +42,8 @@ const peerTls = "give all members https peer URLs with --peer-cert-file and --pe
 /** For a server that has formed an empty cluster, while the cluster of `member` misses it. `kvraft etcd` never yields. */
 export function returnToCluster(member: string): string {
   return (
-    `If the empty server has lost its data directory, stop it, move the new directory aside, start it with --join ${shellWord(member)}, ` +
+    "If the empty server has lost its data directory, stop it, move the new directory aside, " +
+    `start it with --join ${shellWord(member)}, ` +
     'and run "kvraft member replace OLD=NEW" with the two ids that "kvraft member list" shows at its address. If it is ' +
     "meant to be a new database, remove it from that cluster, or stop that cluster"
   );

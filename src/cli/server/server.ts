@@ -83,7 +83,7 @@ export const serverCommand: Command = {
     "variables override the file. With KVRAFT_SERVERS, no file is needed.",
     "",
     "With --join, a new server copies the data of a cluster, and kvraft member add then makes it a voter. Its file needs",
-    "to list only itself. The flag matters only until the server has the data.",
+    "to list all members. The flag matters only until the server has the data.",
     "",
     "--force-new-cluster makes this server the only member of a new cluster, with its keys, leases and users. It is",
     "refused while another member reports a leader, and counts once, until a start without it. Move the data",

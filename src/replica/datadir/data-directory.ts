@@ -455,7 +455,7 @@ function checkMayJoin(
   const why = origin === undefined ? "has begun to form one" : "was prepared from a backup, to form one";
   const otherwise =
     servers.length > 1
-      ? ", or start without --join"
+      ? " if a cluster runs already. If you are restoring or forming the whole cluster, start without --join"
       : ". Without --join, the server forms a separate cluster";
   throw new KvraftError(
     "IDENTITY",
