@@ -215,12 +215,12 @@ export class Life {
           each.write(`servers: ${each.file.get("servers").replace(old, address)}`);
       }
     });
-    if (moving.length > 1) return;
     await settle(this);
-    // The cluster can be healthy before the leader has stored the new address.
-    await until(`the members include ${moving[0].address}`, async () => {
+    // The cluster can be healthy before the leader has stored the new addresses.
+    await until("the members have their new addresses", async () => {
       const { stdout } = await this.site.must(["member", "list", "-o", "json", ...patient]);
-      return JSON.parse(stdout).members.some(({ address }) => address === moving[0].address);
+      const stored = JSON.parse(stdout).members.map(({ address }) => address);
+      return moving.every(({ address }) => stored.includes(address));
     });
   }
 
