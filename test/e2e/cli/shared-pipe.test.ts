@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
-import { closeSync, constants, openSync, readFileSync, writeSync } from "node:fs";
+import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { binary, cleanEnvironment } from "../binary.ts";
 import { Cluster } from "../cluster.ts";
@@ -54,18 +54,32 @@ describe.if(process.platform === "linux")("a pipe", () => {
     expect(inPipe).toBe(inFile);
   });
 
+  // dd sets the mode, and ends when the pipe is full. `Bun.spawn` would make a pipe of this process blocking again.
+  const fillWithoutBlocking = "dd if=/dev/zero oflag=nonblock 2> /dev/null";
+  const dropFilling = "tr -d '\\0'";
+
   test("that is full and does not block gets each value before its newline", async () => {
-    const path = join(temporaryDirectory(), "pipe");
-    await shell(`mkfifo ${path}`);
-    for (let round = 0; round < 5; round++) {
-      const pipe = openSync(path, constants.O_RDWR | constants.O_NONBLOCK);
-      const filled = writeSync(pipe, Buffer.alloc(1 << 21));
-      const command = [binary, "-e", cluster.endpoints, "get", "small"];
-      const child = track(Bun.spawn(command, { env: cleanEnvironment(), stdout: pipe }));
-      expect(await shell(`sleep 0.1; head -c ${filled + 6} ${path} | tail -c 6`)).toBe("value\n");
-      expect(await child.exited).toBe(0);
-      closeSync(pipe);
-    }
+    const writer = `${fillWithoutBlocking}; touch full; "$kvraft" get small; echo $? > status`;
+    const reader = `until [ -e full ]; do sleep 0.05; done; sleep 0.1; ${dropFilling}`;
+    for (let round = 0; round < 5; round++)
+      expect(await shell(`(${writer}) | (${reader}); cat status`)).toBe("value\n0\n");
+  });
+
+  // The two writes of `get` rarely overtake each other, so a program makes many.
+  test("that is full and does not block gets many short writes in their order", async () => {
+    const lines = Array.from({ length: 200 }, (_, index) => `${index}\n`);
+    const program = join(temporaryDirectory(), "write.ts");
+    await Bun.write(
+      program,
+      `import { openOutput } from ${JSON.stringify(import.meta.resolve("../../../src/cli/process-output.ts"))};
+      const output = openOutput(1, true, console.error);
+      for (const line of ${JSON.stringify(lines)}) output.write(line);
+      await Bun.write("begun", "");
+      await output.written();`,
+    );
+    const writer = `${fillWithoutBlocking}; "${process.execPath}" ${program}`;
+    const reader = `until [ -e begun ]; do sleep 0.05; done; ${dropFilling}`;
+    expect(await shell(`(${writer}) | (${reader})`)).toBe(lines.join(""));
   });
 
   test("whose reader has gone is no error", async () => {
