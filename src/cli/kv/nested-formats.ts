@@ -7,7 +7,7 @@ import { type ExportFormat, exportFormats, yamlSafe, yamlString, yamlValue } fro
 
 const levelsMax = 200;
 const changedNumber =
-  "--nested writes a number that readers will change, as they take 3.10 for 3.1 and round long ids; " +
+  "--nested writes a number that parsers will change: they read 3.10 as 3.1, and round long ids; " +
   "without --nested, every value stays text";
 
 /** Whether a value is written without quotes. Importing that must give the same bytes, so a list must be compact. */
