@@ -26,7 +26,8 @@ export interface ClusterHealth {
 const unreachable = {
   code: "Unreachable",
   severity: "error",
-  remedy: 'Start the server, or check the network. If its data is lost, see "kvraft help member replace"',
+  remedy:
+    'Start the server, or check the network and TLS. If its data is lost, see "kvraft help member replace"',
 } as const;
 /** Starting a former member, as after a quorum recovery, could bring the old cluster back. */
 const formerMemberRemedy =

@@ -90,6 +90,7 @@ const freeDisk =
 const recoverQuorum =
   'Keep all data directories. If a majority is lost for good, see --force-new-cluster in "kvraft help server"';
 const seedAgain = "stop the standby's servers, move their data directories aside, and start them";
+const promoteOrSeed = `If the standby has the better data, see "kvraft help standby promote". Otherwise ${seedAgain}`;
 const starts = ["Forming", "Joining", "Seeding", "Rejoining"];
 
 // `kvraft status | grep leader` must find only the leader's row, so no message or remedy has that word.
@@ -179,11 +180,11 @@ const rules = {
     inhibitedBy: ["StandbyHalted"],
   }),
   SourceUnreachable: error("Check the other site, and the link to it", ofStandby),
-  StandbyHalted: error(`Remove the cause. If the standby cannot catch up then, ${seedAgain}`, ofStandby),
-  StandbyDiverged: error(
-    `If the standby has the better data, see "kvraft help standby promote". Otherwise ${seedAgain}`,
+  StandbyHalted: error(
+    `Remove the cause. If you cannot, compare the two clusters. ${promoteOrSeed}`,
     ofStandby,
   ),
+  StandbyDiverged: error(promoteOrSeed, ofStandby),
   SplitBrain: error(
     "Stop the writers of one cluster, save a backup of it, and make it the standby of the other",
     ofStandby,

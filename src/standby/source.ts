@@ -196,13 +196,14 @@ export function stateOrFailureOf(source: StandbySource): Promise<SourceState | S
 
 const seedAgain =
   "To seed it again, stop the standby's servers, move their data directories aside, and start them";
+const otherwiseSeed = `Otherwise the standby needs a new seed. ${seedAgain}`;
 
 /** The error for a standby whose history has diverged from the source's. `why` says how the two histories differ. */
 export function divergence(why: string): SourceError {
   return new SourceError(
     "diverged",
-    `The standby has halted, and keeps its data: ${why}. ${seedAgain}. ` +
-      'To use its data instead, first stop the source for good, and then run "kvraft standby promote --force"',
+    `The standby has halted, and keeps its data: ${why}. To use its data, first stop the source for good, and then run ` +
+      `"kvraft standby promote --force". ${seedAgain}`,
   );
 }
 
@@ -221,10 +222,13 @@ export function tlsFailure(address: string, problems: readonly string[]): Source
 export class OtherIdentity extends SourceError {}
 
 export function otherIdentity(address: string, found: string, wanted: string): SourceError {
-  return new OtherIdentity(
-    "halted",
+  return new OtherIdentity("halted", `${otherClusterText(address, found, wanted)}. ${otherwiseSeed}`);
+}
+
+function otherClusterText(address: string, found: string, wanted: string): string {
+  return (
     `The standby has halted, and keeps its data: ${address} is the cluster ${found}, and the source was ${wanted}. ` +
-      `If that is a mistake, correct standby.of. Otherwise the standby needs a new seed. ${seedAgain}`,
+    "If that is a mistake, correct standby.of"
   );
 }
 
@@ -232,8 +236,8 @@ export function otherIdentity(address: string, found: string, wanted: string): S
 export function replacedSource(address: string, found: string, wanted: string): SourceError {
   return new SourceError(
     "halted",
-    `${otherIdentity(address, found, wanted).message}. If the source was emptied or restored, and the standby has the ` +
-      'better data, first stop that cluster for good, and then run "kvraft standby promote --force"',
+    `${otherClusterText(address, found, wanted)}. If the source was emptied or restored, and the standby has the ` +
+      `better data, first stop that cluster for good, and then run "kvraft standby promote --force". ${otherwiseSeed}`,
   );
 }
 

@@ -3,6 +3,8 @@
 // the field's usual terms.
 import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
+import { ruleFor } from "../../src/api/conditions.ts";
+import { divergence, replacedSource } from "../../src/standby/source.ts";
 
 /** These files name their own actions, as in "Cannot remove the directory". */
 const hasAdvice = (file) => !/(bun-disk|directory-storage)\.ts$/.test(file);
@@ -28,6 +30,15 @@ test("no message says to wipe, empty or delete a data directory", () => {
       ),
     ),
   ).toEqual([]);
+});
+
+test.each([
+  ["StandbyHalted", ruleFor("StandbyHalted").remedy],
+  ["StandbyDiverged", ruleFor("StandbyDiverged").remedy],
+  ["a reverted source", divergence("the source is behind").message],
+  ["an emptied source", replacedSource("east:5001", "new", "old").message],
+])("for %s, promotion comes before a new seed, as the standby may have the only copy", (_, text) => {
+  expect(text).toMatch(/standby promote.* aside/);
 });
 
 test("no remedy cites a page of the manual", () => {
