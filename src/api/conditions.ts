@@ -181,7 +181,7 @@ const rules = {
   }),
   SourceUnreachable: error("Check the other site, and the link to it", ofStandby),
   StandbyHalted: error(
-    `Remove the cause. If you cannot, compare the two clusters. ${promoteOrSeed}`,
+    `Remove the cause. If you cannot, check the standby's data with "kvraft list --stale". ${promoteOrSeed}`,
     ofStandby,
   ),
   StandbyDiverged: error(promoteOrSeed, ofStandby),

@@ -196,14 +196,16 @@ export function stateOrFailureOf(source: StandbySource): Promise<SourceState | S
 
 const seedAgain =
   "To seed it again, stop the standby's servers, move their data directories aside, and start them";
+const forcePromotion = 'first stop the source for good, and then run "kvraft standby promote --force"';
+/** This advice comes last, because the standby may have the only copy of the data. */
 const otherwiseSeed = `Otherwise the standby needs a new seed. ${seedAgain}`;
 
 /** The error for a standby whose history has diverged from the source's. `why` says how the two histories differ. */
 export function divergence(why: string): SourceError {
   return new SourceError(
     "diverged",
-    `The standby has halted, and keeps its data: ${why}. To use its data, first stop the source for good, and then run ` +
-      `"kvraft standby promote --force". ${seedAgain}`,
+    `The standby has halted, and keeps its data: ${why}. If the standby has the better data, ` +
+      `${forcePromotion}. ${otherwiseSeed}`,
   );
 }
 
@@ -221,23 +223,22 @@ export function tlsFailure(address: string, problems: readonly string[]): Source
 /** The error that the cluster which answers at `standby.of` is not the source. */
 export class OtherIdentity extends SourceError {}
 
+/** The other cluster may be the source's successor, beside which --force would make a second primary. */
 export function otherIdentity(address: string, found: string, wanted: string): SourceError {
-  return new OtherIdentity("halted", `${otherClusterText(address, found, wanted)}. ${otherwiseSeed}`);
-}
-
-function otherClusterText(address: string, found: string, wanted: string): string {
-  return (
-    `The standby has halted, and keeps its data: ${address} is the cluster ${found}, and the source was ${wanted}. ` +
-    "If that is a mistake, correct standby.of"
-  );
+  const step = 'see "kvraft help standby promote"';
+  return new OtherIdentity("halted", otherClusterText(address, found, wanted, step));
 }
 
 /** `otherIdentity` for a cluster that was never promoted, and so may have less data than the standby. */
 export function replacedSource(address: string, found: string, wanted: string): SourceError {
-  return new SourceError(
-    "halted",
-    `${otherClusterText(address, found, wanted)}. If the source was emptied or restored, and the standby has the ` +
-      `better data, first stop that cluster for good, and then run "kvraft standby promote --force". ${otherwiseSeed}`,
+  return new SourceError("halted", otherClusterText(address, found, wanted, forcePromotion));
+}
+
+function otherClusterText(address: string, found: string, wanted: string, step: string): string {
+  return (
+    `The standby has halted, and keeps its data: ${address} is the cluster ${found}, and the source was ${wanted}. ` +
+    "If that is a mistake, correct standby.of. If the source was emptied or restored, and the standby has the " +
+    `better data, ${step}. ${otherwiseSeed}`
   );
 }
 

@@ -4,7 +4,7 @@
 import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { ruleFor } from "../../src/api/conditions.ts";
-import { divergence, replacedSource } from "../../src/standby/source.ts";
+import { divergence, otherIdentity, replacedSource } from "../../src/standby/source.ts";
 
 /** These files name their own actions, as in "Cannot remove the directory". */
 const hasAdvice = (file) => !/(bun-disk|directory-storage)\.ts$/.test(file);
@@ -37,6 +37,7 @@ test.each([
   ["StandbyDiverged", ruleFor("StandbyDiverged").remedy],
   ["a reverted source", divergence("the source is behind").message],
   ["an emptied source", replacedSource("east:5001", "new", "old").message],
+  ["an unknown cluster", otherIdentity("east:5001", "new", "old").message],
 ])("for %s, promotion comes before a new seed, as the standby may have the only copy", (_, text) => {
   expect(text).toMatch(/standby promote.* aside/);
 });

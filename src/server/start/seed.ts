@@ -37,6 +37,10 @@ const [costlyBytes, costlyPauseMs] = [64 * 1024 * 1024, 30_000];
 /** If snapshots fail twice in a row with the same message, the pause doubles from `costlyPauseMs` up to this limit. */
 const repeatedPauseMsMax = 3_600_000;
 const collectEveryBytes = 16 * 1024 * 1024;
+/** Both sites usually have `standby.of`, so a primary that has lost its disks tries to seed itself from its standby. */
+const ifLostPrimary =
+  'If this site was the primary and has lost all its data, stop its servers, and run "kvraft standby promote --force" ' +
+  "at the source; the empty servers can then safely start as its standby";
 
 /** Fills the store of a standby's first server from a snapshot of the source. It tries until that works. */
 export class Seed {
@@ -149,8 +153,9 @@ export class Seed {
     if (state.role !== "primary")
       throw new SourceError(
         "halted",
-        `The source ${of} is ${state.role === "fenced" ? "fenced" : "a standby itself"}, so it may lack writes; set ` +
-          `standby.of to the primary${state.other === undefined ? "" : `, ${state.other.address}`}`,
+        `The source ${of} is ${state.role === "fenced" ? "fenced" : "a standby itself"}, so it may lack writes. ` +
+          `${ifLostPrimary}. Otherwise set standby.of to the primary` +
+          (state.other === undefined ? "" : `, ${state.other.address}`),
       );
     this.#checkOpen();
     const directory = beginSeed(env, config.dataDir);

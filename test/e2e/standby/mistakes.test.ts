@@ -78,10 +78,27 @@ test("an emptied source halts it with its data, and --force works beside that so
   expect(await awaitTrouble(standby, "halted")).toMatch(/emptied.*promote --force/);
   expect(await standby.cli(["status"])).toMatchObject(prints(0, /\): halted,/));
   expect(await standby.cli(["get", "seeded"])).toMatchObject(says(4, "halted"));
+  expect(await standby.cli(["standby", "verify"])).toMatchObject(says(4, /standby promote.* aside/));
+  expect(await standby.cli(["list", "--stale"])).toMatchObject(prints(0, "seeded"));
   expect(await staleOf(atStandby, "seeded")).toBe("1");
   expect(await standby.cli(["standby", "promote", "--yes"])).toMatchObject(says(4, "--force"));
   expect(await standby.cli(["standby", "promote", "--yes", "--force"])).toMatchObject({ code: 0 });
   expect((await recordsOf(atStandby)).map(({ keyText }) => keyText)).toEqual(["seeded"]);
+});
+
+test("an emptied source that names its standby is told how to get its data back", async () => {
+  await using sites = new Sites();
+  const { source, standby } = sites;
+  await sites.start();
+  await wipe(source);
+  nameSource(source, standby);
+  startAll(source);
+  await awaitLog(source, /lost all its data, stop its servers.*promote --force.*Otherwise set standby\.of/);
+  await killAll(source);
+  expect(await standby.cli(["standby", "promote", "--yes", "--force"])).toMatchObject({ code: 0 });
+  startAll(source);
+  await awaitFollowing(source);
+  expect(await staleOf(source.client(patient), "seeded")).toBe("1");
 });
 
 test("a restored source halts it, and it is seeded again from empty directories", async () => {
@@ -98,7 +115,7 @@ test("a restored source halts it, and it is seeded again from empty directories"
   });
   startAll(source);
   expect(await awaitTrouble(standby, "halted")).toMatch(
-    /move their data directories aside.*restored.*first stop that cluster/,
+    /restored.*first stop the source.*move their data directories aside/,
   );
   await restartAll(standby);
   await awaitTrouble(standby, "halted");
