@@ -13,6 +13,9 @@ import { type Lookup, lookUpAddresses } from "./resolver.ts";
 const workerSource = `onmessage = ({ data }) => Bun.dns.lookup(data, { backend: "system" })
   .then((found) => found.map(({ address }) => address), () => []).then((addresses) => postMessage(addresses));`;
 
+/** A project that installs from git checks this file, often with the DOM's `Worker`, which lacks Bun's methods. */
+type ResolverWorker = Worker & { ref(): void; unref(): void };
+
 interface Question {
   readonly host: string;
   readonly answer: (addresses: readonly string[]) => void;
@@ -20,7 +23,7 @@ interface Question {
 
 /** Asks the system one name at a time, so that hanging lookups hold only one thread of the pool. */
 class SystemResolver {
-  #worker: Worker | undefined;
+  #worker: ResolverWorker | undefined;
   /** The name that the worker is looking up, also if nobody waits for it any more. */
   #asked: string | undefined;
   readonly #waiting = new Set<Question>();
@@ -47,14 +50,14 @@ class SystemResolver {
     this.#worker.postMessage(next.host);
   }
 
-  #startWorker(): Worker {
+  #startWorker(): ResolverWorker {
     const worker = new Worker(URL.createObjectURL(new Blob([workerSource], { type: "text/javascript" })));
     worker.onmessage = ({ data }) => this.#answered(data as string[]);
     worker.onerror = () => {
       this.#worker = undefined;
       this.#answered([]);
     };
-    return worker;
+    return worker as ResolverWorker;
   }
 
   #answered(found: readonly string[]): void {
