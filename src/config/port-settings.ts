@@ -1,5 +1,5 @@
 /** The ports of a server, none of which may overlap another. */
-import { type Address, formatAddress, isAnyHost, placeOf } from "../address/address.ts";
+import { type Address, formatAddress, isAnyHost, isLocalhost, placeOf } from "../address/address.ts";
 import { formatListenUrl, type ListenUrl, tcpUrlsOf } from "../address/listen-url.ts";
 import {
   type EtcdSettings,
@@ -103,6 +103,8 @@ function overlaps(a: Address, b: Address): boolean {
   return placeOf(a) === placeOf(b) || (a.port === b.port && (isAnyHost(a.host) || isAnyHost(b.host)));
 }
 
+/** `placeOf` equates localhost with 127.0.0.1, but a listener on localhost also takes ::1. */
 function isElsewhere(listen: Address | undefined, own: Address): listen is Address {
-  return listen !== undefined && placeOf(listen) !== placeOf(own);
+  if (listen === undefined) return false;
+  return placeOf(listen) !== placeOf(own) || isLocalhost(listen.host) !== isLocalhost(own.host);
 }

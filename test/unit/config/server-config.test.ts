@@ -437,3 +437,14 @@ test("upgrade.finalizeAfter is a duration or never, and an empty section counts 
   expect(upgradeOf("upgrade: {finalizeAfter: never}")).toEqual({ finalizeAfterMs: "never" });
   expect(() => upgradeOf("upgrade: {finalizeAfter: later}")).toThrow("such as 7d, or never");
 });
+
+test.each([
+  ["localhost", "127.0.0.1"],
+  ["127.0.0.1", "localhost"],
+])("a server named %s keeps its listeners on %s, because only the name includes ::1", (name, host) => {
+  const text = `servers: [{ip: ${name}, port: 1, peerPort: 2}]\nlisten: ${host}:1\npeerListen: ${host}:2\n`;
+  expect(parseServerConfig(text, "n.yml").config).toMatchObject({
+    listen: { host, port: 1 },
+    peerListen: { host, port: 2 },
+  });
+});
