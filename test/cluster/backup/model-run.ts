@@ -51,6 +51,11 @@ function writesOf({ client, world }, model, prng) {
     return id;
   };
   const someLease = () => (model.leases.size > 0 ? prng.pick([...model.leases.keys()]) : grant());
+  const revoke = async (id) => {
+    await client.leases.revoke(id);
+    model.leases.delete(id);
+    model.deleteWhere((_, { lease }) => lease === id);
+  };
   const batch = async (changes) => {
     await client.batch(changes.map((each) => ({ type: "value" in each ? "put" : "delete", ...each })));
     model.change(changes);
@@ -66,12 +71,7 @@ function writesOf({ client, world }, model, prng) {
         keys.map((key) => (model.keys.has(key) && prng.chance(1, 2) ? { key } : { key, value: key })),
       );
     },
-    async () => {
-      const id = await someLease();
-      await client.leases.revoke(id);
-      model.leases.delete(id);
-      model.deleteWhere((_, { lease }) => lease === id);
-    },
+    async () => revoke(await someLease()),
     async () => {
       await put("brief", { ttlMs: 30 });
       while ((await client.get("brief")) !== undefined)
@@ -103,7 +103,7 @@ function writesOf({ client, world }, model, prng) {
     model.leases.delete(lease);
     model.deleteWhere((key) => key.startsWith("large/"));
   };
-  return { put, usual, large };
+  return { put, grant, revoke, usual, large };
 }
 
 /** Each fault begins, and returns how it ends. */
@@ -177,7 +177,7 @@ function branchedRevisionsOf(names) {
 export async function runModel(seed) {
   const [site, model, prng] = [new Site(seed, { everyMs: 6_000 }), new Model(), new Prng(seed)];
   const { world, client } = site;
-  const { put, usual, large } = writesOf(site, model, prng);
+  const { put, grant, revoke, usual, large } = writesOf(site, model, prng);
   const write = async (count) => {
     await world.wait(put());
     for (let at = 0; at < count; at++) {
@@ -198,10 +198,16 @@ export async function runModel(seed) {
   const settled = [];
   const faults = faultsOf(site);
   while (faults.length > 0) {
+    await world.wait(grant());
+    await world.wait(put());
     await site.settle();
     settled.push(model.revision);
+    const savedLeases = [...model.leases.keys()];
     await write(8);
     const end = faults.splice(prng.int(0, faults.length - 1), 1)[0]();
+    // The backup has this lease, and the member that takes over does not see its end.
+    const lease = savedLeases.find((id) => model.leases.has(id));
+    if (lease) await world.wait(revoke(lease));
     await write(12);
     // As Kubernetes does, this keeps the recent history.
     await world.wait(client.compact(settled.at(-1)));
