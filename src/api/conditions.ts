@@ -101,7 +101,7 @@ const rules = {
     ready: "member",
     reason: formingMessage,
   }),
-  Seeding: error("Wait for the seed to finish", {
+  Seeding: error("Wait for the seed to finish. If it cannot begin, remove the cause that the server names", {
     ready: "member",
     reason: "This server is seeding a standby",
   }),

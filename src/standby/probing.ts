@@ -6,7 +6,13 @@ import { isSameTrouble, LeaderTask } from "./leader-task.ts";
 import { askMembers } from "./members.ts";
 import { judgePrimary, type PrimaryVerdict } from "./primary-verdict.ts";
 import type { Reachability } from "./reachability.ts";
-import { SourceError, type SourceState, type StandbySource, stateOrFailureOf } from "./source.ts";
+import {
+  forcePromotion,
+  SourceError,
+  type SourceState,
+  type StandbySource,
+  stateOrFailureOf,
+} from "./source.ts";
 import type { SourceSide } from "./source-side.ts";
 import { describeSide, summarize } from "./split-brain.ts";
 
@@ -157,7 +163,7 @@ export class Probing extends LeaderTask {
         `This cluster is fenced, and cannot follow ${this.#address}, which is not the cluster whose promotion fenced it. ` +
           `If that promotion was aborted, the standby ${other?.address} lifts the fence when it reaches this cluster. ` +
           "If another cluster is the primary, seed this one again from it. " +
-          'If none is, run "kvraft standby promote --force" here',
+          `If none is, ${forcePromotion} here`,
       );
     const source = { kind: "kvraft", clusterId, address: this.#address } as const;
     if (role !== "primary") return this.report(undefined);

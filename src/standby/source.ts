@@ -196,7 +196,9 @@ export function stateOrFailureOf(source: StandbySource): Promise<SourceState | S
 
 const seedAgain =
   "To seed it again, stop the standby's servers, move their data directories aside, and start them";
-const forcePromotion = 'first stop the source for good, and then run "kvraft standby promote --force"';
+/** A server cannot know of every other site, so the operator must rule out a second primary and a newer copy. */
+export const forcePromotion =
+  'first take the steps that "kvraft help standby promote" lists, and then run "kvraft standby promote --force"';
 /** This advice comes last, because the standby may have the only copy of the data. */
 const otherwiseSeed = `Otherwise the standby needs a new seed. ${seedAgain}`;
 
@@ -246,6 +248,7 @@ export function unfollowableSuccessor(address: string, found: string, source: st
   return new SourceError(
     "halted",
     `The standby has halted, and keeps its data: ${address} (cluster ${found}) has replaced its source ${source}, and ` +
-      `lacks the history from which the standby could go on. ${seedAgain}`,
+      "lacks the history from which the standby could go on. The standby may have writes that the new primary lacks, so " +
+      `save its keys with "kvraft export --stale FILE". ${seedAgain}`,
   );
 }

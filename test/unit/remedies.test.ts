@@ -4,7 +4,12 @@
 import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { ruleFor } from "../../src/api/conditions.ts";
-import { divergence, otherIdentity, replacedSource } from "../../src/standby/source.ts";
+import {
+  divergence,
+  otherIdentity,
+  replacedSource,
+  unfollowableSuccessor,
+} from "../../src/standby/source.ts";
 
 /** These files name their own actions, as in "Cannot remove the directory". */
 const hasAdvice = (file) => !/(bun-disk|directory-storage)\.ts$/.test(file);
@@ -39,7 +44,11 @@ test.each([
   ["an emptied source", replacedSource("east:5001", "new", "old").message],
   ["an unknown cluster", otherIdentity("east:5001", "new", "old").message],
 ])("for %s, promotion comes before a new seed, as the standby may have the only copy", (_, text) => {
-  expect(text).toMatch(/standby promote.* aside/);
+  expect(text).toMatch(/help standby promote.* aside/);
+});
+
+test("a standby whose source was replaced saves its keys before a new seed", () => {
+  expect(unfollowableSuccessor("west:5001", "new", "east:5001").message).toMatch(/export --stale.* aside/);
 });
 
 test("no remedy cites a page of the manual", () => {

@@ -39,6 +39,7 @@ function forcedLines({ role, other, revision, lagMs, obstacle }: PromotionPlan):
       : `The last revision here is ${revision}. ${loss} of writes may be lost.`,
     `The ${name}${other === undefined ? "" : ` ${clusterTitle(other)}`} is not fenced. Make sure that it stays stopped.`,
     "Locks may have two holders. The revision will jump, and the history will be gone, so watches must start again.",
+    "Do not go on if another site has been promoted, or has newer data: this cluster cannot check that.",
   ];
 }
 
@@ -54,6 +55,7 @@ export function doneText(before: PromotionPlan, after: PromotionPlan, isForced: 
     ...(isForced
       ? [
           "Stop all servers of the old site now, also paused ones, and keep them stopped: they may still serve clients.",
+          "That site can return as a standby, with the setting standby.of and new data directories.",
         ]
       : []),
     `Lead all clients here. ${next}`,

@@ -3,8 +3,9 @@ import type { Verification } from "../../client/kv-client.ts";
 import { KVError } from "../../client/kv-error.ts";
 import { roundedSize } from "../../lib/text.ts";
 import type { Client, Command, Context, Settings } from "../context.ts";
-import { exitStatus } from "../exit-status.ts";
+import { exitStatus, failedOutcomeOf } from "../exit-status.ts";
 import { untilInterrupted } from "../interruption.ts";
+import { tellWarning } from "../output/messages.ts";
 import { encodeText, jsonField, jsonLine, keysText } from "../output/output.ts";
 import { ProgressLine } from "../output/progress-line.ts";
 import { quoteWord } from "../prompt/quoting.ts";
@@ -31,18 +32,36 @@ export const standbyVerifyCommand: Command = {
   examples: ["kvraft standby verify", "kvraft standby verify -o json"],
   run: (context, { settings }) =>
     withClient(context, settings, async (client) => {
-      const found = await verify(context, settings, client);
+      const found = await verify(context, settings, client).catch((error) => failWithHalt(client, error));
       if (found.differingCount === 0) await refuseHalted(client, found);
       context.stdout.write(verificationText(found, settings));
-      return found.differingCount === 0 ? exitStatus.done : exitStatus.negative;
+      if (found.differingCount === 0) return exitStatus.done;
+      const halt = await haltOf(client).catch(() => undefined);
+      if (halt !== undefined) tellWarning(context, halt);
+      return exitStatus.negative;
     }),
 };
 
+/** Resolves with the cause and the remedy if the standby has halted. */
+async function haltOf(client: Client): Promise<string | undefined> {
+  const trouble = clusterRoleOf(await client.status())?.trouble;
+  return trouble?.kind === "unreachable" ? undefined : trouble?.text;
+}
+
+/** Adds the halt to a refusal, because a source that has lost data only answers that it lacks the revision. */
+async function failWithHalt(client: Client, error: unknown): Promise<never> {
+  if (!(error instanceof KVError) || failedOutcomeOf(error) !== "refused") throw error;
+  const halt = await haltOf(client).catch(() => undefined);
+  const cause = halt?.split(". ")[0];
+  if (cause !== undefined && !error.message.includes(cause)) error.message += `. ${halt}`;
+  throw error;
+}
+
 /** A halted standby still equals its source at the revision at which it has stopped. */
 async function refuseHalted(client: Client, { revision }: Verification): Promise<void> {
-  const trouble = clusterRoleOf(await client.status())?.trouble;
-  if (trouble === undefined || trouble.kind === "unreachable") return;
-  const text = `The keys are equal at revision ${revision}, but no later one arrives. ${trouble.text}`;
+  const halt = await haltOf(client);
+  if (halt === undefined) return;
+  const text = `The keys are equal at revision ${revision}, but no later one arrives. ${halt}`;
   throw new KVError("refused", "ErrStandby", text);
 }
 

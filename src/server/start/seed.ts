@@ -25,7 +25,13 @@ import type { Origin } from "../../replica/datadir/identity.ts";
 import { noId } from "../../rpc/hello.ts";
 import { openPortProblemOf, recordSizeProblemOf } from "../../standby/admission.ts";
 import { haltedPauseMsMax } from "../../standby/leader-task.ts";
-import { LastingHalt, SourceError, type SourceSnapshot, type StandbySource } from "../../standby/source.ts";
+import {
+  forcePromotion,
+  LastingHalt,
+  SourceError,
+  type SourceSnapshot,
+  type StandbySource,
+} from "../../standby/source.ts";
 import { SpooledFeed } from "../../standby/spooled-feed.ts";
 import { ownCluster } from "../../standby/standby.ts";
 import { seedChecksum } from "./formation-answers.ts";
@@ -39,8 +45,8 @@ const repeatedPauseMsMax = 3_600_000;
 const collectEveryBytes = 16 * 1024 * 1024;
 /** Both sites usually have `standby.of`, so a primary that has lost its disks tries to seed itself from its standby. */
 const ifLostPrimary =
-  'If this site was the primary and has lost all its data, stop its servers, and run "kvraft standby promote --force" ' +
-  "at the source; the empty servers can then safely start as its standby";
+  `If none is, because this site has lost all its data, ${forcePromotion} at the site with the newest data. ` +
+  "The empty servers can then start as its standby";
 
 /** Fills the store of a standby's first server from a snapshot of the source. It tries until that works. */
 export class Seed {
@@ -154,8 +160,8 @@ export class Seed {
       throw new SourceError(
         "halted",
         `The source ${of} is ${state.role === "fenced" ? "fenced" : "a standby itself"}, so it may lack writes. ` +
-          `${ifLostPrimary}. Otherwise set standby.of to the primary` +
-          (state.other === undefined ? "" : `, ${state.other.address}`),
+          (state.other === undefined ? "" : `The last primary that it knows is ${state.other.address}. `) +
+          `If another site is the primary now, set standby.of to it. ${ifLostPrimary}`,
       );
     this.#checkOpen();
     const directory = beginSeed(env, config.dataDir);

@@ -93,9 +93,14 @@ test("an emptied source that names its standby is told how to get its data back"
   await wipe(source);
   nameSource(source, standby);
   startAll(source);
-  await awaitLog(source, /lost all its data, stop its servers.*promote --force.*Otherwise set standby\.of/);
+  await awaitLog(source, /If another site is the primary.*If none is.*help standby promote.*promote --force/);
+  expect(await kvraft(["help", "standby", "promote"])).toMatchObject(
+    prints(0, /Before --force:.*promoted.*newer.*export\s+FILE.*Stop all servers/s),
+  );
   await killAll(source);
-  expect(await standby.cli(["standby", "promote", "--yes", "--force"])).toMatchObject({ code: 0 });
+  expect(await standby.cli(["standby", "promote", "--yes", "--force"])).toMatchObject(
+    prints(0, /another site has been promoted.*\npromoted:.*return as a standby/s),
+  );
   startAll(source);
   await awaitFollowing(source);
   expect(await staleOf(source.client(patient), "seeded")).toBe("1");
@@ -115,7 +120,7 @@ test("a restored source halts it, and it is seeded again from empty directories"
   });
   startAll(source);
   expect(await awaitTrouble(standby, "halted")).toMatch(
-    /restored.*first stop the source.*move their data directories aside/,
+    /restored.*help standby promote.*move their data directories aside/,
   );
   await restartAll(standby);
   await awaitTrouble(standby, "halted");
@@ -145,9 +150,30 @@ test("a source that is set back to a copy of its disk halts it, also when the re
   startAll(standby);
   expect(await awaitTrouble(standby, "diverged")).toContain("move their data directories aside");
   expect(await staleOf(atStandby, "k")).toBe("lost");
-  expect(await standby.cli(["standby", "verify"])).toMatchObject(prints(1, /^value +k\ndifferent: 1 key;/));
+  const verified = await standby.cli(["standby", "verify"]);
+  expect(verified).toMatchObject(prints(1, /^value +k\ndifferent: 1 key;/));
+  expect(verified).toMatchObject(says(1, /has halted.*standby promote/));
   const { stdout } = await standby.cli(["standby", "verify", "-o", "json"]);
   expect(JSON.parse(stdout)).toMatchObject({ equal: false, differing: [{ key: "k", difference: "value" }] });
+});
+
+test("verify names the halt if a reverted source lacks the revision, and the standby's keys can be saved", async () => {
+  await using sites = new Sites();
+  const { source, standby } = sites;
+  const { atSource, atStandby } = await sites.start();
+  const copy = join(temporaryDirectory(), "copy");
+  await source.stop(0);
+  cpSync(source.dataDir(0), copy, { recursive: true });
+  startAll(source);
+  await atSource.put("k", "lost");
+  await atStandby.get("k");
+  await wipe(source);
+  cpSync(copy, source.dataDir(0), { recursive: true });
+  startAll(source);
+  await awaitTrouble(standby, "diverged");
+  expect(await standby.cli(["standby", "verify"])).toMatchObject(says(4, /has halted.*standby promote/));
+  expect(await standby.cli(["export", "--stale", `${copy}.jsonl`])).toMatchObject({ code: 0 });
+  expect(await Bun.file(`${copy}.jsonl`).text()).toContain('"lost"');
 });
 
 test("a cut beyond the source's history halts it", async () => {
