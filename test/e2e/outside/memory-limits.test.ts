@@ -1,4 +1,4 @@
-import { afterAll, expect, test } from "bun:test";
+import { afterEach, expect, test } from "bun:test";
 import { readdirSync } from "node:fs";
 import { clientEndsOf, type KVClient } from "../../../src/client/kv-client.ts";
 import { encodeCommand } from "../../../src/kv/command.ts";
@@ -19,7 +19,8 @@ import { previousRelease, programOf } from "./release-programs.ts";
 // Method: a leader, a follower and a standby each get a cgroup of 256 MiB, and a client watches all keys with their
 // previous values. The rows that take long run with SLOW=1.
 
-afterAll(cleanUp);
+// Together, the data directories of all rows take more than 25 GB.
+afterEach(cleanUp);
 
 const timeoutMs = 300_000;
 const mebibyte = 2 ** 20;
