@@ -179,7 +179,7 @@ func (t *twin) both(method string, request, response proto.Message, send func(*s
 			answers[at] = text(normalized(responses[at]))
 		}
 	}
-	if namesOtherFault(answers[0], answers[1]) {
+	if namesOtherFault(request, answers[0], answers[1]) {
 		t.outcomes["two faults, and kvraft names the other"]++
 		return false
 	}
@@ -207,8 +207,11 @@ func hasEmptyRange(message protoreflect.Message) (found bool) {
 	return found
 }
 
-func namesOtherFault(etcd, kvraft string) bool {
+func namesOtherFault(request proto.Message, etcd, kvraft string) bool {
+	// etcd lets users read their own account, and a caller without a login has the empty name.
+	get, isUserGet := request.(*pb.AuthUserGetRequest)
 	return isForbidden(etcd) && strings.HasSuffix(kvraft, "too large lease TTL") ||
+		isUserGet && get.Name == "" && strings.HasSuffix(etcd, "user name not found") && strings.HasSuffix(kvraft, "user name is empty") ||
 		(strings.HasPrefix(etcd, "error InvalidArgument") || strings.HasPrefix(etcd, "error Unimplemented")) && etcd != kvraft && strings.HasSuffix(kvraft, "invalid auth token") ||
 		strings.HasSuffix(etcd, "lease not found") && strings.HasSuffix(kvraft, "key not found")
 }
