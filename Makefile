@@ -185,7 +185,7 @@ landing-programs:
 	-@nice $(INSTALL_AHEAD)
 
 # Each part is a job of .github/workflows/long.yml.
-RELEASE_PARTS := unit e2e searches outside-1 outside-2 outside-3 slow-1 slow-2 slow-3 slow-4 machines kubelet seeds fuzz chaos
+RELEASE_PARTS := unit e2e searches outside-1 outside-2 outside-3 slow-1 slow-2 slow-3 slow-4 machines kubelet seeds fuzz chaos mutations
 # $(call SHARE,n,count,files) is every count-th file, from the n-th on.
 SHARE = $(shell printf '%s\n' $(3) | awk 'NR % $(2) == $(1) % $(2)')
 # With SLOW=1 these files have further tests or larger cases. The others only repeat more.
@@ -230,7 +230,9 @@ release-seeds: dist/notices
 
 release-fuzz: fuzz fuzz-http
 
-release-chaos: chaos programs mutations
+release-mutations: mutations
+
+release-chaos: chaos programs
 	@$(MAKE) --no-print-directory chaos SECURE=1 REJOIN=1
 
 .PHONY: references

@@ -16,7 +16,7 @@ jobs:
       fail-fast: false
       matrix:
         # RELEASE_PARTS of the Makefile; a test compares them.
-        part: [unit, e2e, searches, outside-1, outside-2, outside-3, slow-1, slow-2, slow-3, slow-4, machines, kubelet, seeds, fuzz, chaos]
+        part: [unit, e2e, searches, outside-1, outside-2, outside-3, slow-1, slow-2, slow-3, slow-4, machines, kubelet, seeds, fuzz, chaos, mutations]
     runs-on: ubuntu-24.04
     timeout-minutes: 240
     # The tests unpack Debian's packages. They also make namespaces and mounts, which needs root and privileges.
