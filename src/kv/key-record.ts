@@ -48,10 +48,9 @@ export function encodeLife(writer: ByteWriter, record: Omit<StoreRecord, "value"
 /** Decodes a record. The value is a view of the encoded bytes, unless the caller has read it. Throws DecodeError. */
 export function decodeKeyRecord(reader: ByteReader, value = reader.bytes()): StoreRecord {
   const lifetime = decodeLifetime(reader);
-  return withLifetime(
-    { value, created: reader.varint(), modified: reader.varint(), count: reader.varint() },
-    lifetime,
-  );
+  const created = reader.varint();
+  if (created === 0) throw new DecodeError("a record has the create revision 0");
+  return withLifetime({ value, created, modified: reader.varint(), count: reader.varint() }, lifetime);
 }
 
 /** Decodes the optional lease and expiry time of a key's record. Returns `endless` if it has neither. Throws DecodeError. */
