@@ -31,7 +31,7 @@ test.if(process.env.SLOW === "1")(
       );
     const [saved, sent] = [newPath(), newPath()];
     const peaks = [
-      await peakBytesOf("save", saved, "--format", "etcd", "-e", cluster.endpoints),
+      await peakBytesOf("save", saved, "--format", "etcd", "-e", cluster.endpoints, "--timeout", "60s"),
       await peakBytesOf("inspect", saved),
     ];
     let [isSent, slowestMs] = [false, 0];

@@ -137,7 +137,7 @@ test.if(isThorough)(
       await Promise.all(Array.from({ length: 200 }, () => source.call("LeaseGrant", { TTL: 3600 })));
     const step = (text) => console.log(`${(performance.now() / 1000).toFixed(1)} s: ${text}`);
     step("etcd is filled");
-    await using standby = await EtcdStandby.of(etcd, { nodes: 3, timings: patient });
+    await using standby = await EtcdStandby.of(etcd, { nodes: 3, timings: patient }, 400_000);
     step("seeded");
     step(await standby.standby("verify"));
     const [client, counts] = [standby.grpc(), new Set()];

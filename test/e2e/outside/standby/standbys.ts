@@ -1,5 +1,6 @@
 import { Cluster } from "../../cluster.ts";
 import { GrpcClient } from "../../etcd/clients.ts";
+import { hangMs } from "../../wait.ts";
 
 /** For an etcd of one member that no test crashes. */
 export const quick = ["--unsafe-no-fsync", "--heartbeat-interval=50", "--election-timeout=500"];
@@ -16,21 +17,21 @@ export class EtcdStandby extends Cluster {
     super({ nodes: 1, etcd: {}, history: { automatic: false }, tls, settings, ...options });
   }
 
-  static async of(etcd, options = {}) {
+  static async of(etcd, options = {}, timeoutMs = hangMs) {
     const standby = new EtcdStandby(etcd, options);
     for (const server of standby.servers) server.start();
-    await standby.awaitVoters();
+    await standby.awaitVoters(timeoutMs);
     return standby;
   }
 
   /** Returns the index of the leader. */
-  async awaitVoters() {
+  async awaitVoters(timeoutMs = hangMs) {
     const votersOf = ({ followers = [] }) => 1 + followers.filter(({ role }) => role !== "learner").length;
     const isComplete = (node) => node.role === "leader" && votersOf(node) === this.ports.length;
-    await this.awaitLeader();
-    return (await this.awaitStatus("all members vote", (nodes) => nodes.some(isComplete))).findIndex(
-      isComplete,
-    );
+    await this.awaitLeader(timeoutMs);
+    return (
+      await this.awaitStatus("all members vote", (nodes) => nodes.some(isComplete), timeoutMs)
+    ).findIndex(isComplete);
   }
 
   grpc(index = 0, tls = this.tls) {
