@@ -79,7 +79,7 @@ function parseQuantity(
   text: string,
   units: Map<string, number>,
 ): { whole: number; factor: number } | undefined {
-  const [, digits, fraction = "", unit] = /^(\d{1,15})(?:\.(\d{1,9}))?\s?([A-Za-z]+)?$/.exec(text) ?? [];
+  const [, digits, fraction = "", unit] = /^(\d{1,16})(?:\.(\d{1,9}))?\s?([A-Za-z]+)?$/.exec(text) ?? [];
   const factor = unit === undefined ? 1 : units.get(unit.toLowerCase());
   if (digits === undefined || factor === undefined) return undefined;
   // Floating point would miss the whole number in `8.2GB`.
