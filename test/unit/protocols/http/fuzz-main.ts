@@ -13,6 +13,12 @@ const checks = ["status_code", "content_type", "response_headers", "response_sch
   (name) => `${name}_conformance`,
 );
 
+/** Schemathesis can fail to generate arrays inside a recursive schema. So a nested transaction contains no further one. */
+function unrollTransactions(schemas): void {
+  const oneOf = schemas.Operation.oneOf.filter(({ $ref }) => !$ref.endsWith("/TxnOperation"));
+  for (const branch of ["then", "else"]) schemas.TxnOperation.properties[branch].items = { oneOf };
+}
+
 async function fuzz(hasUsers: boolean): Promise<boolean> {
   await using cluster = new Cluster();
   const urls = await startWithHttp(cluster);
@@ -42,6 +48,7 @@ async function fuzz(hasUsers: boolean): Promise<boolean> {
     for (const field of Object.keys(properties))
       if (/Hex|Base64|prefix|start|end|all/.test(field)) delete properties[field];
       else if (/^(key|value|operand)$/.test(field) && !required.includes(field)) required.push(field);
+  unrollTransactions(schemas);
   // The fuzzer reuses the names that it sees, and would lock itself out.
   if (hasUsers) delete document.paths["/v1/users/{user}/password"];
   await Bun.write(`${cluster.directory}/openapi.json`, JSON.stringify(document));
