@@ -131,9 +131,9 @@ test("a restored source halts it, and it is seeded again from empty directories"
   expect(await recordsOf(standby.client(patient))).toEqual(await recordsOf(source.client(patient)));
 });
 
-test("a source that is set back to a copy of its disk halts it, also when the revisions have caught up", async () => {
-  await using sites = new Sites();
-  const { source, standby } = sites;
+/** Starts both sites, and copies the source's disk before a write that reaches the standby. */
+async function startWithOutdatedCopy(sites) {
+  const { source } = sites;
   const { atSource, atStandby } = await sites.start();
   const copy = join(temporaryDirectory(), "copy");
   await source.stop(0);
@@ -141,6 +141,13 @@ test("a source that is set back to a copy of its disk halts it, also when the re
   startAll(source);
   await atSource.put("k", "lost");
   await atStandby.get("k");
+  return { atStandby, copy };
+}
+
+test("a source that is set back to a copy of its disk halts it, also when the revisions have caught up", async () => {
+  await using sites = new Sites();
+  const { source, standby } = sites;
+  const { atStandby, copy } = await startWithOutdatedCopy(sites);
   await killAll(standby);
   await wipe(source);
   cpSync(copy, source.dataDir(0), { recursive: true });
@@ -160,13 +167,7 @@ test("a source that is set back to a copy of its disk halts it, also when the re
 test("verify names the halt if a reverted source lacks the revision, and the standby's keys can be saved", async () => {
   await using sites = new Sites();
   const { source, standby } = sites;
-  const { atSource, atStandby } = await sites.start();
-  const copy = join(temporaryDirectory(), "copy");
-  await source.stop(0);
-  cpSync(source.dataDir(0), copy, { recursive: true });
-  startAll(source);
-  await atSource.put("k", "lost");
-  await atStandby.get("k");
+  const { copy } = await startWithOutdatedCopy(sites);
   await wipe(source);
   cpSync(copy, source.dataDir(0), { recursive: true });
   startAll(source);
