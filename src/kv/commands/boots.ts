@@ -2,9 +2,7 @@
  * The body of a `boots` command is one length-prefixed byte string: a list of server starts, encoded as in
  * ../admitted-boots.ts. Only a leader proposes this command, and never in a client's session.
  */
-import type { Bytes } from "../../lib/bytes.ts";
-import { type ByteReader, type ByteWriter, DecodeError } from "../../lib/codec.ts";
-import { KvraftError } from "../../lib/error.ts";
+import type { ByteReader, ByteWriter } from "../../lib/codec.ts";
 import { type BootRow, decodeBoots, encodeBoots, noteBoots } from "../admitted-boots.ts";
 import { CommandHead } from "../command-head.ts";
 import { incarnationLevel } from "../feature-level.ts";
@@ -19,41 +17,29 @@ import type { State } from "../state.ts";
  */
 export class BootsCommand extends CommandHead {
   readonly type = "boots";
-  /** A list of members, each with the latest start of its process. ../admitted-boots.ts defines the encoding. */
-  readonly boots: Bytes;
+  /** The latest start of each member's process, by node id. */
+  readonly boots: ReadonlyMap<string, BootRow>;
 
   constructor(reader: ByteReader) {
     super(reader);
-    this.boots = reader.bytes();
+    this.boots = decodeBoots(reader.bytes());
   }
 }
 
 export function encodeBootsCommand(writer: ByteWriter, command: BootsCommand): void {
-  writer.bytes(command.boots);
+  writer.bytes(encodeBoots(command.boots));
 }
 
 export function checkBoots(reader: ByteReader): void {
-  reader.skip();
+  decodeBoots(reader.bytes());
 }
 
 export function executeBoots(state: State, command: BootsCommand, isRestored: boolean): Result {
   const beginsIncarnation = isRestored && state.boots.size === 0 && state.featureLevel >= incarnationLevel;
-  noteBoots(state.boots, bootsOrStop(command.boots));
+  noteBoots(state.boots, command.boots);
   // A restored cluster takes the random id of its first boot as its incarnation, which saves a separate command.
   if (beginsIncarnation) state.incarnation = [...state.boots.values()][0]?.id;
   state.bootsChanges++;
   state.store.put(bootsKey, encodeBoots(state.boots), state.revision);
   return plainResult("OK", state.revision);
-}
-
-function bootsOrStop(data: Bytes): Map<string, BootRow> {
-  try {
-    return decodeBoots(data);
-  } catch (error) {
-    if (!(error instanceof DecodeError)) throw error;
-    throw new KvraftError(
-      "FORMAT",
-      `Cannot apply a command that records a member's restart: ${error.message}; upgrade this node`,
-    );
-  }
 }

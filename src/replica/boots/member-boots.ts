@@ -1,6 +1,6 @@
 import type { Clock } from "../../env/clock.ts";
 import type { Scope } from "../../env/tasks/scope.ts";
-import { type BootRow, encodeBoots } from "../../kv/admitted-boots.ts";
+import type { BootRow } from "../../kv/admitted-boots.ts";
 import { encodeCommand } from "../../kv/command.ts";
 import { nobody } from "../../kv/command-head.ts";
 import type { FeatureLevel } from "../../kv/feature-level.ts";
@@ -407,7 +407,7 @@ export class MemberBoots {
         timeMs: 0, // This does not change lease time.
         session: undefined,
         ...nobody,
-        boots: encodeBoots(boots),
+        boots,
       });
       // An overloaded leader refuses the proposal. The next tick retries it.
       if (!driver().propose(writer.take()).ok) return;

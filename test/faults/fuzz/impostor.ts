@@ -163,6 +163,8 @@ async function run(prng: Prng): Promise<void> {
     await world.run(prng.int(0, 6));
   }
   await world.run(2_000);
+  // A node must stop when its cluster commits a feature level that it does not support.
+  if (machine!.failure?.code === "LEVEL") return;
   ensure(machine!.isRunning, `the node goes on: ${machine!.failure?.message}`);
   const answer = client.get("key");
   await world.until(() => answer.status !== undefined, "an answer");

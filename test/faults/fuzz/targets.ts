@@ -3,6 +3,7 @@ import { codecTarget } from "./codec.ts";
 import { argumentsTarget, historyTarget, promptTarget, quotingTarget, wordsTarget } from "./command-line.ts";
 import { configTarget } from "./config.ts";
 import { connectionTarget } from "./connection.ts";
+import { entriesTarget } from "./entries.ts";
 import { etcdSnapshotTarget } from "./etcd-snapshot.ts";
 import { followTarget } from "./follow.ts";
 import { framesTarget } from "./frames.ts";
@@ -28,6 +29,7 @@ export const targets: readonly FuzzTarget[] = [
   connectionTarget,
   clientTarget,
   impostorTarget,
+  entriesTarget,
   tlsPortTarget,
   identityTarget,
   raftLogTarget,

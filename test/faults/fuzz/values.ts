@@ -108,8 +108,10 @@ export function randomCommand(prng: Prng): LogCommand {
       return { type, ...head, key: key() };
     case "clock":
       return { type, ...head, wallMs: Math.min(randomNumber(prng), commandTimeMsMax) };
-    case "boots":
-      return { type, ...head, boots: value() };
+    case "boots": {
+      const boot = () => [randomId(prng), { number: randomNumber(prng), id: randomId(prng) }] as const;
+      return { type, ...head, boots: new Map(Array.from({ length: prng.int(0, 3) }, boot)) };
+    }
     case "role":
       return { type, ...head, record: randomRoleRecord(prng), isForced: prng.chance(1, 2) };
     case "follow":

@@ -3,7 +3,6 @@ import { expect, test } from "bun:test";
 import { restoredMeta, restoredRevision, restoredState } from "../../../src/backup/restored-state.ts";
 import { stateRowOf } from "../../../src/backup/state-row.ts";
 import type { BackupRow } from "../../../src/env/tables/sqlite-backup.ts";
-import { encodeBoots } from "../../../src/kv/admitted-boots.ts";
 import { bytesOfCommand, featureLevelCommand } from "../../../src/kv/command.ts";
 import { nobody } from "../../../src/kv/command-head.ts";
 import { standbyLevel } from "../../../src/kv/feature-level.ts";
@@ -66,7 +65,7 @@ test("from level 7 on, the first boot of a restored cluster gives its incarnatio
   const incarnationOf = (machine, level) => {
     machine.applyCommand(2, featureLevelCommand(level));
     for (const number of [1, 2]) {
-      const boots = encodeBoots(new Map([["00000000000000a1", { number, id: `00000000000000b${number}` }]]));
+      const boots = new Map([["00000000000000a1", { number, id: `00000000000000b${number}` }]]);
       machine.applyCommand(
         2 + number,
         bytesOfCommand({ type: "boots", timeMs: 0, session: undefined, ...nobody, boots }),

@@ -219,7 +219,7 @@ test("the work of the other commands does not follow the size of the state", () 
       [expireCommand(0, replica.wallMs, limits.expireCountMax), 5 * limits.expireCountMax],
       [compactCommand(0, 0), 10],
       [bytesOf({ type: "clock", ...head, wallMs: 2e12 }), 10],
-      [bytesOf({ type: "boots", ...head, boots: Uint8Array.of(0) }), 10],
+      [bytesOf({ type: "boots", ...head, boots: new Map() }), 10],
       [featureLevelCommand(6), 10],
       [usersCommand({ type: "add-role", role: "r" }), 10],
     ])

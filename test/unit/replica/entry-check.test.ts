@@ -2,7 +2,8 @@ import { expect, test } from "bun:test";
 import { encodeCommand } from "../../../src/kv/command.ts";
 import { nobody } from "../../../src/kv/command-head.ts";
 import { supportedLevel, testLevel } from "../../../src/kv/feature-level.ts";
-import { ByteWriter } from "../../../src/lib/codec.ts";
+import { fromHex } from "../../../src/lib/bytes.ts";
+import { ByteWriter, DecodeError } from "../../../src/lib/codec.ts";
 import type { NodeId, RaftMessage } from "../../../src/raft/types.ts";
 import { checkEntries } from "../../../src/replica/entry-check.ts";
 
@@ -25,4 +26,16 @@ test("a command of a higher level than the server supports does not enter the lo
   expect(() => checkEntries(messageWith(), testLevel)).not.toThrow();
   const unknown = messageWith((command) => command.fill(200, 1, 2));
   expect(() => checkEntries(unknown, testLevel)).toThrow(tooOld(testLevel));
+});
+
+test("a `boots` command enters the log only if its list of boots can be decoded", () => {
+  const check = (listHex) => () => {
+    const message = messageWith((command) => command.fill(4, 1, 2));
+    const [[entry], list] = [message.entries, fromHex(listHex)];
+    entry.data = Uint8Array.of(...entry.data, list.length, ...list);
+    checkEntries(message, supportedLevel);
+  };
+  const boot = "1122334455667788020123456789abcdef";
+  expect(check(`01${boot}`)).not.toThrow();
+  for (const list of ["", `00${boot}`, `02${boot}`]) expect(check(list)).toThrow(DecodeError);
 });
