@@ -242,7 +242,9 @@ async function checkLines(input: Bytes): Promise<void> {
   for (const line of fromUtf8(input).split("\n")) {
     const [candidates, replaced] = await complete(line, world.client, session.commands);
     ensure(line.endsWith(replaced), "a completion replaces the end of the line");
-    ensure(!candidates.some((text) => unshowable.test(text)), "a completion cannot control a terminal");
+    // A candidate may keep what the user has typed, such as a tab before the command.
+    const added = candidates.map((text) => (text.startsWith(replaced) ? text.slice(replaced.length) : text));
+    ensure(!added.some((text) => unshowable.test(text)), "a completion cannot control a terminal");
     try {
       if ((await session.run(toUtf8(line))) === "leave") break;
     } catch (error) {
