@@ -4,9 +4,10 @@
  * lead again, and answer a client.
  */
 import type { Prng } from "../../../src/env/prng.ts";
-import { encodeCommand } from "../../../src/kv/command.ts";
+import { decodeCommand, encodeCommand } from "../../../src/kv/command.ts";
 import { supportedLevel } from "../../../src/kv/feature-level.ts";
 import { type Bytes, concatBytes, emptyBytes } from "../../../src/lib/bytes.ts";
+import { DecodeError } from "../../../src/lib/codec.ts";
 import type { Entry, NodeId, RaftMessage } from "../../../src/raft/types.ts";
 import { encodeMembers } from "../../../src/replica/members/members.ts";
 import { encodeMessage, purposeOf, raftMethods } from "../../../src/replica/peers/raft-messages.ts";
@@ -125,6 +126,17 @@ function drawData(prng: Prng, kind: Entry["kind"]): Bytes {
   return prng.chance(1, 2) ? mutate(prng, valid) : valid;
 }
 
+function hasUnsupportedLevel({ kind, data }: Entry): boolean {
+  if (kind !== "command") return false;
+  try {
+    const command = decodeCommand(data);
+    return command.type === "level" && command.level > supportedLevel;
+  } catch (error) {
+    if (error instanceof DecodeError) return false;
+    throw error;
+  }
+}
+
 async function run(prng: Prng): Promise<void> {
   const world = new World(1, prng.u32());
   const [machine] = world.machines;
@@ -145,8 +157,10 @@ async function run(prng: Prng): Promise<void> {
   const status = client.call(method.status, 5_000, () => {});
   await world.until(() => status.value !== undefined, "the status");
   const { term, lastIndex } = JSON.parse(status.value!) as { term: number; lastIndex: number };
+  const sent: Entry[] = [];
   for (let count = prng.int(1, 8); count > 0; count--) {
     const message = drawMessage(prng, nodeId as NodeId, term, lastIndex);
+    if (message.kind === "append-entries") sent.push(...message.entries);
     const body = encoded((writer) => encodeMessage(writer, message));
     impostors[purposeOf(message)].say(
       raftMethods[message.kind],
@@ -164,7 +178,7 @@ async function run(prng: Prng): Promise<void> {
   }
   await world.run(2_000);
   // A node must stop when its cluster commits a feature level that it does not support.
-  if (machine!.failure?.code === "LEVEL") return;
+  if (machine!.failure?.code === "LEVEL" && sent.some(hasUnsupportedLevel)) return;
   ensure(machine!.isRunning, `the node goes on: ${machine!.failure?.message}`);
   const answer = client.get("key");
   await world.until(() => answer.status !== undefined, "an answer");
