@@ -195,7 +195,7 @@ export class ReadWindow {
 
   #add<T>(read: Read<T>, timeoutMs: number): AbortableRead {
     const any = read as Read<unknown>;
-    if (this.#underWay < readsInFlightMax) this.#start(any, timeoutMs);
+    if (this.#underWay < readsInFlightMax || this.#calls.isClosed) this.#start(any, timeoutMs);
     else {
       this.#waiting.add(any);
       this.#deadline.watch(read.deadlineMs);

@@ -45,6 +45,19 @@ test("closing the client ends all reads at once, those in flight and those that 
   expect(late.result).toBe("not-done/Closed");
 });
 
+test("a read fails at once while the client is closing, although the window is still full", async () => {
+  const cluster = new FakeCluster(1, { timeoutMs: 60_000 });
+  gets(cluster, readsInFlightMax);
+  await cluster.run(20);
+  const closing = cluster.client.close();
+  const late = new Call(cluster, cluster.client.get("late"));
+  // The simulated clock stands still, so the connection has not closed yet.
+  await new Promise((resolve) => setImmediate(resolve));
+  expect(late.result).toBe("not-done/Closed");
+  await cluster.run(20);
+  await closing;
+});
+
 test("closing the client ends 30,000 waiting reads without an overflow of the stack", async () => {
   const cluster = new FakeCluster(1, { timeoutMs: 60_000 });
   const [server] = cluster.servers;
