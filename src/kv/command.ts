@@ -315,8 +315,8 @@ export function decodeCommand(bytes: Bytes): LogCommand {
 }
 
 /**
- * Checks an encoded command. Throws the same errors as `decodeCommand`, but creates no objects. A follower calls this before
- * it stores a command, and decodes the command only when it is committed.
+ * Checks an encoded command. Throws the same errors as `decodeCommand`, but creates no objects for the frequent commands.
+ * A follower calls this before it stores a command, and decodes the command only when it is committed.
  */
 export function checkCommand(bytes: Bytes): void {
   const reader = new ByteReader(bytes);
