@@ -175,6 +175,8 @@ export async function runWithLog(
     return await runServer(context, source, config, serverLog, options);
   } catch (error) {
     if (!(error instanceof KvraftError)) throw error;
+    // The summaries of suppressed lines come first, so that the log ends with the cause.
+    serverLog.close();
     // A configuration can have several problems, and a migration several commands. Each one gets its own line.
     for (const line of error.code === "CONFIG" || error.code === "FORMAT"
       ? error.message.split("\n")
