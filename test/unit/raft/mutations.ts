@@ -733,8 +733,9 @@ if (import.meta.main) {
     cpSync(part, join(directory, part), { recursive: true });
   symlinkSync(resolve("node_modules"), join(directory, "node_modules"));
   try {
-    if (failing(directory).length > 0)
-      throw new Error("Cannot judge the mutations: the tests fail without any");
+    const alreadyRed = failing(directory);
+    if (alreadyRed.length > 0)
+      throw new Error(`Cannot judge the mutations: these tests fail without any: ${alreadyRed.join("; ")}`);
     for (const [name, file, from, to] of chosen) {
       const path = join(directory, "src/raft", file);
       writeFileSync(path, editedTexts({ edits: [{ file: path, from, to }] }).get(path));
@@ -750,7 +751,8 @@ if (import.meta.main) {
 
 /** Returns the names of the tests that fail. */
 function failing(directory: string): string[] {
-  const run = Bun.spawnSync([process.execPath, "test", "test/unit/raft/"], {
+  // On a busy machine, Bun's default limit of 5 s fails a healthy test, which would count as a noticed mutation.
+  const run = Bun.spawnSync([process.execPath, "test", "--timeout=120000", "test/unit/raft/"], {
     cwd: directory,
     env: { RUNS: "0", ...process.env },
     timeout: 120_000,
