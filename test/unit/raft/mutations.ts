@@ -742,17 +742,17 @@ if (import.meta.main) {
       const red = failing(directory);
       cpSync(join("src/raft", file), path);
       if (red.length === 0) process.exitCode = 1;
-      console.log(red.length === 0 ? `NOT NOTICED: ${name}` : `${name}: ${red.length} red, first ${red[0]}`);
+      console.log(red.length === 0 ? `NOT NOTICED: ${name}` : `${name}: noticed by ${red[0]}`);
     }
   } finally {
     rmSync(directory, { recursive: true });
   }
 }
 
-/** Returns the names of the tests that fail. */
+/** Runs the tests until one fails, and returns the names of those that have failed. */
 function failing(directory: string): string[] {
   // On a busy machine, Bun's default limit of 5 s fails a healthy test, which would count as a noticed mutation.
-  const run = Bun.spawnSync([process.execPath, "test", "--timeout=120000", "test/unit/raft/"], {
+  const run = Bun.spawnSync([process.execPath, "test", "--bail", "--timeout=120000", "test/unit/raft/"], {
     cwd: directory,
     env: { RUNS: "0", ...process.env },
     timeout: 120_000,
