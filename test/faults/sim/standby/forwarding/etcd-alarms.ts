@@ -30,11 +30,15 @@ export class EtcdAlarms {
     return this.#hasOneGuard() ? this.#guard === corruptAlarm : this.corrupt.size > 0;
   }
 
+  /** Whether etcd refuses the writes that need space. */
+  get isCapped(): boolean {
+    return this.#hasOneGuard() ? this.#guard === spaceAlarm : this.noSpace.size > 0;
+  }
+
   /** Throws etcd's error if a guard stops this write. */
   admit(method: string): void {
     if (this.isFenced) throw new EtcdError(code.dataLoss, "etcdserver: corrupt cluster");
-    const isCapped = this.#hasOneGuard() ? this.#guard === spaceAlarm : this.noSpace.size > 0;
-    if (isCapped && growingWrites.includes(method)) throw errors.noSpace;
+    if (this.isCapped && growingWrites.includes(method)) throw errors.noSpace;
   }
 
   /** Returns whether etcd names the alarm in its answer. */

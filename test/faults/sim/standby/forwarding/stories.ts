@@ -181,7 +181,8 @@ async function disarm(scene: Scene): Promise<void> {
   for (const each of etcd.alarms.list)
     if (goesBack || each.alarm === spaceAlarm) etcd.Alarm({ action: alarmAction.deactivate, ...each });
   await world.sleep(prng.int(0, 600));
-  if (!etcd.alarms.isFenced && prng.chance(2, 3))
+  // The renewal of the fence begins with NOSPACE, which already refuses a put.
+  if (!etcd.alarms.isFenced && prng.chance(2, 3) && !etcd.alarms.isCapped)
     etcd.apply("Put", { key: toUtf8("forgotten"), value: toUtf8("write"), lease: 0n });
   if (!goesBack) await world.until("a fence that has fallen is renewed", () => etcd.alarms.isFenced);
   if (goesBack || etcd.revision > fencedAt) await awaitSplitBrain(scene);
