@@ -15,6 +15,8 @@ await Bun.udpSocket({
         console.log(error.message);
       }
     },
+    // The kernel may report that closed port to a read instead, which ends the process if nothing handles it.
+    error: () => {},
   },
 });
 console.log("listening");
