@@ -1,51 +1,40 @@
-import type { Clock } from "../../env/clock.ts";
+import { newPromise } from "../../env/new-promise.ts";
+import type { Scope } from "../../env/tasks/scope.ts";
 import type { Bytes } from "../../lib/bytes.ts";
-import { abortable, type TimedOptions } from "../call-options.ts";
-import { unchanged } from "../kv-error.ts";
+import { abandonable, type TimedOptions } from "../call-options.ts";
 
 /**
  * A mutex per key for one client's read-modify-write calls (`update`, `rename`). Without it, concurrent calls on the same
  * key would conflict and force each other to retry.
  */
 export class KeyTurns {
-  readonly #clock: Clock;
+  readonly #scope: Scope;
   /** Has an entry for each locked key. The entry lists the calls that wait for the key: each callback wakes one call. */
   readonly #waiting = new Map<string, (() => void)[]>();
 
-  constructor(clock: Clock) {
-    this.#clock = clock;
+  constructor(scope: Scope) {
+    this.#scope = scope;
   }
 
   /**
-   * Acquires the mutex for `key`. The caller must release it with `end`. Rejects with a KVError on timeout or abort.
+   * Acquires the mutex for `key`. The caller must release it with `end`. Rejects with a KVError on timeout, abort or close.
    * `name` describes the call in error messages.
    */
-  begin(name: string, key: Bytes, { signal, timeoutMs }: TimedOptions): Promise<void> {
-    const place = nameOfKey(key);
-    return abortable<void>(signal, name, (resolve, reject) => {
-      const waiting = this.#waiting.get(place);
-      if (waiting === undefined) {
-        this.#waiting.set(place, []);
-        resolve();
-        return () => {};
-      }
-      const start = () => {
-        timer?.cancel();
-        resolve();
-      };
-      const giveUp = (code: string, why: string) => {
-        timer?.cancel();
-        waiting.splice(waiting.indexOf(start), 1);
-        reject(unchanged("not-done", code, name, why));
-      };
-      const late = "earlier calls of this client for the same key did not end in time";
-      const timer =
-        timeoutMs === Number.POSITIVE_INFINITY
-          ? undefined
-          : this.#clock.after(timeoutMs, () => giveUp("Deadline", late));
-      waiting.push(start);
-      return () => giveUp("Aborted", "the call was aborted");
-    });
+  async begin(name: string, key: Bytes, options: TimedOptions): Promise<void> {
+    const waiting = this.#waiting.get(nameOfKey(key));
+    if (waiting === undefined) return void this.#waiting.set(nameOfKey(key), []);
+    const turn = newPromise<void>();
+    waiting.push(turn.resolve);
+    const late = "earlier calls of this client for the same key did not end in time";
+    try {
+      await abandonable(this.#scope, name, turn.promise, options, late);
+    } catch (error) {
+      const index = waiting.indexOf(turn.resolve);
+      // The mutex may have passed to this call since it gave up.
+      if (index < 0) this.end(key);
+      else waiting.splice(index, 1);
+      throw error;
+    }
   }
 
   /** Releases the mutex for `key`, and starts the next call that waits for it. */

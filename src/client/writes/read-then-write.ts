@@ -69,7 +69,7 @@ export class ReadThenWrite {
 
   constructor(options: ReadThenWriteOptions) {
     this.#options = options;
-    this.#turns = new KeyTurns(options.scope.clock);
+    this.#turns = new KeyTurns(options.scope);
   }
 
   /** Implements `KeyClient.update` and `updateBytes`. `read` converts the stored bytes into the argument of `next`. */
@@ -137,6 +137,7 @@ export class ReadThenWrite {
     const { clock } = scope;
     const deadlineMs = clock.monotonicMs() + timeoutOf(options, timeoutMs);
     const withRest = () => {
+      if (scope.isClosed) throw unchanged("not-done", "Closed", name, "the client is closed");
       const leftMs = deadlineMs - clock.monotonicMs();
       if (leftMs > 0) return { ...options, timeoutMs: leftMs };
       throw unchanged("not-done", "Deadline", name, "the time was up");
