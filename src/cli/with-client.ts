@@ -5,6 +5,13 @@ import type { Client, Context, Settings } from "./context.ts";
 import { checkTlsForPassword, defaultSource, resolveEndpoints, startAdvice } from "./endpoints.ts";
 import { exitStatus, failedOutcomeOf, reportedCodeOf } from "./exit-status.ts";
 
+type Run = (client: Client, timeoutMs: number) => Promise<number>;
+
+/** Like `withClient`, for a command that goes on for long, such as `watch`. */
+export function withLastingClient(context: Context, settings: Settings, run: Run): Promise<number> {
+  return withClient(context, settings, run, { endsSoon: false });
+}
+
 /**
  * Opens a client for the configured servers, calls `run`, and closes the client. If `run` fails because no server accepted
  * a request, prints the addresses that were tried. At the interactive prompt, `run` gets the prompt's shared client, which
@@ -13,7 +20,8 @@ import { exitStatus, failedOutcomeOf, reportedCodeOf } from "./exit-status.ts";
 export async function withClient(
   context: Context,
   settings: Settings,
-  run: (client: Client, timeoutMs: number) => Promise<number>,
+  run: Run,
+  { endsSoon } = { endsSoon: true },
 ): Promise<number> {
   if (context.prompt !== undefined)
     return run(context.prompt.client, context.prompt.timeoutMs ?? defaultTimeoutMs);
@@ -24,6 +32,7 @@ export async function withClient(
   const lacksServer = (): boolean => isGuess && context.hasReachedServer?.() === false;
   const client = await context.openClient(servers, timeoutMs, clusterId, {
     ...login,
+    endsSoon,
     ...(tls && { tls }),
     ...(isGuess && { guessesServers: true }),
   });

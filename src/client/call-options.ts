@@ -3,6 +3,7 @@ import type { GivenBytes } from "./arguments/given-bytes.ts";
 import type { GivenLifetime } from "./arguments/given-lifetime.ts";
 import { checkTimeout } from "./arguments/given-options.ts";
 import { KVError, unchanged, withCaller } from "./kv-error.ts";
+import type { DelayWarning } from "./watch/delay-warning.ts";
 
 /** Options of a single call. */
 export interface CallOptions {
@@ -45,7 +46,8 @@ export interface TimedOptions extends CallOptions {
 export interface CallContext {
   readonly scope: Scope;
   readonly timeoutMs: number;
-  readonly search: { readonly isClusterReplaced: boolean };
+  readonly search: { readonly isClusterReplaced: boolean; readonly tlsProblems: readonly string[] };
+  readonly delayWarning: DelayWarning;
 }
 
 /** Returns the time limit of a call, in ms. Throws TypeError when `timeoutMs` is not a number above 0. */

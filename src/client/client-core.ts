@@ -18,7 +18,7 @@ import { configuredTimeoutOf, newClientEnd } from "./client-ends.ts";
 import { attemptTimeoutMs, olderClusterMs } from "./client-limits.ts";
 import type { ClientEnv, KVClientOptions } from "./client-options.ts";
 import { credentialsOf } from "./client-tls.ts";
-import { ClusterCheck } from "./cluster/cluster-check.ts";
+import { ClusterCheck, greetMsMax } from "./cluster/cluster-check.ts";
 import { openChannels, publishConnection } from "./diagnostics.ts";
 import { KVError } from "./kv-error.ts";
 import { LeaderCalls } from "./leader/leader-calls.ts";
@@ -28,6 +28,7 @@ import { ReadWindow } from "./reads/read-window.ts";
 import { StaleReads } from "./reads/stale-read.ts";
 import { ConnectionLogin } from "./users/connection-login.ts";
 import { Credentials } from "./users/credentials.ts";
+import { DelayWarning } from "./watch/delay-warning.ts";
 import type { Change, SendChange } from "./writes/change.ts";
 import { WriteQueue } from "./writes/write-queue.ts";
 
@@ -43,6 +44,9 @@ export class ClientCore {
   readonly search: LeaderSearch;
   readonly calls: LeaderCalls;
   readonly reads: ReadWindow;
+  /** Undefined if the client cannot meet two clusters. */
+  readonly check: ClusterCheck | undefined;
+  readonly delayWarning: DelayWarning;
   readonly staleReads = new StaleReads(this);
   /** Returns a random string that is unique across all clients. Session names and lease ids are made from it. */
   readonly newName: () => string;
@@ -54,7 +58,6 @@ export class ClientCore {
     this.write(name, () => change, read, options),
   );
   readonly #writes: WriteQueue;
-  readonly #check: ClusterCheck | undefined;
   /** The connections that `endOf` has made, also those that are still closing. */
   readonly #ends = new Set<ClientEnd>();
   #olderUntilMs = Number.NEGATIVE_INFINITY;
@@ -80,9 +83,12 @@ export class ClientCore {
     );
     const usesCertificate = options.usesCertificate ?? credentials?.tls?.().own !== undefined;
     this.credentials = Credentials.of({ ...options, usesCertificate }, env.clock);
+    this.delayWarning = new DelayWarning(env.clock);
+    // The check passes once for the client's life, so only a client that ends soon may shorten it.
+    const greetMs = options.endsSoon ? Math.min(greetMsMax, this.timeoutMs / 2) : greetMsMax;
     // The default addresses are only guesses.
     if (ends.length > 1 && this.cluster.clusterId === noId && !options.guessesServers)
-      this.#check = new ClusterCheck(this.env, this.scope, ends, this.cluster);
+      this.check = new ClusterCheck(this, ends, greetMs);
     for (const end of ends) this.#adopt(end);
     this.search = new LeaderSearch(ends, attemptMs, (address) => this.endOf(address), options.pinned);
     this.search.guessesServers = options.guessesServers === true;
@@ -94,6 +100,11 @@ export class ClientCore {
     this.calls = new LeaderCalls({ clock, search: this.search, timeoutMs: this.timeoutMs });
     this.reads = new ReadWindow(clock, this.calls);
     this.#writes = new WriteQueue({ clock, search: this.search, newName: this.newName });
+  }
+
+  /** All connections of the client. */
+  get ends(): readonly ClientEnd[] {
+    return [...new Set([...this.search.ends, ...this.#ends])];
   }
 
   write<T>(
@@ -171,7 +182,7 @@ export class ClientCore {
     this.reads.close();
     this.calls.close();
     this.#writes.close();
-    await Promise.all([...this.search.ends, ...this.#ends].map((end) => end.close()));
+    await Promise.all(this.ends.map((end) => end.close()));
   }
 
   /** Sets up a connection to accept only servers of this client's cluster, and to log in if the client has credentials. */
@@ -183,7 +194,7 @@ export class ClientCore {
       );
     end.expectCluster(this.cluster);
     end.gate = this.credentials && new ConnectionLogin(end, this.credentials, this.env.clock);
-    this.#check?.guard(end);
+    this.check?.guard(end);
   }
 }
 

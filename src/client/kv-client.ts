@@ -380,8 +380,9 @@ export class KVClient extends KeyClient implements KeySpace {
 
   /**
    * Watches a key, a prefix or a range. Yields exactly one update for each revision that changes these keys, in order.
-   * When its server fails, the watch moves to another one, and retries until it finds one. The server waits for a slow
-   * consumer, so events are neither dropped nor piled up in memory. Throws TypeError when an option is not valid.
+   * When its server fails, the watch moves to another one, and retries until it finds one. After 30 s, the process gets the
+   * warning `KVRAFT_WATCH_DELAYED`. The server waits for a slow consumer, so events are neither dropped nor piled up in
+   * memory. Throws TypeError when an option is not valid.
    *
    * Without `from`, the watch starts a moment after this call. Await `started` before a write that the watch must see.
    *
@@ -521,7 +522,7 @@ export class KVClient extends KeyClient implements KeySpace {
    */
   observe(name: GivenBytes, options: CallOptions = {}): AsyncIterable<ScannedRecord | undefined> {
     checkOptions("observe", options, optionsOf.call);
-    return new LockQueue(this.#reader, name).observe(options);
+    return new LockQueue(this.#reader, name).observe(this.#core, options);
   }
 
   /**

@@ -13,4 +13,6 @@ export interface CallGate {
    * expired. Resending does not extend the call's deadline.
    */
   repeats(call: PendingCall, reply: Bytes): boolean;
+  /** Says why requests are delayed at present, if the cause is not the server of this connection. */
+  delay?(): string | undefined;
 }

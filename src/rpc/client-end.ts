@@ -635,7 +635,9 @@ export class ClientEnd {
     const wasSent = call.offset >= 0;
     const isConnected = wasSent || this.isReady;
     const ms = Math.round(isConnected ? timeoutMs : connectMs);
-    const text = `${this.#name} ${isConnected ? "did not answer" : "has no connection"} within ${ms} ms`;
+    const text =
+      (wasSent ? undefined : this.gate?.delay?.()) ??
+      `${this.#name} ${isConnected ? "did not answer" : "has no connection"} within ${ms} ms`;
     call.resolve(failure(isConnected || connectMs === timeoutMs ? "deadline" : "dialling", wasSent, text));
   }
 }

@@ -1,5 +1,5 @@
 import type { Command } from "../context.ts";
-import { withClient } from "../with-client.ts";
+import { withLastingClient } from "../with-client.ts";
 import { benchFlags, benchPlanOf } from "./bench-flags.ts";
 import { BenchRun } from "./bench-run.ts";
 
@@ -25,7 +25,7 @@ export const benchCommand: Command = {
   ],
   run: async (context, call) => {
     const plan = benchPlanOf(call, benchCommand);
-    return withClient(context, call.settings, (client) =>
+    return withLastingClient(context, call.settings, (client) =>
       new BenchRun(context, plan, client).run(call.settings.format),
     );
   },

@@ -10,7 +10,7 @@ import { tellError, tellWarning } from "../output/messages.ts";
 import { encodeText, jsonField, jsonLine, keysText } from "../output/output.ts";
 import { ProgressLine, percentOf } from "../output/progress-line.ts";
 import { showBytes } from "../prompt/quoting.ts";
-import { withClient } from "../with-client.ts";
+import { withLastingClient } from "../with-client.ts";
 import { chosen } from "./chosen.ts";
 import { namesDirectory } from "./directory-reader.ts";
 import { entriesOf, isJsonLines } from "./entries.ts";
@@ -144,7 +144,7 @@ export const importCommand: Command = {
       context.stdout.write(surveyText(reading.format ?? "kvraft", found, call.settings));
       return exitStatus.done;
     }
-    return withClient(context, call.settings, async (client, timeoutMs) => {
+    return withLastingClient(context, call.settings, async (client, timeoutMs) => {
       const job = new ImportJob(client, timeoutMs, reading.options.from);
       try {
         const show = () => progress.show(() => `importing: ${source.share()}${job.keys} keys`);

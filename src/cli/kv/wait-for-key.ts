@@ -26,7 +26,8 @@ export async function waitForKey(
 
   /** The read comes after the start of the watch, so that no put can fall between them. */
   async function watchOnce(): Promise<KeyRecord | undefined> {
-    const watch = client.watch({ key, types: ["put"], ...limit() });
+    // The user expects outages. With `onDelay`, only a refused certificate gets a warning.
+    const watch = client.watch({ key, types: ["put"], onDelay: () => {}, ...limit() });
     let timer: ReturnType<typeof setTimeout> | undefined;
     try {
       await watch.started;

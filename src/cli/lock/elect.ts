@@ -1,3 +1,4 @@
+import { onCause } from "../../client/watch/delay-warning.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import { usageError } from "../args.ts";
 import type { Command, Context, Settings } from "../context.ts";
@@ -6,7 +7,8 @@ import { untilStopped } from "../interruption.ts";
 import { printRecord, writeField } from "../kv/record-lines.ts";
 import { LineWriter } from "../output/line-writer.ts";
 import { decodeArgument } from "../output/output.ts";
-import { withClient } from "../with-client.ts";
+import { DelayLines } from "../watch/delay-lines.ts";
+import { withLastingClient } from "../with-client.ts";
 import { lockFlags, lockStatuses, nameIn, runUnderLock } from "./under-lock.ts";
 
 export const electCommand: Command = {
@@ -50,10 +52,11 @@ export const electCommand: Command = {
 };
 
 function observe(context: Context, settings: Settings, name: Bytes): Promise<number> {
-  return withClient(context, settings, async (client) => {
+  return withLastingClient(context, settings, async (client) => {
     const lines = new LineWriter(context.stdout);
     await untilStopped(context, async (signal) => {
-      for await (const leader of client.observe(name, { signal })) {
+      const options = { signal, [onCause]: new DelayLines(context.stderr).onCauseAlone };
+      for await (const leader of client.observe(name, options)) {
         if (leader === undefined && settings.format === "plain") {
           context.stderr.write("no leader\n");
           continue;

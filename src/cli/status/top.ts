@@ -6,7 +6,7 @@ import type { Command, Output } from "../context.ts";
 import { exitStatus, failedOutcomeOf } from "../exit-status.ts";
 import { untilStopped } from "../interruption.ts";
 import { jsonLine } from "../output/output.ts";
-import { withClient } from "../with-client.ts";
+import { withLastingClient } from "../with-client.ts";
 import { type TopView, topLines, topTables } from "./top-lines.ts";
 
 const everyMs = 2_000;
@@ -40,7 +40,7 @@ export const topCommand: Command = {
         `--by is ${JSON.stringify(flags.get("by"))}, must be prefix, key or client`,
         topCommand,
       );
-    return withClient(context, settings, async (client) => {
+    return withLastingClient(context, settings, async (client) => {
       const load = async (): Promise<TopView> => {
         const [activity, nodes] = await Promise.all([client.activity(), client.status()]);
         return { activity, nodes, by, encoding };

@@ -1,4 +1,5 @@
 import type { KVRecord, ScannedRecord, WatchOptions } from "../../client/kv-client.ts";
+import { type CauseOption, onCause } from "../../client/watch/delay-warning.ts";
 import { keepFollowing, type RangeFollower } from "../../client/watch/keep-following.ts";
 import { BunClock } from "../../env/bun-clock.ts";
 import { Scope } from "../../env/tasks/scope.ts";
@@ -10,7 +11,12 @@ import type { EventProgram } from "./event-program.ts";
 /** Runs the program of `watch --on-change` until the signal is aborted. Returns an exit status if it cannot be started. */
 export async function runOnChange(
   client: Client,
-  { onDelay, types, ...options }: WatchOptions & { readonly signal: AbortSignal },
+  {
+    onDelay,
+    [onCause]: delayed,
+    types,
+    ...options
+  }: WatchOptions & Required<CauseOption> & { readonly signal: AbortSignal },
   program: EventProgram,
   settleMs: number,
 ): Promise<number> {
@@ -19,7 +25,6 @@ export async function runOnChange(
   let revision = 0;
   /** The sum of the hashes of all records in the range. It detects that the cluster was reverted during an outage. */
   let digest = 0n;
-  let wasCutOff = false;
   const runs = new ChangeRuns(clock, settleMs, async () => {
     const result = await program.runForRevision(revision);
     if (typeof result === "number") ended.resolve(result);
@@ -41,13 +46,9 @@ export async function runOnChange(
         digest += hashOf(key, record) - hashOf(key, previous);
       if (update.events.some(({ type }) => types?.includes(type) ?? true)) runs.changed();
     },
-    connected() {
-      if (wasCutOff) onDelay?.(undefined);
-    },
-    cutOff(reason) {
-      wasCutOff = true;
-      onDelay?.(reason);
-    },
+    connected: () => onDelay?.(undefined),
+    cutOff: (reason) => onDelay?.(reason),
+    delayed,
   };
   try {
     return await Promise.race([

@@ -1,4 +1,5 @@
 import type { Watch, WatchEvent, WatchOptions } from "../../client/kv-client.ts";
+import { onCause } from "../../client/watch/delay-warning.ts";
 import { BunClock } from "../../env/bun-clock.ts";
 import { eventKinds } from "../../kv/history/event-row.ts";
 import { compareBytes } from "../../lib/bytes.ts";
@@ -13,7 +14,8 @@ import { longFlag, writeField, writeOrigin } from "../kv/record-lines.ts";
 import { LineWriter } from "../output/line-writer.ts";
 import { tellWarning } from "../output/messages.ts";
 import { decodeArgument, jsonText } from "../output/output.ts";
-import { withClient } from "../with-client.ts";
+import { withLastingClient } from "../with-client.ts";
+import { DelayLines } from "./delay-lines.ts";
 import { EventProgram } from "./event-program.ts";
 import { runOnChange } from "./on-change.ts";
 import { waitingForServers } from "./wait-for-servers.ts";
@@ -100,16 +102,11 @@ export const watchCommand: Command = {
     const problem = program?.check();
     if (problem !== undefined) return problem;
     for (const warning of watchWarnings(context, call)) tellWarning(context, warning);
-    return withClient(context, call.settings, async (client) => {
-      const onDelay = (reason: string | undefined) =>
-        context.stderr.write(
-          reason === undefined
-            ? "kvraft: the watch goes on\n"
-            : `kvraft: the watch looks for a server: ${reason}\n`,
-        );
+    return withLastingClient(context, call.settings, async (client) => {
+      const lines = new DelayLines(context.stderr);
       try {
         return await untilInterrupted(context, (signal) => {
-          const watched = { ...options, onDelay, signal };
+          const watched = { ...options, onDelay: lines.onDelay, [onCause]: lines.onCause, signal };
           const watch = () =>
             settleMs === undefined
               ? printEvents(context, call, client.watch(watched), limit, program)

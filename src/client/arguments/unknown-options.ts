@@ -98,7 +98,17 @@ const noLimit = trap(limitNames, ["limit"], "it deletes the whole range, so give
 
 /** The options of each kind of call. */
 export const optionsOf = {
-  client: knows([...login, "timeoutMs", "clusterId", "pinned", "failFast", "guessesServers", "tls", "env"]),
+  client: knows([
+    ...login,
+    "timeoutMs",
+    "clusterId",
+    "pinned",
+    "failFast",
+    "guessesServers",
+    "endsSoon",
+    "tls",
+    "env",
+  ]),
   call: knows(call),
   usage: knows([...call, "prefix", "depth", "onProgress"]),
   verify: knows([...call, "onProgress"]),

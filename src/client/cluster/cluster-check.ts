@@ -8,28 +8,46 @@ import { method } from "../../rpc/method.ts";
 import type { CallResult, PendingCall } from "../../rpc/pending-calls.ts";
 import { newClientEnd } from "../client-ends.ts";
 
-const greetMsMax = 300;
+export const greetMsMax = 300;
 /** These calls diagnose, so they must work among two clusters. A login only follows a call that has passed the check. */
 const unchecked: ReadonlySet<number> = new Set([method.status, method.members, method.login]);
+
+interface CheckedClient {
+  readonly env: ClientEndEnv;
+  readonly scope: Scope;
+  readonly cluster: ExpectedCluster;
+  /** All connections that the check guards. */
+  readonly ends: readonly ClientEnd[];
+}
 
 /**
  * Keeps a client that was given several addresses from choosing between two clusters. If it first reaches a cluster of one
  * member, it greets the other addresses before its first request. A greeting has no password.
  */
 export class ClusterCheck {
-  readonly #env: ClientEndEnv;
-  readonly #scope: Scope;
+  readonly #client: CheckedClient;
   readonly #given: readonly ClientEnd[];
-  readonly #cluster: ExpectedCluster;
+  readonly #greetMs: number;
+  /** The addresses whose greeting has had no answer yet. */
+  readonly #silent = new Set<string>();
   /** The connections whose calls wait for the greetings. */
   readonly #held = new Set<ClientEnd>();
   #hasPassed = false;
 
-  constructor(env: ClientEndEnv, scope: Scope, given: readonly ClientEnd[], cluster: ExpectedCluster) {
-    this.#env = env;
-    this.#scope = scope;
+  constructor(client: CheckedClient, given: readonly ClientEnd[], greetMs: number) {
+    this.#client = client;
     this.#given = given;
-    this.#cluster = cluster;
+    this.#greetMs = greetMs;
+  }
+
+  /** Why calls wait at present, for the error of a call that times out. */
+  get delay(): string | undefined {
+    if (this.#held.size === 0) return undefined;
+    return (
+      `${[...this.#silent].join(", ")} did not answer in time; the first call to a cluster of one waits up to ` +
+      `${Math.ceil(this.#greetMs)} ms for the other addresses, which may lead to a second cluster; give a longer timeout, ` +
+      "fewer addresses, or the setting clusterId"
+    );
   }
 
   /** Puts the check before the gate that the connection has. */
@@ -41,6 +59,7 @@ export class ClusterCheck {
         return this.#holds(end, call) || next?.holds(call) === true;
       },
       repeats: (call, reply) => next?.repeats(call, reply) === true,
+      delay: () => (this.#held.has(end) ? this.delay : undefined),
     };
     end.gate = gate;
   }
@@ -58,9 +77,11 @@ export class ClusterCheck {
 
   /** Also greets `first` again, because only a greeting asks for the role of a cluster. */
   #greetAll(first: ClientEnd, { clusterId }: HelloReply): void {
-    const scope = new Scope(this.#scope);
+    const scope = new Scope(this.#client.scope);
     const addresses = new Map([...this.#given, first].map(({ address }) => [placeOf(address), address]));
-    let [openCount, isPrimary] = [addresses.size, false];
+    this.#silent.clear();
+    for (const address of addresses.values()) this.#silent.add(formatAddress(address));
+    let isPrimary = false;
     let rival: string | undefined;
     const finish = (): void => {
       if (scope.isClosed) return;
@@ -70,19 +91,20 @@ export class ClusterCheck {
         `${rival}; give the addresses of only one of them, which "kvraft status" helps to choose`;
       this.#finish(isPrimary && rival !== undefined ? problem : undefined);
     };
-    scope.after(greetMsMax, finish);
+    scope.after(this.#greetMs, finish);
     for (const address of addresses.values()) {
       const heard = (reply?: HelloReply): void => {
         // The only member of a cluster leads it, also if its election is still under way.
         if (reply?.isPrimary && reply.clusterId === clusterId) isPrimary = true;
         else if (reply?.isPrimary && reply.leader !== "")
           rival ??= `${formatAddress(address)} belongs to ${reply.clusterId}`;
-        if (--openCount === 0 || (isPrimary && rival !== undefined)) finish();
+        this.#silent.delete(formatAddress(address));
+        if (this.#silent.size === 0 || (isPrimary && rival !== undefined)) finish();
       };
       const options = { onConnected: heard, onDialFailed: () => heard() };
-      const end = newClientEnd(address, this.#env, noId, options, { asksRole: true });
+      const end = newClientEnd(address, this.#client.env, noId, options, { asksRole: true });
       scope.onClose(() => void end.close());
-      end.connect(greetMsMax);
+      end.connect(this.#greetMs);
     }
   }
 
@@ -96,8 +118,9 @@ export class ClusterCheck {
         : { ok: false, reason: "two clusters", wasSent: false, text: problem };
     for (const end of held) end.release(failure);
     if (problem === undefined) return;
-    // The next call begins anew, so that the client recovers when only one cluster is left.
-    for (const end of new Set([...held, ...this.#given])) end.disconnect(problem);
-    this.#cluster.forget();
+    // The next call begins anew, so that the client recovers when only one cluster is left. No connection may outlive
+    // the choice, also none that only unchecked calls have used: it would still lead to the forgotten cluster.
+    for (const end of this.#client.ends) end.disconnect(problem);
+    this.#client.cluster.forget();
   }
 }

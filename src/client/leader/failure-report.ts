@@ -12,19 +12,26 @@ export type FailureByEnd = ReadonlyMap<ClientEnd, Pick<Failure, "code" | "text">
 export function reportFailures(members: readonly ClientEnd[], failures: FailureByEnd): string | undefined {
   const asked = members.filter((end) => failures.has(end));
   if (asked.length < 2) return undefined;
-  // Group the servers by error text. To make the texts comparable, replace each address with the placeholder `place`.
-  const place = "\0";
-  const namesByText = new Map<string, string[]>();
-  for (const end of asked) {
-    const [name, { code, text }] = [formatAddress(end.address), failures.get(end)!];
-    const isNamed = code === "Unreachable" && text.includes(name);
-    const common = isNamed ? text.replace(name, place) : `${place}: ${text}`;
-    namesByText.set(common, [...(namesByText.get(common) ?? []), name]);
-  }
-  const details = [...namesByText].map(([text, names]) => text.replace(place, names.join(", ")));
+  const details = joinFailures(
+    asked.map((end) => {
+      const [name, { code, text }] = [formatAddress(end.address), failures.get(end)!];
+      return { name, text: code === "Unreachable" && text.includes(name) ? text : `${name}: ${text}` };
+    }),
+  );
   const silent = asked.filter((end) => failures.get(end)!.code === "Unreachable").length;
   const answered = asked.length - silent;
   const verdict = answered > 0 && 2 * silent >= members.length ? "no majority: " : "";
   const unasked = asked.length < members.length ? ` (${members.length - asked.length} not asked)` : "";
-  return `${verdict}${answered} of ${members.length} answered${unasked}: ${details.join("; ")}`;
+  return `${verdict}${answered} of ${members.length} answered${unasked}: ${details}`;
+}
+
+/** Joins the error texts of several servers. Texts that differ only in the server's name become one, with all names. */
+export function joinFailures(failures: readonly { readonly name: string; readonly text: string }[]): string {
+  const placeholder = "\0";
+  const namesByText = new Map<string, string[]>();
+  for (const { name, text } of failures) {
+    const common = text.replace(name, placeholder);
+    namesByText.set(common, [...(namesByText.get(common) ?? []), name]);
+  }
+  return [...namesByText].map(([text, names]) => text.replace(placeholder, names.join(", "))).join("; ");
 }

@@ -227,6 +227,8 @@ export class LeaderSearch {
     if (!isLate || timeoutMs > lastMomentMs) this.#failureByEnd.set(end, { code, text });
     for (const each of this.#ends) this.#learnFrom(each);
     if (isLate && !isDialling && timeoutMs < this.#attemptMs / 2) return 0;
+    // The request was held back, so its server is not to blame.
+    if (isLate && end.gate?.delay?.() !== undefined) return 0;
     if (end === this.current) {
       const isMember = this.#at < this.#memberCount;
       if (isMember && code !== "Unreachable") this.#hasHeardMember = true;

@@ -16,17 +16,18 @@ import type { AnswerHead } from "../../rpc/reply.ts";
 import type { GivenBytes } from "../arguments/given-bytes.ts";
 import { isLeaseId } from "../arguments/given-lifetime.ts";
 import { keyOf } from "../arguments/given-range.ts";
-import type { CallOptions } from "../call-options.ts";
+import type { CallContext, CallOptions } from "../call-options.ts";
 import type { ClientCore } from "../client-core.ts";
 import type { KeyClient } from "../key-client.ts";
 import { hasCode, KVError } from "../kv-error.ts";
 import type { ScannedRecord } from "../reads/scanned-record.ts";
+import { type CauseListener, type CauseOption, errorCause, onCause } from "../watch/delay-warning.ts";
 import type { Watch } from "../watch/open-watch.ts";
 import type { WatchOptions } from "../watch/watch-options.ts";
 import { changeOf } from "../writes/change.ts";
 import { transactionOf } from "../writes/compound-writes.ts";
 
-export type QueueClient = Pick<KeyClient, "scan"> & { watch(options: WatchOptions): Watch };
+export type QueueClient = Pick<KeyClient, "scan"> & { watch(options: WatchOptions & CauseOption): Watch };
 
 export interface QueuePlace {
   readonly revision: number;
@@ -129,6 +130,8 @@ export class LockQueue {
       from: revision + 1,
       types: ["delete", "expired"],
       signal,
+      // The lock's lease ends a wait that an outage has made hopeless, so a warning would add nothing.
+      [onCause]: () => {},
     }))
       return;
   }
@@ -138,11 +141,15 @@ export class LockQueue {
    * iterates slowly, the servers may discard changes before it has read them. The iteration then skips those changes, and
    * continues with the current holder.
    */
-  async *observe(options: CallOptions): AsyncGenerator<ScannedRecord | undefined, undefined> {
+  async *observe(
+    { search, delayWarning }: CallContext,
+    options: CallOptions & CauseOption,
+  ): AsyncGenerator<ScannedRecord | undefined, undefined> {
+    const delayed = options[onCause] ?? delayWarning.listener(false);
     let told: { readonly first: ScannedRecord | undefined } | undefined;
     for (;;) {
       try {
-        for await (const first of this.#firstKeys(options)) {
+        for await (const first of this.#firstKeys(options, delayed)) {
           if (
             told !== undefined &&
             told.first?.created === first?.created &&
@@ -153,7 +160,11 @@ export class LockQueue {
           yield first;
         }
       } catch (error) {
-        if (told === undefined || !isTemporary(error)) throw error;
+        if (told === undefined || !isTemporary(error)) {
+          delayed(undefined, true);
+          throw error;
+        }
+        if (!hasCode(error, "ErrCompacted")) delayed(errorCause(error, search));
       }
     }
   }
@@ -162,8 +173,12 @@ export class LockQueue {
    * Yields the record of the lock's holder, or undefined if the lock is free. Yields once at the start, and again after each
    * change under `prefix`, even if the holder is the same.
    */
-  async *#firstKeys(options: CallOptions): AsyncGenerator<ScannedRecord | undefined, undefined> {
+  async *#firstKeys(
+    options: CallOptions,
+    delayed: CauseListener,
+  ): AsyncGenerator<ScannedRecord | undefined, undefined> {
     const { records, revision } = await this.read(options);
+    delayed(undefined);
     yield records[0];
     // The Map stays in queue order without sorting: it keeps insertion order, and new waiters always join at the back.
     const queue = new Map(records.map((record) => [record.keyText, record]));
@@ -171,6 +186,7 @@ export class LockQueue {
       ...options,
       prefix: this.prefix,
       from: revision + 1,
+      [onCause]: delayed,
     })) {
       for (const { key, keyText, record } of events) {
         if (record?.created !== queue.get(keyText)?.created) queue.delete(keyText);

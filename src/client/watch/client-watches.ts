@@ -1,5 +1,6 @@
 import { type Address, formatAddress } from "../../address/address.ts";
 import type { Failure } from "../../api/call-reply.ts";
+import { defaultTimeoutMs } from "../../config/config.ts";
 import type { Timer } from "../../env/clock.ts";
 import { clientWatchesMax, tooManyWatchesText, type WatchOrder } from "../../kv/history/watch-messages.ts";
 import { method } from "../../rpc/method.ts";
@@ -9,10 +10,17 @@ import type { ClientCore } from "../client-core.ts";
 import { attemptTimeoutMs } from "../client-limits.ts";
 import { DeadlineTimer } from "../deadline-timer.ts";
 import { hasCode, KVError, refusalError, restartAdvice } from "../kv-error.ts";
+import { joinFailures } from "../leader/failure-report.ts";
 import type { LeaderRequest } from "../leader/leader-call.ts";
+import { type DelayCause, errorCause, onCause, silentDelayMsMax } from "./delay-warning.ts";
 import { OpenWatch, type Watch, type WatchOwner } from "./open-watch.ts";
 import { warnOfTimeoutSignal } from "./timeout-signal.ts";
-import { type Notice, WatchConnection, type WatchConnectionOwner } from "./watch-connection.ts";
+import {
+  type Notice,
+  type RefusalKind,
+  WatchConnection,
+  type WatchConnectionOwner,
+} from "./watch-connection.ts";
 import { selectionOf, type WatchOptions } from "./watch-options.ts";
 
 /** When all servers have failed, the client pauses this many milliseconds before it tries them again. */
@@ -52,11 +60,10 @@ export class ClientWatches implements WatchOwner, WatchConnectionOwner {
   #server = "";
   /** The timer that reconnects after a failure. */
   #pause: Timer | undefined;
-  /**
-   * The addresses that have failed in this round of reconnecting. In one round, the client tries each server once. The
-   * value is the refusal of a server that belongs to a different cluster.
-   */
-  readonly #failed = new Map<string, string | undefined>();
+  /** The addresses that have failed in this round of reconnecting. In one round, the client tries each server once. */
+  readonly #failed = new Map<string, { readonly text: string; readonly refusal: RefusalKind | undefined }>();
+  /** The cause of the outage: its first failure, and later the failures of the last complete round. */
+  #cause: DelayCause | undefined;
   #lastFailure: string | undefined;
   #hasWarned = false;
 
@@ -102,6 +109,8 @@ export class ClientWatches implements WatchOwner, WatchConnectionOwner {
     this.#watches.delete(watch.id);
     this.#starting.delete(watch);
     this.#delayed.delete(watch);
+    this.#tellCause(watch, undefined, true);
+    if (!this.hasWatches()) this.#cause = undefined;
   }
 
   /** Warns once, because a program may limit its many waits in this way on purpose. */
@@ -123,7 +132,7 @@ export class ClientWatches implements WatchOwner, WatchConnectionOwner {
       // The server ends a watch when the client's login expires. Treat that as a retryable failure, so that the client
       // reconnects and logs in again. If the server refuses the new login, the method `denied` ends all watches.
       const needsLogin = code === "ErrUnauthenticated" && this.#core.credentials !== undefined;
-      if (retryable || needsLogin) return this.failed(`${this.#server}: ${text}`, false);
+      if (retryable || needsLogin) return this.failed(`${this.#server}: ${text}`);
       return this.#watches.get(notice.id)?.finish(new KVError("refused", code, text, oldestRevision));
     }
     for (const id of notice.ids) {
@@ -137,7 +146,7 @@ export class ClientWatches implements WatchOwner, WatchConnectionOwner {
   denied(failure: Failure): void {
     const { code, text } = failure;
     if (code === "ErrUnauthenticated" && this.#core.credentials?.awaitsNewSecret)
-      return this.failed(`${this.#server}: ${text}`, false);
+      return this.failed(`${this.#server}: ${text}`);
     void this.#connection?.close();
     this.#connection = undefined;
     for (const watch of this.#watches.values()) watch.finish(refusalError(failure));
@@ -148,31 +157,54 @@ export class ClientWatches implements WatchOwner, WatchConnectionOwner {
     this.#lastFailure = undefined;
     for (const watch of this.#delayed) this.#tellDelay(watch, undefined);
     this.#delayed.clear();
+    if (this.#cause === undefined) return;
+    this.#cause = undefined;
+    for (const watch of this.#watches.values()) if (watch.from > 0) this.#tellCause(watch, undefined);
   }
 
-  failed(reason: string, isForeign: boolean): void {
+  failed(reason: string, refusal?: RefusalKind): void {
     this.#connection?.learnMembers();
     void this.#connection?.close();
     this.#connection = undefined;
-    this.#failed.set(this.#server, isForeign ? reason : undefined);
+    this.#failed.set(this.#server, { text: reason, refusal });
     this.#lastFailure = reason;
     const isRoundOver = this.#untried() === undefined;
-    const refusals = this.#core.search.expectedEnds.map(({ address }) =>
-      this.#failed.get(formatAddress(address)),
-    );
-    const isGone = isRoundOver && refusals.every(Boolean);
+    const round = isRoundOver ? this.#takeRound() : undefined;
+    this.#cause = round?.cause ?? this.#cause ?? { reason, isRefusedCertificate: refusal === "certificate" };
     for (const watch of this.#watches.values()) {
-      if (isGone)
-        watch.finish(
-          new KVError("not-done", "Unreachable", `Cannot watch: ${refusals[0]}; ${restartAdvice}`),
-        );
-      else if (watch.from > 0 && !this.#starting.has(watch) && !this.#delayed.has(watch)) {
-        this.#delayed.add(watch);
-        this.#tellDelay(watch, reason);
-      }
+      if (round?.goneText !== undefined) watch.finish(new KVError("not-done", "Unreachable", round.goneText));
+      else if (watch.from > 0) this.#delay(watch, reason);
     }
-    if (isRoundOver) this.#failed.clear();
     this.#pause = this.#core.env.clock.after(isRoundOver ? roundPauseMs : 0, () => this.#connect());
+  }
+
+  /** Ends a round in which all servers have failed. The result has `goneText` if they all belong to another cluster. */
+  #takeRound(): { readonly cause: DelayCause; readonly goneText: string | undefined } {
+    const failures = this.#core.search.expectedEnds.map(({ address }) => {
+      const name = formatAddress(address);
+      return { name, ...this.#failed.get(name)! };
+    });
+    this.#failed.clear();
+    const isRefusedCertificate = failures.some(({ refusal }) => refusal === "certificate");
+    const isGone = failures.every(({ refusal }) => refusal === "cluster");
+    return {
+      cause: { reason: joinFailures(failures), isRefusedCertificate },
+      goneText: isGone ? `Cannot watch: ${failures[0]!.text}; ${restartAdvice}` : undefined,
+    };
+  }
+
+  #delay(watch: OpenWatch, reason: string): void {
+    if (!this.#starting.has(watch) && !this.#delayed.has(watch)) {
+      this.#delayed.add(watch);
+      this.#tellDelay(watch, reason);
+    }
+    this.#tellCause(watch, this.#cause);
+  }
+
+  #tellCause(watch: OpenWatch, cause: DelayCause | undefined, hasEnded?: true): void {
+    const { onDelay, [onCause]: listener } = watch.options;
+    if (listener !== undefined) listener(cause, hasEnded);
+    else this.#core.delayWarning.set(watch, cause, onDelay !== undefined);
   }
 
   /**
@@ -208,19 +240,29 @@ export class ClientWatches implements WatchOwner, WatchConnectionOwner {
   }
 
   async #askForPresent(watches: readonly OpenWatch[], timeoutMs: number): Promise<void> {
-    const { env, calls } = this.#core;
+    const { env, calls, search } = this.#core;
     this.#unplaced.delete(timeoutMs);
     const deadlineMs = env.clock.monotonicMs() + timeoutMs;
-    try {
-      const { payload: revision } = await calls.call(presentRevision, timeoutMs);
-      for (const watch of watches) if (!watch.isEnded) this.#start(watch, revision + 1, deadlineMs);
-    } catch (error) {
-      for (const watch of watches) watch.finish(error);
+    const open = (): OpenWatch[] => watches.filter(({ isEnded }) => !isEnded);
+    for (let leftMs = timeoutMs; open().length > 0; leftMs = deadlineMs - env.clock.monotonicMs()) {
+      // A long wait is made of several calls, because only a call that fails tells the cause.
+      const isLast = leftMs <= silentDelayMsMax;
+      try {
+        const { payload: revision } = await calls.call(presentRevision, isLast ? leftMs : defaultTimeoutMs);
+        for (const watch of open()) this.#start(watch, revision + 1, deadlineMs);
+        return;
+      } catch (error) {
+        for (const watch of open()) {
+          if (isLast || !hasCode(error, "Deadline")) watch.finish(error);
+          else this.#tellCause(watch, errorCause(error, search));
+        }
+      }
     }
   }
 
   #start(watch: OpenWatch, from: number, deadlineMs: number): void {
     watch.from = from;
+    this.#tellCause(watch, undefined);
     this.#starting.set(watch, deadlineMs);
     this.#deadlines.watch(deadlineMs);
     if (this.#connection !== undefined) watch.reopen();
@@ -229,7 +271,8 @@ export class ClientWatches implements WatchOwner, WatchConnectionOwner {
 
   #expire(): void {
     const nowMs = this.#core.env.clock.monotonicMs();
-    const text = `Cannot watch: ${this.#lastFailure ?? `${this.#server} did not answer in time`}`;
+    const reason = this.#core.check?.delay ?? this.#lastFailure ?? `${this.#server} did not answer in time`;
+    const text = `Cannot watch: ${reason}`;
     for (const [watch, deadlineMs] of this.#starting) {
       if (deadlineMs <= nowMs) watch.finish(new KVError("not-done", "Deadline", text));
       else this.#deadlines.watch(deadlineMs);
@@ -243,6 +286,7 @@ export class ClientWatches implements WatchOwner, WatchConnectionOwner {
     this.#server = formatAddress(address);
     this.#connection = new WatchConnection(this.#core, address, this);
     for (const watch of this.#watches.values()) watch.reopen();
+    if (this.#delayed.size > 0) this.#connection.probe();
   }
 
   /** Returns a server that has not failed in this round of reconnecting. Prefers the leader, which gets new events first. */

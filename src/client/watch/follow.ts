@@ -1,6 +1,7 @@
 import type { ScanOptions } from "../reads/range-reads.ts";
 import type { Scan } from "../reads/scan.ts";
 import type { ScannedRecord } from "../reads/scanned-record.ts";
+import type { CauseOption } from "./delay-warning.ts";
 import type { Watch } from "./open-watch.ts";
 import { WatchEvent, type WatchUpdate } from "./watch-event.ts";
 import { type FollowOptions, selectionOf, type WatchOptions } from "./watch-options.ts";
@@ -21,7 +22,7 @@ export interface FollowUpdate extends WatchUpdate {
 /** The calls that following a range needs. */
 export interface RangeReader {
   scan(options: ScanOptions): Scan<ScannedRecord>;
-  watch(options: WatchOptions): Watch;
+  watch(options: WatchOptions & CauseOption): Watch;
 }
 
 /** `follow` first scans the existing keys, and yields them in batches. A batch ends at this many keys or bytes. */

@@ -4,6 +4,7 @@ import type { Scope } from "../../env/tasks/scope.ts";
 import { hasCode, KVError, restartAdvice } from "../kv-error.ts";
 import type { ScanOptions } from "../reads/range-reads.ts";
 import type { ScannedRecord } from "../reads/scanned-record.ts";
+import { type CauseListener, type DelayCause, errorCause, onCause } from "./delay-warning.ts";
 import type { RangeReader } from "./follow.ts";
 import type { Watch } from "./open-watch.ts";
 import type { WatchUpdate } from "./watch-event.ts";
@@ -20,12 +21,14 @@ export interface RangeFollower {
   update(update: WatchUpdate): void;
   /** Gets each new watch, in order to ask it for progress. */
   watches?(watch: Watch): void;
-  /** Whether all servers belong to another cluster now. Only a watch finds that out by itself. */
-  isClusterReplaced?(): boolean;
+  /** What the client knows of the servers. Only a watch finds that out by itself. */
+  readonly servers?: { readonly isClusterReplaced: boolean; readonly tlsProblems: readonly string[] };
   /** Called whenever updates begin to flow, also the first time. */
   connected(): void;
   /** Called once when they stop. */
   cutOff(reason: string): void;
+  /** Called with the present cause while no updates flow, and with undefined when they do. */
+  readonly delayed: CauseListener;
 }
 
 type Followed = Omit<WatchOptions, "from" | "progress" | "onDelay"> & { readonly signal: AbortSignal };
@@ -76,11 +79,14 @@ export async function keepFollowing(
         if (reason === undefined) watch.close();
         else tell(reason);
       };
-      const watch = client.watch({ ...options, from: revision + 1, progress: true, onDelay });
+      // The delay outlasts the watch, until the keys are compared.
+      const reports = { onDelay, [onCause]: (cause?: DelayCause) => cause && follower.delayed(cause) };
+      const watch = client.watch({ ...options, ...reports, from: revision + 1, progress: true });
       await watch.started;
       hasStarted = isWatching = true;
       follower.watches?.(watch);
       tell(undefined);
+      follower.delayed(undefined);
       for await (const update of watch) {
         if (wasDelayed) break;
         // A server that lags reports its own progress.
@@ -93,9 +99,10 @@ export async function keepFollowing(
       const mayPass = hasCode(error, "ErrStandby") || (!isWatching && isOutage(error));
       if (hasCode(error, "ErrCompacted")) revision = undefined;
       else if (!hasStarted || !mayPass) throw error;
-      if (follower.isClusterReplaced?.())
+      if (follower.servers?.isClusterReplaced)
         throw new KVError("not-done", "Unreachable", `${(error as KVError).message}; ${restartAdvice}`);
       tell((error as KVError).message);
+      follower.delayed(errorCause(error, follower.servers ?? { tlsProblems: [] }));
       await scope.sleep(reloadPauseMs);
     }
   }

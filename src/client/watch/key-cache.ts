@@ -190,7 +190,7 @@ export class KeyCache implements ReadonlyMap<string, string> {
     stale: boolean,
     onDelay: CacheOptions["onDelay"],
   ): Promise<void> {
-    const { scope } = this.#context;
+    const { scope, search, delayWarning } = this.#context;
     const range = { ...given, signal: this.#closing.signal };
     const opened = newPromise<void>();
     const setDelay = (reason?: string): void => {
@@ -206,9 +206,10 @@ export class KeyCache implements ReadonlyMap<string, string> {
       watches: (watch: Watch) => {
         this.#watch = watch;
       },
-      isClusterReplaced: () => this.#context.search.isClusterReplaced,
+      servers: search,
       connected: setDelay,
       cutOff: setDelay,
+      delayed: delayWarning.listener(onDelay !== undefined),
     };
     const run = async (): Promise<never> => {
       const loaded = stale ? await loadFromAny(this.#context, range, follower.load) : undefined;
@@ -219,6 +220,7 @@ export class KeyCache implements ReadonlyMap<string, string> {
       return keepFollowing(client, scope, range, follower, loaded);
     };
     run().catch((error: Error) => {
+      follower.delayed(undefined, true);
       const isWanted = hasCode(error, "Aborted") || hasCode(error, "Closed");
       if (!isWanted) this.#waits.end(`the cache has ended: ${error.message}`);
       this.close();

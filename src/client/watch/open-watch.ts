@@ -1,6 +1,7 @@
 import { newPromise } from "../../env/new-promise.ts";
 import type { Selection, WatchOrder } from "../../kv/history/watch-messages.ts";
 import { KVError } from "../kv-error.ts";
+import type { CauseOption } from "./delay-warning.ts";
 import { isTimedOut } from "./timeout-signal.ts";
 import type { UpdatePage, WatchEvent, WatchUpdate } from "./watch-event.ts";
 import type { WatchOptions } from "./watch-options.ts";
@@ -41,7 +42,7 @@ type Next = IteratorResult<WatchUpdate, undefined>;
  */
 export class OpenWatch implements Watch, AsyncIterator<WatchUpdate, undefined> {
   readonly id: number;
-  readonly options: WatchOptions;
+  readonly options: WatchOptions & CauseOption;
   readonly #owner: WatchOwner;
   readonly #selection: Selection;
   readonly #started = newPromise<number>();

@@ -37,16 +37,16 @@ export type Notice =
   | { readonly type: "progress"; readonly id: number }
   | { readonly type: "end"; readonly id: number; readonly failure: Failure };
 
+/** The server belongs to another cluster, or one side refuses the certificate of the other. */
+export type RefusalKind = "cluster" | "certificate";
+
 export interface WatchConnectionOwner {
   hasWatches(): boolean;
   notice(notice: Notice): void;
   /** Called after each successful health check: the server answers, and is in contact with the leader. */
   works(): void;
-  /**
-   * Called when the connection has failed. The owner must then close it. `isForeign` is true if the server belongs to
-   * another cluster.
-   */
-  failed(reason: string, isForeign: boolean): void;
+  /** Called when the connection has failed. The owner must then close it. */
+  failed(reason: string, refusal?: RefusalKind): void;
   /** Called when the server has refused the login; the owner must close the connection. */
   denied(failure: Failure): void;
 }
@@ -81,8 +81,11 @@ export class WatchConnection {
       onFrame: (frame) => {
         if (frame.method === method.watchNotice) this.#noticed(frame.reader());
       },
-      onLost: (text) => this.#owner?.failed(text, false),
-      onDialFailed: ({ text, reply }) => this.#owner?.failed(text, reply?.code === "cluster"),
+      onLost: (text) => this.#owner?.failed(text),
+      onDialFailed: ({ text, reply, kind }) => {
+        if (kind === "credentials") this.#owner?.failed(text, "certificate");
+        else this.#owner?.failed(text, reply?.code === "cluster" ? "cluster" : undefined);
+      },
     });
   }
 
@@ -96,6 +99,13 @@ export class WatchConnection {
       this.#isSendScheduled = false;
       this.#sendOrders();
     });
+  }
+
+  /** Begins the health checks also if no watch has a command, because each waits for the application to read it. */
+  probe(): void {
+    if (this.#timer !== undefined) return;
+    this.#timer = this.#clock.after(checkEveryMs, this.#check);
+    this.#request();
   }
 
   /** Updates the client's list of servers if a new member list has arrived. The server may send one at any time. */
@@ -137,7 +147,7 @@ export class WatchConnection {
   }
 
   #missed(): void {
-    this.#owner?.failed(`A message to or from ${this.#name} is missing or out of order`, false);
+    this.#owner?.failed(`A message to or from ${this.#name} is missing or out of order`);
   }
 
   #answered(number: number, result: CallResult): void {
@@ -149,7 +159,7 @@ export class WatchConnection {
     if (reply.kind === "failure") {
       if (isDenial(reply)) return this.#owner.denied(reply);
       const tooOld = `${this.#name} is older than version 0.4.0, or than 0.9.0 for authors; upgrade the servers`;
-      return this.#owner.failed(reply.code === "NoKeyValue" ? tooOld : reply.text, false);
+      return this.#owner.failed(reply.code === "NoKeyValue" ? tooOld : reply.text);
     }
     if (reply.status !== "OK" || number !== ++this.#answerCount) return this.#missed();
     if (reply.payload.requests !== number || reply.payload.notices > this.#noticeCount) return this.#missed();
@@ -167,7 +177,7 @@ export class WatchConnection {
     this.#badChecks = isReady && this.#isFresh ? 0 : this.#badChecks + 1;
     if (this.#badChecks === badChecksMax) {
       const problem = isReady ? "has no leader, or is far behind the leader" : "does not answer";
-      return this.#owner.failed(`${this.#name} ${problem}`, false);
+      return this.#owner.failed(`${this.#name} ${problem}`);
     }
     this.#request();
     if (this.#badChecks === 0) this.#owner.works();

@@ -2,43 +2,9 @@
 import { describe, expect, test } from "bun:test";
 import { judgeCluster } from "../../../src/api/cluster-health.ts";
 import { configLinesOf } from "../../../src/api/config-lines.ts";
-import { clientEndsOf, KVClient } from "../../../src/client/kv-client.ts";
 import { parseServerConfig } from "../../../src/config/server-config.ts";
-import { CrashDisk } from "../../unit/raftlog/crash-disk.ts";
+import { alone, clientOf, conditionOf, grown, isReady, split } from "./split-cluster.ts";
 import { World } from "./world.ts";
-
-const alone = (machine, more = {}) => ({ me: 0, servers: [machine.address], ...more });
-const conditionOf = (machine, wanted) =>
-  machine.server.monitor.conditions().find(({ code }) => code === wanted);
-const isReady = (machine) => machine.server.monitor.checks("ready").every(({ isOk }) => isOk);
-const clientOf = (world, machines, options = {}) =>
-  new KVClient(
-    clientEndsOf(
-      machines.map(({ address }) => address),
-      world,
-    ),
-    { env: world, timeoutMs: 5000, ...options },
-  );
-
-async function grown(settings = {}) {
-  const world = new World(3);
-  const [first, ...others] = world.machines;
-  first.start(alone(first, settings));
-  const client = clientOf(world, [first]);
-  await world.wait(client.put("kept", "yes"));
-  for (const machine of others) {
-    machine.start(alone(machine, settings), first.address);
-    await world.until(() => isReady(machine), "the learner has caught up");
-    await world.wait(client.changeMembers({ promote: [machine.server.services.member.nodeId] }));
-  }
-  await world.wait(client.close());
-  const loseDisk = (more = {}) => {
-    first.crash();
-    first.disk = new CrashDisk();
-    first.start(alone(first, { ...settings, ...more }));
-  };
-  return { world, first, others, loseDisk };
-}
 
 test("a member that lists no other has a warning with its lines, until it reloads them", async () => {
   const { world, first, others } = await grown();
@@ -113,19 +79,6 @@ describe("an empty cluster of one", () => {
 });
 
 describe("a cluster of one that has taken a write", () => {
-  async function split() {
-    const { world, first, others, loseDisk } = await grown();
-    for (const machine of others) await machine.stop();
-    loseDisk();
-    await world.wait(clientOf(world, [first]).put("stray", "1"));
-    for (const machine of others) machine.start(alone(machine));
-    await world.until(
-      () => others.every(isReady) && conditionOf(first, "TwoClusters"),
-      "both clusters serve",
-    );
-    return { world, first, others };
-  }
-
   test("only warns, and status calls no server unreachable", async () => {
     const { world, first } = await split();
     expect(conditionOf(first, "TwoClusters").severity).toBe("warning");
@@ -163,19 +116,48 @@ describe("a cluster of one that has taken a write", () => {
   });
 });
 
-test("a silent address delays only the first call to a cluster of one, by 300 ms", async () => {
-  const world = new World(2);
-  const [first, silent] = world.machines;
-  for (const machine of world.machines) machine.start(alone(machine));
-  await world.until(() => world.machines.every(isReady), "both serve");
-  silent.mute(true);
-  const client = clientOf(world, [first, silent]);
-  for (const [least, most] of [
-    [300, 330],
-    [0, 15],
-  ]) {
-    const beganMs = world.clock.monotonicMs();
-    await world.wait(client.get("key"));
-    expect(world.clock.monotonicMs() - beganMs).toBeWithin(least, most);
+describe("a cluster of one and a silent address", () => {
+  async function besideSilence(options = {}) {
+    const world = new World(2);
+    for (const machine of world.machines) machine.start(alone(machine));
+    await world.until(() => world.machines.every(isReady), "both serve");
+    world.machines[1].mute(true);
+    return { world, client: clientOf(world, world.machines, options) };
   }
+
+  test("delay only the first call, by 300 ms", async () => {
+    const { world, client } = await besideSilence();
+    for (const [least, most] of [
+      [300, 330],
+      [0, 15],
+    ]) {
+      const beganMs = world.clock.monotonicMs();
+      await world.wait(client.get("key"));
+      expect(world.clock.monotonicMs() - beganMs).toBeWithin(least, most);
+    }
+  });
+
+  const calls = [
+    ["get", (client) => client.get("key")],
+    ["put", (client) => client.put("key", "1")],
+    ["getStale", (client) => client.getStale("key")],
+    ["watch", (client) => client.watch().started],
+    ["watch from a revision", (client) => client.watch({ from: 1 }).started],
+  ];
+
+  test.each(calls)("fail a %s with a shorter timeout, which names that address", async (_, call) => {
+    const { world, client } = await besideSilence({ timeoutMs: 200 });
+    expect(await world.rejectionOf(call(client))).toMatchObject({
+      outcome: "not-done",
+      message: expect.stringMatching(/^Cannot [^:]+: sim:7002 did not answer in time; .* clusterId$/),
+    });
+    await world.run(150);
+    await world.wait(call(client));
+  });
+
+  test.each(calls)("serve the %s of a short command with such a timeout", async (_, call) => {
+    const { world, client } = await besideSilence({ timeoutMs: 100, endsSoon: true });
+    await world.wait(call(client));
+    expect(client.clusterId).toBe(world.machines[0].server.services.member.clusterId);
+  });
 });

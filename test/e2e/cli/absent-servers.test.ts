@@ -38,3 +38,24 @@ test("at a terminal, a typed command fails at once without servers, and one in a
   await see("script ends with 0");
   expect(await server.stop()).toBe(0);
 }, 90_000);
+
+test("beside a silent address, a short command with a short timeout is served, and a lasting one names that address", async () => {
+  const directory = temporaryDirectory();
+  const [port] = freePorts(1);
+  const server = new ServerProcess(join(directory, "server.yml"), join(directory, "server.txt"));
+  const servers = [{ ip: "127.0.0.1", port }];
+  writeFileSync(server.configPath, JSON.stringify({ servers, dataDir: join(directory, "data") }));
+  server.start();
+  using silent = Bun.listen({ hostname: "127.0.0.1", port: 0, socket: { data() {} } });
+  const run = async (...words) => {
+    const flags = ["-e", `127.0.0.1:${port},127.0.0.1:${silent.port}`, "--timeout=290ms"];
+    const child = Bun.spawn([binary, ...flags, ...words], { env: cleanEnvironment(), stderr: "pipe" });
+    return (await child.exited) === 0 ? child.stdout.text() : child.stderr.text();
+  };
+  // On a busy machine, single runs may miss so short a timeout.
+  await until("a put", async () => (await run("put", "a", "1")) === "OK\n");
+  await until("a TTL", async () => !(await run("ttl", "a")).includes("Cannot"));
+  const cause = `127.0.0.1:${silent.port} did not answer in time`;
+  await until("the cause", async () => (await run("watch", "a")).includes(cause));
+  expect(await server.stop()).toBe(0);
+});

@@ -22,11 +22,13 @@ afterAll(async () => {
   await cleanUp();
 });
 
-/** Starts `kvraft watch`, and collects its output while it runs. */
-function start(...args: string[]) {
+const start = (...args: string[]) => startCommand("watch", ...args);
+
+/** Starts a command, and collects its output while it runs. */
+function startCommand(name: string, ...args: string[]) {
   const env = cleanEnvironment({ KVRAFT_ENDPOINTS: cluster.endpoints });
   const child = track(
-    Bun.spawn([binary, "watch", "--timeout=30s", ...args], { env, stdio: ["ignore", "pipe", "pipe"] }),
+    Bun.spawn([binary, name, "--timeout=30s", ...args], { env, stdio: ["ignore", "pipe", "pipe"] }),
   );
   const output = { stdout: "", stderr: "" };
   const read = async (name: keyof typeof output) => {
@@ -171,12 +173,21 @@ test("a watch from the future waits, outlasts kill -9 of all servers, and ends w
   await watch.see(`the watch waits for revision ${at}`);
   for (const value of ["early", "first"]) await client.put("f", value);
   await watch.see("first");
+  const onChange = start("f", "--on-change", "echo", "it runs");
+  const observer = startCommand("elect", "--observe", "job");
+  await Promise.all([onChange.see("it runs"), observer.see("no leader")]);
   for (const index of cluster.ports.keys()) await cluster.kill9(index);
   await watch.see("the watch looks for a server");
+  // The first line has the cause of one connection's end. A later one has the present cause at all servers.
+  for (const each of [watch, onChange, observer])
+    await each.see(`looks for a server: Cannot reach ${cluster.endpoints.replaceAll(",", ", ")}: `);
   for (const index of cluster.ports.keys()) cluster.restart(index);
   await client.put("f", "second");
   await watch.see("second");
-  watch.child.kill("SIGINT");
+  for (const each of [watch, onChange, observer]) {
+    await each.see("the watch goes on");
+    each.child.kill("SIGINT");
+  }
   expect(await watch.ended).toMatchObject({
     code: 0,
     stdout: `${at}\tput\tf\tfirst\n${at + 1}\tput\tf\tsecond\n`,
