@@ -67,17 +67,43 @@ function warnOfOpenPorts(server: KVServer, { listen, http, etcd, tls }: ServerCo
   );
 }
 
-function readyLine({ address, dataDir }: KVServer, { http, tls }: ServerConfig): string {
-  const reachable = ({ host, port }: Address): string =>
-    formatAddress({ host: isAnyHost(host) ? address.host : host, port });
+function readyLine(server: KVServer, { listen, http, tls }: ServerConfig): string {
+  const { address, dataDir } = server;
+  const own = formatAddress(certifiedAddress(server, address, listen ?? address) ?? address);
   const connect = [
-    `kvraft repl -e ${shellWord(address.clientAddress ?? formatAddress(address))}`,
+    `kvraft repl -e ${shellWord(address.clientAddress ?? own)}`,
     ...(tls ? ["--cacert CA_FILE"] : []),
     ...(tls?.clientAuth === "required" ? ["--cert CERT_FILE --key KEY_FILE"] : []),
   ];
   return [
     `ready: data in ${JSON.stringify(resolve(dataDir))}`,
-    ...(http ? [`console at ${tls ? "https" : "http"}://${reachable(http.listen)}`] : []),
+    ...(http ? [consoleText(server, http.listen)] : []),
     `connect with: ${connect.join(" ")}`,
   ].join(", ");
+}
+
+function consoleText(server: KVServer, listen: Address): string {
+  const usual = { host: isAnyHost(listen.host) ? server.address.host : listen.host, port: listen.port };
+  const certified = certifiedAddress(server, usual, listen);
+  if (certified === undefined)
+    return `console on port ${listen.port} (browsers refuse it until the certificate also names ${usual.host})`;
+  return `console at ${server.security.tls ? "https" : "http"}://${formatAddress(certified)}`;
+}
+
+/**
+ * Returns `usual`, unless the server's certificate does not name its host. Then returns another address of the listener
+ * `listen` that the certificate names, or undefined.
+ */
+function certifiedAddress(server: KVServer, usual: Address, listen: Address): Address | undefined {
+  const certificate = server.security.tls?.context.own;
+  if (certificate === undefined || certificate.covers(usual.host)) return usual;
+  const ips = server.ipsOf(listen);
+  const isHeard = (ip: string): boolean => ips.includes(ip) || ips.some(isAnyHost);
+  const ownIps = server.ipsOf(server.address);
+  const host = [
+    ...(ownIps.some(isHeard) ? [server.address.host] : []),
+    ...[...ips, ...ownIps].filter((ip) => isHeard(ip) && !isAnyHost(ip)),
+    ...(isHeard("127.0.0.1") ? ["127.0.0.1", "localhost"] : []),
+  ].find((each) => certificate.covers(each));
+  return host === undefined ? undefined : { host, port: usual.port };
 }

@@ -56,6 +56,31 @@ test("the printed commands lead from no arguments to a value that survives a res
   expect(await user.run(`echo get greeting | ${printed(again, "connect with")}`)).toBe("hello\n");
 });
 
+test("with TLS, the ready line names only addresses that the certificate has", async () => {
+  await using user = newcomer();
+  await user.run(
+    "kvraft cert ca; for host in 127.0.0.1 localhost 127.0.0.2; do kvraft cert server $host; done",
+  );
+  const start = (host: string, certified: string) =>
+    user.start(
+      `KVRAFT_SERVERS=${host}:5001 KVRAFT_DATADIR=${host} KVRAFT_HTTP_LISTEN=127.0.0.1:8001 ` +
+        `KVRAFT_TLS_CERT=certs/${certified}.crt KVRAFT_TLS_KEY=certs/${certified}.key kvraft server --me 0`,
+    );
+  for (const certified of ["127.0.0.1", "localhost"]) {
+    const log = await start("localhost", certified);
+    const connect = printed(log, "connect with").replace("CA_FILE", "certs/ca.crt");
+    expect(await user.run(`printf 'put a 1\\nget a\\n' | ${connect}`)).toBe("1\n");
+    const [, url] = /console at (\S+),/.exec(log);
+    expect(await user.run(`curl -sS --noproxy '*' --cacert certs/ca.crt ${url}/v1/kv/a`)).not.toContain(
+      "curl:",
+    );
+    await user.stop();
+  }
+  expect(await start("127.0.0.2", "127.0.0.2")).toContain(
+    "console on port 8001 (browsers refuse it until the certificate also names 127.0.0.1)",
+  );
+});
+
 test("each dead end names init, and keeps its exit status", async () => {
   await using user = newcomer();
   for (const [words, status] of Object.entries({ server: 2, "help server": 0, status: 3, health: 3 }))
