@@ -2,7 +2,7 @@ import { timeoutRangeMs } from "../config/config.ts";
 import { suggest } from "../config/suggest.ts";
 import { formatDuration, parseDuration } from "../config/units.ts";
 import { KvraftError } from "../lib/error.ts";
-import { briefly } from "../lib/text.ts";
+import { briefly, shellWord } from "../lib/text.ts";
 import { tlsFlags, tlsOfFlags } from "./cert/tls-flags.ts";
 import type { Call, Encoding, Flag, Settings, Syntax } from "./context.ts";
 import { tokensOf } from "./flag-tokens.ts";
@@ -317,10 +317,15 @@ function checkFlag(
     next !== undefined && isFlagOf(next, known) && !(flag.name === "value" && next === "--json");
   const lacksValue = flag.value !== undefined && (given.value === undefined || isFlagNext);
   const problem = `${given.raw} needs a value`;
-  // etcdctl's --prefix is a switch, and its prefix is a positional.
-  const word = command?.takesBytes ? positionals[wordsOf(command, positionals)] : undefined;
-  if (flag.name === "prefix" && word && lacksValue)
-    throw usageError(`${problem}; did you mean "${command!.name} --prefix ${word.toWellFormed()}"?`, command);
+  if (flag.name === "prefix" && lacksValue && command?.takesBytes) {
+    // etcdctl's --prefix is a switch, and its prefix is the positional after those that the command always needs.
+    const { name, argumentsMin } = command;
+    const words = positionals.slice(wordsOf(command, positionals)).slice(0, argumentsMin + 1);
+    const meant = words.map((word) => shellWord(word.toWellFormed())).toSpliced(argumentsMin, 0, "--prefix");
+    // The empty prefix is never suggested, because it means all keys.
+    if (words[argumentsMin])
+      throw usageError(`${problem}; did you mean "${name} ${meant.join(" ")}"?`, command);
+  }
   if (lacksValue) {
     const hint = isFlagNext
       ? `, and found the flag ${next}; if that is the value, write --${flag.name}=${next}`

@@ -26,6 +26,15 @@ test("etcdctl's words stay keys after --", () => {
 });
 
 test.each([
+  ["role grant t read --prefix", "--prefix needs a value: --prefix P"],
+  ["role grant t read app/ --prefix", 'did you mean "role grant t read --prefix app/"?'],
+  ["del app/ --prefix", 'did you mean "delete --prefix app/"?'],
+  ["del $x/ --prefix", `did you mean "delete --prefix '$x/'"?`],
+])("%s is offered only a key as its prefix", (line, problem) => {
+  expect(() => callOf(line)).toThrow(problem);
+});
+
+test.each([
   "del app/ --prefix",
   "get a b --prefix",
   "get a --prefix -w json",
