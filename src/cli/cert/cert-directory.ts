@@ -106,14 +106,18 @@ export class CertDirectory {
   }
 
   writePair(name: string, { cert, key }: KeyPair): Promise<number> {
-    return this.write({ [`${name}.crt`]: cert, [`${name}.key`]: key });
+    const advice =
+      name === this.caName
+        ? "keep using this CA, or make another one with --dir"
+        : `to renew the certificate, move ${name}.crt and ${name}.key to another directory, and run the command again`;
+    return this.write({ [`${name}.crt`]: cert, [`${name}.key`]: key }, advice);
   }
 
   /**
    * Creates files and prints their paths. `texts` maps each file's name to its content. Writes nothing if any of the files
-   * exists. Files named `*.key` get mode 0600.
+   * exists, and fails with `advice`. Files named `*.key` get mode 0600.
    */
-  async write(texts: Readonly<Record<string, string>>): Promise<number> {
+  async write(texts: Readonly<Record<string, string>>, advice?: string): Promise<number> {
     try {
       fs.mkdirSync(this.path, { recursive: true });
     } catch (error) {
@@ -125,7 +129,7 @@ export class CertDirectory {
     const paths = Object.keys(texts).map((name) => `${this.path}/${name}`);
     const files: NewFile[] = [];
     try {
-      for (const path of paths) files.push(new NewFile(path, path.endsWith(".key") ? 0o600 : 0o644));
+      for (const path of paths) files.push(new NewFile(path, path.endsWith(".key") ? 0o600 : 0o644, advice));
       for (const [at, text] of Object.values(texts).entries()) await files[at]!.send(toUtf8(text));
       for (const file of files) file.finish();
     } finally {

@@ -6,6 +6,7 @@ import { fromUtf8, toUtf8 } from "../../lib/bytes.ts";
 import { KvraftError } from "../../lib/error.ts";
 import type { Command, Context } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
+import { tellWarning } from "../output/messages.ts";
 import { printDone } from "../output/output.ts";
 import { CertDirectory, dirFlag, loadAuthority, peerFlag, readCertificates } from "./cert-directory.ts";
 
@@ -51,6 +52,12 @@ export const certRevokeCommand: Command = {
       }
     });
     printDone(context, call.settings, `wrote ${path}`, { files: [path] });
+    if (call.positionals.length > 0)
+      tellWarning(
+        context,
+        `the servers accept a revoked certificate until they have this list; copy ${JSON.stringify(path)} to each ` +
+          `server, and name it in ${call.flags.has("peer") ? "peerTls.crl" : "tls.crl (for a member, in peerTls.crl)"}`,
+      );
     return exitStatus.done;
   },
 };

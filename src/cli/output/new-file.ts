@@ -14,15 +14,22 @@ export class NewFile implements Pick<Output, "send"> {
   readonly #path: string;
   readonly #partPath: string;
   readonly #descriptor: number;
+  readonly #advice: string;
   #failure: KvraftError | undefined;
   #isClosed = false;
 
-  /** Creates the temporary file. Throws a KvraftError if that fails, or if `path` already exists. */
-  constructor(path: string, mode = 0o666) {
+  /** Creates the temporary file. Throws a KvraftError if that fails, or with `advice` if `path` already exists. */
+  constructor(path: string, mode = 0o666, advice = "choose another name") {
+    this.#advice = advice;
     this.#path = path;
     this.#partPath = `${path}.part${process.pid}`;
     if (fs.lstatSync(path, { throwIfNoEntry: false }) !== undefined) throw this.#exists();
     this.#descriptor = this.#attempt(() => fs.openSync(this.#partPath, "wx", mode));
+  }
+
+  /** The permission bits that the umask has left. */
+  get mode(): number {
+    return fs.fstatSync(this.#descriptor).mode & 0o777;
   }
 
   async send(data: Bytes): Promise<boolean> {
@@ -76,7 +83,7 @@ export class NewFile implements Pick<Output, "send"> {
   }
 
   #exists(): KvraftError {
-    const text = "the file exists, and is not overwritten; choose another name";
+    const text = `the file exists, and is not overwritten; ${this.#advice}`;
     return new KvraftError("EXISTS", `Cannot write ${JSON.stringify(this.#path)}: ${text}`);
   }
 

@@ -1,6 +1,6 @@
 /** Goal: `kvraft cert` writes files that other tools accept and loses none, and no setting leaves a way in by mistake. */
 import { afterAll, expect, test } from "bun:test";
-import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { mkdtempSync, readdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { resolveTls } from "../../../src/cli/cert/tls-flags.ts";
 import { runCommandLine } from "../../../src/cli/commands.ts";
@@ -82,6 +82,25 @@ test("nothing is overwritten, and a command that fails leaves no file", async ()
     expect(await cert(directory, ...line.split(" "))).toStartWith("2 ");
   expect(await cert(directory, "server", "--peer", "db1")).toContain('run "kvraft cert ca --peer" first');
   expect(contents()).toEqual(before);
+});
+
+test("a renewal is told to move the old files, and then works", async () => {
+  const directory = await directoryWith("ca", "client alice");
+  expect(await cert(directory, "client", "alice")).toMatch(/^2 .*to renew .*move alice.crt and alice.key to/);
+  expect(await cert(directory, "ca")).toMatch(/^2 .*keep using this CA/);
+  for (const name of ["alice.crt", "alice.key"]) renameSync(`${directory}/${name}`, `${root}/${name}`);
+  expect(await cert(directory, "client", "alice")).toStartWith("0 wrote");
+});
+
+test("revoke warns that the servers need the list, unless it revokes nothing", async () => {
+  const directory = await directoryWith("ca", "client a", "ca --peer", "server --peer db1");
+  expect(await cert(directory, "revoke")).toBe(`0 wrote ${directory}/ca.crl\n`);
+  expect(await cert(directory, "revoke", `${directory}/a.crt`)).toMatch(
+    /warning: .*ca.crl" to .* in tls.crl/,
+  );
+  expect(await cert(directory, "revoke", "--peer", `${directory}/db1.peer.crt`)).toMatch(
+    /warning: .*peer-ca.crl" to .* in peerTls.crl\n$/,
+  );
 });
 
 test("revoke keeps the earlier entries, also with an RSA CA of openssl, and refuses a foreign certificate", async () => {
