@@ -62,6 +62,22 @@ export async function resolveEndpoints(
 ): Promise<Endpoints> {
   for (const { name, near } of misspeltClientVariables({ ...context.environment }))
     context.stderr.write(`kvraft: warning: ${name} is no variable of kvraft; did you mean ${near}?\n`);
+  return findEndpoints(context, settings, record);
+}
+
+/** Whether the command shows a client certificate. Returns false if its configuration can no longer be read. */
+export function hasClientCertificate(context: Context, settings: Settings): Promise<boolean> {
+  return findEndpoints(context, settings, recordFor(context)).then(
+    ({ tls }) => tls?.cert !== undefined,
+    () => false,
+  );
+}
+
+async function findEndpoints(
+  context: Context,
+  settings: Settings,
+  record: GivenSettings,
+): Promise<Endpoints> {
   const listed = listedEndpoints(context, settings);
   const file =
     listed === undefined || settings.configPath !== undefined

@@ -5,15 +5,25 @@ import { nameBytesMax } from "../../kv/users/user-change.ts";
 import { toUtf8 } from "../../lib/bytes.ts";
 import { KvraftError } from "../../lib/error.ts";
 import type { Context, Settings } from "../context.ts";
+import { hasClientCertificate } from "../endpoints.ts";
 
 /**
  * Returns the user name (--user or KVRAFT_USER) and the password to log in with, or `{}` if no user is given. The password
  * comes from KVRAFT_PASSWORD, the file named by KVRAFT_PASSWORD_FILE, or the terminal. Errors never quote the password.
  */
 export async function loginOptions(context: Context, settings: Settings): Promise<LoginOptions> {
-  const user = settings.user ?? (context.environment.KVRAFT_USER || undefined);
+  const user = givenUser(context, settings);
   if (user === undefined) return {};
   return { user: nameArgument("user", user), password: await passwordOf(context, user) };
+}
+
+export function givenUser({ environment }: Context, settings: Settings): string | undefined {
+  return settings.user ?? (environment.KVRAFT_USER || undefined);
+}
+
+/** Whether the command has a user name or a client certificate. */
+export async function isGivenLogin(context: Context, settings: Settings): Promise<boolean> {
+  return givenUser(context, settings) !== undefined || hasClientCertificate(context, settings);
 }
 
 async function passwordOf(context: Context, user: string): Promise<Secret> {

@@ -1,9 +1,9 @@
-import { type Bytes, fromUtf8Strict, toHex } from "../../lib/bytes.ts";
-import { shellWord, withoutControls } from "../../lib/text.ts";
+import type { Bytes } from "../../lib/bytes.ts";
+import { shellWord } from "../../lib/text.ts";
 import type { Context, Settings } from "../context.ts";
 import { failedOutcomeOf, Interruption } from "../exit-status.ts";
 import { endOf, untilInterrupted } from "../interruption.ts";
-import { quoteWord } from "../prompt/quoting.ts";
+import { pastedWords } from "../output/pasted-words.ts";
 
 /** Makes the changes, and reports them. After Ctrl-C, `signal` is aborted, and `onRevision` throws. */
 type Writes = (onRevision: (revision: number) => void, signal?: AbortSignal) => Promise<number>;
@@ -50,18 +50,8 @@ function tellUndo(
 ): void {
   const words = ["undo", ...revisions.map(String)];
   const isPrompt = context.prompt !== undefined;
-  if (prefix !== undefined && prefix.length > 0) {
-    const text = fromUtf8Strict(prefix);
-    const isPlain =
-      settings.encoding === "bytes" &&
-      text !== undefined &&
-      withoutControls(text) === text &&
-      !/\p{C}/u.test(text);
-    words.push(
-      "--prefix",
-      ...(isPlain ? [isPrompt ? quoteWord(prefix) : shellWord(text)] : [toHex(prefix), "--hex"]),
-    );
-  }
+  if (prefix !== undefined && prefix.length > 0)
+    words.push(pastedWords(context, settings, ["--prefix", prefix]));
   const { endpoints, configPath, user } = settings;
   if (!isPrompt)
     for (const [flag, value] of Object.entries({ "-e": endpoints, "-c": configPath, "--user": user }))

@@ -1,7 +1,9 @@
 import type { KeyRecord } from "../../client/kv-client.ts";
 import { nodeZlib } from "../../env/node-modules.ts";
 import { type Bytes, emptyBytes } from "../../lib/bytes.ts";
+import { shellPath, withoutControls } from "../../lib/text.ts";
 import { usageError } from "../args.ts";
+import { isGivenLogin } from "../auth/login-options.ts";
 import type { Call, Command, Context, Output, Settings } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
 import { backupFlags, wantedBackupOf, withBackupKeys } from "../history/backup-keys.ts";
@@ -109,6 +111,12 @@ export const exportCommand: Command = {
       }
       if (file === undefined) return exitStatus.done;
       file.finish();
+      if (backup === undefined && (file.mode & 0o044) !== 0 && (await isGivenLogin(context, call.settings)))
+        tellWarning(
+          context,
+          `these keys were read with a login, but the file's mode ${file.mode.toString(8)} lets other users of this ` +
+            `machine read them; run: chmod 600 ${withoutControls(shellPath(path!))}`,
+        );
       context.stdout.write(
         call.settings.format === "json"
           ? jsonLine({ file: path, exported })

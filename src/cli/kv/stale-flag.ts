@@ -4,6 +4,7 @@ import { hasCode } from "../../client/kv-error.ts";
 import { parseDuration } from "../../config/units.ts";
 import { lagText } from "../../lib/text.ts";
 import { usageError } from "../args.ts";
+import { failWithReadableKeys } from "../auth/readable-keys.ts";
 import type { Call, Client, Context, Flag, Syntax } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
 import { tellError } from "../output/messages.ts";
@@ -59,7 +60,7 @@ export function withRange<Options extends Wanted>(
   run: (client: Client, options: Options & { readonly stale?: boolean }) => Promise<number>,
 ): Promise<number> {
   const stale = staleOptionsOf(call, command);
-  return withClient(context, call.settings, async (client) => {
+  const read = async (client: Client): Promise<number> => {
     if (stale === undefined) return run(client, options);
     if (options.revision !== undefined) return run(client, { ...options, stale: true });
     const first = client.scan({ ...options, ...stale, stale: true, limit: 1, keysOnly: true });
@@ -70,5 +71,8 @@ export function withRange<Options extends Wanted>(
     }
     context.stderr.write(`${describeAge(first.ageMs)}, and is of revision ${first.revision}\n`);
     return run(client, { ...options, stale: true, revision: first.revision });
-  });
+  };
+  return withClient(context, call.settings, (client) =>
+    read(client).catch((error: unknown) => failWithReadableKeys(context, call.settings, client, error)),
+  );
 }

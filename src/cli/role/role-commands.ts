@@ -2,6 +2,7 @@ import { withoutControls } from "../../lib/text.ts";
 import { changingCommand, showingCommand } from "../auth/admin-command.ts";
 import { nameArgument } from "../auth/login-options.ts";
 import type { Command } from "../context.ts";
+import { warnOfGrant } from "./grant-warnings.ts";
 import { permissionArgument, permissionFlags, permissionLines, roleJsonLine } from "./permission-words.ts";
 
 const add = commandOnRole("add", {
@@ -61,7 +62,8 @@ const show = showingCommand(
 const grant = commandOnPermission("grant", {
   summary: "Let a role read or write keys",
   details:
-    'Give one key, a prefix or a range. --prefix "" means all keys. The right to write does not include reading.',
+    'Give one key, a prefix or a range. --prefix "" means all keys. The right to write does not include reading.\n' +
+    "There are no wildcards. A grant only adds: to make keys read-only, revoke write.",
 });
 
 const revoke = commandOnPermission("revoke", {
@@ -97,10 +99,13 @@ function commandOnPermission(verb: "grant" | "revoke", texts: Texts): Command {
         (words) => `kvraft ${name} shop ${words}`,
       ),
     },
-    (call, _, command) => {
+    (call, context, command) => {
       const role = nameArgument("role", call.positionals[0]);
       const permission = permissionArgument(call, command);
-      return (client) => client.roles[verb](role, permission.access, permission);
+      return async (client) => {
+        await client.roles[verb](role, permission.access, permission);
+        if (verb === "grant") await warnOfGrant(context, call.settings, client, role, permission);
+      };
     },
   );
 }

@@ -14,6 +14,7 @@ import { withClient } from "../with-client.ts";
 import { backupLines } from "./backup-lines.ts";
 import { ownLines, slowPartsOf } from "./condition-lines.ts";
 import { counterTable } from "./counter-table.ts";
+import { warnOfNeedlessLogin } from "./needless-login.ts";
 import { standbyLines } from "./standby-lines.ts";
 
 const watchEveryMs = 1000;
@@ -60,6 +61,7 @@ export const statusCommand: Command = {
     "SYNC, RTT and LOOP are the recent delays of disk, network and event loop. A line names one that stands out.",
     "With the setting backup, a line tells the age of the last good backup.",
     "On a standby and on its source, a line tells the role and the lag.",
+    "If the command has a login although authentication is disabled, a warning on stderr says so.",
     "",
     "Scripts should use -o json. It also has revisions, the bounds of each log, and the leader's view of each follower.",
     "",
@@ -74,6 +76,7 @@ export const statusCommand: Command = {
       if (call.flags.has("watch")) return watchStatus(context, client, call);
       const nodes = await client.statusFromHere();
       context.stdout.write(textOf(nodes, call, context.stdout.isTerminal));
+      if (leaderOf(nodes) !== undefined) await warnOfNeedlessLogin(context, call.settings, client);
       return statusOf(nodes);
     }),
 };
@@ -89,10 +92,15 @@ async function watchStatus(context: Context, client: Client, call: Call): Promis
   const { stdout } = context;
   const start = stdout.isTerminal && !stdout.isDumb ? clearScreen : "\n";
   await untilStopped(context, async (signal) => {
-    for (;;) {
-      const text = textOf(await client.statusFromHere(), call, stdout.isTerminal);
+    for (let isCheckDue = true; ; ) {
+      const nodes = await client.statusFromHere();
+      const text = textOf(nodes, call, stdout.isTerminal);
       const heading = call.settings.format === "json" ? "" : `${start}${new Date().toISOString()}\n`;
       if (!(await stdout.send(toUtf8(heading + text)))) return;
+      if (isCheckDue && leaderOf(nodes) !== undefined) {
+        await warnOfNeedlessLogin(context, call.settings, client);
+        isCheckDue = heading.startsWith(clearScreen);
+      }
       const { setTimeout: sleep } = await import("node:timers/promises");
       await sleep(watchEveryMs, undefined, { signal });
     }

@@ -5,6 +5,7 @@ import { eventKinds } from "../../kv/history/event-row.ts";
 import { compareBytes } from "../../lib/bytes.ts";
 import { eventJson } from "../../protocols/json/records.ts";
 import { usageError } from "../args.ts";
+import { failWithReadableKeys } from "../auth/readable-keys.ts";
 import type { Call, Command, Context, Settings } from "../context.ts";
 import { exitStatus, Interruption } from "../exit-status.ts";
 import { untilInterrupted } from "../interruption.ts";
@@ -114,7 +115,8 @@ export const watchCommand: Command = {
           return call.flags.has("wait") ? waitingForServers(context.stderr, signal, watch) : watch();
         });
       } catch (error) {
-        if (!(error instanceof Interruption)) throw error;
+        if (!(error instanceof Interruption))
+          return await failWithReadableKeys(context, call.settings, client, error);
         return error.status === exitStatus.interrupted ? exitStatus.done : error.status;
       } finally {
         await program?.stop();

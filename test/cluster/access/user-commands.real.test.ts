@@ -1,11 +1,16 @@
-import { expect, test } from "bun:test";
+import { afterAll, expect, test } from "bun:test";
+import { statSync } from "node:fs";
 import type { Context, Environment } from "../../../src/cli/context.ts";
 import { toUtf8 } from "../../../src/lib/bytes.ts";
+import { cleanUp, temporaryDirectory } from "../../unit/backup/directories.ts";
 import { World as Shell } from "../../unit/cli/world.ts";
 import { alice, type ClientStage, root, withUsers } from "./client-stage.ts";
 
+afterAll(cleanUp);
+
 const ok = { status: 0, out: "OK\n", err: "" };
 const asRoot = { KVRAFT_USER: root.user, KVRAFT_PASSWORD: root.password };
+const asAlice = { KVRAFT_USER: alice.user, KVRAFT_PASSWORD: alice.password };
 
 /** Returns a function that runs a command line. `input` is the content of stdin, or the lines typed at a terminal. */
 function shellOf({ as }: ClientStage, environment: Environment = asRoot, isTerminal = false) {
@@ -127,5 +132,104 @@ test(
         out: "",
         err: expect.not.stringContaining("hidden"),
       });
+  }),
+);
+
+const warned = (text: string) => ({
+  ...ok,
+  err: expect.stringMatching(`^kvraft: warning: .*${RegExp.escape(text)}.*\n$`),
+});
+
+test(
+  "a grant warns of a key that looks like a prefix or a pattern",
+  withUsers(async (stage) => {
+    const grant = (keys: string) => shellOf(stage)(`role grant shop write ${keys}`);
+    expect(await grant("app/*")).toEqual(warned("only the key 'app/*', because * is no wildcard"));
+    for (const keys of ["app/", "app/**", "--prefix app/*"])
+      expect(await grant(keys)).toEqual(warned("grant --prefix app/"));
+    expect(await grant("a/*/b")).toEqual(warned("grant each prefix by itself"));
+    expect(await grant("it's$HOME:")).toEqual(warned(String.raw`--prefix 'it'\''s$HOME:'`));
+    expect(await grant("\x1b/")).toEqual(warned("--prefix 1b2f --hex"));
+    for (const keys of ["app", "--prefix app/", "--range a/ b/"]) expect(await grant(keys)).toEqual(ok);
+    expect(await shellOf(stage)("role revoke shop write app/")).toEqual(ok);
+  }),
+);
+
+test(
+  "a grant of read warns that the role keeps write, and its remedy takes that away",
+  withUsers(async (stage) => {
+    const run = shellOf(stage);
+    for (const keys of ["--prefix shop/", "--range shop/ shop0"])
+      expect(await run(`role grant shop read ${keys}`)).toEqual(warned("may still write"));
+    expect(await run("role grant shop read motd")).toEqual(ok);
+    expect(await run("role revoke shop write --prefix shop/")).toEqual(ok);
+    expect(await run("role grant shop read --prefix shop/")).toEqual(ok);
+    expect(await shellOf(stage, asAlice)("put shop/a 1")).toEqual(failure(4, "Permission denied"));
+  }),
+);
+
+test(
+  "a refused list or watch names what the user may read, and nothing of other roles",
+  withUsers(async (stage) => {
+    const { roles, users } = stage.admin;
+    await Promise.all([roles.add("bank"), roles.add("extra")]);
+    await roles.grant("bank", "read", { prefix: "bank/" });
+    await roles.grant("extra", "write", { prefix: "inbox/" });
+    for (const keys of ["motd", { prefix: "shop/" }, { prefix: "$a b/" }, { start: "c", end: "f" }])
+      await roles.grant("extra", "read", keys);
+    await users.grant("alice", "extra");
+    const run = shellOf(stage, asAlice);
+    const hint =
+      "\nThis user may read:\n  --prefix '$a b/'\n  --start c --end f\n  the key motd\n  --prefix shop/\n";
+    const refusal = { status: 4, out: "", err: expect.stringMatching(`^.*all keys${RegExp.escape(hint)}$`) };
+    for (const line of ["list", "list --count", "list --stale", "watch", "export"])
+      expect(await run(line), line).toEqual(refusal);
+    expect(JSON.parse((await run("list -o json")).err).error.code).toBe("ErrPermission");
+    expect(await run("list --start c --end f")).toEqual({ ...ok, out: "" });
+    for (const role of ["shop", "extra"]) await users.revoke("alice", role);
+    expect(await run("list")).toEqual(failure(4, "This user may read no keys"));
+  }),
+);
+
+test(
+  "a refusal stays as it is when no leader can name the readable keys",
+  withUsers(async (stage) => {
+    const { world } = stage;
+    for (const machine of world.machines.slice(1)) await machine.stop();
+    expect(await shellOf(stage, asAlice)("list --stale --timeout 30s")).toEqual({
+      status: 4,
+      out: "",
+      err: expect.stringMatching(/^kvraft: Permission denied.*all keys\n$/),
+    });
+  }, 3),
+);
+
+test(
+  "status warns of a login only while authentication is disabled",
+  withUsers(async (stage) => {
+    const status = (environment: Environment) => shellOf(stage, environment)("status");
+    const table = { out: expect.stringContaining("leader") };
+    expect(await status(asAlice)).toEqual({ ...ok, ...table });
+    await stage.admin.auth.disable();
+    for (const login of [asRoot, { ...asRoot, KVRAFT_USER: "unknown" }])
+      expect(await status(login)).toEqual({ ...warned("authentication is disabled"), ...table });
+    expect(await status({})).toEqual({ ...ok, ...table });
+  }),
+);
+
+test(
+  "an export under a login warns if others can read its file",
+  withUsers(async (stage) => {
+    const directory = temporaryDirectory();
+    const exported = (name: string, umask: number, environment: Environment) => {
+      const before = process.umask(umask);
+      return shellOf(stage, environment)(`export ${directory}/${name}`).finally(() => process.umask(before));
+    };
+    const out = "exported 0 keys\n";
+    expect(await exported("open", 0o022, asRoot)).toEqual({ ...warned(`chmod 600 ${directory}/open`), out });
+    expect(statSync(`${directory}/open`).mode & 0o777).toBe(0o644);
+    expect(await exported("private", 0o077, asRoot)).toEqual({ ...ok, out });
+    await stage.admin.auth.disable();
+    expect(await exported("public", 0o022, {})).toEqual({ ...ok, out });
   }),
 );
