@@ -1,8 +1,11 @@
 import { noteGarbage } from "../env/collector.ts";
 import { type BackupRow, type OtherRow, SqliteBackupReader } from "../env/tables/sqlite-backup.ts";
 import { type Lifetime, withLifetime } from "../kv/key-record.ts";
+import { usersPrefix } from "../kv/keys.ts";
 import { commandTimeMsMax } from "../kv/state-limits.ts";
+import { decodeUserRow, type UserRow } from "../kv/users/user-rows.ts";
 import { type Bytes, compareBytes } from "../lib/bytes.ts";
+import { DecodeError } from "../lib/codec.ts";
 import type { ExaminationProgress } from "../lib/examination.ts";
 import { type Backup, backupOf, corruptBackup, fieldsOf } from "./backup.ts";
 import { ContentChecksum } from "./content-checksum.ts";
@@ -86,6 +89,16 @@ export class BackupReader {
       if (!(storeKey instanceof Uint8Array && value instanceof Uint8Array && otherPrefixes.has(storeKey[0])))
         throw this.#damaged("a row of its state is of an unknown kind");
       yield { storeKey, value };
+    }
+  }
+
+  /** Returns the rows of users and roles. Throws CORRUPTION if one cannot be decoded. */
+  accounts(): readonly UserRow[] {
+    const rows = this.otherRows().filter(({ storeKey }) => storeKey[0] === usersPrefix);
+    try {
+      return rows.map(({ storeKey, value }) => decodeUserRow(storeKey, value)).toArray();
+    } catch (error) {
+      throw error instanceof DecodeError ? this.#damaged(error.message) : error;
     }
   }
 

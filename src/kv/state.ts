@@ -16,9 +16,13 @@ import { UserTable } from "./users/user-table.ts";
 export interface UsersListener {
   /**
    * Called after a command has changed users or roles. `author` is the name of the user who sent the command, or undefined
-   * if there is no such name.
+   * if there is no such name. `targetId` is the id of the user whom the change concerns, if it concerns one.
    */
-  changed(command: Author & { readonly change: UserChange }, author: string | undefined): void;
+  changed(
+    command: Author & { readonly change: UserChange },
+    author: string | undefined,
+    targetId: number | undefined,
+  ): void;
   /**
    * Called when the state machine skips a committed command or a lease renewal because its user lacks the permission.
    * `principal` is the id of that user.

@@ -7,6 +7,7 @@ import { exitStatus } from "../exit-status.ts";
 import { forceExportFlag, wantsEtcdFormat, writeEtcdFormat } from "./etcd-format.ts";
 import { accessOf, storageFlags } from "./places.ts";
 import { pointFlag, pointOf } from "./point-flag.ts";
+import { tellRestoredAccess } from "./restored-access.ts";
 import { tellSaved } from "./save.ts";
 import { withBackup } from "./with-backup.ts";
 
@@ -59,13 +60,15 @@ export const snapshotConvertCommand: Command = {
     return withBackup(
       context,
       { place, access, point, room: dirname(path), keepsLastEvents: true },
-      async ({ checked, path: from }) => {
+      async ({ reader, checked, path: from }) => {
         const { checksum: _checksum, ...backup } = checked;
         if (backup.version === "etcd")
           throw new KvraftError(
             "FORMAT",
             `Cannot convert "${place}": it is a snapshot of etcd already; use it as it is`,
           );
+        // etcdutl, which restores the new file, says nothing of the users.
+        if (isForEtcd && point !== undefined) tellRestoredAccess(context, reader.accounts());
         if (!isForEtcd) publishBackup(from, path);
         tellSaved(
           context,

@@ -4,7 +4,7 @@ import { BunDisk } from "../../env/disk/bun-disk.ts";
 import { isBolt } from "../../etcd-format/snapshot/bolt-file.ts";
 import type { EtcdSnapshot } from "../../etcd-format/snapshot/etcd-snapshot.ts";
 
-export type OpenBackup = Pick<BackupReader, "check" | "rows" | "close"> &
+export type OpenBackup = Pick<BackupReader, "check" | "rows" | "accounts" | "close"> &
   Partial<Pick<EtcdSnapshot, "checkSizes" | "warning">>;
 
 /** Opens a backup of kvraft or a snapshot of etcd. Throws as the constructor of `BackupReader` does. */
@@ -20,6 +20,7 @@ export async function openBackup(path: string): Promise<OpenBackup> {
       return snapshot.warning;
     },
     rows: () => snapshot.rows(),
+    accounts: () => snapshot.users,
     close: () => {
       snapshot.close();
       file.close();

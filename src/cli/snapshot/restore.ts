@@ -9,6 +9,7 @@ import { ProgressLine, percentOf } from "../output/progress-line.ts";
 import { checkSource, readServerConfig } from "../server/server-file.ts";
 import { accessOf, storageFlags } from "./places.ts";
 import { pointFlag, pointOf } from "./point-flag.ts";
+import { tellRestoredAccess } from "./restored-access.ts";
 import { withBackup } from "./with-backup.ts";
 
 export const snapshotRestoreCommand: Command = {
@@ -44,6 +45,9 @@ export const snapshotRestoreCommand: Command = {
     "",
     "Do not use this command for one server of a running cluster. Move its data directory aside instead, start it",
     "with --join, and run kvraft member replace.",
+    "",
+    "Users, passwords and roles return to their state in the backup. stderr names the users, and says whether",
+    "authentication is enabled.",
     "",
     "Each key keeps its history: created, modified and count. New revisions begin 2^32 after the last one of the backup,",
     "so they repeat none of the old cluster. Two clusters from one backup use the same revisions: save a new backup",
@@ -100,6 +104,7 @@ export const snapshotRestoreCommand: Command = {
           );
         if (replayed !== undefined && servers.length > 1 && replayed.to !== call.flags.get("to"))
           context.stderr.write(`restore the other servers with --to ${replayed.to}\n`);
+        tellRestoredAccess(context, reader.accounts());
         if (servers.length === 1)
           tellWarning(
             context,

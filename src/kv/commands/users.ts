@@ -28,12 +28,17 @@ export class UsersCommand extends CommandHead {
  */
 export function executeUsers(state: State, command: UsersCommand): Result {
   const { users, revision } = state;
-  // Look up the sender's name before applying the change, because the change may delete that user.
+  // Look up the sender and the target before applying the change, because the change may delete them.
   const author = users.withPrincipal(command.principal)?.name;
+  const targetId = targetIdOf(state, command.change);
   const reason = changeUsers(state, command.change);
   if (reason !== undefined)
     return { status: "ErrUsers", revision, payload: toUtf8(refusalTextsOf(command.change)[reason]) };
   users.put({ ...users.meta, revision: users.meta.revision + 1 }, revision);
-  state.usersListener?.changed(command, author);
+  state.usersListener?.changed(command, author, targetId ?? targetIdOf(state, command.change));
   return plainResult("OK", revision);
+}
+
+function targetIdOf({ users }: State, change: UserChange): number | undefined {
+  return "user" in change ? users.byName.get(change.user)?.principal : undefined;
 }

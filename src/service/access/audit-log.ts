@@ -72,13 +72,13 @@ export class AuditLog {
    */
   listenerFor(users: ReadonlyUserTable): UsersListener {
     return {
-      changed: ({ change }, user) =>
+      changed: ({ change }, user, targetId) =>
         this.record({
           event: "change",
           change: change.type,
           number: users.meta.revision,
           user,
-          ...("user" in change && { name: change.user }),
+          ...("user" in change && { name: change.user, targetId }),
           ...("role" in change && { role: change.role }),
           ...("range" in change && {
             access: change.access,

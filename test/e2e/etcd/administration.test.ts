@@ -53,7 +53,7 @@ test.each(["3.4", "3.7"])("a snapshot of etcd %s keeps its keys, leases and user
   writeFileSync(path, Bun.gunzipSync(readFileSync(`${import.meta.dir}/snapshots/etcd-${version}.db.gz`)));
   expect((await kvraft(["snapshot", "inspect", path])).stdout).toContain("206 keys");
   expect(await kvraft(["snapshot", "restore", path, cluster.servers[0]!.configPath])).toMatchObject({
-    stderr: restoreNote(1),
+    stderr: restoreNote(1, ["alice", "robot", "root"]),
     code: 0,
   });
   cluster.restart(0);

@@ -53,7 +53,7 @@ function sourceOf(chunks: readonly Bytes[], rowCount: number | undefined, failur
 const chunks = [chunkOf(stateOf(users).slice(0, 2)), chunkOf([]), chunkOf(stateOf(users).slice(2))];
 
 const clusterOfOne = expect.stringMatching(
-  /^kvraft: warning: .* makes a cluster of one\. .* with --join, .*\n$/,
+  /^authentication is disabled .*; it has no users\nkvraft: warning: .* makes a cluster of one\. .* with --join, .*\n$/,
 );
 
 describe("snapshot save", () => {
