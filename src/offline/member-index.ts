@@ -8,18 +8,17 @@ import { openDirectory } from "./open.ts";
 
 /**
  * Stores the new index of a founder that the configuration lists at its address, because releases before 0.13.0 go by the
- * index alone. Throws a KvraftError (IDENTITY) if the directory is another member's, or if the member's data is in the
- * default directory of its earlier index. Leaves all other faults of a directory to the start.
+ * index alone. A founder that `isForced` to go on alone may also have a new address. Throws a KvraftError (IDENTITY) if the
+ * directory is another member's. Leaves all other faults of a directory to the start.
  */
-export async function followMemberIndex(env: Env, config: ServerConfig): Promise<void> {
+export async function followMemberIndex(env: Env, config: ServerConfig, isForced: boolean): Promise<void> {
   const { dataDir, me, servers } = config;
   if (config.etcd?.nativeClients) return;
   const found = identityIn(env, dataDir);
-  if (dataDir === defaultDataDir(me)) await refuseSibling(env, config, found);
   if (found?.state !== "formed" || found.place === me || found.origin?.founders !== undefined) return;
   using _locked = openDirectory(env.disk, dataDir, "use");
   const own = formatAddress(servers[me]!);
-  const known = (await addressIn(env, dataDir, found)) ?? foundingAddressOf(found);
+  const known = isForced ? own : ((await addressIn(env, dataDir, found)) ?? foundingAddressOf(found));
   if (placeOfText(known) === placeOfText(own))
     return writeIdentity(env.disk, dataDir, { ...found, place: me });
   throw new KvraftError("IDENTITY", {
@@ -31,12 +30,11 @@ export async function followMemberIndex(env: Env, config: ServerConfig): Promise
   });
 }
 
-/** `found` is the identity in the default directory. It may be that of a removed member, which had this index. */
-async function refuseSibling(
-  env: Env,
-  { dataDir, me, servers }: ServerConfig,
-  found: DirectoryIdentity | undefined,
-): Promise<void> {
+/** Throws a KvraftError (IDENTITY) if the member's data is in the default directory of its earlier index. */
+export async function refuseSibling(env: Env, { dataDir, me, servers, etcd }: ServerConfig): Promise<void> {
+  if (etcd?.nativeClients || dataDir !== defaultDataDir(me)) return;
+  // This may be the identity of a removed member, which had this index.
+  const found = identityIn(env, dataDir);
   const [own, parent] = [formatAddress(servers[me]!), dataDir.slice(0, dataDir.lastIndexOf("/"))];
   const isOwn = (address = ""): boolean => placeOfText(address) === placeOfText(own);
   // These two tests keep an ordinary start from reading any store.

@@ -11,7 +11,7 @@ import { advice, worded } from "../../lib/advice.ts";
 import { isCorruption } from "../../lib/corrupt-file.ts";
 import { inDialect, KvraftError } from "../../lib/error.ts";
 import { isFlat } from "../../offline/layout.ts";
-import { followMemberIndex } from "../../offline/member-index.ts";
+import { followMemberIndex, refuseSibling } from "../../offline/member-index.ts";
 import { KVServer, type KVServerOptions } from "../kv-server.ts";
 import { checkDirectory, prepareDirectory } from "../start/data-directory.ts";
 import { lookUpOwnNames, warnOfLocalName } from "../start/own-names.ts";
@@ -41,7 +41,7 @@ export async function assembleServer(
     const keys = await checkBackups(config);
     await lookUpOwnNames(env, config, stopsPreparing);
     config = withDirectory(given, await prepareDirectory(env, config, log, stopsPreparing));
-    await followMemberIndex(env, config);
+    await refuseSibling(env, config);
     return await startParts(config, { ...options, env, log }, keys, stopsPreparing);
   } catch (error) {
     throw error instanceof KvraftError ? inDialect(error, config.dialect) : error;
@@ -82,6 +82,8 @@ async function startParts(
   try {
     if (config.forceNewCluster)
       isForced = await (await import("../start/force.ts")).forceNewCluster(config, own, stopsPreparing);
+    // A quorum recovery takes any member's directory, at any index and address, so it comes first.
+    await followMemberIndex(env, config, isForced);
     server = KVServer.start(config, own);
   } catch (error) {
     if (isCorruption(error)) log("warn", lastCopyAdvice);

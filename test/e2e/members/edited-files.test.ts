@@ -76,6 +76,21 @@ test.skipIf(!canMakeMachines)(
   },
 );
 
+test.skipIf(!canMakeMachines)(
+  "--force-new-cluster takes the last member at any index and address",
+  async () => {
+    const { shell } = await openShell();
+    await shell.run(
+      `for n in 1 2 3; do serve $n "${all}\\nme: $((n - 1))"; done; kvraft health --wait 60s; kvraft put kept yes
+    kvraft member remove localhost:5001 localhost:5003; stop 2; stop 1; stop 3`,
+    );
+    for (const flag of ["--force-new-cluster", ""]) {
+      await shell.run(`serve 2 'servers: [localhost:5009]\\ndataDir: data/server2' ${flag}`);
+      expect(await shell.run("kvraft -e localhost:5009 get kept --timeout 60s; stop 2")).toBe("yes\n");
+    }
+  },
+);
+
 test.skipIf(!canMakeMachines)("--check-config warns of rejoin with a list of one", async () => {
   const { shell } = await openShell();
   expect(
