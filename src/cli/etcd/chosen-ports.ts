@@ -17,7 +17,15 @@ export class ChosenPorts {
   /** The chosen ports, by flag name and URL. They are kept so that a configuration reload gets the same ports. */
   readonly #ports = new Map<string, number>();
 
-  fillIn(flags: GivenFlags): GivenFlags {
+  async fillIn(flags: GivenFlags): Promise<GivenFlags> {
+    const net = new BunNet();
+    const unchosen = Object.keys(advertisers).flatMap((name) =>
+      (flags.list(name) ?? []).filter((url) => portZero.test(url) && !this.#ports.has(name + url)),
+    );
+    await net.ownNames.lookUp(
+      [],
+      unchosen.flatMap((url) => boundHostOf(url) ?? []),
+    );
     using held = new DisposableStack();
     const values = new Map(flags.values);
     const replace = (name: string, portOf: (url: string) => number): void => {
@@ -29,7 +37,7 @@ export class ChosenPorts {
     for (const [name, others] of Object.entries(advertisers)) {
       let first = 0;
       replace(name, (url) => {
-        const port = this.#ports.get(name + url) ?? choose(url, held);
+        const port = this.#ports.get(name + url) ?? choose(net, url, held);
         this.#ports.set(name + url, port);
         first ||= port;
         return port;
@@ -46,11 +54,16 @@ export class ChosenPorts {
   }
 }
 
-/** Returns a free port on the URL's host, and keeps it bound until `held` is disposed. Returns 0 for an invalid URL. */
-function choose(text: string, held: DisposableStack): number {
+function boundHostOf(text: string): string | undefined {
   const url = parseListenUrl(text.replace(portZero, ":1"));
-  if (url === undefined || !("host" in url)) return 0;
-  const acceptor = new BunNet().listen(boundHost(url.host), 0, () => {
+  return url !== undefined && "host" in url ? boundHost(url.host) : undefined;
+}
+
+/** Returns a free port on the URL's host, and keeps it bound until `held` is disposed. Returns 0 for an invalid URL. */
+function choose(net: BunNet, url: string, held: DisposableStack): number {
+  const host = boundHostOf(url);
+  if (host === undefined) return 0;
+  const acceptor = net.listen(host, 0, () => {
     throw new Error("a port that is closed within its turn accepts nothing");
   });
   held.defer(() => acceptor.close());

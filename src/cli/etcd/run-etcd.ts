@@ -32,7 +32,7 @@ export async function runAsEtcd(
   const source: ServerSource = {
     path: "etcd --print-config",
     generate: async (warn) => {
-      const flags = ports.fillIn(await gather(context, ofArguments, warn));
+      const flags = await ports.fillIn(await gather(context, ofArguments, warn));
       const dataDir = context.environment["KVRAFT_DATADIR"] || dataDirOfFlags(flags);
       yaml = translateFlags(flags, holdsData({ exists: existsSync }, dataDir), warn);
       return yaml;

@@ -40,6 +40,7 @@ export class BunNet implements Net {
   }
 
   listen(host: string, port: number, accept: (socket: Socket) => SocketHandler): Acceptor {
+    this.ownNames.checkHasAddress({ host, port });
     return acceptOnEach({ host, port }, this.ownNames.addressesOf({ host, port }), accept);
   }
 

@@ -1,4 +1,12 @@
-import { type Address, canonicalHost, isIp, isLocalhost, placeOf } from "../../address/address.ts";
+import {
+  type Address,
+  canonicalHost,
+  formatAddress,
+  isAnyHost,
+  isIp,
+  isLocalhost,
+} from "../../address/address.ts";
+import { KvraftError } from "../../lib/error.ts";
 import { hasAddress } from "./bun-acceptor.ts";
 import { loopback } from "./host-names.ts";
 import type { OwnNames } from "./net.ts";
@@ -21,11 +29,32 @@ export class BunOwnNames implements OwnNames {
   }
 
   addressesOf(address: Address): readonly string[] {
-    const all = this.#addressesOfHost(address.host).map(canonicalHost);
-    // A list such as `localhost:2379, [::1]:2379` names an address twice.
-    const others = this.#ports.filter((other) => placeOf(other) !== placeOf(address));
-    const own = all.filter((ip) => !others.some(({ host, port }) => host === ip && port === address.port));
-    return own.length > 0 ? own : all;
+    return this.#addressesOfHost(address.host).filter((ip) => this.#takerOf(ip, address) === undefined);
+  }
+
+  /** Throws a KvraftError if the server's other listeners have taken all IP addresses of `address`. */
+  checkHasAddress(address: Address): void {
+    const [ip] = this.#addressesOfHost(address.host);
+    if (ip === undefined || this.addressesOf(address).length > 0) return;
+    throw new KvraftError(
+      "IO_ERROR",
+      `Cannot listen on ${formatAddress(address)}: this server also listens on ` +
+        `${formatAddress(this.#takerOf(ip, address)!)}, and both have the address ${ip}; leave one of them out`,
+    );
+  }
+
+  /**
+   * A list such as `localhost:2379, [::1]:2379` names an IP address twice. It goes to the listener that has the fewest
+   * addresses, and then to the first. Returns that listener, unless it is `address`.
+   */
+  #takerOf(ip: string, address: Address): Address | undefined {
+    const rank = ({ host }: Address): number => (isAnyHost(host) ? 0 : this.#addressesOfHost(host).length);
+    const isOwn = (other: Address): boolean => formatAddress(other) === formatAddress(address);
+    const rivals = this.#ports.filter(
+      ({ host, port }) => port === address.port && this.#addressesOfHost(host).some((own) => covers(own, ip)),
+    );
+    const [taker] = rivals.sort((a, b) => rank(a) - rank(b));
+    return address.port !== 0 && rivals.some(isOwn) && !isOwn(taker!) ? taker : undefined;
   }
 
   /** The lookup of a server's dials. For a peer on this machine, it falls back on what the system has said at the start. */
@@ -36,9 +65,16 @@ export class BunOwnNames implements OwnNames {
     }));
 
   #addressesOfHost(host: string): readonly string[] {
-    if (isIp(host)) return [host];
-    return isLocalhost(host) ? loopback.filter(hasAddress) : (this.#addresses.get(host) ?? []);
+    if (isIp(host)) return [canonicalHost(host)];
+    return (isLocalhost(host) ? loopback.filter(hasAddress) : (this.#addresses.get(host) ?? [])).map(
+      canonicalHost,
+    );
   }
+}
+
+/** Whether a listener on `listened` gets the connections to `ip`. A socket on `::` also takes IPv4. */
+function covers(listened: string, ip: string): boolean {
+  return listened === ip || listened === "::" || (listened === "0.0.0.0" && !ip.includes(":"));
 }
 
 /** Returns the addresses of `name` that this machine has. If it has none, returns those of other machines, for the error. */
