@@ -1,8 +1,9 @@
 import { runInSlices } from "../env/in-slices.ts";
+import { nodeFs } from "../env/node-modules.ts";
 import { KvraftError } from "../lib/error.ts";
 import type { Diagnosed, Diagnosis, DoctorProgress } from "../offline/examination.ts";
 import type { DirectoryIdentity } from "../replica/datadir/identity.ts";
-import type { Command, Output } from "./context.ts";
+import type { Command, Context, Output } from "./context.ts";
 import { exitStatus } from "./exit-status.ts";
 import { jsonLine } from "./output/output.ts";
 import { ProgressLine, percentOf } from "./output/progress-line.ts";
@@ -10,12 +11,12 @@ import { ProgressLine, percentOf } from "./output/progress-line.ts";
 export const doctorCommand: Command = {
   name: "doctor",
   summary: "Check the data directory of a stopped server",
-  usage: "<data directory>",
+  usage: "<data directory or config.yml>",
   argumentsMin: 1,
   argumentsMax: 1,
   flags: [],
   details: [
-    "Reads the whole data directory (dataDir in the server's configuration): identity, Raft log and store. Changes nothing.",
+    "Reads the whole directory, or the dataDir of a server's configuration: identity, Raft log and store. Changes nothing.",
     "Prints a summary. For each problem, prints the file, what was found, what was wanted, and what to do.",
     "",
     "Exit status:",
@@ -23,9 +24,9 @@ export const doctorCommand: Command = {
     "  1  the directory is corrupt",
     "  2  the directory is in use, or is not a data directory",
   ].join("\n"),
-  examples: ["kvraft doctor data/server1", "kvraft doctor -o json data/server1"],
+  examples: ["kvraft doctor kvraft.yml", "kvraft doctor -o json data/server1"],
   run: async (context, call) => {
-    const directory = directoryOf(call.positionals[0]!);
+    const directory = await directoryOf(context, call.positionals[0]!);
     const diagnosis = await examine(directory, context.stderr);
     const wording = context.stdout.isTerminal ? terminalWording : pipedWording;
     context.stdout.write(
@@ -37,11 +38,23 @@ export const doctorCommand: Command = {
   },
 };
 
-/** Returns the directory argument without trailing slashes, so that printed file paths contain no "//". Throws if empty. */
-function directoryOf(argument: string): string {
+/** Returns the directory that the argument names, without trailing slashes, so that printed file paths contain no "//". */
+async function directoryOf(context: Context, argument: string): Promise<string> {
   if (argument === "")
     throw new KvraftError("USAGE", 'Cannot check "": wanted the path of a data directory, like data/server1');
-  return argument.replace(/(?<=.)\/+$/, "");
+  const directory = isFile(argument)
+    ? (await (await import("./server/server-file.ts")).readServerConfig(context, { path: argument })).dataDir
+    : argument;
+  return directory.replace(/(?<=.)\/+$/, "");
+}
+
+/** A path that cannot be read counts as a directory, whose check explains the error. */
+function isFile(path: string): boolean {
+  try {
+    return !nodeFs().statSync(path).isDirectory();
+  } catch {
+    return false;
+  }
 }
 
 /** Checks a data directory for corruption. Shows a progress line if stderr is a terminal. */

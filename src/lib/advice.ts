@@ -76,6 +76,9 @@ export const advice = {
   startEmpty: either("start with an empty folder", `${moveOther}, ${addAgain}`),
   joinAnew: either("move its data directory aside and start it with --join", `${moveOther}, ${addAgain}`),
   joinNew: either('start it with --join and run "kvraft member add"', 'run "etcdctl member add"'),
+  /** A member that has moved can lose its data before the leader has stored its new address. */
+  joinInPlaceOf: (nodeId: string): Advice =>
+    either(`start it with --join and run "kvraft member replace ${nodeId}=NEW"`, addAgain),
   comeBack: either("as a new member: move the directory aside", "as a new member: ", moveAside),
   moveCopy: either("stop this server and move the directory aside", `stop this server and ${moveOther}`),
   moveAll: either("move the data directories of all servers aside", `for each server ${moveOther}`),

@@ -7,6 +7,8 @@ export interface Answers {
   readonly me: Me;
   /** Whether one of the servers' names has addresses only of IPv6. */
   readonly needsIpv6?: boolean;
+  /** Whether all names lead only to ::1, as `ip6-localhost` does. They then mean this machine, as `localhost` does. */
+  readonly isIpv6Loopback?: boolean;
   readonly dataDir: string;
   readonly http: Address | "off";
   readonly etcd?: Address | undefined;
@@ -59,7 +61,8 @@ export function configurationOf(answers: Answers): string {
  * undefined. Listening on that host name could make the server unreachable, because Debian resolves a machine's own name to
  * the loopback address 127.0.1.1.
  */
-function listenOf({ servers, me, needsIpv6 }: Answers): string | undefined {
+function listenOf({ servers, me, needsIpv6, isIpv6Loopback }: Answers): string | undefined {
+  if (isIpv6Loopback) return undefined;
   const candidates = typeof me === "number" ? [servers[me]!] : servers;
   const { port } = candidates[0]!;
   return candidates.every((server) => isName(server.host) && server.port === port)

@@ -130,13 +130,16 @@ async function answersOf(context: Context, call: Call, path: string): Promise<An
   const dataDir = await answerTo(dataDirQuestion(directory), context, call);
   const earlier = servers.slice(0, place).filter(({ host }) => host === servers[place]!.host);
   const http = await answerTo(httpQuestion(servers, earlier.length), context, call);
-  const needsIpv6 = (await Promise.all(servers.map(hasOnlyIpv6))).includes(true);
-  return { servers, me, needsIpv6, dataDir, http, etcd, rejoin: call.flags.has("rejoin"), clusterKey };
+  const named = await Promise.all(servers.map(addressesOfName));
+  const needsIpv6 = named.some(hasOnlyIpv6);
+  const isIpv6Loopback = named.every((ips) => ips.length > 0 && ips.every((ip) => ip === "::1"));
+  const rejoin = call.flags.has("rejoin");
+  return { servers, me, needsIpv6, isIpv6Loopback, dataDir, http, etcd, rejoin, clusterKey };
 }
 
-/** A name that is unknown, or whose lookup is slow, counts as one of IPv4. */
-async function hasOnlyIpv6({ host }: Address): Promise<boolean> {
-  if (!isName(host)) return false;
+/** Returns none for a name that is unknown, or whose lookup is slow. Such a name counts as one of IPv4. */
+async function addressesOfName({ host }: Address): Promise<readonly string[]> {
+  if (!isName(host)) return [];
   const lookup = lookUpAnywhere(host);
   const found = await withTimeout(
     new BunClock(),
@@ -144,8 +147,13 @@ async function hasOnlyIpv6({ host }: Address): Promise<boolean> {
     lookup.addresses.catch(() => undefined),
   );
   lookup.cancel();
-  const ips = found?.filter((ip) => !isLoopbackHost(ip) && !isLinkLocalHost(ip)) ?? [];
-  return ips.length > 0 && ips.every((ip) => ip.includes(":"));
+  return found ?? [];
+}
+
+/** Loopback and link-local addresses say nothing about the network, unless the name has only ::1. */
+function hasOnlyIpv6(all: readonly string[]): boolean {
+  const ips = all.filter((ip) => !isLoopbackHost(ip) && !isLinkLocalHost(ip));
+  return ips.length > 0 ? ips.every((ip) => ip.includes(":")) : all.join() === "::1";
 }
 
 /** Returns the whole path of the key file, which exists if the flag names it, and does not yet otherwise. */
@@ -203,9 +211,11 @@ async function writeNewFile(path: string, text: string, mode?: number): Promise<
   }
 }
 
-function nextSteps(path: string, { servers, rejoin, http, etcd }: Answers): string {
+function nextSteps(path: string, { servers, isIpv6Loopback, rejoin, http, etcd }: Answers): string {
   const endpoints = `-e ${shellWord(servers.map(formatAddress).join(","))}`;
-  const isLocal = [servers, http === "off" ? [] : http, etcd ?? []].flat().every(isLoopbackAddress);
+  const isLocal = [isIpv6Loopback ? [] : servers, http === "off" ? [] : http, etcd ?? []]
+    .flat()
+    .every(isLoopbackAddress);
   const who = isLocal ? "on this machine" : "who reaches the port";
   const access = `Anybody ${who} can read and write, until you enable TLS and authentication.`;
   const flag = placeOf(servers[0]!) === `127.0.0.1:${defaultServerPort}` ? "" : ` ${endpoints}`;

@@ -161,6 +161,10 @@ export function statusTable(nodes: readonly NodeStatus[], hasLegend: boolean): s
   const remedies = [...members.flatMap(({ own }) => own.filter(isListed)), ...shared].map(
     ({ code, remedy }) => `${code}: ${remedy}`,
   );
+  // The learner may be that voter's server, which has lost its data and has another address now.
+  const learnerHelp = nodes.some((node) => !node.reachable && atLeader(node)?.role === "voter")
+    ? '"kvraft help member replace" if it takes the place of an unreachable voter, or else "kvraft help member add"'
+    : '"kvraft help member add"';
   return narrowTable(
     columns,
     nodes,
@@ -170,7 +174,7 @@ export function statusTable(nodes: readonly NodeStatus[], hasLegend: boolean): s
       ...nodes.flatMap(rejoinOf),
       ...nodes
         .filter((node) => hasLegend && atLeader(node)?.role === "learner")
-        .map(({ address }) => `${address}: is a learner, and does not vote; see "kvraft help member add"`),
+        .map(({ address }) => `${address}: is a learner, and does not vote; see ${learnerHelp}`),
       ...(leaderOf(nodes)?.reserved ?? []).map(
         ({ address, role, nodeId }) =>
           `${address}: is reserved for a ${role} (${nodeId}), and has not started`,

@@ -173,10 +173,7 @@ export class Successions {
       );
     const places = placesOf(members.inForce, oldId, profile);
     const place = places[0];
-    if (place === undefined)
-      return busy(
-        `no member has the name or the address of this server; to add it, ${worded(advice.joinNew, dialect)}`,
-      );
+    if (place === undefined) return busy(this.#noPlaceText());
     if (places.length > 1)
       return busy(
         `this server could be ${places.map(nameOf).join(" or ")}; ${worded(advice.removeGone, dialect)}`,
@@ -191,6 +188,17 @@ export class Successions {
     return final(
       `this server has lost its data directory ${count + 1} times within 24 hours, and rejoinsPerDay is ${perDay}; check ` +
         "its disk and its volume, then raise rejoinsPerDay and start it again",
+    );
+  }
+
+  #noPlaceText(): string {
+    const { replica, config } = this.#context;
+    const silent = replica.members.inForce.list.filter(({ nodeId }) => !this.#isHeard(nodeId));
+    const replace = advice.joinInPlaceOf(silent.length === 1 ? silent[0]!.nodeId : "OLD");
+    const moved = `if it is ${silent.map(nameOf).join(" or ")} at a new address, ${worded(replace, config.dialect)}; `;
+    return (
+      `no member has the name or the address of this server; ${silent.length > 0 ? moved : ""}to add it, ` +
+      worded(advice.joinNew, config.dialect)
     );
   }
 

@@ -1,4 +1,5 @@
 import { afterEach, expect, test } from "bun:test";
+import { statusTable } from "../../../src/cli/status/status.ts";
 import { CrashDisk } from "../../unit/raftlog/crash-disk.ts";
 import { isReady } from "./scrape.ts";
 import { World } from "./world.ts";
@@ -242,4 +243,26 @@ test("an empty server at another address takes the place of the member with its 
   const servers = named().with(lost.place, { ...moved.address, name: `db${lost.place}` });
   moved.start({ ...settings, me: lost.place, servers });
   await says(world.leader, `${replaces} ${nodeId}`);
+});
+
+test("an empty server at an address that the leader has not stored yet is told to replace the silent member", async () => {
+  const [lost] = await formed(3);
+  const { nodeId } = lost.server.services.member;
+  lost.crash();
+  const moved = world.add();
+  const config = { ...settings, me: lost.place, servers: world.addresses.with(lost.place, moved.address) };
+  moved.start(config);
+  await says(moved, `at a new address, start it with --join and run "kvraft member replace ${nodeId}=NEW"`);
+
+  await moved.stop();
+  moved.start(config, world.leader.address);
+  await says(moved, learner);
+  const client = world.client();
+  await world.run(1000);
+  expect(statusTable(await world.wait(client.status()), true).replaceAll(/\s+/g, " ")).toContain(
+    'sim:7004: is a learner, and does not vote; see "kvraft help member replace" if it takes the place of an',
+  );
+  const promote = [moved.server.services.member.nodeId];
+  await world.wait(client.changeMembers({ promote, remove: [nodeId] }));
+  expect(world.leader.server.services.member.membership.list).toHaveLength(3);
 });

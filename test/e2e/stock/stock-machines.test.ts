@@ -70,6 +70,31 @@ describe.skipIf(!canMakeMachines)("on stock machines", () => {
     expect(await shells[0].run("cat log")).not.toContain("loopback");
   });
 
+  test("init keeps a server named ip6-localhost on that address, and doctor takes its file", async () => {
+    const shell = shellOn((await makeMachines(profiles.Debian, 1))[0]);
+    expect(await shell.run("kvraft init --servers ip6-localhost --http off --yes")).toContain(
+      "on this machine",
+    );
+    await shell.run("kvraft server kvraft.yml 2> log & server=$!");
+    expect(await shell.run(`kvraft -e ip6-localhost put a 1 --timeout 60s; ${listeners}`)).toBe(
+      "OK\n[::1]:5001\n",
+    );
+    expect(await shell.run("kill $server; wait $server; kvraft doctor kvraft.yml; echo $?")).toEndWith(
+      '"data/server1" is whole\n0\n',
+    );
+    expect(await shell.run("echo 'servers: 7' > wrong.yml; kvraft doctor wrong.yml; echo $?")).toMatch(
+      /wrong\.yml.*\n2\n$/s,
+    );
+  });
+
+  test("two listeners that have only one address between them name each other", async () => {
+    const shell = shellOn((await makeMachines(profiles["no IPv6"], 1, () => "127.0.0.1 box\n"))[0]);
+    await shell.run(serve("servers: [localhost]\\netcd: {listen: [box:2379, localhost:2379]}"));
+    expect(await shell.run("wait; cat log")).toContain(
+      "Cannot listen on localhost:2379: this server also listens on box:2379, and both have the address 127.0.0.1",
+    );
+  });
+
   test("the files of init form a cluster of names that have only IPv6", async () => {
     const machines = await makeMachines(profiles.Debian, 3, otherMachines(3, "fd00:9::"));
     const shells = machines.map((each) => shellOn(each));
