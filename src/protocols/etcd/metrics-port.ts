@@ -5,7 +5,7 @@ import { HttpListener } from "../http1/http-listener.ts";
 import { IterationBudget } from "../http1/iteration-budget.ts";
 import type { HttpRequestHead } from "../http1/request-head.ts";
 import { type HttpResponse, jsonResponse } from "../http1/response.ts";
-import { type Probed, probePages } from "./transport/probe-pages.ts";
+import { type Probed, probeMethods, probePages } from "./transport/probe-pages.ts";
 
 const heldBytesMax = 16 * 1024 * 1024;
 
@@ -20,8 +20,8 @@ export function openMetricsPort(
     const page = probePages.get(path);
     if (page === undefined)
       throw new HttpError(404, "NoPath", `This port has only ${[...probePages.keys()].join(", ")}`);
-    if (method !== "GET" && method !== "HEAD")
-      return jsonResponse({ message: "Method Not Allowed" }, 405, { Allow: "GET, HEAD" });
+    if (!probeMethods.includes(method))
+      return jsonResponse({ message: "Method Not Allowed" }, 405, { Allow: probeMethods.join(", ") });
     return page({ host, readiness, turns }, new URLSearchParams(query), headers.get("accept"));
   };
   const limits = { share: services.shareOf("metrics"), bytesMax: heldBytesMax, ledger: services.ledger };

@@ -11,7 +11,7 @@ import { planMembers } from "./as-etcd.ts";
 
 afterAll(cleanUp);
 
-/** CONTROL_ETCD names a real etcd, which passes the tests of the probes, the metrics and the defragmentation. */
+/** CONTROL_ETCD names a real etcd, which passes the tests of the probes by GET, the metrics and the defragmentation. */
 const plan = (...names) => planMembers(names, { program: process.env.CONTROL_ETCD });
 const quick = { "heartbeat-interval": 20, "election-timeout": 200 };
 const key = btoa("a");
@@ -87,6 +87,27 @@ test("/health names a lost leader as etcd does", async () => {
   await second.kill();
   await until("no leader", async () => (await metric(a, "etcd_server_has_leader")) === 0);
   expect(await page(a, "/health")).toStartWith('503 {"health":"false","reason":"RAFT NO LEADER"}');
+});
+
+test("HAProxy's check with OPTIONS passes once the member serves clients, and gets no CORS headers", async () => {
+  const [a, b] = plan("a", "b");
+  const probes = `http://127.0.0.1:${freePorts(1)}`;
+  const ask = (url) =>
+    fetch(url, { method: "OPTIONS", headers: { Origin: "http://page.example" }, keepalive: false });
+  const urls = ["/", "/health", "/livez", "/readyz"].map((path) => a.url + path).concat(`${probes}/health`);
+  const statuses = async () => (await Promise.all(urls.map(ask))).map(({ status }) => status);
+  await using first = a.start({ ...quick, "listen-metrics-urls": probes });
+  await until("the ports are open", () => statuses().catch(() => undefined));
+  expect(await statuses()).toEqual([503, 503, 200, 503, 503]);
+  await using second = b.start(quick);
+  await Promise.all([first.ready(), second.ready()]);
+  await until("all pass", async () => (await statuses()).every((status) => status === 200));
+  for (const url of urls) expect([...(await ask(url)).headers.keys()].join()).not.toContain("access-control");
+  await second.kill();
+  await until(
+    "only the probes of readiness fail",
+    async () => `${await statuses()}` === "200,200,200,503,503",
+  );
 });
 
 test("an empty store has a hash, and the metrics count its changes", async () => {

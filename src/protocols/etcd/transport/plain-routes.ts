@@ -6,7 +6,7 @@ import type { Calls } from "../calls.ts";
 import { methodsByRoute } from "../methods.ts";
 import { apiVersion, clusterVersion } from "../version.ts";
 import { errorResponse, type PlainRequest } from "./plain-request.ts";
-import { probePages } from "./probe-pages.ts";
+import { probeMethods, probePages } from "./probe-pages.ts";
 
 /** Answers what is not gRPC: the JSON gateway, the version, the metrics and the health checks. */
 export async function answerPlain(calls: Calls, request: PlainRequest): Promise<HttpResponse> {
@@ -15,13 +15,16 @@ export async function answerPlain(calls: Calls, request: PlainRequest): Promise<
     const text = "the request names an unknown host; add it to --host-whitelist (etcd.hosts), or use TLS";
     return { ...errorResponse(ownError(code.permissionDenied, text)), status: 421 };
   }
+  // HAProxy checks with OPTIONS by default. etcd answers 200 whatever its health, but not before it serves clients.
+  if (verb === "OPTIONS" && !/^\/(live|ready)z(\/|$)/.test(path))
+    return { status: calls.readiness.isReady ? 200 : 503, headers: {}, body: "" };
   const method = methodsByRoute.get(/^\/v3(?:beta)?\/(.*)$/s.exec(path)?.[1] ?? "");
   if (method !== undefined && !(calls.host.settings.gateway ?? defaultGateway))
     return errorResponse(ownError(code.notFound, "the JSON gateway is turned off (etcd.gateway); use gRPC"));
   const page = pages.get(path);
   if (method === undefined && page === undefined)
     return errorResponse(ownError(code.notFound, "no such path; etcd's API is below /v3/"));
-  const allowed = method === undefined ? ["GET", "HEAD"] : ["POST"];
+  const allowed = method === undefined ? probeMethods : ["POST"];
   if (!allowed.includes(verb))
     return jsonResponse({ code: code.unimplemented, message: "Method Not Allowed" }, 405, {
       Allow: allowed.join(", "),

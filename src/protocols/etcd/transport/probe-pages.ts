@@ -36,6 +36,8 @@ export const probePages: ReadonlyMap<string, ProbePage> = new Map<string, ProbeP
   ["/readyz/primary", primary],
 ]);
 
+export const probeMethods: readonly string[] = ["GET", "HEAD", "OPTIONS"];
+
 /** A probe waits at most this many ms for the other members. */
 const peersMsMax = 250;
 

@@ -18,6 +18,7 @@ export const healthRoutes: readonly Route[] = [
       summary: `Check ${questions[kind]}`,
       query: ["verbose", "exclude"],
       responses: { 200: "text/plain", 503: "text/plain" },
+      isProbe: true,
       isPublic: true,
       counts: "nothing",
       answer: (call) => probe(kind, call),

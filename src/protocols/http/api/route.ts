@@ -40,6 +40,8 @@ export interface Route {
   readonly body?: SchemaName | "application/octet-stream";
   /** Maps each non-error HTTP status to the schema name or media type of its body, or to "" if it has no body. */
   readonly responses: Readonly<Record<number, SchemaName | `${string}/${string}` | "">>;
+  /** Whether OPTIONS is answered like GET. HAProxy sends its health checks with that method by default. */
+  readonly isProbe?: true;
   /** Whether the route needs no login, and changes nothing. */
   readonly isPublic?: true;
   /**

@@ -70,6 +70,7 @@ export function findRoute({ method, path }: HttpRequestHead): {
     const match = patterns[at]!.exec(path);
     if (match === null) continue;
     allowed.push(...(route.method === "GET" ? ["GET", "HEAD"] : [route.method]));
+    if (route.isProbe) allowed.push("OPTIONS");
     if (allowed.includes(method)) return { route, ofPath: match.groups ?? {} };
   }
   if (allowed.length === 0)

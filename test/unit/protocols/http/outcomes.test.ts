@@ -67,6 +67,9 @@ test("a server without a cluster is live and not ready, and serves keys when the
   const at = world.machines[0]!;
   world.serve(at);
   expect([await world.statusOf("GET /livez"), await world.statusOf("GET /readyz")]).toEqual([200, 503]);
+  expect([await world.statusOf("OPTIONS /livez"), await world.statusOf("OPTIONS /readyz")]).toEqual([
+    200, 503,
+  ]);
   expect((await world.ask("GET /v1/status")).json.nodes).toMatchObject([{ role: "waiting" }]);
   const put = world.send("PUT /v1/kv/a");
   world.serve(world.machines[1]!);

@@ -20,6 +20,8 @@ test("a target in absolute form works, and its host counts instead of the header
 
 test.each([
   ["OPTIONS *", 200, "OPTIONS * HTTP/1.1\r\nHost: a\r\n"],
+  ["HAProxy's health check", 200, "OPTIONS /readyz HTTP/1.0\r\n"],
+  ["OPTIONS for a key", 405, "OPTIONS /v1/kv/a HTTP/1.1\r\nHost: localhost\r\n"],
   ["a later minor version", 200, "GET /livez HTTP/1.2\r\nHost: a\r\n"],
   ["the coding identity", 200, "GET /livez HTTP/1.1\r\nHost: a\r\nContent-Encoding: identity\r\n"],
   ["a method with a hyphen", 405, "VERSION-CONTROL /livez HTTP/1.1\r\nHost: a\r\n"],
