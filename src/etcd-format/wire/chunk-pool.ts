@@ -3,6 +3,8 @@ import type { Bytes } from "../../lib/bytes.ts";
 import { ByteWriter } from "../../lib/codec.ts";
 
 export const chunkBytes = 128 * 1024;
+/** The budget counts the size of a part, so a smaller part must not keep a whole chunk. */
+export const pooledBytesMin = chunkBytes / 4;
 const freeBytesMax = 16 * 1024 * 1024;
 
 /** The unused buffers, by their capacity, which is a power of two. */
@@ -20,8 +22,7 @@ export function takeChunk(bytes: number): ByteWriter {
 
 /** Returns what was written. The writer must not be used any more. */
 export function sealChunk(writer: ByteWriter): Bytes {
-  // The budget counts the size of a part, so a small one must not keep a whole chunk.
-  const isSmall = writer.length < chunkBytes / 4;
+  const isSmall = writer.length < pooledBytesMin;
   const part = isSmall ? writer.copy() : writer.view();
   if (isSmall) giveBack(writer);
   else lent.set(part, writer);
@@ -29,7 +30,7 @@ export function sealChunk(writer: ByteWriter): Bytes {
 }
 
 export function isPooled(part: Bytes): boolean {
-  return part.length >= chunkBytes / 4 && lent.has(part);
+  return part.length >= pooledBytesMin && lent.has(part);
 }
 
 /** Takes any part that nobody reads any more. One that is never released is left to the garbage collector. */

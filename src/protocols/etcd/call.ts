@@ -31,6 +31,8 @@ export interface GrpcCall<Output extends MessageName = MessageName> extends Asyn
   encode(draft: Draft<Output>): Bytes;
   /** Sends one response. The parts hold the items of its list. */
   send(draft: Draft<Output>, parts?: readonly Bytes[]): void;
+  /** Sends one response that consists of these parts. */
+  sendEncoded(parts: readonly Bytes[]): void;
   /** Begins a response of this size, whose parts follow by `write`. */
   begin(bytes: number): void;
   /** A pooled part goes back to its pool when it is sent. */

@@ -40,6 +40,8 @@ export interface Transport {
    * Marks the connection as in use, so that it is not closed to admit new ones. Returns an error text if the port is full.
    */
   use(use: ConnectionUse): string | undefined;
+  /** Sends a whole response, whose parts have `bytes` together. */
+  send(parts: readonly Bytes[], bytes: number): void;
   /** Begins a response of this size. */
   begin(bytes: number): void;
   write(part: Bytes): void;
@@ -197,19 +199,19 @@ export class RunningCall implements GrpcCall {
 
   send(draft: Draft<MessageName>, parts: readonly Bytes[] = []): void {
     const head = this.encode(draft);
-    let bytes = head.length;
-    for (const part of parts) bytes += part.length;
-    this.begin(bytes);
-    this.write(head);
-    for (const part of parts) this.write(part);
+    this.sendEncoded(parts.length === 0 ? [head] : [head, ...parts]);
+  }
+
+  sendEncoded(parts: readonly Bytes[]): void {
+    let bytes = 0;
+    for (let at = 0; at < parts.length; at++) bytes += parts[at]!.length;
+    this.#countResponse(bytes);
+    if (!this.isGone) this.transport.send(parts, bytes);
   }
 
   begin(bytes: number): void {
-    this.movedBytes += bytes;
-    if (this.isGone) return;
-    this.#calls.traffic.sent(bytes);
-    if (this.span !== undefined) this.span.responseBytes += bytes;
-    this.transport.begin(bytes);
+    this.#countResponse(bytes);
+    if (!this.isGone) this.transport.begin(bytes);
   }
 
   write(part: Bytes): void {
@@ -296,6 +298,13 @@ export class RunningCall implements GrpcCall {
     } catch (error) {
       this.fail(error);
     }
+  }
+
+  #countResponse(bytes: number): void {
+    this.movedBytes += bytes;
+    if (this.isGone) return;
+    this.#calls.traffic.sent(bytes);
+    if (this.span !== undefined) this.span.responseBytes += bytes;
   }
 
   #succeed(): void {

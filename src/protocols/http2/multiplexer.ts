@@ -18,7 +18,7 @@ import type { Http2Stream } from "./stream.ts";
 /** The server remembers this many of the streams that it has reset, in order to ignore their frames still in flight. */
 const resetStreamsMax = 256;
 
-/** The sending side of a connection: its open streams take turns, one frame each, as far as flow control allows. */
+/** The sending side of a connection: its open streams take turns, as far as flow control allows. */
 export class Multiplexer {
   readonly streams = new Map<number, Http2Stream>();
   sendWindow = defaultWindowBytes;

@@ -1,6 +1,7 @@
 import type { Bytes } from "../../lib/bytes.ts";
 import type { ByteWriter } from "../../lib/codec.ts";
 import type { Linked } from "../../lib/linked-list.ts";
+import { Queue } from "../../lib/queue.ts";
 import { errorCode, frameFlag, framePayloadBytesMax, frameType, writeFrameHeader } from "./frames.ts";
 
 export const streamWindowBytes = 1024 * 1024;
@@ -45,9 +46,12 @@ export class Http2Stream implements Linked<Http2Stream> {
   #creditBelowBytes: number;
   #isPaused = false;
   #headers: Bytes | undefined = undefined;
-  readonly #chunks: Bytes[] = [];
+  readonly #chunks = new Queue<Bytes>();
   /** How much of the first chunk was sent. */
   #offset = 0;
+  #sentBytes = 0;
+  /** The values of `#sentBytes` at which a DATA frame must end. A stream with a single message needs none. */
+  #frameEnds: Queue<number> | undefined = undefined;
   #trailers: Bytes | undefined = undefined;
   #isEnded = false;
 
@@ -73,6 +77,14 @@ export class Http2Stream implements Linked<Http2Stream> {
     this.#chunks.push(bytes);
     this.unsentBytes += bytes.length;
     this.#multiplexer.schedule(this);
+  }
+
+  /** The bytes that are written next begin a new DATA frame. */
+  beginFrame(): void {
+    if (this.unsentBytes === 0) return;
+    const end = this.#sentBytes + this.unsentBytes;
+    this.#frameEnds ??= new Queue();
+    if (this.#frameEnds.last !== end) this.#frameEnds.push(end);
   }
 
   /** Without `respond`, the block is the whole response. */
@@ -120,13 +132,20 @@ export class Http2Stream implements Linked<Http2Stream> {
     return this.#headers !== undefined || (this.#isEnded && this.unsentBytes === 0);
   }
 
-  /** Writes the headers, one frame of data and the end, as far as they are due. Returns whether the response is complete. */
+  /** Writes the headers, one turn of data and the end, as far as they are due. Returns whether the response is complete. */
   produce(output: ByteWriter): boolean {
     const multiplexer = this.#multiplexer;
     if (this.#headers !== undefined) multiplexer.writeHeaders(output, this.id, this.#headers, 0);
     this.#headers = undefined;
-    const length = Math.min(this.unsentBytes, this.sendWindow, multiplexer.sendWindow, framePayloadBytesMax);
-    if (length > 0) this.#writeData(output, length);
+    // Small frames share a turn, so that a stream of small messages gets as many bytes as one of large messages.
+    let bytes = 0;
+    while (bytes < framePayloadBytesMax) {
+      const length = this.#nextFrameBytes;
+      if (length <= 0) break;
+      this.#writeData(output, length);
+      bytes += length;
+    }
+    if (bytes > 0) this.handler?.sent(bytes);
     if (!this.#isEnded || this.unsentBytes > 0 || this.isClosed) return false;
     if (this.#trailers === undefined)
       writeFrameHeader(output, frameType.data, frameFlag.endStream, this.id, 0);
@@ -138,14 +157,22 @@ export class Http2Stream implements Linked<Http2Stream> {
     const { handler } = this;
     this.isClosed = true;
     this.handler = this.previous = this.next = undefined;
-    this.#chunks.length = this.unsentBytes = 0;
+    this.#chunks.clear();
+    this.unsentBytes = 0;
+    this.#frameEnds = undefined;
     handler?.closed();
+  }
+
+  get #nextFrameBytes(): number {
+    const end = this.#frameEnds?.first;
+    const bytes = end === undefined ? this.unsentBytes : end - this.#sentBytes;
+    return Math.min(bytes, this.sendWindow, this.#multiplexer.sendWindow, framePayloadBytesMax);
   }
 
   #writeData(output: ByteWriter, length: number): void {
     writeFrameHeader(output, frameType.data, 0, this.id, length);
     for (let left = length; left > 0; ) {
-      const chunk = this.#chunks[0]!;
+      const chunk = this.#chunks.first!;
       const count = Math.min(left, chunk.length - this.#offset);
       output.raw(count === chunk.length ? chunk : chunk.subarray(this.#offset, this.#offset + count));
       left -= count;
@@ -157,7 +184,8 @@ export class Http2Stream implements Linked<Http2Stream> {
     this.unsentBytes -= length;
     this.sendWindow -= length;
     this.#multiplexer.sendWindow -= length;
-    this.handler?.sent(length);
+    this.#sentBytes += length;
+    if (this.#frameEnds?.first === this.#sentBytes) this.#frameEnds.shift();
   }
 
   #giveCredit(): void {

@@ -120,6 +120,7 @@ export class EventPages {
   ): Step | undefined {
     this.#pageTime.restart(Math.min(watcher.scale, timeScaleMax));
     const { selection, bucket } = watcher;
+    const isRecent = events === bucket.recent;
     const chosen: PageEvent[] = [];
     let at = start;
     let bytes = 0;
@@ -134,18 +135,13 @@ export class EventPages {
       if (!isWanted(selection, events[at]!)) continue;
       let event: PageEvent | undefined;
       try {
-        event = this.#withRecords(events[at]!, selection, events === bucket.recent);
+        event = this.#withRecords(events[at]!, selection, isRecent);
         if (event !== undefined && selection.withOrigins)
           event = { ...event, origin: this.#machine.originOf(event.revision) };
       } catch (error) {
         if (!(error instanceof ColdRead)) throw error;
         if (at > start) break;
-        throw this.#fetchAhead(
-          events.slice(at + 1, at + aheadEventsMax),
-          selection,
-          events === bucket.recent,
-          error,
-        );
+        throw this.#fetchAhead(events.slice(at + 1, at + aheadEventsMax), selection, isRecent, error);
       }
       if (event === undefined) return undefined;
       const eventBytes =
@@ -162,12 +158,12 @@ export class EventPages {
     const revision = events[at]?.revision ?? end.revision;
     const isAtEnd = at === events.length;
     return {
-      page: { events: chosen, upTo: revision - 1 },
+      page: { events: chosen, upTo: revision - 1, isRecent },
       revision,
       part: isAtEnd ? end.part : revision === watcher.revision ? watcher.part : 0,
       passed: isAtEnd ? 0 : at - indexOfRevision(events, revision),
       bytes,
-      isNewest: isAtEnd && events === bucket.recent,
+      isNewest: isAtEnd && isRecent,
     };
   }
 

@@ -1,11 +1,11 @@
-import type { EventPage, Selection } from "../../kv/history/watch-messages.ts";
+import type { Selection } from "../../kv/history/watch-messages.ts";
 import { emptyBytes, equalBytes } from "../../lib/bytes.ts";
 import { objectBytes, sharedMs, sharedPageBytesMax } from "./watch-limits.ts";
-import type { Position, Watcher } from "./watcher.ts";
+import type { Position, Watcher, WatchPage } from "./watcher.ts";
 
 /** A page of events for a watcher, and the position at which the watcher's next page starts. */
 export interface Step extends Position {
-  readonly page: EventPage;
+  readonly page: WatchPage;
   /** The approximate encoded size of the page's events, in bytes. */
   readonly bytes: number;
   /** True if the page brings its watcher up to date: no newer event was waiting when the page was built. */

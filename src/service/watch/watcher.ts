@@ -8,6 +8,11 @@ import type { Reservation } from "../../rpc/memory/reservation.ts";
 import type { CallerIdentity, RefusalFacts } from "../caller.ts";
 import { eventPageBytes, scaleMax, totalScaleMax } from "./watch-limits.ts";
 
+export interface WatchPage extends EventPage {
+  /** Whether the events come from the cache of recent events, which means that the watcher keeps up. */
+  readonly isRecent?: boolean;
+}
+
 /** Receives the events of one watch, and passes them on to the client. Its methods may close watches. */
 export interface WatchSink extends CallerIdentity {
   /** Whether the watch goes on without `Watches.resume`. Read after each page. */
@@ -18,7 +23,7 @@ export interface WatchSink extends CallerIdentity {
    * Receives the next page (batch) of events. The first page has no events. After a page with events, the watch pauses until
    * `Watches.resume`. Several watches may get the same `page` object, so it needs to be encoded only once.
    */
-  page(page: EventPage): void;
+  page(page: WatchPage): void;
   /**
    * Answers a client's progress request (`Watches.askProgress`): tells the client which revision the watch has reached. The
    * service calls `page` right before this method, and the revision to report is that page's `upTo`.

@@ -36,7 +36,8 @@ export interface GrpcConnection extends Source {
 
 const responseHeaders = { ":status": 200, "content-type": "application/grpc" };
 const responseBlock = encodeHeaders(responseHeaders);
-const successBlock = encodeHeaders({ "grpc-status": code.ok });
+/** Erlang's eetcd recognizes a success only with the empty message. */
+const successBlock = encodeHeaders({ "grpc-status": code.ok, "grpc-message": "" });
 
 /** One gRPC call on a stream of HTTP/2. */
 export class GrpcStream implements StreamHandler, Transport {
@@ -134,19 +135,23 @@ export class GrpcStream implements StreamHandler, Transport {
     return isBacklogged;
   }
 
+  /** Counts the memory once for all parts, because that costs more than sending a small one. */
+  send(parts: readonly Bytes[], bytes: number): void {
+    this.#queue(prefixBytes + bytes);
+    this.#beginMessage(bytes);
+    for (let at = 0; at < parts.length; at++) this.#append(parts[at]!);
+  }
+
   begin(bytes: number): void {
-    this.#respond();
-    this.#missingBytes = prefixBytes + bytes;
-    this.write(prefixOf(bytes));
+    this.#missingBytes = bytes;
+    this.#queue(prefixBytes);
+    this.#beginMessage(bytes);
   }
 
   write(part: Bytes): void {
     this.#missingBytes -= part.length;
     this.#queue(part.length);
-    this.#stream.write(part);
-    if (!isPooled(part)) return;
-    this.#pooled ??= [];
-    this.#pooled.push({ part, end: this.#backlog.sentBytes + this.#backlog.bytes });
+    this.#append(part);
   }
 
   end(error: EtcdError | undefined): void {
@@ -231,6 +236,21 @@ export class GrpcStream implements StreamHandler, Transport {
     if (this.#state !== "new") return;
     this.#state = "responding";
     this.#stream.respond(responseBlock);
+  }
+
+  #beginMessage(bytes: number): void {
+    this.#respond();
+    // Erlang's eetcd decodes only one message of a frame.
+    this.#stream.beginFrame();
+    this.#stream.write(prefixOf(bytes));
+  }
+
+  /** The backlog must already count the part. */
+  #append(part: Bytes): void {
+    this.#stream.write(part);
+    if (!isPooled(part)) return;
+    this.#pooled ??= [];
+    this.#pooled.push({ part, end: this.#backlog.sentBytes + this.#backlog.bytes });
   }
 
   #queue(bytes: number): void {

@@ -43,7 +43,7 @@ export async function answerJson(
   call?.receivedAll();
   const first = await transport.next();
   if (first === undefined && transport.error !== undefined) return errorResponse(transport.error);
-  const headers = { "Content-Type": "application/json" };
+  const headers = { "Content-Type": "application/json", "Grpc-Metadata-Content-Type": "application/grpc" };
   if ("answer" in method && !transport.isInMessage) {
     await transport.next();
     return { status: 200, headers, body: first! };

@@ -113,6 +113,11 @@ export class JsonTransport implements Transport, Source, Consumer {
     return this.#request.use(this.#method.input === "LeaseKeepAliveRequest" ? "call" : use);
   }
 
+  send(parts: readonly Bytes[], bytes: number): void {
+    this.begin(bytes);
+    for (const part of parts) if (this.isOpen && part.length > 0) this.write(part);
+  }
+
   begin(bytes: number): void {
     this.#missingBytes = bytes;
     if (bytes === 0) this.write(emptyBytes);

@@ -4,6 +4,7 @@ import type { Reservation } from "../../../rpc/memory/reservation.ts";
 import { ByteQueue } from "../../http1/byte-queue.ts";
 import type { ConnectionUse } from "../../http1/connection-table.ts";
 import { HttpError } from "../../http1/http-error.ts";
+import { bufferedBytesMax } from "../../http1/http-limits.ts";
 import { ClientGone } from "../../http1/socket-stream.ts";
 import { errorCode } from "../../http2/frames.ts";
 import type { RequestHeaders } from "../../http2/header-fields.ts";
@@ -118,8 +119,10 @@ export class PlainStream implements StreamHandler, PlainRequest {
   async #write(bytes: Bytes): Promise<void> {
     this.#queuedBytes += bytes.length;
     this.#count();
+    this.#stream.beginFrame();
     this.#stream.write(bytes);
-    while (this.#queuedBytes > 0 && !this.signal.aborted)
+    // Waiting for each response to leave would limit a watch to one revision in each event loop iteration.
+    while (this.#queuedBytes > bufferedBytesMax && !this.signal.aborted)
       await new Promise<void>((resolve) => {
         this.#wake = resolve;
       });

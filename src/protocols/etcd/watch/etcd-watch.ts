@@ -1,14 +1,14 @@
-import { keyValueOf } from "../../../etcd-format/translation.ts";
-import { encode, encodePooled } from "../../../etcd-format/wire/encode.ts";
-import type { Draft, Message } from "../../../etcd-format/wire/messages.ts";
-import type { EventPage, PageEvent } from "../../../kv/history/watch-messages.ts";
+import { encode } from "../../../etcd-format/wire/encode.ts";
+import type { Message } from "../../../etcd-format/wire/messages.ts";
+import type { PageEvent } from "../../../kv/history/watch-messages.ts";
 import type { Status } from "../../../kv/result-status.ts";
 import type { Login } from "../../../kv/users/login.ts";
-import { type Bytes, emptyBytes } from "../../../lib/bytes.ts";
+import type { Bytes } from "../../../lib/bytes.ts";
 import type { Reservation } from "../../../rpc/memory/reservation.ts";
 import type { Source } from "../../../service/caller.ts";
-import type { Watcher, WatchSink } from "../../../service/watch/watcher.ts";
+import type { Watcher, WatchPage, WatchSink } from "../../../service/watch/watcher.ts";
 import type { GrpcCall } from "../call.ts";
+import { type Batch, batchesOf, closingBatchOf } from "./event-batches.ts";
 import type { WatchResponses } from "./watch-responses.ts";
 
 /** The stream to which a watch belongs. */
@@ -20,18 +20,6 @@ export interface WatchResponder {
   moved(): void;
   failed(watch: EtcdWatch, status: Status, text: string): void;
 }
-
-/** Encoded events. Unless `isWhole`, their last revision has more. */
-interface Batch {
-  readonly part: Bytes;
-  readonly revision: number;
-  readonly isWhole: boolean;
-}
-
-/** Watches with the same selection get the same page, which is encoded once. */
-const encodedPages = new WeakMap<EventPage, readonly Batch[]>();
-/** Most clients of gRPC take messages of up to 4 MiB, and one event may have 3. */
-const batchBytes = 512 * 1024;
 
 /** Turns the pages of one watcher into responses. Unless it allows fragments, a response ends where a revision ends. */
 export class EtcdWatch implements WatchSink {
@@ -47,6 +35,7 @@ export class EtcdWatch implements WatchSink {
   isQuiet = true;
   readonly #owner: WatchResponder;
   readonly #from: number;
+  readonly #encodedId: Bytes;
   #upTo = 0;
   /** Whether the client has got a part of a revision as a fragment, or `#unsent` has one. */
   #isInRevision = false;
@@ -60,6 +49,7 @@ export class EtcdWatch implements WatchSink {
     this.id = id;
     this.request = request;
     this.#from = from;
+    this.#encodedId = encode("WatchResponse", { watchId: id });
     this.source = source;
     this.login = login;
     this.#unsentMemory = source.memory.reserve();
@@ -92,7 +82,7 @@ export class EtcdWatch implements WatchSink {
     if (this.watcher !== undefined) this.#owner.call.db.watches.resume(this.watcher);
   }
 
-  page(page: EventPage): void {
+  page(page: WatchPage): void {
     this.#upTo = page.upTo;
     if (!this.hasBegun) {
       this.hasBegun = true;
@@ -117,7 +107,7 @@ export class EtcdWatch implements WatchSink {
   }
 
   /** A watch from the compacted revision gets no previous values for it, even if this member still has them in its cache. */
-  #withoutCompacted(page: EventPage): EventPage {
+  #withoutCompacted(page: WatchPage): WatchPage {
     const first = page.events[0]?.revision;
     if (first === undefined || first > this.#owner.call.db.compactRevision) return page;
     if (BigInt(first) !== this.request.startRevision) return page;
@@ -125,29 +115,29 @@ export class EtcdWatch implements WatchSink {
     return { ...page, events: page.events.map(bare) };
   }
 
-  #send(page: EventPage): void {
-    const isShared = this.watcher?.bucket.watcherCount !== 1;
-    const batches = encodedPages.get(page) ?? batchesOf(page, isShared ? encode : encodePooled);
-    if (isShared) encodedPages.set(page, batches);
+  #send(page: WatchPage): void {
+    const { call } = this.#owner;
+    const batches = batchesOf(page, call, this.watcher?.bucket.watcherCount !== 1);
     this.isQuiet = false;
     const next = page.events[0]?.revision ?? page.upTo + 1;
     if (this.#isInRevision && next > this.#openRevision)
-      this.#respond({ part: emptyBytes, revision: this.#openRevision, isWhole: true });
+      this.#respond(closingBatchOf(this.#openRevision, call));
     for (const batch of batches) if (this.watcher !== undefined) this.#respond(batch);
   }
 
-  #respond({ part, revision, isWhole }: Batch): void {
+  #respond({ header, part, revision, isWhole }: Batch): void {
     const { call, responses } = this.#owner;
     this.#isInRevision = !isWhole;
     this.#openRevision = revision;
     const bytesMax = call.host.limits.clientBytes / 2;
     const isStreamFull = this.source.memory.bytes + part.length > bytesMax;
     // etcd's grpc-proxy never asks for fragments, and an error would silence the watchers of all its clients.
-    if (isWhole || this.request.fragment || (isStreamFull && call.metadata.joinsFragments))
-      return responses.send({ header: call.header(revision), watchId: this.id, fragment: !isWhole }, [
-        ...this.#takeUnsent(),
-        part,
-      ]);
+    if (isWhole || this.request.fragment || (isStreamFull && call.metadata.joinsFragments)) {
+      const fields = isWhole ? this.#encodedId : call.encode({ watchId: this.id, fragment: true });
+      const parts =
+        this.#unsent.length === 0 ? [header, fields, part] : [header, fields, ...this.#takeUnsent(), part];
+      return responses.sendEncoded(this.id, parts, !isWhole);
+    }
     const isTooLarge = this.#unsentMemory.bytes + part.length > bytesMax;
     this.#unsent.push(part);
     this.#unsentMemory.resize(this.#unsentMemory.bytes + part.length);
@@ -162,34 +152,4 @@ export class EtcdWatch implements WatchSink {
     this.#unsentMemory.resize(0);
     return this.#unsent.splice(0);
   }
-}
-
-function batchesOf({ events, upTo }: EventPage, encodeBatch: typeof encode): Batch[] {
-  const batches: Batch[] = [];
-  let [start, bytes, revisionBytes] = [0, 0, 0];
-  for (const [at, { key, revision, record, previous }] of events.entries()) {
-    const eventBytes = 2 * key.length + (record?.value.length ?? 0) + (previous?.value.length ?? 0);
-    bytes += eventBytes;
-    revisionBytes = eventBytes + (events[at - 1]?.revision === revision ? revisionBytes : 0);
-    const next = events[at + 1]?.revision;
-    const isLastWhole = revision <= upTo && (next === undefined || next > upTo);
-    // A revision is divided only if it is large by itself.
-    const isFull = bytes >= batchBytes && (next !== revision || revisionBytes >= batchBytes);
-    if (next !== undefined && !isLastWhole && !isFull) continue;
-    const part = encodeBatch("WatchResponse", { events: events.slice(start, at + 1).map(eventOf) });
-    batches.push({
-      part,
-      revision: isLastWhole ? upTo : revision,
-      isWhole: revision <= upTo && next !== revision,
-    });
-    [start, bytes] = [at + 1, 0];
-  }
-  return batches;
-}
-
-function eventOf({ key, revision, record, previous }: PageEvent): Draft<"Event"> {
-  const prevKv = previous && keyValueOf(key, previous);
-  return record === undefined
-    ? { type: 1, kv: { key, modRevision: revision }, prevKv }
-    : { kv: keyValueOf(key, record), prevKv };
 }

@@ -5,7 +5,13 @@ import type { GrpcCall } from "../call.ts";
 
 type Response = Draft<"WatchResponse"> & { readonly watchId: bigint };
 
-/** About the memory of a waiting response besides its events. */
+interface EncodedResponse {
+  readonly watchId: bigint;
+  readonly parts: readonly Bytes[];
+  readonly isFragment: boolean;
+}
+
+/** About the memory of a waiting response besides its bytes. */
 const responseBytes = 256;
 
 /**
@@ -16,7 +22,7 @@ export class WatchResponses {
   readonly #call: GrpcCall<"WatchResponse">;
   readonly #released: (watchId: bigint) => void;
   readonly #memory: Reservation;
-  readonly #waiting: { readonly response: Response; readonly parts: readonly Bytes[] }[] = [];
+  readonly #waiting: EncodedResponse[] = [];
   readonly #waitingIds = new Set<bigint>();
   /** The watch whose last fragment is still to come. */
   #openId: bigint | undefined;
@@ -33,16 +39,21 @@ export class WatchResponses {
     return this.#waitingIds.has(watchId);
   }
 
-  send(response: Response, parts: readonly Bytes[] = []): void {
+  /** Sends a response without events. */
+  send(response: Response): void {
+    this.sendEncoded(response.watchId, [this.#call.encode(response)], false);
+  }
+
+  sendEncoded(watchId: bigint, parts: readonly Bytes[], isFragment: boolean): void {
     if (this.#call.isGone) return;
-    if (this.#openId === undefined || this.#openId === response.watchId) {
-      this.#call.send(response, parts);
-      this.#openId = response.fragment ? response.watchId : undefined;
-      if (!response.fragment && this.#waiting.length > 0) this.#sendWaiting();
+    if (this.#openId === undefined || this.#openId === watchId) {
+      this.#call.sendEncoded(parts);
+      this.#openId = isFragment ? watchId : undefined;
+      if (!isFragment && this.#waiting.length > 0) this.#sendWaiting();
       return;
     }
-    this.#waiting.push({ response, parts });
-    this.#waitingIds.add(response.watchId);
+    this.#waiting.push({ watchId, parts, isFragment });
+    this.#waitingIds.add(watchId);
     this.#memory.resize(parts.reduce((sum, { length }) => sum + length, this.#memory.bytes + responseBytes));
   }
 
@@ -50,7 +61,8 @@ export class WatchResponses {
     const ids = [...this.#waitingIds];
     this.#waitingIds.clear();
     this.#memory.resize(0);
-    for (const { response, parts } of this.#waiting.splice(0)) this.send(response, parts);
+    for (const { watchId, parts, isFragment } of this.#waiting.splice(0))
+      this.sendEncoded(watchId, parts, isFragment);
     for (const id of ids) if (!this.holds(id)) this.#released(id);
   }
 }

@@ -7,6 +7,7 @@ import type { Message } from "../../../etcd-format/wire/messages.ts";
 import type { EventKind } from "../../../kv/history/event-row.ts";
 import type { Status } from "../../../kv/result-status.ts";
 import { compareBytes, emptyBytes } from "../../../lib/bytes.ts";
+import type { Reservation } from "../../../rpc/memory/reservation.ts";
 import { type GrpcCall, type GrpcMethod, grpcMethod, type StreamReceiver } from "../call.ts";
 import { forwards } from "../forward/forwarded-call.ts";
 import { EtcdWatch, type WatchResponder } from "./etcd-watch.ts";
@@ -28,6 +29,8 @@ const askAgainMs = 20;
 const createAgainMs = 100;
 /** After a refusal, a client has this many ms to close its stream, or to create another watch. */
 const unusedMs = 1_000;
+/** About how many bytes of memory the id of a compacted watch takes. */
+const idBytes = 64;
 /** The failures that a resumed watch would meet again after `created`. Clients resume after Unavailable, and would loop. */
 const finalCodes: Partial<Record<Status, number>> = {
   ErrTooLarge: code.resourceExhausted,
@@ -41,6 +44,9 @@ class WatchStream implements StreamReceiver<"WatchRequest">, WatchResponder {
   readonly call: GrpcCall<"WatchResponse">;
   readonly responses: WatchResponses;
   readonly #watches = new Map<bigint, EtcdWatch>();
+  /** The watches that a compaction has ended. As in etcd, the client may still cancel each, and then gets an answer. */
+  readonly #compactedIds = new Set<bigint>();
+  readonly #compactedMemory: Reservation;
   readonly #scope: Scope;
   #nextId = 0n;
   /** The watch whose creation is not answered yet. Later requests wait for it, so that the answers keep their order. */
@@ -53,6 +59,7 @@ class WatchStream implements StreamReceiver<"WatchRequest">, WatchResponder {
   constructor(call: GrpcCall<"WatchResponse">) {
     this.call = call;
     this.responses = new WatchResponses(call, (id) => this.#watches.get(id)?.resume());
+    this.#compactedMemory = call.source.memory.reserve();
     this.#scope = new Scope(call.clock);
     call.atEnd(() => {
       this.#scope.close();
@@ -99,6 +106,7 @@ class WatchStream implements StreamReceiver<"WatchRequest">, WatchResponder {
     this.#watches.delete(watch.id);
     if (status === "ErrCompacted") {
       if (!watch.hasBegun) this.began(watch);
+      this.#compactedMemory.resize(idBytes * this.#compactedIds.add(id).size);
       return this.responses.send({
         header: call.header(0),
         watchId: watch.id,
@@ -157,7 +165,7 @@ class WatchStream implements StreamReceiver<"WatchRequest">, WatchResponder {
     if (range.end !== undefined && compareBytes(range.start, range.end) >= 0)
       return this.#refuse("mvcc: watcher range is empty");
     let id = request.watchId;
-    if (id === 0n) for (id = this.#nextId; this.#watches.has(id); ) id++;
+    if (id === 0n) for (id = this.#nextId; this.#watches.has(id) || this.#compactedIds.has(id); ) id++;
     if (this.#watches.has(id)) return this.#refuse("mvcc: duplicate watch ID provided on the WatchStream");
     const kinds: EventKind[] = filters.includes(noDeletions) ? [] : ["delete", "expired"];
     if (!filters.includes(noPuts)) kinds.push("put");
@@ -196,8 +204,10 @@ class WatchStream implements StreamReceiver<"WatchRequest">, WatchResponder {
 
   #cancel(watchId: bigint): void {
     const watch = this.#watches.get(watchId);
-    if (watch === undefined) return;
-    watch.close();
+    const wasCompacted = this.#compactedIds.delete(watchId);
+    if (watch === undefined && !wasCompacted) return;
+    this.#compactedMemory.resize(idBytes * this.#compactedIds.size);
+    watch?.close();
     this.#watches.delete(watchId);
     this.responses.send({ header: this.#header(), watchId, canceled: true });
   }

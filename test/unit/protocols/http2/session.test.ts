@@ -72,6 +72,33 @@ test.each([
   expect([server.session.isOver, server.openCount]).toEqual([true, 0]);
 });
 
+test("a frame ends where the next one was asked to begin, also when flow control divides a message", () => {
+  const server = greeted();
+  server.exchange(setting(4, 25), open(1));
+  const { stream } = server.requests[0];
+  for (const parts of [[4, 6], [], [10], [10], [20_000], [1]]) {
+    stream.beginFrame();
+    for (const length of parts) stream.write(Buffer.alloc(length));
+  }
+  const lengthsAfter = (...frames) =>
+    only(server.exchange(frames), DATA).map(({ payload }) => payload.length);
+  expect(lengthsAfter()).toEqual([10, 10, 5]);
+  expect(lengthsAfter(credit(1, 30_000))).toEqual([5, 16_384, 3616, 1]);
+});
+
+test("a stream of small frames sends as many bytes in its turn as a stream of large ones", () => {
+  const server = greeted();
+  server.exchange(open(1), open(3));
+  const [small, large] = server.requests.map(({ stream }) => stream);
+  for (let count = 0; count < 32; count++) {
+    small.beginFrame();
+    small.write(Buffer.alloc(1024));
+  }
+  large.write(Buffer.alloc(2 * 16_384 - 1));
+  const turns = [...Array(16).fill(1), 3];
+  expect(only(server.exchange(), DATA).map(({ stream }) => stream)).toEqual([...turns, ...turns]);
+});
+
 test("time and responses give a client new pings", () => {
   const server = greeted();
   for (let id = 1; id < 6000; id += 2) server.exchange(open(id, 5), ping);
