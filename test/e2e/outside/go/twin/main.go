@@ -54,13 +54,18 @@ type twin struct {
 }
 
 func main() {
-	etcd := flag.String("etcd", "", "HOST:PORT of etcd")
+	etcd := flag.String("etcd", "", "HOST:PORT of etcd, or with -shapes of each member")
 	kvraft := flag.String("kvraft", "", "HOST:PORT of each member of kvraft, with commas")
 	requests := flag.Int("requests", 10000, "")
 	seed := flag.Int64("seed", 1, "")
 	users := flag.Bool("users", true, "also send requests about users")
 	planted := flag.String("plant", "", "a fault to plant into kvraft's requests: limit")
+	shapes := flag.Bool("shapes", false, "compare the shape of responses on the wire instead")
 	flag.Parse()
+	if *shapes {
+		compareShapes(*etcd, *kvraft)
+		return
+	}
 	fmt.Println("seed", *seed)
 	t := &twin{Rand: rand.New(rand.NewSource(*seed)), revision: 1, user: "root", outcomes: map[string]int{}, failures: map[login]int{}, planted: *planted}
 	t.sides = [2]*side{dial(*etcd), dial(*kvraft)}

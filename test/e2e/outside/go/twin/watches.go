@@ -12,7 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// A watchStream notes what each of its watches has got. How the events are divided among responses is left open.
+// A watchStream notes what each of its watches has got. shapes.go compares how events are divided among responses.
 type watchStream struct {
 	stream    pb.Watch_WatchClient
 	cancel    func()
@@ -30,7 +30,7 @@ func (t *twin) openStreams() {
 			}
 			s.watches, s.slow = t.openStream(s, 100_000), t.openStream(s, 0)
 			all := &pb.WatchCreateRequest{Key: []byte{0}, RangeEnd: []byte{0}, PrevKv: true, StartRevision: t.revision + 1}
-			s.slow.stream.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: all}})
+			s.slow.stream.Send(createRequest(all))
 			s.slow.await(patience, func(r *pb.WatchResponse) bool { return r.Created })
 		}
 	})
@@ -88,6 +88,18 @@ func (t *twin) sendToStreams(name string, request *pb.WatchRequest, isAnswer fun
 	return answer
 }
 
+func (t *twin) cancelWatch(id int64) {
+	t.sendToStreams("Watch/cancel", cancelRequest(id), func(r *pb.WatchResponse) bool { return r.Canceled && r.WatchId == id })
+}
+
+func createRequest(create *pb.WatchCreateRequest) *pb.WatchRequest {
+	return &pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: create}}
+}
+
+func cancelRequest(id int64) *pb.WatchRequest {
+	return &pb.WatchRequest{RequestUnion: &pb.WatchRequest_CancelRequest{CancelRequest: &pb.WatchCancelRequest{WatchId: id}}}
+}
+
 func (t *twin) watchRequest() {
 	// A stream stays on its member, whose revision is in the answer.
 	for _, member := range t.sides[1].members {
@@ -97,8 +109,7 @@ func (t *twin) watchRequest() {
 	if len(open) > 8 {
 		t.compareWatches()
 		for _, id := range open[t.Intn(3):] {
-			request := &pb.WatchRequest{RequestUnion: &pb.WatchRequest_CancelRequest{CancelRequest: &pb.WatchCancelRequest{WatchId: id}}}
-			t.sendToStreams("Watch/cancel", request, func(r *pb.WatchResponse) bool { return r.Canceled && r.WatchId == id })
+			t.cancelWatch(id)
 		}
 		return
 	}
@@ -117,16 +128,13 @@ func (t *twin) watchRequest() {
 	for range t.sometimes(3, int64(t.Intn(3))) {
 		create.Filters = append(create.Filters, pb.WatchCreateRequest_FilterType(t.Intn(2)))
 	}
-	request := &pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: create}}
-	created := t.sendToStreams("Watch/create", request, func(r *pb.WatchResponse) bool { return r.Created })
+	created := t.sendToStreams("Watch/create", createRequest(create), func(r *pb.WatchResponse) bool { return r.Created })
 	if created.Created && !created.Canceled && create.StartRevision > 0 && create.StartRevision < t.compacted {
 		for _, s := range t.sides {
 			s.watches.await(20*time.Second, func(r *pb.WatchResponse) bool { return r.Canceled && r.WatchId == created.WatchId })
 		}
 		// etcd reports no progress on the stream until the client has cancelled this watch too.
-		etcd := t.sides[0].watches
-		etcd.stream.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CancelRequest{CancelRequest: &pb.WatchCancelRequest{WatchId: created.WatchId}}})
-		etcd.await(20*time.Second, func(r *pb.WatchResponse) bool { return r.Canceled && r.WatchId == created.WatchId })
+		t.cancelWatch(created.WatchId)
 		t.outcomes["Watch/compacted"]++
 	}
 }
