@@ -24,6 +24,11 @@ const thin = (keys, kept, fields) =>
 export const puts = (callers, count, keys, bytes) => step("put", { callers, count, keys, bytes });
 const lists = (count, rows, fields) => step("list", { count, rows, ...fields });
 const gets = (kind, keys, fields) => step(kind, { callers: 64, count: 10_000, keys, rows: 1, ...fields });
+/** Each burst of 16 puts waits until all watchers have the last one's events. */
+const bursts = (watchers, fields) => [
+  step("watch", { count: watchers, ...fields }),
+  step("burst", { count: 50, batch: 16, keys: 100, bytes: 256 }),
+];
 const elsewhere = { prefix: "/registry/nodes/" };
 
 /** Keys between those of the shape are changed and deleted, and their history stays. */
@@ -51,6 +56,8 @@ export const shapes = {
   "put-1000-callers": (size) => ({ run: [puts(1000, 15_000 * size, 10_000 * size, 256)] }),
   mutex: (size) => ({ run: [step("lock", { callers: 200 * size, count: 200 * size + 200 })] }),
   "watch-echo": (size) => ({ run: [step("echo", { count: 500, keys: 100, bytes: 500 * size })] }),
+  "watch-bursts": (size) => ({ run: bursts(200 * size) }),
+  "watch-bursts-shared": (size) => ({ run: bursts(200 * size, { isShared: true }) }),
   snapshot: (size) => ({ once: [fill(100_000 * size, 2000)], run: [step("snapshot")] }),
   "txn-100": (size) => ({ run: [fill(100_000 * size, 256)] }),
   "delete-prefix": (size) => ({

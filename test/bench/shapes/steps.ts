@@ -65,6 +65,18 @@ const requests = {
     );
     for (const watch of step.watches) while ((await watch.next()).value.events.length === 0);
   },
+  async watch(client, step, at) {
+    const own = step.isShared ? client : step.connect(step.urls[at % step.urls.length]);
+    const { revision } = await own.transaction().then(operations.get("flag"));
+    step.watchers.push(own.watch({ prefix: step.prefix, from: revision + 1 })[Symbol.asyncIterator]());
+  },
+  async burst(client, step) {
+    const receiveAll = async (watcher) => {
+      for (let count = 0; count < step.batch; ) count += (await watcher.next()).value.events.length;
+    };
+    const puts = Array.from({ length: step.batch }, () => requests.put(client, step));
+    await Promise.all([...puts, ...step.watchers.map(receiveAll)]);
+  },
   lock: async (client, { prefix }) => (await client.lock(`${prefix}lock`)).release(),
   snapshot: async (client) => lengthOf(await client.snapshot()),
 };
@@ -74,8 +86,9 @@ export async function runByLibrary(urls, steps) {
   const connect = (...some) =>
     clients.use(makeKVClient(clientEndsOf(some.map((url) => new URL(url).host)), { timeoutMs: 120_000 }));
   const [client, members] = [connect(...urls), urls.map((url) => connect(url))];
+  const watchers = [];
   for (const given of steps) {
-    const step = { ...given, members };
+    const step = { ...given, urls, connect, members, watchers };
     if (step.back > 0)
       step.revision = (await client.transaction().then(operations.get("flag"))).revision - step.back;
     let begun = 0;

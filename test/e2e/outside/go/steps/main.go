@@ -28,7 +28,7 @@ type step struct {
 	Callers, Count, Keys, First, Bytes, Batch, Rows int
 	Kept, Ms, LargeEvery, LargeBytes, ListEvery     int
 	Limit, Back                                     int64
-	KeysOnly, Reverse                               bool
+	KeysOnly, Reverse, IsShared                     bool
 	// The revision that lies Back before the start of the step, or 0.
 	revision int64
 }
@@ -40,6 +40,9 @@ var (
 	noise     = make([]byte, 1<<21)
 	all       = clientv3.WithPrefix()
 	echoes    []clientv3.WatchChan
+	watchers  atomic.Int64
+	// Counts the events of a burst that the watchers have not got yet.
+	unseen    sync.WaitGroup
 	isPatient = os.Getenv("PATIENT") == "1"
 )
 
@@ -107,6 +110,16 @@ func (s step) request(at int) {
 		for _, watch := range echoes {
 			receive(watch, 1)
 		}
+	case "watch":
+		s.watch(at)
+	case "burst":
+		unseen.Add(s.Batch * int(watchers.Load()))
+		var writers sync.WaitGroup
+		for range s.Batch {
+			writers.Go(func() { must(client.Put(ctx, s.anyKey(), s.value())) })
+		}
+		writers.Wait()
+		unseen.Wait()
 	case "lock":
 		session := must(concurrency.NewSession(client))
 		must(0, concurrency.NewMutex(session, s.Prefix+"lock").Lock(ctx))
@@ -132,6 +145,24 @@ func (s step) request(at int) {
 	default:
 		log.Fatalf("there is no step %q", s.Do)
 	}
+}
+
+// watch opens a watch for the bursts that follow. Unless IsShared, it has a connection of its own.
+func (s step) watch(at int) {
+	own := client
+	if !s.IsShared {
+		own = connect(endpoints[at%len(endpoints)])
+	}
+	// The member may be behind, and must not send the events of an earlier round.
+	from := clientv3.WithRev(must(own.Get(ctx, "flag")).Header.Revision + 1)
+	updates := own.Watch(ctx, s.Prefix, all, from, clientv3.WithCreatedNotify())
+	<-updates
+	watchers.Add(1)
+	go func() {
+		for update := range updates {
+			unseen.Add(-len(must(update.Events, update.Err())))
+		}
+	}()
 }
 
 // update reads a key and replaces it, as Kubernetes does. It returns false if another caller was quicker.
