@@ -68,10 +68,15 @@ export function eventJson(event: WatchEvent, encoding?: Encoding): object {
   };
 }
 
+export function permissionJson({ access, ...keys }: RolePermission, encoding?: Encoding): object {
+  return Object.assign(
+    { access },
+    ...Object.entries(keys).map(([field, key]) => jsonField(field, key, encoding)),
+  );
+}
+
 export function roleJson({ name, permissions }: Role, encoding?: Encoding): object {
-  const fieldsOf = ({ access, ...keys }: RolePermission) =>
-    Object.assign({ access }, ...Object.entries(keys).map(([field, key]) => jsonField(field, key, encoding)));
-  return { name, permissions: permissions.map(fieldsOf) };
+  return { name, permissions: permissions.map((permission) => permissionJson(permission, encoding)) };
 }
 
 /** Returns the list of members for JSON. Unknown values of a member, such as its lag, are left out. */

@@ -2,14 +2,13 @@ import type { RevisionChanges } from "../../../client/kv-client.ts";
 import { presentRevisionOf } from "../../../client/reads/present-revision.ts";
 import { applySteps, previewSteps } from "../../../client/writes/rollback.ts";
 import { planUndo, undoSteps } from "../../../client/writes/undo.ts";
-import { rangeOfPrefix } from "../../../kv/key-range.ts";
-import { emptyBytes } from "../../../lib/bytes.ts";
 import { badRequest } from "../../http1/http-error.ts";
 import { jsonResponse } from "../../http1/response.ts";
 import { jsonField, originJson } from "../../json/records.ts";
 import { undoJson } from "../../json/rollback.ts";
 import { atRevision } from "./key-routes.ts";
 import { ListPage } from "./list-page.ts";
+import { wantedRange } from "./list-routes.ts";
 import type { Route } from "./route.ts";
 
 const listedKeysMax = 20;
@@ -20,14 +19,14 @@ export const changeRoutes: readonly Route[] = [
     path: "/v1/changes",
     name: "changes",
     kind: "range",
-    summary: "List the revisions that have changed keys with a prefix, the newest first",
-    query: ["prefix", "since", "limit", "revision", "stale", "encoding"],
+    summary: "List the revisions that have changed keys of a prefix or a range, the newest first",
+    query: ["prefix", "start", "end", "since", "limit", "revision", "stale", "encoding"],
     responses: { 200: "Changes" },
     async answer(call) {
-      const { prefix = emptyBytes, since = 0, revision } = call.given;
+      const { since = 0, revision } = call.given;
       const page = new ListPage<RevisionChanges>(call);
       const options = {
-        prefix,
+        ...wantedRange(call.given),
         since,
         ...atRevision(revision),
         limit: page.rowsMax + 1,
@@ -57,7 +56,7 @@ export const changeRoutes: readonly Route[] = [
     name: "undo",
     kind: "transaction",
     summary: "Take back the changes of one revision, or show what that would change",
-    query: ["revision", "prefix", "previewed", "dryRun", "encoding"],
+    query: ["revision", "prefix", "start", "end", "previewed", "dryRun", "encoding"],
     required: {
       revision: {
         description: "The revision that is taken back.",
@@ -65,16 +64,11 @@ export const changeRoutes: readonly Route[] = [
       },
     },
     responses: { 200: "Undo" },
-    async answer({
-      client,
-      host,
-      exchange,
-      given: { revision, prefix = emptyBytes, previewed, dryRun = false },
-    }) {
+    async answer({ client, host, exchange, given }) {
+      const { revision, previewed, dryRun = false } = given;
       if (revision === undefined)
         throw badRequest("revision is missing; GET /v1/changes lists the revisions");
-      const { start, end } = rangeOfPrefix(prefix);
-      const range = { start, ...(end && { end }) };
+      const range = wantedRange(given);
       const plan = await planUndo(client, {
         range,
         revisions: [revision],

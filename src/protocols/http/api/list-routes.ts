@@ -15,6 +15,11 @@ import type { GivenParameters } from "./parameters.ts";
 import { pathPrefixOf } from "./path-prefix.ts";
 import type { ApiCall, Route } from "./route.ts";
 
+interface Bounds {
+  readonly start: Bytes;
+  readonly end?: Bytes;
+}
+
 export const listRoutes: readonly Route[] = [
   {
     method: "GET",
@@ -77,18 +82,24 @@ async function count({ client, given }: ApiCall): Promise<HttpResponse> {
     (name) => given[name],
   );
   if (other !== undefined) throw badRequest(`count and ${other} do not go together; leave one of them out`);
-  const range = boundsOf(wantedRange(given));
+  const range = wantedRange(given);
   const revision = await presentRevisionOf(client, { ...range, ...atRevision(given.revision) });
   const json = { revision, count: await client.count({ ...range, revision }), records: [], more: false };
   return jsonResponse(json, 200, { "Kvraft-Revision": `${revision}` });
 }
 
-function wantedRange({ prefix = emptyBytes, start = emptyBytes, end, after }: GivenParameters): KeyRange {
+/** Returns the bounds of the keys that match all of `prefix`, `start`, `end` and `after`. */
+export function wantedRange({
+  prefix = emptyBytes,
+  start = emptyBytes,
+  end,
+  after,
+}: GivenParameters): Bounds {
   const first = after !== undefined && compareBytes(after, start) >= 0 ? successorOf(after) : start;
-  return rangeOf({ prefix, ...boundsOf({ start: first, end }) });
+  return boundsOf(rangeOf({ prefix, ...boundsOf({ start: first, end }) }));
 }
 
-function boundsOf({ start, end }: KeyRange): { readonly start: Bytes; readonly end?: Bytes } {
+function boundsOf({ start, end }: KeyRange): Bounds {
   return end === undefined ? { start } : { start, end };
 }
 
@@ -101,7 +112,7 @@ async function readRange(
   page: ListPage<ScannedRecord | Bytes>,
 ): Promise<{ revision: number; rest?: KeyRange }> {
   const options = {
-    ...boundsOf(wantedRange(given)),
+    ...wantedRange(given),
     ...atRevision(given.revision),
     limit: page.rowsMax + 1,
     keysOnly: given.keys === true,

@@ -172,7 +172,10 @@ export const schemas = {
     largestKeys: listOf(open(space, bytes("key"))),
     diskBytes: whole,
   }),
-  Auth: open({ usersOn: truth, writesAllowed: truth }, { user: text }),
+  Auth: open(
+    { usersOn: truth, writesAllowed: truth },
+    { user: text, isAdmin: truth, permissions: listOf(named("Permission")) },
+  ),
   Login: closed({ user: text, password: text }),
   Token: open({ token: text, lifeMs: whole }),
   Users: open({ users: listOf(open({ name: text, roles: listOf(text), hasPassword: truth })) }),

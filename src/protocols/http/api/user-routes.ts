@@ -1,12 +1,16 @@
 import type { Static, TObject } from "@sinclair/typebox";
+import { userListOf } from "../../../client/users/user-list.ts";
 import { makeRoomForShapes } from "../../../env/shapes.ts";
+import type { Login } from "../../../kv/users/login.ts";
 import { type Bytes, fromUtf8Strict } from "../../../lib/bytes.ts";
 import { KvraftError } from "../../../lib/error.ts";
+import { usersViewOf } from "../../../service/access/users-view.ts";
+import type { Services } from "../../../service/services.ts";
 import { badRequest, HttpError } from "../../http1/http-error.ts";
 import { jsonResponse } from "../../http1/response.ts";
 import { decodeField, formOf, formsOf } from "../../json/byte-fields.ts";
 import { isJsonObject } from "../../json/document.ts";
-import { roleJson } from "../../json/records.ts";
+import { permissionJson, roleJson } from "../../json/records.ts";
 import { check } from "../../json/schema.ts";
 import { passwordOf, unauthenticated, usersUnknown } from "../authorization.ts";
 import type { ApiCall, Route } from "./route.ts";
@@ -18,7 +22,7 @@ export const userRoutes: readonly Route[] = [
     path: "/v1/auth",
     name: "whoAmI",
     summary:
-      "Show whether authentication is enabled, whose credentials the request has, and whether this port takes writes",
+      "Show whether authentication is enabled, the caller's name and permissions, and whether this port takes writes",
     responses: { 200: "Auth" },
     isPublic: true,
     counts: "nothing",
@@ -26,8 +30,12 @@ export const userRoutes: readonly Route[] = [
       const visitor = await guard.identify(headers, exchange).catch((error: unknown) => {
         if (!(error instanceof HttpError && error.status === 401)) throw error;
       });
-      const user = visitor?.name || undefined;
-      return jsonResponse({ usersOn: host.services.usersAreOn, user, writesAllowed: guard.allowsWrites });
+      return jsonResponse({
+        usersOn: host.services.usersAreOn,
+        user: visitor?.name || undefined,
+        writesAllowed: guard.allowsWrites,
+        ...ownPermissionsOf(host.services, visitor?.login),
+      });
     },
   },
   {
@@ -125,6 +133,20 @@ export const userRoutes: readonly Route[] = [
     ),
   ]),
 ];
+
+/**
+ * Returns what `user show` prints for the caller, or undefined if no permissions apply. It reads this member's copy of the
+ * users, so that the console also opens without a quorum.
+ */
+function ownPermissionsOf({ member }: Services, login: Login | undefined): object | undefined {
+  const own = member?.users.userOf(login);
+  if (own === undefined || !member?.authorizer.isEnabled) return undefined;
+  const isAdmin = member.authorizer.rightsOf(login).is("admin");
+  // Only the complete view has the built-in role.
+  const { roles } = userListOf(JSON.stringify(usersViewOf(member.users, own, isAdmin)));
+  const permissions = roles.flatMap(({ name, permissions }) => (own.roles.includes(name) ? permissions : []));
+  return { isAdmin, permissions: permissions.map((permission) => permissionJson(permission)) };
+}
 
 /** Makes a route that changes users or roles. The client library's TypeError for invalid input becomes status 400. */
 function change(route: Omit<Route, "responses" | "answer">, run: (call: ApiCall) => Promise<void>): Route {

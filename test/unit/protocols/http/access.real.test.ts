@@ -135,12 +135,53 @@ describe("with users", () => {
       expect(`${line} ${await world.statusOf(line, as("root"))}`).toMatch(/ (20.|40[049])$/);
   });
 
+  test("/v1/auth has the permissions of the caller's own roles, and none for a client without a login", async () => {
+    const eve = await addUser("eve", "read");
+    await addUser("other", "readwrite");
+    await manage("POST /v1/roles", { name: "more" });
+    await manage("POST /v1/roles/more/grant", { access: "write", keyBase64: "/wA=" });
+    await manage("POST /v1/roles/more/grant", { access: "readwrite", start: "m", end: "p" });
+    await manage("PUT /v1/users/eve/roles/more");
+    await world.run(200);
+    const { isAdmin, permissions } = (await world.ask("GET /v1/auth", eve)).json;
+    expect(isAdmin).toBe(false);
+    expect(new Set(permissions)).toEqual(
+      new Set([
+        { access: "read", prefix: "eve/" },
+        { access: "write", keyBase64: "/wA=" },
+        { access: "readwrite", start: "m", end: "p" },
+      ]),
+    );
+    const root = (await world.ask("GET /v1/auth", as("root"))).json;
+    expect([root.isAdmin, root.permissions]).toEqual([true, [{ access: "readwrite", prefix: "" }]]);
+    for (const asked of [{}, as("eve", "wrong")])
+      expect((await world.ask("GET /v1/auth", asked)).json).toEqual({ usersOn: true, writesAllowed: true });
+  });
+
+  test("a user with a range lists and undoes the changes of that range", async () => {
+    const ray = await addUser("ray", "read");
+    await manage("POST /v1/roles/ray/grant", { access: "readwrite", start: "span/b", end: "span/d" });
+    const puts = ["span/a", "span/b", "span/d"].map((key) => `{"type":"put","key":"${key}","value":"1"}`);
+    const { revision } = (await world.ask("POST /v1/txn", { ...as("root"), body: `{"then":[${puts}]}` }))
+      .json;
+    const range = "start=span/b&end=span/d";
+    expect((await world.ask(`GET /v1/changes?${range}`, ray)).json.changes).toMatchObject([
+      { revision, keys: [{ key: "span/b" }] },
+    ]);
+    expect(await world.statusOf("GET /v1/changes?start=span/a&end=span/d", ray)).toBe(403);
+    expect(await world.statusOf(`POST /v1/undo?revision=${revision}&${range}`, ray)).toBe(200);
+    const { records } = (await world.ask("GET /v1/kv?prefix=span/&keys", as("root"))).json;
+    expect(records).toEqual([{ key: "span/a" }, { key: "span/d" }]);
+  });
+
   test("lesson, one policy for all ports: a user reaches only the permitted keys, also right after an administrator", async () => {
     const ann = await addUser("ann", "readwrite");
     expect((await world.ask("GET /v1/auth", ann)).json).toEqual({
       usersOn: true,
       user: "ann",
       writesAllowed: true,
+      isAdmin: false,
+      permissions: [{ access: "readwrite", prefix: "ann/" }],
     });
     expect([
       await world.statusOf("PUT /v1/kv/ann/a", ann),
