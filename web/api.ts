@@ -38,6 +38,11 @@ export function setToken(token: string | undefined): void {
   dispatchEvent(new Event("login"));
 }
 
+/** Makes the console ask for the user's permissions at once, because they may have changed. */
+export function noteDenial(): void {
+  dispatchEvent(new Event("denial"));
+}
+
 export function queryText(query: Query): string {
   const pairs = Object.entries(query).flatMap(([name, value]) =>
     value === undefined ? [] : [[name, `${value}`]],
@@ -69,6 +74,7 @@ export async function request(method: string, path: string, options: Options = {
   if (response.ok) throw new ApiError(0, notFromKvraft);
   if (response.status === 401 && token !== null && token === tabItems.getItem(tokenItem)) setToken(undefined);
   const answer = await response.json().catch(() => undefined);
+  if (answer?.error?.code === "ErrPermission") noteDenial();
   throw new ApiError(
     response.status,
     answer?.error?.message ?? `The server answered with status ${response.status}.`,

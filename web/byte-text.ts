@@ -34,15 +34,26 @@ export function parseHex(text: string): Bytes {
   return Uint8Array.from(digits.match(/../g) ?? [], (pair) => Number.parseInt(pair, 16));
 }
 
+const escapeOf = (part: Iterable<number>): string => `\\x${hexOf(part, "\\x")}`;
+
+/** Escapes the spaces at both ends of a key or of its shown part, where nobody could see them. */
+export function withVisibleEnds(text: string): string {
+  const start = text.length - text.trimStart().length;
+  const end = Math.max(start, text.trimEnd().length);
+  const visible = (spaces: string): string => spaces && escapeOf(utf8(spaces));
+  return visible(text.slice(0, start)) + text.slice(start, end) + visible(text.slice(end));
+}
+
 export function escaped(bytes: Bytes): string {
-  const escapeOf = (part: Iterable<number>) => `\\x${hexOf(part, "\\x")}`;
   const visible = (text: string) =>
     text.replaceAll("\\", "\\\\").replace(/\p{C}/gu, (char) => escapeOf(utf8(char)));
   const text = textOf(bytes);
-  if (text !== undefined) return visible(text);
-  return Array.from(bytes, (byte) =>
-    byte < 0x80 ? visible(String.fromCharCode(byte)) : escapeOf([byte]),
-  ).join("");
+  if (text !== undefined) return withVisibleEnds(visible(text));
+  return withVisibleEnds(
+    Array.from(bytes, (byte) => (byte < 0x80 ? visible(String.fromCharCode(byte)) : escapeOf([byte]))).join(
+      "",
+    ),
+  );
 }
 
 export function unescaped(text: string): Bytes {

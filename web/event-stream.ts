@@ -1,5 +1,6 @@
 /** Reads the server-sent events of a watch. The browser's EventSource cannot send the header with the token. */
-import { ApiError, hexKey, request } from "./api.ts";
+import { queryOf, type Scope } from "./access/scope.ts";
+import { ApiError, noteDenial, request } from "./api.ts";
 
 export interface KeyEvent {
   readonly type: "put" | "delete" | "expired";
@@ -21,16 +22,16 @@ const reconnectMs = 1_000;
 const silenceMsMax = 35_000;
 
 /**
- * Reports the changes below a prefix until `signal` aborts. When a stream ends, a new one continues it.
+ * Reports the changes of a scope until `signal` aborts. When a stream ends, a new one continues it.
  * Rejects when the server refuses a new stream, for example because the history no longer has the next change.
  */
-export async function watchPrefix(
-  prefix: string,
+export async function watchScope(
+  scope: Scope,
   position: Position,
   signal: AbortSignal,
   listener: Listener,
 ): Promise<void> {
-  const query = { encoding: "hex", prefix: hexKey(prefix) };
+  const query = queryOf(scope);
   while (!signal.aborted) {
     const silence = new AbortController();
     let timer: number | undefined;
@@ -78,5 +79,9 @@ async function readEvents(
     const { error } = JSON.parse(messages.find(({ event }) => event === "failure")?.data ?? "{}");
     // A halted standby would accept a new stream for its history, and end it again.
     if (error?.code === "ErrStandby") throw new ApiError(421, error.message);
+    if (error?.code === "ErrPermission") {
+      noteDenial();
+      throw new ApiError(403, error.message);
+    }
   }
 }

@@ -1,8 +1,11 @@
 import { useState } from "preact/hooks";
+import { allKeys, scopeOfKey } from "./access/scope.ts";
+import { useRights } from "./access/use-rights.ts";
 import { read, request } from "./api.ts";
 import { holderOf, keyIn } from "./byte-text.ts";
 import type { Status } from "./cluster/health.ts";
 import { Button, ChangeButton, Dialog } from "./parts/controls.tsx";
+import { HideValuesSwitch, ListedValue } from "./parts/hidden-values.tsx";
 import { Card, KeyLink, PageHead, Problem, Table } from "./parts/layout.tsx";
 import { useLoad } from "./parts/use-load.ts";
 import { count, duration, keysText } from "./quantities.ts";
@@ -35,6 +38,23 @@ const loadedKeysMax = 1_000;
 const keysEveryMs = 30_000;
 
 export function LocksPage({ status }: { status: Status | undefined }) {
+  const mayList = useRights().mayRead(allKeys);
+  return (
+    <>
+      <PageHead title="Locks and leases">{mayList && <HideValuesSwitch />}</PageHead>
+      {mayList ? (
+        <LocksAndLeases status={status} />
+      ) : (
+        <p class="note plain">
+          This page needs the permission to read all keys, because locks and leases can have any key. The page
+          Keys shows the keys of the locks that you may read.
+        </p>
+      )}
+    </>
+  );
+}
+
+function LocksAndLeases({ status }: { status: Status | undefined }) {
   const total = status?.nodes.find(({ nodeId }) => nodeId === status.self)?.leases;
   const locks = useLoad(() => read<{ locks: Lock[]; more: boolean }>("locks"), [], everyMs);
   const leases = useLoad(
@@ -46,7 +66,6 @@ export function LocksPage({ status }: { status: Status | undefined }) {
     locks.data?.locks.filter(({ holder }) => holder.lease === id).map((lock) => keyIn(lock, "name"));
   return (
     <>
-      <PageHead title="Locks and leases" />
       <Card title="Locks" actions={locks.data?.more && <small>There may be more locks than these.</small>}>
         <Problem error={locks.error} />
         <Table
@@ -57,7 +76,7 @@ export function LocksPage({ status }: { status: Status | undefined }) {
             Lock: (lock) => <b class="code">{keyIn(lock, "name")}</b>,
             Holder: ({ holder }) => (
               <>
-                {holderOf(holder)}
+                <ListedValue>{holderOf(holder)}</ListedValue>
                 <small>lease {holder.lease}</small>
               </>
             ),
@@ -65,12 +84,16 @@ export function LocksPage({ status }: { status: Status | undefined }) {
             Waiting: ({ waiters }) => (
               <>
                 {count(waiters.length)}
-                <small>
-                  {waiters
-                    .slice(0, waitersMax)
-                    .map((waiter) => holderOf(waiter) || waiter.lease)
-                    .join(", ")}
-                </small>
+                {waiters.length > 0 && (
+                  <small>
+                    <ListedValue>
+                      {waiters
+                        .slice(0, waitersMax)
+                        .map((waiter) => holderOf(waiter) || waiter.lease)
+                        .join(", ")}
+                    </ListedValue>
+                  </small>
+                )}
               </>
             ),
           }}
@@ -111,12 +134,17 @@ export function LocksPage({ status }: { status: Status | undefined }) {
   );
 }
 
-function FirstKeys({ id, keyCount }: Lease) {
-  const isLoaded = keyCount > 0 && keyCount <= loadedKeysMax;
-  const load = async () => (isLoaded ? (await read<{ keys: object[] }>(`leases/${id}`)).keys : []);
-  const names = (useLoad(load, [keyCount], keysEveryMs).data ?? [])
-    .slice(0, shownKeysMax)
-    .map((key) => keyIn(key));
+/** Returns no keys while they are loading, for a large lease, and unless `isWanted`. */
+function useKeysOf({ id, keyCount }: Lease, isWanted = true): string[] {
+  const isLoaded = isWanted && keyCount > 0 && keyCount <= loadedKeysMax;
+  const load = async (): Promise<string[]> =>
+    isLoaded ? (await read<{ keys: object[] }>(`leases/${id}`)).keys.map((key) => keyIn(key)) : [];
+  return useLoad(load, [keyCount, isWanted], keysEveryMs).data ?? [];
+}
+
+function FirstKeys(lease: Lease) {
+  const { keyCount } = lease;
+  const names = useKeysOf(lease).slice(0, shownKeysMax);
   if (names.length === 0) return <>{keysText(keyCount)}</>;
   return (
     <div class="lease-keys">
@@ -128,7 +156,12 @@ function FirstKeys({ id, keyCount }: Lease) {
   );
 }
 
-function LeaseActions({ id, keyCount }: Lease) {
+function LeaseActions(lease: Lease) {
+  const { id, keyCount } = lease;
+  const rights = useRights();
+  const mayEditAll = rights.mayEdit(allKeys);
+  const keys = useKeysOf(lease, rights.mayWriteAny && !mayEditAll);
+  const mayRevoke = mayEditAll || (keys.length > 0 && keys.every((key) => rights.mayEdit(scopeOfKey(key))));
   const [isOpen, setOpen] = useState(false);
   return (
     <>
@@ -143,17 +176,19 @@ function LeaseActions({ id, keyCount }: Lease) {
           </div>
         </Dialog>
       )}
-      <ChangeButton
-        class="quiet danger"
-        label="Revoke"
-        title={`Revoke lease ${id}`}
-        submit={() => request("DELETE", `leases/${id}`)}
-      >
-        <p>
-          This deletes the keys of the lease and frees its locks, although their holder may still be working.
-          You cannot undo it.
-        </p>
-      </ChangeButton>
+      {mayRevoke && (
+        <ChangeButton
+          class="quiet danger"
+          label="Revoke"
+          title={`Revoke lease ${id}`}
+          submit={() => request("DELETE", `leases/${id}`)}
+        >
+          <p>
+            This deletes the keys of the lease and frees its locks, although their holder may still be
+            working. You cannot undo it.
+          </p>
+        </ChangeButton>
+      )}
     </>
   );
 }

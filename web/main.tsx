@@ -1,18 +1,23 @@
 import { render } from "preact";
-import { useEffect, useState } from "preact/hooks";
+import { useEffect, useMemo, useRef, useState } from "preact/hooks";
+import { type Permission, Rights } from "./access/rights.ts";
+import { allKeys, scopeInAddress } from "./access/scope.ts";
+import { UserRights } from "./access/use-rights.ts";
 import { ActivityPage } from "./activity/activity-page.tsx";
 import { hasToken, read, sendJson, setToken, unreadable } from "./api.ts";
 import { ClusterPage } from "./cluster/cluster-page.tsx";
 import { healthOf } from "./cluster/health.ts";
 import { refusalOf } from "./cluster/role.tsx";
 import { useCluster } from "./cluster/use-cluster.ts";
+import { keepEdit, keptEdit } from "./keys/kept-edit.ts";
 import { KeysPage } from "./keys/keys-page.tsx";
 import { LocksPage } from "./locks-page.tsx";
 import { Button, Field, Form, MayWrite, type Submit } from "./parts/controls.tsx";
 import { showWhenReady } from "./parts/first-paint.ts";
+import { ValueHiding } from "./parts/hidden-values.tsx";
 import { Badge, type Parent, Problem } from "./parts/layout.tsx";
 import { linkTo, useRoute, useWindowEvent } from "./parts/route.ts";
-import { useLoad } from "./parts/use-load.ts";
+import { reloadAll, useLoad } from "./parts/use-load.ts";
 import { runShortcut, ShortcutHelp } from "./shortcuts.tsx";
 import { applyTheme, switchTheme } from "./theme.ts";
 import { UsersPage } from "./users-page.tsx";
@@ -22,6 +27,8 @@ interface Access {
   readonly usersOn: boolean;
   readonly user?: string;
   readonly writesAllowed: boolean;
+  readonly isAdmin?: boolean;
+  readonly permissions?: readonly Permission[];
 }
 
 const accessEveryMs = 5_000;
@@ -34,7 +41,12 @@ async function loadAccess(): Promise<Access> {
   const { access } = root.dataset;
   delete root.dataset["access"];
   const given: Access | undefined = access && JSON.parse(access);
-  return given?.usersOn === false ? given : read<Access>("auth");
+  if (given?.usersOn === false) return given;
+  const hadToken = hasToken();
+  const answer = await read<Access>("auth");
+  // Each further request with an expired token would be a line in the audit log.
+  if (hadToken && answer.usersOn && answer.user === undefined) setToken(undefined);
+  return answer;
 }
 
 /** A login or a logout starts the page anew, so that no data of the earlier user stays. */
@@ -45,8 +57,10 @@ function Console() {
 }
 
 function Session() {
-  const { data: access, error } = useLoad(loadAccess, [], accessEveryMs);
-  if (access && (!access.usersOn || access.user)) return <Pages {...access} />;
+  const [denials, setDenials] = useState(0);
+  useWindowEvent("denial", () => setDenials(denials + 1));
+  const { data: access, error } = useLoad(loadAccess, [denials], accessEveryMs);
+  if (access && (!access.usersOn || access.user)) return <Admitted key={access.user} {...access} />;
   return (
     <>
       <Header />
@@ -57,6 +71,42 @@ function Session() {
       </main>
     </>
   );
+}
+
+let lastUser: string | undefined;
+
+/** Takes away what an earlier user has left in this tab: the draft, and the key in the address. */
+function forgetOtherUser(user: string | undefined): void {
+  if (user === undefined) return;
+  if (lastUser !== undefined && lastUser !== user) {
+    keepEdit(undefined);
+    location.replace(location.hash.split("?")[0] || "#");
+  }
+  lastUser = user;
+}
+
+function Admitted(access: Access) {
+  const { usersOn, user, isAdmin, permissions } = access;
+  // This runs before the pages read the draft and the address.
+  useMemo(() => forgetOtherUser(user), []);
+  const rights = useMemo(() => new Rights(isAdmin, permissions), [isAdmin, JSON.stringify(permissions)]);
+  const shownRights = useRef(rights);
+  useEffect(() => {
+    if (shownRights.current !== rights) reloadAll();
+    shownRights.current = rights;
+  }, [rights]);
+  return (
+    <UserRights.Provider value={rights}>
+      <ValueHiding isOnAtFirst={usersOn}>
+        <Pages {...access} />
+      </ValueHiding>
+    </UserRights.Provider>
+  );
+}
+
+function logOut(): void {
+  keepEdit(undefined);
+  setToken(undefined);
 }
 
 function Header({ children }: Parent) {
@@ -92,6 +142,12 @@ function Login() {
     <div class="card login">
       <h1>Log in</h1>
       <Form verb="Log in" submit={logIn}>
+        {keptEdit() && (
+          <p class="note warn" role="status">
+            Your login has ended. Log in as the same user to continue your edit. A reload of this page
+            discards it.
+          </p>
+        )}
         {!isSecureContext && (
           <p class="note warn">This connection has no TLS. Others on the network can read your password.</p>
         )}
@@ -134,7 +190,7 @@ function Pages({ usersOn, user, writesAllowed }: Access) {
         </span>
         {user &&
           (hasToken() ? (
-            <Button class="quiet account" onClick={() => setToken(undefined)}>
+            <Button class="quiet account" onClick={logOut}>
               Log out {user}
             </Button>
           ) : (
@@ -150,7 +206,7 @@ function Pages({ usersOn, user, writesAllowed }: Access) {
         )}
         {shown === "Cluster" && <ClusterPage {...cluster} usersOn={usersOn} />}
         {shown === "Keys" && <KeysPage query={query} />}
-        {shown === "Watch" && <WatchPage prefix={query.get("prefix") ?? ""} />}
+        {shown === "Watch" && <WatchPage asked={scopeInAddress(query, "prefix") ?? allKeys} />}
         {shown === "Locks" && <LocksPage status={cluster.data?.status} />}
         {shown === "Users" && <UsersPage usersOn={usersOn} />}
         {shown === "Activity" && (

@@ -1,4 +1,7 @@
 import { useState } from "preact/hooks";
+import { OwnPermissions } from "./access/own-permissions.tsx";
+import type { Permission } from "./access/rights.ts";
+import { useRights } from "./access/use-rights.ts";
 import { read, request, sendJson } from "./api.ts";
 import { bytesIn, keyIn, unescaped } from "./byte-text.ts";
 import { ChangeButton, Choice, Field, Select, type Submit } from "./parts/controls.tsx";
@@ -8,11 +11,6 @@ import { useLoad } from "./parts/use-load.ts";
 interface User {
   readonly name: string;
   readonly roles: readonly string[];
-}
-
-/** Also has the field `key` or `prefix`, or the fields `start` and `end`. */
-interface Permission {
-  readonly access: string;
 }
 
 interface Role {
@@ -26,12 +24,30 @@ const admin = "admin";
 const pathOf = (...parts: string[]) => parts.map(encodeURIComponent).join("/");
 
 export function UsersPage({ usersOn }: { usersOn: boolean }) {
+  const { isAdmin } = useRights();
+  return (
+    <>
+      <PageHead title="Users and roles" />
+      {isAdmin ? (
+        <UsersAndRoles usersOn={usersOn} />
+      ) : (
+        <>
+          <p class="note plain">
+            Only administrators see and change users and roles. That needs the role admin.
+          </p>
+          <OwnPermissions />
+        </>
+      )}
+    </>
+  );
+}
+
+function UsersAndRoles({ usersOn }: { usersOn: boolean }) {
   const users = useLoad(() => read<{ users: User[] }>("users"), []);
   const roles = useLoad(() => read<{ roles: Role[] }>("roles"), []);
   const roleNames = roles.data?.roles.map(({ name }) => name).filter((name) => name !== admin) ?? [];
   return (
     <>
-      <PageHead title="Users and roles" />
       {!usersOn && (
         <p class="note warn">
           Authentication is disabled, so nobody has to log in. Give a user the role admin, and run{" "}

@@ -1,11 +1,14 @@
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
+import { idOf, isPrefix, nameOf, type Scope } from "./access/scope.ts";
+import { useRights } from "./access/use-rights.ts";
 import { keyIn, previewOf } from "./byte-text.ts";
-import { type KeyEvent, type Position, watchPrefix } from "./event-stream.ts";
+import { type KeyEvent, type Position, watchScope } from "./event-stream.ts";
 import { getKey } from "./keys/key-calls.ts";
 import { RevisionView } from "./keys/key-history.tsx";
 import { Button, Dialog, PrefixSearch } from "./parts/controls.tsx";
 import { useWaitingForData } from "./parts/first-paint.ts";
-import { Badge, Card, KeyLink, PageHead, Problem, Table } from "./parts/layout.tsx";
+import { HideValuesSwitch, ListedValue } from "./parts/hidden-values.tsx";
+import { Badge, Card, emptyKey, KeyLink, PageHead, Problem, Table } from "./parts/layout.tsx";
 import { linkTo } from "./parts/route.ts";
 import { useLoad } from "./parts/use-load.ts";
 import { count } from "./quantities.ts";
@@ -29,23 +32,50 @@ function rowOf(event: KeyEvent, number: number) {
   };
 }
 
-export function WatchPage({ prefix }: { prefix: string }) {
+/** The page watches one scope at a time, because each watch takes one of the browser's six connections. */
+export function WatchPage({ asked }: { asked: Scope }) {
   const [starts, setStarts] = useState(0);
+  const rights = useRights();
+  const scope = rights.mayRead(asked) ? asked : rights.readableWithin(asked.prefix)[0];
+  const offered = rights.readableWithin("").filter((each) => !isPrefix(each) || each.prefix !== "");
   return (
     <>
       <PageHead title="Watch">
+        <HideValuesSwitch />
         <PrefixSearch
-          prefix={prefix}
+          prefix={asked.prefix}
           change={(text) => location.replace(linkTo("watch", { prefix: text }))}
         />
-        <Button onClick={() => setStarts(starts + 1)}>Start again</Button>
+        {scope && <Button onClick={() => setStarts(starts + 1)}>Start again</Button>}
       </PageHead>
-      <Changes key={`${starts} ${prefix}`} prefix={prefix} />
+      {offered.length > 0 && (
+        <div class="scopes">
+          <small>You may watch</small>
+          {offered.map((each) => (
+            <a
+              key={idOf(each)}
+              class="code"
+              href={linkTo("watch", { ...each })}
+              aria-current={scope !== undefined && nameOf(scope) === nameOf(each)}
+            >
+              {nameOf(each) || emptyKey}
+            </a>
+          ))}
+        </div>
+      )}
+      {scope ? (
+        <Changes key={`${starts} ${idOf(scope)}`} scope={scope} />
+      ) : (
+        <p class="note plain">
+          A watch needs the permission to read its keys, and your roles allow no{" "}
+          {asked.prefix ? "key with this prefix" : "keys"}.
+        </p>
+      )}
     </>
   );
 }
 
-function Changes({ prefix }: { prefix: string }) {
+function Changes({ scope }: { scope: Scope }) {
   const received = useRef<ReturnType<typeof rowOf>[]>([]);
   const position = useRef<Position>({});
   const [rows, setRows] = useState(received.current);
@@ -66,13 +96,13 @@ function Changes({ prefix }: { prefix: string }) {
       received.current = [...newest, ...received.current].slice(0, rowsMax);
     };
     const stop = new AbortController();
-    watchPrefix(prefix, position.current, stop.signal, { events, connected }).catch(setError);
+    watchScope(scope, position.current, stop.signal, { events, connected }).catch(setError);
     const timer = setInterval(() => setRows(received.current), drawEveryMs);
     return () => {
       stop.abort();
       clearInterval(timer);
     };
-  }, [isPaused, isSuspended, prefix]);
+  }, [isPaused, isSuspended]);
   const total = rows[0]?.number ?? 0;
   const actions = !error && (
     <>
@@ -102,7 +132,12 @@ function Changes({ prefix }: { prefix: string }) {
           Revision: ({ revision }) => revision,
           Change: ({ type }) => <Badge tone={tones[type]}>{type}</Badge>,
           Key: ({ key }) => <KeyLink name={key} />,
-          Value: ({ value }) => value && <code>{value}</code>,
+          Value: ({ type, value }) =>
+            type === "put" && (
+              <ListedValue>
+                <code>{value}</code>
+              </ListedValue>
+            ),
           Actions: ({ type, key, revision }) =>
             type === "put" && (
               <Button

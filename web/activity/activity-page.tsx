@@ -1,11 +1,11 @@
-import { useRef } from "preact/hooks";
 import type {
   CountedMember,
   LoadRates,
   RequestSender,
   SlowFacts,
 } from "../../src/kv/reports/activity-report.ts";
-import { hasStatus, read } from "../api.ts";
+import { useRights } from "../access/use-rights.ts";
+import { read } from "../api.ts";
 import { keyIn } from "../byte-text.ts";
 import type { Status } from "../cluster/health.ts";
 import { Card, KeyLink, PageHead, Problem, Table } from "../parts/layout.tsx";
@@ -29,18 +29,8 @@ const everyMs = 2_000;
 const slowRowsMax = 10;
 
 export function ActivityPage({ prefix, status }: { prefix: string; status: Status | undefined }) {
-  // Each refusal is a line in the audit log, so a user without the right asks only once.
-  const isRefused = useRef(false);
-  const load = async () => {
-    try {
-      return isRefused.current ? undefined : await read<Activity>("activity");
-    } catch (error) {
-      if (!hasStatus(error, 403)) throw error;
-      isRefused.current = true;
-      return undefined;
-    }
-  };
-  const loaded = useLoad(load, [], everyMs);
+  const { isAdmin } = useRights();
+  const loaded = useLoad(async () => (isAdmin ? read<Activity>("activity") : undefined), [isAdmin], everyMs);
   const data = loaded.error ? undefined : loaded.data;
   const warnings = [
     ...(status?.nodes ?? []).flatMap(({ name, address, problems = [], findings = [] }) =>
@@ -66,7 +56,7 @@ export function ActivityPage({ prefix, status }: { prefix: string; status: Statu
           {text}
         </p>
       ))}
-      {isRefused.current && <p class="note plain">Only administrators see the load and the slow requests.</p>}
+      {!isAdmin && <p class="note plain">Only administrators see the load and the slow requests.</p>}
       {data && (
         <LoadCard
           by="Prefix"

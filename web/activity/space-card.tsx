@@ -1,6 +1,6 @@
 import { useEffect, useRef, useState } from "preact/hooks";
 import { hexKey, request, unreadable } from "../api.ts";
-import { keyIn } from "../byte-text.ts";
+import { keyIn, withVisibleEnds } from "../byte-text.ts";
 import { Button } from "../parts/controls.tsx";
 import { Card, emptyKey, Facts, KeyLink, Problem, Table } from "../parts/layout.tsx";
 import { linkTo } from "../parts/route.ts";
@@ -117,7 +117,12 @@ function Measured({ prefix, usage }: { prefix: string; usage: Usage }) {
 function tilesOf(prefix: string, usage: Usage): Tile[] {
   const folders = usage.prefixes.map((row): Tile => {
     const name = keyIn(row, "prefix");
-    return { ...row, kind: "folder", label: name.slice(prefix.length), href: spaceLink(name) };
+    return {
+      ...row,
+      kind: "folder",
+      label: withVisibleEnds(name.slice(prefix.length)),
+      href: spaceLink(name),
+    };
   });
   const keys = usage.largestKeys.flatMap((row): Tile[] => {
     const key = keyIn(row);
@@ -126,7 +131,7 @@ function tilesOf(prefix: string, usage: Usage): Tile[] {
       {
         ...row,
         kind: "key",
-        label: key.slice(prefix.length) || key || emptyKey,
+        label: withVisibleEnds(key.slice(prefix.length)) || key || emptyKey,
         href: linkTo("keys", { key }),
       },
     ];

@@ -1,5 +1,6 @@
 import { isError, judgeCluster, judgeMember, leaderOf } from "../../src/api/cluster-health.ts";
 import { type NodeStatus, versionOf } from "../../src/api/status.ts";
+import { useRights } from "../access/use-rights.ts";
 import { request } from "../api.ts";
 import { Button, useAction } from "../parts/controls.tsx";
 import { download } from "../parts/download.ts";
@@ -13,13 +14,16 @@ import type { Cluster, Size } from "./use-cluster.ts";
 
 export function ClusterPage({ data, error, usersOn }: Cluster & { usersOn: boolean }) {
   const backup = useAction();
+  const { isAdmin } = useRights();
   const points = data?.points ?? [];
   return (
     <>
       <PageHead title="Cluster">
-        <Button aria-busy={backup.isBusy} onClick={() => backup.run(downloadBackup)}>
-          {backup.isBusy ? "Downloading…" : "Download backup"}
-        </Button>
+        {isAdmin && (
+          <Button aria-busy={backup.isBusy} onClick={() => backup.run(downloadBackup)}>
+            {backup.isBusy ? "Downloading…" : "Download backup"}
+          </Button>
+        )}
       </PageHead>
       <Problem error={error ?? backup.error} />
       {data && !error && (

@@ -1,5 +1,6 @@
 /** Adds to a revision of the list of changes what only the history of its keys knows: values and leases. */
 import { keyIn, previewOf } from "../byte-text.ts";
+import { ListedValue } from "../parts/hidden-values.tsx";
 import { type Change, historyOf } from "./key-history.tsx";
 
 export interface Changes extends Omit<Change, "type"> {
@@ -39,10 +40,17 @@ export async function withValues(changes: Changes): Promise<ShownChanges> {
 export function valuesOf({ before, after }: ShownChanges) {
   return (
     <>
-      {after !== undefined && <code title={after}>{after || '""'}</code>}
+      {after !== undefined && (
+        <ListedValue>
+          <code title={after}>{after || '""'}</code>
+        </ListedValue>
+      )}
       {before !== undefined && (
-        <small title={before}>
-          was <code>{before || '""'}</code>
+        <small>
+          was{" "}
+          <ListedValue>
+            <code title={before}>{before || '""'}</code>
+          </ListedValue>
         </small>
       )}
     </>

@@ -2,7 +2,7 @@ import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { type Bytes, hexOf, indentedJson, parseHex, plainTextOf, utf8 } from "../byte-text.ts";
 import type { CodeEditor, Format } from "../editor/main.ts";
 import { Button, Choice } from "../parts/controls.tsx";
-import { Problem } from "../parts/layout.tsx";
+import { Answer } from "../parts/layout.tsx";
 import type { EditorScript } from "./load-editor.ts";
 
 export interface Draft {
@@ -66,7 +66,7 @@ export function DraftField({ script, draft, format, change }: DraftProps) {
         <Choice label="Edit as" options={["Text", "Hex"]} chosen={form} choose={convert} />
       </div>
       <div key={form} ref={host} class="editor" />
-      <Problem error={error} />
+      <Answer text={error?.message} />
     </div>
   );
 }

@@ -1,37 +1,39 @@
 import { useState } from "preact/hooks";
+import { phraseOf, queryOf, type Scope, scopeOfKey } from "../access/scope.ts";
+import { useRights } from "../access/use-rights.ts";
 import { type Query, request, unreadable } from "../api.ts";
 import { keyIn } from "../byte-text.ts";
 import { Button, Dialog, Form } from "../parts/controls.tsx";
+import { HideValuesSwitch } from "../parts/hidden-values.tsx";
 import { emptyKey, Problem, Table } from "../parts/layout.tsx";
 import { useLoad } from "../parts/use-load.ts";
 import { count, keysText } from "../quantities.ts";
 import { type Changes, valuesOf, withValues } from "./change-values.tsx";
 import { changesIn, EffectTable, type Rollback } from "./folder-rollback.tsx";
 import { timeOf } from "./key-history.tsx";
-import { queryOf } from "./listing.ts";
 import { readKeys } from "./local-copy.tsx";
 
 const verbs = { put: "put", delete: "deleted", expired: "expired" };
 const revisionsPerPage = 10;
 
-export function ChangesButton({ prefix }: { prefix: string }) {
+export function ChangesButton({ scope, ...style }: { scope: Scope; class?: string }) {
   const [isOpen, setOpen] = useState(false);
   const [undone, setUndone] = useState<number>();
-  const title = prefix === "" ? "Changes of all keys" : `Changes of the keys that start with ${prefix}`;
+  const title = `Changes of ${phraseOf(scope)}`;
   const back = () => setUndone(undefined);
   return (
     <>
-      <Button aria-label={title} onClick={() => setOpen(true)}>
+      <Button {...style} aria-label={title} onClick={() => setOpen(true)}>
         Changes
       </Button>
       {isOpen && (
         <Dialog title={title} close={() => setOpen(false)}>
-          <ChangeList prefix={prefix} undo={setUndone} close={() => setOpen(false)} />
+          <ChangeList scope={scope} undo={setUndone} close={() => setOpen(false)} />
         </Dialog>
       )}
       {undone !== undefined && (
         <Dialog title={`Undo revision ${undone}`} close={back}>
-          <Undo prefix={prefix} revision={undone} close={back} />
+          <Undo scope={scope} revision={undone} close={back} />
         </Dialog>
       )}
     </>
@@ -39,20 +41,25 @@ export function ChangesButton({ prefix }: { prefix: string }) {
 }
 
 function ChangeList({
-  prefix,
+  scope,
   undo,
   close,
 }: {
-  prefix: string;
+  scope: Scope;
   undo: (revision: number) => void;
   close: () => void;
 }) {
   const [newest, setNewest] = useState<number>();
-  const query = { ...queryOf(prefix), limit: revisionsPerPage, revision: newest };
+  const query = { ...queryOf(scope), limit: revisionsPerPage, revision: newest };
   const { data, error } = useLoad(async () => {
     const { changes, more } = await readKeys<{ changes: Changes[]; more: boolean }>("changes", query);
     return { changes: await Promise.all(changes.map(withValues)), more };
   }, [newest]);
+  const rights = useRights();
+  const mayUndo = ({ keys, counts }: Changes): boolean =>
+    rights.mayEdit(scope) ||
+    (keys.length === counts.put + counts.delete + counts.expired &&
+      keys.every((key) => rights.mayEdit(scopeOfKey(keyIn(key)))));
   return (
     <>
       <Problem error={error} />
@@ -67,13 +74,14 @@ function ChangeList({
             ...(data?.changes.some(({ user }) => user) && { User: ({ user }: Changes) => user }),
             Change: summaryOf,
             Value: valuesOf,
-            Actions: ({ revision, canUndo }) =>
-              canUndo && (
+            Actions: ({ canUndo, ...changes }) =>
+              canUndo &&
+              mayUndo(changes) && (
                 <Button
                   writes
                   class="quiet"
-                  aria-label={`Undo revision ${revision}`}
-                  onClick={() => undo(revision)}
+                  aria-label={`Undo revision ${changes.revision}`}
+                  onClick={() => undo(changes.revision)}
                 >
                   Undo
                 </Button>
@@ -82,6 +90,7 @@ function ChangeList({
         />
       </div>
       <div class="buttons">
+        <HideValuesSwitch />
         {newest && <Button onClick={() => setNewest(undefined)}>Newest</Button>}
         {data?.more && <Button onClick={() => setNewest(data.changes.at(-1)!.revision - 1)}>Older</Button>}
         <Button onClick={close}>Close</Button>
@@ -107,10 +116,10 @@ function summaryOf({ counts, keys }: Changes) {
 }
 
 /** Shows the preview, and then what was done. */
-function Undo({ prefix, revision, close }: { prefix: string; revision: number; close: () => void }) {
+function Undo({ scope, revision, close }: { scope: Scope; revision: number; close: () => void }) {
   const send = async (query: Query): Promise<Rollback> => {
     const response = await request("POST", "undo", {
-      query: { ...queryOf(prefix), revision, ...query },
+      query: { ...queryOf(scope), revision, ...query },
       signal: null,
     });
     return response.json().catch(unreadable);

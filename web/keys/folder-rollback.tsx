@@ -1,10 +1,10 @@
 import { useState } from "preact/hooks";
+import { queryOf } from "../access/scope.ts";
 import { type Query, request, unreadable } from "../api.ts";
 import { keyIn } from "../byte-text.ts";
 import { Button, Dialog, Field, Form } from "../parts/controls.tsx";
 import { emptyKey, Table } from "../parts/layout.tsx";
 import { keysText } from "../quantities.ts";
-import { queryOf } from "./listing.ts";
 
 const effects = {
   restore: "comes back",
@@ -24,7 +24,7 @@ export interface Rollback {
 
 async function rollBack(prefix: string, query: Query): Promise<Rollback> {
   const response = await request("POST", "rollback", {
-    query: { ...queryOf(prefix), ...query },
+    query: { ...queryOf({ prefix }), ...query },
     signal: null,
   });
   return response.json().catch(unreadable);

@@ -1,12 +1,13 @@
-import { useMemo, useRef, useState } from "preact/hooks";
+import { useMemo, useRef } from "preact/hooks";
+import { scopeOfKey } from "../access/scope.ts";
+import { useRights } from "../access/use-rights.ts";
 import type { Bytes } from "../byte-text.ts";
 import { msUntil } from "../cluster/clock.ts";
 import { Button, useAction } from "../parts/controls.tsx";
-import { emptyKey, Facts, Problem } from "../parts/layout.tsx";
+import { Answer, emptyKey, Facts, Problem } from "../parts/layout.tsx";
 import { useLoad } from "../parts/use-load.ts";
 import { count, duration } from "../quantities.ts";
 import { deleteKey, getKey, undoDeletion, type Version } from "./key-calls.ts";
-import { KeyEditor } from "./key-editor.tsx";
 import { History, historyOf } from "./key-history.tsx";
 import { ValueView } from "./value-view.tsx";
 
@@ -29,10 +30,25 @@ function useStableBytes(bytes: Bytes | undefined): Bytes | undefined {
   }, [bytes]);
 }
 
+interface DetailsProps {
+  readonly name: string;
+  readonly edit: (version: Version) => void;
+}
+
+export function KeyDetails(props: DetailsProps) {
+  if (useRights().mayRead(scopeOfKey(props.name))) return <ReadableKey {...props} />;
+  return (
+    <section class="card" aria-label="Key">
+      <h2 class="code">{props.name || emptyKey}</h2>
+      <p class="note plain">Your roles have no permission to read this key. An administrator can grant it.</p>
+    </section>
+  );
+}
+
 /** The details follow changes. An edit refers to the version with which it began. */
-export function KeyDetails({ name }: { name: string }) {
+function ReadableKey({ name, edit }: DetailsProps) {
+  const mayEdit = useRights().mayEdit(scopeOfKey(name));
   const { data, error } = useLoad(() => stateOf(name), [], "change");
-  const [edited, setEdited] = useState<Version>();
   const action = useAction();
   const { version, deletedAt } = data ?? {};
   const value = useStableBytes(version?.value);
@@ -41,12 +57,12 @@ export function KeyDetails({ name }: { name: string }) {
       <section class="card" aria-label="Key">
         <div class="head">
           <h2 class="code">{name || emptyKey}</h2>
-          {version && (
-            <Button writes shortcut="e" onClick={() => setEdited(version)}>
+          {version && mayEdit && (
+            <Button writes shortcut="e" onClick={() => edit(version)}>
               Edit
             </Button>
           )}
-          {version && (
+          {version && mayEdit && (
             <Button
               writes
               shortcut="Delete"
@@ -56,7 +72,7 @@ export function KeyDetails({ name }: { name: string }) {
               Delete
             </Button>
           )}
-          {deletedAt && (
+          {deletedAt && mayEdit && (
             <Button
               writes
               shortcut="u"
@@ -67,7 +83,8 @@ export function KeyDetails({ name }: { name: string }) {
             </Button>
           )}
         </div>
-        <Problem error={error ?? action.error} />
+        <Problem error={error} />
+        <Answer text={error ? undefined : action.error?.message} />
         {version && <Facts of={factsOf(version)} />}
         {value && <ValueView value={value} />}
         {version === null && (
@@ -77,7 +94,6 @@ export function KeyDetails({ name }: { name: string }) {
         )}
       </section>
       {(data || !error) && <History name={name} current={version ?? null} />}
-      {edited && <KeyEditor name={name} version={edited} close={() => setEdited(undefined)} />}
     </div>
   );
 }

@@ -1,10 +1,14 @@
 import { useState } from "preact/hooks";
+import { scopeOfKey } from "../access/scope.ts";
+import { useRights } from "../access/use-rights.ts";
 import { hasStatus, hexKey } from "../api.ts";
 import { type Bytes, bytesIn, previewOf } from "../byte-text.ts";
 import { Button, Dialog, useAction } from "../parts/controls.tsx";
-import { Badge, Card, Problem, Table } from "../parts/layout.tsx";
+import { ListedValue } from "../parts/hidden-values.tsx";
+import { Answer, Badge, Card, Problem, Table } from "../parts/layout.tsx";
 import { useLoad } from "../parts/use-load.ts";
 import { changedLines } from "./changed-lines.ts";
+import { DiffView } from "./diff-view.tsx";
 import { getKey, keptTtl, putKey, type Version } from "./key-calls.ts";
 import { readKeys } from "./local-copy.tsx";
 import { ValueView } from "./value-view.tsx";
@@ -44,6 +48,7 @@ export function History({ name, current }: { name: string; current: Version | nu
   const [shown, show] = useState<{ revision: number; value: Bytes; seen: Version | null }>();
   const { data, error } = useLoad(() => historyOf(name, versionsPerPage, newest), [newest], "change");
   const action = useAction();
+  const mayEdit = useRights().mayEdit(scopeOfKey(name));
   const restore = (value: Bytes, seen: Version | null) => {
     show(undefined);
     action.run(() => putKey(name, seen, value, keptTtl(seen)));
@@ -56,7 +61,8 @@ export function History({ name, current }: { name: string; current: Version | nu
   );
   return (
     <Card title="History" actions={pages}>
-      <Problem error={error ?? action.error} />
+      <Problem error={error} />
+      <Answer text={error ? undefined : action.error?.message} />
       <Table
         rows={data?.versions}
         idOf={({ revision }) => revision}
@@ -66,7 +72,13 @@ export function History({ name, current }: { name: string; current: Version | nu
           Time: timeOf,
           ...(data?.versions.some(({ user }) => user) && { User: ({ user }: Change) => user }),
           Value: (change) =>
-            change.type === "put" ? <code>{previewOf(change)}</code> : <Badge tone="bad">deleted</Badge>,
+            change.type === "put" ? (
+              <ListedValue>
+                <code>{previewOf(change)}</code>
+              </ListedValue>
+            ) : (
+              <Badge tone="bad">deleted</Badge>
+            ),
           Actions: (change) =>
             change.type === "put" && (
               <Button
@@ -86,9 +98,11 @@ export function History({ name, current }: { name: string; current: Version | nu
           <RevisionView name={name} {...shown} />
           <div class="buttons">
             <Button onClick={() => show(undefined)}>Close</Button>
-            <Button writes class="primary" onClick={() => restore(shown.value, shown.seen)}>
-              Restore this value
-            </Button>
+            {mayEdit && (
+              <Button writes class="primary" onClick={() => restore(shown.value, shown.seen)}>
+                Restore this value
+              </Button>
+            )}
           </div>
         </Dialog>
       )}
@@ -135,19 +149,10 @@ export function RevisionView(props: RevisionProps) {
 function Changes({ name, revision, value, showsSecrets }: RevisionProps & { showsSecrets: boolean }) {
   const { data, error } = useLoad(() => changesOf(name, revision, value, showsSecrets), []);
   if (data === undefined) return <Problem error={error} />;
-  const lineOf = (line: string) => {
-    const Line = line[0] === "+" ? "ins" : line[0] === "-" ? "del" : "span";
-    return <Line>{`${line}\n`}</Line>;
-  };
   return (
     <div>
       <h3>{data.title}</h3>
-      {data.lines && (
-        // biome-ignore lint/a11y/noNoninteractiveTabindex: the keyboard must be able to scroll the lines.
-        <pre tabIndex={0} class="diff">
-          {data.lines.map(lineOf)}
-        </pre>
-      )}
+      {data.lines && <DiffView lines={data.lines} />}
     </div>
   );
 }

@@ -1,11 +1,13 @@
 import { useLayoutEffect, useState } from "preact/hooks";
-import { hasStatus } from "../api.ts";
+import type { Rights } from "../access/rights.ts";
+import { queryOfRange } from "../access/scope.ts";
+import { useRights } from "../access/use-rights.ts";
 import { keyIn } from "../byte-text.ts";
 import { Button } from "../parts/controls.tsx";
 import { Problem } from "../parts/layout.tsx";
 import { useWindowEvent } from "../parts/route.ts";
 import { keysText } from "../quantities.ts";
-import { pagesOf, rowsMax } from "./listing.ts";
+import { type Listing, pagesOf, rowsMax } from "./listing.ts";
 
 /** The search begins when the user has stopped typing for this long. */
 const typingMs = 200;
@@ -20,13 +22,17 @@ interface Found {
   readonly error?: Error;
 }
 
-/** Reads the names of all keys, and yields after each page and at the end of each round. The tree shows keys that start with `part`. */
-async function* search(part: string): AsyncGenerator<Found, undefined> {
+async function* readableNames({ readable }: Rights): AsyncGenerator<Listing, undefined> {
+  for (const range of readable) yield* pagesOf({ ...queryOfRange(range), keys: 1, limit: rowsMax });
+}
+
+/** Yields after each page of names, and at the end of each round. The tree shows the keys that start with `part`. */
+async function* search(part: string, rights: Rights): AsyncGenerator<Found, undefined> {
   const wanted = part.toLowerCase();
   const matches: string[] = [];
   let searched = 0;
   const found = (state: Found["state"]) => ({ matches: [...matches], searched, state });
-  for await (const { records } of pagesOf({ keys: 1, limit: rowsMax })) {
+  for await (const { records } of readableNames(rights)) {
     for (const key of records.map((record) => keyIn(record))) {
       const isMatch = key.toLowerCase().includes(wanted) && !key.startsWith(part);
       const isFull = isMatch && matches.length > 0 && matches.length % matchesPerRound === 0;
@@ -47,10 +53,11 @@ interface MatchesProps {
 
 /** Lists the keys that contain a text in any letter case. */
 export function KeyMatches({ part, selected, linkOf }: MatchesProps) {
-  const [steps, setSteps] = useState(() => search(part));
+  const rights = useRights();
+  const [steps, setSteps] = useState(() => search(part, rights));
   const [round, setRound] = useState(0);
   const [found, setFound] = useState<Found>({ matches: [], searched: 0, state: "searching" });
-  useWindowEvent("reload", () => setSteps(search(part)));
+  useWindowEvent("reload", () => setSteps(search(part, rights)));
   useLayoutEffect(() => {
     let isWanted = true;
     const run = async () => {
@@ -72,8 +79,6 @@ export function KeyMatches({ part, selected, linkOf }: MatchesProps) {
     setRound(round + 1);
   };
   const { matches, searched, state, error } = found;
-  if (hasStatus(error, 403))
-    return <small>To find a part of a key, you must be allowed to read all keys.</small>;
   if (state === "done" && matches.length === 0 && !error) return null;
   return (
     <section class="matches" aria-label="Keys that contain the text">

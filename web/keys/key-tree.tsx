@@ -1,19 +1,30 @@
 import { useLayoutEffect, useState } from "preact/hooks";
-import { hasStatus, hexKey } from "../api.ts";
-import { keyIn } from "../byte-text.ts";
+import {
+  covers,
+  idOf,
+  nameOf,
+  onlyKeyOf,
+  queryOf,
+  rangeOf,
+  type Scope,
+  scopeOfKey,
+} from "../access/scope.ts";
+import { useRights } from "../access/use-rights.ts";
+import { hexKey } from "../api.ts";
+import { keyIn, withVisibleEnds } from "../byte-text.ts";
 import { Button } from "../parts/controls.tsx";
 import { emptyKey, Problem } from "../parts/layout.tsx";
 import { useLoad } from "../parts/use-load.ts";
 import { foldersOf, lastFolderOf, separators } from "../separators.ts";
-import { type Listing, pagesOf, queryOf } from "./listing.ts";
+import { type Listing, pagesOf } from "./listing.ts";
 
 interface TreeProps {
-  readonly prefix: string;
+  readonly scope: Scope;
   readonly selected: string | undefined;
   /** The folder that the page shows. */
-  readonly folder: string | undefined;
+  readonly folder: Scope | undefined;
   readonly linkOf: (key: string) => string;
-  readonly showFolder: (folder: string) => void;
+  readonly showFolder: (folder: Scope) => void;
   /** The error that an outer folder already shows. */
   readonly outerError?: Error | undefined;
 }
@@ -24,7 +35,7 @@ const earlyListsMax = 6;
 
 /** Returns what the list of `prefix` shows of a key or a folder. The key that is the folder itself keeps its last part. */
 const labelOf = (name: string, prefix: string) =>
-  name.slice(lastFolderOf(prefix.slice(0, name.length - 1)).length);
+  withVisibleEnds(name.slice(lastFolderOf(prefix.slice(0, name.length - 1)).length));
 
 /** Returns the folder directly below `prefix` that contains `key`, or an empty list. It ignores a very deep key. */
 function folderToward(key: string | undefined, prefix: string): string[] {
@@ -34,10 +45,16 @@ function folderToward(key: string | undefined, prefix: string): string[] {
     : [];
 }
 
-async function list(prefix: string, pageCount: number): Promise<Listing[]> {
+/** Whether the scope contains the key or the folder that the page shows. */
+function isShownIn({ scope, selected, folder }: TreeProps): boolean {
+  const shown = selected === undefined ? folder : scopeOfKey(selected);
+  return shown !== undefined && covers(rangeOf(scope), rangeOf(shown));
+}
+
+async function list(scope: Scope, pageCount: number): Promise<Listing[]> {
   const pages: Listing[] = [];
   for await (const page of pagesOf({
-    ...queryOf(prefix),
+    ...queryOf(scope),
     separators: hexKey(separators),
     keys: 1,
     limit: entriesPerPage,
@@ -46,13 +63,52 @@ async function list(prefix: string, pageCount: number): Promise<Listing[]> {
   return pages;
 }
 
+/** The tree begins at the prefix if the user may read all its keys, and otherwise at what the user's roles allow. */
+export function KeyTree({ prefix, ...props }: Omit<TreeProps, "scope"> & { readonly prefix: string }) {
+  const rights = useRights();
+  if (rights.mayRead({ prefix })) return <Entries {...props} scope={{ prefix }} />;
+  const scopes = rights.readableWithin(prefix);
+  if (scopes.length === 0)
+    return <p class="empty">{prefix ? "You may read no key with this prefix." : "You may read no keys."}</p>;
+  const rootOf = (scope: Scope) => {
+    const key = onlyKeyOf(scope);
+    return key === undefined ? (
+      <Folder
+        key={idOf(scope)}
+        {...props}
+        scope={scope}
+        label={nameOf(scope)}
+        beginsOpen={scopes.length === 1}
+      />
+    ) : (
+      <KeyEntry key={idOf(scope)} {...props} name={key} label={key} />
+    );
+  };
+  return <ul>{scopes.map(rootOf)}</ul>;
+}
+
+function KeyEntry({
+  name,
+  label,
+  selected,
+  linkOf,
+}: Pick<TreeProps, "selected" | "linkOf"> & { name: string; label: string }) {
+  return (
+    <li>
+      <a href={linkOf(name)} aria-current={name === selected}>
+        {label || emptyKey}
+      </a>
+    </li>
+  );
+}
+
 /** Lists the keys and folders directly below a prefix. A folder loads its keys only when it is open. */
-export function KeyTree(props: TreeProps) {
-  const { prefix, selected, linkOf, outerError } = props;
+function Entries(props: TreeProps) {
+  const { scope, selected, linkOf, outerError } = props;
+  const { prefix } = scope;
+  const rights = useRights();
   const [pageCount, setPageCount] = useState(1);
-  const { data: pages, error } = useLoad(() => list(prefix, pageCount), [pageCount], "change");
-  if (hasStatus(error, 403))
-    return <p class="empty">You may not read all of these keys. Enter a prefix that your roles allow.</p>;
+  const { data: pages, error } = useLoad(() => list(scope, pageCount), [pageCount], "change");
   // An error keeps the entries, and with them the focus and the open folders.
   if (error && !pages?.[0]?.records.length && !pages?.[0]?.folders?.length) return <Problem error={error} />;
   const folderOf = (name: string) => (
@@ -60,24 +116,25 @@ export function KeyTree(props: TreeProps) {
       key={`folder ${name}`}
       {...props}
       outerError={error ?? outerError}
-      prefix={name}
+      scope={rights.mayRead({ prefix: name }) ? { prefix: name } : { ...scope, prefix: name }}
       label={labelOf(name, prefix)}
     />
   );
   // Until the list arrives, show the folder of the selected key. That folder then loads its own list at the same time.
   const entries =
     pages === undefined
-      ? folderToward(selected ?? props.folder, prefix).map(folderOf)
+      ? folderToward(isShownIn(props) ? (selected ?? props.folder?.prefix) : undefined, prefix).map(folderOf)
       : pages.flatMap(({ folders = [], records }) => [
           ...folders.map((folder) => folderOf(keyIn(folder))),
           ...records
             .map((record) => keyIn(record))
             .map((key) => (
-              <li key={`key ${key}`}>
-                <a href={linkOf(key)} aria-current={key === selected}>
-                  {labelOf(key, prefix) || emptyKey}
-                </a>
-              </li>
+              <KeyEntry
+                key={`key ${key}`}
+                name={key}
+                label={labelOf(key, prefix)}
+                {...{ selected, linkOf }}
+              />
             )),
         ]);
   if (pages && entries.length === 0)
@@ -101,24 +158,29 @@ export function KeyTree(props: TreeProps) {
   );
 }
 
-function Folder({ label, ...props }: TreeProps & { readonly label: string }) {
-  const { prefix, selected, folder, showFolder } = props;
-  const shown = selected ?? folder;
-  const [isOpen, setOpen] = useState(shown?.startsWith(prefix) === true);
+function Folder({
+  label,
+  beginsOpen,
+  ...props
+}: TreeProps & { readonly label: string; readonly beginsOpen?: boolean }) {
+  const { scope, selected, folder, showFolder } = props;
+  const folderId = folder && idOf(folder);
+  const isCurrent = folderId === idOf(scope);
+  const [isOpen, setOpen] = useState(() => beginsOpen === true || isShownIn(props));
   useLayoutEffect(() => {
-    if (shown?.startsWith(prefix)) setOpen(true);
-  }, [shown, prefix]);
+    if (isShownIn(props)) setOpen(true);
+  }, [selected, folderId]);
   // The first click shows a folder, and the second one closes it. `moveInTree` only opens and closes.
   const clicked = ({ isTrusted }: MouseEvent) => {
-    if (isTrusted && folder !== prefix) showFolder(prefix);
+    if (isTrusted && !isCurrent) showFolder(scope);
     else setOpen(!isOpen);
   };
   return (
     <li>
-      <Button aria-expanded={isOpen} aria-current={folder === prefix} onClick={clicked}>
+      <Button aria-expanded={isOpen} aria-current={isCurrent} onClick={clicked}>
         {label}
       </Button>
-      {isOpen && <KeyTree {...props} />}
+      {isOpen && <Entries {...props} />}
     </li>
   );
 }

@@ -1,6 +1,6 @@
 /** Reads lists of keys. All pages of one list show the same revision. */
 
-import { hexKey, type Query } from "../api.ts";
+import type { Query } from "../api.ts";
 import { readKeys } from "./local-copy.tsx";
 
 export interface Listing {
@@ -13,8 +13,6 @@ export interface Listing {
 
 /** The most rows that the server puts into a page. */
 export const rowsMax = 10_000;
-
-export const queryOf = (prefix: string): Query => ({ encoding: "hex", prefix: hexKey(prefix) });
 
 export async function* pagesOf(query: Query): AsyncGenerator<Listing, undefined> {
   for (let next = query; ; ) {

@@ -1,6 +1,6 @@
-import { type ComponentProps, createContext } from "preact";
+import { type ComponentChildren, type ComponentProps, createContext } from "preact";
 import { useContext, useLayoutEffect, useRef, useState } from "preact/hooks";
-import { type Parent, Problem } from "./layout.tsx";
+import { Answer, type Parent } from "./layout.tsx";
 import { reloadAll } from "./use-load.ts";
 
 /** Whether the server takes writes over HTTP. The server enforces this; the page only disables its buttons. */
@@ -82,22 +82,26 @@ export function useAction() {
 
 export type Submit = (field: (name: string) => string) => Promise<unknown>;
 
-export function Form({
-  verb,
-  submit,
-  cancel,
-  children,
-}: Parent & { verb: string; submit: Submit; cancel?: () => void }) {
+interface FormProps extends Parent {
+  readonly verb: string;
+  readonly submit: Submit;
+  readonly cancel?: () => void;
+  /** Buttons in place of the usual ones. The form cannot be sent while it has them, also not by a key. */
+  readonly choices?: ComponentChildren;
+}
+
+export function Form({ verb, submit, cancel, choices, children }: FormProps) {
   const { run, error, isBusy } = useAction();
   return (
     <form
       onSubmit={(event) => {
         event.preventDefault();
+        if (choices) return;
         const fields = new FormData(event.currentTarget);
         run(() => submit((name) => String(fields.get(name) ?? "")));
       }}
       onKeyDown={(event) => {
-        // A held key must not send the form again: after a conflict, that would overwrite the other value unseen.
+        // A held key must not send the form again: that would confirm a warning or a preview unseen.
         if (event.key === "Enter" && event.repeat) return event.preventDefault();
         if (event.key !== "Enter" || !(event.ctrlKey || event.metaKey)) return;
         event.preventDefault();
@@ -105,13 +109,19 @@ export function Form({
       }}
     >
       {children}
-      <Problem error={error} />
-      <div class="buttons">
-        {cancel && <Button onClick={cancel}>Cancel</Button>}
-        <Button type="submit" class="primary" aria-busy={isBusy}>
-          {verb}
-        </Button>
-      </div>
+      <Answer text={error?.message} />
+      {choices ? (
+        <div key="choices" class="buttons choices">
+          {choices}
+        </div>
+      ) : (
+        <div class="buttons">
+          {cancel && <Button onClick={cancel}>Cancel</Button>}
+          <Button type="submit" class="primary" aria-busy={isBusy}>
+            {verb}
+          </Button>
+        </div>
+      )}
     </form>
   );
 }

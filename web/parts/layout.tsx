@@ -1,4 +1,5 @@
 import type { ComponentChildren } from "preact";
+import { useLayoutEffect, useRef } from "preact/hooks";
 import { linkTo } from "./route.ts";
 
 export interface Parent {
@@ -38,6 +39,17 @@ export function Problem({ error }: { error: Error | undefined }) {
       {error.message}
     </p>
   ) : null;
+}
+
+/** Says why an action of the user has failed. It scrolls into view, because the control may be far away. */
+export function Answer({ text, tone = "bad" }: { text: string | undefined; tone?: Tone }) {
+  const note = useRef<HTMLParagraphElement>(null);
+  useLayoutEffect(() => void note.current?.scrollIntoView({ block: "nearest" }), [text]);
+  return text === undefined ? null : (
+    <p ref={note} class={`note answer ${tone}`} role="alert">
+      {text}
+    </p>
+  );
 }
 
 /** Shows the facts that have a value. */

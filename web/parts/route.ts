@@ -9,7 +9,7 @@ export interface Route {
 
 export const linkTo = (page: string, query: Query = {}) => `#${page}${queryText(query)}`;
 
-export function useWindowEvent(name: string, listener: () => void): void {
+export function useWindowEvent(name: string, listener: (event: Event) => void): void {
   useLayoutEffect(() => {
     addEventListener(name, listener);
     return () => removeEventListener(name, listener);

@@ -49,9 +49,9 @@ export function useLoad<Data>(
       const show = (result: Loaded<Data>) => {
         if (own !== newest) return;
         setLoaded((earlier) => ({ data: earlier?.data, ...result }));
-        if (typeof every === "number") repeat(every);
         // Each denied read would be a line in the audit log.
-        if (every !== "change" || hasStatus(result.error, 403)) return;
+        if (every === undefined || hasStatus(result.error, 403)) return;
+        if (every !== "change") return repeat(every);
         const pauseMs = Math.min(pauseMsMax, followEveryMs + pausePerLoad * (performance.now() - startMs));
         repeat(pauseMs, () => result.error !== undefined || state !== clusterState);
       };

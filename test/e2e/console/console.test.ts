@@ -321,11 +321,11 @@ describe.skipIf(chromiumPath === null)("the web console", () => {
     await press("e");
     await client.put("edited", "theirs", { ttlMs: "keep" });
     await send({ value: "mine" });
-    await see(/theirs.*Nothing was written/, "dialog");
+    await see(/Nothing was written.*theirs/, "dialog");
     expect(await client.get("edited")).toBe("theirs");
     await expectAccessible();
-    await save();
-    await see("mine", "pre");
+    await click("Overwrite");
+    await see("mine", "[aria-label=Key] pre");
     expect((await client.getRecord("edited"))!.expires).toBe(expires!);
   });
 
@@ -334,9 +334,11 @@ describe.skipIf(chromiumPath === null)("the web console", () => {
     await client.delete("edited");
     await send();
     await see("has been deleted", "dialog");
-    await send();
+    await click("Overwrite");
     await see("no TTL to keep", "dialog");
-    await save({ ttl: "1h" });
+    await page.fill("[name=ttl]", "1h");
+    await click("Overwrite");
+    await page.waitForSelector("form", { state: "detached" });
     expect((await client.getRecord("edited"))!.expires).toBeDefined();
   });
 
@@ -626,8 +628,7 @@ describe.skipIf(chromiumPath === null)("the web console", () => {
     expect(await flawsOf(page)).toEqual([]);
     await save({ user: "ann", password });
     await openKey("config/search");
-    await press("Delete");
-    await see(/permi|may not/i, "[aria-label=Key] [role=alert]");
+    expect(await page.getByRole("button", { name: /^(Edit|Delete)$/ }).count()).toBe(0);
     await page.goto(`${url}#keys?prefix=orders/&key=orders/1041`);
     await see(/orders.*(permi|may not)/i, "[aria-label=Key]");
     expect(await page.context().cookies()).toEqual([]);

@@ -10,13 +10,17 @@ import {
 } from "../../../web/byte-text.ts";
 
 test("the text of a key is visible and leads back to the same bytes", () => {
-  const parts = [...["\\", "x41", "é", "😀", "\u202e", "\ufeff", "\n", ""].map(utf8), [0xff], [0xc3]];
+  const parts = [
+    ...["\\", "x41", "é", "😀", "\u202e", "\ufeff", "\n", " ", "\u00a0", ""].map(utf8),
+    [0xff],
+    [0xc3],
+  ];
   for (const a of parts)
     for (const b of parts)
       for (const c of parts) {
         const key = Uint8Array.from([...a, ...b, ...c]);
         expect(unescaped(escaped(key))).toEqual(key);
-        expect(escaped(key)).not.toMatch(/\p{C}/u);
+        expect(escaped(key)).not.toMatch(/\p{C}|^\s|\s$/u);
       }
 });
 

@@ -1,0 +1,327 @@
+import { afterAll, beforeAll, describe, expect, test } from "bun:test";
+import type { Browser } from "playwright-core";
+import type { KVClient } from "../../../src/client/kv-client.ts";
+import { Cluster } from "../cluster.ts";
+import { startWithHttp } from "../http-cluster.ts";
+import { cleanUp } from "../processes.ts";
+import { until } from "../wait.ts";
+import { chromiumPath, flawsOf, launchBrowser } from "./browser.ts";
+import { password, TeamTab } from "./team-tab.ts";
+
+// Goal: with authentication, each user finds her own keys, is offered only what her roles allow, and loses no edit.
+
+let browser: Browser;
+let cluster: Cluster;
+let root: KVClient;
+let url: string;
+
+const open = (user: string, hash?: string) => TeamTab.open(browser, url, user, hash);
+const lines = Array.from({ length: 30 }, (_, at) => `option${at}=old`).join("\n");
+
+/** Adds a user with a role of the same name. */
+async function addUser(name: string, ...grants: [access: string, keys: object][]): Promise<void> {
+  await root.users.add(name, password);
+  await root.roles.add(name);
+  for (const [access, keys] of grants) await root.roles.grant(name, access, keys);
+  await root.users.grant(name, name);
+}
+
+/** Opens the editor on a new value of 30 lines, and changes one of them. */
+async function beginEdit(user: string, key: string): Promise<TeamTab> {
+  await root.put(key, lines);
+  const tab = await open(user, `#keys?key=${key}`);
+  await tab.click("Edit");
+  await tab.page.fill("[aria-label=Value]", lines.replace("option3=old", "option3=mine"));
+  return tab;
+}
+
+describe.skipIf(chromiumPath === null)("the console with authentication", () => {
+  beforeAll(async () => {
+    cluster = new Cluster({ nodes: 1 });
+    [url] = await startWithHttp(cluster);
+    const first = cluster.client({ timeoutMs: 30_000 });
+    await first.users.add("root", password);
+    await first.users.grant("root", "admin");
+    await first.auth.enable();
+    root = cluster.client({ timeoutMs: 30_000, user: "root", password });
+    await addUser("alice", ["readwrite", { prefix: "teams/shop/" }]);
+    await addUser("rita", ["read", { prefix: "" }]);
+    for (const key of ["teams/shop/db/password", "teams/shop/port", "teams/payroll/salaries"])
+      for (const value of ["old-s3cret", "new-s3cret"]) await root.put(key, value);
+    await root.elect("jobs/nightly", "holder-s3cret", { ttlMs: 600_000 });
+    root.elect("jobs/nightly", "waiter-s3cret", { ttlMs: 600_000 }).catch(() => {});
+    await until("the waiter's key", async () => (await root.count({ prefix: "jobs/" })) === 2);
+    browser = await launchBrowser();
+  });
+  afterAll(async () => {
+    await browser?.close();
+    await cluster?.[Symbol.asyncDispose]();
+    await cleanUp();
+  });
+
+  const editing = ["New key", "Roll back", "Delete", "Undo", "Edit", "Restore this value"];
+  const managing = ["Download backup", "Revoke", "New user", "Grant", "Password", "New role"];
+  test.each([
+    ["root", [...editing, ...managing]],
+    ["alice", editing],
+    ["rita", []],
+  ])(
+    "%s visits each page without a refusal, a value in a list, or a forbidden button",
+    async (user, allowed) => {
+      await using tab = await open(user, "#cluster");
+      const offered = new Set<string>();
+      const visit = async (name: string, text: string | RegExp, within: string) => {
+        await tab.see(text, within);
+        await tab.check(`${user}-${name}`);
+        for (const label of await tab.textsOf("main button")) offered.add(label);
+        const lists = await tab.page.locator("table").evaluateAll((all) => all.map((each) => each.outerHTML));
+        expect(lists.join(), name).not.toContain("s3cret");
+        if (user === "alice") expect(await tab.page.content(), name).not.toMatch(/payroll|jobs\/|\brita\b/);
+      };
+      await visit("cluster", "Healthy", "td");
+      await tab.go("#keys");
+      await tab.see(user === "alice" ? /^teams\/shop\/db\/port$/ : "teams/", ".tree .entries");
+      await visit("keys", "db/password", ".folder td");
+      await tab.page.getByRole("searchbox").fill("PASS");
+      await visit("search", "teams/shop/db/password", ".matches");
+      await tab.go("#keys?folder=teams/shop/");
+      await visit("prefix", /^db\/password/, ".folder td");
+      await tab.click("Changes of the keys that start with teams/shop/");
+      await visit("changes", "put teams/shop/port", "dialog td");
+      await tab.click("Close");
+      await tab.go("#keys?key=teams/shop/port");
+      await tab.see("new-s3cret", "pre");
+      await visit("key", "root", "[aria-label=History] td");
+      await tab.page.getByRole("button", { name: "Show revision" }).first().click();
+      await visit("revision", "revision", "dialog h3");
+      await tab.click("Close");
+      await tab.go("#watch");
+      await tab.see("Live");
+      for (const key of ["teams/payroll/salaries", "teams/shop/port"]) await root.put(key, "new-s3cret");
+      await visit("watch", "teams/shop/port", "td");
+      await tab.go("#locks");
+      if (user === "alice") await visit("locks", "needs the permission to read all keys", ".note");
+      else {
+        await tab.see("jobs/nightly/", ".lease-keys");
+        await visit("locks", "jobs/nightly", "[aria-label=Locks] td");
+      }
+      await tab.go("#users");
+      if (user === "root") await tab.see("teams/shop/", "[aria-label=Roles] td");
+      await visit("users", user === "root" ? "rita" : /^read/, "td");
+      await tab.go("#activity");
+      await visit("activity", "teams/", ".treemap");
+      expect([...editing, ...managing].filter((label) => offered.has(label))).toEqual(allowed);
+      expect(tab.refusals).toEqual([]);
+    },
+  );
+
+  test("the tree, Changes and Watch begin at prefixes, single keys and ranges", async () => {
+    const binary = Uint8Array.of(255, 47);
+    await addUser(
+      "max",
+      ["read", { prefix: "docs/" }],
+      ["readwrite", { prefix: "docs/drafts/" }],
+      ["readwrite", { key: "flags/beta" }],
+      ["write", { prefix: "inbox/" }],
+      ["readwrite", { start: "shards/b", end: "shards/d" }],
+      ["read", { prefix: binary }],
+    );
+    const others = ["flags/foreign", "inbox/foreign", "shards/a-foreign", "shards/d-foreign"];
+    for (const key of [...others, "docs/index", "flags/beta", "shards/b/1", Uint8Array.of(...binary, 0)])
+      await root.put(key, "1");
+    const [draft, shard] = [await root.put("docs/drafts/a", "1"), await root.put("shards/c", "1")];
+    await using tab = await open("max");
+    await tab.see("Write the others with kvraft put");
+    expect(await tab.textsOf(".tree li")).toEqual(["docs/", "flags/beta", "shards/b … shards/d", "\\xff/"]);
+    await tab.check("max-keys");
+    expect(await flawsOf(tab.page)).toEqual([]);
+    await tab.click("Changes of the key flags/beta");
+    await tab.see("put flags/beta", "dialog");
+    await tab.click("Close");
+    await tab.click("Changes of the keys that start with docs/");
+    await tab.see("put docs/index", "dialog");
+    const undoButtons = tab.page.getByRole("button", { name: "Undo" });
+    expect(await undoButtons.getAttribute("aria-label")).toBe(`Undo revision ${draft}`);
+    await tab.click("Close");
+    await tab.click("\\xff/");
+    await tab.see("\\x00", ".folder td");
+    await tab.click("shards/b … shards/d");
+    await tab.see("shards/b/1", ".folder td");
+    await tab.click("shards/");
+    await tab.see(/^b\/1$/, ".folder td");
+    await tab.see("shards/b/c", ".tree");
+    await tab.check("max-range");
+    await tab.click("Changes of the keys that start with shards/ from shards/b to before shards/d");
+    await tab.click(`Undo revision ${shard}`);
+    await tab.click("Undo 1 key");
+    await tab.see("Undid 1 key", "dialog");
+    expect(await root.get("shards/c")).toBeUndefined();
+    expect(await tab.page.content()).not.toContain("foreign");
+
+    await tab.go("#watch");
+    for (const [scope, key] of [
+      ["flags/beta", "flags/beta"],
+      ["shards/b … shards/d", "shards/c"],
+    ]) {
+      await tab.page.locator(".scopes").getByRole("link", { name: scope }).click();
+      await tab.see(scope, ".scopes [aria-current=true]");
+      await tab.see("Live");
+      for (const each of [...others, key]) await root.put(each, "2");
+      await tab.see(key, "td");
+      expect(await tab.textsOf("td[data-column=Key]")).toEqual([key]);
+    }
+    await tab.check("max-watch");
+    expect(await flawsOf(tab.page)).toEqual([]);
+    await tab.go("#watch?prefix=inbox/");
+    await tab.see("needs the permission to read", ".note");
+    await tab.go("#keys?key=inbox/mine");
+    await tab.see("no permission to read this key", ".note");
+    expect(tab.refusals).toEqual([]);
+  });
+
+  test("a user who may read all keys is offered to revoke only the leases whose keys she may write", async () => {
+    await addUser("lee", ["read", { prefix: "" }], ["write", { prefix: "lee/" }]);
+    const lease = await root.leases.grant({ ttlMs: 600_000 });
+    await root.put("lee/a", "1", { lease });
+    await using tab = await open("lee", "#locks");
+    await tab.see("jobs/nightly/", ".lease-keys");
+    await tab.see("Revoke", "td");
+    const revoke = tab.page.getByRole("button", { name: "Revoke" });
+    expect(await revoke.getAttribute("aria-label")).toBe(`Revoke lease ${lease}`);
+  });
+
+  test("an open page follows a change of roles, and keeps the draft", async () => {
+    await addUser("joe", ["readwrite", { prefix: "joe/" }]);
+    await using tab = await beginEdit("joe", "joe/app");
+    await root.users.grant("joe", "alice");
+    await root.users.revoke("joe", "joe");
+    await tab.page.keyboard.press("Control+Enter");
+    await tab.see("Permission denied", "dialog [role=alert]");
+    await tab.see(/^teams\/shop\//, ".tree .entries");
+    await tab.see("option3=mine", "[aria-label=Value]");
+    await tab.check("denied");
+    await tab.click("Cancel");
+    await tab.go("#watch");
+    await tab.see("Live");
+    tab.refusals.length = 0;
+    await root.users.revoke("joe", "alice");
+    await tab.see("your roles allow no keys", ".note");
+    expect(tab.refusals).toEqual([]);
+  });
+
+  test("a conflict shows the difference in the window, and only the button Overwrite replaces what it shows", async () => {
+    const key = "teams/shop/conflict";
+    await using tab = await beginEdit("alice", key);
+    const { page } = tab;
+    const theirs = lines.replace("option25=old", "option25=theirs");
+    const writes: string[] = [];
+    page.on("request", (request) => request.method() === "PUT" && writes.push(request.url()));
+    await root.put(key, theirs);
+    await page.keyboard.press("Control+Enter");
+    await tab.see("Nothing was written", "dialog [role=alert]");
+    await tab.check("conflict");
+    expect(await tab.textsOf(".diff :is(del, ins)")).toEqual([
+      "-option3=old\n",
+      "+option3=mine\n",
+      "-option25=theirs\n",
+      "+option25=old\n",
+    ]);
+    const bottomOf = (selector: string) =>
+      page
+        .locator(selector)
+        .boundingBox()
+        .then((box) => box.y + box.height);
+    for (const selector of [".diff", ".choices"]) expect(await bottomOf(selector)).toBeLessThan(720);
+    for (const pressed of ["Control+Enter", "Enter", "Escape"]) await page.keyboard.press(pressed);
+    await page.press("[name=ttl]", "Enter");
+
+    const again = await root.put(key, `${theirs}\nmore=theirs`);
+    await tab.click("Overwrite");
+    await tab.see(`changed again, at revision ${again}`, "dialog [role=alert]");
+    await tab.see("more=theirs", "del");
+    await page.keyboard.press("Enter");
+    await root.delete(key);
+    await tab.click("Overwrite");
+    await tab.see("has been deleted", "dialog [role=alert]");
+    await tab.check("deleted");
+    expect([writes.length, await root.get(key)]).toEqual([3, undefined]);
+    await tab.click("Overwrite");
+    await tab.see("option3=mine", "[aria-label=Key] pre");
+
+    await tab.click("Edit");
+    await page.fill("[aria-label=Value]", "second thoughts");
+    await root.put(key, "theirs", { ttlMs: 600_000 });
+    await tab.click("Save");
+    await tab.see("a TTL, which Overwrite removes", "dialog");
+    await tab.click("Discard my change");
+    await page.waitForSelector("dialog", { state: "detached" });
+    await tab.click("New key");
+    expect(await page.inputValue("[name=key]")).toBe("teams/shop/");
+    await page.fill("[name=key]", key);
+    await page.fill("[aria-label=Value]", lines);
+    await page.keyboard.press("Control+Enter");
+    await tab.see("exists already", "dialog [role=alert]");
+    await tab.check("exists");
+    expect(await root.get(key)).toBe("theirs");
+  });
+
+  test("a draft outlasts the end of the login, in memory and only for the same user", async () => {
+    await addUser("eve", ["readwrite", { prefix: "eve/" }]);
+    await using tab = await beginEdit("eve", "eve/app");
+    const { page } = tab;
+    // A new password ends a login as its expiry does.
+    const endLogin = async () => {
+      await root.users.setPassword("eve", password);
+      await tab.see("Log in as the same user", ".note");
+    };
+    await page.fill("[name=ttl]", "2h");
+    await endLogin();
+    await tab.check("expired");
+    expect(await page.content()).not.toContain("mine");
+    expect(await page.evaluate("JSON.stringify([localStorage, sessionStorage])")).toBe("[{},{}]");
+    await root.put("eve/app", "theirs");
+    await tab.logIn("eve");
+    await tab.see("option3=mine", "[aria-label=Value]");
+    expect(await page.inputValue("[name=ttl]")).toBe("2h");
+    await page.keyboard.press("Control+Enter");
+    await tab.see("theirs", "del");
+
+    await endLogin();
+    await tab.logIn("alice");
+    await tab.see("port", ".folder td");
+    expect(page.url() + (await page.content())).not.toMatch(/mine|eve(\/|%2F)/);
+    await tab.click("Log out alice");
+    await tab.logIn("eve");
+    await tab.see("app", ".folder td");
+    expect(await page.locator("dialog").count()).toBe(0);
+  });
+
+  test("the browser remembers the switch that hides the values", async () => {
+    await using tab = await open("root", "#keys?folder=teams/shop/");
+    const hiding = tab.page.getByLabel("Hide values");
+    await tab.see("••••••", "td");
+    await hiding.uncheck();
+    await tab.see("new-s3cret", "td");
+    await tab.page.reload();
+    await tab.see("new-s3cret", "td");
+    await tab.go("#locks");
+    await tab.see(/holder-s3cret.*waiter-s3cret/, "tr");
+    await hiding.check();
+    await tab.page.reload();
+    await tab.see("••••••", "td[data-column=Holder]");
+  });
+
+  test("keys that differ by a space at either end look different", async () => {
+    for (const key of ["gap/a", "gap/a ", "gap/ a"]) await root.put(key, `[${key}]`);
+    await using tab = await open("root", "#keys?folder=gap/");
+    await tab.see("3 keys");
+    for (const selector of [".tree a", ".folder td a"]) {
+      await tab.see("a", selector);
+      expect(await tab.page.locator(selector).allInnerTexts()).toEqual(["\\x20a", "a", "a\\x20"]);
+    }
+    await tab.page.locator(".tree a").last().click();
+    await tab.see("[gap/a ]", "pre");
+    expect(await tab.page.innerText("[aria-label=Key] h2")).toBe("gap/a\\x20");
+    await tab.check("spaces");
+  });
+});
