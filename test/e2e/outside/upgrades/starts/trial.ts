@@ -1,0 +1,68 @@
+/**
+ * Usage: bun trial.ts FIXTURES PEER PROGRAM VERSION=PROGRAM... Runs on a machine of its own. For each situation on stdin,
+ * it prints what the earlier releases have served, and what PROGRAM lacks of that. PEER runs the other members.
+ */
+import { resolve } from "node:path";
+import { isIntended } from "./intended.ts";
+import { launch, stage } from "./launch.ts";
+import { lossesOf, type Service, serviceOf } from "./service.ts";
+import type { Situation } from "./situations.ts";
+
+const [fixtures, peer, program, ...releases] = process.argv.slice(2);
+const earlier = releases.map((release) => release.split("="));
+
+/** A server that waits for others never tells that it will serve no more, so a release gets this time after it listens. */
+const [patienceMs, confirmingMs] = [4000, 15_000];
+/** Only a start that fails the test takes this long. */
+const hangMs = 45_000;
+
+/** Looks at a server until it has ended, or until `isDone`, which gets the ms since the server has begun to listen. */
+async function observe(
+  program: string,
+  situation: Situation,
+  isDone: (service: Service, ms: number) => boolean,
+): Promise<Service> {
+  const { subject, others } = stage(situation, fixtures, resolve("work"));
+  const servers = [launch(program, subject), ...others.map((other) => launch(peer, other))];
+  try {
+    const endMs = performance.now() + 2 * hangMs;
+    let listensSinceMs: number | undefined;
+    for (;;) {
+      await Bun.sleep(400);
+      const service = await serviceOf(servers[0], subject, others);
+      if (service.addresses.length > 0) listensSinceMs ??= performance.now();
+      const ms = performance.now() - (listensSinceMs ?? Infinity);
+      if (service.refusal !== undefined || isDone(service, ms) || performance.now() > endMs) return service;
+    }
+  } finally {
+    for (const server of servers) server.kill("SIGKILL");
+    await Promise.all(servers.map(({ exited }) => exited));
+  }
+}
+
+async function compare(situation: Situation, isConfirming = false) {
+  const served: Record<string, Service> = {};
+  for (const [version, program] of earlier)
+    served[version] = await observe(program, situation, ({ current }, ms) =>
+      isConfirming ? ms > confirmingMs : ms > (current === undefined ? patienceMs : 0),
+    );
+  const lacks = (service: Service) =>
+    Object.entries(served).flatMap(([version, wanted]) =>
+      lossesOf(wanted, service)
+        .filter((loss) => !isIntended(version, situation, loss))
+        .map((loss) => `unlike ${version}, ${loss}`),
+    );
+  if (Object.values(served).every(({ addresses }) => addresses.length === 0)) return { served, losses: [] };
+  const losses = lacks(
+    await observe(
+      program,
+      situation,
+      (service, ms) => ms > hangMs || (ms > 0 && lacks(service).length === 0),
+    ),
+  );
+  // The release may have been about to end, or to catch up.
+  return losses.length === 0 || isConfirming ? { served, losses } : compare(situation, true);
+}
+
+for await (const line of console)
+  if (line !== "") console.log(JSON.stringify(await compare(JSON.parse(line))));
