@@ -26,6 +26,8 @@ var knownDifferences = []struct{ facts, reason string }{
 		"kvraft runs these probes for OPTIONS too, and the body has their result"},
 	{"only etcd: .*, gateway replay: messages in a chunk: one, which ends a line: false",
 		"etcd sends the line break after a long message in a chunk of its own"},
+	{"only (etcd: .* replay: the header has the newest revision: true|kvraft: .* replay: the header has the newest revision: false)",
+		"kvraft reports how far the watch has come, so a client that resumes from the header misses nothing"},
 }
 
 // Compares how both sides cut their responses into messages, frames and chunks, and which headers and trailers they send.
@@ -124,36 +126,36 @@ func (o observer) observeCalls() {
 	}
 }
 
-// etcd takes a stream for slow once 128 responses wait, so two watches of all these revisions stay below that.
-const writers, writesEach = 16, 3
+const writers = 15
 
-// Each write is one revision with two events.
-func (o observer) writeConcurrently(prefix string) {
+// Each writer makes so many revisions of so many events. Returns the number of all events.
+func (o observer) writeConcurrently(prefix string, revisions, events int) int {
 	var group sync.WaitGroup
 	for writer := range writers {
-		put := func(suffix string) *pb.RequestOp {
-			key := fmt.Append(nil, prefix, "/", writer, suffix)
-			return &pb.RequestOp{Request: &pb.RequestOp_RequestPut{RequestPut: &pb.PutRequest{Key: key}}}
+		request := &pb.TxnRequest{}
+		for at := range events {
+			put := &pb.PutRequest{Key: fmt.Appendf(nil, "%s/%d/%d", prefix, writer, at)}
+			request.Success = append(request.Success, &pb.RequestOp{Request: &pb.RequestOp_RequestPut{RequestPut: put}})
 		}
 		group.Go(func() {
-			for range writesEach {
-				request := &pb.TxnRequest{Success: []*pb.RequestOp{put("a"), put("b")}}
+			for range revisions {
 				must(pb.NewKVClient(o.members[writer%len(o.members)]).Txn(context.Background(), request))
 			}
 		})
 	}
 	group.Wait()
+	return writers * revisions * events
 }
 
 func watchOf(prefix string, from int64) *pb.WatchRequest {
 	return createRequest(&pb.WatchCreateRequest{Key: []byte(prefix + "/"), RangeEnd: []byte(prefix + "0"), StartRevision: from})
 }
 
-// Reads responses until they have brought the events of `writeConcurrently` to so many watches.
-func (o observer) observeEvents(calls map[string]wireCall, watches int) {
+// Reads responses until they have brought so many events. A replay gives the `newest` revision, and a live watch 0.
+func (o observer) observeEvents(calls map[string]wireCall, events int, newest int64) {
 	for name, call := range calls {
 		note := o.noteOf(name)
-		for missing := 2 * writers * writesEach * watches; missing > 0; {
+		for missing := events; missing > 0; {
 			response, revisions := &pb.WatchResponse{}, map[int64]bool{}
 			if !call.receive(response) {
 				panic(name + " has ended")
@@ -168,6 +170,9 @@ func (o observer) observeEvents(calls map[string]wireCall, watches int) {
 			note("revisions in a response: %s", amount(len(revisions)))
 			note("events of a revision: %s", amount(len(response.Events)/len(revisions)))
 			note("revisions by which the header is ahead: %s", amount(int(response.Header.Revision-response.Events[len(response.Events)-1].Kv.ModRevision)))
+			if newest > 0 {
+				note("the header has the newest revision: %v", response.Header.Revision == newest)
+			}
 		}
 	}
 }
@@ -182,18 +187,21 @@ func (o observer) observeLiveWatches() {
 		call.receive(&pb.WatchResponse{})
 	}
 	var group sync.WaitGroup
-	group.Go(func() { o.writeConcurrently("unwatched") })
-	o.writeConcurrently(prefix)
+	group.Go(func() { o.writeConcurrently("unwatched", 3, 2) })
+	// etcd takes a stream for slow once 128 responses wait, so these stay below that.
+	events := o.writeConcurrently(prefix, 3, 2)
 	group.Wait()
-	o.observeEvents(calls, 2)
+	o.observeEvents(calls, 2*events, 0)
 }
 
 func (o observer) observeReplay() {
 	prefix, from := "past-"+o.role, o.catchUp()+1
-	o.writeConcurrently(prefix)
-	o.writeConcurrently("unwatched")
-	o.catchUp()
-	o.observeEvents(o.both("replay", "Watch/Watch", "watch", watchOf(prefix, from)), 1)
+	// kvraft may end a page after 31 events if the machine is busy, so these stay below that.
+	events := o.writeConcurrently(prefix, 1, 2)
+	// kvraft reads the history in steps of about 2000 events.
+	o.writeConcurrently("unwatched", 2, 100)
+	newest := o.catchUp()
+	o.observeEvents(o.both("replay", "Watch/Watch", "watch", watchOf(prefix, from)), events, newest)
 }
 
 // The answer to a later request shows, without a timeout, how many of the two cancellations are answered.
