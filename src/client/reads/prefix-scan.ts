@@ -22,13 +22,12 @@ export class PrefixScan implements AsyncIterable<PrefixRow> {
   revision: number | undefined;
   readonly #client: Pick<KeyClient, "scan">;
   readonly #options: ScanOptions;
-  readonly #prefixOf: ((key: Bytes) => Bytes | undefined) | undefined;
+  readonly #prefixOf: (key: Bytes) => Bytes | undefined;
 
-  /** Without `prefixOf`, each key is a row. */
   constructor(
     client: Pick<KeyClient, "scan">,
     options: ScanOptions,
-    prefixOf?: (key: Bytes) => Bytes | undefined,
+    prefixOf: (key: Bytes) => Bytes | undefined,
   ) {
     this.#client = client;
     this.#options = options;
@@ -39,7 +38,7 @@ export class PrefixScan implements AsyncIterable<PrefixRow> {
     const options = this.#options;
     let { start, end } = rangeOf(options);
     let rowsLeft = options.limit ?? Number.MAX_SAFE_INTEGER;
-    for (let limit = this.#prefixOf === undefined ? rowsLeft : scanKeysMin; ; ) {
+    for (let limit = scanKeysMin; ; ) {
       const { revision } = this;
       const scan = this.#client.scan({
         ...options,
@@ -57,7 +56,7 @@ export class PrefixScan implements AsyncIterable<PrefixRow> {
           skipped++;
           continue;
         }
-        const prefix = this.#prefixOf?.(key);
+        const prefix = this.#prefixOf(key);
         yield { record, prefix, rest: { start: options.reverse ? start : key, end } };
         if (--rowsLeft === 0) return;
         const next = prefix === undefined ? successorOf(key) : rangeOfPrefix(prefix).end;

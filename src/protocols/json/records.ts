@@ -14,23 +14,34 @@ import { type Bytes, type Encoding, fromUtf8, toHex } from "../../lib/bytes.ts";
  * depending on `encoding`. Bytes that are not valid UTF-8 fall back from text to base64.
  */
 export function jsonField(name: string, bytes: Bytes, encoding: Encoding = "bytes"): Record<string, string> {
-  if (encoding === "hex") return { [`${name}Hex`]: toHex(bytes) };
+  const json: Record<string, string> = {};
+  setField(json, name, bytes, encoding);
+  return json;
+}
+
+function setField(
+  json: Record<string, unknown>,
+  name: string,
+  bytes: Bytes,
+  encoding: Encoding = "bytes",
+): void {
+  if (encoding === "hex") json[`${name}Hex`] = toHex(bytes);
   // Validate with `isUtf8`. `fromUtf8Strict` is much slower, because it catches an exception for every binary value.
-  const isText = encoding === "bytes" && isUtf8(bytes);
-  return isText ? { [name]: fromUtf8(bytes) } : { [`${name}Base64`]: bytes.toBase64() };
+  else if (encoding === "bytes" && isUtf8(bytes)) json[name] = fromUtf8(bytes);
+  else json[`${name}Base64`] = bytes.toBase64();
 }
 
 /** Returns the JSON object for a key, its value and its metadata. `kvraft import` reads this form. */
 export function recordJson(key: Bytes, record: KeyRecord, encoding?: Encoding): Record<string, unknown> {
-  const { value, created, modified, count } = record;
-  return {
-    ...jsonField("key", key, encoding),
-    ...jsonField("value", value, encoding),
-    created,
-    modified,
-    count,
-    ...lifetimeFields(record),
-  };
+  // A list has thousands of records, and spreading objects would cost more than decoding their text.
+  const json: Record<string, unknown> = jsonField("key", key, encoding);
+  setField(json, "value", record.value, encoding);
+  json["created"] = record.created;
+  json["modified"] = record.modified;
+  json["count"] = record.count;
+  return record.lease === undefined && record.expires === undefined
+    ? json
+    : Object.assign(json, lifetimeFields(record));
 }
 
 /** Returns the JSON fields `lease` and `expires` for a record. Omits each one that the record does not have. */

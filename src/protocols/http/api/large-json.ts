@@ -15,8 +15,9 @@ export function largeJsonResponse(
 ): Promise<HttpResponse> {
   return call.turns.run(() => {
     const json = make();
-    if (isOnePiece(json)) return jsonResponse(json, 200, headers);
-    return { ...jsonResponse(null, 200, headers), body: jsonLineStream(call, json) };
+    const length = lengthOf(json);
+    if (length <= jsonPieceLength) return jsonResponse(json, 200, headers);
+    return { ...jsonResponse(null, 200, headers), body: jsonLineStream(call, json, length) };
   });
 }
 
@@ -33,11 +34,15 @@ export function asOneLine(json: string): string {
 }
 
 /** Returns a response body that encodes and writes `json` piece by piece, followed by a line feed. */
-export function jsonLineStream({ turns, exchange }: ApiCall, json: object): BodyStream {
+export function jsonLineStream(
+  { turns, exchange }: ApiCall,
+  json: object,
+  length = lengthOf(json),
+): BodyStream {
   return async (write) => {
     // Count the JSON's size twice against the memory limit: once for the JSON, and once for the raw keys and values, which
     // may still be in memory.
-    exchange.hold(2 * lengthOf(json));
+    exchange.hold(2 * length);
     const pieces = piecesOf(json);
     for (let isDone = false; !isDone; ) {
       const bytes = await turns.run(() => {
@@ -58,28 +63,44 @@ export function jsonLineStream({ turns, exchange }: ApiCall, json: object): Body
 function lengthOf(json: unknown): number {
   if (typeof json === "string") return json.length;
   let length = 16;
-  if (typeof json === "object" && json !== null)
-    for (const part of Object.values(json)) length += lengthOf(part);
+  if (Array.isArray(json)) for (const part of json) length += lengthOf(part);
+  else if (typeof json === "object")
+    for (const name in json) length += lengthOf((json as Record<string, unknown>)[name]);
   return length;
 }
 
 function* piecesOf(json: unknown): Generator<string, undefined> {
-  if (isOnePiece(json)) yield JSON.stringify(json);
+  if (Array.isArray(json)) yield* piecesOfList(json);
   else if (typeof json === "string") {
     yield '"';
     // A slice may end inside a surrogate pair. That is safe: each half becomes a \u escape, and a JSON parser joins them.
     for (let at = 0; at < json.length; at += jsonPieceLength)
       yield JSON.stringify(json.slice(at, at + jsonPieceLength)).slice(1, -1);
     yield '"';
-  } else {
-    const isList = Array.isArray(json);
-    let mark = isList ? "[" : "{";
-    for (const [name, part] of Object.entries(json!)) {
+  } else if (typeof json === "object" && json !== null) {
+    yield "{";
+    let mark = "";
+    for (const [name, part] of Object.entries(json)) {
       if (part === undefined) continue;
-      yield isList ? mark : `${mark}${JSON.stringify(name)}:`;
+      yield `${mark}${JSON.stringify(name)}:`;
       yield* piecesOf(part);
       mark = ",";
     }
-    yield isList ? "]" : "}";
+    yield "}";
+  } else yield JSON.stringify(json);
+}
+
+/** Encodes as many elements at once as fit into a piece. Only an element that is larger than a piece is divided. */
+function* piecesOfList(list: readonly unknown[]): Generator<string, undefined> {
+  yield "[";
+  for (let from = 0, to = 0; from < list.length; from = to) {
+    if (from > 0) yield ",";
+    for (let length = 0; to < list.length; to++) {
+      length += lengthOf(list[to]);
+      if (length > jsonPieceLength) break;
+    }
+    if (to > from) yield JSON.stringify(list.slice(from, to)).slice(1, -1);
+    else yield* piecesOf(list[to++]);
   }
+  yield "]";
 }

@@ -111,14 +111,27 @@ async function readRange(
   { client, given }: ApiCall,
   page: ListPage<ScannedRecord | Bytes>,
 ): Promise<{ revision: number; rest?: KeyRange }> {
+  const range = wantedRange(given);
   const options = {
-    ...wantedRange(given),
+    ...range,
     ...atRevision(given.revision),
     limit: page.rowsMax + 1,
     keysOnly: given.keys === true,
     reverse: given.reverse === true,
   };
-  const scan = new PrefixScan(client, options, prefixRuleOf(given));
+  const prefixRule = prefixRuleOf(given);
+  if (prefixRule === undefined) {
+    const scan = client.scan(options);
+    let { end } = range;
+    for await (const record of scan) {
+      const { key, value } = record;
+      if (!page.add(record, key.length + value.length))
+        return { revision: scan.revision!, rest: { start: options.reverse ? range.start : key, end } };
+      if (options.reverse) end = key;
+    }
+    return { revision: scan.revision! };
+  }
+  const scan = new PrefixScan(client, options, prefixRule);
   for await (const { record, prefix, rest } of scan)
     if (!page.add(prefix ?? record, record.key.length + record.value.length))
       return { revision: scan.revision!, rest };
