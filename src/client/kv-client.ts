@@ -20,6 +20,7 @@ import { processVariables } from "../env/client-env.ts";
 import { isBuilt } from "../env/is-built.ts";
 import type { ListedLease } from "../kv/lease/lease-read.ts";
 import type { LoadRates } from "../kv/reports/activity-report.ts";
+import type { Bytes } from "../lib/bytes.ts";
 import { recognizeCopies } from "../lib/copies.ts";
 import { ClientEnd } from "../rpc/client-end.ts";
 import { noId } from "../rpc/hello.ts";
@@ -76,7 +77,7 @@ import {
   type VersionsOptions,
 } from "./reads/range-reads.ts";
 import type { Scan } from "./reads/scan.ts";
-import type { FoundRecord, KeyVersion, ScannedRecord } from "./reads/scanned-record.ts";
+import type { FoundRecord, KeyVersion, RowPage, ScannedRecord } from "./reads/scanned-record.ts";
 import { SnapshotStream } from "./reads/snapshot-stream.ts";
 import type { Stale, StaleOptions } from "./reads/stale-read.ts";
 import { type RegisterOptions, Registration } from "./registration/registration.ts";
@@ -647,6 +648,15 @@ export class KVClient extends KeyClient implements KeySpace {
    */
   reserveVoter(nodeId: string, peerUrl: string): Promise<void> {
     return sendPeerUrlChange(this.#core, { kind: "add-voter", nodeId, peerUrls: [peerUrl] });
+  }
+
+  /**
+   * Reads a key together with the revision of the database. The revision 0 is the present one.
+   *
+   * @internal
+   */
+  pageOfKey(key: Bytes, revision: number): Promise<RowPage<ScannedRecord>> {
+    return new RangeReads(this.#core).pageOfKey(key, revision);
   }
 
   /**

@@ -190,7 +190,7 @@ export function mayBePartOfList(keys: readonly Bytes[]): boolean {
 export function rangeReadBytes(read: RangeRead): Bytes {
   const writer = new ByteWriter();
   encodeRangeRead(writer, read);
-  return writer.take();
+  return writer.copy();
 }
 
 function decodeKeys(reader: ByteReader): Bytes[] {

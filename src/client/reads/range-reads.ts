@@ -63,6 +63,11 @@ export interface PagedRead<Row> {
   readonly decode: (payload: ByteReader, head: AnswerHead) => RowPage<Row>;
 }
 
+const recordsRead: PagedRead<ScannedRecord> = {
+  name: "read",
+  decode: (payload, head) => readRecords(payload, "records", head.wallMs),
+};
+
 /**
  * Runs reads whose results arrive in pages: `scan`, `count`, `versions` and `getMany`. With each page, the server returns
  * the request that fetches the next page. That request names the revision to read, so all pages show the same state of the
@@ -182,6 +187,22 @@ export class RangeReads {
     for await (const page of this.pages("count", asked, options, staleOptionsIn(options)))
       count += page.count;
     return count;
+  }
+
+  /** Reads one key as a list of keys, because that answer has the revision of the database, even if the key is missing. */
+  async pageOfKey(key: Bytes, revision: number): Promise<RowPage<ScannedRecord>> {
+    const asked: RangeRead = {
+      reads: "records",
+      keys: [key],
+      revision,
+      isReverse: false,
+      limit: 1,
+      bytesMax: pageBytes,
+    };
+    let page = await this.#page(recordsRead, rangeReadBytes(asked), {});
+    while (page.rows.length === 0 && page.next !== undefined)
+      page = await this.#page(recordsRead, page.next, {});
+    return page;
   }
 
   async getMany(given: Iterable<GivenBytes>, options: ReadOptions): Promise<(ScannedRecord | undefined)[]> {

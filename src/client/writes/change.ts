@@ -80,9 +80,8 @@ export function methodOf({ type }: Change): Method {
  */
 export function encodeChange(body: ByteWriter, change: Change, session: SessionStamp | undefined): void {
   const { type } = change;
+  // Puts and transactions, the most frequent writes, avoid the object spread below, which costs more than their encoding.
   if (type === "put") {
-    // Fast path for puts, the most frequent write. It avoids the object spread used below, which costs more than the
-    // encoding.
     const key = pooledBytesOf(change.key);
     const value = pooledBytesOf(change.value);
     return encodeCommand(body, {
@@ -96,9 +95,18 @@ export function encodeChange(body: ByteWriter, change: Change, session: SessionS
       value,
     });
   }
+  if (type === "transaction")
+    return encodeCommand(body, {
+      type,
+      timeMs: 0,
+      session,
+      principal: 0,
+      userGeneration: 0,
+      permissionRevision: 0,
+      transaction: change.transaction,
+    });
   const head = { timeMs: 0, session, principal: 0, userGeneration: 0, permissionRevision: 0 };
   if (type === "delete") encodeCommand(body, { type, ...head, key: pooledBytesOf(change.key) });
-  else if (type === "transaction") encodeCommand(body, { type, ...head, transaction: change.transaction });
   else if (type === "users") encodeCommand(body, { type, ...head, change: change.change });
   else encodeCommand(body, { type, ...head, revision: change.revision });
 }

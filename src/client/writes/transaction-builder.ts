@@ -75,10 +75,10 @@ export class NewTransaction {
     asked: WireTransaction,
   ): Promise<WireResult & { readonly revision: number }> {
     const { send, options } = empty.#origin;
-    const read = (payload: ByteReader, { revision }: AnswerHead) => ({
-      ...decodeTransactionResult(payload, asked),
-      revision,
-    });
+    const read = (payload: ByteReader, { revision }: AnswerHead) => {
+      const { isTrue, results } = decodeTransactionResult(payload, asked);
+      return { isTrue, results, revision };
+    };
     return send("run the transaction", changeOf(asked), read, options);
   }
 

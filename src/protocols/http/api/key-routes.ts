@@ -1,11 +1,16 @@
-import { type Comparison, compare, type KeyRecord, operations } from "../../../client/kv-client.ts";
+import { lifetimeOf } from "../../../client/arguments/given-lifetime.ts";
+import type { KeyRecord } from "../../../client/kv-client.ts";
 import { KVError } from "../../../client/kv-error.ts";
+import { deleteOf, putOf, transactionOf } from "../../../client/writes/compound-writes.ts";
 import { NewTransaction } from "../../../client/writes/transaction-builder.ts";
 import { isUtf8 } from "../../../env/is-utf8.ts";
-import { emptyBytes, successorOf } from "../../../lib/bytes.ts";
+import type { Relation, TxnComparison } from "../../../kv/transaction/comparison.ts";
+import type { TxnOperation } from "../../../kv/transaction/transaction.ts";
+import type { TransactionResult } from "../../../kv/transaction/transaction-result.ts";
+import { type Bytes, emptyBytes } from "../../../lib/bytes.ts";
 import { KvraftError } from "../../../lib/error.ts";
 import { badRequest, HttpError } from "../../http1/http-error.ts";
-import { type HeaderFields, type HttpResponse, jsonResponse } from "../../http1/response.ts";
+import { type HttpResponse, jsonResponse } from "../../http1/response.ts";
 import { parseTransaction } from "../../json/transaction.ts";
 import { resultJson } from "../../json/transaction-result.ts";
 import { largeJsonResponse } from "./large-json.ts";
@@ -75,35 +80,34 @@ export function atRevision(revision: number | undefined): { readonly revision?: 
 
 async function get({ client, given, headers }: ApiCall): Promise<HttpResponse> {
   const [match, noneMatch] = [tagsOf(headers, "If-Match"), tagsOf(headers, "If-None-Match")];
-  // Read the key with a scan, because `getRecord` does not return the database revision, which the response needs.
-  const scan = client.scan({
-    ...atRevision(given.revision),
-    start: given.key!,
-    end: successorOf(given.key!),
-    limit: 1,
-  });
-  const [record] = await Array.fromAsync(scan);
-  const revision = scan.revision!;
+  const { rows, revision } = await client.pageOfKey(given.key!, given.revision ?? 0);
+  const record = rows[0];
   if (record === undefined) throw noKey(revision);
-  const matches = (tags: Tags) => tags === "*" || tags.includes(record.modified);
-  if (match !== undefined && !matches(match)) throw conditionFalse(revision);
-  const fields = headersOf(record, revision);
-  if (noneMatch !== undefined && matches(noneMatch)) return { status: 304, headers: fields, body: "" };
+  if (match !== undefined && !matches(match, record)) throw conditionFalse(revision);
+  if (noneMatch !== undefined && matches(noneMatch, record))
+    return { status: 304, headers: withRecord({}, record, revision), body: "" };
   // Without a charset, some clients guess one, and garble the text.
-  const type = `application/octet-stream${isUtf8(record.value) ? "; charset=utf-8" : ""}`;
-  return { status: 200, headers: { "Content-Type": type, ...fields }, body: record.value };
+  const type = isUtf8(record.value) ? "application/octet-stream; charset=utf-8" : "application/octet-stream";
+  return { status: 200, headers: withRecord({ "Content-Type": type }, record, revision), body: record.value };
 }
 
-function headersOf({ created, modified, count, lease, expires }: KeyRecord, revision: number): HeaderFields {
-  return {
-    ETag: `"${modified}"`,
-    "Kvraft-Revision": `${revision}`,
-    "Kvraft-Created": `${created}`,
-    "Kvraft-Modified": `${modified}`,
-    "Kvraft-Count": `${count}`,
-    ...(lease !== undefined && { "Kvraft-Lease": lease }),
-    ...(expires !== undefined && { "Kvraft-Expires": new Date(expires).toISOString() }),
-  };
+function matches(tags: Tags, { modified }: KeyRecord): boolean {
+  return tags === "*" || tags.includes(modified);
+}
+
+function withRecord(
+  headers: Record<string, string>,
+  { created, modified, count, lease, expires }: KeyRecord,
+  revision: number,
+): Record<string, string> {
+  headers["ETag"] = `"${modified}"`;
+  headers["Kvraft-Revision"] = `${revision}`;
+  headers["Kvraft-Created"] = `${created}`;
+  headers["Kvraft-Modified"] = `${modified}`;
+  headers["Kvraft-Count"] = `${count}`;
+  if (lease !== undefined) headers["Kvraft-Lease"] = lease;
+  if (expires !== undefined) headers["Kvraft-Expires"] = new Date(expires).toISOString();
+  return headers;
 }
 
 async function put(call: ApiCall): Promise<HttpResponse> {
@@ -113,17 +117,11 @@ async function put(call: ApiCall): Promise<HttpResponse> {
   // This nested transaction only tests whether the key is new, because a put that creates the key must get HTTP status 201.
   // The put could return the key's previous record instead. But the servers store each result in order to answer retries,
   // and a result that contains a record may be too large to store.
-  const isNew = isMissing(call);
+  const isNew = isMissing(key);
   try {
-    const done = await tryConditions(call, (conditions) =>
-      client
-        .transaction()
-        .if(...conditions)
-        .then(isNew, operations.put(key, body, lifetime))
-        .run(),
-    );
+    const done = await tryConditions(call, [isNew, putOf(key, body, lifetimeOf(lifetime))], []);
     if (!done.isTrue) throw conditionFalse(done.revision);
-    return written(done.revision, done.results[0].isTrue ? 201 : 200);
+    return written(done.revision, done.results[0]!.transaction!.isTrue ? 201 : 200);
   } catch (error) {
     // The `isNew` test above needs read permission. If the user has only write permission, retry as a plain put.
     if (
@@ -141,19 +139,15 @@ function written(revision: number, status: number): HttpResponse {
 }
 
 async function deleteKey(call: ApiCall): Promise<HttpResponse> {
+  const key = call.given.key!;
   // A missing key gets 404 whatever the conditions say (RFC 9110, 13.2.1). Only a conditional delete needs this read.
-  const otherwise = isConditional(call) ? [isMissing(call)] : [];
-  const done = await tryConditions(call, (conditions) =>
-    call.client
-      .transaction()
-      .if(...conditions)
-      .then(operations.delete(call.given.key!))
-      .else(...otherwise)
-      .run(),
+  const { isTrue, results, revision } = await tryConditions(
+    call,
+    [deleteOf(key)],
+    isConditional(call) ? [isMissing(key)] : [],
   );
-  const { revision } = done;
-  if (!done.isTrue) throw done.results[0]!.isTrue ? noKey(revision) : conditionFalse(revision);
-  if (!done.results[0]) throw noKey(revision);
+  if (!isTrue) throw results[0]!.transaction!.isTrue ? noKey(revision) : conditionFalse(revision);
+  if (results[0]!.status !== "OK") throw noKey(revision);
   return jsonResponse({ revision }, 200, { "Kvraft-Revision": `${revision}` });
 }
 
@@ -180,31 +174,43 @@ async function transaction(call: ApiCall): Promise<HttpResponse> {
  * Runs a write under the conditions of its request, and returns the result of the last try. A transaction cannot say "or",
  * so each ETag of If-Match gets its own. The revision of a key only rises, so tries in rising order cannot miss it.
  */
-async function tryConditions<Done extends { readonly isTrue: boolean }>(
-  { given, headers }: ApiCall,
-  run: (conditions: Comparison[]) => Promise<Done>,
-): Promise<Done> {
-  const modified = compare.modifiedOf(given.key!);
-  const [match, noneMatch = []] = [tagsOf(headers, "If-Match"), tagsOf(headers, "If-None-Match")];
-  const others = noneMatch === "*" ? [modified.is(0)] : noneMatch.map(modified.isNot);
-  if (match === undefined) return run(others);
-  if (match === "*") return run([modified.isNot(0), ...others]);
-  // No ETag can match. Still run a transaction that is always false, to check the permission and get the revision.
-  if (match.length === 0) return run([modified.is(0), modified.isNot(0)]);
-  for (const revision of match.slice(0, -1)) {
-    const done = await run([modified.is(revision), ...others]);
-    if (done.isTrue) return done;
+async function tryConditions(
+  { client, given, headers }: ApiCall,
+  ifTrue: readonly TxnOperation[],
+  ifFalse: readonly TxnOperation[],
+): Promise<TransactionResult & { readonly revision: number }> {
+  const tries = conditionsOf(given.key!, headers);
+  for (let at = 0; ; at++) {
+    const asked = { continuesAfterFailure: false, comparisons: tries[at]!, ifTrue, ifFalse };
+    const done = await NewTransaction.run(client.transaction(), asked);
+    if (done.isTrue || at === tries.length - 1) return done;
   }
-  return run([modified.is(match.at(-1)!), ...others]);
+}
+
+/** Returns the comparisons of each try. There is at least one try. */
+function conditionsOf(key: Bytes, headers: ApiCall["headers"]): TxnComparison[][] {
+  const [match, noneMatch = []] = [tagsOf(headers, "If-Match"), tagsOf(headers, "If-None-Match")];
+  const others =
+    noneMatch === "*" ? [modified(key, "equal", 0)] : noneMatch.map((tag) => modified(key, "not-equal", tag));
+  if (match === undefined) return [others];
+  if (match === "*") return [[modified(key, "not-equal", 0), ...others]];
+  // No ETag can match. Still run a transaction that is always false, to check the permission and get the revision.
+  if (match.length === 0) return [[modified(key, "equal", 0), modified(key, "not-equal", 0)]];
+  return match.map((tag) => [modified(key, "equal", tag), ...others]);
+}
+
+/** Compares the revision of a key's last change, which is 0 for a missing key. */
+function modified(keys: Bytes, relation: Relation, operand: number): TxnComparison {
+  return { subject: "modified", relation, keys, operand };
 }
 
 function isConditional({ headers }: ApiCall): boolean {
   return headers.has("if-match") || headers.has("if-none-match");
 }
 
-/** Returns an operation whose result says in `isTrue` whether the key of the request is missing. */
-function isMissing({ client, given }: ApiCall) {
-  return operations.transaction(client.transaction().if(compare.createdOf(given.key!).is(0)).then());
+/** Returns an operation whose result says in `isTrue` whether the key is missing. */
+function isMissing(key: Bytes): TxnOperation {
+  return { type: "transaction", transaction: transactionOf([modified(key, "equal", 0)], []) };
 }
 
 function noKey(revision: number): HttpError {
