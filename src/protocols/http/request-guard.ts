@@ -46,7 +46,8 @@ export class RequestGuard {
     if (isApi) checkOrigin(head, settings.hosts);
     // Serve metrics without a login while the server has no replica to check it. They reveal no data, and alerts need them.
     if (head.path === "/metrics" && services.member === undefined) return undefined;
-    const visitor = isPublic ? undefined : await this.identify(head.headers, exchange);
+    const visitor =
+      isPublic || !hasCredentials(head, exchange) ? undefined : await this.identify(head.headers, exchange);
     const login = visitor?.login;
     // Check the Host header to stop DNS rebinding (a web page that reaches this server through the attacker's own domain).
     // With authentication or TLS the check is not needed, because the attacker has no password or certificate.

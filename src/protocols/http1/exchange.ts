@@ -1,6 +1,6 @@
 import type { Clock } from "../../env/clock.ts";
 import type { Socket } from "../../env/net/net.ts";
-import { type Bytes, toUtf8 } from "../../lib/bytes.ts";
+import { type Bytes, emptyBytes, toUtf8 } from "../../lib/bytes.ts";
 import type { Reservation } from "../../rpc/memory/reservation.ts";
 import { ByteQueue } from "./byte-queue.ts";
 import type { ConnectionUse } from "./connection-table.ts";
@@ -114,10 +114,10 @@ export class Exchange {
       this.#stream.write(toUtf8("HTTP/1.1 100 Continue\r\n\r\n"));
     this.#deadlineMs = this.#clock.monotonicMs() + receiveMsMax;
     if (bodyBytes === "chunked") await this.#readChunks(body, checkRoom);
-    else await this.#readInto(body, bodyBytes);
+    else if (bodyBytes > 0) await this.#readInto(body, bodyBytes);
     this.#isRead = true;
     this.requestBytes = body.length;
-    return body.view;
+    return body.length === 0 ? emptyBytes : body.view;
   }
 
   async respond(response: HttpResponse): Promise<void> {
@@ -131,12 +131,17 @@ export class Exchange {
       (this.isLast ? "Connection: close\r\n" : "");
     this.hold(0);
     this.status = response.status;
-    stream.write(toUtf8(responseHead(response, framing, this.#clock.wallMs())));
-    if (this.#head?.method === "HEAD") return stream.sent(0);
-    if (typeof body !== "function") this.responseBytes = body.length;
+    const head = responseHead(response, framing, this.#clock.wallMs());
+    const wantsBody = this.#head?.method !== "HEAD";
+    if (wantsBody && typeof body !== "function") this.responseBytes = body.length;
+    if (!wantsBody || (typeof body !== "function" && body.length <= bufferedBytesMax)) {
+      stream.writeNow(joined(head, wantsBody ? (body as Bytes) : emptyBytes));
+      if (stream.unsentBytes > 0) await stream.sent(0);
+      return;
+    }
+    stream.write(toUtf8(head));
     if (typeof body === "function") await body((bytes) => this.#writePart(bytes, isChunked));
-    else if (body.length > bufferedBytesMax) await this.#writeLarge(body);
-    else stream.write(body);
+    else await this.#writeLarge(body);
     this.hold(0);
     if (isChunked) stream.write(toUtf8("0\r\n\r\n"));
     return stream.sent(0);
@@ -215,6 +220,15 @@ export class Exchange {
       from = Math.max(0, input.length - end.length);
     }
   }
+}
+
+/** Returns a whole response in one buffer, so that it needs one system call. */
+function joined(head: string, body: Bytes): Bytes {
+  const headBytes = Buffer.byteLength(head);
+  const bytes = Buffer.allocUnsafe(headBytes + body.length);
+  bytes.write(head);
+  bytes.set(body, headBytes);
+  return bytes;
 }
 
 function tooLong(status: 414 | 431, part: string): HttpError {

@@ -212,7 +212,11 @@ export class HttpListener implements StreamOwner, BudgetedPort {
     while (await this.#exchange(stream)) {
       if (stream.input.length > 0) continue;
       this.#idle.add(stream);
-      await stream.more(this.clock.monotonicMs() + idleMsMax).finally(() => this.#idle.delete(stream));
+      try {
+        await stream.more(this.clock.monotonicMs() + idleMsMax);
+      } finally {
+        this.#idle.delete(stream);
+      }
     }
   }
 

@@ -55,12 +55,17 @@ const safeDefaults = Object.entries({
   "X-Content-Type-Options": "nosniff",
   "Content-Security-Policy": "default-src 'none'; sandbox",
   "Cross-Origin-Resource-Policy": "same-origin",
-});
+}).map(([name, value]) => ({ name, line: `${name}: ${value}\r\n` }));
+
+/** The header Date of the last response. It changes once a second, and formatting it costs more than all other headers. */
+let lastDate = { second: Number.NaN, line: "" };
 
 /** Formats the status line and headers. `framing` holds preformatted header lines, such as Content-Length, with CRLFs. */
 export function responseHead({ status, headers }: HttpResponse, framing: string, nowMs: number): string {
-  let head = `HTTP/1.1 ${status} ${reasonPhrases[status]}\r\nDate: ${new Date(nowMs).toUTCString()}\r\n`;
-  for (const [name, value] of Object.entries(headers)) head += `${name}: ${value}\r\n`;
-  for (const [name, value] of safeDefaults) if (!(name in headers)) head += `${name}: ${value}\r\n`;
+  const second = Math.floor(nowMs / 1000);
+  if (second !== lastDate.second) lastDate = { second, line: `Date: ${new Date(nowMs).toUTCString()}\r\n` };
+  let head = `HTTP/1.1 ${status} ${reasonPhrases[status]}\r\n${lastDate.line}`;
+  for (const name in headers) head += `${name}: ${headers[name]}\r\n`;
+  for (const { name, line } of safeDefaults) if (headers[name] === undefined) head += line;
   return `${head}${framing}\r\n`;
 }
