@@ -89,7 +89,7 @@ export class TransactionSteps {
   readonly #wallMs: number;
   readonly #isOverdue: (key: Bytes) => boolean;
   /** The encoded results of the operations. transaction-result.ts describes the format. */
-  readonly payload = new ByteWriter();
+  readonly payload = new ByteWriter(32);
   /** A view of the store without this transaction's changes. All comparisons read it, even those of nested transactions. */
   readonly #before: ChangeBuffer;
   #visitedKeys = 0;
@@ -182,7 +182,9 @@ export class TransactionSteps {
 
   *#transaction(transaction: Transaction): Steps<Status> {
     const { payload, buffer } = this;
-    const isTrue = yield* this.#areTrue(transaction.comparisons);
+    const { comparisons } = transaction;
+    let isTrue = true;
+    for (let at = 0; isTrue && at < comparisons.length; at++) isTrue = yield* this.#isTrue(comparisons[at]!);
     payload.u8(isTrue ? 1 : 0);
     for (const operation of isTrue ? transaction.ifTrue : transaction.ifFalse) {
       const mark = buffer.mark;
@@ -200,11 +202,6 @@ export class TransactionSteps {
       payload.u8(statusNumber(status));
     }
     return "OK";
-  }
-
-  *#areTrue(comparisons: readonly TxnComparison[]): Steps<boolean> {
-    for (const comparison of comparisons) if (!(yield* this.#isTrue(comparison))) return false;
-    return true;
   }
 
   *#isTrue(comparison: TxnComparison): Steps<boolean> {

@@ -93,10 +93,9 @@ export class HttpServer {
     if (span !== undefined) span.route = route.path;
     const login = await guard.admit(head, exchange, route.isPublic === true);
     if (span !== undefined) span.login = login;
-    const given = await turns.run(
-      () => parseParameters(ofPath, head.query, route.query ?? []),
-      head.path.length + head.query.length,
-    );
+    const parse = (): GivenParameters => parseParameters(ofPath, head.query, route.query ?? []);
+    const urlBytes = head.path.length + head.query.length;
+    const given = turns.mayRun(urlBytes) ? parse() : await turns.run(parse, urlBytes);
     this.#checkKey(given);
     checkNoCondition(route, head.headers);
     const bytesMax = route.body === "application/octet-stream" ? host.limits.valueBytes : jsonBytesMax;

@@ -80,18 +80,25 @@ export class RequestGuard {
     // limit, so they still work during a flood of password logins.
     const release = this.reserve(credential.type === "password" ? "checks of passwords" : "nothing");
     const { promise, resolve, reject } = Promise.withResolvers<Admitted>();
+    let isDecided = false;
     this.#host.services.logIn(
       credential,
       { remote: socket.remote, certificateName: socket.certificate?.loginName },
       (verdict) => {
+        isDecided = true;
         if ("login" in verdict) resolve(verdict);
         else if (verdict.status === "ErrUnauthenticated") reject(unauthenticated(verdict.text));
         else reject(new HttpError(503, verdict.status, verdict.text, "not-done"));
       },
     );
-    const admitted = await withTimeout(this.#host.env.clock, callMsMax, promise).finally(release);
-    if (admitted === undefined) throw busy("the login takes too long");
-    return admitted;
+    try {
+      // A valid token is checked at once, and needs no timer.
+      const admitted = await (isDecided ? promise : withTimeout(this.#host.env.clock, callMsMax, promise));
+      if (admitted === undefined) throw busy("the login takes too long");
+      return admitted;
+    } finally {
+      release();
+    }
   }
 
   /**

@@ -89,7 +89,9 @@ export class Exchange {
       throw hasFirstLine ? tooLong(431, "head") : tooLong(414, "URL");
     }
     this.use("request");
-    this.#head = await this.#turns.run(() => parseRequestHead(text), text.length);
+    this.#head = this.#turns.mayRun(text.length)
+      ? parseRequestHead(text)
+      : await this.#turns.run(() => parseRequestHead(text), text.length);
     this.#isRead = this.#head.bodyBytes === 0;
     return this.#head;
   }

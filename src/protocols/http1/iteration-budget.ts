@@ -20,12 +20,16 @@ export class IterationBudget {
    * that a health check does not wait behind large requests.
    */
   run<T>(step: () => T, inputBytes = Number.POSITIVE_INFINITY): Promise<T> {
-    return (inputBytes <= shortStepBytesMax ? this.#short : this.#long).run(step);
+    return this.#queueFor(inputBytes).run(step);
   }
 
   /** Whether the caller may run a step itself, now. That needs no promise. */
-  mayRun(): boolean {
-    return this.#long.mayRun();
+  mayRun(inputBytes = Number.POSITIVE_INFINITY): boolean {
+    return this.#queueFor(inputBytes).mayRun();
+  }
+
+  #queueFor(inputBytes: number): StepQueue {
+    return inputBytes <= shortStepBytesMax ? this.#short : this.#long;
   }
 }
 

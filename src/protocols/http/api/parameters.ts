@@ -167,10 +167,10 @@ export function parseParameters(
   query: string,
   known: readonly ParameterName[],
 ): GivenParameters {
-  const texts = new Map(
-    Object.entries(ofPath).map(([key, text]) => [key as ParameterName, withoutEscapes(text)]),
-  );
-  for (const [pair] of query.matchAll(/[^&]+/g)) {
+  const texts = new Map<ParameterName, string>();
+  for (const key in ofPath) texts.set(key as ParameterName, withoutEscapes(ofPath[key]!));
+  // `matchAll` copies its pattern, which is too costly for the many requests without a query.
+  for (const [pair] of query === "" ? [] : query.matchAll(/[^&]+/g)) {
     const [word = ""] = pair.split("=", 1);
     const key = known.find((each) => each === word);
     if (key === undefined) throw badRequest(`unknown parameter ${quoted(word)}; ${hintFor(word, known)}`);
@@ -204,6 +204,7 @@ function hintFor(word: string, known: readonly string[]): string {
 
 /** Replaces each %XX by its byte. `decodeURIComponent` would refuse the bytes that are not UTF-8. */
 function withoutEscapes(text: string): string {
+  if (!text.includes("%")) return text;
   if (/%(?![\da-f]{2})/i.test(text))
     throw badRequest(`${quoted(text)} has a % without two hexadecimal digits; write a percent sign as %25`);
   return unescape(text);
