@@ -143,15 +143,21 @@ test(`the HTTP API answers as ${previousRelease} does, also as its follower (SEE
     return wanted;
   }
 
+  async function compareWithNextPage(request: DrawnRequest, user: string): Promise<void> {
+    const next = /"next":"([^"]+)"/.exec((await compare(request, user)).body)?.[1];
+    if (next !== undefined) await compare({ method: "GET", path: next }, user);
+  }
+
   async function compareSome(users: readonly string[]): Promise<void> {
-    for (let left = repetitions(400, 3000, 150); left > 0; left--) {
-      const [request, user] = [drawRequest(prng, known), prng.pick(users)];
-      const next = /"next":"([^"]+)"/.exec((await compare(request, user)).body)?.[1];
-      if (next !== undefined) await compare({ method: "GET", path: next }, user);
-    }
+    for (let left = repetitions(400, 3000, 150); left > 0; left--)
+      await compareWithNextPage(drawRequest(prng, known), prng.pick(users));
   }
 
   await compareSome(["anybody"]);
+  // Few random lists have a second page, so each way of reading gets one here.
+  for (const form of ["prefix=many/", "limit=2", "limit=2&keys=1", "limit=2&separator=/"])
+    for (const reverse of [0, 1])
+      await compareWithNextPage({ method: "GET", path: `/v1/kv?${form}&reverse=${reverse}` }, "anybody");
   await compare({ method: "PUT", path: "/v1/kv/brief?ttl=10ms", body: "x" }, "anybody");
   const brief = { method: "GET", path: "/v1/kv/brief" };
   await until("the expiry", async () => (await askAll(brief, "root")).every(({ status }) => status === 404));
