@@ -1,125 +1,183 @@
 /**
- * 64 native clients alone, and then beside 64 loops of curl and 100 event streams, on three servers. Fails if a request
- * fails, if a stream misses or repeats a change, or if there is an election.
- *
- * @benchmark 64 curl loops and 100 event streams beside 64 native clients: SECONDS=20 for each of three parts
+ * @benchmark The HTTP API compared with etcd's JSON gateway, under wrk (needs Debian and Go): ONLY=get,page,put, ROUNDS=3,
+ * SECONDS=3, KEYS=500, LOGIN=1, OTHER=another binary of kvraft
  */
-import { readFileSync } from "node:fs";
+import { Prng } from "../../src/env/prng.ts";
+import { binary } from "../e2e/binary.ts";
 import { Cluster } from "../e2e/cluster.ts";
 import { startWithHttp } from "../e2e/http-cluster.ts";
-import { until } from "../e2e/wait.ts";
-import { cpuMsOf } from "./processes.ts";
+import { atEnd } from "../e2e/processes.ts";
+import { checked, runBenchmark } from "./benchmark.ts";
+import { callInParallel } from "./callers.ts";
+import { keyAt, valueAt } from "./data-cluster.ts";
+import { startEtcdCluster } from "./etcd-cluster.ts";
+import { base64, callGateway, gatewayLeader } from "./gateway.ts";
+import { printTable, withSpread } from "./markdown.ts";
+import { namesOption, numberOption } from "./options.ts";
+import { awaitIdle, cpuUsDuring } from "./processes.ts";
+import { prepareWrk, type WrkRequest } from "./wrk.ts";
 
-const seconds = Number(process.argv[2] ?? process.env["SECONDS"] ?? 20);
-const [loopCount, streamCount, clientCount, keyCount] = [64, 100, 64, 32];
-/** Each curl process makes this many requests on one connection. */
-const requestsPerCurl = 100;
-const value = "v".repeat(256);
-const keyOf = (n: number) => `curl/${n % keyCount}`;
-const problems: string[] = [];
+type Kind = "get" | "put" | "page";
 
-const cluster = new Cluster();
-const urls = await startWithHttp(cluster);
-const client = cluster.client({ timeoutMs: 60_000 });
-/** The acknowledged puts of each key. */
-const puts = new Map(Array.from({ length: keyCount }, (_, n) => [keyOf(n), 1]));
-for (const key of puts.keys()) await client.put(key, value);
-
-const natives = Array.from({ length: clientCount }, () => cluster.client());
-
-/** Repeats `step` in `count` loops. A step adds the duration of each request, in ms. Returns the number of requests. */
-async function measure(
-  label: string,
-  count: number,
-  step: (n: number, times: number[]) => Promise<void>,
-): Promise<number> {
-  const startMs = performance.now();
-  const times: number[] = [];
-  const loop = async (n: number) => {
-    while (performance.now() - startMs < seconds * 1000) await step(n, times);
-  };
-  await Promise.all(Array.from({ length: count }, (_, n) => loop(n)));
-  const perSecond = (times.length * 1000) / (performance.now() - startMs);
-  const p99Ms = Float64Array.from(times).sort()[Math.floor(times.length * 0.99)]!;
-  console.log(`${label}: ${perSecond.toFixed(0)} requests/s, p99 ${p99Ms.toFixed(1)} ms`);
-  return times.length;
+interface Store {
+  readonly name: string;
+  readonly pids: readonly number[];
+  readonly urls: readonly string[];
+  readonly authorization: string | undefined;
+  readonly leader: () => Promise<number>;
+  readonly requests: Record<Kind, (number: number) => WrkRequest>;
 }
 
-function native(label: string): Promise<number> {
-  return measure(label, clientCount, async (n, times) => {
-    const sentMs = performance.now();
-    await natives[n]!.put(`native/${n}`, value).catch(() => problems.push("a native put has failed"));
-    times.push(performance.now() - sentMs);
-  });
+/**
+ * The kind of request, the connections, and the member's distance from the leader in the list of members. Reads come first,
+ * because the faster store would leave itself more old versions to read past.
+ */
+const workloads: Record<string, readonly [Kind, number, number]> = {
+  get: ["get", 64, 0],
+  "get-1": ["get", 1, 0],
+  "get-follower": ["get", 64, 1],
+  page: ["page", 4, 0],
+  put: ["put", 64, 0],
+  "put-1": ["put", 1, 0],
+  "put-follower": ["put", 64, 1],
+};
+const pageKeys = 500;
+const keyCount = Math.max(pageKeys, numberOption("KEYS", pageKeys));
+const hasLogin = process.env["LOGIN"] === "1";
+const password = "a long password";
+
+/** Writes all keys. etcd allows 128 operations in a transaction. */
+function fill(write: (numbers: number[]) => Promise<unknown>): Promise<void> {
+  const numbersFrom = (first: number): number[] =>
+    Array.from({ length: Math.min(125, keyCount - first) }, (_, at) => first + at);
+  return callInParallel(8, Math.ceil(keyCount / 125), (batch) => write(numbersFrom(125 * batch)));
 }
 
-/** Half of the loops put, and the others get. */
-function curls(label: string): Promise<number> {
-  return measure(label, loopCount, async (n, times) => {
-    const [key, isPut] = [keyOf(n), n < keyCount];
-    const targets = new Array<string>(requestsPerCurl).fill(`${urls[n % urls.length]}/v1/kv/${key}`);
-    const flags = ["-sw", "%{stderr}%{http_code} %{time_total}\n", ...(isPut ? ["-XPUT", "-d", value] : [])];
-    const { stderr } = Bun.spawn(["curl", ...flags, ...targets], { stdout: "ignore", stderr: "pipe" });
-    for (const line of (await new Response(stderr).text()).trim().split("\n")) {
-      times.push(Number(line.slice(4)) * 1000);
-      if (!line.startsWith("200")) problems.push(`curl got the status ${line.slice(0, 3)}`);
-      else if (isPut) puts.set(key, puts.get(key)! + 1);
-    }
-  });
+function pageAt(number: number): [start: string, end: string] {
+  const first = Math.min(number, keyCount - pageKeys);
+  return [keyAt(first), keyAt(first + pageKeys)];
 }
 
-let eventCount = 0;
-
-/** Every tenth stream watches all keys of curl, and the others one. Returns the last `count` that it saw for each key. */
-async function openStream(n: number): Promise<Map<string, number>> {
-  const isWide = n % 10 === 0;
-  const seen = new Map([...puts].filter(([key]) => isWide || key === keyOf(n)));
-  const { body } = await fetch(
-    `${urls[n % urls.length]}/v1/watch?${isWide ? "prefix=curl/" : `key=${keyOf(n)}`}`,
+async function startKvraft(name: string, program: string): Promise<Store> {
+  const cluster = new Cluster();
+  atEnd(() => cluster[Symbol.asyncDispose]());
+  for (const server of cluster.servers) server.binary = program;
+  const urls = await startWithHttp(cluster);
+  const client = cluster.client({ timeoutMs: 60_000 });
+  await fill((numbers) =>
+    client.batch(numbers.map((number) => ({ type: "put", key: keyAt(number), value: valueAt(number, 0) }))),
   );
-  const read = async () => {
-    let rest = "";
-    for await (const chunk of body!) {
-      const events = (rest + Buffer.from(chunk).toString()).split("\n\n");
-      rest = events.pop()!;
-      for (const event of events.filter((each) => each.startsWith("id"))) {
-        const { key, count } = JSON.parse(event.slice(event.indexOf("{")));
-        if (count !== seen.get(key)! + 1) problems.push(`stream ${n} has missed or repeated a change`);
-        seen.set(key, count);
-        eventCount++;
+  let authorization: string | undefined;
+  if (hasLogin) {
+    await client.users.add("root", password);
+    await client.users.grant("root", "admin");
+    await client.auth.enable();
+    const login = { method: "POST", body: JSON.stringify({ user: "root", password }) };
+    authorization = `Bearer ${(await (await fetch(`${urls[0]}/v1/login`, login)).json()).token}`;
+  }
+  const asker = hasLogin ? cluster.client({ user: "root", password }) : client;
+  return {
+    name,
+    pids: cluster.servers.map(({ pid }) => pid),
+    urls,
+    authorization,
+    leader: async () => (await asker.status()).findIndex(({ role }) => role === "leader"),
+    requests: {
+      get: (number) => ({ method: "GET", path: `/v1/kv/${keyAt(number)}` }),
+      put: (number) => ({ method: "PUT", path: `/v1/kv/${keyAt(number)}`, body: valueAt(number, 1) }),
+      page: (number) => ({ method: "GET", path: `/v1/kv?start=${pageAt(number).join("&end=")}` }),
+    },
+  };
+}
+
+async function startEtcd(): Promise<Store> {
+  const { urls, pids } = await startEtcdCluster();
+  const call = (method: string, body?: object) => callGateway(urls[0], method, body);
+  const putOf = (number: number, changes: number): object => ({
+    key: base64(keyAt(number)),
+    value: base64(valueAt(number, changes)),
+  });
+  await fill((numbers) =>
+    call("kv/txn", { success: numbers.map((each) => ({ requestPut: putOf(each, 0) })) }),
+  );
+  const leader = await gatewayLeader(urls);
+  let authorization: string | undefined;
+  if (hasLogin) {
+    await call("auth/user/add", { name: "root", password });
+    await call("auth/user/grant", { user: "root", role: "root" });
+    await call("auth/enable");
+    authorization = (await call("auth/authenticate", { name: "root", password })).token;
+  }
+  const post = (method: string, body: object): WrkRequest => ({
+    method: "POST",
+    path: `/v3/kv/${method}`,
+    body: JSON.stringify(body),
+  });
+  return {
+    name: "etcd",
+    pids,
+    urls,
+    authorization,
+    leader: async () => (hasLogin ? leader : gatewayLeader(urls)),
+    requests: {
+      get: (number) => post("range", { key: base64(keyAt(number)) }),
+      put: (number) => post("put", putOf(number, 1)),
+      page: (number) =>
+        post("range", { key: base64(pageAt(number)[0]), range_end: base64(pageAt(number)[1]) }),
+    },
+  };
+}
+
+/** Warms a workload up, and returns a function that measures one round of it. */
+async function prepare(store: Store, name: string): Promise<() => Promise<{ us: number; rate: number }>> {
+  const [kind, connections, distance] = workloads[name];
+  const prng = new Prng(1);
+  const run = await prepareWrk({
+    url: store.urls[((await store.leader()) + distance) % store.urls.length],
+    connections,
+    authorization: store.authorization,
+    requests: Array.from({ length: Math.min(keyCount, 50_000) }, () =>
+      store.requests[kind](prng.int(0, keyCount - 1)),
+    ),
+  });
+  await run(1);
+  return async () => {
+    let [count, rate] = [0, 0];
+    const cpuUs = await cpuUsDuring(store.pids, async () => {
+      ({ count, perSecond: rate } = checked(`${store.name}, ${name}`, await run(numberOption("SECONDS", 3))));
+    });
+    return { us: cpuUs / count, rate };
+  };
+}
+
+await runBenchmark(async () => {
+  const { OTHER } = process.env;
+  const stores = [await startKvraft("kvraft", binary), await startEtcd()];
+  if (OTHER) stores.push(await startKvraft("other", OTHER));
+  await awaitIdle(
+    stores.flatMap(({ pids }) => pids),
+    800,
+    keyCount > pageKeys ? 30_000 : 0,
+  );
+  const [cpuRows, rateRows]: string[][][] = [[], []];
+  for (const name of namesOption("ONLY", Object.keys(workloads))) {
+    const measures = [];
+    for (const store of stores) measures.push(await prepare(store, name));
+    const [times, rates]: number[][][] = [stores.map(() => []), stores.map(() => [])];
+    for (let round = 0; round < numberOption("ROUNDS", 3); round++)
+      for (const [at, measure] of measures.entries()) {
+        const { us, rate } = await measure();
+        times[at].push(us);
+        rates[at].push(rate);
       }
-    }
-  };
-  read().catch(() => problems.push(`stream ${n} has broken`));
-  return seen;
-}
-
-async function withCost(run: () => Promise<number>): Promise<void> {
-  const usedMs = () => cluster.servers.reduce((sum, { pid }) => sum + cpuMsOf(pid), 0);
-  const before = usedMs();
-  const count = await run();
-  console.log(
-    `  ${(((usedMs() - before) * 1000) / count).toFixed(0)} µs of CPU time for each, all servers together`,
-  );
-}
-
-const termNow = async () => Math.max(...(await cluster.status()).map(({ term = 0 }) => term));
-const firstTerm = await termNow();
-await withCost(() => native("64 native clients alone"));
-await withCost(() => curls("64 curl loops alone"));
-const streams = await Promise.all(Array.from({ length: streamCount }, (_, n) => openStream(n)));
-await Promise.all([native("together, native clients"), curls("together, curl loops")]);
-await until("every stream has every change", () =>
-  streams.every((seen) => [...seen].every(([key, count]) => count === puts.get(key))),
-).catch((error) => problems.push(error.message));
-const peaks = cluster.servers.map(
-  ({ pid }) => /VmHWM:\s*(\d+)/.exec(readFileSync(`/proc/${pid}/status`, "utf8"))![1],
-);
-console.log(
-  `together, streams: ${eventCount} events; peak memory ${peaks.map((kB) => Math.round(Number(kB) / 1024)).join(", ")} MiB`,
-);
-if ((await termNow()) !== firstTerm) problems.push("there was an election");
-const isGood = problems.length === 0;
-console.log(isGood ? "No failure, no missed event, no election." : [...new Set(problems)].join("\n"));
-await cluster[Symbol.asyncDispose]();
-process.exit(isGood ? 0 : 1);
+    const timeRatios = times.slice(1).map((theirs) => theirs.map((us, round) => us / times[0][round]));
+    const rateRatios = rates.slice(1).map((theirs) => theirs.map((rate, round) => rates[0][round] / rate));
+    cpuRows.push([name, ...[...times, ...timeRatios].map(withSpread)]);
+    rateRows.push([name, ...[...rates, ...rateRatios].map(withSpread)]);
+  }
+  const names = stores.map(({ name }) => name);
+  console.log("Microseconds of CPU time for each request, of three servers together.\n");
+  printTable(["", ...names, ...names.slice(1).map((name) => `${name} / kvraft`)], cpuRows);
+  console.log("Requests per second.\n");
+  printTable(["", ...names, ...names.slice(1).map((name) => `kvraft / ${name}`)], rateRows);
+});
