@@ -1,41 +1,45 @@
 /**
- * @benchmark Idle servers, light load and single commands compared with etcd (needs Go): ROUNDS=3, ONLY=idle, OTHER=another
- * binary of kvraft
+ * @benchmark Idle servers, light load and single commands compared with etcd (needs Go): ROUNDS=3, ONLY=idle,
+ * RUNTIME=node (of the clients), OTHER=another binary of kvraft
  */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { Etcd3 } from "etcd3";
-import { makeKVClient } from "../../src/client/kv-client.ts";
+import { createInterface } from "node:readline";
+import { Readable } from "node:stream";
 import { binary, cleanEnvironment } from "../e2e/binary.ts";
 import { background, goProgram } from "../e2e/outside/programs.ts";
 import { freePorts } from "../e2e/ports.ts";
-import { atEnd, temporaryDirectory } from "../e2e/processes.ts";
+import { temporaryDirectory, track } from "../e2e/processes.ts";
 import { runBenchmark } from "./benchmark.ts";
-import { callInParallel } from "./callers.ts";
 import { startEtcdCluster } from "./etcd-cluster.ts";
-import { printTable, withSpread } from "./markdown.ts";
+import { printTable, ratioWithSpread, withSpread } from "./markdown.ts";
 import { namesOption, numberOption } from "./options.ts";
 import { cpuUsDuring } from "./processes.ts";
 
-const value = "v".repeat(256);
-const keyCount = 1000;
+const workloads = ["idle", "trickle", "get-1", "put-1", "get-64", "put-64", "command"];
+const commandCount = 60;
 
-const put = (store, number) => store.put(`k${number % keyCount}`);
-async function get(store, number) {
-  if ((await store.get(`k${number % keyCount}`)) !== value)
-    throw new Error(`${store.name} gives a wrong value`);
+/**
+ * Returns a function that runs a workload in a client's process, and returns the number of calls. The runtime matters:
+ * etcd needs much more CPU time for the same gets if its client runs on Bun.
+ */
+function startClient(kind, endpoints) {
+  const command = [
+    process.env["RUNTIME"] ?? "node",
+    join(import.meta.dir, "everyday-client.mjs"),
+    kind,
+    endpoints,
+  ];
+  const child = track(Bun.spawn(command, { stdin: "pipe", stdout: "pipe", stderr: "inherit" }));
+  const lines = createInterface({ input: Readable.fromWeb(child.stdout) })[Symbol.asyncIterator]();
+  return async (name) => {
+    child.stdin.write(`${name}\n`);
+    await child.stdin.flush();
+    const { done, value } = await lines.next();
+    if (done) throw new Error(`The client of ${kind} has failed`);
+    return Number(value);
+  };
 }
-
-/** The callers, the calls of a round, and one call. */
-const workloads = {
-  idle: [1, 5, () => Bun.sleep(1000)],
-  trickle: [1, 400, (store, number) => Promise.all([Bun.sleep(10), (number % 5 ? get : put)(store, number)])],
-  "get-1": [1, 4000, get],
-  "put-1": [1, 1500, put],
-  "get-64": [64, 15_000, get],
-  "put-64": [64, 30_000, put],
-  command: [1, 60, (store) => outputOf([store.program, "get", "k1"], store.variables)],
-};
 
 function outputOf(command, variables) {
   const { success, stdout, stderr } = Bun.spawnSync(command, {
@@ -52,17 +56,8 @@ function startKvraft(name, program) {
     writeFileSync(join(cwd, `${me}.yml`), JSON.stringify({ me, servers }));
     return background([program, "server", `${me}.yml`], { cwd }).child.pid;
   });
-  const client = makeKVClient(servers, { timeoutMs: 30_000 });
-  atEnd(() => client.close());
   const variables = { KVRAFT_ENDPOINTS: `${servers}` };
-  return {
-    name,
-    pids,
-    program,
-    variables,
-    get: (key) => client.get(key),
-    put: (key) => client.put(key, value),
-  };
+  return { name, pids, program, variables, run: startClient("kvraft", `${servers}`) };
 }
 
 /** Its clients get the shortest path: they know only the leader. */
@@ -72,19 +67,26 @@ async function startEtcd() {
     outputOf([program, "endpoint", "status", "-w", "json"], { ETCDCTL_ENDPOINTS: `${urls}` }),
   );
   const leader = members.find(({ Status }) => Status.leader === Status.header.member_id).Endpoint;
-  const client = new Etcd3({ hosts: leader });
-  atEnd(() => client.close());
-  const calls = { get: (key) => client.get(key).string(), put: (key) => client.put(key).value(value).exec() };
-  return { name: "etcd", pids, program, variables: { ETCDCTL_ENDPOINTS: leader }, ...calls };
+  return {
+    name: "etcd",
+    pids,
+    program,
+    variables: { ETCDCTL_ENDPOINTS: leader },
+    run: startClient("etcd", leader),
+  };
 }
 
-async function measure(name, store) {
-  const [callers, count, call] = workloads[name];
-  const startMs = performance.now();
-  const cpuUs = await cpuUsDuring(store.pids, () =>
-    callInParallel(callers, count, (number) => call(store, number)),
-  );
-  return (name === "command" ? 1000 * (performance.now() - startMs) : cpuUs) / count;
+async function measure(name, { pids, program, variables, run }) {
+  if (name === "command") {
+    const startMs = performance.now();
+    for (let left = commandCount; left > 0; left--) outputOf([program, "get", "k1"], variables);
+    return (1000 * (performance.now() - startMs)) / commandCount;
+  }
+  let count = 0;
+  const cpuUs = await cpuUsDuring(pids, async () => {
+    count = await run(name);
+  });
+  return cpuUs / count;
 }
 
 await runBenchmark(async () => {
@@ -94,16 +96,15 @@ await runBenchmark(async () => {
     await startEtcd(),
     ...(OTHER ? [startKvraft("other", OTHER)] : []),
   ];
-  for (const store of stores)
-    for (const call of [put, get]) await callInParallel(16, 3 * keyCount, (number) => call(store, number));
+  for (const { run } of stores) for (const name of ["put-64", "get-64"]) await run(name);
   await Bun.sleep(5000);
   const rows = [];
-  for (const name of namesOption("ONLY", Object.keys(workloads))) {
+  for (const name of namesOption("ONLY", workloads)) {
     const figures = stores.map(() => []);
     for (let round = 0; round < numberOption("ROUNDS", 3); round++)
       for (const [at, store] of stores.entries()) figures[at].push(await measure(name, store));
-    const ratios = figures.slice(1).map((theirs) => theirs.map((us, round) => us / figures[0][round]));
-    rows.push([name, ...[...figures, ...ratios].map(withSpread)]);
+    const ratios = figures.slice(1).map((theirs) => ratioWithSpread(theirs, figures[0]));
+    rows.push([name, ...figures.map(withSpread), ...ratios]);
   }
   console.log(
     "Microseconds for each call or idle second: the CPU time of three servers, or the wall time of a command.\n",

@@ -12,7 +12,7 @@ import { callInParallel } from "./callers.ts";
 import { keyAt, valueAt } from "./data-cluster.ts";
 import { startEtcdCluster } from "./etcd-cluster.ts";
 import { base64, callGateway, gatewayLeader } from "./gateway.ts";
-import { printTable, withSpread } from "./markdown.ts";
+import { printTable, ratioWithSpread, withSpread } from "./markdown.ts";
 import { namesOption, numberOption } from "./options.ts";
 import { awaitIdle, cpuUsDuring } from "./processes.ts";
 import { prepareWrk, type WrkRequest } from "./wrk.ts";
@@ -170,10 +170,16 @@ await runBenchmark(async () => {
         times[at].push(us);
         rates[at].push(rate);
       }
-    const timeRatios = times.slice(1).map((theirs) => theirs.map((us, round) => us / times[0][round]));
-    const rateRatios = rates.slice(1).map((theirs) => theirs.map((rate, round) => rates[0][round] / rate));
-    cpuRows.push([name, ...[...times, ...timeRatios].map(withSpread)]);
-    rateRows.push([name, ...[...rates, ...rateRatios].map(withSpread)]);
+    cpuRows.push([
+      name,
+      ...times.map(withSpread),
+      ...times.slice(1).map((theirs) => ratioWithSpread(theirs, times[0])),
+    ]);
+    rateRows.push([
+      name,
+      ...rates.map(withSpread),
+      ...rates.slice(1).map((theirs) => ratioWithSpread(rates[0], theirs)),
+    ]);
   }
   const names = stores.map(({ name }) => name);
   console.log("Microseconds of CPU time for each request, of three servers together.\n");

@@ -21,6 +21,13 @@ export function withSpread(numbers: readonly number[]): string {
   return numbers.length <= 1 ? middle! : `${middle} (${ends.join(" to ")})`;
 }
 
+/** The ratio of two medians, and the lowest and highest ratio of a round. So a table's ratios follow from its columns. */
+export function ratioWithSpread(above: readonly number[], below: readonly number[]): string {
+  const ratios = above.map((number, round) => number / below[round]!);
+  const ends = [Math.min(...ratios), Math.max(...ratios)].map(rounded);
+  return `${rounded(median(above)! / median(below)!)}${ratios.length <= 1 ? "" : ` (${ends.join(" to ")})`}`;
+}
+
 export type Figure = readonly [what: string, figure: number];
 
 export function printFigures(figures: readonly Figure[]): void {
