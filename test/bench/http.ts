@@ -157,7 +157,7 @@ await runBenchmark(async () => {
   await awaitIdle(
     stores.flatMap(({ pids }) => pids),
     800,
-    keyCount > pageKeys ? 30_000 : 0,
+    120_000,
   );
   const [cpuRows, rateRows]: string[][][] = [[], []];
   for (const name of namesOption("ONLY", Object.keys(workloads))) {
