@@ -44,16 +44,17 @@ export function withVisibleEnds(text: string): string {
   return visible(text.slice(0, start)) + text.slice(start, end) + visible(text.slice(end));
 }
 
-export function escaped(bytes: Bytes): string {
+export const escaped = (bytes: Bytes): string => withVisibleEnds(escapedExceptEnds(bytes));
+
+/** Leaves the spaces at both ends as a user would type them. */
+export function escapedExceptEnds(bytes: Bytes): string {
   const visible = (text: string) =>
     text.replaceAll("\\", "\\\\").replace(/\p{C}/gu, (char) => escapeOf(utf8(char)));
   const text = textOf(bytes);
-  if (text !== undefined) return withVisibleEnds(visible(text));
-  return withVisibleEnds(
-    Array.from(bytes, (byte) => (byte < 0x80 ? visible(String.fromCharCode(byte)) : escapeOf([byte]))).join(
-      "",
-    ),
-  );
+  if (text !== undefined) return visible(text);
+  return Array.from(bytes, (byte) =>
+    byte < 0x80 ? visible(String.fromCharCode(byte)) : escapeOf([byte]),
+  ).join("");
 }
 
 export function unescaped(text: string): Bytes {

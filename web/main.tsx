@@ -56,11 +56,14 @@ function Console() {
   return <Session key={logins} />;
 }
 
+const needsLogin = ({ usersOn, user }: Access): boolean => usersOn && !user;
+
 function Session() {
   const [denials, setDenials] = useState(0);
   useWindowEvent("denial", () => setDenials(denials + 1));
-  const { data: access, error } = useLoad(loadAccess, [denials], accessEveryMs);
-  if (access && (!access.usersOn || access.user)) return <Admitted key={access.user} {...access} />;
+  // The login form does not poll: the browser keeps sending a refused certificate, and each refusal is audited.
+  const { data: access, error } = useLoad(loadAccess, [denials], accessEveryMs, needsLogin);
+  if (access && !needsLogin(access)) return <Admitted key={access.user} {...access} />;
   return (
     <>
       <Header />
@@ -73,15 +76,22 @@ function Session() {
   );
 }
 
+const addressWithoutKeys = (): string => location.hash.split("?")[0] || "#";
+
+/** Marks this entry of the tab's history as the user's. An entry of another user, as after Back or a reload, loses its keys. */
+function claimAddress(user: string | undefined): void {
+  const owner: string | undefined = history.state?.user;
+  if (user === undefined || owner === user) return;
+  history.replaceState({ user }, "", owner === undefined ? undefined : addressWithoutKeys());
+}
+
 let lastUser: string | undefined;
 
 /** Takes away what an earlier user has left in this tab: the draft, and the key in the address. */
 function forgetOtherUser(user: string | undefined): void {
   if (user === undefined) return;
-  if (lastUser !== undefined && lastUser !== user) {
-    keepEdit(undefined);
-    location.replace(location.hash.split("?")[0] || "#");
-  }
+  if (lastUser !== undefined && lastUser !== user) keepEdit(undefined);
+  claimAddress(user);
   lastUser = user;
 }
 
@@ -89,6 +99,8 @@ function Admitted(access: Access) {
   const { usersOn, user, isAdmin, permissions } = access;
   // This runs before the pages read the draft and the address.
   useMemo(() => forgetOtherUser(user), []);
+  // The browser fires popstate before the hashchange that the pages follow.
+  useWindowEvent("popstate", () => claimAddress(user));
   const rights = useMemo(() => new Rights(isAdmin, permissions), [isAdmin, JSON.stringify(permissions)]);
   const shownRights = useRef(rights);
   useEffect(() => {
@@ -106,6 +118,7 @@ function Admitted(access: Access) {
 
 function logOut(): void {
   keepEdit(undefined);
+  history.replaceState(null, "", addressWithoutKeys());
   setToken(undefined);
 }
 
@@ -133,7 +146,10 @@ function Header({ children }: Parent) {
 }
 
 function Login() {
-  useEffect(() => document.querySelector("input")?.focus(), []);
+  // A user whose edit was interrupted may still be typing its value, which must reach no field and no shortcut.
+  useEffect(() => {
+    if (!keptEdit()) document.querySelector("input")?.focus();
+  }, []);
   const logIn: Submit = async (field) => {
     const response = await sendJson("POST", "login", { user: field("user"), password: field("password") });
     setToken((await response.json().catch(unreadable)).token);
@@ -143,7 +159,7 @@ function Login() {
       <h1>Log in</h1>
       <Form verb="Log in" submit={logIn}>
         {keptEdit() && (
-          <p class="note warn" role="status">
+          <p class="note warn" role="status" data-suspends-shortcuts>
             Your login has ended. Log in as the same user to continue your edit. A reload of this page
             discards it.
           </p>

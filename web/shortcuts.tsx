@@ -11,7 +11,7 @@ export function runShortcut(event: KeyboardEvent): void {
     event.metaKey ||
     event.altKey ||
     event.repeat ||
-    document.querySelector("dialog[open]")
+    document.querySelector("dialog[open], [data-suspends-shortcuts]")
   )
     return;
   if (event.target instanceof HTMLInputElement) {

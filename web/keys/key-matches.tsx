@@ -2,7 +2,7 @@ import { useLayoutEffect, useState } from "preact/hooks";
 import type { Rights } from "../access/rights.ts";
 import { queryOfRange } from "../access/scope.ts";
 import { useRights } from "../access/use-rights.ts";
-import { keyIn } from "../byte-text.ts";
+import { bytesIn, escapedExceptEnds, withVisibleEnds } from "../byte-text.ts";
 import { Button } from "../parts/controls.tsx";
 import { Problem } from "../parts/layout.tsx";
 import { useWindowEvent } from "../parts/route.ts";
@@ -33,8 +33,13 @@ async function* search(part: string, rights: Rights): AsyncGenerator<Found, unde
   let searched = 0;
   const found = (state: Found["state"]) => ({ matches: [...matches], searched, state });
   for await (const { records } of readableNames(rights)) {
-    for (const key of records.map((record) => keyIn(record))) {
-      const isMatch = key.toLowerCase().includes(wanted) && !key.startsWith(part);
+    for (const record of records) {
+      const typed = escapedExceptEnds(bytesIn(record, "key")!);
+      const key = withVisibleEnds(typed);
+      const forms = [typed, key];
+      const isMatch =
+        forms.some((form) => form.toLowerCase().includes(wanted)) &&
+        !forms.some((form) => form.startsWith(part));
       const isFull = isMatch && matches.length > 0 && matches.length % matchesPerRound === 0;
       if (isFull || (searched > 0 && searched % keysPerRound === 0)) yield found("paused");
       searched++;

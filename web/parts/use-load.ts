@@ -24,12 +24,13 @@ export function noteClusterState(state: string): void {
 
 /**
  * Loads data at once, when `inputs` change, after `reloadAll`, and then `every` so many ms or after every change in the
- * cluster. A hidden tab does not repeat. A late answer never replaces a newer one.
+ * cluster, until an answer `isFinal`. A hidden tab does not repeat. A late answer never replaces a newer one.
  */
 export function useLoad<Data>(
   load: () => Promise<Data>,
   inputs: readonly unknown[],
   every?: number | "change",
+  isFinal?: (data: Data) => boolean,
 ): Loaded<Data> {
   const [loaded, setLoaded] = useState<Loaded<Data>>();
   useWaitingForData(loaded === undefined);
@@ -51,6 +52,7 @@ export function useLoad<Data>(
         setLoaded((earlier) => ({ data: earlier?.data, ...result }));
         // Each denied read would be a line in the audit log.
         if (every === undefined || hasStatus(result.error, 403)) return;
+        if (result.data !== undefined && isFinal?.(result.data)) return;
         if (every !== "change") return repeat(every);
         const pauseMs = Math.min(pauseMsMax, followEveryMs + pausePerLoad * (performance.now() - startMs));
         repeat(pauseMs, () => result.error !== undefined || state !== clusterState);

@@ -1,9 +1,11 @@
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import type { Browser } from "playwright-core";
 import type { KVClient } from "../../../src/client/kv-client.ts";
+import { TestCa } from "../../cluster/tls/certificates.ts";
 import { Cluster } from "../cluster.ts";
 import { startWithHttp } from "../http-cluster.ts";
-import { cleanUp } from "../processes.ts";
+import { freePorts } from "../ports.ts";
+import { cleanUp, temporaryDirectory } from "../processes.ts";
 import { until } from "../wait.ts";
 import { chromiumPath, flawsOf, launchBrowser } from "./browser.ts";
 import { password, TeamTab } from "./team-tab.ts";
@@ -296,6 +298,67 @@ describe.skipIf(chromiumPath === null)("the console with authentication", () => 
     expect(await page.locator("dialog").count()).toBe(0);
   });
 
+  test("what the user types after the end of the login reaches no field and no shortcut", async () => {
+    await addUser("tim", ["readwrite", { prefix: "tim/" }]);
+    await using tab = await beginEdit("tim", "tim/app");
+    const { page } = tab;
+    await root.users.setPassword("tim", password);
+    await tab.see("Log in as the same user", ".note");
+    // Preact runs the effects of the form after the next frame.
+    await page.evaluate("new Promise((done) => requestAnimationFrame(() => setTimeout(done)))");
+    await page.keyboard.type("s3cret?");
+    expect(await page.inputValue("[name=user]")).toBe("");
+    expect(await page.evaluate("document.activeElement.tagName")).toBe("BODY");
+  });
+
+  test("the next user of a tab gets no key of the earlier one from the address, a reload or Back", async () => {
+    const hash = "#keys?key=teams/payroll/salaries";
+    await using tab = await open("rita", hash);
+    const { page } = tab;
+    await tab.go("#watch?prefix=teams/payroll/");
+    await tab.see("Live");
+    await page.goBack();
+    await tab.see("new-s3cret", "pre");
+    await page.goForward();
+    await tab.see("Live");
+    await tab.click("Log out rita");
+    await tab.see("Log in", "h1");
+    expect(page.url()).toBe(`${url}/#watch`);
+    await page.reload();
+    await tab.logIn("alice");
+    await page.goBack();
+    await tab.see("Keys", "h1");
+    expect(page.url() + (await page.content())).not.toContain("payroll");
+  });
+
+  test("the login form stops asking with the certificate of a deleted user", async () => {
+    const ca = await TestCa.make(temporaryDirectory());
+    const listen = `127.0.0.1:${freePorts(1)[0]}`;
+    await using secure = await Cluster.start({
+      nodes: 1,
+      tls: await ca.server(),
+      settings: { http: { listen } },
+    });
+    const admin = secure.client({ timeoutMs: 30_000, tls: await ca.client("root") });
+    for (const user of ["root", "alice"]) await admin.users.add(user, null);
+    await admin.users.grant("root", "admin");
+    await admin.auth.enable();
+    const [origin, { cert, key }] = [`https://${listen}`, await ca.client("alice")];
+    await using context = await browser.newContext({
+      ignoreHTTPSErrors: true,
+      clientCertificates: [{ origin, certPath: cert, keyPath: key }],
+    });
+    const page = await context.newPage();
+    await page.clock.install();
+    await page.goto(origin);
+    await page.locator("header").getByText("alice").waitFor();
+    await admin.users.delete("alice");
+    await page.locator("[name=user]").waitFor();
+    await page.evaluate("window.asked = []; window.fetch = (path) => new Promise(() => asked.push(path)); 0");
+    await page.clock.runFor(60_000);
+    expect(await page.evaluate<string[]>("asked")).toEqual([]);
+  });
+
   test("the browser remembers the switch that hides the values", async () => {
     await using tab = await open("root", "#keys?folder=teams/shop/");
     const hiding = tab.page.getByLabel("Hide values");
@@ -323,5 +386,20 @@ describe.skipIf(chromiumPath === null)("the console with authentication", () => 
     await tab.see("[gap/a ]", "pre");
     expect(await tab.page.innerText("[aria-label=Key] h2")).toBe("gap/a\\x20");
     await tab.check("spaces");
+  });
+
+  test("the search finds a space at the end of a key, typed or escaped, and lists the key once", async () => {
+    for (const key of ["end/db ", "end/db", "old/end/db "]) await root.put(key, "1");
+    await using tab = await open("root");
+    for (const [part, matches] of [
+      ["db ", ["end/db\\x20", "old/end/db\\x20"]],
+      ["end/db ", ["old/end/db\\x20"]],
+      ["db\\x20", ["end/db\\x20", "old/end/db\\x20"]],
+    ] as const) {
+      await tab.go(`#keys?prefix=${encodeURIComponent(part)}`);
+      await tab.page.reload();
+      await tab.see("Keys that contain it", ".matches");
+      expect(await tab.textsOf(".matches a"), part).toEqual([...matches]);
+    }
   });
 });
