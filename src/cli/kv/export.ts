@@ -3,8 +3,8 @@ import { nodeZlib } from "../../env/node-modules.ts";
 import { type Bytes, emptyBytes } from "../../lib/bytes.ts";
 import { shellPath, withoutControls } from "../../lib/text.ts";
 import { usageError } from "../args.ts";
-import { isGivenLogin } from "../auth/login-options.ts";
-import type { Call, Command, Context, Output, Settings } from "../context.ts";
+import { isLoggedIn } from "../auth/login-options.ts";
+import type { Call, Client, Command, Context, Output, Settings } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
 import { backupFlags, wantedBackupOf, withBackupKeys } from "../history/backup-keys.ts";
 import { untilInterrupted } from "../interruption.ts";
@@ -97,7 +97,11 @@ export const exportCommand: Command = {
     if (backup !== undefined && call.flags.has("stale"))
       throw usageError("--stale is for the servers; leave it out with --backup", exportCommand);
     const layout = layoutOf(context, call);
-    const exportAll = async (records: Records, file: NewFile | undefined): Promise<number> => {
+    const exportAll = async (
+      records: Records,
+      file: NewFile | undefined,
+      client?: Client,
+    ): Promise<number> => {
       const output = file === undefined ? context.stdout : await outputTo(file, path!);
       const run = () => write(context, call, records, layout, output);
       const exported = await (file === undefined ? run() : untilInterrupted(context, run));
@@ -111,7 +115,11 @@ export const exportCommand: Command = {
       }
       if (file === undefined) return exitStatus.done;
       file.finish();
-      if (backup === undefined && (file.mode & 0o044) !== 0 && (await isGivenLogin(context, call.settings)))
+      if (
+        client !== undefined &&
+        file.isReadableByOthers &&
+        (await isLoggedIn(context, call.settings, client))
+      )
         tellWarning(
           context,
           `these keys were read with a login, but the file's mode ${file.mode.toString(8)} lets other users of this ` +
@@ -125,12 +133,12 @@ export const exportCommand: Command = {
       return exitStatus.done;
     };
     const options = { ...rangeOptions(range), ...(revision && { revision }) };
-    const use = async (records: Records): Promise<number> => {
+    const use = async (records: Records, client?: Client): Promise<number> => {
       const file = path === undefined || path === "-" ? undefined : new NewFile(path);
-      return exportAll(records, file).finally(() => file?.close());
+      return exportAll(records, file, client).finally(() => file?.close());
     };
     return backup === undefined
-      ? withRange(context, call, exportCommand, options, (client, wanted) => use(client.scan(wanted)))
+      ? withRange(context, call, exportCommand, options, (client, wanted) => use(client.scan(wanted), client))
       : withBackupKeys(context, backup, range, (_, records) => use(records));
   },
 };

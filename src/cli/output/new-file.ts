@@ -32,6 +32,20 @@ export class NewFile implements Pick<Output, "send"> {
     return fs.fstatSync(this.#descriptor).mode & 0o777;
   }
 
+  /** Whether the file's mode lets other users read it, and no directory above it keeps them out. */
+  get isReadableByOthers(): boolean {
+    if ((this.mode & 0o044) === 0) return false;
+    try {
+      for (let path = fs.realpathSync(dirname(this.#path)); ; path = dirname(path)) {
+        if ((fs.statSync(path).mode & 0o011) === 0) return false;
+        if (path === dirname(path)) return true;
+      }
+    } catch {
+      // A directory that cannot be examined is not known to protect the file.
+      return true;
+    }
+  }
+
   async send(data: Bytes): Promise<boolean> {
     // An interrupted export may call `send` after `close`. Do not write: the descriptor may now belong to another file.
     if (this.#isClosed) return false;

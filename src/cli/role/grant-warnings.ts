@@ -1,14 +1,19 @@
 /** Finds the grants that succeed, but probably do less than the administrator means. */
 import { rangeOf } from "../../client/arguments/given-range.ts";
 import type { RolePermission } from "../../client/kv-client.ts";
-import { type Bytes, concatBytes, toHex } from "../../lib/bytes.ts";
+import { isInRange, type KeyRange, rangeOfKey } from "../../kv/key-range.ts";
+import { type Bytes, compareBytes, toUtf8 } from "../../lib/bytes.ts";
 import { defaultKeySeparators } from "../../lib/key-separators.ts";
+import { shellWord } from "../../lib/text.ts";
 import { askForHint } from "../ask-for-hint.ts";
 import type { Client, Context, Settings } from "../context.ts";
 import { tellWarning } from "../output/messages.ts";
 import { pastedWords } from "../output/pasted-words.ts";
+import { quoteWord } from "../prompt/quoting.ts";
 
 const star = "*".charCodeAt(0);
+/** A key that begins with a dash would be taken for a flag. */
+const dash = "-".charCodeAt(0);
 
 /** Call this after `role` has got the permission `granted`. */
 export async function warnOfGrant(
@@ -22,13 +27,42 @@ export async function warnOfGrant(
   if (narrow !== undefined) tellWarning(context, narrow);
   if (granted.access !== "read") return;
   const stored = await askForHint(settings, (options) => client.roles.show(role, options));
-  const bounds = boundsOf(granted);
-  if (stored?.permissions.some((each) => each.access === "readwrite" && boundsOf(each) === bounds))
-    tellWarning(
-      context,
-      "the role may still write these keys, because a grant only adds; " +
-        'to make them read-only, repeat the command with "revoke" for "grant" and "write" for "read"',
-    );
+  const range = keysOf(granted);
+  const writable = (stored?.permissions ?? []).filter(
+    (each) => each.access !== "read" && overlaps(keysOf(each), range),
+  );
+  // A role that reads many keys and writes a few of them is usual, and gets no warning.
+  if (!writable.some((each) => contains(keysOf(each), range))) return;
+  const regrant = writable.every((each) => contains(range, keysOf(each)))
+    ? ""
+    : "; then grant write again for the other keys that need it";
+  tellWarning(
+    context,
+    "the role may still write these keys, because a grant only adds; to make them read-only, run: " +
+      `${writable.map((each) => revokeCommand(context, settings, role, each)).join("; ")}${regrant}`,
+  );
+}
+
+/** A revocation must name the bounds of a stored permission, and cannot take away a part of it. */
+function revokeCommand(
+  context: Context,
+  settings: Settings,
+  role: string,
+  permission: RolePermission,
+): string {
+  const parts = argumentsOf(permission);
+  const hasDash = parts.some((part) => typeof part !== "string" && part[0] === dash);
+  const keys = pastedWords(context, hasDash ? { ...settings, encoding: "hex" } : settings, parts);
+  return context.prompt === undefined
+    ? `kvraft role revoke ${shellWord(role)} write ${keys}`
+    : `role revoke ${quoteWord(toUtf8(role))} write ${keys}`;
+}
+
+function argumentsOf(permission: RolePermission): (string | Bytes)[] {
+  if ("key" in permission) return [permission.key];
+  if ("prefix" in permission) return ["--prefix", permission.prefix];
+  const { start, end } = permission;
+  return end === undefined ? ["--start", start] : ["--range", start, end];
 }
 
 function narrowKeysWarning(
@@ -49,11 +83,15 @@ function narrowKeysWarning(
     : undefined;
 }
 
-/** The servers keep one permission for each range, however that range was written. */
-function boundsOf(permission: RolePermission): string {
-  const { start, end } =
-    "key" in permission
-      ? { start: permission.key, end: concatBytes([permission.key, Uint8Array.of(0)]) }
-      : rangeOf(permission);
-  return `${toHex(start)}-${end === undefined ? "" : toHex(end)}`;
+function keysOf(permission: RolePermission): KeyRange {
+  return "key" in permission ? rangeOfKey(permission.key) : rangeOf(permission);
+}
+
+function overlaps(a: KeyRange, b: KeyRange): boolean {
+  return isInRange(a, b.start) || isInRange(b, a.start);
+}
+
+function contains(outer: KeyRange, { start, end }: KeyRange): boolean {
+  if (!isInRange(outer, start)) return false;
+  return outer.end === undefined || (end !== undefined && compareBytes(end, outer.end) <= 0);
 }

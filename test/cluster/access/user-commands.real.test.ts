@@ -1,12 +1,9 @@
-import { afterAll, expect, test } from "bun:test";
-import { statSync } from "node:fs";
+import { expect, test } from "bun:test";
+import { chmodSync, mkdirSync, mkdtempSync, rmSync, statSync, symlinkSync } from "node:fs";
 import type { Context, Environment } from "../../../src/cli/context.ts";
 import { toUtf8 } from "../../../src/lib/bytes.ts";
-import { cleanUp, temporaryDirectory } from "../../unit/backup/directories.ts";
 import { World as Shell } from "../../unit/cli/world.ts";
 import { alice, type ClientStage, root, withUsers } from "./client-stage.ts";
-
-afterAll(cleanUp);
 
 const ok = { status: 0, out: "OK\n", err: "" };
 const asRoot = { KVRAFT_USER: root.user, KVRAFT_PASSWORD: root.password };
@@ -169,6 +166,33 @@ test(
 );
 
 test(
+  "a grant of read inside of writable keys warns, and names each permission to revoke",
+  withUsers(async (stage) => {
+    const run = shellOf(stage);
+    const grant = "role grant shop read --prefix shop/prod/";
+    for (const keys of [
+      "shop/prod/a",
+      "--range -- -a shop/prod/b",
+      "--start shop/prod/x",
+      "--prefix shop/test/",
+    ])
+      await run(`role grant shop write ${keys}`);
+    expect(await run("role grant shop read --prefix sho")).toEqual(ok);
+    const granted = await run(grant);
+    expect(granted).toEqual(warned("grant write again"));
+    const remedies = granted.err.match(/(?<=kvraft )role revoke [^;\n]*/g);
+    expect(remedies).toHaveLength(4);
+    for (const remedy of remedies) expect(await run(remedy), remedy).toEqual(ok);
+    expect(await run(grant)).toEqual(ok);
+    for (const key of ["a", "c", "x"])
+      expect(await shellOf(stage, asAlice)(`put shop/prod/${key} 1`)).toEqual(
+        failure(4, "Permission denied"),
+      );
+    expect(await shellOf(stage, asAlice)("put shop/test/a 1")).toEqual(ok);
+  }),
+);
+
+test(
   "a refused list or watch names what the user may read, and nothing of other roles",
   withUsers(async (stage) => {
     const { roles, users } = stage.admin;
@@ -220,7 +244,10 @@ test(
 test(
   "an export under a login warns if others can read its file",
   withUsers(async (stage) => {
-    const directory = temporaryDirectory();
+    // TMPDIR may be a directory that others cannot enter.
+    const directory = mkdtempSync("/tmp/kvraft-export-");
+    using _ = { [Symbol.dispose]: () => rmSync(directory, { recursive: true }) };
+    chmodSync(directory, 0o755);
     const exported = (name: string, umask: number, environment: Environment) => {
       const before = process.umask(umask);
       return shellOf(stage, environment)(`export ${directory}/${name}`).finally(() => process.umask(before));
@@ -229,6 +256,11 @@ test(
     expect(await exported("open", 0o022, asRoot)).toEqual({ ...warned(`chmod 600 ${directory}/open`), out });
     expect(statSync(`${directory}/open`).mode & 0o777).toBe(0o644);
     expect(await exported("private", 0o077, asRoot)).toEqual({ ...ok, out });
+    mkdirSync(`${directory}/closed`, 0o700);
+    mkdirSync(`${directory}/closed/inner`, 0o755);
+    symlinkSync("closed/inner", `${directory}/link`);
+    for (const name of ["closed/a", "closed/inner/a", "link/b"])
+      expect(await exported(name, 0o022, asRoot), name).toEqual({ ...ok, out });
     await stage.admin.auth.disable();
     expect(await exported("public", 0o022, {})).toEqual({ ...ok, out });
   }),
