@@ -44,7 +44,7 @@ async function compare(situation: Situation, isConfirming = false) {
   const served: Record<string, Service> = {};
   for (const [version, program] of earlier)
     served[version] = await observe(program, situation, ({ current }, ms) =>
-      isConfirming ? ms > confirmingMs : ms > (current === undefined ? patienceMs : 0),
+      isConfirming ? ms > confirmingMs : ms > (current === undefined ? patienceMs : 300),
     );
   const lacks = (service: Service) =>
     Object.entries(served).flatMap(([version, wanted]) =>
@@ -57,7 +57,7 @@ async function compare(situation: Situation, isConfirming = false) {
     await observe(
       program,
       situation,
-      (service, ms) => ms > hangMs || (ms > 0 && lacks(service).length === 0),
+      (service, ms) => ms > hangMs || (ms > 300 && lacks(service).length === 0),
     ),
   );
   // The release may have been about to end, or to catch up.
