@@ -262,6 +262,10 @@ sim-standby: $(STAMP) ## A standby in the simulator, of kvraft or with SOURCE=et
 sim: $(STAMP) ## Random worlds in virtual time: RUNS=100, or SEED=n with TRACE=1, SHRINK=1
 	@$(BUN) test/faults/sim/main.ts
 
+.PHONY: traces
+traces: $(STAMP) ## A hash of each seed's trace, to compare before and after a restructuring: RUNS=200
+	@$(BUN) test/faults/sim/traces.ts
+
 canaries: $(STAMP) ## How many seeds the simulator needs to find each deliberate fault; rewrites its table
 	@$(BUN) test/faults/sim/canary-table.ts
 

@@ -23,6 +23,7 @@ import { SimNet } from "./sim-net.ts";
 import { SimProcess } from "./sim-process.ts";
 import { noStoreWork, SimWorkers } from "./sim-workers.ts";
 import { Timeline } from "./timeline.ts";
+import { wrap } from "./wrap.ts";
 
 const stepMsMax = 30_000;
 const fates = ["lost", "kept", "torn"] as const;
@@ -136,24 +137,19 @@ export class ForceWorld {
   /** `story` takes the place of the usual one. */
   run(story = () => this.#story(), msMax = 4 * stepMsMax): void {
     const loop = new EventLoop(this.timeline, () => this.#step);
-    const { cameBack } = Replica.prototype;
     const oldIds = new Set();
-    Replica.prototype.cameBack = function (peer, ...rest) {
+    using _hook = wrap(Replica, "cameBack", function (original, peer, ...rest) {
       if (this.identity.origin === undefined && this.identity.state === "formed") oldIds.add(peer);
       else if (oldIds.has(peer)) loop.fail(`the forced cluster hears the old member ${peer}`);
-      cameBack.call(this, peer, ...rest);
-    };
+      original.call(this, peer, ...rest);
+    });
     let isDone = false;
     const told = async () => {
       await story();
       isDone = true;
     };
-    try {
-      this.#operator.soon(() => void told().catch((error) => loop.fail(`${this.#step}: ${error.message}`)));
-      loop.until("the forced cluster has grown", msMax, () => isDone);
-    } finally {
-      Replica.prototype.cameBack = cameBack;
-    }
+    this.#operator.soon(() => void told().catch((error) => loop.fail(`${this.#step}: ${error.message}`)));
+    loop.until("the forced cluster has grown", msMax, () => isDone);
   }
 
   async until(condition: () => boolean) {

@@ -23,6 +23,7 @@ import { ReadProcessor } from "../../../src/service/read-processor.ts";
 import { SpaceAdmission } from "../../../src/service/space-admission.ts";
 import { EventPages } from "../../../src/service/watch/event-pages.ts";
 import { describeMessage } from "../../unit/raft/describe.ts";
+import { wrap } from "./wrap.ts";
 
 /** Watches the cores and the state machines of a run from outside. An error that an observer throws ends the run. */
 export interface Observer {
@@ -255,35 +256,27 @@ EventPages.prototype.next = function (this: EventPages, reader, events, upTo, by
   return nextEvents.call(this, reader, events, upTo, watcher === undefined ? bytes : pageBytes / 2);
 };
 
-const { woke } = Node.prototype;
-
-Node.prototype.woke = function (this: Node): void {
+wrap(Node, "woke", function (this: Node, woke): void {
   observer()?.rested?.(this.replica.raft);
   woke.call(this);
-};
+});
 
-const { problemOf } = SpaceAdmission.prototype;
-
-SpaceAdmission.prototype.problemOf = function (this: SpaceAdmission, command, bytes) {
+wrap(SpaceAdmission, "problemOf", function (problemOf, command, bytes) {
   const problem = problemOf.call(this, command, bytes);
   if (problem !== undefined) observer()?.lackedSpace?.(problem.text);
   return problem;
-};
+});
 
-const checkQuota = Quota.prototype.tick;
-
-Quota.prototype.tick = function (this: Quota): void {
-  checkQuota.call(this);
+wrap(Quota, "tick", function (this: Quota, tick): void {
+  tick.call(this);
   if (this.isExceeded) observer()?.lackedSpace?.(this.problem);
-};
+});
 
-const { beginInstall } = Driver.prototype;
-
-Driver.prototype.beginInstall = function (this: Driver, index: number): boolean {
+wrap(Driver, "beginInstall", function (beginInstall, index: number): boolean {
   const begins = beginInstall.call(this, index);
   if (begins) observer()?.installBegan();
   return begins;
-};
+});
 
 const takeUp = StateMachine.prototype.reload;
 
@@ -311,9 +304,9 @@ Persister.prototype.compact = function (this: Persister, keep): boolean {
   return isMore;
 };
 
-/** The long command that a state machine has begun, and the revision before it. */
 /** Commands that are made to take many turns before they begin. */
 const lengthened = new WeakMap<StateMachine, { index: number; data: Bytes; untilMs: number }>();
+/** The long command that a state machine has begun, and the revision before it. */
 const begun = new WeakMap<StateMachine, { index: number; data: Bytes; before: number }>();
 
 StateMachine.prototype.applyCommand = function (
