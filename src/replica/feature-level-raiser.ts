@@ -192,7 +192,7 @@ export class FeatureLevelRaiser {
     log("info", `${line}: older servers cannot join it any more`);
     // Flush the store, so that the new feature level is on disk. An older kvraft release then sees the level, and refuses to
     // start on this data directory.
-    driver.sealUpTo(driver.applied.index);
+    driver.applier.sealUpTo(driver.applied.index);
   }
 }
 

@@ -335,7 +335,7 @@ export class Replica extends MemberContext {
   flushAndCloseStore(): void {
     try {
       if (this.store.failure !== undefined && !this.driver.isRetired) throw this.store.failure;
-      this.driver.flushStore();
+      this.driver.applier.flushStore();
     } catch (error) {
       if (!isNoSpace(error) || this.store.failure !== undefined) throw error;
       this.log("warn", `${error.message}. Nothing is lost: the next start replays the log`);
@@ -552,7 +552,7 @@ export class Replica extends MemberContext {
   snapshotInstalled(): void {
     this.driver.meter.snapshots++;
     this.members.forgetSource();
-    this.driver.installed(this.members.stored);
+    this.driver.applier.installed(this.members.stored);
     this.#configurationApplied();
   }
 

@@ -243,7 +243,7 @@ class Transfer {
     if (head.revision < store.sequence)
       return `the offered state has revision ${head.revision}, but this node already has revision ${store.sequence}`;
     // `beginInstall` returns false if this node has meanwhile caught up through the log, and no longer needs the snapshot.
-    if (!driver.beginInstall(head.index)) return undefined;
+    if (!driver.applier.beginInstall(head.index)) return undefined;
     this.#install!.finish({
       sequence: head.revision,
       applied: { index: head.index, term: head.term },
@@ -318,7 +318,7 @@ class Transfer {
 
   #refused(error: KvraftError): void {
     this.#refusal = error;
-    this.#replica.driver.abandonInstall();
+    this.#replica.driver.applier.abandonInstall();
     this.#wakeup.wake();
   }
 

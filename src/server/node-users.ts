@@ -113,7 +113,7 @@ export class NodeUsers {
     if (revision === this.#flushed.revision || atMs - this.#flushed.atMs < flushEveryMs) return;
     this.#flushed = { revision, atMs };
     const { driver } = this.#replica;
-    driver.sealUpTo(driver.applied.index);
+    driver.applier.sealUpTo(driver.applied.index);
   }
 
   #addSigningKey(): void {

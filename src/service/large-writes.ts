@@ -1,3 +1,4 @@
+import type { Driver } from "../replica/driver.ts";
 import type { Clock } from "../env/clock.ts";
 import type { Result } from "../kv/result.ts";
 import type { Status } from "../kv/result-status.ts";
@@ -28,7 +29,7 @@ interface Lane {
  */
 export class LargeWrites {
   readonly #clock: Clock;
-  readonly #driver: { readonly isUnderPressure: boolean; schedule(): void };
+  readonly #driver: Pick<Driver, "applier" | "schedule">;
   readonly #lanes = new Map<Source, Lane>();
   #waitingBytes = 0;
   /** The last two connections that have sent a small request. */
@@ -36,7 +37,7 @@ export class LargeWrites {
   #activeBefore: Source | undefined;
   #agedAtMs = 0;
 
-  constructor(clock: Clock, driver: { readonly isUnderPressure: boolean; schedule(): void }) {
+  constructor(clock: Clock, driver: Pick<Driver, "applier" | "schedule">) {
     this.#clock = clock;
     this.#driver = driver;
   }
@@ -99,7 +100,7 @@ export class LargeWrites {
       const waitedMs = Math.floor(nowMs - write.arrivedMs);
       const mayWait =
         this.#waitingBytes <= waitingBytesMax && waitedMs < Math.min(waitMsMax, write.remainingMs / 3);
-      const isFull = lane.runningBytes >= runningBytesMax || this.#driver.isUnderPressure;
+      const isFull = lane.runningBytes >= runningBytesMax || this.#driver.applier.isUnderPressure;
       if (isFull && mayWait && this.#hasOthers(source)) return;
       lane.waiting.shift();
       this.#waitingBytes -= write.bytes;

@@ -220,7 +220,7 @@ export class Snapshots {
     const { store, driver, machine, space } = this.#replica;
     const { peer, source, level = Number.POSITIVE_INFINITY } = caller;
     if (store.applied.index < index) {
-      driver.sealUpTo(index);
+      driver.applier.sealUpTo(index);
       const lacksSpace = store.waitsForSpace.has("flush") && space.isFull;
       if (nowMs < deadlineMs && !lacksSpace) return false;
       if (lacksSpace) caller.refused("ErrLevelDB", fullText);

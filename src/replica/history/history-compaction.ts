@@ -140,7 +140,7 @@ export class HistoryCompaction {
     const revision = machine.compactRevision;
     if (revision <= this.#sealed.revision || nowMs - this.#sealed.atMs < config.history.leastMs) return;
     this.#sealed = { revision, atMs: nowMs };
-    driver.sealUpTo(driver.applied.index);
+    driver.applier.sealUpTo(driver.applied.index);
   }
 
   /** Returns the oldest revision that should stay readable. */

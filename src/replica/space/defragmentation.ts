@@ -37,7 +37,7 @@ export class Defragmentation {
   /** Called several times a second. */
   check(): void {
     if (this.#waiting.length > 0) this.#run ??= this.#serve(this.#waiting.splice(0));
-    if (this.#replica.driver.isInstalling || this.#replica.store.failure !== undefined) return;
+    if (this.#replica.driver.applier.isInstalling || this.#replica.store.failure !== undefined) return;
     if (this.#run?.next().done === true) this.#run = undefined;
   }
 
@@ -58,7 +58,7 @@ export class Defragmentation {
     // The flush saves the history floor, which tells the compaction what it may drop.
     for (; this.#replica.store.applied.index < index; yield) {
       if (this.#replica.store.waitsForSpace.has("flush")) return ranOut;
-      this.#replica.driver.sealUpTo(index);
+      this.#replica.driver.applier.sealUpTo(index);
     }
     this.index = index;
     yield* this.#replica.space.measureAgain();

@@ -359,7 +359,7 @@ export class DiskSpace {
     if (driver.isRetired || store.failure !== undefined) return;
     if (store.state.runs.pinnedBytes > 0) machine.evictFeeds();
     const isWorthIt = persister.bytesAfter(store.applied.index) > this.#segmentBytes;
-    if (isWorthIt && !store.isSealed) driver.sealUpTo(driver.applied.index);
+    if (isWorthIt && !store.isSealed) driver.applier.sealUpTo(driver.applied.index);
   }
 }
 

@@ -117,12 +117,12 @@ export class SpaceReclaimer {
     const { clock, store, persister, driver, config, machine, space } = this.#replica;
     const nowMs = clock.monotonicMs();
     const pauseMs = space.holdsUpChanges && this.isBusy ? 0 : freeEveryMs;
-    if (nowMs - this.#freedAtMs < pauseMs || driver.isInstalling || store.failure !== undefined) return;
+    if (nowMs - this.#freedAtMs < pauseMs || driver.applier.isInstalling || store.failure !== undefined) return;
     this.#freedAtMs = nowMs;
     // Flush the memtable, so that old Raft log segments can be deleted. A segment is needed until the store has written the
     // changes from all its entries to disk.
     if (this.#quota.isNear && persister.bytes > config.limits.segmentBytes)
-      driver.sealUpTo(driver.applied.index);
+      driver.applier.sealUpTo(driver.applied.index);
     // A full disk gets no pause. It takes no new data, so its garbage comes to an end, and clients wait for the space.
     if (this.#isUrgent) this.#restsUntilMs = 0;
     else if (store.isCompacting && store.waitsForSpace.size === 0)
@@ -139,7 +139,7 @@ export class SpaceReclaimer {
       this.#mergedFreedCount = machine.freedCount;
       this.#mergedFloor = store.historyFloor;
       this.#mergeIndex = driver.applied.index;
-      driver.sealUpTo(this.#mergeIndex);
+      driver.applier.sealUpTo(this.#mergeIndex);
     } else if (this.#mergeIndex !== undefined && store.applied.index >= this.#mergeIndex && !isResting) {
       this.#mergeIndex = undefined;
       this.#defragmentedFloor = this.#mergedFloor;

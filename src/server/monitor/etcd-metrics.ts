@@ -69,7 +69,7 @@ function writeMember(out: Exposition, { identity, members, peers, driver, quota 
   out.gauge(
     "etcd_server_snapshot_apply_in_progress_total",
     "1 during an install.",
-    Number(driver.isInstalling),
+    Number(driver.applier.isInstalling),
   );
   out.gauge(
     "etcd_disk_defrag_inflight",

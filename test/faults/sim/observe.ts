@@ -14,7 +14,7 @@ import type {
   Write,
 } from "../../../src/raft/types.ts";
 import { Persister } from "../../../src/raftlog/persister.ts";
-import { Driver } from "../../../src/replica/driver.ts";
+import { Applier } from "../../../src/replica/applier.ts";
 import { Quota } from "../../../src/replica/space/quota.ts";
 import { isForwarded } from "../../../src/rpc/request.ts";
 import { Node } from "../../../src/server/node.ts";
@@ -23,6 +23,7 @@ import { ReadProcessor } from "../../../src/service/read-processor.ts";
 import { SpaceAdmission } from "../../../src/service/space-admission.ts";
 import { EventPages } from "../../../src/service/watch/event-pages.ts";
 import { describeMessage } from "../../unit/raft/describe.ts";
+import "./applier-checker.ts";
 import { wrap } from "./wrap.ts";
 
 /** Watches the cores and the state machines of a run from outside. An error that an observer throws ends the run. */
@@ -272,7 +273,7 @@ wrap(Quota, "tick", function (this: Quota, tick): void {
   if (this.isExceeded) observer()?.lackedSpace?.(this.problem);
 });
 
-wrap(Driver, "beginInstall", function (beginInstall, index: number): boolean {
+wrap(Applier, "beginInstall", function (beginInstall, index: number): boolean {
   const begins = beginInstall.call(this, index);
   if (begins) observer()?.installBegan();
   return begins;

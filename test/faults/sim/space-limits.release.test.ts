@@ -388,7 +388,7 @@ test("the reserve does not count as taken while a merge still finds space", () =
     const { space, store, driver } = replicaOf(machine);
     for (let at = 0; at < 210; at++) await client.put(`k/${(at * 19) % 200}`, "v".repeat(10_000));
     await client.compact();
-    driver.sealUpTo(driver.applied.index);
+    driver.applier.sealUpTo(driver.applied.index);
     await world.sleep(5000);
     machine.weather.storeHangsUntilMs = world.timeline.nowMs + 3000;
     store.beginDefragment();

@@ -50,12 +50,12 @@ test("nothing is applied while a snapshot replaces the state, and waiting entrie
   bench.run(5);
   bench.take();
   const { index } = bench.driver.applied;
-  expect(bench.driver.beginInstall(index)).toBe(false);
-  expect(bench.driver.beginInstall(index + 100)).toBe(true);
+  expect(bench.driver.applier.beginInstall(index)).toBe(false);
+  expect(bench.driver.applier.beginInstall(index + 100)).toBe(true);
   bench.driver.propose(put("a"));
   bench.run(50);
   expect(bench.driver.applied.index).toBe(index);
-  bench.driver.abandonInstall();
+  bench.driver.applier.abandonInstall();
   bench.run(5);
   expect(bench.driver.applied.index).toBe(index + 1);
 });
@@ -223,7 +223,7 @@ test("many sessions are saved in many turns, and a restart finds the state of th
   // More entries are committed while the driver begins to save the sessions.
   for (let count = 0; count < 2_000; count++) open(++at);
   bench.clock.run(1);
-  bench.driver.sealUpTo(bench.driver.applied.index);
+  bench.driver.applier.sealUpTo(bench.driver.applied.index);
   bench.disk.run();
   bench.run(20);
   expect(bench.store.applied.index).toBeGreaterThan(10_001);

@@ -47,7 +47,7 @@ class Leader {
         },
         applied: { index: 40, term: 5 },
         propose: take,
-        sealUpTo: (index) => void this.sealed.push(index),
+        applier: { sealUpTo: (index) => void this.sealed.push(index) },
       },
       members: live({ inForce: () => membersOf(this.#list, []) }),
       boots: { admittedBoot() {} },

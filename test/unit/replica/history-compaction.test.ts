@@ -34,7 +34,7 @@ class Leader {
       driver: {
         isReady: true,
         applied: { index: 7, term: 3 },
-        sealUpTo: () => void this.seals++,
+        applier: { sealUpTo: () => void this.seals++ },
         propose: (command) => {
           this.compacted.push((decodeCommand(command) as CompactCommand).revision);
           this.replica.apply(command);
@@ -189,7 +189,7 @@ test("followers tell the leader what their clients are reading, and members of l
     driver: {
       isReady: true,
       applied: { index: 7, term: 3 },
-      sealUpTo: () => {},
+      applier: { sealUpTo: () => {} },
       propose: () => ({ ok: true, index: 1, term: 3 }),
     },
     time: { leaseMs: 5, isRunning: true, prepare: () => true, nextStampMs: () => 5 },

@@ -73,7 +73,7 @@ test("a long transaction takes several turns, and what stands behind it in the l
 function runTurns(bench: Bench, count: number): void {
   let turns = 0;
   bench.iterationEnded = () => {
-    if (++turns >= count) bench.driver.beginInstall(Number.MAX_SAFE_INTEGER);
+    if (++turns >= count) bench.driver.applier.beginInstall(Number.MAX_SAFE_INTEGER);
   };
   bench.run(20);
   bench.iterationEnded = () => {};
@@ -84,9 +84,9 @@ test("a long transaction waits while another state is swapped in, and goes on wh
   const { index } = bench.driver.applied;
   runTurns(bench, 3);
   expect(bench.driver.applied.index).toBe(index);
-  bench.driver.abandonInstall();
+  bench.driver.applier.abandonInstall();
   // The entries that wait lead the state there by themselves.
-  expect(bench.driver.beginInstall(index + 2)).toBe(false);
+  expect(bench.driver.applier.beginInstall(index + 2)).toBe(false);
   bench.run(100);
   expect(bench.take()).toEqual([`applied ${index + 1} OK`, `applied ${index + 2} OK`]);
 });
@@ -99,7 +99,7 @@ test("another state takes the place of one in which a long transaction was not f
   runTurns(bench, 3);
   const install = bench.store.beginInstall({
     consumed: () => {},
-    installed: () => bench.driver.installed({ incoming: ids.slice(0, 1), outgoing: [], learners: [] }),
+    installed: () => bench.driver.applier.installed({ incoming: ids.slice(0, 1), outgoing: [], learners: [] }),
     refused: (error) => {
       throw error;
     },
@@ -132,7 +132,7 @@ test("a node that stops during a long transaction stores the state before it, an
   };
   bench.run(20);
   expect(bench.driver.applied.index).toBe(index);
-  bench.driver.flushStore();
+  bench.driver.applier.flushStore();
   expect(bench.store.applied.index).toBe(index);
   const again = new Bench(1, bench.disk.kill(), 16 << 20);
   expect(again.machine.get(toUtf8("k0"))).toBeDefined();
@@ -163,7 +163,7 @@ function benchWithLargeDeletion(meanwhile: (bench: Bench) => void): Bench {
 
 test("a stop during a large deletion flushes no part of it, and the next start applies all of it", () => {
   const bench = benchWithLargeDeletion(({ driver }) => driver.stop());
-  bench.driver.flushStore();
+  bench.driver.applier.flushStore();
   expect(bench.store.applied.index).toBe(0);
   const again = new Bench(1, bench.disk.kill(), 16 << 20);
   again.run(1_000);
@@ -171,7 +171,7 @@ test("a stop during a large deletion flushes no part of it, and the next start a
 });
 
 test("a flush that becomes due during a large deletion comes after it", () => {
-  const { store, driver, machine } = benchWithLargeDeletion((bench) => bench.driver.sealUpTo(1));
+  const { store, driver, machine } = benchWithLargeDeletion((bench) => bench.driver.applier.sealUpTo(1));
   expect([machine.revision, store.applied]).toEqual([3, driver.applied]);
 });
 

@@ -43,7 +43,7 @@ function fetching(write: (number: number, body: ByteWriter) => void) {
         abandon: () => events.push("abandon"),
       }),
     },
-    driver: { applied: { index: 5, term: 1 }, beginInstall: () => true },
+    driver: { applied: { index: 5, term: 1 }, applier: { beginInstall: () => true } },
     peers: peersThrough((from: string, number: number) => {
       if (number === method.openSnapshot) asked.push(from);
       const body = new ByteWriter();
@@ -199,7 +199,7 @@ function slowFetching(pieceMs: number, pieceCount: number) {
         abandon: () => {},
       }),
     },
-    driver: { applied: { index: 5, term: 1 }, beginInstall: () => true },
+    driver: { applied: { index: 5, term: 1 }, applier: { beginInstall: () => true } },
     peers: peersThrough(
       (from: string, number: number, write: (body: ByteWriter) => void, timeoutMs: number) =>
         new Promise((resolve) => {
@@ -338,7 +338,7 @@ async function fetchOverLink(level: number, lostPercent: number, seed: number, d
     },
     abandon() {},
   });
-  const driver = { applied: { index: 5 }, beginInstall: () => true, abandonInstall() {} };
+  const driver = { applied: { index: 5 }, applier: { beginInstall: () => true, abandonInstall() {} } };
   new SnapshotFetch({
     scope: new Scope(clock),
     config: { timings: { electionMinMs: electionMs } },

@@ -19,7 +19,7 @@ function reclaiming(staysFull: boolean) {
     store,
     machine: { freedCount: 0, role: { role: "primary" } },
     persister: { written: { entries: 0 } },
-    driver: { applied: { index: 9 }, sealUpTo: (index) => calls.push(`flush ${index}`) },
+    driver: { applied: { index: 9 }, applier: { sealUpTo: (index) => calls.push(`flush ${index}`) } },
     space: { isTight: true, freeBytes: 0 },
   };
   const quota = { bytesMax: 0, usedBytes: 0, staysFull };

@@ -5,7 +5,7 @@ export const canary: Canary = {
     "The store reports the entry before its last one as the last entry that it contains, so a restart applies an entry twice.",
   edits: [
     {
-      file: "src/replica/driver.ts",
+      file: "src/replica/applier.ts",
       from: "    this.#options.store.seal(this.applied);",
       to: "    this.#options.store.seal({ index: this.#appliedIndex - 1, term: this.#appliedTerm });",
     },
