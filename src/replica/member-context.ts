@@ -5,7 +5,7 @@ import type { FeatureLevel } from "../kv/feature-level.ts";
 import type { ByteWriter } from "../lib/codec.ts";
 import type { KvraftError } from "../lib/error.ts";
 import type { NodeId, RaftMessage } from "../raft/types.ts";
-import { BackgroundJobs } from "./background-jobs.ts";
+import type { BackgroundJobs } from "./background-jobs.ts";
 import type { InboundPeers } from "./boots/process-links.ts";
 import type { DataDirectory } from "./datadir/data-directory.ts";
 import type { Identity } from "./datadir/identity.ts";
@@ -54,12 +54,12 @@ export class MemberContext {
   /** Called when the member cannot go on because of this error. */
   readonly failed: (error: KvraftError) => void;
 
-  constructor(given: Omit<MemberContext, "clock" | "scope">) {
+  constructor(given: MemberContext) {
     this.env = given.env;
-    this.clock = given.env.clock;
+    this.clock = given.clock;
     this.config = given.config;
     this.log = given.log;
-    this.scope = new BackgroundJobs(this.clock);
+    this.scope = given.scope;
     this.identity = given.identity;
     this.directory = given.directory;
     this.version = given.version;

@@ -9,16 +9,29 @@ import type { KnownMembers } from "./members/known-members.ts";
 import type { Peers } from "./peers/peers.ts";
 
 /**
- * The context with the central parts of a member. `Replica` passes itself to its other parts in this form, and each adds the
- * further neighbours that it uses to the type. A constructor may use only the parts that `Replica` has created before it.
+ * The stages in which `Replica` builds a member. A part gets the last finished stage, so it cannot name a part that does not
+ * exist yet. If it needs a later one, its type has a `late` reference, which it must not use in its constructor.
  */
-export interface MemberParts extends MemberContext {
+export interface StorageParts extends MemberContext {
   readonly store: Store;
   readonly persister: Persister;
   readonly machine: StateMachine;
+}
+
+export interface ConsensusParts extends StorageParts {
   readonly raft: Raft;
   readonly driver: Driver;
   readonly members: KnownMembers;
   readonly boots: MemberBoots;
+}
+
+/** The peers begin to dial at once, so they follow all parts whose construction can fail. */
+export interface MemberParts extends ConsensusParts {
   readonly peers: Peers;
 }
+
+export interface WithLate<Parts> {
+  readonly late: () => Parts;
+}
+
+export type BeforePeers = ConsensusParts & WithLate<Pick<MemberParts, "peers">>;

@@ -19,6 +19,8 @@ import type { Persister } from "../raftlog/persister.ts";
 import type { Frame } from "../rpc/frame.ts";
 import type { ProcessStart } from "../rpc/hello.ts";
 import { method } from "../rpc/method.ts";
+import { BackgroundJobs } from "./background-jobs.ts";
+import type { ConsensusParts, StorageParts } from "./member-parts.ts";
 import { MemberBoots } from "./boots/member-boots.ts";
 import { ProcessLinks } from "./boots/process-links.ts";
 import { ClusterTime } from "./cluster-time.ts";
@@ -120,8 +122,7 @@ export class Replica extends MemberContext {
   readonly keyCount: KeyCount;
   readonly scrub: Scrub;
   readonly memberMemory: MemberMemory;
-  /** The role record that this primary would commit if it could; see standby/due-fence.ts. */
-  dueFence: RoleRecord | undefined;
+  #dueFence: RoleRecord | undefined;
   readonly #workNote: WorkNote;
   readonly #snapshotFetch: SnapshotFetch;
   readonly #corruptionCheck: CorruptionCheck;
@@ -133,10 +134,11 @@ export class Replica extends MemberContext {
    * error the caller must close `directory`, which closes the log.
    */
   constructor(options: ReplicaOptions) {
-    super(options);
+    const { env, config, identity, directory } = options;
+    const scope = new BackgroundJobs(env.clock);
+    const context: MemberContext = { ...options, clock: env.clock, scope };
+    super(context);
     this.#options = options;
-    const { env, config, identity, directory, scope } = this;
-    this.clusterSpace = new ClusterSpace(this);
     // Corruption ends a start. Only a member that runs can handle it.
     const inStore = { damaged: (error: KvraftError) => error, failed: this.failed };
     // Open the store before the Raft log. Opening the log writes to disk, and two things must happen before that:
@@ -160,27 +162,44 @@ export class Replica extends MemberContext {
       followStore(this.persister, this.store);
       checkApplied(this.persister, this.store, config.dataDir);
       this.machine = new StateMachine(this.store, this.store.applied.index, this.level);
-      this.raft = makeRaft(this, options.prng);
-      this.members = new KnownMembers(this);
-      this.driver = scope.add(this.#makeDriver());
-      this.boots = scope.add(this.#makeBoots());
-      this.time = scope.add(new ClusterTime(this));
-      this.expiry = scope.add(new Expiry(this));
-      this.levelRaiser = scope.add(new FeatureLevelRaiser(this, new UpgradeWait(this)));
-      this.space = scope.add(new DiskSpace(this, options.becameFull));
-      scope.add(this.clusterSpace);
-      this.quota = scope.add(new Quota(this));
-      scope.add(new ExpirySweep(this));
-      this.history = scope.add(new HistoryCompaction(this));
-      this.memberMemory = scope.add(new MemberMemory(this));
+      const storage = { ...context, store: this.store, persister: this.persister, machine: this.machine };
+
+      // The parts that need a later one get it only through this reference; see member-parts.ts.
+      const late = (): Replica => this;
+      this.raft = makeRaft({ ...storage, late }, options.prng);
+      this.members = new KnownMembers({ ...storage, raft: this.raft, late });
+      this.driver = scope.add(this.#makeDriver(storage, this.raft));
+      this.boots = scope.add(this.#makeBoots(storage, this.raft));
+      const consensus = { ...storage, raft: this.raft, members: this.members, driver: this.driver, boots: this.boots };
+
+      const time = new ClusterTime({ ...consensus, writeMs: () => this.writeMs, late });
+      const upgradeWait = new UpgradeWait(context);
+      const clusterSpace = new ClusterSpace({ ...consensus, late });
+      const space = new DiskSpace({ ...consensus, clusterSpace, late }, options.becameFull);
+      const quota = new Quota({ ...consensus, clusterSpace, space });
+      const history = new HistoryCompaction({ ...consensus, time, quota });
+      const scrub = new Scrub({ ...consensus, metCorruption: (error) => this.metCorruption(error) });
+      this.addresses = new MemberAddresses({ ...consensus, late });
+      this.peers = this.#makePeers(consensus);
+      const parts = { ...consensus, peers: this.peers, time, space, quota };
+
+      // The background jobs are ticked and stopped in this order.
+      this.time = scope.add(time);
+      this.expiry = scope.add(new Expiry(parts));
+      this.levelRaiser = scope.add(new FeatureLevelRaiser(parts, upgradeWait));
+      this.space = scope.add(space);
+      this.clusterSpace = scope.add(clusterSpace);
+      this.quota = scope.add(quota);
+      scope.add(new ExpirySweep(parts));
+      this.history = scope.add(history);
+      this.memberMemory = scope.add(new MemberMemory(parts));
       this.keyCount = new KeyCount(scope, this.machine);
-      this.scrub = scope.add(new Scrub(this));
-      this.freshness = scope.add(new Freshness(this));
-      this.#snapshotFetch = scope.add(new SnapshotFetch(this));
-      this.#corruptionCheck = new CorruptionCheck(this);
-      this.addresses = new MemberAddresses(this);
-      this.peers = this.#makePeers();
-      this.delays = scope.add(new RecentDelays(this));
+      this.scrub = scope.add(scrub);
+      this.freshness = scope.add(new Freshness(parts));
+      const snapshotInstalled = (): void => this.#snapshotInstalled();
+      this.#snapshotFetch = scope.add(new SnapshotFetch({ ...parts, snapshotInstalled }));
+      this.#corruptionCheck = new CorruptionCheck(parts);
+      this.delays = scope.add(new RecentDelays(parts));
     } catch (error) {
       scope.close();
       this.store.close();
@@ -192,6 +211,15 @@ export class Replica extends MemberContext {
     };
     this.raft.reportArrived(identity.nodeId);
     if (this.members.isRemoved(identity.nodeId)) this.#wasRemoved("its own log says so");
+  }
+
+  /** The role record that this primary would commit if it could; see standby/due-fence.ts. */
+  get dueFence(): RoleRecord | undefined {
+    return this.#dueFence;
+  }
+
+  setDueFence(record: RoleRecord | undefined): void {
+    this.#dueFence = record;
   }
 
   /** The role by which this member answers clients and probes. */
@@ -349,17 +377,17 @@ export class Replica extends MemberContext {
     return this.peers.close();
   }
 
-  #makeDriver(): Driver {
-    const { limits } = this.config;
+  #makeDriver(storage: StorageParts, raft: Raft): Driver {
+    const [{ clock, persister, machine, store }, { limits }] = [storage, this.config];
     const memtableBytesOnDisk = (): number => this.space.memtableBytesMax;
     return new Driver(
       {
-        clock: this.clock,
-        raft: this.raft,
-        persister: this.persister,
-        machine: this.machine,
-        store: this.store,
-        compaction: this.#makeCompaction(),
+        clock,
+        persister,
+        machine,
+        store,
+        raft,
+        compaction: this.#makeCompaction(storage),
         tickMs: this.config.timings.tickMs,
         restTicks: restTicksOf(this.config.timings),
         heartbeatMs: this.config.timings.heartbeatMs,
@@ -449,7 +477,7 @@ export class Replica extends MemberContext {
     this.peers.flush();
   };
 
-  #makeBoots(): MemberBoots {
+  #makeBoots({ machine }: StorageParts, raft: Raft): MemberBoots {
     const { env, config, directory, log, failed, accepted } = this.#options;
     directory.failed = (error) => failed(new KvraftError("IO_ERROR", messageOf(error)));
     return new MemberBoots({
@@ -461,8 +489,8 @@ export class Replica extends MemberContext {
       directory,
       log,
       failed,
-      raft: this.raft,
-      machine: this.machine,
+      raft,
+      machine,
       driver: () => this.driver,
       problemChanged: (problem) => writeRefusalNote(env.disk, config.dataDir, problem),
       links: new ProcessLinks(() => this.peers, accepted),
@@ -482,10 +510,10 @@ export class Replica extends MemberContext {
     });
   }
 
-  #makeCompaction(): LogCompaction {
+  #makeCompaction({ persister, store }: StorageParts): LogCompaction {
     return new LogCompaction({
-      persister: this.persister,
-      store: this.store,
+      persister,
+      store,
       limits: this.config.limits,
       isShortOfSpace: () => this.quota.isNear || this.space.wantsShortLog,
       unwantedIndex: () =>
@@ -501,7 +529,7 @@ export class Replica extends MemberContext {
     });
   }
 
-  #makePeers(): Peers {
+  #makePeers({ members, boots }: ConsensusParts): Peers {
     const { env, config, identity, prng, log, level, failed } = this.#options;
     const profile = ownProfile(config, level);
     return new Peers({
@@ -512,8 +540,8 @@ export class Replica extends MemberContext {
       clientAddress: profile.address,
       level,
       chance: prng.fork(),
-      peers: this.members.others,
-      start: this.boots.start,
+      peers: members.others,
+      start: boots.start,
       memberAt: () => {
         const hasBeenDown = this.boots.start.boot.number > 1;
         return hasBeenDown && this.members.hasAppliedOwnMembership ? this.driver.applied.index : undefined;
@@ -549,7 +577,7 @@ export class Replica extends MemberContext {
   }
 
   /** Called when a snapshot has replaced the store's contents. Resumes the driver with the snapshot's list of members. */
-  snapshotInstalled(): void {
+  #snapshotInstalled(): void {
     this.driver.meter.snapshots++;
     this.members.forgetSource();
     this.driver.applier.installed(this.members.stored);

@@ -5,9 +5,9 @@ import { UnreadableFile } from "../lib/corrupt-file.ts";
 import { explanationOf, KvraftError, withoutAdvice } from "../lib/error.ts";
 import type { ExaminationProgress } from "../lib/examination.ts";
 import type { FileScrub } from "../lib/file-scrub.ts";
-import type { MemberParts } from "./member-parts.ts";
+import type { ConsensusParts } from "./member-parts.ts";
 
-interface Neighbours extends MemberParts {
+interface Neighbours extends ConsensusParts {
   readonly metCorruption: (error: KvraftError) => void;
 }
 

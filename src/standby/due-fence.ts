@@ -48,8 +48,9 @@ export class DueFence {
       isFollowed: false,
     });
     const wasDue = replica.dueFence !== undefined;
-    replica.dueFence =
-      record.role === "primary" && fields.role === "fenced" ? { ...record, ...fields } : undefined;
+    replica.setDueFence(
+      record.role === "primary" && fields.role === "fenced" ? { ...record, ...fields } : undefined,
+    );
     if (replica.dueFence === undefined) this.#found = undefined;
     if (replica.dueFence === undefined || wasDue) return;
     log(

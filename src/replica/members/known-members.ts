@@ -10,7 +10,7 @@ import { type Members, noMembers, removedMax, wasRemoved } from "./members.ts";
 interface Neighbours extends MemberContext {
   readonly raft: Raft;
   readonly machine: StateMachine;
-  readonly addresses: Record<"addressOf" | "clientAddressOf", (member: Member) => string>;
+  readonly late: () => { readonly addresses: Record<"addressOf" | "clientAddressOf", (member: Member) => string> };
 }
 
 /**
@@ -50,7 +50,7 @@ export class KnownMembers {
 
   /** The nodes that this node dials, with their addresses. */
   get others(): readonly PeerAddress[] {
-    const [{ addresses }, { nodeId }] = [this.#replica, this.#replica.identity];
+    const [{ addresses }, { nodeId }] = [this.#replica.late(), this.#replica.identity];
     const others: PeerAddress[] = this.inForce.list
       .filter((member) => member.nodeId !== nodeId)
       .map((member) => ({ ...member, address: addresses.addressOf(member) }));
@@ -84,7 +84,7 @@ export class KnownMembers {
   /** Returns the `host:port` at which clients reach a member, or "" if the node is not a member. */
   addressOf(nodeId: NodeId | undefined): string {
     const member = this.inForce.list.find((each) => each.nodeId === nodeId);
-    return member === undefined ? "" : this.#replica.addresses.clientAddressOf(member);
+    return member === undefined ? "" : this.#replica.late().addresses.clientAddressOf(member);
   }
 
   /** Called after a configuration entry was applied or a snapshot was installed. Returns the newly removed nodes. */

@@ -11,15 +11,6 @@ import { SmallerVoters } from "./smaller-voters.ts";
 import type { SpaceVerdict, Work } from "./space-rules.ts";
 import { hasClearlyMore } from "./standing.ts";
 
-interface Neighbours extends LogRetentionParts {
-  readonly quota: {
-    readonly bytesMax: number;
-    readonly usedBytes: number;
-    readonly isReclaiming: boolean;
-    readonly isNear: boolean;
-  };
-}
-
 const tellEveryMs = 100;
 /** A leader's offer of a snapshot counts for this many ms. The leader repeats the offer far more often. */
 const offerValidMs = 2_000;
@@ -39,12 +30,12 @@ export class ClusterSpace {
   readonly peers: PeerDisks;
   readonly retention: LogRetention;
   readonly smallerVoters: SmallerVoters;
-  readonly #replica: Neighbours;
+  readonly #replica: LogRetentionParts;
   #toldAtMs = Number.NEGATIVE_INFINITY;
   #offeredAtMs = Number.NEGATIVE_INFINITY;
   #logged: "refusing" | "left behind" | undefined;
 
-  constructor(replica: Neighbours) {
+  constructor(replica: LogRetentionParts) {
     this.#replica = replica;
     this.peers = new PeerDisks(replica);
     this.retention = new LogRetention(replica, this.peers);
@@ -53,7 +44,7 @@ export class ClusterSpace {
 
   get status(): DiskStatus {
     const { refusal, isLeftBehind } = this;
-    const { status, lackedSnapshot } = this.#replica.space;
+    const { status, lackedSnapshot } = this.#replica.late().space;
     return {
       ...status,
       ...(isLeftBehind && { isLeftBehind }),
@@ -64,7 +55,7 @@ export class ClusterSpace {
 
   /** Returns why this leader refuses work that does not fit, or undefined if the client should try again. */
   refusalOf(work: Work, verdict: SpaceVerdict): string | undefined {
-    const { space, driver, quota } = this.#replica;
+    const [{ driver }, { space, quota }] = [this.#replica, this.#replica.late()];
     // A member that is short of space hands over in `tick`. Any other leader just cannot take this one command.
     if (this.#mayBeLeftBehind()) return void (space.isShort || driver.transferLeadership());
     if (verdict === "soon" || (work !== "data" && quota.isReclaiming)) return undefined;
@@ -79,11 +70,11 @@ export class ClusterSpace {
   }
 
   snapshotOffered(): void {
-    if (this.#replica.space.isMeasured) this.#offeredAtMs = this.#replica.clock.monotonicMs();
+    if (this.#replica.late().space.isMeasured) this.#offeredAtMs = this.#replica.clock.monotonicMs();
   }
 
   tick(): void {
-    const { space, driver } = this.#replica;
+    const [{ driver }, { space }] = [this.#replica, this.#replica.late()];
     this.peers.tick();
     if (space.isMeasured) {
       const nowMs = this.#replica.clock.monotonicMs();
@@ -105,7 +96,7 @@ export class ClusterSpace {
 
   /** Counts only the reports that were asked for at `sinceMs` or later. */
   #mayBeLeftBehind(sinceMs = -Infinity): boolean {
-    const { raft, identity, space, peers, clock } = this.#replica;
+    const [{ raft, identity, clock }, { space, peers }] = [this.#replica, this.#replica.late()];
     if (!isVoter(raft.configuration, identity.nodeId) || this.#needsSnapshot) return true;
     const own = space.status;
     // Just after a start, a member that has not reported yet may well have space. Clients try again meanwhile.
@@ -120,7 +111,7 @@ export class ClusterSpace {
   }
 
   get #remedy(): string {
-    const { missingBytes } = this.#replica.space.status;
+    const { missingBytes } = this.#replica.late().space.status;
     return missingBytes === undefined
       ? worded(advice.freeDisk, this.#replica.config.dialect)
       : `another program or release has taken the reserve, so free ${roundedSize(missingBytes)} on that disk, or enlarge it`;
@@ -132,7 +123,7 @@ export class ClusterSpace {
    * member may need its acknowledgements.
    */
   get #isRetiredLogFull(): boolean {
-    const { persister, store, space, quota } = this.#replica;
+    const [{ persister, store }, { space, quota }] = [this.#replica, this.#replica.late()];
     const isOverQuota = quota.bytesMax > 0 && quota.usedBytes > quota.bytesMax;
     return isOverQuota || persister.bytesAfter(store.applied.index) > space.logFreeBytes;
   }
@@ -172,7 +163,7 @@ export class ClusterSpace {
   }
 
   get #ownFigures(): string {
-    const { scarcest: own, isWaiting } = this.#replica.space;
+    const { scarcest: own, isWaiting } = this.#replica.late().space;
     if (own === undefined) return "a write has found no space";
     if (own.lacksInodes) return "it has no free inodes";
     const free = roundedSize(own.freeBytes);

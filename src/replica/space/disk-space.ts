@@ -5,7 +5,7 @@ import { changesKeys } from "../../kv/command.ts";
 import { tombstoneBytesMaxOf } from "../../leveldb/space-needs.ts";
 import type { Entry } from "../../raft/types.ts";
 import { defaultLogOptions } from "../../raftlog/log-options.ts";
-import type { MemberParts } from "../member-parts.ts";
+import type { ConsensusParts } from "../member-parts.ts";
 import * as sizes from "./budget.ts";
 import type { PeerDisks } from "./peer-disks.ts";
 import { PendingWrites } from "./pending-writes.ts";
@@ -14,12 +14,12 @@ import { type Measurement, SpaceLedger, type SpaceVerdict, shortMsMax, type Work
 import { heldBytesOn, shareOf } from "./standing.ts";
 import { edgeCopies, UsageGauge } from "./usage-gauge.ts";
 
-interface Neighbours extends MemberParts {
+interface Neighbours extends ConsensusParts {
   readonly clusterSpace: {
     readonly peers: PeerDisks;
     readonly smallerVoters: { readonly areNeeded: boolean };
   };
-  readonly quota: { readonly hasGarbage: boolean };
+  readonly late: () => { readonly quota: { readonly hasGarbage: boolean } };
 }
 
 interface FileSystem {
@@ -250,10 +250,10 @@ export class DiskSpace {
   }
 
   #judge(): void {
-    const { raft, machine, persister, quota } = this.#replica;
+    const { raft, machine, persister, late } = this.#replica;
     const wasFull = this.isFull;
     this.#ledger.judge(
-      this.#measurement(quota.hasGarbage),
+      this.#measurement(late().quota.hasGarbage),
       !raft.isLeader || machine.role.role === "following",
     );
     if (this.isFull && !wasFull) this.#becameFull();

@@ -1,13 +1,17 @@
+import type { Peers } from "../peers/peers.ts";
 import { isVoter } from "../../raft/quorum.ts";
 import type { Index, NodeId } from "../../raft/types.ts";
-import type { MemberParts } from "../member-parts.ts";
+import type { ConsensusParts } from "../member-parts.ts";
 import type { DiskSpace } from "./disk-space.ts";
 import type { PeerDisks } from "./peer-disks.ts";
 import { hasClearlyMore } from "./standing.ts";
 
-export interface LogRetentionParts extends MemberParts {
-  readonly space: DiskSpace;
-  readonly quota: { readonly isNear: boolean };
+export interface LogRetentionParts extends ConsensusParts {
+  readonly late: () => {
+    readonly peers: Peers;
+    readonly space: DiskSpace;
+    readonly quota: Readonly<Record<"bytesMax" | "usedBytes", number> & Record<"isReclaiming" | "isNear", boolean>>;
+  };
 }
 
 interface VoterProgress {
@@ -52,11 +56,11 @@ export class LogRetention {
 
   /** The entries after this index stay in the log. */
   get heldIndex(): Index {
-    return this.#replica.space.isTight ? this.#heldIndexIfTight : this.#heldIndex;
+    return this.#replica.late().space.isTight ? this.#heldIndexIfTight : this.#heldIndex;
   }
 
   tick(nowMs: number): void {
-    const { space, quota, raft, store, persister, members } = this.#replica;
+    const [{ raft, store, persister, members }, { space, quota }] = [this.#replica, this.#replica.late()];
     this.#heldIndex = this.#heldIndexIfTight = Number.POSITIVE_INFINITY;
     for (const id of this.#voters.keys()) if (!members.isMember(id)) this.#voters.delete(id);
     for (const { nodeId: id } of members.others) {

@@ -2,7 +2,7 @@ import { adminCalls } from "../../api/admin-calls.ts";
 import { type DiskStatus, type FileSystemStatus, type NodeStatus, nodeStatusOf } from "../../api/status.ts";
 import { isVoter } from "../../raft/quorum.ts";
 import type { NodeId } from "../../raft/types.ts";
-import type { MemberParts } from "../member-parts.ts";
+import type { BeforePeers } from "../member-parts.ts";
 import { cannotFreeSpace, heldBytesOn, offerBeside, type Sharer } from "./standing.ts";
 
 /** From this feature level on, members know the message LogFull, which has no body. */
@@ -30,10 +30,10 @@ export interface PeerDisk {
  * refused repeats LogFull, and all else is read from its status.
  */
 export class PeerDisks {
-  readonly #replica: MemberParts;
+  readonly #replica: BeforePeers;
   readonly #peers = new Map<NodeId, PeerDisk>();
 
-  constructor(replica: MemberParts) {
+  constructor(replica: BeforePeers) {
     this.#replica = replica;
   }
 
@@ -53,9 +53,9 @@ export class PeerDisks {
 
   /** Returns what the other voters' disks offer, as far as those members run and can stay in step. */
   offersBeside(own: Pick<FileSystemStatus, "holds" | "id">): number[] {
-    const { raft, peers } = this.#replica;
+    const { raft, late } = this.#replica;
     return [...this.#peers].flatMap(([id, { report: { disk } = {} }]) =>
-      disk && !cannotFreeSpace(disk) && isVoter(raft.configuration, id) && peers.isMet(id)
+      disk && !cannotFreeSpace(disk) && isVoter(raft.configuration, id) && late().peers.isMet(id)
         ? (offerBeside(own, disk) ?? [])
         : [],
     );
@@ -79,7 +79,7 @@ export class PeerDisks {
 
   /** Asks a peer for its status if the known one is of another process, or older than `ageMsMax`. */
   refresh(id: NodeId, ageMsMax: number, nowMs: number): void {
-    const { peers, boots } = this.#replica;
+    const [{ boots }, { peers }] = [this.#replica, this.#replica.late()];
     if (!peers.isMet(id) || boots.admittedBoot(id) === undefined) return;
     const peer = this.#peerOf(id);
     const pauseMs = peer.report === undefined ? Math.min(ageMsMax, pauseMsMax) : ageMsMax;

@@ -59,7 +59,7 @@ export class SmallerVoters {
   }
 
   tick(nowMs: number): void {
-    const { raft, peers, identity } = this.#replica;
+    const { raft, late, identity } = this.#replica;
     this.#window = unlimited;
     if (!raft.isLeader) return;
     // Another leader may have discarded the entries of an earlier term, and then no voter ever reports them.
@@ -68,7 +68,7 @@ export class SmallerVoters {
     if (this.#admittedBytes > this.#totals.at(-1)!.bytes)
       this.#totals.push({ bytes: this.#admittedBytes, index: raft.getState().last.index });
     if (this.#totals.length > totalsMax) this.#totals.shift();
-    const met = voters(raft.configuration).filter((id) => id === identity.nodeId || peers.isMet(id));
+    const met = voters(raft.configuration).filter((id) => id === identity.nodeId || late().peers.isMet(id));
     const windows = new Map(met.map((id) => [id, this.#windowOf(id, nowMs)]));
     const ofQuorum = (field: keyof Window): number =>
       Array.from(windows.values(), (window) => window[field])
@@ -87,7 +87,7 @@ export class SmallerVoters {
   }
 
   #windowOf(id: NodeId, nowMs: number): Window {
-    const { space, driver } = this.#replica;
+    const [{ driver }, { space }] = [this.#replica, this.#replica.late()];
     const { report: { disk, applied = 0 } = {}, full } = this.#peers.all.get(id) ?? {};
     const [own] = space.status.fileSystems;
     const offeredBytes = (disk && offerBeside(own!, disk)) ?? Infinity;

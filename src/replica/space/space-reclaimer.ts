@@ -1,9 +1,9 @@
 import { fileBytesOf } from "../../leveldb/properties.ts";
-import type { MemberParts } from "../member-parts.ts";
+import type { ConsensusParts } from "../member-parts.ts";
 import type { DiskSpace } from "./disk-space.ts";
 import { GarbageLimit } from "./garbage-limit.ts";
 
-export interface ReclaimerParts extends MemberParts {
+export interface ReclaimerParts extends ConsensusParts {
   readonly space: DiskSpace;
 }
 

@@ -3,7 +3,7 @@ import { approximateSize } from "../../leveldb/properties.ts";
 import type { Run } from "../../leveldb/run/run.ts";
 import { deletionBytesOf, manifestBytesOf, mergeBytesOf } from "../../leveldb/space-needs.ts";
 import { KvraftError } from "../../lib/error.ts";
-import type { MemberParts } from "../member-parts.ts";
+import type { ConsensusParts } from "../member-parts.ts";
 import type { SpaceUsage } from "./budget.ts";
 
 /** The expiry of a key writes the key's name this many times: in a tombstone, in an event, and in the expiry index. */
@@ -19,12 +19,12 @@ export class UsageGauge {
   /** What the names of admitted commands will take as edges of files. It counts until `index` is flushed. */
   newEdgeBytes = 0;
   #edges: { readonly bytes: number; readonly index: number }[] = [];
-  readonly #replica: MemberParts;
+  readonly #replica: ConsensusParts;
   #runs: readonly Run[] | undefined;
   #needs = { mergeBytes: 0, unbegunMergeBytes: 0, deletionBytes: 0 };
   #indexBytes: number | undefined;
 
-  constructor(replica: MemberParts) {
+  constructor(replica: ConsensusParts) {
     this.#replica = replica;
   }
 

@@ -44,20 +44,16 @@ class Scene {
   readonly proposed: ClockCommand[] = [];
   writeMs = 0;
   cannotAppend = false;
-  readonly time = new ClusterTime(
-    live(
-      { writeMs: () => this.writeMs },
-      {
+  readonly time = new ClusterTime({
+writeMs: () => this.writeMs,
         clock: this.clock,
         config: { timings: { electionMaxMs: electionMs } },
         identity: { nodeId: own },
         raft: this.raft,
         machine: this.machine,
         driver: live({ isReady: () => this.isReady }, { propose: (command) => this.#propose(command) }),
-        space: live({ cannotAppend: () => this.cannotAppend }),
-      },
-    ),
-  );
+        late: () => ({ space: { cannotAppend: this.cannotAppend } }),
+});
 
   #propose(command: Bytes): StartResult {
     if (this.isBusy) return { ok: false, reason: "busy", leader: undefined };

@@ -9,6 +9,7 @@ const diskOf = (id: string, offeredBytes: number, reservedBytes = 0) => ({
 function memberAs(role: "leader" | "follower") {
   const [applied, progress, report] = [{ index: 10 }, { match: 10 }, { applied: 10, disk: undefined }];
   const replica = {
+    late: () => replica,
     space: { isTight: true, isShort: true, freeBytes: 0, status: diskOf("own", 1000) },
     quota: { isNear: false },
     raft: {

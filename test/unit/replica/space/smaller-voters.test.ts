@@ -24,6 +24,7 @@ function leading(...offers: number[]) {
   const configuration = { incoming: ["a", "b", "c"], outgoing: [], learners: [] };
   const raft = { isLeader: true, term: 1, configuration, getState: () => ({ last }) };
   const replica = {
+    late: () => replica,
     raft,
     identity: { nodeId: "a" },
     peers: { isMet: (id) => !down.has(id) },
