@@ -3,7 +3,8 @@ import { dirname, join, normalize } from "node:path";
 import { Glob } from "bun";
 
 // The design as a test: which module may use which, which modules hold nothing of the outside world, and that what
-// nobody reads is not kept. Goal: a wrong arrow is a red test with file and line, not a matter of taste.
+// nobody reads is not kept. Goal: a wrong arrow is a red test with file and line, not a matter of taste. Each rule
+// has samples that it must refuse, so that no rule passes because it cannot fail.
 
 /** The layout of CONTRIBUTING.md. Imports point down. */
 const rows = [
@@ -78,20 +79,44 @@ const impureAllowed = new Set(["src/lib/checksum.ts"]);
 /** Modules that may touch the world: everything else goes through env. */
 const worldly = ["env", "cli"];
 const world =
-  /\b(Bun\.|process\.(?!ts")|Date\.now|Math\.random|setTimeout|setInterval|setImmediate)|from "(node|bun):/;
+  /\b(Bun\.|process\.(?!ts")|Date\.now|Date\(\)|new Date(?![(\w])|performance\.|Math\.random|crypto\.(?!ts")|setTimeout|setInterval|setImmediate)|from "(node|bun):/;
+/** These are the entry points of a helper process and of a thread, which the simulator does not run. */
+const worldAllowed = new Set([...impureAllowed, "src/backup/schedule/job-helper.ts", "src/server/backup-thread.ts"]);
 
 const columnsMax = 125;
 
-const files = [...new Glob("src/**/*.ts").scanSync(".")].sort();
-const sources = new Map(
-  await Promise.all(files.map(async (file) => [file, await Bun.file(file).text()] as const)),
-);
+/** The texts of the project's files, by path. Of the files outside of the source, only the paths matter. */
+type Tree = ReadonlyMap<string, string>;
 
-interface Import {
-  readonly target: string;
-  readonly isTypeOnly: boolean;
-  readonly line: number;
+const scan = (pattern: string) => [...new Glob(pattern).scanSync(".")].sort();
+const project: Tree = new Map([
+  ...(await Promise.all(
+    [...scan("src/**/*.ts"), "package.json"].map(async (file) => [file, await Bun.file(file).text()]),
+  )),
+  ...[...scan("src/**/DESIGN.md"), ...scan("test/unit/*/**/*.test.ts")].map((file) => [file, ""]),
+]);
+
+/**
+ * `violationsOf` must find nothing in the project, and something in each sample. A sample is a few files, and stands alone
+ * unless it is a function, which changes a copy of the project.
+ */
+function rule(name: string, violationsOf: (tree: Tree) => string[], ...samples): void {
+  test(name, () => expect(violationsOf(project)).toEqual([]));
+  test(`${name}: its samples are refused`, () => {
+    expect(samples).not.toBeEmpty();
+    for (const sample of samples) {
+      const isChange = typeof sample === "function";
+      const tree = new Map(isChange ? project : Object.entries(sample));
+      if (isChange) sample(tree);
+      expect(violationsOf(tree), isChange ? `${sample}` : JSON.stringify(sample)).not.toBeEmpty();
+    }
+  });
 }
+
+/** One sample for each line, in a file of that module. */
+const linesIn = (module: string, ...lines: string[]) => lines.map((line) => ({ [`src/${module}/a.ts`]: line }));
+
+const filesOf = (tree: Tree) => [...tree.keys()].filter((file) => /^src\/.*\.ts$/.test(file));
 
 function moduleOf(file: string): string {
   const parts = file.split("/");
@@ -103,144 +128,191 @@ function moduleOf(file: string): string {
 const atStart = /^(?:import|export)\b(\s+type\b)?[^;"'=]*["'](\.{1,2}\/[^"']+\.ts)["']/gm;
 const onDemand = /(typeof )?\bimport\(\s*"(\.{1,2}\/[^"]+\.ts)"/g;
 
-function importsOf(file: string, pattern = atStart): Import[] {
-  const source = sources.get(file)!;
-  const imports = [...source.matchAll(pattern)].map((match) => ({
-    target: normalize(join(dirname(file), match[2]!)),
-    isTypeOnly: match[1] !== undefined,
-    line: source.slice(0, match.index).split("\n").length,
-  }));
-  return imports.filter(({ target }) => target.startsWith("src/"));
+function importsOf(tree: Tree, file: string, patterns = [atStart, onDemand]) {
+  const source = tree.get(file)!;
+  return patterns
+    .flatMap((pattern) => [...source.matchAll(pattern)])
+    .map((match) => ({
+      target: normalize(join(dirname(file), match[2]!)),
+      isTypeOnly: match[1] !== undefined,
+      line: source.slice(0, match.index).split("\n").length,
+    }))
+    .filter(({ target }) => target.startsWith("src/"));
 }
 
 /** The lines of a file without comments and with the contents of strings left in. */
-function codeLines(file: string): string[] {
-  const withoutBlocks = sources
-    .get(file)!
-    .replace(/\/\*[\s\S]*?\*\//g, (text) => text.replace(/[^\n]/g, " "));
+function codeLines(source: string): string[] {
+  const withoutBlocks = source.replace(/\/\*[\s\S]*?\*\//g, (text) => text.replace(/[^\n]/g, " "));
   return withoutBlocks.split("\n").map((line) => line.replace(/(^|\s)\/\/.*$/, ""));
 }
 
-function findLines(modules: readonly string[], pattern: RegExp, allowed = new Set<string>()): string[] {
-  const found: string[] = [];
-  for (const file of files) {
-    if (!modules.includes(moduleOf(file)) || allowed.has(file)) continue;
-    for (const [at, line] of codeLines(file).entries())
-      if (pattern.test(line)) found.push(`${file}:${at + 1}: ${line.trim()}`);
-  }
-  return found;
+const allLines = (source: string) => source.split("\n");
+
+function findLines(tree: Tree, isChecked: (file: string) => boolean, pattern: RegExp, linesOf = codeLines) {
+  return filesOf(tree)
+    .filter(isChecked)
+    .flatMap((file) =>
+      linesOf(tree.get(file)).flatMap((line, at) =>
+        pattern.test(line) ? `${file}:${at + 1}: ${line.trim()}` : [],
+      ),
+    );
 }
 
-test("every module is known", () => {
-  const modules = new Set(files.map(moduleOf));
-  modules.delete("main");
-  expect([...modules].filter((module) => layers[module] === undefined)).toEqual([]);
-});
+const isInModule = (file: string) => moduleOf(file) !== "main";
+
+rule(
+  "every module is known",
+  (tree) => filesOf(tree).filter((file) => isInModule(file) && layers[moduleOf(file)] === undefined),
+  ...linesIn("helpers", ""),
+  ...linesIn("protocols/redis", ""),
+);
+
+function upwardArrows(allowed: Record<string, string[]>): string[] {
+  const rowOf = (module: string) => rows.findIndex((row) => row.includes(module));
+  return Object.entries(allowed).flatMap(([from, list]) =>
+    list.filter((to) => rowOf(from) < 0 || rowOf(to) <= rowOf(from)).map((to) => `${from} -> ${to}`),
+  );
+}
 
 test("a module may import only modules of lower rows", () => {
-  const rowOf = (module: string) => rows.findIndex((row) => row.includes(module));
-  const wrong = Object.entries(layers).flatMap(([from, allowed]) =>
-    allowed.filter((to) => rowOf(from) < 0 || rowOf(to) <= rowOf(from)).map((to) => `${from} -> ${to}`),
-  );
-  expect(wrong).toEqual([]);
+  expect(upwardArrows(layers)).toEqual([]);
+  expect(upwardArrows({ lib: ["cli"], raft: ["env"], helpers: ["lib"] })).toHaveLength(3);
 });
 
-test("imports follow the layers", () => {
-  const wrong: string[] = [];
-  for (const file of files) {
-    const from = moduleOf(file);
-    if (from === "main") continue;
-    for (const { target, isTypeOnly, line } of [...importsOf(file), ...importsOf(file, onDemand)]) {
-      const to = moduleOf(target);
-      if (from !== to && !layers[from]?.includes(to)) wrong.push(`${file}:${line} imports ${target}`);
-      if (typesOnly[from]?.includes(to) && !isTypeOnly)
-        wrong.push(`${file}:${line} imports more than types from ${target}`);
-    }
-  }
-  expect(wrong).toEqual([]);
-});
+rule(
+  "imports follow the layers",
+  (tree) =>
+    filesOf(tree)
+      .filter(isInModule)
+      .flatMap((file) =>
+        importsOf(tree, file).flatMap(({ target, isTypeOnly, line }) => {
+          const [from, to] = [moduleOf(file), moduleOf(target)];
+          if (from !== to && !layers[from]?.includes(to)) return `${file}:${line} imports ${target}`;
+          const isTooMuch = typesOnly[from]?.includes(to) && !isTypeOnly;
+          return isTooMuch ? `${file}:${line} imports more than types from ${target}` : [];
+        }),
+      ),
+  ...linesIn("raft", 'import type { A } from "../env/a.ts";', 'await import("../env/a.ts");'),
+  ...linesIn("raftlog", 'import { a } from "../raft/a.ts";'),
+);
 
-test("no two files import each other in a circle", () => {
-  const circles: string[] = [];
-  const done = new Set<string>();
-  const visit = (file: string, path: readonly string[]): void => {
-    const at = path.indexOf(file);
-    if (at >= 0) circles.push([...path.slice(at), file].join(" -> "));
-    if (at >= 0 || done.has(file)) return;
-    for (const { target } of importsOf(file)) visit(target, [...path, file]);
-    done.add(file);
-  };
-  for (const file of files) visit(file, []);
-  expect(circles).toEqual([]);
-});
+rule(
+  "no two files import each other in a circle",
+  (tree) => {
+    const circles: string[] = [];
+    const done = new Set<string>();
+    const visit = (file: string, path: readonly string[]): void => {
+      const at = path.indexOf(file);
+      if (at >= 0) circles.push([...path.slice(at), file].join(" -> "));
+      if (at >= 0 || done.has(file)) return;
+      for (const { target } of importsOf(tree, file, [atStart])) visit(target, [...path, file]);
+      done.add(file);
+    };
+    for (const file of filesOf(tree)) visit(file, []);
+    return circles;
+  },
+  { "src/lib/a.ts": 'import { b } from "./b.ts";', "src/lib/b.ts": 'import type { A } from "./a.ts";' },
+);
 
-test("the pure modules hold no clock, chance, disk, timer or promise", () => {
-  expect(findLines(pure, impure, impureAllowed)).toEqual([]);
-});
+const worldSamples = [
+  ...["Date.now()", "new Date()", "new Date;", "performance.now()", "Math.random()", "crypto.randomUUID()"],
+  ...["setTimeout(a)", "setInterval(a)", "setImmediate(a)", "process.pid", "Bun.file(a)"],
+  'import { a } from "node:fs";',
+];
 
-test("only env and cli touch the world", () => {
-  const modules = Object.keys(layers).filter((module) => !worldly.includes(module));
-  expect(findLines(modules, world, impureAllowed)).toEqual([]);
-});
+rule(
+  "the pure modules hold no clock, chance, disk, timer or promise",
+  (tree) => findLines(tree, (file) => pure.includes(moduleOf(file)) && !impureAllowed.has(file), impure),
+  ...linesIn("raft", ...worldSamples, "queueMicrotask(a)", "async () => {}", "let a: Promise<void>;"),
+);
+
+rule(
+  "only env and cli touch the world",
+  (tree) =>
+    findLines(
+      tree,
+      (file) => isInModule(file) && !worldly.includes(moduleOf(file)) && !worldAllowed.has(file),
+      world,
+    ),
+  ...linesIn("replica", ...worldSamples),
+);
 
 // knip also counts a file as used that only a test imports.
-test("every file is used by the product", async () => {
-  const imports = files.flatMap((file) => [...importsOf(file), ...importsOf(file, onDemand)]);
-  const used = new Set(imports.map(({ target }) => target));
-  const entryPoints = await Bun.file("package.json").text();
-  expect(files.filter((file) => !used.has(file) && !entryPoints.includes(`"./${file}"`))).toEqual([]);
-});
+rule(
+  "every file is used by the product",
+  (tree) => {
+    const used = new Set(filesOf(tree).flatMap((file) => importsOf(tree, file).map(({ target }) => target)));
+    return filesOf(tree).filter((file) => !used.has(file) && !tree.get("package.json").includes(`"./${file}"`));
+  },
+  { "package.json": "{}", "src/lib/a.ts": "" },
+);
 
-test("lines fit a reader", () => {
-  const wrong: string[] = [];
-  for (const file of files) {
-    const lines = sources.get(file)!.split("\n");
-    for (const [at, line] of lines.entries())
-      if (line.length > columnsMax) wrong.push(`${file}:${at + 1} has ${line.length} columns`);
-  }
-  expect(wrong).toEqual([]);
-});
+rule(
+  "lines fit a reader",
+  (tree) => findLines(tree, () => true, new RegExp(`^.{${columnsMax + 1}}`), allLines),
+  ...linesIn("lib", "// ".padEnd(columnsMax + 1, "x")),
+);
 
-test("nothing is left open, printed or cast away", () => {
-  const modules = Object.keys(layers);
-  expect(findLines(modules, /\bFIXME\b|\bXXX\b|\bTODO\b/)).toEqual([]);
-  expect(
-    findLines(
-      modules.filter((module) => module !== "cli"),
-      /\bconsole\./,
-    ),
-  ).toEqual([]);
-  expect(findLines(modules, /\bas (any|unknown as)\b|@ts-(ignore|expect-error)|^export default /)).toEqual(
-    [],
-  );
-});
+rule(
+  "nothing is left open",
+  (tree) => findLines(tree, () => true, /\b(FIXME|XXX|TODO)\b/, allLines),
+  ...linesIn("lib", "// TODO: later", "/** FIXME */", "a(); // XXX"),
+);
 
-test("every module says why it is as it is", async () => {
-  const missing: string[] = [];
-  for (const module of Object.keys(layers))
-    if (!(await Bun.file(`src/${module}/DESIGN.md`).exists())) missing.push(`src/${module}/DESIGN.md`);
-  expect(missing).toEqual([]);
-});
+rule(
+  "only the command line prints",
+  (tree) => findLines(tree, (file) => isInModule(file) && moduleOf(file) !== "cli", /\bconsole\./),
+  ...linesIn("server", "console.log(a);"),
+);
 
-test("no port names the replica, its driver or Raft", () => {
-  const ports = files.filter((file) => file.startsWith("src/protocols/"));
-  expect(ports.filter((file) => /\/(replica|driver|raft)\.ts"/.test(sources.get(file)))).toEqual([]);
-});
+rule(
+  "no type is cast away",
+  (tree) => findLines(tree, isInModule, /\bas (any|unknown as)\b|^export default /),
+  ...linesIn("cli", "a as any", "a as unknown as B", "export default a;"),
+);
 
-test("an exported name has one meaning", () => {
-  const exported = /^export (?:async |abstract )?(?:class|interface|type|function\*?|const) (\w+)/gm;
-  const names = files.flatMap((file) => [
-    ...new Set(Array.from(sources.get(file).matchAll(exported), ([, name]) => name)),
-  ]);
-  // Releases have both of each.
-  const released = ["ReadOptions", "WriteOptions", "startKVServer"];
-  expect(names.filter((name, at) => names.indexOf(name) !== at).sort()).toEqual(released);
-});
+rule(
+  "no error of the type checker is silenced",
+  (tree) => findLines(tree, isInModule, /@ts-(ignore|expect-error|nocheck)/, allLines),
+  ...linesIn("cli", "// @ts-ignore", "// @ts-expect-error"),
+);
 
-test("each directory of test/unit is one of the source", () => {
-  const directories = new Set(
-    [...new Glob("*/**/*.test.ts").scanSync("test/unit")].map((file) => dirname(file)),
-  );
-  const lacksSource = (directory) => !files.some((file) => file.startsWith(`src/${directory}/`));
-  expect([...directories].filter(lacksSource)).toEqual(["web"]);
-});
+rule(
+  "every module says why it is as it is",
+  (tree) => Object.keys(layers).filter((module) => !tree.has(`src/${module}/DESIGN.md`)),
+  (tree) => tree.delete("src/raft/DESIGN.md"),
+);
+
+rule(
+  "no port names the replica, its driver or Raft",
+  (tree) => findLines(tree, (file) => file.startsWith("src/protocols/"), /\/(replica|driver|raft)\.ts"/),
+  ...linesIn("protocols/native", 'import type { Driver } from "../../replica/driver.ts";'),
+);
+
+rule(
+  "an exported name has one meaning",
+  (tree) => {
+    const exported = /^export (?:async |abstract )?(?:class|interface|type|function\*?|const) (\w+)/gm;
+    const names = filesOf(tree).flatMap((file) => [
+      ...new Set(Array.from(tree.get(file).matchAll(exported), ([, name]) => name)),
+    ]);
+    // Releases have both of each.
+    const released = ["ReadOptions", "WriteOptions", "startKVServer"];
+    const counts = Map.groupBy([...names], (name) => name);
+    return [...counts].flatMap(([name, { length }]) => (length === (released.includes(name) ? 2 : 1) ? [] : name));
+  },
+  { "src/lib/a.ts": "export class A {}", "src/raft/a.ts": "export interface A {}" },
+);
+
+rule(
+  "each directory of test/unit is one of the source",
+  (tree) => {
+    const tests = [...tree.keys()].filter((file) => file.startsWith("test/unit/"));
+    const directories = new Set(tests.map((file) => dirname(file).slice("test/unit/".length)));
+    const files = filesOf(tree);
+    return [...directories].filter(
+      (directory) => directory !== "web" && !files.some((file) => file.startsWith(`src/${directory}/`)),
+    );
+  },
+  { "test/unit/helpers/a.test.ts": "" },
+);
