@@ -2,7 +2,7 @@ import {
   type Address,
   canonicalHost,
   formatAddress,
-  isAnyHost,
+ 
   isIp,
   isLocalhost,
 } from "../../address/address.ts";
@@ -48,10 +48,10 @@ export class BunOwnNames implements OwnNames {
    * addresses, and then to the first. Returns that listener, unless it is `address`.
    */
   #takerOf(ip: string, address: Address): Address | undefined {
-    const rank = ({ host }: Address): number => (isAnyHost(host) ? 0 : this.#addressesOfHost(host).length);
+    const rank = ({ host }: Address): number => this.#addressesOfHost(host).length;
     const isOwn = (other: Address): boolean => formatAddress(other) === formatAddress(address);
     const rivals = this.#ports.filter(
-      ({ host, port }) => port === address.port && this.#addressesOfHost(host).some((own) => covers(own, ip)),
+      ({ host, port }) => port === address.port && this.#addressesOfHost(host).includes(ip),
     );
     const [taker] = rivals.sort((a, b) => rank(a) - rank(b));
     return address.port !== 0 && rivals.some(isOwn) && !isOwn(taker!) ? taker : undefined;
@@ -70,11 +70,6 @@ export class BunOwnNames implements OwnNames {
       canonicalHost,
     );
   }
-}
-
-/** Whether a listener on `listened` gets the connections to `ip`. A socket on `::` also takes IPv4. */
-function covers(listened: string, ip: string): boolean {
-  return listened === ip || listened === "::" || (listened === "0.0.0.0" && !ip.includes(":"));
 }
 
 /** Returns the addresses of `name` that this machine has. If it has none, returns those of other machines, for the error. */
