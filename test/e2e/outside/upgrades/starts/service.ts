@@ -31,7 +31,7 @@ function accepts(host: string, port: number): Promise<boolean> {
 
 /** The client is pinned, so it asks no other member. */
 async function keysAt(address: string, stale: boolean): Promise<string | undefined> {
-  await using client = makeKVClient(address, { pinned: true, timeoutMs: 500 });
+  await using client = makeKVClient(address, { pinned: true, timeoutMs: stale ? 3000 : 700 });
   const records = await client
     .scan({ stale })
     .toArray()
