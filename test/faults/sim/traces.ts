@@ -11,15 +11,15 @@ import { Trace } from "./trace.ts";
 import { wrap } from "./wrap.ts";
 
 const [first, count] = [Number(process.env["FROM"] ?? 2001), Number(process.env["RUNS"] ?? 200)];
-let hasher: Bun.CryptoHasher;
+let [ofLines, ofTimes] = [0, 0];
 
 wrap(Trace, "add", function (add, line) {
-  hasher.update(`${typeof line === "string" ? line : line()}\n`);
+  ofLines = Bun.hash.crc32(typeof line === "string" ? line : line(), ofLines);
   add.call(this, line);
 });
-wrap(Timeline, "at", function (at, atMs, ...rest) {
-  hasher.update(`${atMs}\n`);
-  return at.call(this, atMs, ...rest);
+wrap(Timeline, "at", function (at, atMs, owner, run) {
+  ofTimes = (Math.imul(ofTimes, 31) + ((atMs * 1024) | 0)) | 0;
+  return at.call(this, atMs, owner, run);
 });
 
 async function runSimulation(seed: number): Promise<void> {
@@ -29,7 +29,7 @@ async function runSimulation(seed: number): Promise<void> {
 
 for (const [name, run] of Object.entries({ sim: runSimulation, standby: worlds.kvraft, etcd: worlds.etcd }))
   for (let seed = first; seed < first + (name === "sim" ? count : count / 40); seed++) {
-    hasher = new Bun.CryptoHasher("md5");
+    [ofLines, ofTimes] = [0, 0];
     await run(seed);
-    console.log(name, seed, hasher.digest("hex"));
+    console.log(name, seed, ofLines, ofTimes >>> 0);
   }
