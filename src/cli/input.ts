@@ -1,6 +1,6 @@
 import { type Bytes, concatBytes, emptyBytes, fromUtf8, toUtf8 } from "../lib/bytes.ts";
 import { KvraftError } from "../lib/error.ts";
-import { GrowingBytes } from "../lib/growing-bytes.ts";
+import { BoundedBuffer } from "../lib/bounded-buffer.ts";
 import { fenceAtStart, utf16Of, withoutFence } from "../lib/saved-text.ts";
 import type { Input } from "./context.ts";
 import { splitWords } from "./prompt/quoting.ts";
@@ -19,7 +19,7 @@ export async function readAll(
   what = "value",
   bytesMax = inputBytesMax,
 ): Promise<Bytes> {
-  const content = new GrowingBytes(bytesMax);
+  const content = new BoundedBuffer(bytesMax);
   for await (const chunk of input.chunks())
     if (!content.add(chunk)) throw tooLong(`the ${what} on stdin`, bytesMax);
   return content.bytes;
@@ -123,7 +123,7 @@ function withLineFeeds(text: Bytes): Bytes {
  * needs no end. Throws a KvraftError when a line is longer than `inputBytesMax`. `first` is the number of the first line.
  */
 export async function* readLines(chunks: AsyncIterable<Bytes>, first = 1): AsyncGenerator<Bytes> {
-  let begun = new GrowingBytes(inputBytesMax);
+  let begun = new BoundedBuffer(inputBytesMax);
   let number = first;
   const add = (piece: Bytes) => {
     if (!begun.add(piece)) throw tooLong(`line ${number}`, inputBytesMax);
@@ -133,7 +133,7 @@ export async function* readLines(chunks: AsyncIterable<Bytes>, first = 1): Async
     if (begun.length > 0) {
       add(last);
       line = begun.bytes;
-      begun = new GrowingBytes(inputBytesMax);
+      begun = new BoundedBuffer(inputBytesMax);
     }
     number++;
     // Windows turns CRLF into CRCRLF when a program writes it as text.

@@ -1,7 +1,7 @@
 import { clientEndsOf, makeKVClient } from "../client/kv-client.ts";
 import { realClientEnv } from "../env/client-env.ts";
 import type { Dialer } from "../env/net/net.ts";
-import { isTypedByHand } from "./by-hand.ts";
+import { isTypedByHand } from "./interactive.ts";
 import type { Client, Context } from "./context.ts";
 
 /** `Context.openClient` of this process. Importing by name lets the build leave out the rest of the library. */

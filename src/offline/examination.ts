@@ -16,7 +16,7 @@ import type { ExaminationProgress, Finding } from "../lib/examination.ts";
 import { checkLog, type LogCheck, type LogSummary, ownerOfLog } from "../raftlog/check-log.ts";
 import type { LogOwner } from "../raftlog/log-options.ts";
 import { BootList } from "../replica/boots/boot-list.ts";
-import { BootMemory } from "../replica/boots/boot-memory.ts";
+import { BootStore } from "../replica/boots/boot-store.ts";
 import { quarantineOf, restoredEntry } from "../replica/datadir/data-directory.ts";
 import { type DirectoryIdentity, readIdentity } from "../replica/datadir/identity.ts";
 import { readRefusalNote } from "../replica/datadir/refusal-note.ts";
@@ -152,7 +152,7 @@ class Examination {
         "admitted",
         "an intact slot",
         () => {
-          this.#batchMin = BootMemory.check(disk, this.#directory).logBatch;
+          this.#batchMin = BootStore.check(disk, this.#directory).logBatch;
         },
       ],
     ] as const)

@@ -20,7 +20,7 @@ import { KvraftError } from "../lib/error.ts";
 import type { ExaminationProgress } from "../lib/examination.ts";
 import type { Entry, EntryId } from "../raft/types.ts";
 import { Persister } from "../raftlog/persister.ts";
-import { BootMemory } from "../replica/boots/boot-memory.ts";
+import { BootStore } from "../replica/boots/boot-store.ts";
 import {
   appliedProblem,
   decodeLogMembers,
@@ -334,7 +334,7 @@ function warningsAbout(disk: Disk, directory: string, lastBatch: number): string
  */
 function logBatchOf(disk: Disk, directory: string): number {
   try {
-    return BootMemory.check(disk, directory).logBatch;
+    return BootStore.check(disk, directory).logBatch;
   } catch (error) {
     if (error instanceof KvraftError) return 0;
     throw error;

@@ -1,12 +1,12 @@
 import type { RaftLog } from "./raft-log.ts";
 import type { Index } from "./types.ts";
-import { UsualTime } from "./usual-time.ts";
+import { LatencyEstimate } from "./latency-estimate.ts";
 
 /** Measures how many ticks a leader's quorum needs to commit an entry. It follows one entry at a time. */
 export class CommitTimer {
   /** The time of the last entry that was followed. */
   lastTicks = 0;
-  readonly usual = new UsualTime();
+  readonly usual = new LatencyEstimate();
   readonly #log: RaftLog;
   /** The entry that is followed, or the next one if all entries are committed. */
   #index: Index;

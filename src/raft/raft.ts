@@ -59,7 +59,7 @@ import {
   termMax,
   type Write,
 } from "./types.ts";
-import { WriteSlot } from "./write-slot.ts";
+import { InflightWrite } from "./inflight-write.ts";
 
 export class Raft {
   readonly #options: RaftOptions;
@@ -88,7 +88,7 @@ export class Raft {
   #hardStateChanged = false;
   /** The leader that has offered a snapshot since the last call of `takeSnapshotOffer`. */
   #snapshotOffer: NodeId | undefined;
-  readonly #write = new WriteSlot();
+  readonly #write = new InflightWrite();
   readonly #stalls: Stalls;
 
   constructor(options: RaftOptions) {

@@ -1,6 +1,6 @@
 import type { Leader } from "./leader.ts";
 import type { RaftLog } from "./raft-log.ts";
-import type { WriteSlot } from "./write-slot.ts";
+import type { InflightWrite } from "./inflight-write.ts";
 
 export interface StallOptions {
   readonly heartbeatTicks: number;
@@ -31,12 +31,12 @@ export class Stalls {
   isSpaceLow = false;
   readonly #options: StallOptions;
   readonly #log: RaftLog;
-  readonly #write: WriteSlot;
+  readonly #write: InflightWrite;
   #storeTicks = 0;
   /** For how long this leader's disk has been much slower than its quorum. */
   #slowTicks: number | undefined;
 
-  constructor(options: StallOptions, log: RaftLog, write: WriteSlot) {
+  constructor(options: StallOptions, log: RaftLog, write: InflightWrite) {
     this.#options = options;
     this.#log = log;
     this.#write = write;

@@ -74,7 +74,7 @@ export type Results = Pick<DriverOwner, "applied">;
  * The service that answers requests. Its `iterationBegins` is called before that of `DriverOwner`, and its `iterationEnds`
  * after.
  */
-export interface Answerer extends Pick<DriverOwner, "iterationBegins" | "iterationEnds"> {
+export interface RequestHandler extends Pick<DriverOwner, "iterationBegins" | "iterationEnds"> {
   /**
    * Called when the reads that were registered with `readIndex(context)` may be answered: the log is now applied up to their
    * read index.
@@ -116,7 +116,7 @@ export class Driver {
   readonly #raft: Raft;
   readonly #ticker: Ticker;
   #results!: Results;
-  #answerer!: Answerer;
+  #handler!: RequestHandler;
   #announcement: Timer | undefined;
   /** Runs while a resting leader has unconfirmed reads. */
   #lateReads: Timer | undefined;
@@ -167,7 +167,7 @@ export class Driver {
         options.heartbeatMs <= options.restTicks * options.tickMs,
       woke: (lateMs) => {
         this.meter.loopDelay.add(lateMs);
-        if (this.isResting) this.#answerer.woke();
+        if (this.isResting) this.#handler.woke();
       },
       overslept: (ticks) => this.#raft.overslept(ticks),
       tick: (count) => this.#tick(count),
@@ -179,9 +179,9 @@ export class Driver {
    * Sets the receiver of command results and the service that answers requests. Both need the driver, so the constructor
    * cannot take them. Call this in the event loop iteration that creates the driver.
    */
-  serve(results: Results, answerer: Answerer): void {
+  serve(results: Results, handler: RequestHandler): void {
     this.#results = results;
-    this.#answerer = answerer;
+    this.#handler = handler;
   }
 
   get applied(): EntryId {
@@ -297,7 +297,7 @@ export class Driver {
     this.#isScheduled = false;
     if (this.#isStopped) return;
     this.#guard(() => {
-      this.#answerer.iterationBegins();
+      this.#handler.iterationBegins();
       this.#owner.iterationBegins();
       this.#checkRole();
       this.#checkConfiguration();
@@ -310,7 +310,7 @@ export class Driver {
       if (applier.appliedIndex !== before) this.meter.applyEnded(applier.appliedIndex - before);
       this.#answerReads();
       this.#owner.iterationEnds();
-      this.#answerer.iterationEnds();
+      this.#handler.iterationEnds();
       if (this.#needsEachTick) this.#ticker.wake();
       this.#timeReads();
     });
@@ -463,7 +463,7 @@ export class Driver {
   #answerReads(): void {
     for (const read of this.#raft.takeReads()) this.#unreadable.push(read);
     while (this.#unreadable.length > 0 && this.#unreadable[0]!.index <= this.applier.appliedIndex)
-      this.#answerer.readable(this.#unreadable.shift()!.context);
+      this.#handler.readable(this.#unreadable.shift()!.context);
   }
 
   /**

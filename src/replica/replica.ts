@@ -27,7 +27,7 @@ import { ClusterTime } from "./cluster-time.ts";
 import { CorruptionCheck } from "./corruption-check.ts";
 import { checkApplied, followStore } from "./datadir/data-directory.ts";
 import { writeRefusalNote } from "./datadir/refusal-note.ts";
-import { WorkNote } from "./datadir/work-note.ts";
+import { CrashMarker } from "./datadir/crash-marker.ts";
 import { Driver, type DriverOwner } from "./driver.ts";
 import { checkEntries } from "./entry-check.ts";
 import { Expiry } from "./expiry.ts";
@@ -78,7 +78,7 @@ const corruptionEveryMs = 60_000;
 
 export interface ReplicaOptions extends Omit<MemberContext, "clock" | "scope"> {
   readonly prng: Prng;
-  /** Called once, soon after the node has retired because its store is corrupt. See `Replica.metCorruption`. */
+  /** Called once, soon after the node has retired because its store is corrupt. See `Replica.handleCorruption`. */
   readonly retired: (error: KvraftError) => void;
   /** Called when the disk has become full, so that files which nobody needs should be deleted. */
   readonly becameFull: () => void;
@@ -123,7 +123,7 @@ export class Replica extends MemberContext {
   readonly scrub: Scrub;
   readonly memberMemory: MemberMemory;
   #dueFence: RoleRecord | undefined;
-  readonly #workNote: WorkNote;
+  readonly #crashMarker: CrashMarker;
   readonly #snapshotFetch: SnapshotFetch;
   readonly #corruptionCheck: CorruptionCheck;
   #isRemoved = false;
@@ -157,8 +157,8 @@ export class Replica extends MemberContext {
     });
     try {
       this.persister = directory.openLog(identity, this.store.applied);
-      this.#workNote = scope.add(new WorkNote(env.disk, config.dataDir));
-      this.#reportUnfinished(this.#workNote.takeLeftover());
+      this.#crashMarker = scope.add(new CrashMarker(env.disk, config.dataDir));
+      this.#reportUnfinished(this.#crashMarker.takeLeftover());
       followStore(this.persister, this.store);
       checkApplied(this.persister, this.store, config.dataDir);
       this.machine = new StateMachine(this.store, this.store.applied.index, this.level);
@@ -178,7 +178,7 @@ export class Replica extends MemberContext {
       const space = new DiskSpace({ ...consensus, clusterSpace, late }, options.becameFull);
       const quota = new Quota({ ...consensus, clusterSpace, space });
       const history = new HistoryCompaction({ ...consensus, time, quota });
-      const scrub = new Scrub({ ...consensus, metCorruption: (error) => this.metCorruption(error) });
+      const scrub = new Scrub({ ...consensus, handleCorruption: (error) => this.handleCorruption(error) });
       this.addresses = new MemberAddresses({ ...consensus, late });
       this.peers = this.#makePeers(consensus);
       const parts = { ...consensus, peers: this.peers, time, space, quota };
@@ -205,9 +205,9 @@ export class Replica extends MemberContext {
       this.store.close();
       throw error;
     }
-    inStore.damaged = (error) => this.#readMetCorruption(error);
+    inStore.damaged = (error) => this.#handleReadCorruption(error);
     inStore.failed = (error) => {
-      if (!isCorruption(error) || !this.metCorruption(error)) this.failed(error);
+      if (!isCorruption(error) || !this.handleCorruption(error)) this.failed(error);
     };
     this.raft.reportArrived(identity.nodeId);
     if (this.members.isRemoved(identity.nodeId)) this.#wasRemoved("its own log says so");
@@ -247,14 +247,14 @@ export class Replica extends MemberContext {
    * Whether this node accepts connections from the peer `nodeId`. Removed nodes and this node's own id are refused.
    * Unknown nodes are accepted: they may be new members whose configuration entry has not arrived here yet.
    */
-  isWelcome(nodeId: string): boolean {
+  acceptsPeer(nodeId: string): boolean {
     return nodeId !== this.identity.nodeId && !this.members.isRemoved(nodeId);
   }
 
   /** Called when a peer has dialled this node. `address` is the `host:port` that the peer announced for dialling it back. */
-  cameBack(nodeId: NodeId, start: ProcessStart, address: string | undefined): void {
+  peerConnected(nodeId: NodeId, start: ProcessStart, address: string | undefined): void {
     this.boots.met(nodeId, start);
-    this.peers.cameBack(nodeId);
+    this.peers.peerConnected(nodeId);
     if (this.boots.isAdmitted(nodeId, start.boot.id)) this.addresses.met(nodeId, address);
   }
 
@@ -323,7 +323,7 @@ export class Replica extends MemberContext {
    * Handles corruption that leaves Raft able to run. If a rejoin can repair the node, it stops using its store (retires),
    * and this returns true. Otherwise it keeps running, preferably as a follower, and only reads of the corrupt block fail.
    */
-  metCorruption(error: KvraftError): boolean {
+  handleCorruption(error: KvraftError): boolean {
     const { config, env, retired, log } = this.#options;
     if (this.driver.isRetired) return true;
     this.scrub.damage ??= error;
@@ -344,10 +344,10 @@ export class Replica extends MemberContext {
    * Handles corruption that a read has found. Returns an error that names this member, since it may reach a client or a
    * peer.
    */
-  #readMetCorruption(error: KvraftError): KvraftError {
+  #handleReadCorruption(error: KvraftError): KvraftError {
     const { config, level } = this.#options;
     const member = `The member ${ownProfile(config, level).address} has a corrupt file`;
-    const text = this.metCorruption(error)
+    const text = this.handleCorruption(error)
       ? `${member}, and repairs itself: ${withoutAdvice(error)}`
       : `${member}: ${inDialect(error, config.dialect).message}`;
     const cause = { cause: error };
@@ -373,7 +373,7 @@ export class Replica extends MemberContext {
   }
 
   /** Closes the connections to the peers, and resolves when they are closed. */
-  closed(): Promise<void> {
+  closePeers(): Promise<void> {
     return this.peers.close();
   }
 
@@ -408,12 +408,12 @@ export class Replica extends MemberContext {
 
   #noteWork(): void {
     const { machine, driver } = this;
-    if (driver.isRetired) this.#workNote.set("");
-    else if (machine.isLoading) this.#workNote.set("loaded the leases");
+    if (driver.isRetired) this.#crashMarker.set("");
+    else if (machine.isLoading) this.#crashMarker.set("loaded the leases");
     else if (machine.isWriting)
-      this.#workNote.set(`applied entry ${driver.applied.index + 1}, which changes many keys`);
+      this.#crashMarker.set(`applied entry ${driver.applied.index + 1}, which changes many keys`);
     // Until its spills are flushed, the next start would apply the entry again.
-    else if (!this.store.hasSpills) this.#workNote.set("");
+    else if (!this.store.hasSpills) this.#crashMarker.set("");
   }
 
   #reportUnfinished(work: string): void {
@@ -452,7 +452,7 @@ export class Replica extends MemberContext {
         this.boots.turn();
         if (!this.scope.isClosed) this.#noteWork();
       },
-      damaged: (error) => this.metCorruption(error),
+      damaged: (error) => this.handleCorruption(error),
       failed: (error) => this.failed(error),
     };
   }

@@ -8,7 +8,7 @@ import type { FileScrub } from "../lib/file-scrub.ts";
 import type { ConsensusParts } from "./member-parts.ts";
 
 interface Neighbours extends ConsensusParts {
-  readonly metCorruption: (error: KvraftError) => void;
+  readonly handleCorruption: (error: KvraftError) => void;
 }
 
 interface Pass {
@@ -135,7 +135,7 @@ export class Scrub {
         cause: error,
       },
     );
-    this.#replica.metCorruption(damage);
+    this.#replica.handleCorruption(damage);
     this.damage = pass.damage ??= damage;
   }
 

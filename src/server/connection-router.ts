@@ -109,7 +109,7 @@ export class ConnectionRouter implements Router {
         config: this.#options.config,
         security: this.#options.security,
         memberCount: () => this.node?.replica.members.inForce.list.length ?? 0,
-        openRequestsMax: () => this.node?.service.reads.openRequestsMax ?? openRequestsMax,
+        openRequestsMax: () => this.node?.requests.reads.openRequestsMax ?? openRequestsMax,
       },
       {
         greet: (hello, connection) => this.#greet(hello, connection),
@@ -117,7 +117,7 @@ export class ConnectionRouter implements Router {
         refuseLarge: (connection, method, requestId) =>
           !this.ignoresFrames &&
           this.node?.native.strangers.refuseLarge({ connection, method, requestId }) === true,
-        hasRoomAgain: (connection) => this.node?.service.hasRoomAgain(connection),
+        hasRoomAgain: (connection) => this.node?.requests.hasRoomAgain(connection),
         closed: (connection, closing) => this.#closed(connection, closing),
         log: (line) => this.#options.log("warn", line),
       },
@@ -197,7 +197,7 @@ export class ConnectionRouter implements Router {
     if (local !== undefined) Object.assign(connection.context!, local, { series: undefined });
     if (peer !== undefined && hello.start !== undefined) {
       this.acceptedPeers.add(peer, bootId, hello.purpose, connection);
-      this.node?.replica.cameBack(peer, hello.start, hello.address);
+      this.node?.replica.peerConnected(peer, hello.start, hello.address);
     }
     return { ...welcome, isMember };
   }

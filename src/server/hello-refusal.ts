@@ -37,7 +37,7 @@ export function helloRefusalOf(hello: Hello, replica: Replica | undefined): Gree
   const isForgotten = wasMember && replica.members.mayHaveForgotten(hello.nodeId);
   if (replica.members.isRemoved(hello.nodeId) || isForgotten)
     return { code: "removed", text: `Node ${hello.nodeId} was removed from cluster ${own}` };
-  if (hello.clusterId !== own || !replica.isWelcome(hello.nodeId))
+  if (hello.clusterId !== own || !replica.acceptsPeer(hello.nodeId))
     return { code: "node", text: `Node ${hello.nodeId} is not a member of cluster ${own}` };
   if (hello.start === undefined)
     return { code: "version", text: "A member says when its process was started; upgrade it" };

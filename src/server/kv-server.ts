@@ -20,7 +20,7 @@ import { Services } from "../service/services.ts";
 import type { OpenSource } from "../standby/source.ts";
 import { ConnectionRouter } from "./connection-router.ts";
 import { checkDescriptors, descriptorsOf } from "./descriptors.ts";
-import { MemoryWatch } from "./memory-watch.ts";
+import { MemoryMonitor } from "./memory-monitor.ts";
 import { describeLimits } from "./monitor/machine-limits.ts";
 import { Monitor } from "./monitor/monitor.ts";
 import { Node } from "./node.ts";
@@ -78,7 +78,7 @@ export class KVServer {
   readonly #config: ServerConfig;
   /** The limits as they were configured. `#config` has them for the present memory. */
   readonly #givenLimits: Limits;
-  readonly #memory: MemoryWatch;
+  readonly #memory: MemoryMonitor;
   readonly #level: FeatureLevel;
   readonly #env: Env;
   readonly #log: Logger;
@@ -131,7 +131,7 @@ export class KVServer {
     this.#config = { ...config, limits: { ...config.limits }, history: { ...config.history } };
     this.#givenLimits = { ...config.limits };
     this.#listedServers = config.servers;
-    this.#memory = new MemoryWatch(env, log);
+    this.#memory = new MemoryMonitor(env, log);
     this.#level = level;
     this.#env = env;
     this.#scope = new Scope(env.clock);
@@ -412,7 +412,7 @@ export class KVServer {
 
   /** Closes the native ports and the connections to the peers. Safe to call more than once. */
   async #closeConnections(): Promise<void> {
-    await Promise.all([this.#ports.close(), this.#node?.replica.closed()]);
+    await Promise.all([this.#ports.close(), this.#node?.replica.closePeers()]);
   }
 
   async #end(error: KvraftError | undefined, isInOrder = error === undefined): Promise<void> {

@@ -8,7 +8,7 @@ import { Forwarder } from "../protocols/native/forwarder.ts";
 import { NativeRequests } from "../protocols/native/native-requests.ts";
 import type { EachClient } from "../protocols/native/unauthenticated-clients.ts";
 import type { NodeId } from "../raft/types.ts";
-import type { Answerer } from "../replica/driver.ts";
+import type { RequestHandler } from "../replica/driver.ts";
 import { ChangeSource } from "../replica/history/change-source.ts";
 import { ownProfile } from "../replica/members/profile.ts";
 import { rejoinsOf } from "../replica/members/succession.ts";
@@ -66,15 +66,15 @@ export interface NodeOptions extends Omit<ReplicaOptions, "heldIndex">, NodeUser
  *     replica.driver --results--> RequestProcessor
  *                    --turns, confirmed reads--> Node --> RequestProcessor and NativeRequests
  */
-export class Node implements Answerer {
+export class Node implements RequestHandler {
   readonly replica: Replica;
-  readonly service: RequestProcessor;
+  readonly requests: RequestProcessor;
   readonly services: MemberServices;
   readonly users: NodeUsers;
   readonly native: NativeRequests;
   readonly requestMeter: RequestMeter;
   readonly stalls: StallDetector;
-  readonly cluster: OutageDetector;
+  readonly outages: OutageDetector;
   /** Counts the bytes sent to and received from all clients. */
   readonly clientTraffic = new Traffic();
   readonly #etcdTraffic = new Traffic();
@@ -100,20 +100,20 @@ export class Node implements Answerer {
     this.requestMeter = this.#makeRequestMeter();
     this.#garbage = new GarbagePacer(env, [this.clientTraffic, this.#etcdTraffic, replica.peers.traffic]);
     this.stalls = scope.add(new StallDetector(replica));
-    this.cluster = scope.add(new OutageDetector(replica));
+    this.outages = scope.add(new OutageDetector(replica));
 
     const leader = () => (raft.leader === identity.nodeId ? undefined : raft.leader);
     const forwarder = new Forwarder({ leader, request: (to, call) => replica.peers.request(to, call) });
-    this.service = scope.add(
+    this.requests = scope.add(
       new RequestProcessor(replica, forwarder, () => this.services.standby, options.audit),
     );
-    this.users = scope.add(new NodeUsers(options, replica, this.service));
+    this.users = scope.add(new NodeUsers(options, replica, this.requests));
     this.services = this.#makeServices(forwarder);
     this.native = scope.add(
       new NativeRequests({
         clock,
         scheduleIteration: () => driver.schedule(),
-        service: this.service,
+        service: this.requests,
         forwarder,
         services: this.services,
         refusalOfLevel: (needed) =>
@@ -123,7 +123,7 @@ export class Node implements Answerer {
         eachClient: options.eachClient,
       }),
     );
-    driver.serve(this.service.writes, this);
+    driver.serve(this.requests.writes, this);
     this.#ownAddress = scope.add(new OwnAddress(replica, options.join));
     try {
       const { role, users } = replica.machine;
@@ -146,7 +146,7 @@ export class Node implements Answerer {
   }
 
   readable(context: number): void {
-    if (!this.services.members.readable(context)) this.service.reads.readable(context);
+    if (!this.services.members.readable(context)) this.requests.reads.readable(context);
   }
 
   woke(): void {
@@ -159,11 +159,11 @@ export class Node implements Answerer {
 
   iterationBegins(): void {
     this.native.iterationBegins();
-    this.service.iterationBegins();
+    this.requests.iterationBegins();
   }
 
   iterationEnds(): void {
-    this.service.iterationEnds();
+    this.requests.iterationEnds();
     this.services.members.turn();
     this.services.standby.iterationEnds();
     this.native.iterationEnds();
@@ -178,7 +178,7 @@ export class Node implements Answerer {
 
   /** Sends the waiting clients to other members. Call it after the driver has retired. */
   retire(): void {
-    this.service.stop();
+    this.requests.stop();
     this.services.members.lostLeadership();
     this.services.standby.stop();
     this.replica.driver.schedule();
@@ -188,11 +188,11 @@ export class Node implements Answerer {
   abandon(): void {
     this.stop();
     this.replica.store.close();
-    void this.replica.closed();
+    void this.replica.closePeers();
   }
 
   #makeServices(forwarder: Forwarder): MemberServices {
-    const { replica, service } = this;
+    const { replica, requests } = this;
     const { env, identity, audit, config, level, log, source, spooled } = this.#options;
     const snapshots = replica.scope.add(new Snapshots(replica, () => problemOfBackup(env)));
     const context: MembershipContext = {
@@ -200,13 +200,13 @@ export class Node implements Answerer {
       clock: env.clock,
       config,
       replica,
-      authorizer: service.authorizer,
+      authorizer: requests.authorizer,
       profile: ownProfile(config, level),
       stateSentTo: (nodeId) => snapshots.sentTo(nodeId),
       log,
     };
     const members = replica.scope.add(new MemberService(context));
-    const db = new KeyValues(service, replica);
+    const db = new KeyValues(requests, replica);
     return {
       clusterId: identity.clusterId,
       nodeId: identity.nodeId,
@@ -220,13 +220,13 @@ export class Node implements Answerer {
       quota: replica.quota,
       scrub: replica.scrub,
       users: replica.machine.users,
-      authorizer: service.authorizer,
+      authorizer: requests.authorizer,
       logins: this.users.logins,
       audit,
       meter: this.requestMeter,
       etcdTraffic: this.#etcdTraffic,
       activity: new ClusterActivity(replica, this.requestMeter.activity),
-      usage: new UsagePages(replica, db, service.authorizer, this.keySeparators),
+      usage: new UsagePages(replica, db, requests.authorizer, this.keySeparators),
       upgrades: new Upgrades(replica),
     };
   }

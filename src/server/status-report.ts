@@ -100,7 +100,7 @@ function reportMember(node: Node): StatusReport {
     scrubbedBytes: scrub.progress?.done,
     scrubBytes: scrub.progress?.total,
     isDamaged: scrub.damage && true,
-    watches: node.service.watches.count,
+    watches: node.requests.watches.count,
     standby: node.services.standby.status(),
     reserved: node.services.members.reserved,
     followers: raft.isLeader ? node.services.members.followers() : undefined,

@@ -20,7 +20,7 @@ import type {
   PageRead,
   ReadHead,
   RefusalFacts,
-  Source,
+  ClientConnection,
   TransactionRead,
 } from "./caller.ts";
 
@@ -39,7 +39,7 @@ export const readBytes = 400;
 
 export abstract class Attempt<Answer> implements Caller {
   readonly answer: Promise<Answer>;
-  readonly source: Source;
+  readonly source: ClientConnection;
   readonly login: Login | undefined;
   readonly remainingMs: number;
   readonly isStale: boolean;

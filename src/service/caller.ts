@@ -17,7 +17,7 @@ import type { RefusalReason } from "../rpc/reply.ts";
  * The connection that a request came from. The service takes turns between connections, and answers a few reads from each.
  * So a client with many reads does not delay other clients.
  */
-export interface Source {
+export interface ClientConnection {
   /** `host:port` of the client, for the audit log. */
   readonly remote?: string;
   readonly isOpen: boolean;
@@ -28,11 +28,11 @@ export interface Source {
 }
 
 /** A dummy connection for the requests that a node makes itself. */
-export const ownSource: Source = { isOpen: true, isBacklogged: () => false, memory: new Reservation() };
+export const ownSource: ClientConnection = { isOpen: true, isBacklogged: () => false, memory: new Reservation() };
 
 /** Identifies the user and the connection that sent a request. */
 export interface CallerIdentity {
-  readonly source: Source;
+  readonly source: ClientConnection;
   /** The sender's login. Undefined for an anonymous client. */
   readonly login?: Login | undefined;
 }

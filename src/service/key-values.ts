@@ -41,7 +41,7 @@ import {
   type PinHolder,
   type PinnedBranch,
 } from "./attempts.ts";
-import type { Read, Source } from "./caller.ts";
+import type { Read, ClientConnection } from "./caller.ts";
 import { QueryAttempt, QueryReader } from "./query-reader.ts";
 import type { RequestProcessor } from "./request-processor.ts";
 import type { Watcher, WatchSink } from "./watch/watcher.ts";
@@ -279,12 +279,12 @@ export class KeyValues {
   }
 
   /** Resumes the reads and watches of a source that was backlogged. */
-  hasRoomAgain(source: Source): void {
+  hasRoomAgain(source: ClientConnection): void {
     this.#service.hasRoomAgain(source);
   }
 
   /** Drops the reads and watches of a source that has closed. */
-  left(source: Source): void {
+  left(source: ClientConnection): void {
     this.#service.left(source);
   }
 

@@ -4,7 +4,7 @@ import type { Result } from "../kv/result.ts";
 import type { Status } from "../kv/result-status.ts";
 import type { Login } from "../kv/users/login.ts";
 import { Queue } from "../lib/queue.ts";
-import { type Caller, ownSource, type RefusalFacts, type Source } from "./caller.ts";
+import { type Caller, ownSource, type RefusalFacts, type ClientConnection } from "./caller.ts";
 
 const largeBytes = 32 * 1024;
 /** While other clients are active, a connection starts no further write as long as it has this many bytes in flight. */
@@ -30,11 +30,11 @@ interface Lane {
 export class LargeWrites {
   readonly #clock: Clock;
   readonly #driver: Pick<Driver, "applier" | "schedule">;
-  readonly #lanes = new Map<Source, Lane>();
+  readonly #lanes = new Map<ClientConnection, Lane>();
   #waitingBytes = 0;
   /** The last two connections that have sent a small request. */
-  #active: Source | undefined;
-  #activeBefore: Source | undefined;
+  #active: ClientConnection | undefined;
+  #activeBefore: ClientConnection | undefined;
   #agedAtMs = 0;
 
   constructor(clock: Clock, driver: Pick<Driver, "applier" | "schedule">) {
@@ -42,7 +42,7 @@ export class LargeWrites {
     this.#driver = driver;
   }
 
-  noteSmall(source: Source): void {
+  noteSmall(source: ClientConnection): void {
     if (source === this.#active || source === ownSource) return;
     this.#activeBefore = this.#active ?? this.#activeBefore;
     this.#active = source;
@@ -52,7 +52,7 @@ export class LargeWrites {
    * Whether a write must be queued with `add`. A small write also queues behind its connection's waiting writes, to keep
    * their order.
    */
-  mustPace(source: Source, bytes: number): boolean {
+  mustPace(source: ClientConnection, bytes: number): boolean {
     if (bytes < largeBytes) this.noteSmall(source);
     else if (this.#hasOthers(source)) return true;
     return this.#lanes.size > 0 && (this.#lanes.get(source)?.waiting.length ?? 0) > 0;
@@ -90,11 +90,11 @@ export class LargeWrites {
     return all;
   }
 
-  #hasOthers(source: Source): boolean {
+  #hasOthers(source: ClientConnection): boolean {
     return (this.#active ?? source) !== source || (this.#activeBefore ?? source) !== source;
   }
 
-  #advance(source: Source, lane: Lane): void {
+  #advance(source: ClientConnection, lane: Lane): void {
     const nowMs = this.#clock.monotonicMs();
     for (let write = lane.waiting.first; write !== undefined; write = lane.waiting.first) {
       const waitedMs = Math.floor(nowMs - write.arrivedMs);
@@ -115,7 +115,7 @@ export class LargeWrites {
 
 /** A large write that is being paced. It wraps the caller, and tells the connection's queue when the write is answered. */
 class PacedWrite implements Caller {
-  readonly source: Source;
+  readonly source: ClientConnection;
   readonly login: Login | undefined;
   readonly mayForward: boolean;
   remainingMs: number;

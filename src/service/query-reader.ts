@@ -19,7 +19,7 @@ import { type Bytes, concatBytes } from "../lib/bytes.ts";
 import { ByteReader } from "../lib/codec.ts";
 import type { Reservation } from "../rpc/memory/reservation.ts";
 import { type AsyncCaller, ReadAttempt, readBytes } from "./attempts.ts";
-import { ownSource, type QueryRead, type Source } from "./caller.ts";
+import { ownSource, type QueryRead, type ClientConnection } from "./caller.ts";
 
 /** Sorting is one step of the event loop, and this many keys take about 100 ms. */
 const sortedRowsMax = 200_000;
@@ -34,7 +34,7 @@ export class QueryReader {
   /** Whether this member must answer the query itself, because the result was too large for the leader to send. */
   isLocal = false;
   readonly #machine: StateMachine;
-  readonly #source: Source;
+  readonly #source: ClientConnection;
   /** The memory reservation for the rows that are held for sorting. */
   readonly #memory: Reservation;
   readonly #schedule: (reader: QueryReader) => Promise<unknown>;
@@ -48,7 +48,7 @@ export class QueryReader {
   constructor(
     machine: StateMachine,
     query: Query,
-    source: Source,
+    source: ClientConnection,
     schedule: (reader: QueryReader) => Promise<unknown>,
   ) {
     this.#machine = machine;
@@ -71,7 +71,7 @@ export class QueryReader {
    * The connection whose backpressure pauses the next slice of the read. If the sink is full, that slice adds no row and
    * only frees memory, so it uses `ownSource`, which is never paused.
    */
-  get source(): Source {
+  get source(): ClientConnection {
     return this.#sink?.isFull === true ? ownSource : this.#source;
   }
 
@@ -187,7 +187,7 @@ class ListCursor {
 export class QueryAttempt extends ReadAttempt<{ readonly revision: number }> implements QueryRead {
   readonly type = "query";
   readonly waitingBytes = readBytes;
-  override readonly source: Source;
+  override readonly source: ClientConnection;
   readonly range: RangeRead;
   readonly isLocal: boolean;
   deadlineMs = Number.POSITIVE_INFINITY;

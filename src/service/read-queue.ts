@@ -1,7 +1,7 @@
 import { shareMs, TimeShare } from "../env/scheduler.ts";
 import { assert } from "../lib/assert.ts";
 import type { Replica } from "../replica/replica.ts";
-import type { Read, Source } from "./caller.ts";
+import type { Read, ClientConnection } from "./caller.ts";
 import { OverdueKeys } from "./overdue-keys.ts";
 import { ReadRotation } from "./read-rotation.ts";
 import { type ReadOwner, ReadTask } from "./read-task.ts";
@@ -73,13 +73,13 @@ export class ReadQueue implements ReadOwner {
   }
 
   /** Resumes the reads of a connection that was backlogged. */
-  hasRoomAgain(source: Source): void {
+  hasRoomAgain(source: ClientConnection): void {
     this.#small.hasRoomAgain(source);
     this.#long.hasRoomAgain(source);
   }
 
   /** Drops the reads of a closed connection. Those that are set aside are dropped when they would resume. */
-  left(source: Source): void {
+  left(source: ClientConnection): void {
     this.#small.left(source);
     this.#long.left(source);
   }

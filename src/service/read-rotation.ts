@@ -1,14 +1,14 @@
 import { Queue } from "../lib/queue.ts";
-import type { Source } from "./caller.ts";
+import type { ClientConnection } from "./caller.ts";
 
 /** A read request. `ReadRotation` needs to know only its `source`: the connection on which it arrived. */
 interface Sourced {
-  readonly source: Source;
+  readonly source: ClientConnection;
 }
 
 /** The queue of one connection's reads that are ready to be answered. */
 interface SourceQueue<Read> {
-  readonly source: Source;
+  readonly source: ClientConnection;
   readonly reads: Queue<Read>;
   /**
    * The connection's state in the round-robin:
@@ -28,9 +28,9 @@ export class ReadRotation<Read extends Sourced> {
   readonly #answer: (read: Read) => number;
   /** The round-robin queue of connections with pending reads. */
   readonly #line = new Queue<SourceQueue<Read>>();
-  readonly #parked = new Set<Source>();
-  /** The queue of reads for each connection (`Source`) that has sent a read. */
-  readonly #queues = new Map<Source, SourceQueue<Read>>();
+  readonly #parked = new Set<ClientConnection>();
+  /** The queue of reads for each connection (`ClientConnection`) that has sent a read. */
+  readonly #queues = new Map<ClientConnection, SourceQueue<Read>>();
   #count = 0;
 
   constructor(answer: (read: Read) => number) {
@@ -65,7 +65,7 @@ export class ReadRotation<Read extends Sourced> {
   }
 
   /** Resumes the reads of a connection whose send buffer was full. Call this when the buffer has room again. */
-  hasRoomAgain(source: Source): void {
+  hasRoomAgain(source: ClientConnection): void {
     if (!this.#parked.delete(source)) return;
     const queue = this.#queueOf(source);
     this.#count += queue.reads.length;
@@ -73,7 +73,7 @@ export class ReadRotation<Read extends Sourced> {
   }
 
   /** Called when the connection `source` has closed. Drops its queued reads. */
-  left(source: Source): void {
+  left(source: ClientConnection): void {
     const queue = this.#queues.get(source);
     if (queue === undefined) return;
     this.#queues.delete(source);
@@ -95,7 +95,7 @@ export class ReadRotation<Read extends Sourced> {
     return all;
   }
 
-  #queueOf(source: Source): SourceQueue<Read> {
+  #queueOf(source: ClientConnection): SourceQueue<Read> {
     let queue = this.#queues.get(source);
     if (queue === undefined) {
       queue = { source, reads: new Queue(), state: "empty" };
@@ -133,7 +133,7 @@ export class ReadRotation<Read extends Sourced> {
     return used + 1;
   }
 
-  #park(source: Source, queue: SourceQueue<Read>): void {
+  #park(source: ClientConnection, queue: SourceQueue<Read>): void {
     queue.state = "parked";
     this.#count -= queue.reads.length;
     this.#parked.add(source);

@@ -11,7 +11,7 @@ import type { Bytes } from "../lib/bytes.ts";
 import { ColdRead, coldReadsMax } from "../lib/cold-read.ts";
 import { KvraftError } from "../lib/error.ts";
 import type { Replica } from "../replica/replica.ts";
-import type { KeyRead, PageRead, QueryRead, Read, ReadHead, Source, TransactionRead } from "./caller.ts";
+import type { KeyRead, PageRead, QueryRead, Read, ReadHead, ClientConnection, TransactionRead } from "./caller.ts";
 import type { OverdueKeys } from "./overdue-keys.ts";
 import type { RequestContext } from "./request-context.ts";
 import { listBytesMax, pageBytesMax } from "./service-limits.ts";
@@ -40,7 +40,7 @@ export interface ReadOwner {
 /** Answers one read of any type, in as many slices as it needs. The state must be recent enough for the read. */
 export class ReadTask {
   readonly read: Read;
-  readonly source: Source;
+  readonly source: ClientConnection;
   /** The size of the value that this task has sent. A slice of a range or of a transaction counts as infinitely large. */
   answeredBytes = 0;
   /** When this read first met an expired key or lease that was not yet deleted, in monotonic ms. */

@@ -4,7 +4,7 @@ import type { Replica } from "../replica/replica.ts";
 import type { AuditLog } from "./access/audit-log.ts";
 import { Authorizer } from "./access/authorizer.ts";
 import { type AfterBarrier, ReadBarrier } from "./access/read-barrier.ts";
-import type { Caller, Source } from "./caller.ts";
+import type { Caller, ClientConnection } from "./caller.ts";
 import type { KeyCommand } from "./command-limits.ts";
 import type { Forwarding } from "./forwarding.ts";
 import { ReadProcessor } from "./read-processor.ts";
@@ -72,14 +72,14 @@ export class RequestProcessor implements RequestContext {
   }
 
   /** Resumes the reads and watches of a connection that was paused by backpressure. Called when its send buffer drains. */
-  hasRoomAgain(source: Source): void {
+  hasRoomAgain(source: ClientConnection): void {
     this.reads.ready.hasRoomAgain(source);
     this.watches.hasRoomAgain(source);
     if (this.reads.ready.count > 0) this.#replica.driver.schedule();
   }
 
   /** Drops the reads and the watches of a closed connection. */
-  left(source: Source): void {
+  left(source: ClientConnection): void {
     this.reads.ready.left(source);
     this.watches.left(source);
   }

@@ -104,7 +104,7 @@ export class Services {
   }
 
   /** The member's services, for a call in progress. Throws a ServiceError if the member has stopped since the call began. */
-  get parts(): MemberServices {
+  requireMember(): MemberServices {
     const { member } = this;
     if (member === undefined) throw new ServiceError("ErrWrongLeader", "This server is being repaired");
     return member;
@@ -127,7 +127,7 @@ export class Services {
   }
 
   /** Whether authentication is enabled, according to this node's copy of the state. */
-  get usersAreOn(): boolean {
+  get isAuthEnabled(): boolean {
     return this.member?.authorizer.isEnabled === true;
   }
 

@@ -5,7 +5,7 @@ import type { Status } from "../kv/result-status.ts";
 import type { Transaction } from "../kv/transaction/transaction.ts";
 import type { Login } from "../kv/users/login.ts";
 import { type Bytes, ownedBytes } from "../lib/bytes.ts";
-import type { Caller, RefusalFacts, Source, TransactionRead } from "./caller.ts";
+import type { Caller, RefusalFacts, ClientConnection, TransactionRead } from "./caller.ts";
 
 /** About how much memory a decoded comparison or operation takes. */
 const partBytes = 200;
@@ -17,7 +17,7 @@ export class TransactionRequest implements TransactionRead {
   readonly transaction: Transaction;
   readonly bytes: Bytes;
   readonly waitingBytes: number;
-  readonly source: Source;
+  readonly source: ClientConnection;
   readonly login: Login | undefined;
   readonly remainingMs: number;
   readonly mayForward: boolean;

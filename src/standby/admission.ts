@@ -18,11 +18,11 @@ export function checkChange(change: StateChange, config: ServerConfig): void {
   // The change stays in the source's history, and these limits change only at a restart.
   if (tooLarge) throw new LastingHalt(tooLarge);
   if (change.kind !== "users") return;
-  const usersAreOn = change.rows.some(({ key, value }) => {
+  const isAuthEnabled = change.rows.some(({ key, value }) => {
     const row = decodeUserRow(key, value);
     return row.kind === "meta" && row.isEnabled;
   });
-  const problem = openPortProblemOf(config, usersAreOn);
+  const problem = openPortProblemOf(config, isAuthEnabled);
   if (problem !== undefined) throw new SourceError("halted", problem);
 }
 
@@ -64,9 +64,9 @@ export function checkRoom({ clusterSpace, space, machine }: Replica, bytes: numb
 /** Returns an error message if anybody could read at the standby the data that needs a certificate at the source. */
 export function openPortProblemOf(
   { standby, tls, etcd, insecurePeers }: ServerConfig,
-  usersAreOn: boolean,
+  isAuthEnabled: boolean,
 ): string | undefined {
-  if (standby?.tls?.cert === undefined || usersAreOn) return undefined;
+  if (standby?.tls?.cert === undefined || isAuthEnabled) return undefined;
   const urls = [...(etcd?.listen ?? []), ...(etcd?.httpListen ?? [])];
   const isPlain = urls.some((url) => url.isTls === false && !("path" in url));
   if (tls?.clientAuth === "required" && !isPlain && insecurePeers !== true) return undefined;

@@ -1,7 +1,7 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { BunDisk } from "../../src/env/disk/bun-disk.ts";
-import { BootMemory } from "../../src/replica/boots/boot-memory.ts";
+import { BootStore } from "../../src/replica/boots/boot-store.ts";
 import { until } from "./wait.ts";
 
 /** The place of a batch in its segment. This file reads the format of src/raftlog/batch.ts with code of its own. */
@@ -44,7 +44,7 @@ export function readSegments(dataDir: string): Segment[] {
 /** Waits until a running node has recorded in `admitted` that its present last batch is synced. Returns this batch. */
 export async function awaitRecordedBatch(dataDir: string): Promise<Batch> {
   const batch = readSegments(dataDir).at(-1)!.batches.at(-1)!;
-  const recorded = () => BootMemory.check(new BunDisk(), dataDir).logBatch;
+  const recorded = () => BootStore.check(new BunDisk(), dataDir).logBatch;
   await until(`batch ${batch.number} is recorded`, () => recorded() >= batch.number, 20_000, recorded);
   return batch;
 }

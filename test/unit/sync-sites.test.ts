@@ -133,12 +133,12 @@ const sites: Record<string, { readonly canary: string } | { readonly because: st
       "the syncs of two successive starts must fail before a power cut that tears both writes, which happens in one world " +
       "of many thousands; test/unit/replica/boot-files.real.test.ts",
   },
-  "src/replica/boots/boot-memory.ts: this.#file.sync();": {
+  "src/replica/boots/boot-store.ts: this.#file.sync();": {
     because:
       "it belongs to an orderly end, after which nothing is lost; without it, the stored index is a tenth of a second older; " +
       "test/unit/replica/boot-files.real.test.ts",
   },
-  "src/replica/boots/boot-memory.ts: this.#file.writeDurably(offset, bytes, (error) => {": {
+  "src/replica/boots/boot-store.ts: this.#file.writeDurably(offset, bytes, (error) => {": {
     because:
       "a member must lose its memory of a directory in a power cut while this directory is set back, and the simulator does only " +
       "one of these at a time; test/unit/replica/boot-files.real.test.ts",

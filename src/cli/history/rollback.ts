@@ -18,8 +18,8 @@ import { withClient } from "../with-client.ts";
 import { backupFlags, wantedBackupOf, withBackupKeys } from "./backup-keys.ts";
 import { keyOrPrefixOf } from "./key-or-prefix.ts";
 import { type GivenMoment, momentFlag, targetAt } from "./moment.ts";
-import { checkCanConfirm, confirmationFlags, type TakeBack, takeBack } from "./take-back.ts";
-import { namingBackups } from "./way-to-backup.ts";
+import { checkCanConfirm, confirmationFlags, type TakeBack, takeBack } from "./revert.ts";
+import { namingBackups } from "./backup-hint.ts";
 
 export const rollbackCommand: Command = {
   name: "rollback",

@@ -7,7 +7,7 @@
  * Text in quotes may have several lines. As in a shell, literal text goes on after '\'' (a quote) and '' (nothing).
  */
 import type { Bytes } from "../../lib/bytes.ts";
-import { LongText, replaceEscapes } from "./long-text.ts";
+import { BoundedStringBuilder, replaceEscapes } from "./bounded-string-builder.ts";
 import { damaged, type ImportEntry, MalformedLine, type Reading } from "./reading.ts";
 import { textBytes } from "./record.ts";
 import { textLines } from "./text-lines.ts";
@@ -26,7 +26,7 @@ export async function* envEntries(
     const [start, name] = assignment.exec(first) ?? [""];
     const rest = first.slice(start.length);
     const quote = name === undefined ? undefined : /^\s*(["'`])/.exec(rest)?.[1];
-    const written = new LongText();
+    const written = new BoundedStringBuilder();
     let after = "";
     if (quote === undefined) written.add(rest.split(/\s#/, 1)[0]!.trim());
     else after = await quoted(rest.trimStart().slice(1), quote, lines, line, written);
@@ -68,7 +68,7 @@ async function quoted(
   quote: string,
   lines: AsyncIterator<string>,
   line: number,
-  written: LongText,
+  written: BoundedStringBuilder,
 ): Promise<string> {
   for (let next: string | undefined = first; next !== undefined; next = (await lines.next()).value) {
     let at = 0;

@@ -1,6 +1,6 @@
 import { toHex } from "../../lib/bytes.ts";
 import type { Client } from "../context.ts";
-import { isTooLarge, tooLargeAt } from "./chosen.ts";
+import { isTooLarge, tooLargeAt } from "./filter.ts";
 import { type ImportEntry, type ImportedPut, MalformedLine } from "./reading.ts";
 
 /** A batch has at most this many keys. The servers apply it as one transaction. */

@@ -11,7 +11,7 @@ import { encodeText, jsonField, jsonLine, keysText } from "../output/output.ts";
 import { ProgressLine, percentOf } from "../output/progress-line.ts";
 import { showBytes } from "../prompt/quoting.ts";
 import { withLastingClient } from "../with-client.ts";
-import { chosen } from "./chosen.ts";
+import { chosen } from "./filter.ts";
 import { namesDirectory } from "./directory-reader.ts";
 import { entriesOf, isJsonLines } from "./entries.ts";
 import { exclusionOf } from "./exclusion.ts";

@@ -1,5 +1,5 @@
 import { type Bytes, emptyBytes } from "../../lib/bytes.ts";
-import { GrowingBytes } from "../../lib/growing-bytes.ts";
+import { BoundedBuffer } from "../../lib/bounded-buffer.ts";
 import { endOfBlanks, endOfValue } from "../../protocols/json/value-bytes.ts";
 import { inputBytesMax } from "../input.ts";
 import { MalformedLine } from "./reading.ts";
@@ -13,7 +13,7 @@ const lineFeed = 0x0a;
 export class JsonWindow {
   readonly #source: AsyncIterator<Bytes>;
   /** The buffer that ends with `bytes`. It is dropped when input is consumed, so that consumed bytes are not kept. */
-  #buffer: GrowingBytes | undefined;
+  #buffer: BoundedBuffer | undefined;
   bytes: Bytes = emptyBytes;
   /** The line of the first byte. */
   line = 1;
@@ -70,7 +70,7 @@ export class JsonWindow {
   async #readMore(): Promise<boolean> {
     const before = this.bytes.length;
     if (this.#buffer === undefined) {
-      this.#buffer = new GrowingBytes(inputBytesMax);
+      this.#buffer = new BoundedBuffer(inputBytesMax);
       this.#buffer.add(this.bytes);
     }
     const wanted = before < 65_536 ? before + 1 : before + Math.min(before, inputBytesMax / 8);

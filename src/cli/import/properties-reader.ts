@@ -1,7 +1,7 @@
 /** Reads a .properties file as `java.util.Properties.load(Reader)` does. */
 
 import type { Bytes } from "../../lib/bytes.ts";
-import { LongText, replaceEscapes } from "./long-text.ts";
+import { BoundedStringBuilder, replaceEscapes } from "./bounded-string-builder.ts";
 import { damaged, type ImportEntry, type ImportedPut, type Reading } from "./reading.ts";
 import { textBytes } from "./record.ts";
 import { textLines } from "./text-lines.ts";
@@ -12,7 +12,7 @@ export async function* propertiesEntries(
   chunks: AsyncIterable<Bytes>,
   reading: Reading,
 ): AsyncGenerator<ImportEntry> {
-  let [joined, line] = [new LongText(), 0];
+  let [joined, line] = [new BoundedStringBuilder(), 0];
   for await (const given of textLines(chunks, reading))
     for (const indented of given.split("\r")) {
       const text = indented.replace(/^[ \t\f]+/, "");
@@ -25,12 +25,12 @@ export async function* propertiesEntries(
       joined.add(goesOn ? text.slice(0, -1) : text);
       if (goesOn) continue;
       yield entryOf(joined, line, reading);
-      joined = new LongText();
+      joined = new BoundedStringBuilder();
     }
   if (joined.length > 0) yield entryOf(joined, line, reading);
 }
 
-function entryOf(joined: LongText, line: number, reading: Reading): ImportEntry {
+function entryOf(joined: BoundedStringBuilder, line: number, reading: Reading): ImportEntry {
   const read = (): ImportedPut => {
     const text = joined.text();
     let end = 0;

@@ -2,7 +2,7 @@
 import { hasCode, KVError } from "../../client/kv-error.ts";
 import type { ScannedRecord } from "../../client/reads/scanned-record.ts";
 import { type Comparison, compare } from "../../client/writes/comparisons.ts";
-import { nameOfKey } from "../../client/writes/key-turns.ts";
+import { nameOfKey } from "../../client/writes/key-mutex.ts";
 import { operations } from "../../client/writes/operations.ts";
 import { formatSize } from "../../config/units.ts";
 import { changedBytesMax, readBytesMax, visitedKeysMax } from "../../kv/state-limits.ts";

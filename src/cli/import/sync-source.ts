@@ -6,7 +6,7 @@ import type { Context } from "../context.ts";
 import { tellWarning } from "../output/messages.ts";
 import { keysText } from "../output/output.ts";
 import { quoteWord } from "../prompt/quoting.ts";
-import { chosen, trimmed } from "./chosen.ts";
+import { chosen, trimmed } from "./filter.ts";
 import { type DirectoryNotes, directoryPuts } from "./directory-reader.ts";
 import { entriesOf, formatOfName } from "./entries.ts";
 import { type Exclusion, isBookkeeping } from "./exclusion.ts";

@@ -1,4 +1,4 @@
-import { nameOfKey } from "../../client/writes/key-turns.ts";
+import { nameOfKey } from "../../client/writes/key-mutex.ts";
 import { type Bytes, equalBytes, fromUtf8, toUtf8 } from "../../lib/bytes.ts";
 import { KvraftError } from "../../lib/error.ts";
 import { defaultKeySeparators } from "../../lib/key-separators.ts";

@@ -5,7 +5,7 @@ import { plainYaml, yamlProblem } from "../../config/plain-yaml.ts";
 import { type Bytes, fromUtf8 } from "../../lib/bytes.ts";
 import { messageOf } from "../../lib/error.ts";
 import { abridged } from "../../lib/text.ts";
-import { LongText, textLengthMax } from "./long-text.ts";
+import { BoundedStringBuilder, textLengthMax } from "./bounded-string-builder.ts";
 import { leafEntries, needsMapping, type Opener } from "./nested.ts";
 import { damaged, type ImportEntry, type ImportedPut, MalformedLine, type Reading } from "./reading.ts";
 import { isKeyField, isValueField, putOfAny, textBytes } from "./record.ts";
@@ -21,7 +21,7 @@ export async function* yamlEntries(
   reading: Reading,
 ): AsyncGenerator<ImportEntry> {
   const parser = new PieceParser(await import("yaml"), reading);
-  let [piece, first] = [new LongText(), 1];
+  let [piece, first] = [new BoundedStringBuilder(), 1];
   let isList: boolean | undefined;
   for await (const text of textLines(chunks, reading)) {
     const isItem = /^-(\s|$)/.test(text);
@@ -31,7 +31,7 @@ export async function* yamlEntries(
     // In a mapping, the items of a member's list need no indentation.
     if (piece.length >= pieceLengthMin && (isList ? isItem : isMember) && parser.canCut) {
       yield* parser.entries(piece.text(), first);
-      [piece, first] = [new LongText(), reading.lineCount];
+      [piece, first] = [new BoundedStringBuilder(), reading.lineCount];
     }
     if (/^(--- *)?[[{]/.test(text)) parser.canCut = false;
     piece.add(`${text}\n`);

@@ -1,7 +1,7 @@
 import { checkWords } from "../../client/request-size.ts";
 import { type Bytes, concatBytes, toUtf8 } from "../../lib/bytes.ts";
 import { KvraftError } from "../../lib/error.ts";
-import { GrowingBytes } from "../../lib/growing-bytes.ts";
+import { BoundedBuffer } from "../../lib/bounded-buffer.ts";
 import { inputBytesMax } from "../input.ts";
 import { quoteWord, splitWords } from "./quoting.ts";
 
@@ -13,7 +13,7 @@ const lineFeed = Uint8Array.of(0x0a);
  */
 export class OpenQuote {
   #mark: string;
-  readonly #text = new GrowingBytes(inputBytesMax);
+  readonly #text = new BoundedBuffer(inputBytesMax);
 
   constructor(mark: string, firstLine: Bytes) {
     this.#mark = mark;

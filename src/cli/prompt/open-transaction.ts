@@ -1,7 +1,7 @@
 import { transactionPartsMax } from "../../kv/state-limits.ts";
 import { type Bytes, fromUtf8 } from "../../lib/bytes.ts";
 import { KvraftError } from "../../lib/error.ts";
-import { GrowingBytes } from "../../lib/growing-bytes.ts";
+import { BoundedBuffer } from "../../lib/bounded-buffer.ts";
 import type { Call } from "../context.ts";
 import { inputBytesMax } from "../input.ts";
 
@@ -11,7 +11,7 @@ const statementsMax = 4 * (transactionPartsMax + 1);
 /** Collects the lines between `txn` and `end`. */
 export class OpenTransaction {
   readonly call: Call;
-  readonly #text = new GrowingBytes(inputBytesMax);
+  readonly #text = new BoundedBuffer(inputBytesMax);
   #line = 1;
   #depth = 1;
   #statements = 0;

@@ -1,5 +1,5 @@
 import type { Bytes } from "../../lib/bytes.ts";
-import { nameOfKey } from "../writes/key-turns.ts";
+import { nameOfKey } from "../writes/key-mutex.ts";
 
 /**
  * After a client has acquired a lock this many times, it reuses its old keys in the lock's queue instead of creating new

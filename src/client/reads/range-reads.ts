@@ -11,7 +11,7 @@ import type { ClientCore } from "../client-core.ts";
 import { keyBytesPerRequestMax, keysPerRequestMax, pageBytes } from "../client-limits.ts";
 import { traced } from "../diagnostics.ts";
 import { KVError } from "../kv-error.ts";
-import { nameOfKey } from "../writes/key-turns.ts";
+import { nameOfKey } from "../writes/key-mutex.ts";
 import { Scan } from "./scan.ts";
 import {
   type KeyVersion,

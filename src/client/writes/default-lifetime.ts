@@ -19,7 +19,7 @@ import type { PutOptions } from "../call-options.ts";
 import { KVError } from "../kv-error.ts";
 import { changeOf, type SendChange } from "./change.ts";
 import { putOf, transactionOf } from "./compound-writes.ts";
-import { nameOfKey } from "./key-turns.ts";
+import { nameOfKey } from "./key-mutex.ts";
 import type { ResultContext } from "./operation.ts";
 
 export type RunResult = TransactionResult & ResultContext;

@@ -20,7 +20,7 @@ import { conflictPauseMsMax } from "../client-limits.ts";
 import { KVError, unchanged, withKey } from "../kv-error.ts";
 import { changeOf, type SendChange } from "./change.ts";
 import { deleteOf, putOf, transactionOf, valueBytes } from "./compound-writes.ts";
-import { KeyTurns } from "./key-turns.ts";
+import { KeyMutex } from "./key-mutex.ts";
 
 /**
  * The callback of `update`. It gets the key's current value (undefined if the key does not exist), and returns the new
@@ -65,11 +65,11 @@ export class ReadThenWrite {
    * before the first conflict.
    */
   #spread: number | undefined;
-  readonly #turns: KeyTurns;
+  readonly #mutex: KeyMutex;
 
   constructor(options: ReadThenWriteOptions) {
     this.#options = options;
-    this.#turns = new KeyTurns(options.scope);
+    this.#mutex = new KeyMutex(options.scope);
   }
 
   /** Implements `KeyClient.update` and `updateBytes`. `read` converts the stored bytes into the argument of `next`. */
@@ -142,7 +142,7 @@ export class ReadThenWrite {
       if (leftMs > 0) return { ...options, timeoutMs: leftMs };
       throw unchanged("not-done", "Deadline", name, "the time was up");
     };
-    await this.#turns.begin(name, key, withRest());
+    await this.#mutex.begin(name, key, withRest());
     let conflicts = 0;
     try {
       for (; ; conflicts++) {
@@ -158,7 +158,7 @@ export class ReadThenWrite {
       const why = `other clients have changed the key after ${conflicts} reads, until the time was up`;
       throw withKey(unchanged("not-done", "Deadline", name, why), key);
     } finally {
-      this.#turns.end(key);
+      this.#mutex.end(key);
     }
   }
 

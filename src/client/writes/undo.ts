@@ -3,7 +3,7 @@ import { type Bytes, compareBytes, successorOf } from "../../lib/bytes.ts";
 import type { KVClient } from "../kv-client.ts";
 import { KVError } from "../kv-error.ts";
 import { presentRevisionOf } from "../reads/present-revision.ts";
-import { nameOfKey } from "./key-turns.ts";
+import { nameOfKey } from "./key-mutex.ts";
 import { type RollbackPlan, type RollbackStep, stepFor } from "./rollback.ts";
 
 type UndoClient = Pick<KVClient, "scan" | "getMany" | "changes">;

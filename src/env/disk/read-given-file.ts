@@ -1,6 +1,6 @@
 import type { Bytes } from "../../lib/bytes.ts";
 import { KvraftError, messageOf } from "../../lib/error.ts";
-import { GrowingBytes } from "../../lib/growing-bytes.ts";
+import { BoundedBuffer } from "../../lib/bounded-buffer.ts";
 import { codeOf } from "../error-code.ts";
 import { nodeFs } from "../node-modules.ts";
 import { kindOf } from "./file-kind.ts";
@@ -63,7 +63,7 @@ function openPipe(path: string, waitMs: number): Promise<number> {
 }
 
 function readToEnd(path: string, file: GivenFile, bytesMax: number): Bytes {
-  const content = new GrowingBytes(bytesMax);
+  const content = new BoundedBuffer(bytesMax);
   for (const chunk of givenFileChunks(path, file, new Uint8Array(chunkBytes))) {
     if (file.bytes > bytesMax || !content.add(chunk))
       throw new KvraftError(

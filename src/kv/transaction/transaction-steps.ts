@@ -44,7 +44,7 @@ import type {
 import { endMark, moreMark, rowMark } from "./transaction-result.ts";
 
 /** Thrown when a transaction exceeds a limit. Then the whole transaction fails. */
-class TooMuch extends Error {}
+class TransactionLimitExceeded extends Error {}
 
 /** What a transaction's result depends on, besides the state. */
 export interface TransactionContext {
@@ -175,7 +175,7 @@ export class TransactionSteps {
     try {
       return yield* this.#transaction(transaction);
     } catch (error) {
-      if (!(error instanceof TooMuch)) throw error;
+      if (!(error instanceof TransactionLimitExceeded)) throw error;
       return "ErrTooMuch";
     }
   }
@@ -425,7 +425,7 @@ export class TransactionSteps {
         if (query.sortBy === "value") this.#spend(record.value.length * effortOf.valueByte);
         selector.add(key, record);
       }
-      if (selector.bytes > 2 * returnedBytesMax) throw new TooMuch();
+      if (selector.bytes > 2 * returnedBytesMax) throw new TransactionLimitExceeded();
     }
     const { rows, hasMore } = selector.finish();
     for (const { key, record } of rows) {
@@ -496,15 +496,15 @@ export class TransactionSteps {
 
   #row(key: Bytes, record: KeyRecord | undefined): void {
     const { payload } = this;
-    if (++this.#returnedRows > returnedRowsMax) throw new TooMuch();
+    if (++this.#returnedRows > returnedRowsMax) throw new TransactionLimitExceeded();
     payload.u8(rowMark);
     payload.bytes(key);
     if (record !== undefined) this.#record(record);
-    else if (payload.length > returnedBytesMax) throw new TooMuch();
+    else if (payload.length > returnedBytesMax) throw new TransactionLimitExceeded();
   }
 
   #record(record: KeyRecord): void {
-    if (this.payload.length + record.value.length > returnedBytesMax) throw new TooMuch();
+    if (this.payload.length + record.value.length > returnedBytesMax) throw new TransactionLimitExceeded();
     this.#spend(record.value.length * effortOf.valueByte);
     encodeKeyRecord(this.payload, record);
   }
@@ -515,28 +515,28 @@ export class TransactionSteps {
   }
 
   /**
-   * Counts one more visited key. Throws TooMuch when the transaction has visited more than `visitedKeysMax` keys, or has
+   * Counts one more visited key. Throws TransactionLimitExceeded when the transaction has visited more than `visitedKeysMax` keys, or has
    * read more than `readBytesMax` bytes of values.
    */
   #visit(): void {
-    if (++this.#visitedKeys > visitedKeysMax || this.readBytes > readBytesMax) throw new TooMuch();
+    if (++this.#visitedKeys > visitedKeysMax || this.readBytes > readBytesMax) throw new TransactionLimitExceeded();
   }
 
   /** Counts a key that an operation of level 5 passes. `cleared` is the key if the operation deletes it. */
   #scan(cleared?: Bytes): void {
     this.#clearedBytes += cleared?.length ?? 0;
     const isTooMuch = ++this.#scannedKeys > scannedKeysMax || this.#clearedBytes > clearedBytesMax;
-    if (isTooMuch || this.readBytes > readBytesMax) throw new TooMuch();
+    if (isTooMuch || this.readBytes > readBytesMax) throw new TransactionLimitExceeded();
   }
 
   #spend(effort: number): void {
     this.#effort += effort;
-    if (this.#effort > this.#effortMax) throw new TooMuch();
+    if (this.#effort > this.#effortMax) throw new TransactionLimitExceeded();
   }
 
   #change(key: Bytes, valueBytes: number): void {
     this.#changedBytes += key.length + valueBytes;
-    if (this.#changedBytes > changedBytesMax) throw new TooMuch();
+    if (this.#changedBytes > changedBytesMax) throw new TransactionLimitExceeded();
   }
 }
 

@@ -38,14 +38,14 @@ export class CallLogins {
    */
   loginOf(token: string | undefined, client: ClientIdentity): Login | undefined | Promise<Login | undefined> {
     const { services } = this.#host;
-    if (token === undefined && (client.certificate?.loginName === undefined || !services.usersAreOn))
+    if (token === undefined && (client.certificate?.loginName === undefined || !services.isAuthEnabled))
       return undefined;
     const known = token === undefined ? this.#byCertificate.get(client) : this.#use(token);
     return known !== undefined && services.isValid(known) ? known : this.#ask(token, client);
   }
 
   #use(token: string): Login | undefined {
-    const { authorizer, users } = this.#host.services.parts;
+    const { authorizer, users } = this.#host.services.requireMember();
     if (this.#epoch !== users.tokenEpoch) this.#byToken.clear();
     this.#epoch = users.tokenEpoch;
     const seen = this.#byToken.get(token);
@@ -61,7 +61,7 @@ export class CallLogins {
   /** When a token that is used now ends. Undefined if use does not prolong it. */
   get #renewedMs(): number | undefined {
     const { tokenRenewal = defaultTokenRenewal, tokenTtlMs = defaultTokenTtlMs } = this.#host.settings;
-    return tokenRenewal ? this.#host.services.parts.authorizer.wallMs + tokenTtlMs : undefined;
+    return tokenRenewal ? this.#host.services.requireMember().authorizer.wallMs + tokenTtlMs : undefined;
   }
 
   async #ask(token: string | undefined, client: ClientIdentity): Promise<Login | undefined> {

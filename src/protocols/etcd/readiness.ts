@@ -92,7 +92,7 @@ export class Readiness {
     const nowMs = env.clock.monotonicMs();
     if (monitor.checks("ready").every(({ isOk }) => isOk)) this.#healthyAtMs ??= nowMs;
     if (this.#healthyAtMs === undefined) return false;
-    const own = services.parts.status.members.find(({ nodeId }) => nodeId === member.nodeId);
+    const own = services.requireMember().status.members.find(({ nodeId }) => nodeId === member.nodeId);
     return own?.etcdUrl === address.etcdUrl || nowMs - this.#healthyAtMs >= publishMsMax;
   }
 
@@ -106,7 +106,7 @@ export class Readiness {
     if (refusal !== undefined) this.#refuse(refusal);
     if (!this.isReady) return checkEveryMs;
     this.#tell("info", "ready to serve client requests");
-    this.#stopWatching ??= this.#host.services.parts.standby.atChange(() => this.#task.run());
+    this.#stopWatching ??= this.#host.services.requireMember().standby.atChange(() => this.#task.run());
     this.#wakeup.wake();
     return forwards({ host: this.#host }) ? forwardingCheckEveryMs : undefined;
   }

@@ -17,7 +17,7 @@ import { type Bytes, emptyBytes } from "../../lib/bytes.ts";
 import { Queue } from "../../lib/queue.ts";
 import type { Reservation } from "../../rpc/memory/reservation.ts";
 import type { Traffic } from "../../rpc/traffic.ts";
-import type { Source } from "../../service/caller.ts";
+import type { ClientConnection } from "../../service/caller.ts";
 import type { KeyValues } from "../../service/key-values.ts";
 import type { CallSpan, EtcdHost } from "../../service/port-host.ts";
 import type { ConnectionUse } from "../http1/connection-table.ts";
@@ -30,7 +30,7 @@ import type { OutputBudget } from "./output-budget.ts";
 export interface Transport {
   readonly client: ClientIdentity;
   /** The connection. Single answers wait while it is backlogged. */
-  readonly source: Source;
+  readonly source: ClientConnection;
   /** The parent reservation from which the call reserves its memory. */
   readonly memory: Reservation;
   readonly metadata: Metadata;
@@ -76,7 +76,7 @@ interface Request {
 export class RunningCall implements GrpcCall {
   readonly host: EtcdHost;
   readonly db: KeyValues;
-  readonly source: Source;
+  readonly source: ClientConnection;
   readonly timeoutMs: number;
   readonly transport: Transport;
   readonly span: CallSpan | undefined;
@@ -349,7 +349,7 @@ function asExpired(error: unknown, isOpen: boolean): Login {
 }
 
 /** A stream is a source of its own, so that a client that reads only some of its streams holds up only the others. */
-class StreamSource implements Source {
+class StreamSource implements ClientConnection {
   readonly remote: string;
   readonly memory: Reservation;
   readonly #call: RunningCall;

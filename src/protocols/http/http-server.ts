@@ -86,7 +86,7 @@ export class HttpServer {
     const [host, turns, clients, guard] = [this.#host, this.#turns, this.#clients, this.#guard];
     // Some proxies ask "OPTIONS *" to see whether the server is there.
     if (head.path === "*") return { status: 200, headers: {}, body: "" };
-    const access = { usersOn: host.services.usersAreOn, writesAllowed: guard.allowsWrites };
+    const access = { usersOn: host.services.isAuthEnabled, writesAllowed: guard.allowsWrites };
     const file = consoleFile(head, access, host.keySeparators);
     if (file !== undefined) return { status: 200, ...file };
     const { route, ofPath } = findRoute(head);

@@ -34,7 +34,7 @@ export class RequestGuard {
   }
 
   get allowsWrites(): boolean {
-    return this.#isOpenForWrites || this.#host.services.usersAreOn;
+    return this.#isOpenForWrites || this.#host.services.isAuthEnabled;
   }
 
   /**
@@ -51,10 +51,10 @@ export class RequestGuard {
     const login = visitor?.login;
     // Check the Host header to stop DNS rebinding (a web page that reaches this server through the attacker's own domain).
     // With authentication or TLS the check is not needed, because the attacker has no password or certificate.
-    if (isApi && !services.usersAreOn && tls === undefined)
+    if (isApi && !services.isAuthEnabled && tls === undefined)
       checkHost(head, [address.host, settings.listen.host, ...settings.hosts]);
     if (isPublic) return undefined;
-    if (login === undefined && services.usersAreOn) {
+    if (login === undefined && services.isAuthEnabled) {
       if (hasCredentials(head, exchange)) throw usersUnknown();
       const text =
         "The cluster serves only its users; send a password (curl -u NAME), or a token from /v1/login";

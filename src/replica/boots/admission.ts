@@ -2,11 +2,11 @@ import { assert } from "../../lib/assert.ts";
 import type { NodeId } from "../../raft/types.ts";
 import type { Boot, ProcessStart } from "../../rpc/hello.ts";
 import type { BootList } from "./boot-list.ts";
-import type { BootMemory } from "./boot-memory.ts";
+import type { BootStore } from "./boot-store.ts";
 import type { BootMessage, ReleaseAnswer } from "./boot-messages.ts";
 import { type BootProblem, bootsToProve, problemOfStart, type Remembered } from "./boot-rules.ts";
 import { bootName, duplicateText, refusalText } from "./boot-texts.ts";
-import { askEveryMs, type LifeCheckOptions } from "./life-check.ts";
+import { askEveryMs, type LivenessProbeOptions } from "./liveness-probe.ts";
 import {
   type Applicant,
   addWaiting,
@@ -18,9 +18,9 @@ import {
 } from "./node-processes.ts";
 
 /** The parts of the node that `Admission` uses, and the callbacks through which it reports to the node. */
-export interface AdmissionOptions extends LifeCheckOptions {
+export interface AdmissionOptions extends LivenessProbeOptions {
   readonly boots: BootList;
-  readonly memory: BootMemory;
+  readonly memory: BootStore;
   /**
    * Whether the member `nodeId`, running as process `bootId`, is new enough to understand the message `ask-release`. That
    * message asks the member to stop accepting the old process of a restarted peer. A member with an older kvraft version
@@ -548,7 +548,7 @@ export class Admission {
 
   #admit(nodeId: NodeId, { start, life, undo, phase, heldBy }: Applicant): void {
     const node = this.#processesOf(nodeId);
-    // `BootMemory` may have evicted its record of a node that is not a member.
+    // `BootStore` may have evicted its record of a node that is not a member.
     const saved = this.#options.memory.of(nodeId) ?? start;
     assert(
       phase === "members" && heldBy === undefined,

@@ -1,6 +1,6 @@
 import type { NodeId } from "../../raft/types.ts";
 import type { Boot, ProcessStart } from "../../rpc/hello.ts";
-import { LifeCheck, type LifeCheckOptions } from "./life-check.ts";
+import { LivenessProbe, type LivenessProbeOptions } from "./liveness-probe.ts";
 
 /**
  * A peer's new process that is being checked. This node accepts Raft messages from the process only after the process has
@@ -45,7 +45,7 @@ export interface Applicant {
    */
   undo: Undo | undefined;
   /** Checks with pings whether this process still runs. Used when another process claims the same node id. */
-  readonly life: LifeCheck;
+  readonly life: LivenessProbe;
   /**
    * The members that this node has asked to stop accepting the peer's other processes, by sending them `ask-release`. A
    * member that is too old to know that message gets `ask-member` instead, and is not in this set.
@@ -63,7 +63,7 @@ export interface NodeProcesses {
   /** The only process with this node id from which this node accepts Raft messages. */
   admitted: ProcessStart | undefined;
   /** Checks with pings whether the most recently accepted process of this peer still runs. */
-  life: LifeCheck | undefined;
+  life: LivenessProbe | undefined;
   /**
    * The previous boot (process start) of the peer, kept in case this node later refuses the process `admitted`. Accepting
    * that process has overwritten the previous boot on this node's disk, and a refusal writes it back. The first Raft message
@@ -120,7 +120,7 @@ export interface Hold {
 }
 
 export function newApplicant(
-  options: LifeCheckOptions,
+  options: LivenessProbeOptions,
   nodeId: NodeId,
   start: ProcessStart,
   earlier: ProcessStart | undefined,
@@ -128,7 +128,7 @@ export function newApplicant(
   return {
     start,
     earlier,
-    life: new LifeCheck(options, nodeId, start.boot.id),
+    life: new LivenessProbe(options, nodeId, start.boot.id),
     phase: "earlier",
     askedAtMs: Number.NEGATIVE_INFINITY,
     toProve: new Map(),

@@ -21,7 +21,7 @@ import { removeLogLeftovers } from "../../raftlog/leftovers.ts";
 import type { LogOwner } from "../../raftlog/log-options.ts";
 import { Persister } from "../../raftlog/persister.ts";
 import { BootList } from "../boots/boot-list.ts";
-import { BootMemory } from "../boots/boot-memory.ts";
+import { BootStore } from "../boots/boot-store.ts";
 import { decodeMembers, encodeMembers, type Members } from "../members/members.ts";
 import {
   aloneIdentity,
@@ -55,13 +55,13 @@ export class DataDirectory {
   identity: Identity;
   /** The on-disk list of this node's process starts, including the current one. */
   readonly boots: BootList;
-  readonly memory: BootMemory;
+  readonly memory: BootStore;
   readonly #env: Env;
   readonly #config: ServerConfig;
   readonly #report: (line: string) => void;
   #log: Persister | undefined;
   /**
-   * Called when `BootMemory` fails to write its file. That file holds the last known boot (process start), term and log
+   * Called when `BootStore` fails to write its file. That file holds the last known boot (process start), term and log
    * index of each peer.
    */
   failed: (error: Error) => void = () => {};
@@ -71,7 +71,7 @@ export class DataDirectory {
     this.#config = config;
     this.identity = identity;
     this.#report = report;
-    this.memory = BootMemory.open(env.disk, config.dataDir, (error) => this.failed(error));
+    this.memory = BootStore.open(env.disk, config.dataDir, (error) => this.failed(error));
     try {
       this.boots = BootList.begin(env.disk, config.dataDir, newId(env));
     } catch (error) {
@@ -92,7 +92,7 @@ export class DataDirectory {
     yield 0;
     readIdentity(disk, dataDir);
     BootList.check(disk, dataDir);
-    BootMemory.check(disk, dataDir);
+    BootStore.check(disk, dataDir);
     readManifest(disk, this.storeDirectory);
   }
 
@@ -326,7 +326,7 @@ export function quarantineOf(disk: Disk, dataDir: string): { what: UnusableReaso
  */
 export function createBoots(disk: Disk, dataDir: string): void {
   BootList.create(disk, dataDir);
-  BootMemory.create(disk, dataDir);
+  BootStore.create(disk, dataDir);
 }
 
 export function corruptLog(dataDir: string, why: string): KvraftError {

@@ -15,7 +15,7 @@ export const keptScratchPaths = {
   startReserve: `${scratchName}/reserve-start`,
   runningReserve: `${scratchName}/reserve-running`,
   upgradeWait: `${scratchName}/upgrade-wait`,
-  workNote: `${scratchName}/work`,
+  crashMarker: `${scratchName}/work`,
 } as const;
 
 /** Creates an empty file in the scratch directory, in place of an earlier one. */

@@ -47,7 +47,7 @@ export class ExitDetector {
    * Called when the peer connects to this node. The peer is alive, so stop checking whether it has exited. An earlier
    * attempt to reach the peer may still fail, but that must not count as an exit.
    */
-  cameBack(): void {
+  peerConnected(): void {
     this.#untilMs = undefined;
   }
 

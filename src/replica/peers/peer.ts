@@ -184,8 +184,8 @@ export class Peer {
    * Called when the peer has connected to this node. This proves that its process runs, so stop checking whether it has
    * exited.
    */
-  cameBack(): void {
-    this.#exitDetector.cameBack();
+  peerConnected(): void {
+    this.#exitDetector.peerConnected();
   }
 
   /** Like `call()`, but passes the result to `call.resolve` and returns no promise. */

@@ -110,8 +110,8 @@ export class Peers {
   }
 
   /** Called when a peer has connected to this node. The peer is alive, so this node stops checking whether it exited. */
-  cameBack(nodeId: NodeId): void {
-    this.#peers.get(nodeId)?.cameBack();
+  peerConnected(nodeId: NodeId): void {
+    this.#peers.get(nodeId)?.peerConnected();
   }
 
   /**

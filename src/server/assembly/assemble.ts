@@ -15,7 +15,7 @@ import { followMemberIndex, refuseSibling } from "../../offline/member-index.ts"
 import { KVServer, type KVServerOptions } from "../kv-server.ts";
 import { checkDirectory, prepareDirectory } from "../start/data-directory.ts";
 import { lookUpOwnNames, warnOfLocalName } from "../start/own-names.ts";
-import { checkSecurity } from "../start/rehearsal.ts";
+import { checkSecurity } from "../start/preflight.ts";
 import { warnOfShortList } from "../start/start-report.ts";
 import { portHostOf } from "./port-host-of.ts";
 

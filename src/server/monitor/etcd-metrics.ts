@@ -80,7 +80,7 @@ function writeMember(out: Exposition, { identity, members, peers, driver, quota 
 
 function writeState(
   out: Exposition,
-  { replica, service: { watches } }: Node,
+  { replica, requests: { watches } }: Node,
   calls: readonly CallCounts[],
 ): void {
   const { eventCounts, revision, compactRevision, leases } = replica.machine;
@@ -133,7 +133,7 @@ function writeCalls(out: Exposition, calls: readonly CallCounts[]): void {
   );
 }
 
-function writeProposals(out: Exposition, { cluster, services }: Node, calls: readonly CallCounts[]): void {
+function writeProposals(out: Exposition, { outages, services }: Node, calls: readonly CallCounts[]): void {
   const { commit, applied } = services.status.indexes;
   let [pending, failed] = [0, 0];
   for (const { started, handled } of calls.filter(({ name }) => writingMethod.test(name))) {
@@ -143,7 +143,7 @@ function writeProposals(out: Exposition, { cluster, services }: Node, calls: rea
   out.counter(
     "etcd_server_leader_changes_seen_total",
     "Terms in which this member knew a leader.",
-    cluster.leaderChanges,
+    outages.leaderChanges,
   );
   // Despite their names, etcd has these two as gauges of a log index.
   out.gauge("etcd_server_proposals_committed_total", "The last committed log entry.", commit);

@@ -15,7 +15,7 @@ import { inDialect } from "../../lib/error.ts";
 import { outdatedServersOf } from "../../replica/members/file-report.ts";
 import { lateVoterProblemOf } from "../../replica/members/late-voters.ts";
 import type { ForwardingReport } from "../../service/port-host.ts";
-import type { MemoryWatch } from "../memory-watch.ts";
+import type { MemoryMonitor } from "../memory-monitor.ts";
 import type { Node } from "../node.ts";
 import type { ServerSecurity } from "../security/server-security.ts";
 import type { NodeLifecycle } from "../start/node-lifecycle.ts";
@@ -25,7 +25,7 @@ export interface HealthSources {
   readonly config: ServerConfig;
   readonly lifecycle: Pick<NodeLifecycle, "identity" | "node" | "servingNode" | "startState">;
   readonly security: ServerSecurity;
-  readonly memory: Pick<MemoryWatch, "observed" | "limitBytes">;
+  readonly memory: Pick<MemoryMonitor, "observed" | "limitBytes">;
   readonly isStopping: () => boolean;
   /** The configuration with `servers` and `history` as they were last read. */
   readonly file: () => ServerConfig;

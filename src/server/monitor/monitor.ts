@@ -221,7 +221,7 @@ export class Monitor {
       block_cache: store?.cacheBytes,
       run_indexes: store?.runs.residentBytes,
       log_cache: node?.replica.persister.cachedBytes,
-      watch_events: node?.service.watches.recentBytes,
+      watch_events: node?.requests.watches.recentBytes,
       leased_keys: node?.replica.machine.leases.attachedBytes,
       connections: this.#options.ports.usage.heldBytes,
     };

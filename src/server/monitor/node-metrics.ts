@@ -17,7 +17,7 @@ export function writeNodeMetrics(out: Exposition, node: Node): void {
   writeLoop(out, node);
 }
 
-function writeRaft(out: Exposition, { replica, cluster, requestMeter: requests }: Node): void {
+function writeRaft(out: Exposition, { replica, outages, requestMeter: requests }: Node): void {
   const { raft, driver, members, freshness } = replica;
   const { meter, applied } = driver;
   const { term, commit, last } = raft.getState();
@@ -26,7 +26,7 @@ function writeRaft(out: Exposition, { replica, cluster, requestMeter: requests }
   out.gauge("is_voter", "1 if this node is a voter.", Number(voterIds.includes(replica.identity.nodeId)));
   out.gauge("members", "Members of the cluster.", by("role", roles));
   out.gauge("term", "The Raft term of this node.", term);
-  out.counter("leader_changes_total", "Terms in which this node knew a leader.", cluster.leaderChanges);
+  out.counter("leader_changes_total", "Terms in which this node knew a leader.", outages.leaderChanges);
   out.counter("elections_total", "Elections in which this node was a candidate.", meter.elections);
   out.gauge("commit_index", "The last log entry that is known to be committed.", commit);
   out.gauge("applied_index", "The last log entry that this node has applied.", applied.index);
@@ -44,7 +44,7 @@ function writeRaft(out: Exposition, { replica, cluster, requestMeter: requests }
   out.gauge("data_age_seconds", "How far the data of this node may be out of date.", age);
 }
 
-function writeRequests(out: Exposition, { requestMeter: requests, service }: Node): void {
+function writeRequests(out: Exposition, { requestMeter: requests, requests: service }: Node): void {
   out.histogram(
     "request_duration_seconds",
     "From reading a client's request to sending the reply.",
@@ -160,7 +160,7 @@ function writeStore(out: Exposition, { store }: Replica): void {
   );
 }
 
-function writeState(out: Exposition, { replica: { machine, keyCount }, service: { watches } }: Node): void {
+function writeState(out: Exposition, { replica: { machine, keyCount }, requests: { watches } }: Node): void {
   out.gauge(
     "keys",
     "The number of keys. A large database is counted in the background, so it may be old.",

@@ -5,7 +5,7 @@ import type { Env } from "../../env/env.ts";
 import { createDataDirectory } from "../../offline/layout.ts";
 import { findDirectory } from "../../offline/open.ts";
 import type { KVServerOptions } from "../kv-server.ts";
-import { rehearseStart } from "./rehearsal.ts";
+import { rehearseStart } from "./preflight.ts";
 
 /** Imports or moves what the directory holds, if that is due. Returns the data directory. Throws a KvraftError. */
 export async function prepareDirectory(

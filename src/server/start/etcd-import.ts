@@ -21,7 +21,7 @@ import { restoreIntoDirectory } from "../../offline/restore.ts";
 import type { NodeId } from "../../raft/types.ts";
 import type { Founders } from "../../replica/datadir/identity.ts";
 import { whileAnswering } from "./preparing-ports.ts";
-import { rehearseStart } from "./rehearsal.ts";
+import { rehearseStart } from "./preflight.ts";
 import { startProgress } from "./start-progress.ts";
 
 const saveFirst =

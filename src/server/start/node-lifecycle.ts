@@ -380,7 +380,7 @@ export class NodeLifecycle {
     this.#state = { kind: "running", directory, node };
     this.#joinErrors = new JoinErrors();
     if (mark?.stage === "retired" && mark.oldId === identity.nodeId)
-      node.replica.metCorruption(corruptionOf(mark));
+      node.replica.handleCorruption(corruptionOf(mark));
     else if (mark !== undefined) removeMark(env.disk, config.dataDir);
     this.checkForeignDials();
     // When clients connect again, the handshake gives them the cluster id and the members.

@@ -225,7 +225,7 @@ export class Seed {
    * standby's role.
    */
   async *#chunks(snapshot: SourceSnapshot, wallMs: number): AsyncGenerator<Bytes> {
-    let [hasMeta, usersAreOn] = [false, false];
+    let [hasMeta, isAuthEnabled] = [false, false];
     for await (const chunk of snapshot.chunks) {
       const writer = new ByteWriter(chunk.length);
       for (const row of decodeRows(chunk)) {
@@ -237,7 +237,7 @@ export class Seed {
         else if (kind === "meta") [hasMeta, value] = [true, this.#metaOf(value, snapshot, wallMs)];
         else if (key[0] === leasePrefix)
           value = encodeLeaseTimes({ ...decodeLeaseTimes(value), deadlineMs: noDeadlineMs });
-        else if (key[0] === usersPrefix) usersAreOn ||= isEnabling(key, value);
+        else if (key[0] === usersPrefix) isAuthEnabled ||= isEnabling(key, value);
         writeRow(
           writer,
           value === stored.value ? row : { ...row, record: encodeRecord({ ...stored, value }) },
@@ -250,7 +250,7 @@ export class Seed {
       if (writer.length > 0) yield writer.take();
     }
     if (!hasMeta) throw new DecodeError("the source's snapshot has no record of its revision");
-    const problem = openPortProblemOf(this.#config, usersAreOn);
+    const problem = openPortProblemOf(this.#config, isAuthEnabled);
     if (problem !== undefined) throw new KvraftError("CONFIG", problem);
   }
 

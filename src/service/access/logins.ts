@@ -5,7 +5,7 @@ import type { StoredUser } from "../../kv/users/user-rows.ts";
 import type { ReadonlyUserTable } from "../../kv/users/user-table.ts";
 import { abridged } from "../../lib/text.ts";
 import type { ClusterTime } from "../../replica/cluster-time.ts";
-import type { CallerIdentity, Source } from "../caller.ts";
+import type { CallerIdentity, ClientConnection } from "../caller.ts";
 import type { Problem } from "../command-limits.ts";
 import type { RequestProcessor } from "../request-processor.ts";
 import { tokenLifeMs } from "./access-limits.ts";
@@ -29,7 +29,7 @@ export interface LoginsOptions {
 }
 
 /** Where a login comes from. `certificateName` is the name in the client's certificate, if that was verified. */
-export interface LoginOrigin extends Pick<Source, "remote"> {
+export interface LoginOrigin extends Pick<ClientConnection, "remote"> {
   readonly certificateName?: string | undefined;
   /** The life of a new token, if the port has a setting for it. */
   readonly tokenLifeMs?: number | undefined;

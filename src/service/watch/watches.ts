@@ -15,7 +15,7 @@ import { LinkedList } from "../../lib/linked-list.ts";
 import type { Replica } from "../../replica/replica.ts";
 import type { Authorizer } from "../access/authorizer.ts";
 import type { AfterBarrier } from "../access/read-barrier.ts";
-import type { RefusalFacts, Source } from "../caller.ts";
+import type { RefusalFacts, ClientConnection } from "../caller.ts";
 import { BucketIndex } from "./bucket-index.ts";
 import { EventPages } from "./event-pages.ts";
 import { HistoryWindow } from "./history-window.ts";
@@ -75,14 +75,14 @@ const firstChange = 2;
 export class Watches implements HistoryListener {
   readonly #replica: Replica;
   readonly #access: Access;
-  readonly #sources = new Map<Source, SourceWatchers>();
+  readonly #sources = new Map<ClientConnection, SourceWatchers>();
   readonly #index = new BucketIndex();
   readonly #recent = new RecentEvents();
   readonly #time: TimeShare;
   readonly #pages: EventPages;
   readonly #ready = new LinkedList<Watcher>();
   /** The connections that have blocked watchers, and whose send buffers have drained since. */
-  readonly #drained = new Set<Source>();
+  readonly #drained = new Set<ClientConnection>();
   readonly #gathering = new LinkedList<Watcher>();
   readonly #behind = new LinkedList<Watcher>();
   readonly #catchingUp = new LinkedList<Watcher>();
@@ -264,14 +264,14 @@ export class Watches implements HistoryListener {
   }
 
   /** Resumes the watchers of a connection that was paused by backpressure. Called when its send buffer drains. */
-  hasRoomAgain(source: Source): void {
+  hasRoomAgain(source: ClientConnection): void {
     if (this.#sources.get(source)?.blocked.first === undefined) return;
     this.#drained.add(source);
     this.#replica.driver.schedule();
   }
 
   /** Closes the watches of a closed connection. */
-  left(source: Source): void {
+  left(source: ClientConnection): void {
     for (const watcher of this.#sources.get(source)?.all ?? []) this.close(watcher);
   }
 

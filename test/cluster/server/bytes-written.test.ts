@@ -24,7 +24,7 @@ async function filledMember(quotaBytes = 0, diskBytes: number | undefined = unde
     await world.run(pauseMs);
   };
   await write(keys, 1500);
-  await world.wait(new Promise((done) => machine.server!.services.parts.quota.reclaim(done)));
+  await world.wait(new Promise((done) => machine.server!.services.requireMember().quota.reclaim(done)));
   return { world, machine, write };
 }
 

@@ -7,7 +7,7 @@ import { World } from "./world.ts";
 
 const rounds = 11;
 const median = (numbers) => numbers.toSorted((a, b) => a - b)[numbers.length >> 1];
-const termOf = ({ server }) => server.services.parts.status.term;
+const termOf = ({ server }) => server.services.requireMember().status.term;
 
 /** Returns for each round the time from the start of `remove` until a write is done that another leader has taken. */
 async function gapsOf(remove) {

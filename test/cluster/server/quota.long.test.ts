@@ -163,7 +163,7 @@ test("with etcd.keepHistory, an exceeded quota costs no history", async () => {
   expect(await world.wait(client.getRecord("k0", { revision: 2 }))).toBeDefined();
 });
 
-const defragment = ({ server }) => new Promise((done) => server.services.parts.quota.reclaim(done));
+const defragment = ({ server }) => new Promise((done) => server.services.requireMember().quota.reclaim(done));
 
 test("a defragmentation shortens the log, but keeps what a follower lacks", async () => {
   const { world, client } = await fullCluster(3, 0);

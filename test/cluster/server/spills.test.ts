@@ -10,7 +10,7 @@ import { CrashDisk } from "../../unit/raftlog/crash-disk.ts";
 import { World } from "./world.ts";
 
 const memtableBytes = 256 << 10;
-const notePath = `data/${keptScratchPaths.workNote}`;
+const notePath = `data/${keptScratchPaths.crashMarker}`;
 
 function copyOf(disk: CrashDisk): CrashDisk {
   const copy = new CrashDisk();

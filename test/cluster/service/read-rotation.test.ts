@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { toUtf8 } from "../../../src/lib/bytes.ts";
-import type { Source } from "../../../src/service/caller.ts";
+import type { ClientConnection } from "../../../src/service/caller.ts";
 import { ReadRotation } from "../../../src/service/read-rotation.ts";
 
 /** The part of a connection that the rotation uses. */
@@ -14,7 +14,7 @@ class FakeConnection {
 }
 
 interface Read {
-  readonly source: Source;
+  readonly source: ClientConnection;
   readonly key: Uint8Array;
 }
 

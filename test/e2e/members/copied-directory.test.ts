@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { BunDisk } from "../../../src/env/disk/bun-disk.ts";
 import { Prng } from "../../../src/env/prng.ts";
 import type { NodeId } from "../../../src/raft/types.ts";
-import { BootMemory } from "../../../src/replica/boots/boot-memory.ts";
+import { BootStore } from "../../../src/replica/boots/boot-store.ts";
 import { Cluster, steadyTimings } from "../cluster.ts";
 import { freePorts } from "../ports.ts";
 import { cleanUp } from "../processes.ts";
@@ -210,7 +210,7 @@ test("a copy of a running node is refused because its log is too old, although i
   const { nodeId, lastIndex } = (await cluster.awaitEqual())[2]!;
   // If node 2 leads, the others learn only from its next heartbeat how far its log goes.
   const knownTo = (index: number) =>
-    BootMemory.check(new BunDisk(), cluster.dataDir(index)).nodes.get(nodeId as NodeId)?.index ?? 0;
+    BootStore.check(new BunDisk(), cluster.dataDir(index)).nodes.get(nodeId as NodeId)?.index ?? 0;
   await until("a member knows the log of node 2", () => Math.max(knownTo(0), knownTo(1)) >= lastIndex!);
   await cluster.kill9(2);
   setBack(cluster, 2, copy);
@@ -232,7 +232,7 @@ test("the true directory is accepted after a copy was refused because its log is
   const others = [0, 1, 2].filter((index) => index !== node);
   const known = () =>
     others.map((index) =>
-      BootMemory.check(new BunDisk(), cluster.dataDir(index)).nodes.get(nodeId as NodeId),
+      BootStore.check(new BunDisk(), cluster.dataDir(index)).nodes.get(nodeId as NodeId),
     );
   await until("a member knows the log", () => known().some((peer) => (peer?.index ?? 0) >= lastIndex!));
   await cluster.kill9(node);

@@ -138,7 +138,7 @@ export class ForceWorld {
   run(story = () => this.#story(), msMax = 4 * stepMsMax): void {
     const loop = new EventLoop(this.timeline, () => this.#step);
     const oldIds = new Set();
-    using _hook = wrap(Replica, "cameBack", function (original, peer, ...rest) {
+    using _hook = wrap(Replica, "peerConnected", function (original, peer, ...rest) {
       if (this.identity.origin === undefined && this.identity.state === "formed") oldIds.add(peer);
       else if (oldIds.has(peer)) loop.fail(`the forced cluster hears the old member ${peer}`);
       original.call(this, peer, ...rest);

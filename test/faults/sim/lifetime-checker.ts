@@ -87,7 +87,7 @@ export class LifetimeChecker {
     machine: StateMachine,
     command: LogCommand,
     result: Result,
-    usersAreOn: boolean,
+    isAuthEnabled: boolean,
   ): Map<string, ModelRecord | undefined> | undefined {
     const model = this.#model;
     const isTimed =
@@ -101,7 +101,7 @@ export class LifetimeChecker {
     if (command.type === "put") model.put(fromUtf8(command.key), new Uint8Array(command.value));
     else if (command.type === "delete") model.delete(fromUtf8(command.key));
     else if (command.type === "transaction") this.#run(command.transaction, result);
-    else if (command.type === "renew") this.#renew(machine, command, result, usersAreOn);
+    else if (command.type === "renew") this.#renew(machine, command, result, isAuthEnabled);
     else if (command.type === "expire") this.#expire(machine, command, result);
     if (before === undefined) return undefined;
     assert(
@@ -196,7 +196,7 @@ export class LifetimeChecker {
       );
   }
 
-  #renew(machine: StateMachine, { renewals }: RenewCommand, { payload }: Result, usersAreOn: boolean): void {
+  #renew(machine: StateMachine, { renewals }: RenewCommand, { payload }: Result, isAuthEnabled: boolean): void {
     const { leases, clockMs } = this.#model;
     const told = renewedIn(payload);
     for (const { principal, ids } of renewals)
@@ -205,7 +205,7 @@ export class LifetimeChecker {
         // A renewal without a user can be under way while users are turned on. It must renew nothing.
         const isOverdue =
           machine.featureLevel >= overdueLevel && (leases.get(id)?.deadlineMs ?? 0) <= clockMs;
-        const ttlMs = isOverdue || (usersAreOn && principal === 0) ? 0 : (leases.get(id)?.ttlMs ?? 0);
+        const ttlMs = isOverdue || (isAuthEnabled && principal === 0) ? 0 : (leases.get(id)?.ttlMs ?? 0);
         assert(told.shift() === ttlMs, "a renewal succeeds if and only if the lease exists");
         this.counts[ttlMs === 0 ? "lateRenewals" : "renewals"]++;
         if (ttlMs === 0) continue;

@@ -55,7 +55,7 @@ export class PermissionChecker {
     return this.#versions.length - 1;
   }
 
-  get usersAreOn(): boolean {
+  get isAuthEnabled(): boolean {
     return this.#versions.at(-1)!.isEnabled;
   }
 

@@ -12,8 +12,8 @@ export interface UnsyncedWrite {
 
 /** The content of a file: the bytes that processes see, and the bytes that survive a power cut. */
 export class SimFile {
-  #visible = new GrowingBytes();
-  readonly #durable = new GrowingBytes();
+  #visible = new BoundedBuffer();
+  readonly #durable = new BoundedBuffer();
   #unsynced: UnsyncedWrite[] = [];
   /** Durable writes that have not finished. */
   readonly underWay = new Set<UnsyncedWrite>();
@@ -59,7 +59,7 @@ export class SimFile {
     }
     this.#unsynced = [];
     this.underWay.clear();
-    this.#visible = new GrowingBytes();
+    this.#visible = new BoundedBuffer();
     this.#visible.put(0, this.#durable.view());
   }
 
@@ -72,7 +72,7 @@ export class SimFile {
 }
 
 /** Bytes that can grow at the end without a copy each time. */
-class GrowingBytes {
+class BoundedBuffer {
   #bytes: Bytes = new Uint8Array(0);
   #length = 0;
 

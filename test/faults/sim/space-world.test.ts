@@ -16,7 +16,7 @@ test("an idle member on a nearly full disk frees a few large values whose deleti
       await Promise.all(
         Array.from({ length: 100 }, (_, more) => client.put(keyOf(at + more), "v".repeat(200))),
       );
-    await new Promise((done) => world.machines[0].server.services.parts.quota.reclaim(done));
+    await new Promise((done) => world.machines[0].server.services.requireMember().quota.reclaim(done));
     await world.sleep(2000);
     volume.taken = { bytes: volume.space.freeBytes - 700_000 };
     await world.sleep(5000);

@@ -225,7 +225,7 @@ export class StateChecker {
     if (this.#isDuplicate(index, command, found)) return;
     this.permissions.applied(index, command, result);
     if (found.status === "ErrPermissionLost") return;
-    const timed = this.lifetimes.applied(machine, command, result, this.permissions.usersAreOn);
+    const timed = this.lifetimes.applied(machine, command, result, this.permissions.isAuthEnabled);
     if (timed !== undefined) return this.#commit(command, timed);
     const transaction = transactionOf(command);
     if (transaction === undefined) return;

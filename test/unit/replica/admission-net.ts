@@ -4,7 +4,7 @@ import type { NodeId } from "../../../src/raft/types.ts";
 import type { AdmissionOptions } from "../../../src/replica/boots/admission.ts";
 import { Admission } from "../../../src/replica/boots/admission.ts";
 import type { BootList } from "../../../src/replica/boots/boot-list.ts";
-import type { BootMemory } from "../../../src/replica/boots/boot-memory.ts";
+import type { BootStore } from "../../../src/replica/boots/boot-store.ts";
 import type { BootMessage } from "../../../src/replica/boots/boot-messages.ts";
 import type { Boot, ProcessStart } from "../../../src/rpc/hello.ts";
 import { ManualClock } from "../rpc/memory-net.ts";
@@ -72,7 +72,7 @@ export class Process {
       silenceMs,
       clock: { monotonicMs: () => net.nowMs, soon: (run: () => void) => this.after(0, run) } as ManualClock,
       boots: { holds: ({ number, id }: Boot) => this.directory.boots[number - 1]?.id === id } as BootList,
-      memory: memory as unknown as BootMemory,
+      memory: memory as unknown as BootStore,
       replicated: () => undefined,
       isMember: () => true,
       mayAskRelease: (_, id) => !this.isOld && !net.byId(id).isOld,

@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import type { NodeId } from "../../../src/raft/types.ts";
 import { Admission } from "../../../src/replica/boots/admission.ts";
 import type { BootList } from "../../../src/replica/boots/boot-list.ts";
-import type { BootMemory } from "../../../src/replica/boots/boot-memory.ts";
+import type { BootStore } from "../../../src/replica/boots/boot-store.ts";
 import type { BootMessage } from "../../../src/replica/boots/boot-messages.ts";
 import type { Remembered } from "../../../src/replica/boots/boot-rules.ts";
 import type { Boot, ProcessStart } from "../../../src/rpc/hello.ts";
@@ -46,7 +46,7 @@ class World {
           run();
         });
       },
-    } as unknown as BootMemory;
+    } as unknown as BootStore;
     const own = [boot(1, "a"), boot(2, "b")];
     const boots = { holds: ({ id }: Boot) => own.some((each) => each.id === id) } as unknown as BootList;
     this.admission = new Admission({

@@ -7,7 +7,7 @@ import type { Disk } from "../../../src/env/disk/disk.ts";
 import { KvraftError } from "../../../src/lib/error.ts";
 import type { NodeId } from "../../../src/raft/types.ts";
 import { BootList } from "../../../src/replica/boots/boot-list.ts";
-import { BootMemory } from "../../../src/replica/boots/boot-memory.ts";
+import { BootStore } from "../../../src/replica/boots/boot-store.ts";
 import { MemoryDisk } from "../leveldb/memory-disk.ts";
 
 const disk = new BunDisk();
@@ -72,7 +72,7 @@ const nodeId = "00000000000000aa" as NodeId;
 const boot = { number: 3, id: idOf(3) };
 
 async function remember(directory: string, term: number): Promise<void> {
-  const memory = BootMemory.open(disk, directory, (error) => {
+  const memory = BootStore.open(disk, directory, (error) => {
     throw error;
   });
   await new Promise<void>((resolve) => memory.admit(nodeId, boot, () => true, resolve));
@@ -84,8 +84,8 @@ async function remember(directory: string, term: number): Promise<void> {
 
 test("the memory of boots survives a torn write of either slot", async () => {
   const directory = newDirectory();
-  expect(() => BootMemory.check(disk, directory)).toThrow("is missing");
-  BootMemory.create(disk, directory);
+  expect(() => BootStore.check(disk, directory)).toThrow("is missing");
+  BootStore.create(disk, directory);
   for (const term of [5, 6]) await remember(directory, term);
   const path = join(directory, "admitted");
   const bytes = readFileSync(path);
@@ -94,14 +94,14 @@ test("the memory of boots survives a torn write of either slot", async () => {
     const torn = Buffer.from(bytes);
     torn[slot * 8192 + 30]! ^= 1;
     writeFileSync(path, torn);
-    const known = BootMemory.check(disk, directory).nodes.get(nodeId);
+    const known = BootStore.check(disk, directory).nodes.get(nodeId);
     expect(known?.boot).toEqual(boot);
     terms.push(known?.term);
   }
   // One slot is corrupt. The other one holds the last write or the one before it.
   expect(terms.toSorted()).toEqual([5, 6]);
   writeFileSync(path, Buffer.alloc(2 * 8192));
-  expect(() => BootMemory.check(disk, directory)).toThrow("both of its slots are corrupt");
+  expect(() => BootStore.check(disk, directory)).toThrow("both of its slots are corrupt");
 });
 
 /** Returns a disk whose durable writes finish when the test says so. */
@@ -127,13 +127,13 @@ function heldDisk(): { readonly held: Disk; readonly writes: (() => void)[] } {
 
 test("an admission and a term take effect only when they are durable, also if noted during a write", () => {
   const directory = newDirectory();
-  BootMemory.create(disk, directory);
+  BootStore.create(disk, directory);
   const { held, writes } = heldDisk();
-  const memory = BootMemory.open(held, directory, (error) => {
+  const memory = BootStore.open(held, directory, (error) => {
     throw error;
   });
   const ran: string[] = [];
-  const onDisk = () => BootMemory.check(disk, directory).nodes.get(nodeId);
+  const onDisk = () => BootStore.check(disk, directory).nodes.get(nodeId);
   memory.admit(
     nodeId,
     boot,
@@ -159,7 +159,7 @@ test("an admission and a term take effect only when they are durable, also if no
 
 test("a write that finds no space is repeated in the same slot, and its admission waits for that", () => {
   const directory = newDirectory();
-  BootMemory.create(disk, directory);
+  BootStore.create(disk, directory);
   const writes = [];
   const open = (path, mode) =>
     Object.assign(disk.open(path, mode), {
@@ -167,7 +167,7 @@ test("a write that finds no space is repeated in the same slot, and its admissio
     });
   const held = Object.assign(Object.create(disk), { open, read: (path) => disk.read(path) });
   const events = [];
-  const memory = BootMemory.open(held, directory, () => events.push("failed"));
+  const memory = BootStore.open(held, directory, () => events.push("failed"));
   memory.admit(
     nodeId,
     boot,
@@ -185,12 +185,12 @@ test("a write that finds no space is repeated in the same slot, and its admissio
 
 test("each write and an orderly stop store how far the log goes, and the number never falls", async () => {
   const directory = newDirectory();
-  BootMemory.create(disk, directory);
+  BootStore.create(disk, directory);
   const open = () =>
-    BootMemory.open(disk, directory, (error) => {
+    BootStore.open(disk, directory, (error) => {
       throw error;
     });
-  const stored = () => BootMemory.check(disk, directory).logBatch;
+  const stored = () => BootStore.check(disk, directory).logBatch;
   let lastBatch = 5;
   const memory = open();
   memory.followLog(() => lastBatch);
@@ -218,7 +218,7 @@ test("each write and an orderly stop store how far the log goes, and the number 
 
 test("a file of version 1 can be read, and says nothing about the log", () => {
   const directory = newDirectory();
-  BootMemory.create(disk, directory);
+  BootStore.create(disk, directory);
   const path = join(directory, "admitted");
   const bytes = readFileSync(path);
   const slot = Buffer.alloc(8192);
@@ -228,9 +228,9 @@ test("a file of version 1 can be read, and says nothing about the log", () => {
   slot[9] = 7;
   slot.writeUInt32LE(Bun.hash.crc32(slot.subarray(8), 0x4441_564b), 4);
   writeFileSync(path, Buffer.concat([bytes.subarray(0, 8192), slot]));
-  expect(BootMemory.check(disk, directory)).toEqual({ write: 7, logBatch: 0, nodes: new Map() });
+  expect(BootStore.check(disk, directory)).toEqual({ write: 7, logBatch: 0, nodes: new Map() });
   slot[8] = 3;
   slot.writeUInt32LE(Bun.hash.crc32(slot.subarray(8), 0x4441_564b), 4);
   writeFileSync(path, Buffer.concat([bytes.subarray(0, 8192), slot]));
-  expect(() => BootMemory.check(disk, directory)).toThrow("format 3");
+  expect(() => BootStore.check(disk, directory)).toThrow("format 3");
 });

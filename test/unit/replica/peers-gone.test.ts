@@ -43,7 +43,7 @@ test("a late refusal of an old dial is not reported when the node has connected 
   world.net.kill(firstPort);
   world.clock.run(20);
   world.net.connect = connect;
-  world.peers.cameBack(peer);
+  world.peers.peerConnected(peer);
   world.clock.run(500);
   expect(world.told).toEqual([]);
 });

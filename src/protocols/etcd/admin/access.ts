@@ -8,7 +8,7 @@ import type { GrpcCall } from "../call.ts";
 
 /** Rejects unless the caller may make this request, according to this member's copy of the users. */
 export async function permit(call: GrpcCall, request: Request): Promise<void> {
-  const { authorizer } = call.host.services.parts;
+  const { authorizer } = call.host.services.requireMember();
   if (authorizer.isJoining) await call.db.catchUp(call, "own cluster");
   const problem = authorizer.refusalOf(call, request);
   if (problem !== undefined) throw new ServiceError(problem.status, problem.text);

@@ -13,7 +13,7 @@ import { awaitApplied, permit } from "./access.ts";
 export const root = "root";
 
 export function usersOf({ host }: GrpcCall): ReadonlyUserTable {
-  return host.services.parts.users;
+  return host.services.requireMember().users;
 }
 
 /** Returns the users with every acknowledged change. Rejects unless the caller is an administrator, or `isOwn` holds. */

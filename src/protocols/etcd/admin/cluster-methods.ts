@@ -88,7 +88,7 @@ export const clusterMethods: readonly GrpcMethod[] = [
 ];
 
 function membershipOf({ host }: GrpcCall): Membership {
-  return host.services.parts.membership;
+  return host.services.requireMember().membership;
 }
 
 export function listedMembers(call: GrpcCall): readonly Member[] {

@@ -59,7 +59,7 @@ export const maintenanceMethods: readonly GrpcMethod[] = [
       if (forwards(call)) throw onlyAtEtcd(call, "defragment etcd", "defrag --cluster");
       if (call.db.knowsLeader) await awaitApplied(call);
       const problem = await new Promise<string | undefined>((done) =>
-        call.host.services.parts.quota.reclaim(done),
+        call.host.services.requireMember().quota.reclaim(done),
       );
       if (problem !== undefined) throw ownError(code.resourceExhausted, problem);
       return {};
@@ -95,10 +95,10 @@ export const maintenanceMethods: readonly GrpcMethod[] = [
     async answer(call, { targetID }) {
       const { services } = call.host;
       await permit(call, { type: "transfer-leader" });
-      if (services.parts.status.leader !== services.member!.nodeId) throw errors.notLeader;
+      if (services.requireMember().status.leader !== services.member!.nodeId) throw errors.notLeader;
       const target = findMember(call, targetID);
       if (target === undefined || target.role === "learner") throw errors.badTransferee;
-      await call.host.services.parts.membership.transferLeadership(call, target.nodeId);
+      await call.host.services.requireMember().membership.transferLeadership(call, target.nodeId);
       return {};
     },
   }),
@@ -120,9 +120,9 @@ export const maintenanceMethods: readonly GrpcMethod[] = [
 
 async function status(call: GrpcCall): Promise<Draft<"StatusResponse">> {
   await permit(call, { type: "status" });
-  const { parts, member } = call.host.services;
-  const { quota } = parts;
-  const { leader, indexes } = parts.status;
+  const member = call.host.services.requireMember();
+  const { quota } = member;
+  const { leader, indexes } = member.status;
   const id = memberIdOf(member!.nodeId);
   const size = BigInt(quota.usedBytes);
   return {
@@ -171,14 +171,14 @@ async function alarm(
   if (kind !== noSpace || !full.includes(memberID)) return { header };
   throw ownError(
     code.failedPrecondition,
-    call.host.services.parts.quota.bytesMax > 0
+    call.host.services.requireMember().quota.bytesMax > 0
       ? `the alarm ends by itself when the member is within its quota; ${worded(advice.raiseQuota, call.host.dialect)}`
       : `the alarm ends by itself when the disk has space; ${worded(advice.freeDisk, call.host.dialect)}`,
   );
 }
 
 function onlyAtEtcd({ host }: GrpcCall, action: string, command: string): EtcdError {
-  const { of } = host.services.parts.standby.settings!;
+  const { of } = host.services.requireMember().standby.settings!;
   return ownError(
     code.failedPrecondition,
     `cannot ${action} through its standby; send the call to etcd itself, as in "etcdctl --endpoints ${of} ${command}"`,
@@ -189,7 +189,7 @@ export async function membersOverQuota({ services }: Pick<EtcdHost, "services">)
   const peers = (await services.askPeersForStatus())
     .filter(({ member, result }) => statusOfReply(member.address, result).isOverQuota)
     .map(({ member }) => member.nodeId);
-  return [...peers, ...(services.parts.quota.isExceeded ? [services.member!.nodeId] : [])]
+  return [...peers, ...(services.requireMember().quota.isExceeded ? [services.member!.nodeId] : [])]
     .sort()
     .map(memberIdOf);
 }
@@ -227,7 +227,7 @@ async function hashKeys(call: GrpcCall, wanted: number): Promise<Draft<"HashKVRe
     },
   });
   addToHash();
-  const { compactRevision } = call.host.services.parts.status;
+  const { compactRevision } = call.host.services.requireMember().status;
   return {
     header: call.header(call.db.appliedRevision),
     hash: hash || emptyHash,

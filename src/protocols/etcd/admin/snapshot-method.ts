@@ -18,7 +18,7 @@ import { permit } from "./access.ts";
 export async function sendSnapshot(call: GrpcCall<"SnapshotResponse">): Promise<void> {
   await permit(call, { type: "snapshot" });
   const isCurrent = await call.host.services.catchUp(call.timeoutMs / 2);
-  const { status, nodeId } = call.host.services.parts;
+  const { status, nodeId } = call.host.services.requireMember();
   if (!isCurrent && status.leader !== undefined && status.leader !== nodeId)
     throw ownError(
       code.unavailable,
@@ -27,7 +27,7 @@ export async function sendSnapshot(call: GrpcCall<"SnapshotResponse">): Promise<
   const ended = new AbortController();
   call.atEnd(() => ended.abort());
   if (call.isGone) return;
-  const member = call.host.services.parts;
+  const member = call.host.services.requireMember();
   const stream = await openLocalSnapshot(member, call, ended.signal).catch((error: unknown) => {
     throw error instanceof ServiceError && error.status === "ErrBusy"
       ? ownError(code.unavailable, error.message)

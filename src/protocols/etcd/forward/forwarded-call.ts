@@ -19,7 +19,7 @@ import { SourceError, stateOrFailureOf } from "../../../standby/source.ts";
 import type { GrpcCall } from "../call.ts";
 import type { Metadata } from "../metadata.ts";
 import { foreignAlarmsOf } from "./alarms.ts";
-import { followsEtcd, hasHalted, isTooOld, tooOldText, usersAreOnText } from "./preconditions.ts";
+import { followsEtcd, hasHalted, isTooOld, tooOldText, authEnabledText } from "./preconditions.ts";
 
 const retryMs = 50;
 /** The shortest time in which an operator could free space in etcd and disarm the alarm NOSPACE that a write has raised. */
@@ -27,7 +27,7 @@ const disarmMsMin = 1_000;
 /** etcd's own gateway marks its calls like this. etcd then takes no user from the certificate, and logs a warning. */
 const withoutCertificateUser = { "grpcgateway-accept": "application/grpc" };
 
-const usersAreOn = ownError(code.failedPrecondition, usersAreOnText);
+const authEnabledError = ownError(code.failedPrecondition, authEnabledText);
 const tooOld = ownError(code.failedPrecondition, tooOldText);
 
 /** Whether this member passes writes to etcd now. */
@@ -53,7 +53,7 @@ export class ForwardedCall {
   constructor(call: GrpcCall, caller: AsyncCaller = call) {
     this.#call = call;
     this.#caller = caller;
-    this.#member = call.host.services.parts;
+    this.#member = call.host.services.requireMember();
     this.#source = this.#member.standby.source as EtcdSource;
     this.#deadlineMs = call.clock.monotonicMs() + caller.timeoutMs;
   }
@@ -124,7 +124,7 @@ export class ForwardedCall {
     for (let tries = 0; this.#isFollowing; tries++) {
       const { other, trouble } = standby.record;
       if (this.#caller.isGone) throw errors.canceled;
-      if (users.meta.isEnabled) throw usersAreOn;
+      if (users.meta.isEnabled) throw authEnabledError;
       if (hasHalted(standby.record)) throw ownError(code.failedPrecondition, trouble!.text);
       if (this.#leftMs <= 0) throw this.#lastError;
       const { link } = members;
@@ -255,5 +255,5 @@ function traceHeadersOf({ traceparent = "", tracestate = "" }: Metadata): Record
 }
 
 function refusalOf(error: RemoteError): EtcdError {
-  return error.isForbidden ? usersAreOn : new EtcdError(error.code!, error.message);
+  return error.isForbidden ? authEnabledError : new EtcdError(error.code!, error.message);
 }

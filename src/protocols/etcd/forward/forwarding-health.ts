@@ -7,7 +7,7 @@ import { type EtcdState, stateOf } from "../../../standby/etcd/etcd-state.ts";
 import { SourceError } from "../../../standby/source.ts";
 import { foreignAlarmsOf } from "./alarms.ts";
 import { forwards } from "./forwarded-call.ts";
-import { followsEtcd, hasHalted, isTooOld, tooOldText, usersAreOnText } from "./preconditions.ts";
+import { followsEtcd, hasHalted, isTooOld, tooOldText, authEnabledText } from "./preconditions.ts";
 
 const probeEveryMs = 1_000;
 /** etcd counts as unreachable after this many ms without an answer. An election in etcd takes less. */
@@ -37,7 +37,7 @@ export class ForwardingHealth implements ForwardingReport {
     if (!followsEtcd(standby.record))
       return services.ageMs === undefined ? undefined : standby.misconfiguration;
     if (hasHalted(standby.record)) return `The standby has halted, and forwards nothing; ${seeStatus}`;
-    if (users.meta.isEnabled) return usersAreOnText;
+    if (users.meta.isEnabled) return authEnabledText;
     const answer = this.#answer;
     if (this.#hasProbeFailed && env.clock.monotonicMs() - (answer?.atMs ?? -Infinity) > silenceMsMax)
       return "This member cannot reach etcd, so it forwards nothing; check etcd, the network, and standby.of";
@@ -51,13 +51,13 @@ export class ForwardingHealth implements ForwardingReport {
   /** The alarms that etcd had at the last probe. */
   get alarms(): readonly SourceAlarm[] {
     if (this.#answer === undefined || !forwards({ host: this.#host })) return [];
-    return foreignAlarmsOf(this.#answer.state, this.#host.services.parts.standby.record);
+    return foreignAlarmsOf(this.#answer.state, this.#host.services.requireMember().standby.record);
   }
 
   /** Begins a probe if one is due. */
   tick(): void {
     if (!forwards({ host: this.#host }) || this.#host.env.clock.monotonicMs() < this.#probeDueMs) return;
-    const member = this.#host.services.parts;
+    const member = this.#host.services.requireMember();
     // Do not probe while halted or with authentication enabled: nothing is forwarded anyway, and a refused login costs etcd
     // a hash.
     if (!hasHalted(member.standby.record) && !member.users.meta.isEnabled) void this.#probe(member);

@@ -80,7 +80,7 @@ export async function refuseCompacted(
 /** Returns the alarms that etcd has now. */
 export async function forwardAlarmList(call: GrpcCall): Promise<Message<"AlarmMember">[] | undefined> {
   const response = await new ForwardedCall(call).ask("Alarm", { action: alarmAction.get });
-  const { record } = call.host.services.parts.standby;
+  const { record } = call.host.services.requireMember().standby;
   return response?.alarms.filter(({ memberID }) => !isOwnAlarm(memberID, record));
 }
 

@@ -3,7 +3,7 @@ import type { RoleRecord } from "../../../kv/standby/role-record.ts";
 import type { MemberLink } from "../../../standby/etcd/member-link.ts";
 
 const moveAtPromotion = "Remove standby.forward, and let the clients use etcd until the promotion";
-export const usersAreOnText =
+export const authEnabledText =
   "This standby forwards nothing while etcd has authentication enabled, because etcd would not know the caller. " +
   moveAtPromotion;
 export const tooOldText =

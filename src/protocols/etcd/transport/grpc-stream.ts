@@ -6,7 +6,7 @@ import type { Bytes } from "../../../lib/bytes.ts";
 import { DecodeError } from "../../../lib/codec.ts";
 import { messageOf } from "../../../lib/error.ts";
 import type { Reservation } from "../../../rpc/memory/reservation.ts";
-import type { Source } from "../../../service/caller.ts";
+import type { ClientConnection } from "../../../service/caller.ts";
 import type { ConnectionUse } from "../../http1/connection-table.ts";
 import { errorCode } from "../../http2/frames.ts";
 import type { RequestHeaders } from "../../http2/header-fields.ts";
@@ -23,7 +23,7 @@ import { MessageReader, prefixBytes, prefixOf } from "./message-reader.ts";
 import { fieldsMaxOf, messageBytesMax, tooManyFields } from "./request-limits.ts";
 
 /** The connection of a stream. */
-export interface GrpcConnection extends Source {
+export interface GrpcConnection extends ClientConnection {
   readonly calls: Calls;
   readonly client: ClientIdentity;
   use(use: ConnectionUse): string | undefined;

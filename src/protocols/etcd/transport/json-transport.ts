@@ -4,7 +4,7 @@ import { JsonParts } from "../../../etcd-format/wire/json-parts.ts";
 import { type Bytes, emptyBytes, toUtf8 } from "../../../lib/bytes.ts";
 import { Queue } from "../../../lib/queue.ts";
 import type { Reservation } from "../../../rpc/memory/reservation.ts";
-import type { Source } from "../../../service/caller.ts";
+import type { ClientConnection } from "../../../service/caller.ts";
 import type { ConnectionUse } from "../../http1/connection-table.ts";
 import { ClientGone } from "../../http1/socket-stream.ts";
 import type { GrpcMethod } from "../call.ts";
@@ -19,7 +19,7 @@ import type { PlainRequest } from "./plain-request.ts";
 const pieceLength = 256 * 1024;
 
 /** Carries a call of the gateway. It translates each part of a response to JSON when the client has room for it. */
-export class JsonTransport implements Transport, Source, Consumer {
+export class JsonTransport implements Transport, ClientConnection, Consumer {
   readonly source = this;
   readonly client: ClientIdentity;
   readonly remote: string;

@@ -68,7 +68,7 @@ async function health({ host, readiness }: Probed, query: URLSearchParams): Prom
 /** Whether any member is over its quota. As in etcd, one member's alarm NOSPACE shows on all members. */
 async function isFull(host: Probed["host"]): Promise<boolean> {
   if (host.services.member === undefined) return false;
-  const { quota } = host.services.parts;
+  const { quota } = host.services.requireMember();
   if (quota.isExceeded || quota.bytesMax === 0) return quota.isExceeded;
   const members = await withTimeout(host.env.clock, peersMsMax, membersOverQuota(host)).catch(() => []);
   return members !== undefined && members.length > 0;
@@ -124,7 +124,7 @@ function isLearner({ services }: Probed["host"]): boolean {
   const ownId = services.member?.nodeId;
   return (
     ownId !== undefined &&
-    isListedAsLearner(services.parts.membership.list.find(({ nodeId }) => nodeId === ownId))
+    isListedAsLearner(services.requireMember().membership.list.find(({ nodeId }) => nodeId === ownId))
   );
 }
 

@@ -5,7 +5,7 @@ import type { Status } from "../../../kv/result-status.ts";
 import type { Login } from "../../../kv/users/login.ts";
 import type { Bytes } from "../../../lib/bytes.ts";
 import type { Reservation } from "../../../rpc/memory/reservation.ts";
-import type { Source } from "../../../service/caller.ts";
+import type { ClientConnection } from "../../../service/caller.ts";
 import type { Watcher, WatchPage, WatchSink } from "../../../service/watch/watcher.ts";
 import type { GrpcCall } from "../call.ts";
 import { type Batch, batchesOf, closingBatchOf } from "./event-batches.ts";
@@ -25,7 +25,7 @@ export interface WatchResponder {
 export class EtcdWatch implements WatchSink {
   readonly id: bigint;
   readonly request: Message<"WatchCreateRequest">;
-  readonly source: Source;
+  readonly source: ClientConnection;
   readonly login: Login | undefined;
   /** A client resumes its watches when a halt ends their stream, and would do so for ever if they began again. */
   readonly isRefusedAfterHalt = true;

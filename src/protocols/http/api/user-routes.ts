@@ -31,7 +31,7 @@ export const userRoutes: readonly Route[] = [
         if (!(error instanceof HttpError && error.status === 401)) throw error;
       });
       return jsonResponse({
-        usersOn: host.services.usersAreOn,
+        usersOn: host.services.isAuthEnabled,
         user: visitor?.name || undefined,
         writesAllowed: guard.allowsWrites,
         ...ownPermissionsOf(host.services, visitor?.login),

@@ -6,14 +6,14 @@ import { createScratchFile, ignoringDiskErrors, keptScratchPaths } from "./scrat
  * A file that names the work which needs much memory, while it lasts. A process that the kernel kills cannot log why, so the
  * next one reads the file. It is never synced, and its errors are ignored, because its loss only costs a log line.
  */
-export class WorkNote {
+export class CrashMarker {
   readonly #disk: Disk;
   readonly #path: string;
   #work = "";
 
   constructor(disk: Disk, dataDir: string) {
     this.#disk = disk;
-    this.#path = `${dataDir}/${keptScratchPaths.workNote}`;
+    this.#path = `${dataDir}/${keptScratchPaths.crashMarker}`;
   }
 
   /** Returns the work that the previous process has left unfinished, or "", and removes its note. */

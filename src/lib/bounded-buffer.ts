@@ -4,7 +4,7 @@ import type { Bytes } from "./bytes.ts";
 const doubledBytesMax = 1024 * 1024;
 
 /** Collects an input of at most `bytesMax` bytes, in about as much memory as it has bytes, however small its pieces are. */
-export class GrowingBytes {
+export class BoundedBuffer {
   readonly #bytesMax: number;
   #buffer = new Uint8Array(0);
   #length = 0;

@@ -2,7 +2,7 @@ import type { Clock } from "../../env/clock.ts";
 import type { NodeId } from "../../raft/types.ts";
 import type { BootMessage } from "./boot-messages.ts";
 
-export interface LifeCheckOptions {
+export interface LivenessProbeOptions {
   readonly clock: Clock;
   /** How long this node waits for a peer's reply, in ms, before it retries or continues without the reply. */
   readonly silenceMs: number;
@@ -18,14 +18,14 @@ export interface LifeCheckOptions {
 export const askEveryMs = 250;
 
 /** Finds out whether one process of a peer still runs, by pinging it. */
-export class LifeCheck {
+export class LivenessProbe {
   readonly bootId: string;
   readonly #nodeId: NodeId;
-  readonly #options: LifeCheckOptions;
+  readonly #options: LivenessProbeOptions;
   #pingedAtMs = Number.NEGATIVE_INFINITY;
   #isAnswered = true;
 
-  constructor(options: LifeCheckOptions, nodeId: NodeId, bootId: string) {
+  constructor(options: LivenessProbeOptions, nodeId: NodeId, bootId: string) {
     this.#options = options;
     this.#nodeId = nodeId;
     this.bootId = bootId;

@@ -1,13 +1,13 @@
 import { assert } from "../lib/assert.ts";
 import type { Write } from "./types.ts";
-import { UsualTime } from "./usual-time.ts";
+import { LatencyEstimate } from "./latency-estimate.ts";
 
 /** Tracks the single log write that may be in flight, and how many ticks it has taken so far. */
-export class WriteSlot {
+export class InflightWrite {
   #current: Write | undefined;
   #ticks = 0;
   #count = 0;
-  readonly #usual = new UsualTime();
+  readonly #usual = new LatencyEstimate();
 
   get current(): Write | undefined {
     return this.#current;

@@ -7,7 +7,7 @@ const loosePiecesMax = 4096;
 /**
  * Joins a text from millions of pieces, of which `+=` would keep each as an object. Above `textLengthMax`, it only counts.
  */
-export class LongText {
+export class BoundedStringBuilder {
   readonly #blocks: string[] = [];
   #pieces: string[] = [];
   length = 0;
@@ -28,7 +28,7 @@ export class LongText {
 
 /** Replaces each match by the meaning of its first group. `replaceAll` would hold all matches at once. */
 export function replaceEscapes(text: string, pattern: RegExp, meaningOf: (mark: string) => string): string {
-  const plain = new LongText();
+  const plain = new BoundedStringBuilder();
   let end = 0;
   for (const match of text.matchAll(pattern)) {
     plain.add(text.slice(end, match.index) + meaningOf(match[1]!));

@@ -7,7 +7,7 @@ import { abandonable, type TimedOptions } from "../call-options.ts";
  * A mutex per key for one client's read-modify-write calls (`update`, `rename`). Without it, concurrent calls on the same
  * key would conflict and force each other to retry.
  */
-export class KeyTurns {
+export class KeyMutex {
   readonly #scope: Scope;
   /** Has an entry for each locked key. The entry lists the calls that wait for the key: each callback wakes one call. */
   readonly #waiting = new Map<string, (() => void)[]>();

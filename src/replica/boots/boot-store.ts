@@ -68,7 +68,7 @@ const slotBytes = 8192;
  */
 const nodesMax = 128;
 
-export class BootMemory {
+export class BootStore {
   readonly #file: DiskFile;
   readonly #nodes: Map<NodeId, Known>;
   /**
@@ -112,9 +112,9 @@ export class BootMemory {
    * fails. Throws a KvraftError if the file is missing (IDENTITY), has an unknown version (FORMAT), or has no intact copy
    * of its data (CORRUPTION).
    */
-  static open(disk: Disk, directory: string, failed: (error: Error) => void): BootMemory {
-    const slot = BootMemory.check(disk, directory);
-    return new BootMemory(disk.open(`${directory}/${fileName}`, "write"), slot, failed);
+  static open(disk: Disk, directory: string, failed: (error: Error) => void): BootStore {
+    const slot = BootStore.check(disk, directory);
+    return new BootStore(disk.open(`${directory}/${fileName}`, "write"), slot, failed);
   }
 
   /**

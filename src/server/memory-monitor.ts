@@ -8,7 +8,7 @@ import { roundedSize } from "../lib/text.ts";
 const samplesKept = 10;
 
 /** Follows the memory limit, which changes when Kubernetes resizes a pod in place, and the use of memory. */
-export class MemoryWatch {
+export class MemoryMonitor {
   readonly #env: Pick<Env, "memory">;
   readonly #log: Logger;
   readonly #firstLimitBytes: number;

@@ -4,7 +4,7 @@ const samples = 5;
  * How long something usually takes: the second longest of its last five times. So a single hang does not count, and times
  * that vary much are not underestimated.
  */
-export class UsualTime {
+export class LatencyEstimate {
   ticks = 0;
   readonly #recent: number[] = new Array(samples).fill(0);
   #count = 0;
