@@ -258,7 +258,7 @@ export function makeKVClient(
 export function makeKVClientFromEnv(options: KVClientOptions = {}): KVClient {
   if (typeof options !== "object" || options === null || Array.isArray(options))
     throw new TypeError(
-      "Cannot make a client from the environment: wanted options; to name the servers, use makeKVClient",
+      "Cannot make a client from the environment: expected an options object; to name the servers, use makeKVClient",
     );
   return makeKVClient(...clientArgumentsOf(processVariables(), options));
 }

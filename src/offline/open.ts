@@ -199,7 +199,7 @@ function noNode(disk: Disk, state: DirectoryState): Refusal {
   return {
     code: "NOT_FOUND",
     problem: disk.exists(state.directory)
-      ? `it is no node's data directory: it holds ${lacks}`
+      ? `it is not a data directory: it holds ${lacks}`
       : "there is no such directory",
     advice:
       setAsideAdvice(disk, state.directory) ??

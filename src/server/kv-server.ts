@@ -39,7 +39,7 @@ export interface KVServerOptions {
   readonly join?: Address;
   /** Overrides the highest feature level that the server supports (see kv/DESIGN.md). Only tests set it. */
   readonly level?: FeatureLevel;
-  /** Replaces the function that reads the files named in the setting `clusterKey`. Only simulations set this option. */
+  /** Replaces the function that reads the files of `clusterKey` and `standby.passwordFile`. Only tests set it. */
   readonly readFile?: ReadFile;
   /** @internal Makes the way to the cluster of `standby.of`. By default that is kvraft. */
   readonly openSource?: OpenSource;

@@ -144,7 +144,7 @@ async function runCluster(
     }
     await cluster.ended();
     if (cluster.failure !== undefined)
-      throw new KvraftError("IO_ERROR", `All servers have ended. The first was ${cluster.failure}`);
+      throw new KvraftError("IO_ERROR", `All servers have exited. First failure: ${cluster.failure}`);
     return exitStatus.done;
   } finally {
     unwatch?.();

@@ -95,7 +95,7 @@ export const exportCommand: Command = {
     if (call.flags.has(backup === undefined ? "to" : "revision"))
       throw usageError("--to is for --backup, and --revision for the servers", exportCommand);
     if (backup !== undefined && call.flags.has("stale"))
-      throw usageError("--stale is for the servers; leave it out with --backup", exportCommand);
+      throw usageError("--stale cannot be used with --backup", exportCommand);
     const layout = layoutOf(context, call);
     const exportAll = async (
       records: Records,

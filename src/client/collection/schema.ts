@@ -28,7 +28,7 @@ const shownIssueLengthMax = 300;
 export function checkSchema(given: StandardSchema | undefined): void {
   if (given === undefined || typeof given?.["~standard"]?.validate === "function") return;
   throw new TypeError(
-    `Cannot use ${shown(given)} as a schema: wanted a Standard Schema, as of Zod 3.24, Valibot 1, ArkType 2 or later`,
+    `Cannot use ${shown(given)} as a schema: expected a Standard Schema, as of Zod 3.24, Valibot 1, ArkType 2 or later`,
   );
 }
 

@@ -218,7 +218,7 @@ class Export {
     if (!this.#request.accepted.includes(loss))
       throw new KvraftError(
         "FORMAT",
-        `Cannot write a snapshot for etcd: ${what}; ${wayOut}, or accept the loss: "kvraft snapshot" has --force`,
+        `Cannot write a snapshot for etcd: ${what}; ${wayOut}, or pass --force to accept the loss`,
       );
     this.#warnings.push(what);
   }

@@ -173,7 +173,7 @@ export class VoterChanges {
     if (unclaimed !== undefined)
       caller.refused(
         "ErrBehind",
-        `Cannot make a voter of ${unclaimed.nodeId} yet: it is only reserved; start its server at ${unclaimed.address}`,
+        `Cannot promote ${unclaimed.nodeId}: it was added, but has not joined yet; start its server at ${unclaimed.address}`,
       );
     else if (coming !== undefined && remove.some((id) => incoming.includes(id)))
       caller.refused("ErrBusy", `Cannot remove a voter yet: ${titleOf(coming)} is catching up to become one`);

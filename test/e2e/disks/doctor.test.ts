@@ -137,5 +137,5 @@ test("doctor refuses a directory that a server uses, with status 2", async () =>
   expect((await kvraft(["doctor", directory])).code).toBe(0);
   const parent = await kvraft(["doctor", cluster.directory]);
   expect(parent.code).toBe(2);
-  expect(parent.stderr).toContain("it is no node's data directory");
+  expect(parent.stderr).toContain("it is not a data directory");
 });

@@ -208,7 +208,7 @@ test("a directory that is in use, is missing, or is not a data directory is refu
   mkdirSync(other);
   const none = await new World().run("doctor", other);
   expect([none.status, none.out]).toEqual([2, ""]);
-  expect(none.err).toStartWith(`kvraft: Cannot check "${other}": it is no node's data directory: `);
+  expect(none.err).toStartWith(`kvraft: Cannot check "${other}": it is not a data directory: `);
   expect(readdirSync(other)).toEqual([]);
   expect((await new World().run("doctor")).status).toBe(2);
   expect((await new World().run("doctor", "")).status).toBe(2);
