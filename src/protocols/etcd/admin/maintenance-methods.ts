@@ -123,7 +123,7 @@ async function status(call: GrpcCall): Promise<Draft<"StatusResponse">> {
   const member = call.host.services.requireMember();
   const { quota } = member;
   const { leader, indexes } = member.status;
-  const id = memberIdOf(member!.nodeId);
+  const id = memberIdOf(member.nodeId);
   const size = BigInt(quota.usedBytes);
   return {
     header: call.header(call.db.appliedRevision),
