@@ -47,7 +47,7 @@ library() {
   "$bun" ops/package/commonjs.ts "$1"
 }
 
-# As the binary is built (see the Makefile), but without the runtime.
+# As the binary is built (see compile.sh), but without the runtime.
 program() {
   version=$(sed -n 's/.*"version": "\(.*\)".*/\1/p' package.json)
   commit=$([ -e "$root/.git" ] && git -C "$root" describe --always --dirty --abbrev=12 2> /dev/null || echo unknown)

@@ -1,4 +1,4 @@
-// Goal: no test drops out of the checks unseen. Method: `make -n` prints the files that a target would run.
+// Goal: no test drops out of the checks unseen. Method: `make -n` prints the selections of a target, and run.ts their files.
 import { afterAll, expect, test } from "bun:test";
 import { cpSync, mkdirSync, readFileSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
@@ -12,7 +12,10 @@ const env = { MAKEFLAGS: "", PART: "", ONLY: "" };
 
 async function filesOf(...words) {
   const commands = await outputOf(["make", "-n", ...words], { env });
-  return (commands.match(/(?<= \.\/)test\/\S+\.test\.ts/g) ?? []).sort();
+  const lists = [];
+  for (const selection of commands.match(/(?<=test\/run\.ts )\S+/g))
+    lists.push(await outputOf([process.execPath, "test/run.ts", "--list", selection], { env }));
+  return lists.flatMap((list) => list.trim().split("\n")).sort();
 }
 
 /** Every file that `bun test` takes for a test, wherever it lies. */
@@ -53,6 +56,27 @@ test.each([
   expect(stderr).toContain(message);
   expect(status).toBe(2);
 });
+
+test.each(["quick", "rest", "landing", "unit", "e2e", "searches", "outside", "slow-1", "machines"])(
+  "a failed test fails the selection %s",
+  async (selection) => {
+    const cwd = temporaryDirectory();
+    for (const path of ["run.ts", "timed", "e2e/outside/run-files", "e2e/stock/with-debian-hosts", "e2e/stock/debian.hosts"])
+      cpSync(join("test", path), join(cwd, "test", path));
+    await Bun.write(`${cwd}/test/e2e/outside/install-ahead.ts`, "");
+    const files = ["e2e/smoke", "e2e/a", "e2e/outside/a.landing", "faults/sim/a", "faults/sim/few-worlds"];
+    const write = (file, result) =>
+      Bun.write(`${cwd}/${file}`, `test("SLOW", () => expect(true).toBe(${result}));`);
+    for (const name of [...files, "machines/a", "unit/a", "unit/a.real"]) await write(`test/${name}.test.ts`, true);
+    const runner = (...words) => run([process.execPath, "test/run.ts", ...words, selection], { cwd, env });
+    expect(await runner()).toMatchObject({ status: 0 });
+    for (const file of (await runner("--list")).stdout.trim().split("\n")) {
+      await write(file, false);
+      expect(await runner(), file).toMatchObject({ status: 1 });
+      await write(file, true);
+    }
+  },
+);
 
 /** Runs .ci/run in a project with one test file, on a machine that has these tools and cannot install others. */
 async function runCi(tools, tests) {

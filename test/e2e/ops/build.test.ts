@@ -38,7 +38,7 @@ test("the smoke test of make test asks no proxy for its own servers, and ignores
     port: 0,
     fetch: ({ url }) => new Response(`${asked.push(url)}`, { status: 502 }),
   });
-  const recipe = 'probe: ; @echo "$$NODE_ENV|$$no_proxy"; $(TEST) --timeout 120000 ./test/e2e/smoke.test.ts';
+  const recipe = 'probe: ; @echo "$$NODE_ENV|$$no_proxy"; $(RUN) test/e2e/smoke.test.ts';
   const { stdout, stderr, status } = await run(["make", "-s", "--eval", recipe, "probe"], {
     cwd: root,
     env: { ...env, http_proxy: proxy.url.href, NO_PROXY: "mirror.example", NODE_ENV: "production" },
@@ -63,7 +63,7 @@ test.each([
   ["is killed", "kill -KILL $$", /Cannot build dist\/kvraft: the compiler was killed.*about 400 MB/],
   ["finds a mistake", "echo no such import; exit 1", /^no such import\nmake/m],
 ])("the build names the cause when the compiler %s", async (_, script, message) => {
-  const cwd = copyOf("Makefile", "package.json");
+  const cwd = copyOf("Makefile", "package.json", "ops/package/compile.sh");
   writeFileSync(`${cwd}/compiler`, `#!/bin/sh\n${script}\n`, { mode: 0o755 });
   const inputs = ["node_modules/.installed", "dist/console", "dist/notices"];
   const command = ["make", "dist/kvraft", "BUN=./compiler", ...inputs.map((path) => `--old-file=${path}`)];

@@ -1,0 +1,49 @@
+# The parts of `make test-release` and the benchmarks of `make bench`, with what each needs. The Makefile includes this file.
+
+PARTS := $(addprefix release-,$(RELEASE_PARTS))
+.PHONY: test-tools $(PARTS) bench-list bench-most bench-peers profile
+
+test-tools:
+	@.ci/install-tools --check
+release-unit: test-tools check unit
+release-e2e: test-tools e2e
+release-searches: searches
+release-fuzz: fuzz fuzz-http
+release-mutations: mutations
+release-machines release-kubelet: $(MACHINE_PROGRAMS)
+$(filter release-outside-% release-slow-%,$(PARTS)): build
+$(filter release-slow-%,$(PARTS)): dist/bytecode/kvraft
+$(filter release-outside-% release-slow-%,$(PARTS)) release-machines release-kubelet:
+	@$(RUN) $(@:release-%=%)
+release-seeds: dist/notices
+	@$(MAKE) $(AGAIN) sim RUNS=1000
+	@$(MAKE) $(AGAIN) sim-standby RUNS=200
+	@$(MAKE) $(AGAIN) sim-standby RUNS=200 SOURCE=etcd
+	@RUNS=60 FROM=$$(date +%s) $(RUN) test/cluster/backup/invariants.release.search.test.ts
+release-chaos: chaos programs
+	@$(MAKE) $(AGAIN) chaos SECURE=1 REJOIN=1
+
+bench-list: $(STAMP)
+	@$(BUN) test/bench/main.ts list
+
+$(filter-out bench-list bench-most bench-peers,$(sort $(BENCH) bench-profile $(filter bench-%,$(MAKECMDGOALS)))): bench-%: dist/kvraft
+	@$(BUN) test/bench/main.ts $*
+
+# Of the peers, only those run that are built already.
+bench-most: dist/kvraft
+	set -e; for name in simulation linearizability store peers data watch locks operations leases; do $(BUN) test/bench/main.ts $$name; done
+
+# It loads code into the servers, which only bytecode allows.
+bench-cold: dist/bytecode/kvraft
+bench-cold: export KVRAFT_BINARY = dist/bytecode/kvraft
+
+# Its clients run on Node.js.
+bench-everyday: dist/.library
+
+# The other stores are built into this directory, outside of the project.
+export PEERS ?= ../kvraft-peers
+bench-peers: dist/kvraft
+	@test/bench/peers/build "$(PEERS)"
+	@$(BUN) test/bench/peers/main.ts
+
+profile: bench-profile
