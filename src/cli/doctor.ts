@@ -3,7 +3,7 @@ import { nodeFs } from "../env/node-modules.ts";
 import { KvraftError } from "../lib/error.ts";
 import type { Diagnosed, Diagnosis, DoctorProgress } from "../offline/examination.ts";
 import type { DirectoryIdentity } from "../replica/datadir/identity.ts";
-import type { Command, Context, Output } from "./context.ts";
+import type { Call, Command, Context, Output } from "./context.ts";
 import { exitStatus } from "./exit-status.ts";
 import { jsonLine } from "./output/output.ts";
 import { ProgressLine, percentOf } from "./output/progress-line.ts";
@@ -14,7 +14,9 @@ export const doctorCommand: Command = {
   usage: "<data directory or config.yml>",
   argumentsMin: 1,
   argumentsMax: 1,
-  flags: [],
+  flags: [
+    { name: "me", value: "N", summary: "with a configuration: this server's index in the list of servers" },
+  ],
   details: [
     "Reads the whole directory, or the dataDir of a server's configuration: identity, Raft log and store. Changes nothing.",
     "Prints a summary. For each problem, prints the file, what was found, what was wanted, and what to do.",
@@ -26,7 +28,7 @@ export const doctorCommand: Command = {
   ].join("\n"),
   examples: ["kvraft doctor kvraft.yml", "kvraft doctor -o json data/server1"],
   run: async (context, call) => {
-    const directory = await directoryOf(context, call.positionals[0]!);
+    const directory = await directoryOf(context, call);
     const diagnosis = await examine(directory, context.stderr);
     const wording = context.stdout.isTerminal ? terminalWording : pipedWording;
     context.stdout.write(
@@ -39,12 +41,20 @@ export const doctorCommand: Command = {
 };
 
 /** Returns the directory that the argument names, without trailing slashes, so that printed file paths contain no "//". */
-async function directoryOf(context: Context, argument: string): Promise<string> {
+async function directoryOf(context: Context, { positionals: [argument = ""], flags }: Call): Promise<string> {
   if (argument === "")
     throw new KvraftError("USAGE", 'Cannot check "": wanted the path of a data directory, like data/server1');
-  const directory = isFile(argument)
-    ? (await (await import("./server/server-file.ts")).readServerConfig(context, { path: argument })).dataDir
-    : argument;
+  const me = flags.get("me")?.toString();
+  let directory = argument;
+  if (isFile(argument)) {
+    const { readServerConfig } = await import("./server/server-file.ts");
+    const source = { path: argument, flags: new Map(me === undefined ? [] : [["me", me]]) };
+    directory = (await readServerConfig(context, source)).dataDir;
+  } else if (me !== undefined)
+    throw new KvraftError(
+      "USAGE",
+      `Cannot check "${argument}": --me needs a configuration, and this is no file`,
+    );
   return directory.replace(/(?<=.)\/+$/, "");
 }
 

@@ -18,7 +18,7 @@ import { configuredTimeoutOf, newClientEnd } from "./client-ends.ts";
 import { attemptTimeoutMs, olderClusterMs } from "./client-limits.ts";
 import type { ClientEnv, KVClientOptions } from "./client-options.ts";
 import { credentialsOf } from "./client-tls.ts";
-import { ClusterCheck, greetMsMax } from "./cluster/cluster-check.ts";
+import { ClusterCheck } from "./cluster/cluster-check.ts";
 import { openChannels, publishConnection } from "./diagnostics.ts";
 import { KVError } from "./kv-error.ts";
 import { LeaderCalls } from "./leader/leader-calls.ts";
@@ -83,17 +83,15 @@ export class ClientCore {
     );
     const usesCertificate = options.usesCertificate ?? credentials?.tls?.().own !== undefined;
     this.credentials = Credentials.of({ ...options, usesCertificate }, env.clock);
-    this.delayWarning = new DelayWarning(env.clock);
-    // The check passes once for the client's life, so only a client that ends soon may shorten it.
-    const greetMs = options.endsSoon ? Math.min(greetMsMax, this.timeoutMs / 2) : greetMsMax;
     // The default addresses are only guesses.
     if (ends.length > 1 && this.cluster.clusterId === noId && !options.guessesServers)
-      this.check = new ClusterCheck(this, ends, greetMs);
+      this.check = new ClusterCheck(this, ends, options.endsSoon === true);
     for (const end of ends) this.#adopt(end);
     this.search = new LeaderSearch(ends, attemptMs, (address) => this.endOf(address), options.pinned);
     this.search.guessesServers = options.guessesServers === true;
     this.search.onLeader = ({ address }) =>
       publishConnection({ type: "leader", address: formatAddress(address) });
+    this.delayWarning = new DelayWarning(env.clock, this.search);
     this.search.failsFast = options.failFast ?? false;
     const { clock, newName = nanoid } = this.env;
     this.newName = () => newName();

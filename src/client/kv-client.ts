@@ -414,7 +414,7 @@ export class KVClient extends KeyClient implements KeySpace {
    */
   follow(options: FollowOptions = {}): AsyncIterable<FollowUpdate> {
     if (isRange(options)) checkOptions("follow", options, optionsOf.follow);
-    return follow(this.#reader, options);
+    return follow(this.#reader, this.#core.delayWarning, options);
   }
 
   /**

@@ -1,4 +1,3 @@
-import type { CauseListener } from "../../client/watch/delay-warning.ts";
 import { backoffMs } from "../../env/tasks/backoff.ts";
 import type { Output } from "../context.ts";
 
@@ -6,12 +5,16 @@ import type { Output } from "../context.ts";
 const pauseMsMin = 1_000;
 const pauseMsMax = 60_000;
 
+type Cause = { readonly reason: string } | undefined;
+
 /** Tells on stderr when a watch has lost its server, when the cause has changed, and when the watch goes on. */
 export class DelayLines {
   readonly #stderr: Output;
+  readonly #activity: string;
   #told: { readonly reason: string; readonly count: number; readonly nextMs: number } | undefined;
 
-  constructor(stderr: Output) {
+  constructor(stderr: Output, activity = "looks for a server") {
+    this.#activity = activity;
     this.#stderr = stderr;
   }
 
@@ -21,21 +24,21 @@ export class DelayLines {
     this.#told = undefined;
   };
 
-  readonly onCause: CauseListener = (cause) => {
+  readonly onCause = (cause: Cause): void => {
     const told = this.#told;
     if (cause === undefined || told === undefined) return;
     if (cause.reason !== told.reason && performance.now() >= told.nextMs)
       this.#tell(cause.reason, told.count + 1);
   };
 
-  /** For an observer, which has no `onDelay`. */
-  readonly onCauseAlone: CauseListener = (cause, hasEnded) => {
+  /** For a follower that has no `onDelay`. */
+  readonly onCauseAlone = (cause: Cause, hasEnded?: true): void => {
     if (cause !== undefined && this.#told !== undefined) this.onCause(cause);
     else if (!hasEnded) this.onDelay(cause?.reason);
   };
 
   #tell(reason: string, count: number): void {
     this.#told = { reason, count, nextMs: performance.now() + backoffMs(pauseMsMin, pauseMsMax, count) };
-    this.#stderr.write(`kvraft: the watch looks for a server: ${reason}\n`);
+    this.#stderr.write(`kvraft: the watch ${this.#activity}: ${reason}\n`);
   }
 }

@@ -1,6 +1,7 @@
 import { isOutage } from "../../client/watch/keep-following.ts";
 import { messageOf } from "../../lib/error.ts";
 import type { Output } from "../context.ts";
+import { DelayLines } from "./delay-lines.ts";
 
 const pauseMs = 500;
 
@@ -10,12 +11,13 @@ export async function waitingForServers(
   signal: AbortSignal,
   watch: () => Promise<number>,
 ): Promise<number> {
-  for (let isFirst = true; ; isFirst = false) {
+  const lines = new DelayLines(stderr, "waits for a server");
+  for (;;) {
     try {
       return await watch();
     } catch (error) {
       if (!isOutage(error) || signal.aborted) throw error;
-      if (isFirst) stderr.write(`kvraft: the watch waits for a server: ${messageOf(error)}\n`);
+      lines.onCauseAlone({ reason: messageOf(error) });
     }
     await Bun.sleep(pauseMs);
   }

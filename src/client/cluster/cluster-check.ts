@@ -8,13 +8,14 @@ import { method } from "../../rpc/method.ts";
 import type { CallResult, PendingCall } from "../../rpc/pending-calls.ts";
 import { newClientEnd } from "../client-ends.ts";
 
-export const greetMsMax = 300;
+const greetMsMax = 300;
 /** These calls diagnose, so they must work among two clusters. A login only follows a call that has passed the check. */
 const unchecked: ReadonlySet<number> = new Set([method.status, method.members, method.login]);
 
 interface CheckedClient {
   readonly env: ClientEndEnv;
   readonly scope: Scope;
+  readonly timeoutMs: number;
   readonly cluster: ExpectedCluster;
   /** All connections that the check guards. */
   readonly ends: readonly ClientEnd[];
@@ -27,17 +28,18 @@ interface CheckedClient {
 export class ClusterCheck {
   readonly #client: CheckedClient;
   readonly #given: readonly ClientEnd[];
-  readonly #greetMs: number;
+  /** The check passes once for the client's life, so only a client that ends soon may shorten it. */
+  readonly #endsSoon: boolean;
   /** The addresses whose greeting has had no answer yet. */
   readonly #silent = new Set<string>();
   /** The connections whose calls wait for the greetings. */
   readonly #held = new Set<ClientEnd>();
   #hasPassed = false;
 
-  constructor(client: CheckedClient, given: readonly ClientEnd[], greetMs: number) {
+  constructor(client: CheckedClient, given: readonly ClientEnd[], endsSoon: boolean) {
     this.#client = client;
     this.#given = given;
-    this.#greetMs = greetMs;
+    this.#endsSoon = endsSoon;
   }
 
   /** Why calls wait at present, for the error of a call that times out. */
@@ -45,7 +47,7 @@ export class ClusterCheck {
     if (this.#held.size === 0) return undefined;
     return (
       `${[...this.#silent].join(", ")} did not answer in time; the first call to a cluster of one waits up to ` +
-      `${Math.ceil(this.#greetMs)} ms for the other addresses, which may lead to a second cluster; give a longer timeout, ` +
+      `${greetMsMax} ms for the other addresses, which may lead to a second cluster; give a longer timeout, ` +
       "fewer addresses, or the setting clusterId"
     );
   }
@@ -70,13 +72,18 @@ export class ClusterCheck {
       return false;
     this.#hasPassed = this.#held.size === 0 && reply.servers.match(/\S+/g)?.length !== 1;
     if (this.#hasPassed) return false;
-    if (this.#held.size === 0) this.#greetAll(end, reply);
+    if (this.#held.size === 0) this.#greetAll(end, reply, this.#greetMsFor(call));
     this.#held.add(end);
     return true;
   }
 
+  #greetMsFor({ deadlineAt }: PendingCall): number {
+    const leftMs = Math.min(this.#client.timeoutMs, deadlineAt - this.#client.env.clock.monotonicMs());
+    return this.#endsSoon ? Math.max(1, Math.min(greetMsMax, Math.floor(leftMs / 2))) : greetMsMax;
+  }
+
   /** Also greets `first` again, because only a greeting asks for the role of a cluster. */
-  #greetAll(first: ClientEnd, { clusterId }: HelloReply): void {
+  #greetAll(first: ClientEnd, { clusterId }: HelloReply, greetMs: number): void {
     const scope = new Scope(this.#client.scope);
     const addresses = new Map([...this.#given, first].map(({ address }) => [placeOf(address), address]));
     this.#silent.clear();
@@ -91,7 +98,7 @@ export class ClusterCheck {
         `${rival}; give the addresses of only one of them, which "kvraft status" helps to choose`;
       this.#finish(isPrimary && rival !== undefined ? problem : undefined);
     };
-    scope.after(this.#greetMs, finish);
+    scope.after(greetMs, finish);
     for (const address of addresses.values()) {
       const heard = (reply?: HelloReply): void => {
         // The only member of a cluster leads it, also if its election is still under way.
@@ -104,7 +111,7 @@ export class ClusterCheck {
       const options = { onConnected: heard, onDialFailed: () => heard() };
       const end = newClientEnd(address, this.#client.env, noId, options, { asksRole: true });
       scope.onClose(() => void end.close());
-      end.connect(this.#greetMs);
+      end.connect(greetMs);
     }
   }
 

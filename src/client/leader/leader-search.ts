@@ -296,6 +296,11 @@ export class LeaderSearch {
     return reportFailures(this.#ends.slice(0, this.#memberCount), this.#failureByEnd);
   }
 
+  /** Why requests fail at present. Undefined if none has failed since the last success. */
+  get lastFailure(): string | undefined {
+    return this.report ?? [...this.#failureByEnd.values()].at(-1)?.text;
+  }
+
   /**
    * Implements the client option `failFast`. Call it after `failed`. Returns an error text if the option is set and every
    * server's port was found closed, otherwise undefined.

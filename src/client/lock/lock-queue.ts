@@ -21,7 +21,13 @@ import type { ClientCore } from "../client-core.ts";
 import type { KeyClient } from "../key-client.ts";
 import { hasCode, KVError } from "../kv-error.ts";
 import type { ScannedRecord } from "../reads/scanned-record.ts";
-import { type CauseListener, type CauseOption, errorCause, onCause } from "../watch/delay-warning.ts";
+import {
+  type CauseListener,
+  type CauseOption,
+  type DelayWarning,
+  errorCause,
+  onCause,
+} from "../watch/delay-warning.ts";
 import type { Watch } from "../watch/open-watch.ts";
 import type { WatchOptions } from "../watch/watch-options.ts";
 import { changeOf } from "../writes/change.ts";
@@ -149,7 +155,7 @@ export class LockQueue {
     let told: { readonly first: ScannedRecord | undefined } | undefined;
     for (;;) {
       try {
-        for await (const first of this.#firstKeys(options, delayed)) {
+        for await (const first of this.#firstKeys(options, delayWarning, delayed)) {
           if (
             told !== undefined &&
             told.first?.created === first?.created &&
@@ -175,9 +181,10 @@ export class LockQueue {
    */
   async *#firstKeys(
     options: CallOptions,
+    warning: DelayWarning,
     delayed: CauseListener,
   ): AsyncGenerator<ScannedRecord | undefined, undefined> {
-    const { records, revision } = await this.read(options);
+    const { records, revision } = await this.read(options).finally(warning.awaitFirstRead());
     delayed(undefined);
     yield records[0];
     // The Map stays in queue order without sorting: it keeps insertion order, and new waiters always join at the back.

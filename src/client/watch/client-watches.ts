@@ -1,6 +1,5 @@
 import { type Address, formatAddress } from "../../address/address.ts";
 import type { Failure } from "../../api/call-reply.ts";
-import { defaultTimeoutMs } from "../../config/config.ts";
 import type { Timer } from "../../env/clock.ts";
 import { clientWatchesMax, tooManyWatchesText, type WatchOrder } from "../../kv/history/watch-messages.ts";
 import { method } from "../../rpc/method.ts";
@@ -12,7 +11,7 @@ import { DeadlineTimer } from "../deadline-timer.ts";
 import { hasCode, KVError, refusalError, restartAdvice } from "../kv-error.ts";
 import { joinFailures } from "../leader/failure-report.ts";
 import type { LeaderRequest } from "../leader/leader-call.ts";
-import { type DelayCause, errorCause, onCause, silentDelayMsMax } from "./delay-warning.ts";
+import { type DelayCause, onCause } from "./delay-warning.ts";
 import { OpenWatch, type Watch, type WatchOwner } from "./open-watch.ts";
 import { warnOfTimeoutSignal } from "./timeout-signal.ts";
 import {
@@ -159,7 +158,7 @@ export class ClientWatches implements WatchOwner, WatchConnectionOwner {
     this.#delayed.clear();
     if (this.#cause === undefined) return;
     this.#cause = undefined;
-    for (const watch of this.#watches.values()) if (watch.from > 0) this.#tellCause(watch, undefined);
+    for (const watch of this.#watches.values()) this.#tellCause(watch, undefined);
   }
 
   failed(reason: string, refusal?: RefusalKind): void {
@@ -240,29 +239,23 @@ export class ClientWatches implements WatchOwner, WatchConnectionOwner {
   }
 
   async #askForPresent(watches: readonly OpenWatch[], timeoutMs: number): Promise<void> {
-    const { env, calls, search } = this.#core;
+    const { env, calls, delayWarning } = this.#core;
     this.#unplaced.delete(timeoutMs);
     const deadlineMs = env.clock.monotonicMs() + timeoutMs;
-    const open = (): OpenWatch[] => watches.filter(({ isEnded }) => !isEnded);
-    for (let leftMs = timeoutMs; open().length > 0; leftMs = deadlineMs - env.clock.monotonicMs()) {
-      // A long wait is made of several calls, because only a call that fails tells the cause.
-      const isLast = leftMs <= silentDelayMsMax;
-      try {
-        const { payload: revision } = await calls.call(presentRevision, isLast ? leftMs : defaultTimeoutMs);
-        for (const watch of open()) this.#start(watch, revision + 1, deadlineMs);
-        return;
-      } catch (error) {
-        for (const watch of open()) {
-          if (isLast || !hasCode(error, "Deadline")) watch.finish(error);
-          else this.#tellCause(watch, errorCause(error, search));
-        }
-      }
+    const endWait = delayWarning.awaitFirstRead();
+    // The request goes on when its watches have ended, and must then give no warning.
+    void Promise.allSettled(watches.map(({ started }) => started)).then(endWait);
+    try {
+      const { payload: revision } = await calls.call(presentRevision, timeoutMs);
+      for (const watch of watches) if (!watch.isEnded) this.#start(watch, revision + 1, deadlineMs);
+    } catch (error) {
+      for (const watch of watches) watch.finish(error);
     }
+    endWait();
   }
 
   #start(watch: OpenWatch, from: number, deadlineMs: number): void {
     watch.from = from;
-    this.#tellCause(watch, undefined);
     this.#starting.set(watch, deadlineMs);
     this.#deadlines.watch(deadlineMs);
     if (this.#connection !== undefined) watch.reopen();

@@ -4,7 +4,9 @@ import { messageOf } from "../../lib/error.ts";
 import { DeadlineTimer } from "../deadline-timer.ts";
 
 /** Longer than an election or a restart, which need no warning. */
-export const silentDelayMsMax = 30_000;
+const silentDelayMsMax = 30_000;
+/** A first read that takes long, although no request of the client has failed, is looked at again after this time. */
+const recheckMs = 5_000;
 
 /** Why a watch, a cache or an observer cannot follow the cluster at present. */
 export interface DelayCause {
@@ -23,13 +25,20 @@ export interface CauseOption {
   readonly [onCause]?: CauseListener;
 }
 
+/** What the search for the leader knows of the servers. */
+interface Servers {
+  readonly lastFailure: string | undefined;
+  readonly tlsProblems: readonly string[];
+}
+
 /** The cause of a delay in which a call has failed with `error`. */
-export function errorCause(error: unknown, search: { readonly tlsProblems: readonly string[] }): DelayCause {
+export function errorCause(error: unknown, search: Pick<Servers, "tlsProblems">): DelayCause {
   return { reason: messageOf(error), isRefusedCertificate: search.tlsProblems.length > 0 };
 }
 
 interface Delay {
-  readonly cause: DelayCause;
+  /** Undefined for a first read, whose cause only the search for the leader knows. */
+  readonly cause: DelayCause | undefined;
   readonly warnAtMs: number;
   /** Whether the application has heard of the delay through `onDelay`. */
   readonly isReported: boolean;
@@ -41,11 +50,13 @@ interface Delay {
  */
 export class DelayWarning {
   readonly #clock: Clock;
+  readonly #servers: Servers;
   readonly #timer: DeadlineTimer;
   readonly #delays = new Map<object, Delay>();
   #warnedOf: DelayCause | undefined;
 
-  constructor(clock: Clock) {
+  constructor(clock: Clock, servers: Servers) {
+    this.#servers = servers;
     this.#clock = clock;
     this.#timer = new DeadlineTimer(clock, () => {
       for (const delay of this.#delays.values()) this.#check(delay);
@@ -56,6 +67,18 @@ export class DelayWarning {
   listener(isReported: boolean): CauseListener {
     const follower = {};
     return (cause) => this.set(follower, cause, isReported);
+  }
+
+  /** Counts a follower's wait for its first read as a delay, until the returned function is called. */
+  awaitFirstRead(): () => void {
+    const delay = {
+      cause: undefined,
+      warnAtMs: this.#clock.monotonicMs() + silentDelayMsMax,
+      isReported: false,
+    };
+    this.#delays.set(delay, delay);
+    this.#check(delay);
+    return () => this.set(delay, undefined, false);
   }
 
   set(follower: object, cause: DelayCause | undefined, isReported: boolean): void {
@@ -70,8 +93,13 @@ export class DelayWarning {
     }
   }
 
-  #check({ cause, warnAtMs, isReported }: Delay): void {
-    if (this.#clock.monotonicMs() < warnAtMs) return this.#timer.watch(warnAtMs);
+  #check({ cause: told, warnAtMs, isReported }: Delay): void {
+    const nowMs = this.#clock.monotonicMs();
+    if (nowMs < warnAtMs) return this.#timer.watch(warnAtMs);
+    if (told === undefined) this.#timer.watch(nowMs + recheckMs);
+    const failure = told === undefined ? this.#servers.lastFailure : undefined;
+    const cause = failure === undefined ? told : errorCause(failure, this.#servers);
+    if (cause === undefined) return;
     const isNews = cause.isRefusedCertificate
       ? this.#warnedOf?.isRefusedCertificate !== true
       : this.#warnedOf === undefined && !isReported;

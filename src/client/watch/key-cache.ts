@@ -75,6 +75,8 @@ export class KeyCache implements ReadonlyMap<string, string> {
     signal?.addEventListener("abort", close);
     cache.#closing.signal.addEventListener("abort", () => signal?.removeEventListener("abort", close));
     if (signal?.aborted) close();
+    // The first load of a cache with `stale` has a warning of its own.
+    const endWait = stale ? undefined : context.delayWarning.awaitFirstRead();
     try {
       await cache.#follow(
         client,
@@ -84,6 +86,8 @@ export class KeyCache implements ReadonlyMap<string, string> {
       );
     } catch (error) {
       throw withCaller(error);
+    } finally {
+      endWait?.();
     }
     return cache;
   }

@@ -116,6 +116,21 @@ test.each([{}, { from: 1 }])("a watch that waits without end for its start warns
   await world.wait(watch.started);
 });
 
+test.each(Object.entries({ ...followers, observer }))(
+  "a %s that waits without end for its first read warns",
+  async (_, follow) => {
+    const { world, pass } = await setUp();
+    await world.stop();
+    const client = world.client(Infinity);
+    const following = Promise.resolve(follow(client));
+    await pass(40_000);
+    expect(warnings()).toEqual([warningOf("nothing listens there")]);
+    world.start();
+    await world.wait(following);
+    await world.wait(client.close());
+  },
+);
+
 test("a cache that has started with stale data warns while there is no leader", async () => {
   const { world, client, pass } = await setUp(3);
   await world.run(100);
@@ -145,6 +160,9 @@ test("a restart, a slow reader, a wait for a lock and followers that have ended 
   await pass(20_000);
   ending.abort();
   unread.close();
+  const unplaced = client.watch({ timeoutMs: Infinity });
+  await pass(1000);
+  unplaced.close();
   await pass(60_000);
   expect(warnings()).toEqual([]);
 });

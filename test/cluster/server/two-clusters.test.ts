@@ -117,12 +117,12 @@ describe("a cluster of one that has taken a write", () => {
 });
 
 describe("a cluster of one and a silent address", () => {
-  async function besideSilence(options = {}) {
+  async function besideSilence(options = {}, order = (machines) => machines) {
     const world = new World(2);
     for (const machine of world.machines) machine.start(alone(machine));
     await world.until(() => world.machines.every(isReady), "both serve");
     world.machines[1].mute(true);
-    return { world, client: clientOf(world, world.machines, options) };
+    return { world, client: clientOf(world, order(world.machines), options) };
   }
 
   test("delay only the first call, by 300 ms", async () => {
@@ -153,6 +153,13 @@ describe("a cluster of one and a silent address", () => {
     });
     await world.run(150);
     await world.wait(call(client));
+  });
+
+  test("serve a short command that has lost time at the silent address", async () => {
+    const options = { timeoutMs: 400, endsSoon: true };
+    const { world, client } = await besideSilence(options, (machines) => machines.toReversed());
+    await world.wait(client.put("key", "1"));
+    expect(await world.wait(client.get("key"))).toBe("1");
   });
 
   test.each(calls)("serve the %s of a short command with such a timeout", async (_, call) => {

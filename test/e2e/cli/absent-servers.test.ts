@@ -59,3 +59,27 @@ test("beside a silent address, a short command with a short timeout is served, a
   await until("the cause", async () => (await run("watch", "a")).includes(cause));
   expect(await server.stop()).toBe(0);
 });
+
+test("watch --wait tells a changed cause", async () => {
+  const [port] = freePorts(1);
+  const command = [binary, "watch", "a", "--wait", "-e", `127.0.0.1:${port}`, "--timeout=1s"];
+  const child = track(Bun.spawn(command, { env: cleanEnvironment(), stderr: "pipe" }));
+  let said = "";
+  void (async () => {
+    for await (const chunk of child.stderr) said += Buffer.from(chunk).toString();
+  })();
+  await until("the first cause", () => /waits for a server: .*nothing listens/.test(said));
+  const refusal = 'HTTP/1.1 403 Forbidden\r\n\r\n{"message":"the certificate is revoked"}';
+  using _refusing = Bun.listen({
+    hostname: "127.0.0.1",
+    port,
+    socket: { data: (socket) => void socket.write(refusal) },
+  });
+  await until(
+    "the new cause",
+    () => /waits for a server: .*certificate is revoked/.test(said),
+    undefined,
+    () => said,
+  );
+  child.kill();
+});

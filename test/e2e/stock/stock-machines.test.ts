@@ -82,6 +82,9 @@ describe.skipIf(!canMakeMachines)("on stock machines", () => {
     expect(await shell.run("kill $server; wait $server; kvraft doctor kvraft.yml; echo $?")).toEndWith(
       '"data/server1" is whole\n0\n',
     );
+    const shared = "echo 'servers: [a:1, b:1]' > shared.yml; kvraft doctor shared.yml --me";
+    expect(await shell.run(`${shared} 0`)).toEndWith('"data/server1" is whole\n');
+    expect(await shell.run(`${shared} 1`)).toContain('"data/server2": there is no such directory');
     expect(await shell.run("echo 'servers: 7' > wrong.yml; kvraft doctor wrong.yml; echo $?")).toMatch(
       /wrong\.yml.*\n2\n$/s,
     );
