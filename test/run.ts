@@ -14,7 +14,8 @@ function kindOf(file: string): string {
   if (file.startsWith("test/machines/")) return "machines";
   if (file.startsWith("test/e2e/outside/")) return "outside";
   if (file.startsWith("test/faults/sim/") || file.endsWith(".search.test.ts")) return "searches";
-  if (/^test\/(e2e|faults\/chaos|faults\/programs)\//.test(file)) return has(file, "serial") ? "serial" : "e2e";
+  if (/^test\/(e2e|faults\/chaos|faults\/programs)\//.test(file))
+    return has(file, "serial") ? "serial" : "e2e";
   return "unit";
 }
 
@@ -33,7 +34,8 @@ const kubelet = "test/machines/kubernetes.test.ts";
 /** With SLOW=1 these files have further tests or larger cases. The others only repeat more. */
 const slow = () =>
   all.filter(
-    (file) => kindOf(file) !== "machines" && /\b(SLOW|isThorough|olderReleases)\b/.test(readFileSync(file, "utf8")),
+    (file) =>
+      kindOf(file) !== "machines" && /\b(SLOW|isThorough|olderReleases)\b/.test(readFileSync(file, "utf8")),
   );
 
 function filesOf(selection: string): string[] {
@@ -82,7 +84,9 @@ const commands = {
 /** Resolves with whether the command has succeeded. */
 async function run(command: string[], files: string[] = []): Promise<boolean> {
   const words = [...command, ...files.map((file) => `./${file}`)];
-  return (await Bun.spawn(words, { env: process.env, stdio: ["inherit", "inherit", "inherit"] }).exited) === 0;
+  return (
+    (await Bun.spawn(words, { env: process.env, stdio: ["inherit", "inherit", "inherit"] }).exited) === 0
+  );
 }
 
 /** Goes on after a failure, so that one run shows all failures. */
@@ -97,8 +101,16 @@ async function runInTurn(files: string[], launcher: string[] = []): Promise<bool
 
 /** The searches only compute, so they fill the time in which the other tests wait. Their output comes in one piece. */
 async function runBesideSearches(files: string[]): Promise<boolean> {
-  const buffered = ["bash", "-c", 'output=$("$@" 2>&1); status=$?; printf "%s\\n" "$output"; exit $status', "-"];
-  const { true: searches = [], false: others = [] } = Object.groupBy(files, (file) => kindOf(file) === "searches");
+  const buffered = [
+    "bash",
+    "-c",
+    'output=$("$@" 2>&1); status=$?; printf "%s\\n" "$output"; exit $status',
+    "-",
+  ];
+  const { true: searches = [], false: others = [] } = Object.groupBy(
+    files,
+    (file) => kindOf(file) === "searches",
+  );
   return (await Promise.all([runInTurn(others), runInTurn(searches, buffered)])).every(Boolean);
 }
 

@@ -1,6 +1,6 @@
+import { BoundedBuffer } from "../lib/bounded-buffer.ts";
 import { type Bytes, concatBytes, emptyBytes, fromUtf8, toUtf8 } from "../lib/bytes.ts";
 import { KvraftError } from "../lib/error.ts";
-import { BoundedBuffer } from "../lib/bounded-buffer.ts";
 import { fenceAtStart, utf16Of, withoutFence } from "../lib/saved-text.ts";
 import type { Input } from "./context.ts";
 import { splitWords } from "./prompt/quoting.ts";

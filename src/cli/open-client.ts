@@ -1,8 +1,8 @@
 import { clientEndsOf, makeKVClient } from "../client/kv-client.ts";
 import { realClientEnv } from "../env/client-env.ts";
 import type { Dialer } from "../env/net/net.ts";
-import { isTypedByHand } from "./interactive.ts";
 import type { Client, Context } from "./context.ts";
+import { isTypedByHand } from "./interactive.ts";
 
 /** `Context.openClient` of this process. Importing by name lets the build leave out the rest of the library. */
 export function openClient(

@@ -1,6 +1,6 @@
+import { LatencyEstimate } from "./latency-estimate.ts";
 import type { RaftLog } from "./raft-log.ts";
 import type { Index } from "./types.ts";
-import { LatencyEstimate } from "./latency-estimate.ts";
 
 /** Measures how many ticks a leader's quorum needs to commit an entry. It follows one entry at a time. */
 export class CommitTimer {

@@ -1,6 +1,6 @@
 import { assert } from "../lib/assert.ts";
-import type { Write } from "./types.ts";
 import { LatencyEstimate } from "./latency-estimate.ts";
+import type { Write } from "./types.ts";
 
 /** Tracks the single log write that may be in flight, and how many ticks it has taken so far. */
 export class InflightWrite {

@@ -30,6 +30,7 @@ import { Ballot, hasPriority } from "./ballot.ts";
 import { Configurations, problemOfChange } from "./configurations.ts";
 import { ElectionTimer } from "./election-timer.ts";
 import { acceptance, Follower, replyTo } from "./follower.ts";
+import { InflightWrite } from "./inflight-write.ts";
 import { Leader } from "./leader.ts";
 import { answerToLowerTerm } from "./lower-term.ts";
 import { checkMessage, InvalidMessage, type Receiver } from "./message-check.ts";
@@ -59,7 +60,6 @@ import {
   termMax,
   type Write,
 } from "./types.ts";
-import { InflightWrite } from "./inflight-write.ts";
 
 export class Raft {
   readonly #options: RaftOptions;

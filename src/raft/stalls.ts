@@ -1,6 +1,6 @@
+import type { InflightWrite } from "./inflight-write.ts";
 import type { Leader } from "./leader.ts";
 import type { RaftLog } from "./raft-log.ts";
-import type { InflightWrite } from "./inflight-write.ts";
 
 export interface StallOptions {
   readonly heartbeatTicks: number;

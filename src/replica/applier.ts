@@ -289,7 +289,8 @@ export class Applier {
     // A large command waits only for its spills. No merge takes them, so the pressure could not fall before its end.
     if (machine.isWriting) return store.isAtLimit ? 0 : Number.POSITIVE_INFINITY;
     // On a full disk no flush will lower the pressure, and reads wait for the entries that this leader has proposed.
-    if (store.waitsForSpace.size > 0 && this.#driver.isReady() && !store.mustPause) return Number.POSITIVE_INFINITY;
+    if (store.waitsForSpace.size > 0 && this.#driver.isReady() && !store.mustPause)
+      return Number.POSITIVE_INFINITY;
     const { pressure } = store;
     if (pressure === 0) return Number.POSITIVE_INFINITY;
     // Round down: the result is used as a byte count for reading the log.
@@ -302,7 +303,8 @@ export class Applier {
    */
   #applySome(bytesMax: number): number {
     // Read the entries under `guard`: corruption found here is in the log, and must not be reported as that of the store.
-    if (this.#taken.length === 0) this.#driver.guard(() => (this.#taken = this.#options.raft.takeCommitted(bytesMax)));
+    if (this.#taken.length === 0)
+      this.#driver.guard(() => (this.#taken = this.#options.raft.takeCommitted(bytesMax)));
     const first = this.#next;
     while (this.#next < this.#taken.length && this.#apply(this.#taken[this.#next]!)) this.#next++;
     const count = this.#next - first;
@@ -370,7 +372,13 @@ export class Applier {
 
   #spillIfDue(): void {
     const { store, machine } = this.#options;
-    if (machine.isWriting && !this.#isInstalling && !this.#driver.isStopped() && store.isAtLimit && store.canSeal)
+    if (
+      machine.isWriting &&
+      !this.#isInstalling &&
+      !this.#driver.isStopped() &&
+      store.isAtLimit &&
+      store.canSeal
+    )
       store.spill();
   }
 

@@ -20,14 +20,13 @@ import type { Frame } from "../rpc/frame.ts";
 import type { ProcessStart } from "../rpc/hello.ts";
 import { method } from "../rpc/method.ts";
 import { BackgroundJobs } from "./background-jobs.ts";
-import type { ConsensusParts, StorageParts } from "./member-parts.ts";
 import { MemberBoots } from "./boots/member-boots.ts";
 import { ProcessLinks } from "./boots/process-links.ts";
 import { ClusterTime } from "./cluster-time.ts";
 import { CorruptionCheck } from "./corruption-check.ts";
+import { CrashMarker } from "./datadir/crash-marker.ts";
 import { checkApplied, followStore } from "./datadir/data-directory.ts";
 import { writeRefusalNote } from "./datadir/refusal-note.ts";
-import { CrashMarker } from "./datadir/crash-marker.ts";
 import { Driver, type DriverOwner } from "./driver.ts";
 import { checkEntries } from "./entry-check.ts";
 import { Expiry } from "./expiry.ts";
@@ -40,6 +39,7 @@ import { LogCompaction } from "./log-compaction.ts";
 import { makeRaft } from "./make-raft.ts";
 import { MemberContext } from "./member-context.ts";
 import { MemberMemory } from "./member-memory.ts";
+import type { ConsensusParts, StorageParts } from "./member-parts.ts";
 import { KnownMembers } from "./members/known-members.ts";
 import { MemberAddresses } from "./members/member-addresses.ts";
 import { ownProfile, peerAddressIn } from "./members/profile.ts";
@@ -170,7 +170,13 @@ export class Replica extends MemberContext {
       this.members = new KnownMembers({ ...storage, raft: this.raft, late });
       this.driver = scope.add(this.#makeDriver(storage, this.raft));
       this.boots = scope.add(this.#makeBoots(storage, this.raft));
-      const consensus = { ...storage, raft: this.raft, members: this.members, driver: this.driver, boots: this.boots };
+      const consensus = {
+        ...storage,
+        raft: this.raft,
+        members: this.members,
+        driver: this.driver,
+        boots: this.boots,
+      };
 
       const time = new ClusterTime({ ...consensus, writeMs: () => this.writeMs, late });
       const upgradeWait = new UpgradeWait(context);

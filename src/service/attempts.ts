@@ -15,12 +15,12 @@ import { ByteReader, ByteWriter } from "../lib/codec.ts";
 import type {
   Caller,
   CallerIdentity,
+  ClientConnection,
   IndexRead,
   KeyRead,
   PageRead,
   ReadHead,
   RefusalFacts,
-  ClientConnection,
   TransactionRead,
 } from "./caller.ts";
 

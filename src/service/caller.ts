@@ -28,7 +28,11 @@ export interface ClientConnection {
 }
 
 /** A dummy connection for the requests that a node makes itself. */
-export const ownSource: ClientConnection = { isOpen: true, isBacklogged: () => false, memory: new Reservation() };
+export const ownSource: ClientConnection = {
+  isOpen: true,
+  isBacklogged: () => false,
+  memory: new Reservation(),
+};
 
 /** Identifies the user and the connection that sent a request. */
 export interface CallerIdentity {

@@ -41,7 +41,7 @@ import {
   type PinHolder,
   type PinnedBranch,
 } from "./attempts.ts";
-import type { Read, ClientConnection } from "./caller.ts";
+import type { ClientConnection, Read } from "./caller.ts";
 import { QueryAttempt, QueryReader } from "./query-reader.ts";
 import type { RequestProcessor } from "./request-processor.ts";
 import type { Watcher, WatchSink } from "./watch/watcher.ts";

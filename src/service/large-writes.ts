@@ -1,10 +1,10 @@
-import type { Driver } from "../replica/driver.ts";
 import type { Clock } from "../env/clock.ts";
 import type { Result } from "../kv/result.ts";
 import type { Status } from "../kv/result-status.ts";
 import type { Login } from "../kv/users/login.ts";
 import { Queue } from "../lib/queue.ts";
-import { type Caller, ownSource, type RefusalFacts, type ClientConnection } from "./caller.ts";
+import type { Driver } from "../replica/driver.ts";
+import { type Caller, type ClientConnection, ownSource, type RefusalFacts } from "./caller.ts";
 
 const largeBytes = 32 * 1024;
 /** While other clients are active, a connection starts no further write as long as it has this many bytes in flight. */

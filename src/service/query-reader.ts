@@ -19,7 +19,7 @@ import { type Bytes, concatBytes } from "../lib/bytes.ts";
 import { ByteReader } from "../lib/codec.ts";
 import type { Reservation } from "../rpc/memory/reservation.ts";
 import { type AsyncCaller, ReadAttempt, readBytes } from "./attempts.ts";
-import { ownSource, type QueryRead, type ClientConnection } from "./caller.ts";
+import { type ClientConnection, ownSource, type QueryRead } from "./caller.ts";
 
 /** Sorting is one step of the event loop, and this many keys take about 100 ms. */
 const sortedRowsMax = 200_000;

@@ -1,7 +1,7 @@
 import { shareMs, TimeShare } from "../env/scheduler.ts";
 import { assert } from "../lib/assert.ts";
 import type { Replica } from "../replica/replica.ts";
-import type { Read, ClientConnection } from "./caller.ts";
+import type { ClientConnection, Read } from "./caller.ts";
 import { OverdueKeys } from "./overdue-keys.ts";
 import { ReadRotation } from "./read-rotation.ts";
 import { type ReadOwner, ReadTask } from "./read-task.ts";

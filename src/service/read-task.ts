@@ -11,7 +11,15 @@ import type { Bytes } from "../lib/bytes.ts";
 import { ColdRead, coldReadsMax } from "../lib/cold-read.ts";
 import { KvraftError } from "../lib/error.ts";
 import type { Replica } from "../replica/replica.ts";
-import type { KeyRead, PageRead, QueryRead, Read, ReadHead, ClientConnection, TransactionRead } from "./caller.ts";
+import type {
+  ClientConnection,
+  KeyRead,
+  PageRead,
+  QueryRead,
+  Read,
+  ReadHead,
+  TransactionRead,
+} from "./caller.ts";
 import type { OverdueKeys } from "./overdue-keys.ts";
 import type { RequestContext } from "./request-context.ts";
 import { listBytesMax, pageBytesMax } from "./service-limits.ts";

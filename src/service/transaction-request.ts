@@ -5,7 +5,7 @@ import type { Status } from "../kv/result-status.ts";
 import type { Transaction } from "../kv/transaction/transaction.ts";
 import type { Login } from "../kv/users/login.ts";
 import { type Bytes, ownedBytes } from "../lib/bytes.ts";
-import type { Caller, RefusalFacts, ClientConnection, TransactionRead } from "./caller.ts";
+import type { Caller, ClientConnection, RefusalFacts, TransactionRead } from "./caller.ts";
 
 /** About how much memory a decoded comparison or operation takes. */
 const partBytes = 200;

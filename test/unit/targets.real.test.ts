@@ -61,13 +61,20 @@ test.each(["quick", "rest", "landing", "unit", "e2e", "searches", "outside", "sl
   "a failed test fails the selection %s",
   async (selection) => {
     const cwd = temporaryDirectory();
-    for (const path of ["run.ts", "timed", "e2e/outside/run-files", "e2e/stock/with-debian-hosts", "e2e/stock/debian.hosts"])
+    for (const path of [
+      "run.ts",
+      "timed",
+      "e2e/outside/run-files",
+      "e2e/stock/with-debian-hosts",
+      "e2e/stock/debian.hosts",
+    ])
       cpSync(join("test", path), join(cwd, "test", path));
     await Bun.write(`${cwd}/test/e2e/outside/install-ahead.ts`, "");
     const files = ["e2e/smoke", "e2e/a", "e2e/outside/a.landing", "faults/sim/a", "faults/sim/few-worlds"];
     const write = (file, result) =>
       Bun.write(`${cwd}/${file}`, `test("SLOW", () => expect(true).toBe(${result}));`);
-    for (const name of [...files, "machines/a", "unit/a", "unit/a.real"]) await write(`test/${name}.test.ts`, true);
+    for (const name of [...files, "machines/a", "unit/a", "unit/a.real"])
+      await write(`test/${name}.test.ts`, true);
     const runner = (...words) => run([process.execPath, "test/run.ts", ...words, selection], { cwd, env });
     expect(await runner()).toMatchObject({ status: 0 });
     for (const file of (await runner("--list")).stdout.trim().split("\n")) {

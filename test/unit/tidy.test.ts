@@ -81,7 +81,11 @@ const worldly = ["env", "cli"];
 const world =
   /\b(Bun\.|process\.(?!ts")|Date\.now|Date\(\)|new Date(?![(\w])|performance\.|Math\.random|crypto\.(?!ts")|setTimeout|setInterval|setImmediate)|from "(node|bun):/;
 /** These are the entry points of a helper process and of a thread, which the simulator does not run. */
-const worldAllowed = new Set([...impureAllowed, "src/backup/schedule/job-helper.ts", "src/server/backup-thread.ts"]);
+const worldAllowed = new Set([
+  ...impureAllowed,
+  "src/backup/schedule/job-helper.ts",
+  "src/server/backup-thread.ts",
+]);
 
 const columnsMax = 125;
 
@@ -114,7 +118,8 @@ function rule(name: string, violationsOf: (tree: Tree) => string[], ...samples):
 }
 
 /** One sample for each line, in a file of that module. */
-const linesIn = (module: string, ...lines: string[]) => lines.map((line) => ({ [`src/${module}/a.ts`]: line }));
+const linesIn = (module: string, ...lines: string[]) =>
+  lines.map((line) => ({ [`src/${module}/a.ts`]: line }));
 
 const filesOf = (tree: Tree) => [...tree.keys()].filter((file) => /^src\/.*\.ts$/.test(file));
 
@@ -242,7 +247,9 @@ rule(
   "every file is used by the product",
   (tree) => {
     const used = new Set(filesOf(tree).flatMap((file) => importsOf(tree, file).map(({ target }) => target)));
-    return filesOf(tree).filter((file) => !used.has(file) && !tree.get("package.json").includes(`"./${file}"`));
+    return filesOf(tree).filter(
+      (file) => !used.has(file) && !tree.get("package.json").includes(`"./${file}"`),
+    );
   },
   { "package.json": "{}", "src/lib/a.ts": "" },
 );
@@ -299,7 +306,9 @@ rule(
     // Releases have both of each.
     const released = ["ReadOptions", "WriteOptions", "startKVServer"];
     const counts = Map.groupBy([...names], (name) => name);
-    return [...counts].flatMap(([name, { length }]) => (length === (released.includes(name) ? 2 : 1) ? [] : name));
+    return [...counts].flatMap(([name, { length }]) =>
+      length === (released.includes(name) ? 2 : 1) ? [] : name,
+    );
   },
   { "src/lib/a.ts": "export class A {}", "src/raft/a.ts": "export interface A {}" },
 );

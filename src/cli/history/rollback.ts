@@ -15,11 +15,11 @@ import { prefixFlag, rangeOptions } from "../kv/range-flags.ts";
 import { tellWarning } from "../output/messages.ts";
 import type { WantedBackup } from "../snapshot/with-backup.ts";
 import { withClient } from "../with-client.ts";
+import { namingBackups } from "./backup-hint.ts";
 import { backupFlags, wantedBackupOf, withBackupKeys } from "./backup-keys.ts";
 import { keyOrPrefixOf } from "./key-or-prefix.ts";
 import { type GivenMoment, momentFlag, targetAt } from "./moment.ts";
 import { checkCanConfirm, confirmationFlags, type TakeBack, takeBack } from "./revert.ts";
-import { namingBackups } from "./backup-hint.ts";
 
 export const rollbackCommand: Command = {
   name: "rollback",

@@ -7,8 +7,8 @@ import { usageError } from "../args.ts";
 import type { Command } from "../context.ts";
 import { bytesFlag, prefixFlag, rangeOptions, wholeNumber } from "../kv/range-flags.ts";
 import { withClient } from "../with-client.ts";
-import { checkCanConfirm, confirmationFlags, takeBack } from "./revert.ts";
 import { namingBackups } from "./backup-hint.ts";
+import { checkCanConfirm, confirmationFlags, takeBack } from "./revert.ts";
 
 export const undoCommand: Command = {
   name: "undo",

@@ -1,5 +1,5 @@
-import { type Bytes, emptyBytes } from "../../lib/bytes.ts";
 import { BoundedBuffer } from "../../lib/bounded-buffer.ts";
+import { type Bytes, emptyBytes } from "../../lib/bytes.ts";
 import { endOfBlanks, endOfValue } from "../../protocols/json/value-bytes.ts";
 import { inputBytesMax } from "../input.ts";
 import { MalformedLine } from "./reading.ts";

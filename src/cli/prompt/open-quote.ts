@@ -1,7 +1,7 @@
 import { checkWords } from "../../client/request-size.ts";
+import { BoundedBuffer } from "../../lib/bounded-buffer.ts";
 import { type Bytes, concatBytes, toUtf8 } from "../../lib/bytes.ts";
 import { KvraftError } from "../../lib/error.ts";
-import { BoundedBuffer } from "../../lib/bounded-buffer.ts";
 import { inputBytesMax } from "../input.ts";
 import { quoteWord, splitWords } from "./quoting.ts";
 

@@ -1,6 +1,6 @@
+import { BoundedBuffer } from "../../lib/bounded-buffer.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import { KvraftError, messageOf } from "../../lib/error.ts";
-import { BoundedBuffer } from "../../lib/bounded-buffer.ts";
 import { codeOf } from "../error-code.ts";
 import { nodeFs } from "../node-modules.ts";
 import { kindOf } from "./file-kind.ts";

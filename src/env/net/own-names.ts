@@ -1,11 +1,4 @@
-import {
-  type Address,
-  canonicalHost,
-  formatAddress,
- 
-  isIp,
-  isLocalhost,
-} from "../../address/address.ts";
+import { type Address, canonicalHost, formatAddress, isIp, isLocalhost } from "../../address/address.ts";
 import { KvraftError } from "../../lib/error.ts";
 import { hasAddress } from "./bun-acceptor.ts";
 import { loopback } from "./host-names.ts";

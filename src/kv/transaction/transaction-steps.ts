@@ -519,7 +519,8 @@ export class TransactionSteps {
    * read more than `readBytesMax` bytes of values.
    */
   #visit(): void {
-    if (++this.#visitedKeys > visitedKeysMax || this.readBytes > readBytesMax) throw new TransactionLimitExceeded();
+    if (++this.#visitedKeys > visitedKeysMax || this.readBytes > readBytesMax)
+      throw new TransactionLimitExceeded();
   }
 
   /** Counts a key that an operation of level 5 passes. `cleared` is the key if the operation deletes it. */

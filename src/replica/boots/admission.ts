@@ -2,9 +2,9 @@ import { assert } from "../../lib/assert.ts";
 import type { NodeId } from "../../raft/types.ts";
 import type { Boot, ProcessStart } from "../../rpc/hello.ts";
 import type { BootList } from "./boot-list.ts";
-import type { BootStore } from "./boot-store.ts";
 import type { BootMessage, ReleaseAnswer } from "./boot-messages.ts";
 import { type BootProblem, bootsToProve, problemOfStart, type Remembered } from "./boot-rules.ts";
+import type { BootStore } from "./boot-store.ts";
 import { bootName, duplicateText, refusalText } from "./boot-texts.ts";
 import { askEveryMs, type LivenessProbeOptions } from "./liveness-probe.ts";
 import {

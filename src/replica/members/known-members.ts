@@ -10,7 +10,9 @@ import { type Members, noMembers, removedMax, wasRemoved } from "./members.ts";
 interface Neighbours extends MemberContext {
   readonly raft: Raft;
   readonly machine: StateMachine;
-  readonly late: () => { readonly addresses: Record<"addressOf" | "clientAddressOf", (member: Member) => string> };
+  readonly late: () => {
+    readonly addresses: Record<"addressOf" | "clientAddressOf", (member: Member) => string>;
+  };
 }
 
 /**

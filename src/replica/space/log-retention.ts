@@ -1,7 +1,7 @@
-import type { Peers } from "../peers/peers.ts";
 import { isVoter } from "../../raft/quorum.ts";
 import type { Index, NodeId } from "../../raft/types.ts";
 import type { ConsensusParts } from "../member-parts.ts";
+import type { Peers } from "../peers/peers.ts";
 import type { DiskSpace } from "./disk-space.ts";
 import type { PeerDisks } from "./peer-disks.ts";
 import { hasClearlyMore } from "./standing.ts";
@@ -10,7 +10,9 @@ export interface LogRetentionParts extends ConsensusParts {
   readonly late: () => {
     readonly peers: Peers;
     readonly space: DiskSpace;
-    readonly quota: Readonly<Record<"bytesMax" | "usedBytes", number> & Record<"isReclaiming" | "isNear", boolean>>;
+    readonly quota: Readonly<
+      Record<"bytesMax" | "usedBytes", number> & Record<"isReclaiming" | "isNear", boolean>
+    >;
   };
 }
 

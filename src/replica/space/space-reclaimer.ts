@@ -117,7 +117,8 @@ export class SpaceReclaimer {
     const { clock, store, persister, driver, config, machine, space } = this.#replica;
     const nowMs = clock.monotonicMs();
     const pauseMs = space.holdsUpChanges && this.isBusy ? 0 : freeEveryMs;
-    if (nowMs - this.#freedAtMs < pauseMs || driver.applier.isInstalling || store.failure !== undefined) return;
+    if (nowMs - this.#freedAtMs < pauseMs || driver.applier.isInstalling || store.failure !== undefined)
+      return;
     this.#freedAtMs = nowMs;
     // Flush the memtable, so that old Raft log segments can be deleted. A segment is needed until the store has written the
     // changes from all its entries to disk.

@@ -20,8 +20,8 @@ import { memberLayoutOf } from "../../offline/layout.ts";
 import { restoreIntoDirectory } from "../../offline/restore.ts";
 import type { NodeId } from "../../raft/types.ts";
 import type { Founders } from "../../replica/datadir/identity.ts";
-import { whileAnswering } from "./preparing-ports.ts";
 import { rehearseStart } from "./preflight.ts";
+import { whileAnswering } from "./preparing-ports.ts";
 import { startProgress } from "./start-progress.ts";
 
 const saveFirst =

@@ -15,7 +15,7 @@ import { LinkedList } from "../../lib/linked-list.ts";
 import type { Replica } from "../../replica/replica.ts";
 import type { Authorizer } from "../access/authorizer.ts";
 import type { AfterBarrier } from "../access/read-barrier.ts";
-import type { RefusalFacts, ClientConnection } from "../caller.ts";
+import type { ClientConnection, RefusalFacts } from "../caller.ts";
 import { BucketIndex } from "./bucket-index.ts";
 import { EventPages } from "./event-pages.ts";
 import { HistoryWindow } from "./history-window.ts";

@@ -231,9 +231,7 @@ test("the true directory is accepted after a copy was refused because its log is
   const { nodeId, lastIndex } = (await cluster.awaitEqual())[node]!;
   const others = [0, 1, 2].filter((index) => index !== node);
   const known = () =>
-    others.map((index) =>
-      BootStore.check(new BunDisk(), cluster.dataDir(index)).nodes.get(nodeId as NodeId),
-    );
+    others.map((index) => BootStore.check(new BunDisk(), cluster.dataDir(index)).nodes.get(nodeId as NodeId));
   await until("a member knows the log", () => known().some((peer) => (peer?.index ?? 0) >= lastIndex!));
   await cluster.kill9(node);
   setBack(cluster, node, copy);

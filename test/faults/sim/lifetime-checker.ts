@@ -196,7 +196,12 @@ export class LifetimeChecker {
       );
   }
 
-  #renew(machine: StateMachine, { renewals }: RenewCommand, { payload }: Result, isAuthEnabled: boolean): void {
+  #renew(
+    machine: StateMachine,
+    { renewals }: RenewCommand,
+    { payload }: Result,
+    isAuthEnabled: boolean,
+  ): void {
     const { leases, clockMs } = this.#model;
     const told = renewedIn(payload);
     for (const { principal, ids } of renewals)

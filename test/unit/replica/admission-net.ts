@@ -4,8 +4,8 @@ import type { NodeId } from "../../../src/raft/types.ts";
 import type { AdmissionOptions } from "../../../src/replica/boots/admission.ts";
 import { Admission } from "../../../src/replica/boots/admission.ts";
 import type { BootList } from "../../../src/replica/boots/boot-list.ts";
-import type { BootStore } from "../../../src/replica/boots/boot-store.ts";
 import type { BootMessage } from "../../../src/replica/boots/boot-messages.ts";
+import type { BootStore } from "../../../src/replica/boots/boot-store.ts";
 import type { Boot, ProcessStart } from "../../../src/rpc/hello.ts";
 import { ManualClock } from "../rpc/memory-net.ts";
 

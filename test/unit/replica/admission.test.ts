@@ -2,9 +2,9 @@ import { expect, test } from "bun:test";
 import type { NodeId } from "../../../src/raft/types.ts";
 import { Admission } from "../../../src/replica/boots/admission.ts";
 import type { BootList } from "../../../src/replica/boots/boot-list.ts";
-import type { BootStore } from "../../../src/replica/boots/boot-store.ts";
 import type { BootMessage } from "../../../src/replica/boots/boot-messages.ts";
 import type { Remembered } from "../../../src/replica/boots/boot-rules.ts";
+import type { BootStore } from "../../../src/replica/boots/boot-store.ts";
 import type { Boot, ProcessStart } from "../../../src/rpc/hello.ts";
 import { ManualClock } from "../rpc/memory-net.ts";
 

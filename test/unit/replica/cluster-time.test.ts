@@ -45,15 +45,15 @@ class Scene {
   writeMs = 0;
   cannotAppend = false;
   readonly time = new ClusterTime({
-writeMs: () => this.writeMs,
-        clock: this.clock,
-        config: { timings: { electionMaxMs: electionMs } },
-        identity: { nodeId: own },
-        raft: this.raft,
-        machine: this.machine,
-        driver: live({ isReady: () => this.isReady }, { propose: (command) => this.#propose(command) }),
-        late: () => ({ space: { cannotAppend: this.cannotAppend } }),
-});
+    writeMs: () => this.writeMs,
+    clock: this.clock,
+    config: { timings: { electionMaxMs: electionMs } },
+    identity: { nodeId: own },
+    raft: this.raft,
+    machine: this.machine,
+    driver: live({ isReady: () => this.isReady }, { propose: (command) => this.#propose(command) }),
+    late: () => ({ space: { cannotAppend: this.cannotAppend } }),
+  });
 
   #propose(command: Bytes): StartResult {
     if (this.isBusy) return { ok: false, reason: "busy", leader: undefined };

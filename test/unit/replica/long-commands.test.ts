@@ -99,7 +99,8 @@ test("another state takes the place of one in which a long transaction was not f
   runTurns(bench, 3);
   const install = bench.store.beginInstall({
     consumed: () => {},
-    installed: () => bench.driver.applier.installed({ incoming: ids.slice(0, 1), outgoing: [], learners: [] }),
+    installed: () =>
+      bench.driver.applier.installed({ incoming: ids.slice(0, 1), outgoing: [], learners: [] }),
     refused: (error) => {
       throw error;
     },

@@ -107,8 +107,10 @@ async function hashOf(call: GrpcCall, password: string, hashed: string): Promise
       `a password may have at most ${passwordBytesMax} bytes; choose a shorter one`,
     );
   return new Promise((resolve, reject) =>
-    call.host.services.requireMember().logins.hash(call, password, (hash) =>
-      typeof hash === "string" ? resolve(hash) : reject(new ServiceError(hash.status, hash.text)),
-    ),
+    call.host.services
+      .requireMember()
+      .logins.hash(call, password, (hash) =>
+        typeof hash === "string" ? resolve(hash) : reject(new ServiceError(hash.status, hash.text)),
+      ),
   );
 }

@@ -19,7 +19,7 @@ import { SourceError, stateOrFailureOf } from "../../../standby/source.ts";
 import type { GrpcCall } from "../call.ts";
 import type { Metadata } from "../metadata.ts";
 import { foreignAlarmsOf } from "./alarms.ts";
-import { followsEtcd, hasHalted, isTooOld, tooOldText, authEnabledText } from "./preconditions.ts";
+import { authEnabledText, followsEtcd, hasHalted, isTooOld, tooOldText } from "./preconditions.ts";
 
 const retryMs = 50;
 /** The shortest time in which an operator could free space in etcd and disarm the alarm NOSPACE that a write has raised. */

@@ -7,7 +7,7 @@ import { type EtcdState, stateOf } from "../../../standby/etcd/etcd-state.ts";
 import { SourceError } from "../../../standby/source.ts";
 import { foreignAlarmsOf } from "./alarms.ts";
 import { forwards } from "./forwarded-call.ts";
-import { followsEtcd, hasHalted, isTooOld, tooOldText, authEnabledText } from "./preconditions.ts";
+import { authEnabledText, followsEtcd, hasHalted, isTooOld, tooOldText } from "./preconditions.ts";
 
 const probeEveryMs = 1_000;
 /** etcd counts as unreachable after this many ms without an answer. An election in etcd takes less. */

@@ -10,10 +10,10 @@ test.each([
     identity: { nodeId: "a" },
     raft: { configuration: { incoming: ["a", "b", "c"], outgoing: [], learners: [] } },
     clock: { monotonicMs: () => 5000 + shortMs },
-late: () => ({
-    peers: { isMet: () => areMet },
-    space: { isShort: true, shortSinceMs: 5000, status: { missingBytes: 1 } },
-}),
+    late: () => ({
+      peers: { isMet: () => areMet },
+      space: { isShort: true, shortSinceMs: 5000, status: { missingBytes: 1 } },
+    }),
   });
   expect(clusterSpace.refusalOf("data", "never") !== undefined).toBe(refuses);
 });
