@@ -14,8 +14,9 @@ COMMA := ,
 # The build and the tests set it themselves.
 unexport NODE_ENV
 # A proxy cannot reach the servers of a test. Installations still need it.
+LOOPBACK := localhost,127.0.0.1,127.0.0.0/8,::1
 NOT_PROXIED := $(or $(no_proxy),$(NO_PROXY))
-export no_proxy := $(or $(filter *,$(NOT_PROXIED)),$(NOT_PROXIED)$(if $(NOT_PROXIED),$(COMMA))localhost,127.0.0.1,127.0.0.0/8,::1)
+export no_proxy := $(or $(filter *,$(NOT_PROXIED)),$(NOT_PROXIED)$(if $(NOT_PROXIED),$(COMMA))$(LOOPBACK))
 
 # Each target that this file describes is a job, and no file.
 .PHONY: FORCE $(shell sed -n 's/^\([a-z0-9-]*\):.*\#\# .*/\1/p' $(MAKEFILE_LIST))

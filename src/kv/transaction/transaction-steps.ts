@@ -515,8 +515,8 @@ export class TransactionSteps {
   }
 
   /**
-   * Counts one more visited key. Throws TransactionLimitExceeded when the transaction has visited more than `visitedKeysMax` keys, or has
-   * read more than `readBytesMax` bytes of values.
+   * Counts one more visited key. Throws TransactionLimitExceeded when the transaction has visited more than `visitedKeysMax`
+   * keys, or has read more than `readBytesMax` bytes of values.
    */
   #visit(): void {
     if (++this.#visitedKeys > visitedKeysMax || this.readBytes > readBytesMax)
