@@ -154,7 +154,7 @@ test("floods of streams and of cancellations leave nothing behind", async () => 
   ]);
   // A ping on a stream breaks the protocol. So the connection ends when the server has read everything.
   await sendAll(stranger, Buffer.concat([greeting, ...calls.flat(), frame(6, 0, 1, Buffer.alloc(8))]));
-  await stranger.closedByServer(60_000);
+  await stranger.closedByServer();
 });
 
 function sendAll(stranger, bytes) {
@@ -241,7 +241,7 @@ test(`random frames end their connection (seed ${seed})`, async () => {
       ),
     );
     await sendAll(stranger, Buffer.concat([greeting, ...frames]));
-    await stranger.closedByServer(20_000);
+    await stranger.closedByServer();
   }
 });
 

@@ -32,7 +32,7 @@ function fill({ volumes: [volume] }, leftBytes: number) {
   volume.taken = { bytes: volume.space.freeBytes - leftBytes };
 }
 
-async function until(world: SpaceWorld, isMet: () => boolean) {
+async function sleepUntil(world: SpaceWorld, isMet: () => boolean) {
   while (!isMet()) await world.sleep(50);
 }
 
@@ -58,7 +58,7 @@ function withNeededFollowerFull(story) {
     down.restart("kill", 3_600_000);
     await world.sleep(2000);
     fill(full, 60_000);
-    await until(world, () => replicaOf(full).space.isFull);
+    await sleepUntil(world, () => replicaOf(full).space.isFull);
     await world.sleep(500);
     await story({ world, client, leader, full, down });
   });
@@ -216,7 +216,7 @@ test("a deletion whose tombstones do not fit is refused, and a smaller one passe
     await new Promise((done) => replicaOf(machine).quota.reclaim(done));
     await world.sleep(2000);
     fill(machine, 200_000);
-    await until(world, () => replicaOf(machine).space.isFull);
+    await sleepUntil(world, () => replicaOf(machine).space.isFull);
     expect(await failureOf(client.deleteRange({ prefix: "k/" }))).toMatchObject({
       code: "ErrQuota",
       message: expect.stringContaining("delete fewer keys at a time"),
@@ -269,7 +269,7 @@ test("a snapshot that waits for a flush without space fails, and says why", () =
   world.run(async (client) => {
     await client.put("key", "value");
     world.machines[0].volumes[0].taken = "blocks";
-    await until(world, () => replicaOf(world.machines[0]).space.isFull);
+    await sleepUntil(world, () => replicaOf(world.machines[0]).space.isFull);
     expect((await failureOf(client.snapshot({ fresh: true }))).message).toContain("free space on that disk");
   });
 });
@@ -304,7 +304,7 @@ test("a standby on a full disk takes changes from its reserve, or the source's d
   world.run(async () => {
     const replica = replicaOf(machine);
     fill(machine, 60_000);
-    await until(world, () => replica.space.isFull);
+    await sleepUntil(world, () => replica.space.isFull);
     expect(() => checkRoom(replica, 1_000)).not.toThrow();
     expect(() => checkRoom(replica, 1_000_000)).toThrow("its disk is full");
   });
@@ -337,14 +337,14 @@ test.each([0, 10])(
       const full = world.machines.find(({ server }) => !server.isLeader);
       const remove = world.machines.filter((machine) => machine !== full).map(({ member }) => member.nodeId);
       fill(full, 0);
-      await until(world, () => replicaOf(full).clusterSpace.isLeftBehind);
+      await sleepUntil(world, () => replicaOf(full).clusterSpace.isLeftBehind);
       for (let at = 0; at < puts; at++) await client.put(`k${at}`, "v".repeat(50_000));
       expect(await failureOf(client.changeMembers({ remove }))).toMatchObject({
         message: expect.stringContaining(`needs ${full.address.host}:5001, which does not keep up`),
       });
       await client.put("still", "works");
       full.volumes[0].taken = { bytes: 0 };
-      await until(world, () => !replicaOf(full).space.isFull);
+      await sleepUntil(world, () => !replicaOf(full).space.isFull);
       const { nodeId } = world.machines.find(
         (machine) => machine !== full && !machine.server.isLeader,
       ).member;
@@ -423,7 +423,7 @@ test.each([
     }
     expect(replicaOf(machine).clusterSpace.isLeftBehind).toBe(true);
     stopped.taken = undefined;
-    await until(world, () => !replicaOf(machine).space.isFull);
+    await sleepUntil(world, () => !replicaOf(machine).space.isFull);
   });
 });
 
@@ -463,7 +463,7 @@ test("a voter catches up on a shared disk that the others have filled while it w
     Object.assign(lagging.weather, { writeMsMin: 4000, writeMsMax: 4000 });
     lagging.start();
     const sharers = () => replicaOf(lagging)?.clusterSpace.peers.sharersOf(volume.id) ?? [];
-    await until(world, () => sharers().length === 2);
+    await sleepUntil(world, () => sharers().length === 2);
     await world.sleep(1200);
     expect(sharers().map(({ isAhead }) => isAhead)).toEqual([true, true]);
     expect(replicaOf(lagging).space.freeBytes).toBeGreaterThan(0.4 * volume.space.freeBytes);

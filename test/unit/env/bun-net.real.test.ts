@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { BunNet } from "../../../src/env/net/bun-net.ts";
 import type { Acceptor, Socket, SocketHandler } from "../../../src/env/net/net.ts";
 import { KvraftError } from "../../../src/lib/error.ts";
-import { hangMs } from "../../e2e/wait.ts";
+import { until } from "../../e2e/wait.ts";
 
 const net = new BunNet();
 const acceptors: Acceptor[] = [];
@@ -72,14 +72,6 @@ class Side implements SocketHandler {
   }
 }
 
-async function until(condition: () => boolean, what: string): Promise<void> {
-  const startedAt = performance.now();
-  while (!condition()) {
-    if (performance.now() - startedAt > hangMs) throw new Error(`still not so: ${what}`);
-    await Bun.sleep(1);
-  }
-}
-
 async function pair(): Promise<{ near: Side; far: Side; acceptor: Acceptor }> {
   let far: Side | undefined;
   let near: Side | undefined;
@@ -99,7 +91,7 @@ async function pair(): Promise<{ near: Side; far: Side; acceptor: Acceptor }> {
       throw new Error(reason);
     },
   );
-  await until(() => near !== undefined && far !== undefined, "both sides are open");
+  await until("both sides are open", () => near !== undefined && far !== undefined);
   return { near: near!, far: far!, acceptor };
 }
 
@@ -115,7 +107,7 @@ test("8 MiB arrive completely and in order although the socket accepts them in p
   for (let offset = 0; offset < bytes.length; offset++) bytes[offset] = offset % 251;
   near.send(bytes);
   expect(near.rest.length).toBeGreaterThan(0);
-  await until(() => far.received === bytes.length, "all has arrived");
+  await until("all has arrived", () => far.received === bytes.length);
   expect(far.hash.digest("hex")).toBe(new Bun.CryptoHasher("md5").update(bytes).digest("hex"));
   expect(far.told).toEqual(["data"]);
 });
@@ -126,7 +118,7 @@ test("the handler may keep the received bytes", async () => {
   far.onData = (bytes) => kept.push(bytes);
   for (let value = 1; value <= 5; value++) {
     near.socket.write(new Uint8Array(1000).fill(value));
-    await until(() => far.received === value * 1000, "the bytes are there");
+    await until("the bytes are there", () => far.received === value * 1000);
   }
   let position = 0;
   for (const bytes of kept) for (const byte of bytes) expect(byte).toBe(Math.floor(position++ / 1000) + 1);
@@ -136,13 +128,13 @@ test("after one side has ended the other may still send, and both close once", a
   const { near, far } = await pair();
   near.socket.write(new Uint8Array(10));
   near.inside(() => near.socket.shutdown());
-  await until(() => far.told.includes("ended"), "the end is told");
+  await until("the end is told", () => far.told.includes("ended"));
   expect(far.told).toEqual(["data", "ended"]);
   const reply = new Uint8Array(6 * 1024 * 1024);
   far.send(reply);
-  await until(() => near.received === reply.length, "the late reply has arrived");
+  await until("the late reply has arrived", () => near.received === reply.length);
   far.inside(() => far.socket.shutdown());
-  await until(() => near.told.length === 2 && far.told.length === 3, "both are closed");
+  await until("both are closed", () => near.told.length === 2 && far.told.length === 3);
   // After the own side has ended, the end of the other side closes the connection. So `ended` does not arrive.
   expect(near.told).toEqual(["data", "closed: the connection is closed"]);
   expect(far.told).toEqual(["data", "ended", "closed: the connection is closed"]);
@@ -157,7 +149,7 @@ test("shutdown does not lose bytes that were written before", async () => {
   expect(accepted).toBeGreaterThan(100_000);
   far.socket.write(new Uint8Array(1000)); // Unread bytes at a plain close would reset the connection.
   near.socket.shutdown();
-  await until(() => far.told.includes("ended"), "the end is told");
+  await until("the end is told", () => far.told.includes("ended"));
   expect(far.received).toBe(accepted);
 });
 
@@ -166,7 +158,7 @@ test("after terminate the own side gets closed once and later, and the other sid
   near.inside(() => near.socket.terminate());
   near.inside(() => near.socket.terminate());
   expect(near.told).toEqual([]);
-  await until(() => near.told.length > 0 && far.told.length > 0, "both are closed");
+  await until("both are closed", () => near.told.length > 0 && far.told.length > 0);
   await Bun.sleep(5);
   expect(near.told).toEqual(["closed: the connection is closed"]);
   expect(far.told).toEqual(["closed: the other side reset the connection"]);
@@ -176,7 +168,7 @@ test("after terminate the handler gets only closed", async () => {
   const { near, far } = await pair();
   far.onData = () => far.socket.terminate();
   near.socket.write(new Uint8Array(10));
-  await until(() => far.told.length >= 2 && near.told.length >= 1, "both are closed");
+  await until("both are closed", () => far.told.length >= 2 && near.told.length >= 1);
   expect(far.told).toEqual(["data", "closed: the connection is closed"]);
 });
 
@@ -184,7 +176,7 @@ test("a closed socket takes no bytes", async () => {
   const { near, far } = await pair();
   far.socket.terminate();
   expect(far.socket.write(new Uint8Array(1))).toBe(-1);
-  await until(() => near.told.length > 0, "the other side is closed");
+  await until("the other side is closed", () => near.told.length > 0);
   expect(near.socket.write(new Uint8Array(1))).toBe(-1);
   near.socket.shutdown();
   near.socket.terminate();
@@ -198,7 +190,7 @@ test.each(["before", "after"])(
     if (when === "before") far.socket.pause!();
     expect(far.inside(() => far.socket.write(new Uint8Array(10)))).toBe(-1);
     if (when === "after") far.socket.pause!();
-    await until(() => far.told.some((text) => text.startsWith("closed")), "the end is told");
+    await until("the end is told", () => far.told.some((text) => text.startsWith("closed")));
     expect(far.told).not.toContain("NESTED");
   },
 );
@@ -207,7 +199,7 @@ test("a closed acceptor keeps its connections and accepts no more", async () => 
   const { near, far, acceptor } = await pair();
   acceptor.close();
   near.socket.write(new Uint8Array(3));
-  await until(() => far.received === 3, "the bytes are there");
+  await until("the bytes are there", () => far.received === 3);
   expect(await failureOf("127.0.0.1", acceptor.port)).toBe(`refused: ${nobodyText}`);
 });
 
@@ -245,10 +237,10 @@ test("a long queue of new connections does not hold the event loop, and the port
   acceptors.push(acceptor);
   const dial = () => Bun.connect({ hostname: "127.0.0.1", port: acceptor.port, socket: { data() {} } });
   await Promise.allSettled(Array.from({ length: 400 }, dial));
-  await until(() => acceptedInFirstTurn !== undefined, "the first turn has ended");
+  await until("the first turn has ended", () => acceptedInFirstTurn !== undefined);
   expect(acceptedInFirstTurn).toBe(256);
   await dial();
-  await until(() => accepted === 257, "a later connection is accepted");
+  await until("a later connection is accepted", () => accepted === 257);
   expect(sides.flatMap(({ told }) => told)).toEqual([]);
   acceptor.close();
   expect(await failureOf("127.0.0.1", acceptor.port)).toStartWith("refused");
@@ -296,9 +288,8 @@ test("a cancelled dial calls no handler and leaves no connection", async () => {
   net.connect("127.0.0.1", 1, () => note("opened"), note).cancel();
   net.connect("localhost", acceptor.port, () => note("opened"), note).cancel();
   await Bun.sleep(50);
-  await until(
-    () => far.every((side) => side.told.some((what) => what.startsWith("closed"))),
-    "all are closed",
+  await until("all are closed", () =>
+    far.every((side) => side.told.some((what) => what.startsWith("closed"))),
   );
   expect(told).toEqual([]);
 });

@@ -1,4 +1,5 @@
 /** Runs the store on real files with a worker in a real thread. The other tests run both in one thread. */
+
 import { afterAll, expect, test } from "bun:test";
 import { mkdtempSync, readdirSync, renameSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -8,20 +9,13 @@ import { checkStore } from "../../../src/leveldb/check/check-store.ts";
 import { Store } from "../../../src/leveldb/store.ts";
 import { fromUtf8, toUtf8 } from "../../../src/lib/bytes.ts";
 import type { KvraftError } from "../../../src/lib/error.ts";
+import { until } from "../../e2e/wait.ts";
 import { text } from "./text-store.ts";
 import { keyOf } from "./twin-store.ts";
 
 const root = mkdtempSync(join(tmpdir(), "kvraft-worker-"));
 afterAll(() => rmSync(root, { recursive: true, force: true }));
 const env = realEnv();
-
-async function until(isDone: () => boolean): Promise<void> {
-  for (let tries = 0; tries < 1000; tries++) {
-    if (isDone()) return;
-    await Bun.sleep(10);
-  }
-  throw new Error("the worker has not come to its end in ten seconds");
-}
 
 test("memtables are stored and merged beside the event loop during reads, and a reopened store has everything", async () => {
   const directory = join(root, "store");
@@ -41,12 +35,12 @@ test("memtables are stored and merged beside the event loop during reads, and a 
       values.delete(keyOf(place));
     }
     snapshots.push({ snapshot: store.getSnapshot(), value: values.get(keyOf(100)) });
-    await until(() => store.canSeal);
+    await until("the worker has finished", () => store.canSeal);
     store.seal({ index: round + 1, term: 1 });
     for (const { snapshot, value } of snapshots)
       expect(text(store.get(toUtf8(keyOf(100)), { snapshot }))).toBe(value);
   }
-  await until(() => !store.isSealed);
+  await until("the worker has finished", () => !store.isSealed);
   expect(store.applied.index).toBe(12);
   for (const { snapshot, value } of snapshots) {
     expect(text(store.get(toUtf8(keyOf(100)), { snapshot }))).toBe(value);
@@ -64,7 +58,10 @@ test("memtables are stored and merged beside the event loop during reads, and a 
     expect([...found]).toEqual([...values].sort(([a], [b]) => (a < b ? -1 : 1)));
   };
   check(store);
-  await until(() => runFiles(directory).length === Number(store.getProperty("kvraft.files")));
+  await until(
+    "the worker has finished",
+    () => runFiles(directory).length === Number(store.getProperty("kvraft.files")),
+  );
   store.close();
   const again = Store.open(env, directory, options);
   check(again);
@@ -99,7 +96,7 @@ test("a failed disk is reported to the owner once, in its own event loop turn, a
   store.put(toUtf8("b"), toUtf8("2"));
   store.seal({ index: 2, term: 1 });
   expect(failures).toEqual([]);
-  await until(() => failures.length > 0);
+  await until("the worker has finished", () => failures.length > 0);
   expect(failures[0]?.code).toBe("IO_ERROR");
   expect(failures[0]?.message).toContain(`Cannot write to "${directory}": the directory`);
   expect(store.failure).toBe(failures[0]!);
@@ -142,21 +139,21 @@ test("one store's state is copied into another in chunks, beside the event loop,
     refused: ({ message }) => told.push(message),
   });
   for (let chunk = scan.read(20_000); chunk !== undefined; chunk = scan.read(20_000)) {
-    await until(() => bytesOnTheWay < 50_000);
+    await until("the worker has finished", () => bytesOnTheWay < 50_000);
     bytesOnTheWay += chunk.length;
     install.add(chunk);
     // Both the target and the source continue to take writes during the install.
     put(target, chunks, "old, too");
     put(source, chunks, "too late");
     if (++chunks % 10 === 0) target.seal({ index: 1 + chunks / 10, term: 1 });
-    if (chunks % 10 === 0) await until(() => !target.isSealed);
+    if (chunks % 10 === 0) await until("the worker has finished", () => !target.isSealed);
   }
   put(target, 1, "in memory");
   target.seal({ index: 8, term: 1 });
   const { sequence, applied } = scan;
   install.finish({ sequence, applied });
   expect(text(target.get(toUtf8(keyOf(1))))).toBe("in memory");
-  await until(() => told.length > 0);
+  await until("the worker has finished", () => told.length > 0);
   expect([told, bytesOnTheWay]).toEqual([["installed"], 0]);
   expect(chunks).toBeGreaterThan(50);
   expect(bytesTaken).toBeLessThan(scan.bytes);
@@ -171,7 +168,10 @@ test("one store's state is copied into another in chunks, beside the event loop,
   check(target);
   expect(text(target.get(toUtf8(keyOf(0)), { snapshot }))).toBe("old");
   target.releaseSnapshot(snapshot);
-  await until(() => runFiles(join(root, "target")).length === Number(target.getProperty("kvraft.files")));
+  await until(
+    "the worker has finished",
+    () => runFiles(join(root, "target")).length === Number(target.getProperty("kvraft.files")),
+  );
   target.close();
   source.close();
   const again = Store.open(env, join(root, "target"), options);
@@ -203,12 +203,12 @@ test("an abandoned or refused install leaves no files, even if the store has not
   // The reports of the worker wait for a turn of the event loop.
   while (!built()) Bun.sleepSync(5);
   install.abandon();
-  await until(isTidy);
+  await until("the worker has finished", isTidy);
   const other = begin();
   other.add(chunk);
   other.add(chunk);
-  await until(() => isRefused);
-  await until(isTidy);
+  await until("the worker has finished", () => isRefused);
+  await until("the worker has finished", isTidy);
   expect(Number(store.getProperty("kvraft.files"))).toBe(files);
   store.close();
 });

@@ -5,7 +5,7 @@ import { BunNet } from "../../../src/env/net/bun-net.ts";
 import { Prng } from "../../../src/env/prng.ts";
 import { Peers } from "../../../src/replica/peers/peers.ts";
 import { stableMs } from "../../../src/rpc/wire-limits.ts";
-import { until } from "../rpc/echo-service.ts";
+import { until } from "../../e2e/wait.ts";
 import { clusterId, heartbeatTo, own, peer } from "./peer-world.ts";
 
 // `Peers` relies on how the system reports a killed, a paused and a reset process. These tests use real processes and
@@ -55,19 +55,19 @@ function peersOf(port: number) {
 test("a killed process is reported without a long timeout, and so is the next one", async () => {
   const first = await start(0, "0000000000000001");
   const { told, clock, isConnected } = peersOf(first.port);
-  await until(isConnected, "the peer is connected");
+  await until("the peer is connected", isConnected);
   first.child.kill("SIGKILL");
-  await until(() => told.length > 0, "the death is told");
+  await until("the death is told", () => told.length > 0);
   // The backoff grows for as long as the next process needs to start.
   clock.isPatient = true;
   const second = await start(first.port, "0000000000000002");
-  await until(isConnected, "the peer is connected again");
+  await until("the peer is connected again", isConnected);
   clock.isPatient = false;
   expect(told).toHaveLength(1);
   // A connection that ends at once keeps the backoff that has grown while the process was starting.
   await Bun.sleep(2 * stableMs);
   second.child.kill("SIGKILL");
-  await until(() => told.length > 1, "the second death is told");
+  await until("the second death is told", () => told.length > 1);
   await Bun.sleep(50);
   expect(told.map(({ text }) => text)).toEqual([`gone ${peer}`, `gone ${peer}`]);
 });
@@ -75,10 +75,10 @@ test("a killed process is reported without a long timeout, and so is the next on
 test("a paused process is not reported", async () => {
   const { child, port } = await start(0, "0000000000000001");
   const { told, isConnected } = peersOf(port);
-  await until(isConnected, "the peer is connected");
+  await until("the peer is connected", isConnected);
   child.kill("SIGSTOP");
   await Bun.sleep(300);
   child.kill("SIGCONT");
-  await until(isConnected, "the peer is connected");
+  await until("the peer is connected", isConnected);
   expect(told).toEqual([]);
 });

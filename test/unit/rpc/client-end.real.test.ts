@@ -8,8 +8,8 @@ import { method } from "../../../src/rpc/method.ts";
 import type { CallResult } from "../../../src/rpc/pending-calls.ts";
 import { connectAll } from "../../../src/rpc/try-connect.ts";
 import { frameBodyBytesMax } from "../../../src/rpc/wire-limits.ts";
-import { hangMs } from "../../e2e/wait.ts";
-import { chance, clientHello, EchoService, env, peerHello, until } from "./echo-service.ts";
+import { hangMs, until } from "../../e2e/wait.ts";
+import { chance, clientHello, EchoService, env, peerHello } from "./echo-service.ts";
 import { HeldClock, ManualClock, MemoryNet } from "./memory-net.ts";
 
 const services: EchoService[] = [];
@@ -134,7 +134,7 @@ test("a server that does not answer the hello is unreachable after the connect t
   const { address, stop, sockets, received } = rawServer();
   const end = endTo(address, { connectTimeoutMs: 80 });
   const calls = [20, 2000].map((ms) => end.call(method.get, text("x"), ms));
-  await until(() => received.length > 0, "the hello has arrived");
+  await until("the hello has arrived", () => received.length > 0);
   const [short, long] = [await endsAfter(20, calls[0]), await endsAfter(60, calls[1])];
   expect(shown(long)).toBe(
     `unreachable wasSent=false: Cannot reach 127.0.0.1:${address.port}: ` +
@@ -151,7 +151,7 @@ test("a call ends when it has no connection in its time, and the dial continues 
   const { address, stop, sockets, received } = rawServer();
   const end = endTo(address, { connectTimeoutMs: 80 });
   const call = end.call(method.get, text("x"), 2000, 20);
-  await until(() => received.length > 0, "the hello has arrived");
+  await until("the hello has arrived", () => received.length > 0);
   const first = await endsAfter(20, call);
   const next = await endsAfter(60, end.call(method.get, text("x"), 2000));
   expect(shown(first)).toBe(
@@ -168,7 +168,7 @@ test("a call ends when it has no connection in its time, and the dial continues 
 test("a call that was sent has its full timeout for the reply, also when its time for the connection was short", async () => {
   const end = endTo(serve().address);
   const call = end.call(method.put, text("x"), 700, 400);
-  await until(() => end.isConnected, "the end is connected");
+  await until("the end is connected", () => end.isConnected);
   const result = await endsAfter(700, call);
   expect(shown(result)).toBe(
     `deadline wasSent=true: 127.0.0.1:${end.address.port} did not answer within 700 ms`,
@@ -204,7 +204,7 @@ test("when the connection breaks, waiting calls resolve with the reason lost", a
   const end = endTo(service.address);
   await end.call(method.get, text("x"), 2000);
   const waiting = end.call(method.put, text("x"), 2000);
-  await until(() => service.requestCount === 2, "the request has arrived");
+  await until("the request has arrived", () => service.requestCount === 2);
   await service.listener.close();
   expect(shown(await waiting)).toStartWith(`lost wasSent=true: Lost the connection to 127.0.0.1:`);
   expect(end.isConnected).toBe(false);
@@ -340,7 +340,7 @@ test("a failed dial says whether the cause was a missing listener, a closed conn
   await dialTo(closed.address);
   const silent = rawServer();
   const unanswered = dialTo(silent.address);
-  await until(() => silent.received.length > 0, "the hello has arrived");
+  await until("the hello has arrived", () => silent.received.length > 0);
   clock.run(60);
   await unanswered;
   const rude = Bun.listen({
@@ -401,7 +401,7 @@ test("send returns false and queues nothing without a connection or with a full 
   const end = endTo(service.address, { outputBytesMax: 1000 }, peerHello);
   expect(end.send(method.heartbeat, (body) => body.u32(0))).toBe(false);
   end.connect();
-  await until(() => end.isConnected, "the end is connected");
+  await until("the end is connected", () => end.isConnected);
   let count = 0;
   while (end.send(method.heartbeat, (body) => body.u32(count))) count++;
   expect(count).toBe(50); // Each message has 20 bytes, and the limit is 1000.
@@ -409,7 +409,7 @@ test("send returns false and queues nothing without a connection or with a full 
   expect(end.send(method.heartbeat, (body) => body.u32(99))).toBe(false);
   expect(end.queuedBytes).toBe(queued);
   end.flush();
-  await until(() => service.messages.length === 50, "the messages have arrived");
+  await until("the messages have arrived", () => service.messages.length === 50);
   expect(service.messages).toEqual(Array.from({ length: 50 }, (_, number) => number));
   expect(end.send(method.heartbeat, (body) => body.u32(50))).toBe(true);
 });
@@ -425,11 +425,11 @@ test("an end that is kept connected is connected again after a restart of the se
       if (told.at(-1) !== failure.reason) told.push(failure.reason);
     },
   });
-  await until(() => end.isConnected, "the end is connected");
+  await until("the end is connected", () => end.isConnected);
   await first.listener.close();
-  await until(() => told.includes("unreachable"), "a redial has failed");
+  await until("a redial has failed", () => told.includes("unreachable"));
   const second = serve({ port: first.address.port });
-  await until(() => end.isConnected, "the end is connected again");
+  await until("the end is connected again", () => end.isConnected);
   expect(shown(await end.call(method.get, text("back"), 2000))).toBe("back");
   expect(second.requestCount).toBe(1);
   expect(told).toEqual(["connected", "lost", "unreachable", "connected"]);
@@ -494,7 +494,7 @@ test("onFrame gets the messages of the server", async () => {
     connection.flush();
   };
   void end.call(method.get, text("x"), 100);
-  await until(() => seen.length > 0, "the message has arrived");
+  await until("the message has arrived", () => seen.length > 0);
   expect(seen).toEqual(["3 99 news"]);
 });
 

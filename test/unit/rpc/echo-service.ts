@@ -14,7 +14,6 @@ import {
   type ListenerOwner,
 } from "../../../src/rpc/listener.ts";
 import { method } from "../../../src/rpc/method.ts";
-import { hangMs } from "../../e2e/wait.ts";
 
 export const env = { net: new BunNet(), clock: new BunClock() };
 export const chance = new Prng(7);
@@ -95,13 +94,5 @@ export class EchoService implements ListenerOwner<{ name: string }> {
   #flush(): void {
     for (const connection of this.#dirty) connection.flush();
     this.#dirty.clear();
-  }
-}
-
-export async function until(condition: () => boolean, what: string): Promise<void> {
-  const startedAt = performance.now();
-  while (!condition()) {
-    if (performance.now() - startedAt > hangMs) throw new Error(`still not so: ${what}`);
-    await Bun.sleep(1);
   }
 }

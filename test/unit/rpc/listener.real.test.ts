@@ -12,8 +12,8 @@ import {
   frameBodyBytesMax,
   memberBytesMax,
 } from "../../../src/rpc/wire-limits.ts";
-import { hangMs } from "../../e2e/wait.ts";
-import { clientHello, EchoService, env, peerHello, until } from "./echo-service.ts";
+import { hangMs, until } from "../../e2e/wait.ts";
+import { clientHello, EchoService, env, peerHello } from "./echo-service.ts";
 import { HeldClock } from "./memory-net.ts";
 
 const services: EchoService[] = [];
@@ -112,7 +112,7 @@ test.each([
   await expectHealthy(end);
   const { socket, seen } = await rawConnection(service);
   socket.write(bytes);
-  await until(() => seen.isClosed, "the connection is cut off");
+  await until("the connection is cut off", () => seen.isClosed);
   expect(service.lines).toHaveLength(1);
   expect(service.lines[0]).toMatch(/^Closed the connection from 127\.0\.0\.1:\d+: /);
   expect(service.lines[0]).toMatch(line);
@@ -153,7 +153,7 @@ test.each([
   await expectHealthy(end);
   const { socket, seen } = await rawConnection(service);
   socket.write(concatBytes([helloFrame(clientHello), bytes]));
-  await until(() => service.closings.length === 1 && seen.isClosed, "the connection is cut off");
+  await until("the connection is cut off", () => service.closings.length === 1 && seen.isClosed);
   expect(service.lines).toHaveLength(1);
   expect(service.lines[0]).toMatch(line);
   expect(service.closings[0]!.cause).toBe("protocol");
@@ -166,19 +166,19 @@ test("an end inside a frame is logged, and an end between frames is not", async 
   socket.write(
     concatBytes([helloFrame(clientHello), frame(frameKind.request, 1, 1, () => {}).subarray(0, 9)]),
   );
-  await until(() => service.hellos.length === 1, "the hello has arrived");
+  await until("the hello has arrived", () => service.hellos.length === 1);
   socket.shutdown(); // `end` would reset the connection while the answer is unread.
-  await until(() => service.closings.length === 1, "the connection is gone");
+  await until("the connection is gone", () => service.closings.length === 1);
   expect(service.lines).toEqual([expect.stringMatching(/: the other side ended 9 bytes into a frame$/)]);
 
   const polite = await rawConnection(service);
   polite.socket.write(helloFrame(clientHello));
-  await until(() => service.hellos.length === 2, "the hello has arrived");
+  await until("the hello has arrived", () => service.hellos.length === 2);
   polite.socket.shutdown();
-  await until(() => service.closings.length === 2, "the connection is gone");
+  await until("the connection is gone", () => service.closings.length === 2);
   const silent = await rawConnection(service);
   silent.socket.shutdown();
-  await until(() => service.listener.connectionCount === 0, "all are gone");
+  await until("all are gone", () => service.listener.connectionCount === 0);
   expect(service.lines).toHaveLength(1);
 });
 
@@ -191,7 +191,7 @@ test("a connection without a hello in time is cut off with one log line", async 
   const inTime = client(service);
   await expectHealthy(inTime);
   clock.run(50);
-  await until(() => seen.isClosed && slow.seen.isClosed, "both are cut off");
+  await until("both are cut off", () => seen.isClosed && slow.seen.isClosed);
   // Both connections were closed for the same reason, which is logged once.
   expect(service.lines).toEqual([expect.stringMatching(/: no hello came within 50 ms$/)]);
   clock.run(60);
@@ -211,7 +211,7 @@ test("another version is refused with both version ranges, without a call of the
   const service = serve();
   const { socket, seen } = await rawConnection(service);
   socket.write(helloFrame({ ...peerHello, versionMin: 2, versionMax: 3 }));
-  await until(() => seen.isClosed, "the connection is closed");
+  await until("the connection is closed", () => seen.isClosed);
   const reply = answerTo(seen.bytes);
   expect(reply.code).toBe("version");
   expect(reply.text).toBe(
@@ -228,7 +228,7 @@ test("the refusal of the owner arrives completely, with one log line", async () 
   service.greeting = { ...service.greeting, refusal: { code: "cluster", text: "another cluster" } };
   const { socket, seen } = await rawConnection(service);
   socket.write(concatBytes([helloFrame(peerHello), frame(frameKind.request, 1, 1, () => {})]));
-  await until(() => seen.isClosed, "the connection is closed");
+  await until("the connection is closed", () => seen.isClosed);
   const reply = answerTo(seen.bytes);
   expect([reply.code, reply.text, reply.version]).toEqual(["cluster", "another cluster", 0]);
   expect(service.lines).toEqual([expect.stringMatching(/: another cluster$/)]);
@@ -262,7 +262,7 @@ test("clients beyond the limit are refused with the reason, and peers can still 
   // The number of connections is at its limit. Only connections without a hello are dropped, the oldest first.
   const raw: Awaited<ReturnType<typeof rawConnection>>[] = [];
   for (let count = 0; count < 4; count++) raw.push(await rawConnection(service));
-  await until(() => raw.filter(({ seen }) => seen.isClosed).length === 3, "all but the newest are dropped");
+  await until("all but the newest are dropped", () => raw.filter(({ seen }) => seen.isClosed).length === 3);
   expect(raw.at(-1)!.seen.isClosed).toBe(false);
   expect(service.lines.filter((line) => line.startsWith("Dropped"))).toHaveLength(1);
   await expectHealthy(peer);
@@ -281,7 +281,7 @@ test("a flood of silent connections closes no accepted connection, and a new pee
   const peer = new ClientEnd(env, service.address, peerHello, { onLost: () => lost++ });
   ends.push(peer);
   await expectHealthy(peer);
-  await until(() => silent.filter(({ seen }) => seen.isClosed).length >= 55, "most are dropped");
+  await until("most are dropped", () => silent.filter(({ seen }) => seen.isClosed).length >= 55);
   expect(service.listener.connectionCount).toBeLessThanOrEqual(6);
   expect(service.closings).toEqual([]);
   await expectHealthy(idle);
@@ -295,7 +295,7 @@ test("a flood of invalid connections writes a limited number of log lines", asyn
     const garbage = new Uint8Array(32).fill(0xff);
     garbage[0] = count; // Each connection claims another length, so that each log line would be different.
     socket.write(garbage);
-    await until(() => seen.isClosed, "the connection is closed");
+    await until("the connection is closed", () => seen.isClosed);
   }
   expect(service.lines).toHaveLength(200);
   expect(service.lines.at(-1)).toEndWith("more lines like this are left out for up to 10000 ms");
@@ -306,7 +306,7 @@ test("repeated refusals for the same reason write one log line", async () => {
   for (let count = 0; count < 5; count++) {
     const { socket, seen } = await rawConnection(service);
     socket.write(helloFrame({ ...clientHello, versionMin: 99, versionMax: 99 }));
-    await until(() => seen.isClosed, "the connection is closed");
+    await until("the connection is closed", () => seen.isClosed);
   }
   expect(service.lines).toEqual([expect.stringContaining("the other side 99 to 99; upgrade the older one")]);
 });
@@ -318,7 +318,7 @@ test("repeated refusals of peers because of a limit write one log line", async (
   for (let count = 0; count < 5; count++) {
     const { socket, seen } = await rawConnection(service);
     socket.write(helloFrame(peerHello));
-    await until(() => seen.isClosed, "the connection is closed");
+    await until("the connection is closed", () => seen.isClosed);
   }
   expect(service.lines).toEqual([expect.stringMatching(/: 16 servers ask for it already$/)]);
 });
@@ -329,7 +329,7 @@ test("a client that never reads is cut off with one log line, and other clients 
   await expectHealthy(end);
   const { socket } = await rawConnection(service);
   socket.write(helloFrame(clientHello));
-  await until(() => service.hellos.length === 2, "the hello has arrived");
+  await until("the hello has arrived", () => service.hellos.length === 2);
   socket.pause();
   const request = frame(frameKind.request, method.status, 1, (body) => body.u32(1024 * 1024));
   for (let count = 0; count < 100 && service.closings.length === 0; count++) {
@@ -347,17 +347,17 @@ test("a close delivers a queue of 8 MiB to a client that reads slowly", async ()
   const { socket, seen } = await rawConnection(service);
   const size = 8 * 1024 * 1024;
   socket.write(helloFrame(clientHello));
-  await until(() => service.hellos.length === 1, "the hello has arrived");
+  await until("the hello has arrived", () => service.hellos.length === 1);
   socket.pause();
   socket.write(frame(frameKind.request, method.status, 1, (body) => body.u32(size)));
-  await until(() => service.requestCount === 1, "the request has arrived");
+  await until("the request has arrived", () => service.requestCount === 1);
   // This request gets no reply. If the listener left it unread, its close would reset the connection.
   socket.write(frame(frameKind.request, method.put, 2, (body) => body.skip(1000)));
   await Bun.sleep(10);
   const closed = service.listener.close();
   await Bun.sleep(30);
   socket.resume();
-  await until(() => seen.isClosed, "the connection is closed");
+  await until("the connection is closed", () => seen.isClosed);
   await closed;
   const parser = new FrameParser(frameBodyBytesMax);
   parser.feed(seen.bytes);
@@ -388,8 +388,8 @@ test("requests in the same packet as the hello are served", async () => {
       frame(1, method.get, 2, (body) => body.raw(toUtf8("b"))),
     ]),
   );
-  await until(() => service.requestCount === 2, "the requests have arrived");
-  await until(() => seen.bytes.length > 100, "the replies have arrived");
+  await until("the requests have arrived", () => service.requestCount === 2);
+  await until("the replies have arrived", () => seen.bytes.length > 100);
   const parser = new FrameParser(4096);
   parser.feed(seen.bytes);
   expect(decodeHelloReply(new ByteReader(parser.next()!.body())).code).toBe("accepted");
@@ -417,7 +417,7 @@ test("closeWhere closes connections of peers after their queues are sent, and le
   // The reply was written before the close, so it is sent.
   const result = await leaver.call(method.get, (body) => body.raw(toUtf8("last")), 2000);
   expect(result.ok).toBe(true);
-  await until(() => service.closings.length === 1, "the connection is gone");
+  await until("the connection is gone", () => service.closings.length === 1);
   expect(service.closings[0]).toEqual({ cause: "closed", text: "the node was removed" });
   expect(asked).toEqual([peerHello.nodeId]);
   service.onRequest = undefined;
@@ -434,7 +434,7 @@ test("the owner gets no frames of a connection after closeWhere", async () => {
   for (let number = 0; number < 10; number++) end.send(method.heartbeat, (body) => body.u32(number));
   end.flush();
   service.listener.closeWhere("peer", () => true, "a test");
-  await until(() => service.closings.length === 1, "the connection is gone");
+  await until("the connection is gone", () => service.closings.length === 1);
   expect(service.messages).toEqual([]);
 });
 
