@@ -6,8 +6,8 @@
 import { readFileSync } from "node:fs";
 import { emptyBytes, toUtf8 } from "../../src/lib/bytes.ts";
 import { ActivityCounter } from "../../src/service/activity/activity-counter.ts";
-import { Cluster } from "../e2e/cluster.ts";
-import { cleanUp } from "../e2e/processes.ts";
+import { Cluster } from "../support/processes/cluster.ts";
+import { cleanUp } from "../support/processes/processes.ts";
 
 const keyCount = Number(process.env["KEYS"] ?? 1_000_000);
 const shapes = {

@@ -2,9 +2,9 @@
 import { randomBytes } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { awaitSaved } from "../e2e/backups/saved.ts";
-import { binary } from "../e2e/binary.ts";
-import { Cluster } from "../e2e/cluster.ts";
-import { temporaryDirectory } from "../e2e/processes.ts";
+import { binary } from "../support/processes/binary.ts";
+import { Cluster } from "../support/processes/cluster.ts";
+import { temporaryDirectory } from "../support/processes/processes.ts";
 import { runBenchmark } from "./benchmark.ts";
 import { pidsOf } from "./cluster-load.ts";
 import { printTable, withSpread } from "./markdown.ts";

@@ -1,8 +1,9 @@
 /** @benchmark How long a get waits while the leader is flooded with requests, false peers or connections */
-import { Cluster } from "../e2e/cluster.ts";
-import { bursts } from "../e2e/flood-bytes.ts";
+
 import { floodOfConnections, floodOfPeers, floodOfRequests, floodOfUnreadGets } from "../e2e/floods.ts";
-import { getOf, Stranger } from "../e2e/stranger.ts";
+import { Cluster } from "../support/processes/cluster.ts";
+import { bursts } from "../support/processes/flood-bytes.ts";
+import { getOf, Stranger } from "../support/processes/stranger.ts";
 import { runBenchmark } from "./benchmark.ts";
 import { medianOf } from "./data-cluster.ts";
 import { printTable } from "./markdown.ts";

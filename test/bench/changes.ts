@@ -4,8 +4,8 @@
  * @benchmark history --prefix and undo on a long history: REVISIONS=1000000
  */
 
-import { Cluster } from "../e2e/cluster.ts";
-import { putMany } from "../e2e/put-many.ts";
+import { Cluster } from "../support/processes/cluster.ts";
+import { putMany } from "../support/put-many.ts";
 import { numberOption } from "./options.ts";
 
 const revisions = numberOption("REVISIONS", 1_000_000);

@@ -3,7 +3,7 @@ import { Load, type LoadResult } from "../../src/cli/bench/load.ts";
 import { Workload, type WorkloadOptions } from "../../src/cli/bench/workload.ts";
 import { clientEndsOf, type KVClient, makeKVClient } from "../../src/client/kv-client.ts";
 import { BunClock } from "../../src/env/bun-clock.ts";
-import type { Cluster } from "../e2e/cluster.ts";
+import type { Cluster } from "../support/processes/cluster.ts";
 import { totalCpuMs } from "./processes.ts";
 
 export interface ClusterLoad extends Partial<WorkloadOptions> {

@@ -3,7 +3,7 @@
  * SECONDS=2, WARM_UP=6
  */
 import { join } from "node:path";
-import { Cluster } from "../e2e/cluster.ts";
+import { Cluster } from "../support/processes/cluster.ts";
 import { checked, runBenchmark } from "./benchmark.ts";
 import { fillKeys, loadLeader, pidsOf } from "./cluster-load.ts";
 import { medianOf } from "./data-cluster.ts";

@@ -15,7 +15,7 @@ import { SqliteTables } from "../../src/env/tables/sqlite-tables.ts";
 import type { Compression } from "../../src/leveldb/run/table-layout.ts";
 import { Store } from "../../src/leveldb/store.ts";
 import { type Bytes, toUtf8 } from "../../src/lib/bytes.ts";
-import { MemoryWorkers } from "../unit/leveldb/memory-workers.ts";
+import { MemoryWorkers } from "../support/simulated/memory-workers.ts";
 
 const keys = Number(process.env["KEYS"] ?? 300_000);
 const compressions = (process.env["ONLY"] ?? "none,prefixes,zstd").split(",") as Compression[];

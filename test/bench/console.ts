@@ -8,7 +8,7 @@
  */
 import { chromiumPath, launchBrowser } from "../e2e/console/browser.ts";
 import { consolePages, startExampleCluster } from "../e2e/console/example-cluster.ts";
-import { cleanUp } from "../e2e/processes.ts";
+import { cleanUp } from "../support/processes/processes.ts";
 
 const { ROUNDS = "11", SCREENSHOTS } = process.env;
 if (chromiumPath === null)

@@ -1,7 +1,7 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { Prng } from "../../src/env/prng.ts";
-import type { Cluster } from "../e2e/cluster.ts";
-import { track } from "../e2e/processes.ts";
+import type { Cluster } from "../support/processes/cluster.ts";
+import { track } from "../support/processes/processes.ts";
 import { pidsOf } from "./cluster-load.ts";
 import { awaitIdle, cpuMsOf } from "./processes.ts";
 import { median } from "./store-report.ts";

@@ -1,7 +1,7 @@
 import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { binary } from "../e2e/binary.ts";
-import type { Cluster } from "../e2e/cluster.ts";
+import { binary } from "../support/processes/binary.ts";
+import type { Cluster } from "../support/processes/cluster.ts";
 import {
   awaitQuiet,
   keyAt,

@@ -1,4 +1,4 @@
-import type { Cluster } from "../e2e/cluster.ts";
+import type { Cluster } from "../support/processes/cluster.ts";
 import { keyBytes, medianOf, valueBytes } from "./data-cluster.ts";
 import { storeBytes } from "./data-commands.ts";
 import { put, Writers } from "./data-writes.ts";

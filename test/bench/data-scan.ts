@@ -1,7 +1,7 @@
 import { join } from "node:path";
 import type { LoadResult } from "../../src/cli/bench/load.ts";
-import type { Cluster } from "../e2e/cluster.ts";
-import { track } from "../e2e/processes.ts";
+import type { Cluster } from "../support/processes/cluster.ts";
+import { track } from "../support/processes/processes.ts";
 import { loadClients, loadLeader } from "./cluster-load.ts";
 import { awaitQuiet, medianOf } from "./data-cluster.ts";
 import { watchMemory } from "./operations-cluster.ts";

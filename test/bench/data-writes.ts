@@ -1,5 +1,5 @@
 import type { KVClient } from "../../src/client/kv-client.ts";
-import type { Cluster } from "../e2e/cluster.ts";
+import type { Cluster } from "../support/processes/cluster.ts";
 import { awaitQuiet, keyAt, medianOf, serverCpuMs, storeCpuMs, valueAt } from "./data-cluster.ts";
 import type { Row } from "./store-report.ts";
 

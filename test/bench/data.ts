@@ -8,8 +8,8 @@
  *
  * @benchmark Scans, transactions, the history, list, export and import: KEYS=1000000, ROUNDS=5, ONLY=scan,list
  */
-import type { Cluster } from "../e2e/cluster.ts";
-import { cleanUp } from "../e2e/processes.ts";
+import type { Cluster } from "../support/processes/cluster.ts";
+import { cleanUp } from "../support/processes/processes.ts";
 import { measureImport, measureList } from "./data-commands.ts";
 import { measureHistory } from "./data-history.ts";
 import { measureScan } from "./data-scan.ts";

@@ -4,8 +4,8 @@
  * @benchmark One deletion of many keys, and the end of a lease with many: KEYS=1000000, LEASED=100000
  */
 
-import { Cluster } from "../e2e/cluster.ts";
 import { etcd3Of } from "../e2e/etcd/clients.ts";
+import { Cluster } from "../support/processes/cluster.ts";
 import { numberOption } from "./options.ts";
 
 const batchKeys = 1000;

@@ -9,7 +9,7 @@ import { KeyClient } from "../../src/client/key-client.ts";
 // Loading KVClient adds the tracing, so all that imports it comes after this line.
 const untraced = KeyClient.prototype.get;
 const { makeKVClient } = await import("../../src/client/kv-client.ts");
-const { Cluster } = await import("../e2e/cluster.ts");
+const { Cluster } = await import("../support/processes/cluster.ts");
 const { runBenchmark } = await import("./benchmark.ts");
 const { median } = await import("./store-report.ts");
 

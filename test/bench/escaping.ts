@@ -2,7 +2,7 @@
 import { LineWriter } from "../../src/cli/output/line-writer.ts";
 import { showBytes } from "../../src/cli/prompt/quoting.ts";
 import { toUtf8 } from "../../src/lib/bytes.ts";
-import { processorMs } from "../unit/processor-time.ts";
+import { processorMs } from "../support/processor-time.ts";
 import { printTable } from "./markdown.ts";
 
 const rows = ["\0", "é\n", "”\x1b"].map((text) => {

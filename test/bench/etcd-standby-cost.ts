@@ -5,7 +5,7 @@
 import { readFileSync } from "node:fs";
 import { RealEtcd } from "../e2e/outside/standby/real-etcd.ts";
 import { EtcdStandby, recordAt } from "../e2e/outside/standby/standbys.ts";
-import { until } from "../e2e/wait.ts";
+import { until } from "../support/wait.ts";
 import { printTable, withSpread } from "./markdown.ts";
 
 const workMsMax = 600_000;

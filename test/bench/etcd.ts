@@ -9,9 +9,9 @@
  * history between their keys), SIZE=10 (ten times as large), BUSY=1 (with busy cores and a busy disk)
  */
 
-import { Cluster } from "../e2e/cluster.ts";
 import { goProgram, outputOf } from "../e2e/outside/programs.ts";
-import { cleanUp, track } from "../e2e/processes.ts";
+import { Cluster } from "../support/processes/cluster.ts";
+import { cleanUp, track } from "../support/processes/processes.ts";
 import { startEtcdCluster } from "./etcd-cluster.ts";
 import { printTable, withSpread } from "./markdown.ts";
 import { namesOption, numberOption } from "./options.ts";

@@ -5,8 +5,8 @@
  * @benchmark The longest pause of writes when the leader is killed or frozen, compared with etcd (needs Go): ROUNDS=7,
  * ONLY=SIGKILL,SIGSTOP,SIGTERM
  */
-import { binary } from "../e2e/binary.ts";
-import { cleanUp } from "../e2e/processes.ts";
+import { binary } from "../support/processes/binary.ts";
+import { cleanUp } from "../support/processes/processes.ts";
 import { runBenchmark } from "./benchmark.ts";
 import { startEtcdCluster } from "./etcd-cluster.ts";
 import { gatewayLeader } from "./gateway.ts";

@@ -2,7 +2,7 @@
  * @benchmark Puts with more keys, clients and nodes (needs 20 GB of disk): KEYS=100000,1000000, CLIENTS=1,64, NODES=3,5,
  * ROUNDS=3, SECONDS=2, WARM_UP=6
  */
-import type { Cluster } from "../e2e/cluster.ts";
+import type { Cluster } from "../support/processes/cluster.ts";
 import { checked, runBenchmark } from "./benchmark.ts";
 import { fillKeys, loadClients, loadLeader, type Measured, pidsOf } from "./cluster-load.ts";
 import { awaitQuiet, medianOf } from "./data-cluster.ts";

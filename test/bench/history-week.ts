@@ -8,8 +8,8 @@
  */
 import { randomBytes } from "node:crypto";
 import { defaultHistory, defaultTimings } from "../../src/config/defaults.ts";
-import { metric } from "../cluster/server/scrape.ts";
-import { World } from "../cluster/server/world.ts";
+import { metric } from "../support/simulated/scrape.ts";
+import { World } from "../support/simulated/world.ts";
 
 const { DAYS = "8", RATE = "1", BYTES = "200" } = process.env;
 const [days, rate, bytes] = [DAYS, RATE, BYTES].map(Number);

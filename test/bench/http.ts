@@ -3,10 +3,10 @@
  * SECONDS=3, KEYS=500, LOGIN=1, OTHER=another binary of kvraft
  */
 import { Prng } from "../../src/env/prng.ts";
-import { binary } from "../e2e/binary.ts";
-import { Cluster } from "../e2e/cluster.ts";
 import { startWithHttp } from "../e2e/http-cluster.ts";
-import { atEnd } from "../e2e/processes.ts";
+import { binary } from "../support/processes/binary.ts";
+import { Cluster } from "../support/processes/cluster.ts";
+import { atEnd } from "../support/processes/processes.ts";
 import { checked, runBenchmark } from "./benchmark.ts";
 import { callInParallel } from "./callers.ts";
 import { keyAt, valueAt } from "./data-cluster.ts";

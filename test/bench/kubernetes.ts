@@ -7,9 +7,9 @@
  */
 
 import { loadavg } from "node:os";
-import { Cluster } from "../e2e/cluster.ts";
 import { Kubernetes } from "../e2e/outside/kubernetes.ts";
-import { cleanUp } from "../e2e/processes.ts";
+import { Cluster } from "../support/processes/cluster.ts";
+import { cleanUp } from "../support/processes/processes.ts";
 import { startEtcdCluster } from "./etcd-cluster.ts";
 import { KubernetesLoad } from "./kubernetes-load.ts";
 import { printFigures, printTable, rounded } from "./markdown.ts";

@@ -1,7 +1,7 @@
 /**
  * @benchmark Puts of 1 MB and gets of 8 MB, and small requests beside them: ONLY=put,get, ROUNDS=3, SECONDS=2, CLIENTS=2
  */
-import { Cluster } from "../e2e/cluster.ts";
+import { Cluster } from "../support/processes/cluster.ts";
 import { checked, runBenchmark } from "./benchmark.ts";
 import { type ClusterLoad, fillKeys, loadLeader, pidsOf } from "./cluster-load.ts";
 import { awaitQuiet, medianOf } from "./data-cluster.ts";

@@ -6,8 +6,8 @@
  * @benchmark Many leases, and many keys that expire at once: LEASES=100000, KEYS=100000, ROUNDS=5, ONLY=expiry
  */
 import { type KVClient, operations } from "../../src/client/kv-client.ts";
-import type { Cluster } from "../e2e/cluster.ts";
-import { cleanUp } from "../e2e/processes.ts";
+import type { Cluster } from "../support/processes/cluster.ts";
+import { cleanUp } from "../support/processes/processes.ts";
 import { loadClients, loadLeader } from "./cluster-load.ts";
 import { medianOf, serverCpuMs } from "./data-cluster.ts";
 import { failuresOf, withCluster } from "./operations-cluster.ts";

@@ -4,7 +4,7 @@
  * @benchmark The cost of collections and registrations in the client: ROUNDS=31
  */
 import { ClientEnd } from "../../src/client/kv-client.ts";
-import { Cluster } from "../e2e/cluster.ts";
+import { Cluster } from "../support/processes/cluster.ts";
 import { runBenchmark } from "./benchmark.ts";
 import { median } from "./store-report.ts";
 

@@ -8,7 +8,7 @@
  */
 import type { KVClient } from "../../src/client/kv-client.ts";
 import { ClientEnd } from "../../src/rpc/client-end.ts";
-import { cleanUp } from "../e2e/processes.ts";
+import { cleanUp } from "../support/processes/processes.ts";
 import { medianOf } from "./data-cluster.ts";
 import { withCluster } from "./operations-cluster.ts";
 import { median, printRows } from "./store-report.ts";

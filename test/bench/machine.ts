@@ -6,8 +6,8 @@ import { closeSync, fdatasyncSync, openSync, writeSync } from "node:fs";
 import { join } from "node:path";
 import type { Socket, SocketHandler } from "bun";
 import { Latencies } from "../../src/cli/bench/latencies.ts";
-import { freePorts } from "../e2e/ports.ts";
-import { track } from "../e2e/processes.ts";
+import { freePorts } from "../support/processes/ports.ts";
+import { track } from "../support/processes/processes.ts";
 
 const fileBytes = 16 * 1024 * 1024;
 const measureMs = 500;

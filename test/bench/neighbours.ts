@@ -7,10 +7,10 @@
  */
 
 import { join } from "node:path";
-import { Cluster } from "../e2e/cluster.ts";
 import { goProgram, outputOf } from "../e2e/outside/programs.ts";
-import { freePorts } from "../e2e/ports.ts";
-import { cleanUp, track } from "../e2e/processes.ts";
+import { Cluster } from "../support/processes/cluster.ts";
+import { freePorts } from "../support/processes/ports.ts";
+import { cleanUp, track } from "../support/processes/processes.ts";
 import { runBenchmark } from "./benchmark.ts";
 import { startEtcdCluster } from "./etcd-cluster.ts";
 import { printTable } from "./markdown.ts";

@@ -1,7 +1,7 @@
 import { readFileSync, rmSync } from "node:fs";
 import type { LoadResult } from "../../src/cli/bench/load.ts";
-import { Cluster, type ClusterOptions } from "../e2e/cluster.ts";
-import { type Puts, putMany } from "../e2e/put-many.ts";
+import { Cluster, type ClusterOptions } from "../support/processes/cluster.ts";
+import { type Puts, putMany } from "../support/put-many.ts";
 import { cpuMsOf } from "./processes.ts";
 
 /** Starts a cluster of three with the default timings, runs `measure`, and removes the cluster with its files. */

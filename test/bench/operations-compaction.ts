@@ -1,4 +1,4 @@
-import type { Cluster } from "../e2e/cluster.ts";
+import type { Cluster } from "../support/processes/cluster.ts";
 import { loadClients, loadLeader } from "./cluster-load.ts";
 import { failuresOf, withCluster } from "./operations-cluster.ts";
 import { median, type Row } from "./store-report.ts";

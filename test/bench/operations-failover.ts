@@ -1,5 +1,5 @@
-import type { Cluster } from "../e2e/cluster.ts";
-import { Workload } from "../e2e/workload.ts";
+import type { Cluster } from "../support/processes/cluster.ts";
+import { Workload } from "../support/workload.ts";
 import { withCluster } from "./operations-cluster.ts";
 import { median, type Row } from "./store-report.ts";
 

@@ -1,4 +1,4 @@
-import { until } from "../e2e/wait.ts";
+import { until } from "../support/wait.ts";
 import { fill, withCluster } from "./operations-cluster.ts";
 import { count, type Row } from "./store-report.ts";
 

@@ -1,6 +1,6 @@
 import type { LoadResult } from "../../src/cli/bench/load.ts";
-import type { Cluster } from "../e2e/cluster.ts";
-import { until } from "../e2e/wait.ts";
+import type { Cluster } from "../support/processes/cluster.ts";
+import { until } from "../support/wait.ts";
 import { loadClients, loadLeader } from "./cluster-load.ts";
 import { failuresOf, fill, watchMemory, watchProcessors, withCluster } from "./operations-cluster.ts";
 import { count, median, type Row } from "./store-report.ts";

@@ -12,7 +12,7 @@
  * ONLY=transfer,compaction,kills,replay,stops,directory,catch-up, BYTES=1000000000 (to transfer), ROUNDS=5, KILLS=20,
  * STOPS=10, ENTRIES=1000000 (to replay), PUTS=5000000, KEYS=10000, MISSED=1000000 (puts that a follower misses)
  */
-import { cleanUp } from "../e2e/processes.ts";
+import { cleanUp } from "../support/processes/processes.ts";
 import { measureCompaction } from "./operations-compaction.ts";
 import { measureDirectory } from "./operations-directory.ts";
 import { measureKills, measureStops } from "./operations-failover.ts";

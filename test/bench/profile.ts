@@ -4,7 +4,7 @@
  */
 import { counterTable } from "../../src/cli/status/counter-table.ts";
 import type { NodeStatus } from "../../src/client/kv-client.ts";
-import { Cluster } from "../e2e/cluster.ts";
+import { Cluster } from "../support/processes/cluster.ts";
 import { checked, runBenchmark } from "./benchmark.ts";
 import { type ClusterLoad, fillKeys, loadClients, loadLeader } from "./cluster-load.ts";
 import { printTable, rounded } from "./markdown.ts";

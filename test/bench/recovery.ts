@@ -6,11 +6,11 @@
  */
 import { readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { binary } from "../e2e/binary.ts";
 import { background, etcdTool, goProgram, outputOf } from "../e2e/outside/programs.ts";
-import { freePorts } from "../e2e/ports.ts";
-import { cleanUp, temporaryDirectory } from "../e2e/processes.ts";
-import { until } from "../e2e/wait.ts";
+import { binary } from "../support/processes/binary.ts";
+import { freePorts } from "../support/processes/ports.ts";
+import { cleanUp, temporaryDirectory } from "../support/processes/processes.ts";
+import { until } from "../support/wait.ts";
 import { printTable, withSpread } from "./markdown.ts";
 import { namesOption, numberOption, numbersOption } from "./options.ts";
 import { awaitIdle, cpuMsOf } from "./processes.ts";

@@ -4,8 +4,8 @@
  * @benchmark The CPU time of a scrape of /metrics
  */
 
-import { sampleIn } from "../cluster/server/scrape.ts";
 import { monitoredCluster } from "../e2e/monitored-cluster.ts";
+import { sampleIn } from "../support/simulated/scrape.ts";
 
 const monitored = monitoredCluster();
 await using cluster = monitored.cluster;

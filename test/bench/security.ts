@@ -8,9 +8,9 @@
  */
 import { readdirSync, readFileSync } from "node:fs";
 import { type KVClient, KVError } from "../../src/client/kv-client.ts";
-import { Cluster } from "../e2e/cluster.ts";
 import { enableUsers, makeClusterCertificate, worker } from "../e2e/cluster-security.ts";
-import { cleanUp } from "../e2e/processes.ts";
+import { Cluster } from "../support/processes/cluster.ts";
+import { cleanUp } from "../support/processes/processes.ts";
 import { keyAt, medianOf, valueAt } from "./data-cluster.ts";
 
 const rounds = Number(process.env["ROUNDS"] ?? 5);

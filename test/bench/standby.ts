@@ -4,8 +4,8 @@
  */
 import { randomBytes } from "node:crypto";
 import { readFileSync } from "node:fs";
-import { Cluster } from "../e2e/cluster.ts";
 import { awaitFollowing, Link, nameSource, patient, Sites, startAll } from "../e2e/standby/sites.ts";
+import { Cluster } from "../support/processes/cluster.ts";
 import { runBenchmark } from "./benchmark.ts";
 import { pidsOf } from "./cluster-load.ts";
 import { printTable, withSpread } from "./markdown.ts";

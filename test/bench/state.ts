@@ -4,8 +4,8 @@
  */
 import { readdirSync, readFileSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
-import type { Cluster } from "../e2e/cluster.ts";
-import { until } from "../e2e/wait.ts";
+import type { Cluster } from "../support/processes/cluster.ts";
+import { until } from "../support/wait.ts";
 import { checked, runBenchmark } from "./benchmark.ts";
 import { fillKeys, loadLeader, type Measured, pidsOf } from "./cluster-load.ts";
 import { keyAt, medianOf } from "./data-cluster.ts";

@@ -3,8 +3,8 @@
  * ONLY=steady-2k,hot, OTHERS=binary, STORES=etcd,kvraft, SIZE=1, ROUNDS=3, NODES=3
  */
 import { $ } from "bun";
-import { binary } from "../e2e/binary.ts";
-import { cleanUp } from "../e2e/processes.ts";
+import { binary } from "../support/processes/binary.ts";
+import { cleanUp } from "../support/processes/processes.ts";
 import { startEtcdCluster } from "./etcd-cluster.ts";
 import { printTable, rounded, withSpread } from "./markdown.ts";
 import { namesOption, numberOption } from "./options.ts";

@@ -1,7 +1,7 @@
 /** @benchmark One server on a volume of 1 GiB compared with one on 64 GiB (needs root): ROUNDS=5 */
 import { statfsSync } from "node:fs";
 import { join } from "node:path";
-import { Cluster } from "../e2e/cluster.ts";
+import { Cluster } from "../support/processes/cluster.ts";
 import { runBenchmark } from "./benchmark.ts";
 import { callInParallel } from "./callers.ts";
 import { pidsOf } from "./cluster-load.ts";

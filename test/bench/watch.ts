@@ -9,8 +9,8 @@
  */
 import { join } from "node:path";
 import type { Watch } from "../../src/client/kv-client.ts";
-import type { Cluster } from "../e2e/cluster.ts";
-import { cleanUp, track } from "../e2e/processes.ts";
+import type { Cluster } from "../support/processes/cluster.ts";
+import { cleanUp, track } from "../support/processes/processes.ts";
 import { keyAt, medianOf, serverCpuMs } from "./data-cluster.ts";
 import { put, Writers } from "./data-writes.ts";
 import { watchMemory, withCluster } from "./operations-cluster.ts";

@@ -2,7 +2,7 @@
 
 import { compare } from "../../src/client/writes/comparisons.ts";
 import { operations } from "../../src/client/writes/operations.ts";
-import { until } from "../e2e/wait.ts";
+import { until } from "../support/wait.ts";
 
 const [small, large] = ["v".repeat(256), "v".repeat(2048)];
 const keyOf = (at) => `key/${String(at).padStart(6, "0")}`;

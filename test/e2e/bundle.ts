@@ -1,4 +1,4 @@
-import { temporaryDirectory } from "./processes.ts";
+import { temporaryDirectory } from "../support/processes/processes.ts";
 
 /** Bundles a program, and returns the path of its first file. Bun starts a bundle in half the time of the sources. */
 export async function bundle(entry: string): Promise<string> {

@@ -1,7 +1,7 @@
-import { type CertificateFiles, TestCa } from "../cluster/tls/certificates.ts";
-import type { Cluster } from "./cluster.ts";
-import { temporaryDirectory } from "./processes.ts";
-import { hangMs } from "./wait.ts";
+import { type CertificateFiles, TestCa } from "../support/certificates.ts";
+import type { Cluster } from "../support/processes/cluster.ts";
+import { temporaryDirectory } from "../support/processes/processes.ts";
+import { hangMs } from "../support/wait.ts";
 
 /** A user who may read and write all keys and is no administrator, so that its ranges are checked. */
 export const worker = { user: "worker", password: "the password of the worker" } as const;

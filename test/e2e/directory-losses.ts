@@ -1,6 +1,6 @@
 import { closeSync, openSync, readdirSync, readSync, rmSync, statSync, writeSync } from "node:fs";
 import { join } from "node:path";
-import type { Cluster } from "./cluster.ts";
+import type { Cluster } from "../support/processes/cluster.ts";
 
 /** Waits until each server is a voter without a problem, and there is no other member. Returns their node ids. */
 export async function awaitRepaired(cluster: Cluster, timeoutMs = 60_000): Promise<string[]> {

@@ -3,10 +3,10 @@
 
 import { concatBytes } from "../../src/lib/bytes.ts";
 import { method } from "../../src/rpc/method.ts";
-import type { Cluster } from "./cluster.ts";
-import { burstOf, bursts, peerFloods } from "./flood-bytes.ts";
-import { track } from "./processes.ts";
-import { getOf, Stranger } from "./stranger.ts";
+import type { Cluster } from "../support/processes/cluster.ts";
+import { burstOf, bursts, peerFloods } from "../support/processes/flood-bytes.ts";
+import { track } from "../support/processes/processes.ts";
+import { getOf, Stranger } from "../support/processes/stranger.ts";
 
 type Flood = (cluster: Cluster, leader: number, probe: () => Promise<void>) => Promise<void>;
 

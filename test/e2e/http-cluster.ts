@@ -1,6 +1,6 @@
-import type { Cluster } from "./cluster.ts";
-import { freePorts } from "./ports.ts";
-import { until } from "./wait.ts";
+import type { Cluster } from "../support/processes/cluster.ts";
+import { freePorts } from "../support/processes/ports.ts";
+import { until } from "../support/wait.ts";
 
 /** Starts the servers of a new cluster with HTTP ports, and returns their URLs when all are ready. */
 export async function startWithHttp(

@@ -1,6 +1,6 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import type { Cluster } from "./cluster.ts";
+import type { Cluster } from "../support/processes/cluster.ts";
 import { batchHeaderBytes, readSegments } from "./log-files.ts";
 
 /**

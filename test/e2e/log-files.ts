@@ -2,7 +2,7 @@ import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { BunDisk } from "../../src/env/disk/bun-disk.ts";
 import { BootStore } from "../../src/replica/boots/boot-store.ts";
-import { until } from "./wait.ts";
+import { until } from "../support/wait.ts";
 
 /** The place of a batch in its segment. This file reads the format of src/raftlog/batch.ts with code of its own. */
 export interface Batch {

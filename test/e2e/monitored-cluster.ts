@@ -1,5 +1,5 @@
-import { Cluster } from "./cluster.ts";
-import { freePorts } from "./ports.ts";
+import { Cluster } from "../support/processes/cluster.ts";
+import { freePorts } from "../support/processes/ports.ts";
 
 /** Starts three servers with HTTP ports. `ask` returns the status and the body of a GET request to one of them. */
 export function monitoredCluster(flags: readonly string[] = []) {

@@ -2,7 +2,7 @@ import { expect } from "bun:test";
 import type { KVClient } from "../../src/client/kv-client.ts";
 import { decodeRows } from "../../src/leveldb/install/row-chunk.ts";
 import { decodeRecord } from "../../src/leveldb/record.ts";
-import type { Cluster } from "./cluster.ts";
+import type { Cluster } from "../support/processes/cluster.ts";
 
 /** The first byte of a row that holds a client's key (src/kv/keys.ts). */
 const userByte = "k".charCodeAt(0);

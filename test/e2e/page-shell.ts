@@ -2,9 +2,9 @@
 import { expect } from "bun:test";
 import { cpSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
-import { binary, cleanEnvironment } from "./binary.ts";
+import { binary, cleanEnvironment } from "../support/processes/binary.ts";
+import { temporaryDirectory, track } from "../support/processes/processes.ts";
 import { isExpected, type Step } from "./console-blocks.ts";
-import { temporaryDirectory, track } from "./processes.ts";
 
 export const root = join(import.meta.dir, "../..");
 /** A page gets exactly the files that its reader is told to copy. */

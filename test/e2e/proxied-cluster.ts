@@ -1,8 +1,8 @@
 import { renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Prng } from "../../src/env/prng.ts";
-import type { Cluster } from "./cluster.ts";
-import { atEnd } from "./processes.ts";
+import type { Cluster } from "../support/processes/cluster.ts";
+import { atEnd } from "../support/processes/processes.ts";
 import { FrameProxy, type Weather } from "./proxy.ts";
 
 /** A proxy for each pair of servers and each direction. It carries the connections that one server opens to the other. */

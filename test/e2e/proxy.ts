@@ -3,9 +3,9 @@ import { BunNet } from "../../src/env/net/bun-net.ts";
 import type { Prng } from "../../src/env/prng.ts";
 import { frameKind } from "../../src/rpc/frame.ts";
 import { frameHeaderBytes } from "../../src/rpc/wire-limits.ts";
-import type { CertificateFiles } from "../cluster/tls/certificates.ts";
-import { dataRetransmissionMs, retransmissionMs } from "../faults/sim/retransmission.ts";
-import { freePorts } from "./ports.ts";
+import type { CertificateFiles } from "../support/certificates.ts";
+import { freePorts } from "../support/processes/ports.ts";
+import { dataRetransmissionMs, retransmissionMs } from "../support/simulated/retransmission.ts";
 
 /** The faults of a proxy, in both directions. They never apply to hellos, because no connection exists without these. */
 export interface Weather {

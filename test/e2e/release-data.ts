@@ -1,7 +1,7 @@
 import { expect } from "bun:test";
 import { cpSync, mkdirSync, readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { binary } from "./binary.ts";
+import { binary } from "../support/processes/binary.ts";
 
 export const releases = join(import.meta.dir, "releases");
 /** The releases on whose directories a server starts. Those of 0.1.0 are migrated through a backup. */

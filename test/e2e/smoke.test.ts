@@ -1,7 +1,7 @@
 import { afterAll, expect, test } from "bun:test";
-import { Cluster } from "./cluster.ts";
-import { cleanUp } from "./processes.ts";
-import { hangMs } from "./wait.ts";
+import { Cluster } from "../support/processes/cluster.ts";
+import { cleanUp } from "../support/processes/processes.ts";
+import { hangMs } from "../support/wait.ts";
 
 // Goal: the built binary works at all, for `make test`. Method: each step waits for its result, whichever server leads.
 

@@ -1,6 +1,6 @@
-import { binary, cleanEnvironment, codeOf } from "./binary.ts";
-import { track } from "./processes.ts";
-import { until } from "./wait.ts";
+import { binary, cleanEnvironment, codeOf } from "../support/processes/binary.ts";
+import { track } from "../support/processes/processes.ts";
+import { until } from "../support/wait.ts";
 
 /** The binary at a pseudo-terminal. The test presses keys and reads the screen. */
 export class Terminal {

@@ -1,6 +1,6 @@
 /** The files of the guest's operating system. Fetching and installing them takes minutes, so it happens once. */
 import { $ } from "bun";
-import { installDebianPackages, installOnce } from "../e2e/outside/install.ts";
+import { installDebianPackages, installOnce } from "../support/processes/install.ts";
 
 const release = "bookworm";
 const packages = [

@@ -6,10 +6,10 @@ import { closeSync, openSync, readFileSync } from "node:fs";
 import { createInterface } from "node:readline";
 import { Readable } from "node:stream";
 import { $ } from "bun";
-import { binary } from "../e2e/binary.ts";
-import { installDebianPackages } from "../e2e/outside/install.ts";
 import { goProgram } from "../e2e/outside/programs.ts";
-import { temporaryDirectory, track } from "../e2e/processes.ts";
+import { binary } from "../support/processes/binary.ts";
+import { installDebianPackages } from "../support/processes/install.ts";
+import { temporaryDirectory, track } from "../support/processes/processes.ts";
 import { installImage } from "./debian.ts";
 
 export const installQemu = () => installDebianPackages("qemu-system-x86", "qemu-user", "libc6-arm64-cross");

@@ -1,9 +1,9 @@
 import { basename, dirname } from "node:path";
 import { $ } from "bun";
-import { installOnce } from "../e2e/outside/install.ts";
 import { outputOf } from "../e2e/outside/programs.ts";
 import { programOf } from "../e2e/outside/release-programs.ts";
-import { temporaryDirectory } from "../e2e/processes.ts";
+import { installOnce } from "../support/processes/install.ts";
+import { temporaryDirectory } from "../support/processes/processes.ts";
 import { installDebian } from "./debian.ts";
 
 /**

@@ -3,7 +3,7 @@ import { version } from "../../package.json";
 import { apiVersion } from "../../src/protocols/etcd/version.ts";
 import { buildArtifacts, installHelm, manualBlocks, packChart } from "../e2e/outside/artifacts.ts";
 import { condaPrograms } from "../e2e/outside/programs.ts";
-import { cleanUp } from "../e2e/processes.ts";
+import { cleanUp } from "../support/processes/processes.ts";
 import { installDebian } from "./debian.ts";
 import { Guest, withOwnClock } from "./guest.ts";
 import { binaryOf, imageStore, packImages } from "./images.ts";

@@ -1,5 +1,5 @@
 import { afterAll, expect, test } from "bun:test";
-import { cleanUp } from "../e2e/processes.ts";
+import { cleanUp } from "../support/processes/processes.ts";
 import { Guest, startServer } from "./guest.ts";
 
 afterAll(cleanUp);

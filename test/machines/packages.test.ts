@@ -1,9 +1,9 @@
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { readdirSync } from "node:fs";
 import { version } from "../../package.json";
-import { binary } from "../e2e/binary.ts";
 import { buildArtifacts, manualBlocks } from "../e2e/outside/artifacts.ts";
-import { cleanUp } from "../e2e/processes.ts";
+import { binary } from "../support/processes/binary.ts";
+import { cleanUp } from "../support/processes/processes.ts";
 import { Guest } from "./guest.ts";
 
 // Goal: under systemd, a package installs, upgrades and leaves as the manual says. The rpm runs on the guest's Debian, too.

@@ -1,6 +1,6 @@
 import { afterAll, expect, test } from "bun:test";
-import { cleanUp } from "../e2e/processes.ts";
-import { until } from "../e2e/wait.ts";
+import { cleanUp } from "../support/processes/processes.ts";
+import { until } from "../support/wait.ts";
 import { Guest, withoutSystemd } from "./guest.ts";
 
 afterAll(cleanUp);

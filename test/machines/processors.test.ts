@@ -5,9 +5,9 @@ import { version } from "../../package.json";
 import { planMembers } from "../e2e/etcd/as-etcd.ts";
 import { buildArtifacts } from "../e2e/outside/artifacts.ts";
 import { goProgram, outputOf } from "../e2e/outside/programs.ts";
-import { freePorts } from "../e2e/ports.ts";
-import { cleanUp, temporaryDirectory } from "../e2e/processes.ts";
-import { until } from "../e2e/wait.ts";
+import { freePorts } from "../support/processes/ports.ts";
+import { cleanUp, temporaryDirectory } from "../support/processes/processes.ts";
+import { until } from "../support/wait.ts";
 import { Guest, installQemu, withoutSystemd } from "./guest.ts";
 
 afterAll(cleanUp);

@@ -2,9 +2,9 @@ import { afterAll, beforeAll, expect, test } from "bun:test";
 import { resolve } from "node:path";
 import { $ } from "bun";
 import { version } from "../../package.json";
-import { binary } from "../e2e/binary.ts";
 import { manualBlocks } from "../e2e/outside/artifacts.ts";
-import { cleanUp, temporaryDirectory } from "../e2e/processes.ts";
+import { binary } from "../support/processes/binary.ts";
+import { cleanUp, temporaryDirectory } from "../support/processes/processes.ts";
 import { Guest, startServer } from "./guest.ts";
 
 let guest;

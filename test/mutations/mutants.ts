@@ -1,5 +1,5 @@
 /** Lets Stryker's instrumenter generate the mutants of a source file. */
-import { installOnce, runInstaller } from "../e2e/outside/install.ts";
+import { installOnce, runInstaller } from "../support/processes/install.ts";
 
 const stryker = "@stryker-mutator/instrumenter";
 const version = "10.1.1";

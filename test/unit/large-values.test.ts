@@ -6,8 +6,8 @@ import { MessageReader, prefixOf } from "../../src/protocols/etcd/transport/mess
 import { defaultLogOptions } from "../../src/raftlog/log-options.ts";
 import { LogWriter } from "../../src/raftlog/log-writer.ts";
 import { ByteLink } from "../../src/rpc/byte-link.ts";
-import { CrashDisk } from "./raftlog/crash-disk.ts";
-import { ManualClock } from "./rpc/memory-net.ts";
+import { CrashDisk } from "../support/simulated/crash-disk.ts";
+import { ManualClock } from "../support/simulated/memory-net.ts";
 
 // Goal: a large value takes little new memory and few writes on its way from a socket to a file. Method: counts.
 

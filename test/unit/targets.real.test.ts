@@ -3,7 +3,7 @@ import { afterAll, expect, test } from "bun:test";
 import { cpSync, mkdirSync, readFileSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { outputOf, run } from "../e2e/outside/programs.ts";
-import { cleanUp, temporaryDirectory } from "../e2e/processes.ts";
+import { cleanUp, temporaryDirectory } from "../support/processes/processes.ts";
 
 afterAll(cleanUp);
 

@@ -89,13 +89,16 @@ const worldAllowed = new Set([
 
 const columnsMax = 125;
 
-/** The texts of the project's files, by path. Of the files outside of the source, only the paths matter. */
+/** The texts of the project's files, by path. Of the designs and the tests, only the paths matter. */
 type Tree = ReadonlyMap<string, string>;
 
 const scan = (pattern: string) => [...new Glob(pattern).scanSync(".")].sort();
 const project: Tree = new Map([
   ...(await Promise.all(
-    [...scan("src/**/*.ts"), "package.json"].map(async (file) => [file, await Bun.file(file).text()]),
+    [...scan("src/**/*.ts"), ...scan("test/support/**/*.ts"), "package.json"].map(async (file) => [
+      file,
+      await Bun.file(file).text(),
+    ]),
   )),
   ...[...scan("src/**/DESIGN.md"), ...scan("test/unit/*/**/*.test.ts")].map((file) => [file, ""]),
 ]);
@@ -324,4 +327,18 @@ rule(
     );
   },
   { "test/unit/helpers/a.test.ts": "" },
+);
+
+rule(
+  "test/support imports no suite",
+  (tree) =>
+    [...tree.keys()]
+      .filter((file) => file.startsWith("test/support/"))
+      .flatMap((file) =>
+        [...tree.get(file).matchAll(atStart)]
+          .map(([, , path]) => normalize(join(dirname(file), path)))
+          .filter((target) => !/^(src|test\/support)\//.test(target))
+          .map((target) => `${file} imports ${target}`),
+      ),
+  { "test/support/a.ts": 'import { a } from "../e2e/a.ts";' },
 );

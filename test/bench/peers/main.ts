@@ -9,7 +9,7 @@
  * sixth), WARM_UP=6, CONNECTIONS=1 (clients that the callers of kvraft, etcd and NATS share), PEERS=../kvraft-peers (for
  * the built stores), TMPDIR=/tmp (for the data; it must be on a real disk)
  */
-import { temporaryDirectory } from "../../e2e/processes.ts";
+import { temporaryDirectory } from "../../support/processes/processes.ts";
 import { checked, runBenchmark } from "../benchmark.ts";
 import { roundTripMs, syncedWriteMs } from "../machine.ts";
 import { rounded } from "../markdown.ts";

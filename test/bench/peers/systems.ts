@@ -1,8 +1,8 @@
 import { closeSync, mkdirSync, openSync, readFileSync } from "node:fs";
 import { join, resolve } from "node:path";
-import { Cluster } from "../../e2e/cluster.ts";
-import { freePorts } from "../../e2e/ports.ts";
-import { temporaryDirectory, track } from "../../e2e/processes.ts";
+import { Cluster } from "../../support/processes/cluster.ts";
+import { freePorts } from "../../support/processes/ports.ts";
+import { temporaryDirectory, track } from "../../support/processes/processes.ts";
 import { checked } from "../benchmark.ts";
 import { fillKeys, loadLeader, type Measured, pidsOf } from "../cluster-load.ts";
 import { totalCpuMs } from "../processes.ts";

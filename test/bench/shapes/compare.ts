@@ -1,9 +1,9 @@
 /** Runs a shape on three members of etcd, and on three of `kvraft etcd` with the same flags for each client, in turns. */
 import { availableParallelism } from "node:os";
 import { join } from "node:path";
-import { binary } from "../../e2e/binary.ts";
 import { background, goProgram } from "../../e2e/outside/programs.ts";
-import { temporaryDirectory, track } from "../../e2e/processes.ts";
+import { binary } from "../../support/processes/binary.ts";
+import { temporaryDirectory, track } from "../../support/processes/processes.ts";
 import { startEtcdCluster } from "../etcd-cluster.ts";
 import { withSpread } from "../markdown.ts";
 import { namesOption, numberOption } from "../options.ts";

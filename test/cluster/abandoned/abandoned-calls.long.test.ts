@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { repetitions } from "../../faults/repetitions.ts";
+import { repetitions } from "../../support/repetitions.ts";
 import { otherMethods, uses } from "./calls.ts";
 import { Trials } from "./trials.ts";
 

@@ -2,7 +2,7 @@ import { getEventListeners } from "node:events";
 import { pageBytes } from "../../../src/client/client-limits.ts";
 import { KVError } from "../../../src/client/kv-client.ts";
 import { clientSnapshotsMax } from "../../../src/service/service-limits.ts";
-import { World } from "../server/world.ts";
+import { World } from "../../support/simulated/world.ts";
 import type { Use } from "./calls.ts";
 import { type Servers, WiredClient } from "./wired-client.ts";
 

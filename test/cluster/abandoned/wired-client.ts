@@ -1,5 +1,5 @@
 import { clientEndsOf, KVClient } from "../../../src/client/kv-client.ts";
-import type { World } from "../server/world.ts";
+import type { World } from "../../support/simulated/world.ts";
 
 /**
  * What the servers do, as one client sees them. "silent": nothing arrives. "down": connections break, and dials are refused.

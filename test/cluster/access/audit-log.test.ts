@@ -1,8 +1,8 @@
 import { expect, test } from "bun:test";
 import { auditedRefusalsMax } from "../../../src/service/access/access-limits.ts";
 import { AuditLog } from "../../../src/service/access/audit-log.ts";
-import { ManualClock } from "../../unit/rpc/memory-net.ts";
-import { World } from "../server/world.ts";
+import { ManualClock } from "../../support/simulated/memory-net.ts";
+import { World } from "../../support/simulated/world.ts";
 
 test("neither a flood of refusals nor a full disk costs the record of a change", () => {
   const clock = new ManualClock();

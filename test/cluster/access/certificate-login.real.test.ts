@@ -1,6 +1,6 @@
 import { afterAll, expect, test } from "bun:test";
 import { statSync } from "node:fs";
-import { TestCa } from "../tls/certificates.ts";
+import { TestCa } from "../../support/certificates.ts";
 import { Stage } from "../tls/stage.ts";
 
 const stage = new Stage();

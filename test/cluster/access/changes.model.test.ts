@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { Prng } from "../../../src/env/prng.ts";
-import { repetitions } from "../../faults/repetitions.ts";
+import { repetitions } from "../../support/repetitions.ts";
 import { shellOf } from "../coordination/shell.ts";
 import { alice, withUsers } from "./client-stage.ts";
 

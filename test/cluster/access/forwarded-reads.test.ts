@@ -4,8 +4,8 @@ import { toUtf8 } from "../../../src/lib/bytes.ts";
 import { ByteReader } from "../../../src/lib/codec.ts";
 import { method } from "../../../src/rpc/method.ts";
 import { mayForward, withLife } from "../../../src/rpc/request.ts";
-import { commandOf } from "../../unit/kv/timed-replica.ts";
-import { quickHash } from "../server/quick-passwords.ts";
+import { quickHash } from "../../support/simulated/quick-passwords.ts";
+import { commandOf } from "../../support/state/timed-replica.ts";
 import { passwordOf, prefix, put, UsersStage } from "./users-stage.ts";
 
 // Goal: a follower that is behind lets the leader answer a read, and the user gets what the leader would have told them.

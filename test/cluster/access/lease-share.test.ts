@@ -3,8 +3,8 @@ import { usersCommand } from "../../../src/kv/command.ts";
 import { writeHead } from "../../../src/kv/command-head.ts";
 import { wideLevel } from "../../../src/kv/feature-level.ts";
 import { readerLeasesMax } from "../../../src/kv/state-limits.ts";
-import { commandOf, grant, leaseId, TimedReplica } from "../../unit/kv/timed-replica.ts";
-import { quickHash } from "../server/quick-passwords.ts";
+import { quickHash } from "../../support/simulated/quick-passwords.ts";
+import { commandOf, grant, leaseId, TimedReplica } from "../../support/state/timed-replica.ts";
 import { prefix } from "./users-stage.ts";
 
 test("a user who may write no key gets no lease once half of the limit is in use", () => {

@@ -8,8 +8,8 @@ import { concatBytes, fromUtf8, toUtf8 } from "../../../src/lib/bytes.ts";
 import { method } from "../../../src/rpc/method.ts";
 import { isStale, mayForward } from "../../../src/rpc/request.ts";
 import { tokenLifeMs } from "../../../src/service/access/access-limits.ts";
-import { cleanUp, temporaryDirectory } from "../../unit/backup/directories.ts";
-import { quickHash } from "../server/quick-passwords.ts";
+import { quickHash } from "../../support/simulated/quick-passwords.ts";
+import { cleanUp, temporaryDirectory } from "../../support/state/directories.ts";
 import { RawClient } from "../service/raw-client.ts";
 import { commandOf, passwordOf, prefix, put, UsersStage } from "./users-stage.ts";
 

@@ -8,8 +8,8 @@ import {
   hashesMax,
 } from "../../../src/service/access/access-limits.ts";
 import { PasswordChecks } from "../../../src/service/access/password-checks.ts";
-import { ManualClock } from "../../unit/rpc/memory-net.ts";
-import { quickHash, quickPasswords } from "../server/quick-passwords.ts";
+import { ManualClock } from "../../support/simulated/memory-net.ts";
+import { quickHash, quickPasswords } from "../../support/simulated/quick-passwords.ts";
 
 const ann: StoredUser = {
   kind: "user",

@@ -12,8 +12,8 @@ import { NodeUsers } from "../../../src/server/node-users.ts";
 import { claimsOf, signToken } from "../../../src/service/access/tokens.ts";
 import type { Caller } from "../../../src/service/caller.ts";
 import { randomUserChange } from "../../faults/fuzz/user-values.ts";
-import { Replica } from "../../unit/kv/replica.ts";
-import { ManualClock } from "../../unit/rpc/memory-net.ts";
+import { ManualClock } from "../../support/simulated/memory-net.ts";
+import { Replica } from "../../support/state/replica.ts";
 import { commandOf, prefix, put, range } from "./users-stage.ts";
 
 const seed = Number(process.env["SEED"] ?? 1);

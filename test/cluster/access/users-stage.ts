@@ -13,8 +13,8 @@ import { ByteReader } from "../../../src/lib/codec.ts";
 import { method } from "../../../src/rpc/method.ts";
 import { mayForward } from "../../../src/rpc/request.ts";
 import { encoded } from "../../faults/fuzz/values.ts";
-import { quickHash } from "../server/quick-passwords.ts";
-import { type Machine, World } from "../server/world.ts";
+import { quickHash } from "../../support/simulated/quick-passwords.ts";
+import { type Machine, World } from "../../support/simulated/world.ts";
 import { RawClient, type RawReply } from "../service/raw-client.ts";
 
 export const prefix = (text: string) => rangeOfPrefix(toUtf8(text));

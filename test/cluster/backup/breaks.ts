@@ -24,7 +24,7 @@ export const breaks = {
 
 if (import.meta.main) {
   loadInstead(editedTexts({ edits: [breaks[process.argv[2]]] }));
-  const { cleanUp } = await import("../../unit/backup/directories.ts");
+  const { cleanUp } = await import("../../support/state/directories.ts");
   const { runModel } = await import("./model-run.ts");
   await runModel(1).catch((error) => console.log(error.message));
   cleanUp();

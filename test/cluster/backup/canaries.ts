@@ -50,7 +50,7 @@ export const canaries = {
 if (import.meta.main) {
   const { seed: first, noticed, ...edit } = canaries[process.argv[2]];
   loadInstead(editedTexts({ edits: [edit] }));
-  const { cleanUp } = await import("../../unit/backup/directories.ts");
+  const { cleanUp } = await import("../../support/state/directories.ts");
   const { runWorld } = await import("./invariants-run.ts");
   for (let seed = first; seed < first + 60; seed++) {
     const found = await runWorld(seed).then(

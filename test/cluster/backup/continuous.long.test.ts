@@ -5,7 +5,7 @@ import { decodeIncrement, encodeIncrement } from "../../../src/backup/chain/incr
 import { chainPrefix, formatIncrementName, shortChecksum } from "../../../src/backup/chain/increment-name.ts";
 import { backupMemberSideOf } from "../../../src/backup/schedule/backup-member-calls.ts";
 import { attachedPrefix } from "../../../src/kv/keys.ts";
-import { cleanUp } from "../../unit/backup/directories.ts";
+import { cleanUp } from "../../support/state/directories.ts";
 import { continuousMs, Site } from "./site.ts";
 
 afterAll(cleanUp);

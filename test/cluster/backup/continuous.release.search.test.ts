@@ -1,7 +1,7 @@
 // Goal: a continuous backup restores each revision as it was, whatever happened to the members and to the storage.
 import { afterAll, expect, test } from "bun:test";
-import { repetitions } from "../../faults/repetitions.ts";
-import { cleanUp } from "../../unit/backup/directories.ts";
+import { repetitions } from "../../support/repetitions.ts";
+import { cleanUp } from "../../support/state/directories.ts";
 import { breaks } from "./breaks.ts";
 import { runModel } from "./model-run.ts";
 

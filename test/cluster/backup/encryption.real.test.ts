@@ -4,7 +4,7 @@ import { afterAll, expect, test } from "bun:test";
 import { readFileSync, truncateSync, writeFileSync } from "node:fs";
 import { withoutInhibited } from "../../../src/api/conditions.ts";
 import { newKeyFile, noKeys, readKeyFile } from "../../../src/env/storage/backup-keys.ts";
-import { cleanUp, temporaryDirectory } from "../../unit/backup/directories.ts";
+import { cleanUp, temporaryDirectory } from "../../support/state/directories.ts";
 import { checkMs, Site } from "./site.ts";
 
 afterAll(cleanUp);

@@ -8,7 +8,7 @@ import { Prng } from "../../../src/env/prng.ts";
 import { newKeyFile, noKeys, readKeyFile } from "../../../src/env/storage/backup-keys.ts";
 import { fromUtf8 } from "../../../src/lib/bytes.ts";
 import { KvraftError } from "../../../src/lib/error.ts";
-import { temporaryDirectory } from "../../unit/backup/directories.ts";
+import { temporaryDirectory } from "../../support/state/directories.ts";
 import { checkMs, Site } from "./site.ts";
 
 const everyMs = 2_400;

@@ -2,8 +2,8 @@
 // restores, and a store that hangs, loses and cuts files. `RUNS=500 FROM=n` tries fresh seeds, and `TRACE=1`
 // prints the logs and the files of a failure.
 import { afterEach, expect, test } from "bun:test";
-import { repetitions } from "../../faults/repetitions.ts";
-import { cleanUp } from "../../unit/backup/directories.ts";
+import { repetitions } from "../../support/repetitions.ts";
+import { cleanUp } from "../../support/state/directories.ts";
 import { canaries } from "./canaries.ts";
 import { runWorld } from "./invariants-run.ts";
 

@@ -2,7 +2,7 @@
 
 import { afterAll, expect, test } from "bun:test";
 import { rmSync } from "node:fs";
-import { cleanUp } from "../../unit/backup/directories.ts";
+import { cleanUp } from "../../support/state/directories.ts";
 import { Site } from "./site.ts";
 
 afterAll(cleanUp);

@@ -8,8 +8,8 @@ import { SessionTable } from "../../../src/kv/session-table.ts";
 import { sessionLifeMs } from "../../../src/kv/state-limits.ts";
 import { Store } from "../../../src/leveldb/store.ts";
 import { LoadHistory } from "../../../src/service/activity/load-history.ts";
-import { cleanUp, temporaryDirectory } from "../../unit/backup/directories.ts";
-import { eachSeedLater } from "../../unit/leveldb/seed.ts";
+import { eachSeedLater } from "../../support/seed.ts";
+import { cleanUp, temporaryDirectory } from "../../support/state/directories.ts";
 import { Site } from "./site.ts";
 
 // Goal: files, backups, timers and live objects level off.

@@ -1,7 +1,7 @@
 // Goal: a file counts as lost if it is gone, and never because a listing lags.
 import { afterAll, expect, test } from "bun:test";
 import { rmSync } from "node:fs";
-import { cleanUp } from "../../unit/backup/directories.ts";
+import { cleanUp } from "../../support/state/directories.ts";
 import { checkMs, Site } from "./site.ts";
 
 afterAll(cleanUp);

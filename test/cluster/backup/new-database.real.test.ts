@@ -1,6 +1,6 @@
 // Goal: a database that is empty by accident is noticed, and its backups are not mistaken for the real ones.
 import { afterAll, expect, test } from "bun:test";
-import { cleanUp } from "../../unit/backup/directories.ts";
+import { cleanUp } from "../../support/state/directories.ts";
 import { Site } from "./site.ts";
 
 afterAll(cleanUp);

@@ -16,8 +16,8 @@ import { EncryptedStorage } from "../../../src/env/storage/encrypted-storage.ts"
 import { StateMachine } from "../../../src/kv/state-machine.ts";
 import { decodeRows } from "../../../src/leveldb/install/row-chunk.ts";
 import { concatBytes, toHex } from "../../../src/lib/bytes.ts";
-import { temporaryDirectory } from "../../unit/backup/directories.ts";
-import { MapStore } from "../../unit/kv/map-store.ts";
+import { temporaryDirectory } from "../../support/state/directories.ts";
+import { MapStore } from "../../support/state/map-store.ts";
 
 export class SharedStore {
   readonly directory = temporaryDirectory();

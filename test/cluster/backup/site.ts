@@ -9,10 +9,10 @@ import { EncryptedStorage } from "../../../src/env/storage/encrypted-storage.ts"
 import { sleep } from "../../../src/env/tasks/waits.ts";
 import { KvraftError } from "../../../src/lib/error.ts";
 import { startBackups } from "../../../src/server/assembly/backups.ts";
-import { temporaryDirectory } from "../../unit/backup/directories.ts";
-import { prepare } from "../../unit/backup/prepared.ts";
-import { CrashDisk } from "../../unit/raftlog/crash-disk.ts";
-import { World } from "../server/world.ts";
+import { CrashDisk } from "../../support/simulated/crash-disk.ts";
+import { World } from "../../support/simulated/world.ts";
+import { temporaryDirectory } from "../../support/state/directories.ts";
+import { prepare } from "../../support/state/prepared.ts";
 import { SharedStore } from "./shared-store.ts";
 
 export const continuousMs = 200;

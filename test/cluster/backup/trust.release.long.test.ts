@@ -9,7 +9,7 @@ import { backupMemberSideOf } from "../../../src/backup/schedule/backup-member-c
 import { encodeStateChange } from "../../../src/kv/history/change-codec.ts";
 import { fromUtf8 } from "../../../src/lib/bytes.ts";
 import { ByteWriter } from "../../../src/lib/codec.ts";
-import { cleanUp } from "../../unit/backup/directories.ts";
+import { cleanUp } from "../../support/state/directories.ts";
 import { checkMs, Site } from "./site.ts";
 
 afterAll(cleanUp);

@@ -6,7 +6,7 @@ import { ByteReader, ByteWriter } from "../../../src/lib/codec.ts";
 import { ClientEnd } from "../../../src/rpc/client-end.ts";
 import { method } from "../../../src/rpc/method.ts";
 import { decodeRequestHead } from "../../../src/rpc/request.ts";
-import { World } from "../server/world.ts";
+import { World } from "../../support/simulated/world.ts";
 import { expectRecorded, hexOfText, jsonIn, partsOf } from "./recorded.ts";
 
 // Lets clients and servers make each administrative call, and compares what they send and answer with bytes.txt. Every

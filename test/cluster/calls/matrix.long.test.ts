@@ -6,8 +6,8 @@ import { makeHello, noId } from "../../../src/rpc/hello.ts";
 import { encodeRequestHead, isForwarded, isStale, mayForward } from "../../../src/rpc/request.ts";
 import { Node } from "../../../src/server/node.ts";
 import { Authorizer } from "../../../src/service/access/authorizer.ts";
+import { type Machine, World } from "../../support/simulated/world.ts";
 import { UsersStage } from "../access/users-stage.ts";
-import { type Machine, World } from "../server/world.ts";
 import { expectRecorded, hexOfText, jsonIn, partsOf } from "./recorded.ts";
 
 // Sends each administrative call, from each kind of sender, to a member in each state, and compares the outcomes with

@@ -1,7 +1,7 @@
 /** Goal: a watch, a cache or an observer that cannot follow says so, with the present reason, and nothing else does. */
 import { afterEach, beforeEach, expect, spyOn, test } from "bun:test";
 import { Listener, refuse } from "../../../src/rpc/listener.ts";
-import { World } from "../server/world.ts";
+import { World } from "../../support/simulated/world.ts";
 
 let emitted;
 beforeEach(() => {

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { freePorts } from "../../e2e/ports.ts";
+import { freePorts } from "../../support/processes/ports.ts";
 
 test("the library opens the diagnostics channels, and the command does not", () => {
   const source = `import { subscribe } from "node:diagnostics_channel";

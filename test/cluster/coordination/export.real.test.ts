@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { parse } from "yaml";
 import { Prng } from "../../../src/env/prng.ts";
-import { repetitions } from "../../faults/repetitions.ts";
+import { repetitions } from "../../support/repetitions.ts";
 import { shellOf } from "./shell.ts";
 import { onStage } from "./stage.ts";
 

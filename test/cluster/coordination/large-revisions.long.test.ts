@@ -7,8 +7,8 @@ import { toUtf8 } from "../../../src/lib/bytes.ts";
 import { ByteReader } from "../../../src/lib/codec.ts";
 import { KvraftError } from "../../../src/lib/error.ts";
 import { isStale } from "../../../src/rpc/request.ts";
-import { commandOf } from "../../unit/kv/timed-replica.ts";
-import { World } from "../server/world.ts";
+import { World } from "../../support/simulated/world.ts";
+import { commandOf } from "../../support/state/timed-replica.ts";
 import { RawClient } from "../service/raw-client.ts";
 import { errorOf, onStage } from "./stage.ts";
 

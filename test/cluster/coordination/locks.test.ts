@@ -11,7 +11,7 @@ import {
 import { withLockCondition } from "../../../src/client/lock/while-held.ts";
 import { CompoundWrites, readRevision } from "../../../src/client/writes/compound-writes.ts";
 import { leaseKeysMax } from "../../../src/kv/state-limits.ts";
-import { World } from "../server/world.ts";
+import { World } from "../../support/simulated/world.ts";
 import { aborted, errorOf, onStage } from "./stage.ts";
 
 const leasesOf = (client: KVClient) => Array.fromAsync(client.leases.list(), ({ id }) => id);

@@ -5,7 +5,7 @@ import { clientEndsOf } from "../../../src/client/client-ends.ts";
 import { KVClient } from "../../../src/client/kv-client.ts";
 import { Raft } from "../../../src/raft/raft.ts";
 import { ownSource } from "../../../src/service/caller.ts";
-import { World } from "../server/world.ts";
+import { World } from "../../support/simulated/world.ts";
 
 const root = { user: "root", password: "secret" };
 const holderLogin = { user: "holder", password: "secret" };

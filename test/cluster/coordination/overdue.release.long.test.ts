@@ -8,10 +8,10 @@ import { commandBytesMax } from "../../../src/replica/replica-limits.ts";
 import { method } from "../../../src/rpc/method.ts";
 import { mayForward } from "../../../src/rpc/request.ts";
 import { OverdueKeys } from "../../../src/service/overdue-keys.ts";
+import { metric } from "../../support/simulated/scrape.ts";
+import { World } from "../../support/simulated/world.ts";
+import { commandOf, grant, leaseId } from "../../support/state/timed-replica.ts";
 import { World as Shell } from "../../unit/cli/world.ts";
-import { commandOf, grant, leaseId } from "../../unit/kv/timed-replica.ts";
-import { metric } from "../server/scrape.ts";
-import { World } from "../server/world.ts";
 import { RawClient } from "../service/raw-client.ts";
 import { errorOf, onStage, type Program } from "./stage.ts";
 

@@ -1,8 +1,8 @@
 import { expect, test } from "bun:test";
 import { Prng } from "../../../src/env/prng.ts";
-import { repetitions } from "../../faults/repetitions.ts";
-import { seeds } from "../../unit/leveldb/seed.ts";
-import { World } from "../server/world.ts";
+import { repetitions } from "../../support/repetitions.ts";
+import { seeds } from "../../support/seed.ts";
+import { World } from "../../support/simulated/world.ts";
 import { Program } from "./stage.ts";
 
 // Goal: two TTLs after each fault, exactly the living processes are listed, with their newest values, and no lease is left over.

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { makeKVClient } from "../../../src/client/kv-client.ts";
-import { CrashDisk } from "../../unit/raftlog/crash-disk.ts";
+import { CrashDisk } from "../../support/simulated/crash-disk.ts";
 import { errorOf, onStage } from "./stage.ts";
 
 // Goal: what outlasts an outage ends with a remedy when a cluster with a new id answers, as after a restore.

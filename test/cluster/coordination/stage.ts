@@ -1,6 +1,6 @@
 import { clientEndsOf, KVClient, type KVError } from "../../../src/client/kv-client.ts";
 import type { Dialer } from "../../../src/env/net/net.ts";
-import { World } from "../server/world.ts";
+import { World } from "../../support/simulated/world.ts";
 
 /** A client whose traffic a test can count and hold back. */
 export class Program {

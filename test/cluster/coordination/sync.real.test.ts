@@ -2,7 +2,7 @@ import { afterAll, expect, test } from "bun:test";
 import { mkdirSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { resultGone } from "../../../src/client/kv-error.ts";
-import { cleanUp, temporaryDirectory } from "../../e2e/processes.ts";
+import { cleanUp, temporaryDirectory } from "../../support/processes/processes.ts";
 import { shellOf } from "./shell.ts";
 import { onStage } from "./stage.ts";
 

@@ -8,8 +8,8 @@ import { clientEndsOf } from "../../../src/client/client-ends.ts";
 import type { MemberStatus } from "../../../src/client/cluster/member-list.ts";
 import { KVClient } from "../../../src/client/kv-client.ts";
 import { readIdentity } from "../../../src/replica/datadir/identity.ts";
-import { CrashDisk } from "../../unit/raftlog/crash-disk.ts";
-import { type Machine, World } from "./world.ts";
+import { CrashDisk } from "../../support/simulated/crash-disk.ts";
+import { type Machine, World } from "../../support/simulated/world.ts";
 
 function idOf(machine: Machine): string {
   return readIdentity(machine.disk, "data")!.nodeId;

@@ -2,8 +2,8 @@ import { expect, spyOn, test } from "bun:test";
 import { concatBytes } from "../../../src/lib/bytes.ts";
 import { Connection } from "../../../src/rpc/connection.ts";
 import { FrameParser } from "../../../src/rpc/frame.ts";
-import { burstOf, bursts, peerFloods } from "../../e2e/flood-bytes.ts";
-import { getOf, hello } from "../../e2e/stranger.ts";
+import { burstOf, bursts, peerFloods } from "../../support/processes/flood-bytes.ts";
+import { getOf, hello } from "../../support/processes/stranger.ts";
 import { onStage } from "../coordination/stage.ts";
 
 // Goal: a flood delays the timers of the leader and other clients by a few turns of the event loop. Method: each frame

@@ -1,8 +1,8 @@
 /** What a member writes to its disk, and how much garbage it keeps, as its metrics tell it. */
 import { expect, test } from "bun:test";
 import { defaultHistory } from "../../../src/config/defaults.ts";
-import { metric, sumOf } from "./scrape.ts";
-import { type Machine, World } from "./world.ts";
+import { metric, sumOf } from "../../support/simulated/scrape.ts";
+import { type Machine, World } from "../../support/simulated/world.ts";
 
 const [keys, valueBytes] = [80, 100_000];
 const liveBytes = keys * valueBytes;

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { counterTable } from "../../../src/cli/status/counter-table.ts";
-import { World } from "./world.ts";
+import { World } from "../../support/simulated/world.ts";
 
 test("the status counts turns, log writes, appends and socket writes", async () => {
   const world = new World(3);

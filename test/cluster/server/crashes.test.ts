@@ -1,8 +1,8 @@
 import { expect, test } from "bun:test";
 import type { KVClient, KVError } from "../../../src/client/kv-client.ts";
 import { Prng } from "../../../src/env/prng.ts";
-import { seeds } from "../../unit/leveldb/seed.ts";
-import { World } from "./world.ts";
+import { seeds } from "../../support/seed.ts";
+import { World } from "../../support/simulated/world.ts";
 
 // Goal: power cuts, stops, hung disks and wrong clocks do not lose an answered put and do not apply it twice, and a read
 // sees every put that was answered before.

@@ -3,9 +3,9 @@ import { runPath } from "../../../src/leveldb/directory-names.ts";
 import { filesOf, readManifest } from "../../../src/leveldb/manifest.ts";
 import { dataBlocksOf } from "../../../src/leveldb/run/table-footer.ts";
 import { UnreadableFile } from "../../../src/lib/corrupt-file.ts";
-import { CrashDisk } from "../../unit/raftlog/crash-disk.ts";
-import { isReady, metric } from "./scrape.ts";
-import { World } from "./world.ts";
+import { CrashDisk } from "../../support/simulated/crash-disk.ts";
+import { isReady, metric } from "../../support/simulated/scrape.ts";
+import { World } from "../../support/simulated/world.ts";
 
 // Goal: whoever meets a corrupt or unreadable block, the repair of that member begins, and no other member is blamed.
 // Method: whole servers in virtual time. All blocks of one kind go bad on the leader, and then one reader comes.

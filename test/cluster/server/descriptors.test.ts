@@ -8,7 +8,7 @@ import {
   unknownPeersMaxOf,
 } from "../../../src/server/descriptors.ts";
 import { ServerPorts } from "../../../src/server/server-ports.ts";
-import { World } from "./world.ts";
+import { World } from "../../support/simulated/world.ts";
 
 const three = { limit: 200, others: 2 };
 

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { StateMachine } from "../../../src/kv/state-machine.ts";
-import { World } from "./world.ts";
+import { World } from "../../support/simulated/world.ts";
 
 // Goal: a replica whose state differs from that of the others stops and names the place, and only that replica stops.
 // Method: whole nodes. One of them gets another byte in one command, as if its memory were bad.

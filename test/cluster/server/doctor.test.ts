@@ -8,9 +8,9 @@ import { type Diagnosis, examineDataDirectory } from "../../../src/offline/exami
 import type { NodeId } from "../../../src/raft/types.ts";
 import { readIdentity, writeIdentity } from "../../../src/replica/datadir/identity.ts";
 import { membersOf } from "../../../src/replica/members/members.ts";
-import { MemoryTables } from "../../unit/leveldb/memory-tables.ts";
-import type { CrashDisk, Fate } from "../../unit/raftlog/crash-disk.ts";
-import { World } from "./world.ts";
+import type { CrashDisk, Fate } from "../../support/simulated/crash-disk.ts";
+import { MemoryTables } from "../../support/simulated/memory-tables.ts";
+import { World } from "../../support/simulated/world.ts";
 
 // Goal: the doctor finds nothing wrong in a directory that a node has written, however the node ended, and finds corruption in
 // any part of the directory.

@@ -2,8 +2,8 @@ import { expect, test } from "bun:test";
 import { parse } from "yaml";
 import { Histogram } from "../../../src/lib/histogram.ts";
 import { by, Exposition } from "../../../src/server/monitor/exposition.ts";
-import { isReady } from "./scrape.ts";
-import { World } from "./world.ts";
+import { isReady } from "../../support/simulated/scrape.ts";
+import { World } from "../../support/simulated/world.ts";
 
 const openMetrics = "application/openmetrics-text";
 

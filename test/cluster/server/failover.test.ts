@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { defaultTimings } from "../../../src/config/defaults.ts";
-import { World } from "./world.ts";
+import { World } from "../../support/simulated/world.ts";
 
 // Goal: when the leader goes, one election follows, and clients do not wait for an election timeout.
 // The times are virtual; `make bench NAME=operations` measures the real ones.

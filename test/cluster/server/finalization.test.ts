@@ -7,10 +7,10 @@ import { clusterLogin } from "../../../src/kv/users/login.ts";
 import { method } from "../../../src/rpc/method.ts";
 import { mayForward } from "../../../src/rpc/request.ts";
 import { ownSource } from "../../../src/service/caller.ts";
-import { backupOf, prepare } from "../../unit/backup/prepared.ts";
+import { type Machine, World } from "../../support/simulated/world.ts";
+import { backupOf, prepare } from "../../support/state/prepared.ts";
 import { RawClient } from "../service/raw-client.ts";
 import { tryTest } from "./test-command.ts";
-import { type Machine, World } from "./world.ts";
 
 const waitMs = 6_000;
 const waitFile = "data/standby-seed/upgrade-wait";

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { removedMax } from "../../../src/replica/members/members.ts";
-import { World } from "./world.ts";
+import { World } from "../../support/simulated/world.ts";
 
 test("a member whose removal the cluster has forgotten is told of it, and a new member is not", async () => {
   const world = new World(3);

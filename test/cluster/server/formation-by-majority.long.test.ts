@@ -3,8 +3,8 @@ import { expect, test } from "bun:test";
 import { formatAddress } from "../../../src/address/address.ts";
 import { readIdentity, writeIdentity } from "../../../src/replica/datadir/identity.ts";
 import { whileAnswering } from "../../../src/server/start/preparing-ports.ts";
-import { CrashDisk } from "../../unit/raftlog/crash-disk.ts";
-import { World } from "./world.ts";
+import { CrashDisk } from "../../support/simulated/crash-disk.ts";
+import { World } from "../../support/simulated/world.ts";
 
 /** Longer than any majority waits for the rest. */
 const patienceMs = 7000;

@@ -1,8 +1,8 @@
 import { expect, test } from "bun:test";
 import { Prng } from "../../../src/env/prng.ts";
 import { readIdentity } from "../../../src/replica/datadir/identity.ts";
-import { seeds } from "../../unit/leveldb/seed.ts";
-import { type Machine, World } from "./world.ts";
+import { seeds } from "../../support/seed.ts";
+import { type Machine, World } from "../../support/simulated/world.ts";
 
 function identityOf(machine: Machine) {
   return readIdentity(machine.disk, "data");

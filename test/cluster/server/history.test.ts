@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { defaultHistory } from "../../../src/config/defaults.ts";
-import { World } from "./world.ts";
+import { World } from "../../support/simulated/world.ts";
 
 test("a cluster forgets old revisions by itself, and says which one is the oldest", async () => {
   const world = new World(3);

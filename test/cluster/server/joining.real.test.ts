@@ -8,8 +8,8 @@ import type { Connection } from "../../../src/rpc/connection.ts";
 import { type Frame, frameKind } from "../../../src/rpc/frame.ts";
 import { encodeAnswerHead, encodeRefusal } from "../../../src/rpc/reply.ts";
 import { Joining } from "../../../src/server/start/joining.ts";
+import { ManualClock, MemoryNet } from "../../support/simulated/memory-net.ts";
 import { EchoService } from "../../unit/rpc/echo-service.ts";
-import { ManualClock, MemoryNet } from "../../unit/rpc/memory-net.ts";
 
 const clusterId = "00000000000000c1";
 const nodeId = "00000000000000aa" as NodeId;

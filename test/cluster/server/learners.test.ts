@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import type { MemberStatus } from "../../../src/client/cluster/member-list.ts";
 import type { KVClient } from "../../../src/client/kv-client.ts";
 import { readIdentity } from "../../../src/replica/datadir/identity.ts";
-import { type Machine, World } from "./world.ts";
+import { type Machine, World } from "../../support/simulated/world.ts";
 
 function idOf(machine: Machine): string {
   return readIdentity(machine.disk, "data")!.nodeId;

@@ -6,9 +6,9 @@ import { expect, test } from "bun:test";
 import { supportedLevel, testLevel } from "../../../src/kv/feature-level.ts";
 import type { KvraftError } from "../../../src/lib/error.ts";
 import { readIdentity } from "../../../src/replica/datadir/identity.ts";
-import { backupOf, prepare } from "../../unit/backup/prepared.ts";
+import { type Machine, World } from "../../support/simulated/world.ts";
+import { backupOf, prepare } from "../../support/state/prepared.ts";
 import { tryTest } from "./test-command.ts";
-import { type Machine, World } from "./world.ts";
 
 const shortLog = { memtableBytes: 4096, segmentBytes: 4096, logTailEntries: 0, logTailBytes: 0 };
 const small = { ...shortLog, keyBytes: 100, valueBytes: 1000 };

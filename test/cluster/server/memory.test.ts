@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import { defaultLimits } from "../../../src/config/defaults.ts";
 import { resizedLimits } from "../../../src/config/memory-defaults.ts";
 import { LeaseTable } from "../../../src/kv/lease/lease-table.ts";
-import { World } from "./world.ts";
+import { World } from "../../support/simulated/world.ts";
 
 const mebibyte = 2 ** 20;
 

@@ -1,9 +1,9 @@
 import { expect, spyOn, test } from "bun:test";
 import { TransactionExecution } from "../../../src/kv/commands/transaction.ts";
 import { StateMachine } from "../../../src/kv/state-machine.ts";
+import { failing, isReady, metric, sumOf } from "../../support/simulated/scrape.ts";
+import { World } from "../../support/simulated/world.ts";
 import { RawClient } from "../service/raw-client.ts";
-import { failing, isReady, metric, sumOf } from "./scrape.ts";
-import { World } from "./world.ts";
 
 // Goal: metrics, checks, log and status tell what really happens. Method: real servers in virtual time.
 

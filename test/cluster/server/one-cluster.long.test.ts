@@ -4,8 +4,8 @@
  */
 import { expect, spyOn, test } from "bun:test";
 import { KVError, operations } from "../../../src/client/kv-client.ts";
-import { chooseSeed, repetitions } from "../../faults/repetitions.ts";
-import { CrashDisk } from "../../unit/raftlog/crash-disk.ts";
+import { chooseSeed, repetitions } from "../../support/repetitions.ts";
+import { CrashDisk } from "../../support/simulated/crash-disk.ts";
 import { alone, clientOf, isReady, split } from "./split-cluster.ts";
 
 /** The network of the tests ignores host names, so each of these leads to the same servers, which call themselves "sim". */

@@ -4,9 +4,9 @@ import { clientEndsOf } from "../../../src/client/client-ends.ts";
 import { KVClient } from "../../../src/client/kv-client.ts";
 import type { ListedServer } from "../../../src/config/config.ts";
 import { readIdentity } from "../../../src/replica/datadir/identity.ts";
-import { repetitions } from "../../faults/repetitions.ts";
-import { eachSeedLater } from "../../unit/leveldb/seed.ts";
-import { type Machine, World } from "./world.ts";
+import { repetitions } from "../../support/repetitions.ts";
+import { eachSeedLater } from "../../support/seed.ts";
+import { type Machine, World } from "../../support/simulated/world.ts";
 
 const at = (port: number, peerPort?: number): ListedServer => ({
   ...{ host: "sim", port },

@@ -4,9 +4,9 @@ import { parseServerConfig } from "../../../src/config/server-config.ts";
 import { nobody } from "../../../src/kv/command-head.ts";
 import type { TxnOperation } from "../../../src/kv/transaction/transaction.ts";
 import { workOf } from "../../../src/service/needs-space.ts";
+import { isReady, metric } from "../../support/simulated/scrape.ts";
+import { World } from "../../support/simulated/world.ts";
 import { RawClient } from "../service/raw-client.ts";
-import { isReady, metric } from "./scrape.ts";
-import { World } from "./world.ts";
 
 const limits = { quotaBytes: 256 * 1024, segmentBytes: 32 * 1024 };
 const history = { ...defaultHistory, leastMs: 600 };

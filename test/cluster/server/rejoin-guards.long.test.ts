@@ -1,8 +1,8 @@
 import { afterEach, expect, test } from "bun:test";
 import { statusTable } from "../../../src/cli/status/status.ts";
-import { CrashDisk } from "../../unit/raftlog/crash-disk.ts";
-import { isReady } from "./scrape.ts";
-import { World } from "./world.ts";
+import { CrashDisk } from "../../support/simulated/crash-disk.ts";
+import { isReady } from "../../support/simulated/scrape.ts";
+import { World } from "../../support/simulated/world.ts";
 
 // Goal: each step of a rejoin waits for its condition, and no longer. Method: whole servers in virtual time; each test
 // withholds one condition.

@@ -1,7 +1,7 @@
 import { afterEach, expect, test } from "bun:test";
 import { KvraftError } from "../../../src/lib/error.ts";
-import { CrashDisk } from "../../unit/raftlog/crash-disk.ts";
-import { World } from "./world.ts";
+import { CrashDisk } from "../../support/simulated/crash-disk.ts";
+import { World } from "../../support/simulated/world.ts";
 
 // Goal: with `rejoin`, three servers replace a lost or corrupt directory without a command, and do nothing that could lose
 // data. Method: whole servers in virtual time, whose disks are emptied, corrupt and set back.

@@ -3,8 +3,8 @@ import { expect, test } from "bun:test";
 import type { ServerConfig } from "../../../src/config/config.ts";
 import { KvraftError } from "../../../src/lib/error.ts";
 import { ownSource } from "../../../src/service/caller.ts";
-import { CrashDisk } from "../../unit/raftlog/crash-disk.ts";
-import { type Machine, World } from "./world.ts";
+import { CrashDisk } from "../../support/simulated/crash-disk.ts";
+import { type Machine, World } from "../../support/simulated/world.ts";
 
 const asker = { source: ownSource, timeoutMs: 3000, isGone: false };
 const urlOf = ({ place }: Machine) => `http://sim:${8001 + place}`;

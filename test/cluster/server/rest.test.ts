@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
-import { metric } from "./scrape.ts";
-import { World } from "./world.ts";
+import { metric } from "../../support/simulated/scrape.ts";
+import { World } from "../../support/simulated/world.ts";
 
 // Goal: an idle cluster wakes seldom, and is still on time.
 

@@ -4,10 +4,10 @@ import { readManifest } from "../../../src/leveldb/manifest.ts";
 import { Store } from "../../../src/leveldb/store.ts";
 import { StoppedNode } from "../../../src/offline/stopped-node.ts";
 import { keptScratchPaths } from "../../../src/replica/datadir/scratch.ts";
-import { MemoryTables } from "../../unit/leveldb/memory-tables.ts";
-import { MemoryWorkers } from "../../unit/leveldb/memory-workers.ts";
-import { CrashDisk } from "../../unit/raftlog/crash-disk.ts";
-import { World } from "./world.ts";
+import { CrashDisk } from "../../support/simulated/crash-disk.ts";
+import { MemoryTables } from "../../support/simulated/memory-tables.ts";
+import { MemoryWorkers } from "../../support/simulated/memory-workers.ts";
+import { World } from "../../support/simulated/world.ts";
 
 const memtableBytes = 256 << 10;
 const notePath = `data/${keptScratchPaths.crashMarker}`;

@@ -1,7 +1,7 @@
 /** A cluster that has grown from one server, and whose files still list only their own server. */
 import { clientEndsOf, KVClient } from "../../../src/client/kv-client.ts";
-import { CrashDisk } from "../../unit/raftlog/crash-disk.ts";
-import { World } from "./world.ts";
+import { CrashDisk } from "../../support/simulated/crash-disk.ts";
+import { World } from "../../support/simulated/world.ts";
 
 export const alone = (machine, more = {}) => ({ me: 0, servers: [machine.address], ...more });
 export const conditionOf = (machine, wanted) =>

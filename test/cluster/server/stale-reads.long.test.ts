@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import { clientEndsOf } from "../../../src/client/client-ends.ts";
 import { KVClient } from "../../../src/client/kv-client.ts";
 import { messageOf } from "../../../src/lib/error.ts";
-import { World } from "./world.ts";
+import { World } from "../../support/simulated/world.ts";
 
 // Goal: a stale read never calls an old state new. Method: the servers of `world.ts`. A client reads all the time from
 // one server that has much to catch up with. Each answer has to be the new value, or an error.

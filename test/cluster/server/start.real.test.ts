@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { realEnv } from "../../../src/env/real-env.ts";
-import { World } from "./world.ts";
+import { World } from "../../support/simulated/world.ts";
 
 // Goal: a server that cannot start leaves nothing open, so that the same process can try again.
 

@@ -3,7 +3,7 @@ import { describe, expect, test } from "bun:test";
 import { verdictOn } from "../../../src/cli/status/health.ts";
 import { statusTable } from "../../../src/cli/status/status.ts";
 import { clientEndsOf, KVClient } from "../../../src/client/kv-client.ts";
-import { World } from "./world.ts";
+import { World } from "../../support/simulated/world.ts";
 
 const tunnel = { host: "localhost", port: 9000 };
 

@@ -1,8 +1,8 @@
 import { expect, test } from "bun:test";
 import { defaultHistory } from "../../../src/config/defaults.ts";
 import { method } from "../../../src/rpc/method.ts";
+import { World } from "../../support/simulated/world.ts";
 import { RawClient } from "../service/raw-client.ts";
-import { World } from "./world.ts";
 
 test.each(["clock command", "compaction", "signing key"])(
   "a leader that cannot commit does not repeat a %s",

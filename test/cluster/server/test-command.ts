@@ -1,8 +1,8 @@
 import { encodeCommand } from "../../../src/kv/command.ts";
 import { nobody } from "../../../src/kv/command-head.ts";
 import { method } from "../../../src/rpc/method.ts";
+import type { World } from "../../support/simulated/world.ts";
 import { RawClient, type RawReply } from "../service/raw-client.ts";
-import type { World } from "./world.ts";
 
 /** Sends the command `test` to the server, and returns its reply. */
 export async function tryTest(world: World, machine = world.leader!): Promise<RawReply> {

@@ -3,8 +3,8 @@ import { describe, expect, test } from "bun:test";
 import { judgeCluster } from "../../../src/api/cluster-health.ts";
 import { configLinesOf } from "../../../src/api/config-lines.ts";
 import { parseServerConfig } from "../../../src/config/server-config.ts";
+import { World } from "../../support/simulated/world.ts";
 import { alone, clientOf, conditionOf, grown, isReady, split } from "./split-cluster.ts";
-import { World } from "./world.ts";
 
 test("a member that lists no other has a warning with its lines, until it reloads them", async () => {
   const { world, first, others } = await grown();

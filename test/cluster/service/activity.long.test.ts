@@ -2,8 +2,8 @@ import { expect, spyOn, test } from "bun:test";
 import { clientEndsOf, KVClient, operations } from "../../../src/client/kv-client.ts";
 import { Prng } from "../../../src/env/prng.ts";
 import { UsageWalk } from "../../../src/kv/reports/usage-walk.ts";
-import { repetitions } from "../../faults/repetitions.ts";
-import { World } from "../server/world.ts";
+import { repetitions } from "../../support/repetitions.ts";
+import { World } from "../../support/simulated/world.ts";
 
 // Goal: `client.activity` and `client.usage` tell the truth, and only to those who may know it.
 // Method: whole servers in virtual time.

@@ -9,8 +9,8 @@ import {
   mixLow,
   Tally,
 } from "../../../src/service/activity/heavy-hitters.ts";
-import { repetitions } from "../../faults/repetitions.ts";
-import { ManualClock } from "../../unit/rpc/memory-net.ts";
+import { repetitions } from "../../support/repetitions.ts";
+import { ManualClock } from "../../support/simulated/memory-net.ts";
 
 // Goal: tables of a fixed size never miss a heavy name, in whichever order the traffic comes. The model counts every name.
 

@@ -19,8 +19,8 @@ import { encodeRequestHead } from "../../../src/rpc/request.ts";
 import { ActivityCounter } from "../../../src/service/activity/activity-counter.ts";
 import { RequestMeter } from "../../../src/service/request-meter.ts";
 import { RequestProcessor } from "../../../src/service/request-processor.ts";
-import { MapStore } from "../../unit/kv/map-store.ts";
-import { ManualClock, MemoryNet } from "../../unit/rpc/memory-net.ts";
+import { ManualClock, MemoryNet } from "../../support/simulated/memory-net.ts";
+import { MapStore } from "../../support/state/map-store.ts";
 
 /** The part of the driver that the service uses. It gives each proposal the next index, and decides nothing. */
 class PlayedDriver implements Pick<Driver, "isReady" | "applied" | "propose" | "readIndex" | "schedule"> {

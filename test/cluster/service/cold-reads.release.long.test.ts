@@ -6,8 +6,8 @@ import { toUtf8 } from "../../../src/lib/bytes.ts";
 import { ColdRead } from "../../../src/lib/cold-read.ts";
 import { Reservation } from "../../../src/rpc/memory/reservation.ts";
 import { ownSource } from "../../../src/service/caller.ts";
-import { metric } from "../server/scrape.ts";
-import { World } from "../server/world.ts";
+import { metric } from "../../support/simulated/scrape.ts";
+import { World } from "../../support/simulated/world.ts";
 
 // Goal: a read that waits for the disk holds up nobody but its own client, and the commands behind its own command.
 // Method: whole servers in memory, whose reads of tables end when the test says so.

@@ -5,7 +5,7 @@ import { ColdRead } from "../../../src/lib/cold-read.ts";
 import { EventPages } from "../../../src/service/watch/event-pages.ts";
 import { keptEvent, RecentEvents } from "../../../src/service/watch/recent-events.ts";
 import { recentBytesMax } from "../../../src/service/watch/watch-limits.ts";
-import { put, TimedReplica } from "../../unit/kv/timed-replica.ts";
+import { put, TimedReplica } from "../../support/state/timed-replica.ts";
 
 test("values that are read ahead of one that is still on the disk keep to the cache's limit", () => {
   const read = [];

@@ -10,8 +10,8 @@ import type { NodeId } from "../../../src/raft/types.ts";
 import { method } from "../../../src/rpc/method.ts";
 import type { CallResult } from "../../../src/rpc/pending-calls.ts";
 import { mayForward } from "../../../src/rpc/request.ts";
-import { commandOf, put } from "../../unit/kv/timed-replica.ts";
-import { type Machine, World } from "../server/world.ts";
+import { type Machine, World } from "../../support/simulated/world.ts";
+import { commandOf, put } from "../../support/state/timed-replica.ts";
 import { RawClient } from "./raw-client.ts";
 
 // Goal: every member answers every request, so a client that reaches only a follower can do everything.

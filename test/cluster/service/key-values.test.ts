@@ -5,7 +5,7 @@ import { copyOfRow } from "../../../src/kv/query-sink.ts";
 import { fromUtf8, toUtf8 } from "../../../src/lib/bytes.ts";
 import { Forwarder } from "../../../src/protocols/native/forwarder.ts";
 import { ownSource } from "../../../src/service/caller.ts";
-import { World } from "../server/world.ts";
+import { World } from "../../support/simulated/world.ts";
 
 // Goal: `KeyValues` is all that the adapter of a protocol needs, on any member. So this file knows no frame.
 

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { World } from "../server/world.ts";
+import { World } from "../../support/simulated/world.ts";
 
 test("a command that is too large for a message between members is refused, and the node continues", async () => {
   const world = new World(3, 1, { valueBytes: 32 * 1024 * 1024 });

@@ -12,7 +12,7 @@ import { RowEncoder } from "../../../src/protocols/etcd/kv/row-encoder.ts";
 import { callBytesMax, OutputBudget } from "../../../src/protocols/etcd/output-budget.ts";
 import { Reservation } from "../../../src/rpc/memory/reservation.ts";
 import { ownSource } from "../../../src/service/caller.ts";
-import { World } from "../server/world.ts";
+import { World } from "../../support/simulated/world.ts";
 
 const mebibyte = 2 ** 20;
 const keys = Array.from({ length: 120 }, (_, at) => `key${1000 + at}`);

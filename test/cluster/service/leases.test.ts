@@ -10,6 +10,7 @@ import { toUtf8 } from "../../../src/lib/bytes.ts";
 import { ByteReader } from "../../../src/lib/codec.ts";
 import { method } from "../../../src/rpc/method.ts";
 import { mayForward, withLife } from "../../../src/rpc/request.ts";
+import { type Machine, World } from "../../support/simulated/world.ts";
 import {
   bytesOf,
   commandOf,
@@ -19,8 +20,7 @@ import {
   put,
   renewedIn,
   transactionOf,
-} from "../../unit/kv/timed-replica.ts";
-import { type Machine, World } from "../server/world.ts";
+} from "../../support/state/timed-replica.ts";
 import { RawClient, type RawReply } from "./raw-client.ts";
 
 // Goal: leases and keys end at their time and not before, whatever happens to the leader.

@@ -10,8 +10,8 @@ import { Driver } from "../../../src/replica/driver.ts";
 import { Expiry } from "../../../src/replica/expiry.ts";
 import { ownSource } from "../../../src/service/caller.ts";
 import { ReadProcessor } from "../../../src/service/read-processor.ts";
-import { transactionOf } from "../../unit/kv/timed-replica.ts";
-import { World } from "../server/world.ts";
+import { World } from "../../support/simulated/world.ts";
+import { transactionOf } from "../../support/state/timed-replica.ts";
 
 // Goal: transactions that only read, and lists during an expiry backlog, hold up nobody and wait for nobody else.
 // Method: whole servers in virtual time, in which each turn of a driver takes a millisecond.

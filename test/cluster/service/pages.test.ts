@@ -6,7 +6,7 @@ import { type Bytes, fromUtf8, toUtf8 } from "../../../src/lib/bytes.ts";
 import { ByteReader, ByteWriter } from "../../../src/lib/codec.ts";
 import { method } from "../../../src/rpc/method.ts";
 import { isStale, mayForward } from "../../../src/rpc/request.ts";
-import { type Machine, World } from "../server/world.ts";
+import { type Machine, World } from "../../support/simulated/world.ts";
 import { RawClient, type RawReply } from "./raw-client.ts";
 
 // Goal: any member answers each page of a range, always with the state of one revision, and refuses what it cannot read.

@@ -10,7 +10,7 @@ import { makeHello, noId } from "../../../src/rpc/hello.ts";
 import { method } from "../../../src/rpc/method.ts";
 import { type AnswerHead, decodeAnswerHead, decodeRefusal } from "../../../src/rpc/reply.ts";
 import { encodeRequestHead } from "../../../src/rpc/request.ts";
-import type { Machine, World } from "../server/world.ts";
+import type { Machine, World } from "../../support/simulated/world.ts";
 
 export interface RawReply {
   /** The status of the reply, "lost" or "deadline". Undefined until then. */

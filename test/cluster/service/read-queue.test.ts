@@ -3,8 +3,8 @@ import { RevisionsInUse } from "../../../src/replica/history/revisions-in-use.ts
 import { Authorizer } from "../../../src/service/access/authorizer.ts";
 import type { PageRead } from "../../../src/service/caller.ts";
 import { ReadQueue } from "../../../src/service/read-queue.ts";
-import { Replica } from "../../unit/kv/replica.ts";
-import { ManualClock } from "../../unit/rpc/memory-net.ts";
+import { ManualClock } from "../../support/simulated/memory-net.ts";
+import { Replica } from "../../support/state/replica.ts";
 
 test("a page is not read for a client that has stopped waiting, so that many clients cannot waste all work", () => {
   const [clock, replica] = [new ManualClock(), new Replica()];

@@ -1,7 +1,7 @@
 import { expect, spyOn, test } from "bun:test";
 import { ActivityCounter } from "../../../src/service/activity/activity-counter.ts";
 import { RequestMeter } from "../../../src/service/request-meter.ts";
-import { ManualClock } from "../../unit/rpc/memory-net.ts";
+import { ManualClock } from "../../support/simulated/memory-net.ts";
 
 test("requests of two turns get their own durations, and only turns read the clock", () => {
   const clock = new ManualClock();

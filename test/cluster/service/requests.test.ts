@@ -2,7 +2,7 @@ import { expect, spyOn, test } from "bun:test";
 import { StateMachine } from "../../../src/kv/state-machine.ts";
 import { KvraftError } from "../../../src/lib/error.ts";
 import { method } from "../../../src/rpc/method.ts";
-import { type Machine, World } from "../server/world.ts";
+import { type Machine, World } from "../../support/simulated/world.ts";
 import { RawClient, type RawReply } from "./raw-client.ts";
 
 async function started(count: number, ...more: [seed?: number, limits?: World["limits"]]): Promise<World> {

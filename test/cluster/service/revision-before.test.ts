@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
-import { put, TimedReplica } from "../../unit/kv/timed-replica.ts";
-import { World } from "../server/world.ts";
+import { World } from "../../support/simulated/world.ts";
+import { put, TimedReplica } from "../../support/state/timed-replica.ts";
 
 // Goal: a rollback by time finds the right revision after a downtime, in which the lease clock has stood still.
 

@@ -17,7 +17,7 @@ import {
   snapshotLostMsMax,
 } from "../../../src/service/service-limits.ts";
 import { Snapshots } from "../../../src/service/snapshots.ts";
-import { type Machine, World } from "../server/world.ts";
+import { type Machine, World } from "../../support/simulated/world.ts";
 import { RawClient } from "./raw-client.ts";
 
 /** With small files and no log tail, the log soon drops its first entries. */

@@ -8,7 +8,7 @@ import { type Bytes, toUtf8 } from "../../../src/lib/bytes.ts";
 import { ByteReader, ByteWriter } from "../../../src/lib/codec.ts";
 import { method } from "../../../src/rpc/method.ts";
 import { mayForward } from "../../../src/rpc/request.ts";
-import { type Machine, World } from "../server/world.ts";
+import { type Machine, World } from "../../support/simulated/world.ts";
 import { RawClient, type RawReply } from "./raw-client.ts";
 
 // Goal: clients can propose transactions, and a refused one appends nothing to the log.

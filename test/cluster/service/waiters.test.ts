@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import type { Prng } from "../../../src/env/prng.ts";
 import type { SessionStamp } from "../../../src/kv/command-head.ts";
 import { type Waiter, Waiters } from "../../../src/service/waiters.ts";
-import { eachSeed } from "../../unit/leveldb/seed.ts";
+import { eachSeed } from "../../support/seed.ts";
 
 function stamp(name: string, sequence: number, bornMs = 1): SessionStamp {
   return { name, sequence, acknowledged: 0, bornMs };

@@ -7,9 +7,9 @@ import { toUtf8 } from "../../../src/lib/bytes.ts";
 import { Raft } from "../../../src/raft/raft.ts";
 import { method } from "../../../src/rpc/method.ts";
 import { ownSource } from "../../../src/service/caller.ts";
-import { CrashDisk } from "../../unit/raftlog/crash-disk.ts";
+import { CrashDisk } from "../../support/simulated/crash-disk.ts";
+import { type Machine, World } from "../../support/simulated/world.ts";
 import { Program } from "../coordination/stage.ts";
-import { type Machine, World } from "../server/world.ts";
 import { RawClient } from "./raw-client.ts";
 
 // Goal: a watch misses nothing and repeats nothing, or it says why it ends.

@@ -14,10 +14,10 @@ import { Authorizer } from "../../../src/service/access/authorizer.ts";
 import { crowdMin, gatherMs, recentBytesMax, restMs } from "../../../src/service/watch/watch-limits.ts";
 import type { Watcher, WatchSink } from "../../../src/service/watch/watcher.ts";
 import { Watches } from "../../../src/service/watch/watches.ts";
-import { repetitions } from "../../faults/repetitions.ts";
-import { Replica } from "../../unit/kv/replica.ts";
-import { eachSeed } from "../../unit/leveldb/seed.ts";
-import { ManualClock } from "../../unit/rpc/memory-net.ts";
+import { repetitions } from "../../support/repetitions.ts";
+import { eachSeed } from "../../support/seed.ts";
+import { ManualClock } from "../../support/simulated/memory-net.ts";
+import { Replica } from "../../support/state/replica.ts";
 
 // Goal: each watcher gets exactly its events, whenever it reads, within the limits of time and memory.
 // Method: the watches of one node on the real store, without a protocol. A list of all changes is the model.

@@ -7,8 +7,8 @@ import { BunClock } from "../../../src/env/bun-clock.ts";
 import { ParsedCertificate } from "../../../src/env/crypto/parsed-certificate.ts";
 import { realEnv } from "../../../src/env/real-env.ts";
 import { ServerSecurity } from "../../../src/server/security/server-security.ts";
-import { until } from "../../e2e/wait.ts";
-import { days, TestCa } from "./certificates.ts";
+import { days, TestCa } from "../../support/certificates.ts";
+import { until } from "../../support/wait.ts";
 import { host, listed, Stage } from "./stage.ts";
 
 const stage = new Stage();

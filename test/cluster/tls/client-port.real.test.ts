@@ -13,9 +13,9 @@ import { Listener, refuse } from "../../../src/rpc/listener.ts";
 import { method } from "../../../src/rpc/method.ts";
 import { encodeRequestHead } from "../../../src/rpc/request.ts";
 import { helloTimeoutMs } from "../../../src/rpc/wire-limits.ts";
-import { until } from "../../e2e/wait.ts";
-import { ManualClock } from "../../unit/rpc/memory-net.ts";
-import { type CertificateFiles, days, TestCa } from "./certificates.ts";
+import { type CertificateFiles, days, TestCa } from "../../support/certificates.ts";
+import { ManualClock } from "../../support/simulated/memory-net.ts";
+import { until } from "../../support/wait.ts";
 import { host, Stage } from "./stage.ts";
 
 const stage = new Stage();

@@ -10,7 +10,7 @@ import { type HelloPurpose, makeHello, noId } from "../../../src/rpc/hello.ts";
 import { method } from "../../../src/rpc/method.ts";
 import { connectAll } from "../../../src/rpc/try-connect.ts";
 import { helloTimeoutMs } from "../../../src/rpc/wire-limits.ts";
-import { type Machine, World } from "../server/world.ts";
+import { type Machine, World } from "../../support/simulated/world.ts";
 
 const secrets = {
   old: "o".repeat(32),

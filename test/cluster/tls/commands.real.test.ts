@@ -8,7 +8,7 @@ import { processContext } from "../../../src/cli/process-context.ts";
 import { GivenSettings } from "../../../src/config/given-settings.ts";
 import { reloadConfig } from "../../../src/config/reload.ts";
 import { parseServerConfig } from "../../../src/config/server-config.ts";
-import { days, TestCa } from "./certificates.ts";
+import { days, TestCa } from "../../support/certificates.ts";
 import { Stage } from "./stage.ts";
 
 const root = mkdtempSync(`${tmpdir()}/kvraft-cert-`);

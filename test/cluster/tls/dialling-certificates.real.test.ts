@@ -3,9 +3,9 @@ import { copyFileSync, writeFileSync } from "node:fs";
 import { makeAuthority } from "../../../src/env/crypto/authority.ts";
 import { Scope } from "../../../src/env/tasks/scope.ts";
 import { ServerSecurity } from "../../../src/server/security/server-security.ts";
-import { cleanUp, temporaryDirectory } from "../../unit/backup/directories.ts";
-import { World } from "../server/world.ts";
-import { days, TestCa } from "./certificates.ts";
+import { days, TestCa } from "../../support/certificates.ts";
+import { World } from "../../support/simulated/world.ts";
+import { cleanUp, temporaryDirectory } from "../../support/state/directories.ts";
 
 afterAll(cleanUp);
 

@@ -10,8 +10,8 @@ import { supportedLevel } from "../../../src/kv/feature-level.ts";
 import { Listener } from "../../../src/rpc/listener.ts";
 import { method } from "../../../src/rpc/method.ts";
 import { encodeRequestHead } from "../../../src/rpc/request.ts";
-import { until } from "../../e2e/wait.ts";
-import { type CertificateFiles, days, TestCa } from "./certificates.ts";
+import { type CertificateFiles, days, TestCa } from "../../support/certificates.ts";
+import { until } from "../../support/wait.ts";
 import { host, listed, type Running, Stage } from "./stage.ts";
 
 const stage = new Stage();

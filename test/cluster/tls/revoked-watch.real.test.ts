@@ -2,8 +2,8 @@ import { afterAll, expect, spyOn, test } from "bun:test";
 import { copyFileSync } from "node:fs";
 import { makeKVClient } from "../../../src/client/kv-client.ts";
 import { realClientEnv } from "../../../src/env/client-env.ts";
-import { until } from "../../e2e/wait.ts";
-import { TestCa } from "./certificates.ts";
+import { TestCa } from "../../support/certificates.ts";
+import { until } from "../../support/wait.ts";
 import { host, Stage } from "./stage.ts";
 
 const stage = new Stage();

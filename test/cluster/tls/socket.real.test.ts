@@ -3,8 +3,8 @@ import { afterAll, expect, test } from "bun:test";
 import { TlsFiles } from "../../../src/env/crypto/tls-files.ts";
 import { BunNet } from "../../../src/env/net/bun-net.ts";
 import type { Socket, SocketHandler } from "../../../src/env/net/net.ts";
-import { until } from "../../e2e/wait.ts";
-import { type CertificateFiles, TestCa } from "./certificates.ts";
+import { type CertificateFiles, TestCa } from "../../support/certificates.ts";
+import { until } from "../../support/wait.ts";
 import { host, Stage } from "./stage.ts";
 
 const stage = new Stage();

@@ -12,8 +12,8 @@ import { withCredentials } from "../../../src/rpc/dial-credentials.ts";
 import { type Hello, makeHello, noId } from "../../../src/rpc/hello.ts";
 import { connectAll } from "../../../src/rpc/try-connect.ts";
 import { KVServer } from "../../../src/server/kv-server.ts";
-import { freePorts } from "../../e2e/ports.ts";
-import { until } from "../../e2e/wait.ts";
+import { freePorts } from "../../support/processes/ports.ts";
+import { until } from "../../support/wait.ts";
 
 export const host = "127.0.0.1";
 

@@ -2,15 +2,15 @@
 import { afterAll, expect, test } from "bun:test";
 import { existsSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { checkRoomBeside } from "../../../src/env/storage/shared-disk.ts";
-import { kvraft } from "../binary.ts";
-import { Cluster } from "../cluster.ts";
+import { kvraft } from "../../support/processes/binary.ts";
+import { Cluster } from "../../support/processes/cluster.ts";
+import { cleanUp, temporaryDirectory } from "../../support/processes/processes.ts";
+import { canMount, mountTmpfs } from "../../support/processes/tmpfs.ts";
+import { until } from "../../support/wait.ts";
 import { planMembers } from "../etcd/as-etcd.ts";
 import { startWithHttp } from "../http-cluster.ts";
-import { cleanUp, temporaryDirectory } from "../processes.ts";
 import { whileServing } from "../recovery/members.ts";
 import { MockStore, s3Error } from "../s3/mock-store.ts";
-import { canMount, mountTmpfs } from "../tmpfs.ts";
-import { until } from "../wait.ts";
 import { awaitSaved } from "./saved.ts";
 
 afterAll(cleanUp);

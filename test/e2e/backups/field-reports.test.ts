@@ -2,9 +2,9 @@
 import { afterAll, expect, test } from "bun:test";
 import { copyFileSync, existsSync } from "node:fs";
 import { formatBackupName, parseBackupName } from "../../../src/backup/backup-name.ts";
-import { kvraft } from "../binary.ts";
-import { Cluster } from "../cluster.ts";
-import { cleanUp, temporaryDirectory } from "../processes.ts";
+import { kvraft } from "../../support/processes/binary.ts";
+import { Cluster } from "../../support/processes/cluster.ts";
+import { cleanUp, temporaryDirectory } from "../../support/processes/processes.ts";
 
 afterAll(cleanUp);
 

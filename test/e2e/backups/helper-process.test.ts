@@ -1,9 +1,9 @@
 // Goal: when memory runs out, the kernel chooses a helper process, whose work is tried again.
 import { afterAll, expect, test } from "bun:test";
 import { readdirSync, readFileSync } from "node:fs";
-import { Cluster } from "../cluster.ts";
-import { cleanUp, temporaryDirectory } from "../processes.ts";
-import { until } from "../wait.ts";
+import { Cluster } from "../../support/processes/cluster.ts";
+import { cleanUp, temporaryDirectory } from "../../support/processes/processes.ts";
+import { until } from "../../support/wait.ts";
 
 afterAll(cleanUp);
 

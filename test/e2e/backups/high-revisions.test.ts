@@ -2,11 +2,11 @@ import { afterAll, expect, test } from "bun:test";
 import { realEnv } from "../../../src/env/real-env.ts";
 import { supportedLevel } from "../../../src/kv/feature-level.ts";
 import { restoreIntoDirectory } from "../../../src/offline/restore.ts";
-import { backupOf } from "../../unit/backup/prepared.ts";
-import { Cluster } from "../cluster.ts";
-import { cleanUp } from "../processes.ts";
+import { Cluster } from "../../support/processes/cluster.ts";
+import { cleanUp } from "../../support/processes/processes.ts";
+import { backupOf } from "../../support/state/prepared.ts";
+import { hangMs } from "../../support/wait.ts";
 import { startAll } from "../standby/sites.ts";
-import { hangMs } from "../wait.ts";
 
 afterAll(cleanUp);
 

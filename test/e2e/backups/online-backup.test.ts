@@ -2,10 +2,10 @@ import { afterAll, beforeAll, expect, test } from "bun:test";
 import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import type { KVClient } from "../../../src/client/kv-client.ts";
-import { kvraft } from "../binary.ts";
-import { Cluster } from "../cluster.ts";
-import { cleanUp, temporaryDirectory } from "../processes.ts";
-import { until } from "../wait.ts";
+import { kvraft } from "../../support/processes/binary.ts";
+import { Cluster } from "../../support/processes/cluster.ts";
+import { cleanUp, temporaryDirectory } from "../../support/processes/processes.ts";
+import { until } from "../../support/wait.ts";
 
 // `kvraft snapshot save` makes a backup of a running cluster.
 

@@ -3,11 +3,11 @@ import { afterAll, beforeAll, expect, test } from "bun:test";
 import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { KeyRecord, KVClient } from "../../../src/client/kv-client.ts";
-import { kvraft } from "../binary.ts";
-import { Cluster } from "../cluster.ts";
+import { kvraft } from "../../support/processes/binary.ts";
+import { Cluster } from "../../support/processes/cluster.ts";
+import { cleanUp, temporaryDirectory } from "../../support/processes/processes.ts";
+import { until } from "../../support/wait.ts";
 import { restoreNote } from "../notes.ts";
-import { cleanUp, temporaryDirectory } from "../processes.ts";
-import { until } from "../wait.ts";
 
 // A majority is lost: all nodes are killed, and one directory is left. A backup is made from this directory without a server.
 // Goal: a new cluster from this backup has every acknowledged write.

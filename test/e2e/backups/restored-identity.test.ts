@@ -1,11 +1,11 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { cpSync, existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { binary, cleanEnvironment, kvraft } from "../binary.ts";
-import { Cluster } from "../cluster.ts";
+import { binary, cleanEnvironment, kvraft } from "../../support/processes/binary.ts";
+import { Cluster } from "../../support/processes/cluster.ts";
+import { cleanUp, temporaryDirectory, track } from "../../support/processes/processes.ts";
+import { until } from "../../support/wait.ts";
 import { restoreNote } from "../notes.ts";
-import { cleanUp, temporaryDirectory, track } from "../processes.ts";
-import { until } from "../wait.ts";
 
 // A restore does not make a member of a cluster. It prepares directories for a new cluster, which is formed when all of its
 // servers have started. Goal: a directory from the same backup never takes the place of a lost directory, because it lacks the

@@ -1,4 +1,4 @@
-import { until } from "../wait.ts";
+import { until } from "../../support/wait.ts";
 
 /** Waits until the continuous backup has a revision. */
 export function awaitSaved(client, revision) {

@@ -2,11 +2,11 @@
 import { afterAll, expect, test } from "bun:test";
 import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { kvraft } from "../binary.ts";
-import { Cluster } from "../cluster.ts";
-import { cleanUp, temporaryDirectory } from "../processes.ts";
+import { kvraft } from "../../support/processes/binary.ts";
+import { Cluster } from "../../support/processes/cluster.ts";
+import { cleanUp, temporaryDirectory } from "../../support/processes/processes.ts";
+import { hangMs } from "../../support/wait.ts";
 import { Terminal } from "../terminal.ts";
-import { hangMs } from "../wait.ts";
 import { awaitSaved } from "./saved.ts";
 
 afterAll(cleanUp);

@@ -2,12 +2,12 @@
 import { afterAll, expect, test } from "bun:test";
 import { randomBytes } from "node:crypto";
 import { cpSync, existsSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
-import { binary, cleanEnvironment, kvraft } from "../binary.ts";
-import { Cluster } from "../cluster.ts";
+import { binary, cleanEnvironment, kvraft } from "../../support/processes/binary.ts";
+import { Cluster } from "../../support/processes/cluster.ts";
+import { cleanUp, temporaryDirectory } from "../../support/processes/processes.ts";
+import { canMount, mountTmpfs } from "../../support/processes/tmpfs.ts";
+import { hangMs, until } from "../../support/wait.ts";
 import { startWithHttp } from "../http-cluster.ts";
-import { cleanUp, temporaryDirectory } from "../processes.ts";
-import { canMount, mountTmpfs } from "../tmpfs.ts";
-import { hangMs, until } from "../wait.ts";
 import { awaitSaved } from "./saved.ts";
 
 afterAll(cleanUp);

@@ -1,11 +1,11 @@
 import { afterAll, expect, test } from "bun:test";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { binary, cleanEnvironment } from "../binary.ts";
-import { freePorts } from "../ports.ts";
-import { cleanUp, temporaryDirectory, track } from "../processes.ts";
-import { ServerProcess } from "../server-process.ts";
-import { until } from "../wait.ts";
+import { binary, cleanEnvironment } from "../../support/processes/binary.ts";
+import { freePorts } from "../../support/processes/ports.ts";
+import { cleanUp, temporaryDirectory, track } from "../../support/processes/processes.ts";
+import { ServerProcess } from "../../support/processes/server-process.ts";
+import { until } from "../../support/wait.ts";
 
 afterAll(cleanUp);
 

@@ -1,9 +1,9 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { join } from "node:path";
-import { binary, cleanEnvironment } from "../binary.ts";
+import { binary, cleanEnvironment } from "../../support/processes/binary.ts";
+import { Cluster } from "../../support/processes/cluster.ts";
+import { cleanUp } from "../../support/processes/processes.ts";
 import { bundle } from "../bundle.ts";
-import { Cluster } from "../cluster.ts";
-import { cleanUp } from "../processes.ts";
 
 // Arguments, variables and file names that are not valid UTF-8. In a shell, `$(printf ...)` can make any bytes.
 

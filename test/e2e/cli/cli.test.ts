@@ -1,9 +1,9 @@
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { binary, cleanEnvironment, kvraft } from "../binary.ts";
-import { Cluster, steadyTimings } from "../cluster.ts";
-import { cleanUp, temporaryDirectory, track } from "../processes.ts";
+import { binary, cleanEnvironment, kvraft } from "../../support/processes/binary.ts";
+import { Cluster, steadyTimings } from "../../support/processes/cluster.ts";
+import { cleanUp, temporaryDirectory, track } from "../../support/processes/processes.ts";
 import { Terminal } from "../terminal.ts";
 
 // The command line as `kvraft help` describes it, with pipes for scripts and with a terminal for people.

@@ -1,10 +1,10 @@
 import { afterAll, expect, test } from "bun:test";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { bytecodeBinary, kvraft } from "../binary.ts";
-import { Cluster } from "../cluster.ts";
-import { freePorts } from "../ports.ts";
-import { cleanUp, temporaryDirectory } from "../processes.ts";
+import { bytecodeBinary, kvraft } from "../../support/processes/binary.ts";
+import { Cluster } from "../../support/processes/cluster.ts";
+import { freePorts } from "../../support/processes/ports.ts";
+import { cleanUp, temporaryDirectory } from "../../support/processes/processes.ts";
 
 // Goal: the files that configure Bun have no effect on the binary. Otherwise the owner of a directory could run code as each
 // user who calls kvraft there.

@@ -1,11 +1,11 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { join } from "node:path";
 import { clientEndsOf, type KVClient, makeKVClient } from "../../../src/client/kv-client.ts";
-import { binary, cleanEnvironment, kvraft } from "../binary.ts";
+import { binary, cleanEnvironment, kvraft } from "../../support/processes/binary.ts";
+import { freePorts } from "../../support/processes/ports.ts";
+import { atEnd, cleanUp, temporaryDirectory, track } from "../../support/processes/processes.ts";
+import { until } from "../../support/wait.ts";
 import { fileLines } from "../notes.ts";
-import { freePorts } from "../ports.ts";
-import { atEnd, cleanUp, temporaryDirectory, track } from "../processes.ts";
-import { until } from "../wait.ts";
 
 // Goal: a cluster runs whose servers have names, a port of their own for the other members, and no configuration file.
 // Method: three servers with all settings in their environment; a fourth joins and replaces a member; leaders are killed.

@@ -1,9 +1,9 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
+import { Cluster } from "../../support/processes/cluster.ts";
+import { cleanUp } from "../../support/processes/processes.ts";
 import { awkwardValues } from "../awkward-values.ts";
-import { Cluster } from "../cluster.ts";
-import { cleanUp } from "../processes.ts";
 
 // Goal: `import` and other parsers read back what `export --format` writes. outside/shells.landing.test.ts tries the shells.
 

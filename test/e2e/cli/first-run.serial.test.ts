@@ -2,10 +2,10 @@
 import { afterAll, expect, test } from "bun:test";
 import { copyFileSync, realpathSync } from "node:fs";
 import { join } from "node:path";
-import { binary } from "../binary.ts";
+import { binary } from "../../support/processes/binary.ts";
+import { cleanUp, temporaryDirectory } from "../../support/processes/processes.ts";
+import { until } from "../../support/wait.ts";
 import { Shell } from "../page-shell.ts";
-import { cleanUp, temporaryDirectory } from "../processes.ts";
-import { until } from "../wait.ts";
 
 afterAll(cleanUp);
 

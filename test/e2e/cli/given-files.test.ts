@@ -1,9 +1,9 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { kvraft } from "../binary.ts";
-import { Cluster } from "../cluster.ts";
-import { cleanUp, track } from "../processes.ts";
+import { kvraft } from "../../support/processes/binary.ts";
+import { Cluster } from "../../support/processes/cluster.ts";
+import { cleanUp, track } from "../../support/processes/processes.ts";
 
 // Goal: a command never hangs on a file that the user names, also when it is an empty pipe, an endless device or a
 // directory.
@@ -61,7 +61,7 @@ test("a value is read from /dev/null, and from a named pipe whose writer comes l
 test("a value and a configuration are read from descriptors that the shell has opened", async () => {
   const script = `"$0" -e "$1" put key @<(printf piped) && "$0" -c <(printf "servers: [$2]") get key`;
   const servers = cluster.ports.map((port) => `{ip: 127.0.0.1, port: ${port}}`).join(", ");
-  const { binary } = await import("../binary.ts");
+  const { binary } = await import("../../support/processes/binary.ts");
   const child = Bun.spawn(["bash", "-c", script, binary, cluster.endpoints, servers], { stdout: "pipe" });
   expect(await new Response(child.stdout).text()).toBe("OK\npiped\n");
   expect(await child.exited).toBe(0);

@@ -1,8 +1,8 @@
 import { afterAll, expect, test } from "bun:test";
 import { readdirSync } from "node:fs";
-import { binary, cleanEnvironment } from "../binary.ts";
-import { cleanUp, temporaryDirectory, track } from "../processes.ts";
-import { until } from "../wait.ts";
+import { binary, cleanEnvironment } from "../../support/processes/binary.ts";
+import { cleanUp, temporaryDirectory, track } from "../../support/processes/processes.ts";
+import { until } from "../../support/wait.ts";
 
 afterAll(cleanUp);
 

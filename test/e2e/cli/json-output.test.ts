@@ -1,8 +1,8 @@
 import { afterAll, expect, test } from "bun:test";
-import { kvraft } from "../binary.ts";
-import { Cluster } from "../cluster.ts";
-import { freePorts } from "../ports.ts";
-import { cleanUp } from "../processes.ts";
+import { kvraft } from "../../support/processes/binary.ts";
+import { Cluster } from "../../support/processes/cluster.ts";
+import { freePorts } from "../../support/processes/ports.ts";
+import { cleanUp } from "../../support/processes/processes.ts";
 
 // test/unit/cli/output.real.test.ts has the errors, and the commands for keys.
 

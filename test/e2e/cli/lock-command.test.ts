@@ -2,11 +2,11 @@ import { afterAll, beforeAll, expect, test } from "bun:test";
 import { readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { KVClient } from "kvraft";
-import { binary, cleanEnvironment } from "../binary.ts";
-import { Cluster } from "../cluster.ts";
-import { atEnd, cleanUp, track } from "../processes.ts";
+import { binary, cleanEnvironment } from "../../support/processes/binary.ts";
+import { Cluster } from "../../support/processes/cluster.ts";
+import { atEnd, cleanUp, track } from "../../support/processes/processes.ts";
+import { until } from "../../support/wait.ts";
 import { Terminal } from "../terminal.ts";
-import { until } from "../wait.ts";
 
 // Goal: `kvraft lock` and `kvraft elect` run a command only while they hold the lock, whatever happens to the processes.
 

@@ -1,10 +1,10 @@
 import { afterAll, expect, test } from "bun:test";
 import { cpSync, existsSync, readFileSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { binary, cleanEnvironment, kvraft } from "../binary.ts";
-import { Cluster } from "../cluster.ts";
-import { cleanUp, track } from "../processes.ts";
-import { until } from "../wait.ts";
+import { binary, cleanEnvironment, kvraft } from "../../support/processes/binary.ts";
+import { Cluster } from "../../support/processes/cluster.ts";
+import { cleanUp, track } from "../../support/processes/processes.ts";
+import { until } from "../../support/wait.ts";
 
 // `watch --on-change` on a real server. unit/cli/change-runs.real.test.ts has its times.
 

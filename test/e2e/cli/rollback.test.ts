@@ -1,9 +1,9 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { binary } from "../binary.ts";
-import { Cluster } from "../cluster.ts";
-import { cleanUp } from "../processes.ts";
+import { binary } from "../../support/processes/binary.ts";
+import { Cluster } from "../../support/processes/cluster.ts";
+import { cleanUp } from "../../support/processes/processes.ts";
 import { Terminal } from "../terminal.ts";
 
 let cluster: Cluster;

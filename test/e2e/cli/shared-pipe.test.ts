@@ -1,9 +1,9 @@
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { binary, cleanEnvironment } from "../binary.ts";
-import { Cluster } from "../cluster.ts";
-import { cleanUp, temporaryDirectory, track } from "../processes.ts";
+import { binary, cleanEnvironment } from "../../support/processes/binary.ts";
+import { Cluster } from "../../support/processes/cluster.ts";
+import { cleanUp, temporaryDirectory, track } from "../../support/processes/processes.ts";
 
 // Goal: the other programs of a script find the outputs that they share with kvraft as they were.
 

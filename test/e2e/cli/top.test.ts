@@ -1,11 +1,11 @@
 import { afterAll, expect, test } from "bun:test";
 import { topLines } from "../../../src/cli/status/top-lines.ts";
-import { Cluster } from "../cluster.ts";
+import { Cluster } from "../../support/processes/cluster.ts";
+import { cleanUp } from "../../support/processes/processes.ts";
+import { until } from "../../support/wait.ts";
 import { etcd3Of, GrpcClient, prefix } from "../etcd/clients.ts";
 import { startWithHttp } from "../http-cluster.ts";
-import { cleanUp } from "../processes.ts";
 import { Terminal } from "../terminal.ts";
-import { until } from "../wait.ts";
 
 // Goal: `kvraft top` and `kvraft du` serve a terminal and a script, with any keys and protocols.
 

@@ -1,8 +1,8 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
-import { binary, cleanEnvironment, kvraft } from "../binary.ts";
-import { Cluster } from "../cluster.ts";
+import { binary, cleanEnvironment, kvraft } from "../../support/processes/binary.ts";
+import { Cluster } from "../../support/processes/cluster.ts";
+import { cleanUp, temporaryDirectory } from "../../support/processes/processes.ts";
 import { startWithHttp } from "../http-cluster.ts";
-import { cleanUp, temporaryDirectory } from "../processes.ts";
 
 // Goal: text of users comes back as the same text, never as half a character, a control of the terminal, or code of a shell.
 

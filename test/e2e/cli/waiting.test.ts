@@ -1,10 +1,10 @@
 // Commands that stay open while servers come and go: `get --wait` and the REPL.
 import { afterAll, expect, test } from "bun:test";
 import { rmSync } from "node:fs";
-import { Cluster } from "../cluster.ts";
-import { cleanUp } from "../processes.ts";
+import { Cluster } from "../../support/processes/cluster.ts";
+import { cleanUp } from "../../support/processes/processes.ts";
+import { hangMs, until } from "../../support/wait.ts";
 import { Terminal } from "../terminal.ts";
-import { hangMs, until } from "../wait.ts";
 
 afterAll(cleanUp);
 

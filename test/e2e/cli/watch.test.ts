@@ -2,11 +2,11 @@ import { afterAll, beforeAll, expect, test } from "bun:test";
 import { open } from "node:fs/promises";
 import { join } from "node:path";
 import type { KVClient } from "../../../src/client/kv-client.ts";
-import { binary, cleanEnvironment } from "../binary.ts";
-import { Cluster } from "../cluster.ts";
-import { cleanUp, track } from "../processes.ts";
+import { binary, cleanEnvironment } from "../../support/processes/binary.ts";
+import { Cluster } from "../../support/processes/cluster.ts";
+import { cleanUp, track } from "../../support/processes/processes.ts";
+import { until } from "../../support/wait.ts";
 import { Terminal } from "../terminal.ts";
-import { until } from "../wait.ts";
 
 // `kvraft watch` on real servers: its lines, its signals, --exec, and the prompt.
 

@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
-import { Cluster } from "../cluster.ts";
-import { cleanUp } from "../processes.ts";
-import { Workload } from "../workload.ts";
+import { Cluster } from "../../support/processes/cluster.ts";
+import { cleanUp } from "../../support/processes/processes.ts";
+import { Workload } from "../../support/workload.ts";
 
 // The tests of the original design, with their names, on real processes. Most share one cluster. After each test, all
 // nodes run.

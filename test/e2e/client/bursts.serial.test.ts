@@ -1,9 +1,9 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
-import { Cluster } from "../cluster.ts";
-import { bursts } from "../flood-bytes.ts";
+import { Cluster } from "../../support/processes/cluster.ts";
+import { bursts } from "../../support/processes/flood-bytes.ts";
+import { cleanUp } from "../../support/processes/processes.ts";
+import { getOf, Stranger } from "../../support/processes/stranger.ts";
 import { floodOfConnections, floodOfPeers, floodOfRequests, floodOfUnreadGets } from "../floods.ts";
-import { cleanUp } from "../processes.ts";
-import { getOf, Stranger } from "../stranger.ts";
 
 // Goal: during a flood on real sockets, the leader answers each read of another client, for which it must also hear from a
 // follower. test/cluster/server/bursts.real.test.ts limits the waits, in virtual time. `make bench NAME=bursts` measures them.

@@ -1,10 +1,10 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { join } from "node:path";
+import { Cluster } from "../../support/processes/cluster.ts";
+import { freePorts } from "../../support/processes/ports.ts";
+import { cleanUp, track } from "../../support/processes/processes.ts";
+import { hangMs } from "../../support/wait.ts";
 import { bundle } from "../bundle.ts";
-import { Cluster } from "../cluster.ts";
-import { freePorts } from "../ports.ts";
-import { cleanUp, track } from "../processes.ts";
-import { hangMs } from "../wait.ts";
 
 // Goal: every call before or after `close` ends at once, so that the process can end.
 

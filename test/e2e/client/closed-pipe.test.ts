@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
-import { binary, cleanEnvironment } from "../binary.ts";
-import { Cluster } from "../cluster.ts";
-import { cleanUp, track } from "../processes.ts";
+import { binary, cleanEnvironment } from "../../support/processes/binary.ts";
+import { Cluster } from "../../support/processes/cluster.ts";
+import { cleanUp, track } from "../../support/processes/processes.ts";
 
 // Goal: a command whose reader has enough ends normally, and says nothing about it.
 // Method: each command prints more than a pipe holds, and most of it comes from pages that the client reads ahead.

@@ -1,7 +1,7 @@
 import { afterAll, expect, test } from "bun:test";
 import { join } from "node:path";
-import { Cluster } from "../cluster.ts";
-import { cleanUp, track } from "../processes.ts";
+import { Cluster } from "../../support/processes/cluster.ts";
+import { cleanUp, track } from "../../support/processes/processes.ts";
 
 // Goal: a program may start any number of calls of one client at once. The client completes all of them with little
 // memory, because it sends only some of them at a time.

@@ -2,11 +2,11 @@ import { afterAll, afterEach, beforeAll, describe, expect, test } from "bun:test
 import { hostname } from "node:os";
 import type { Browser, Download, Page } from "playwright-core";
 import type { KVClient } from "../../../src/client/kv-client.ts";
-import { kvraft } from "../binary.ts";
-import { Cluster } from "../cluster.ts";
+import { kvraft } from "../../support/processes/binary.ts";
+import { Cluster } from "../../support/processes/cluster.ts";
+import { cleanUp } from "../../support/processes/processes.ts";
+import { until } from "../../support/wait.ts";
 import { startWithHttp } from "../http-cluster.ts";
-import { cleanUp } from "../processes.ts";
-import { until } from "../wait.ts";
 import { chromiumPath, flawsOf, launchBrowser } from "./browser.ts";
 import { consolePages, startExampleCluster } from "./example-cluster.ts";
 

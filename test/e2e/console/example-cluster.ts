@@ -1,5 +1,5 @@
-import { Cluster } from "../cluster.ts";
-import { freePorts } from "../ports.ts";
+import { Cluster } from "../../support/processes/cluster.ts";
+import { freePorts } from "../../support/processes/ports.ts";
 
 /** Starts three servers with the data of a small shop. `urls` are the addresses of their consoles. */
 export async function startExampleCluster() {

@@ -2,11 +2,11 @@ import { afterAll, beforeAll, expect, test } from "bun:test";
 import { rmSync, writeFileSync } from "node:fs";
 import type { Browser, Page } from "playwright-core";
 import type { KVClient } from "../../../src/client/kv-client.ts";
-import { Cluster } from "../cluster.ts";
+import { Cluster } from "../../support/processes/cluster.ts";
+import { freePorts } from "../../support/processes/ports.ts";
+import { cleanUp } from "../../support/processes/processes.ts";
+import { until } from "../../support/wait.ts";
 import { etcd3Of } from "../etcd/clients.ts";
-import { freePorts } from "../ports.ts";
-import { cleanUp } from "../processes.ts";
-import { until } from "../wait.ts";
 import { chromiumPath, flawsOf, launchBrowser } from "./browser.ts";
 
 // Goal: one command names the cause of an incident, and so does the console. Method: four incidents, one after the other,

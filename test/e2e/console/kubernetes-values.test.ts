@@ -1,8 +1,8 @@
 import { afterAll, expect, test } from "bun:test";
+import { Cluster } from "../../support/processes/cluster.ts";
+import { cleanUp } from "../../support/processes/processes.ts";
 import { storedValues } from "../../unit/protocols/json/kubernetes-values.ts";
-import { Cluster } from "../cluster.ts";
 import { startWithHttp } from "../http-cluster.ts";
-import { cleanUp } from "../processes.ts";
 import { chromiumPath, flawsOf, launchBrowser } from "./browser.ts";
 
 afterAll(cleanUp);

@@ -1,9 +1,9 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
-import { Cluster } from "../cluster.ts";
+import { Cluster } from "../../support/processes/cluster.ts";
+import { cleanUp } from "../../support/processes/processes.ts";
+import { until } from "../../support/wait.ts";
 import { startWithHttp } from "../http-cluster.ts";
-import { cleanUp } from "../processes.ts";
 import { Terminal } from "../terminal.ts";
-import { until } from "../wait.ts";
 import { chromiumPath, flawsOf, launchBrowser } from "./browser.ts";
 
 // Goal: people find their way among 100,000 keys with colons and 100,000 with slashes, and among thousands of leases.

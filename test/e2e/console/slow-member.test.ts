@@ -1,10 +1,10 @@
 import { afterAll, expect, test } from "bun:test";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { Cluster, steadyTimings } from "../cluster.ts";
-import { freePorts } from "../ports.ts";
-import { cleanUp } from "../processes.ts";
-import { until } from "../wait.ts";
+import { Cluster, steadyTimings } from "../../support/processes/cluster.ts";
+import { freePorts } from "../../support/processes/ports.ts";
+import { cleanUp } from "../../support/processes/processes.ts";
+import { until } from "../../support/wait.ts";
 import { chromiumPath, flawsOf, launchBrowser } from "./browser.ts";
 
 // Goal: every place where an operator looks names a slow disk. Method: injection/faults.ts delays one server's syncs.

@@ -1,5 +1,5 @@
 import { afterAll, expect, test } from "bun:test";
-import { cleanUp } from "../processes.ts";
+import { cleanUp } from "../../support/processes/processes.ts";
 import { Sites, startAll, wipe, withHttp } from "../standby/sites.ts";
 import { chromiumPath, flawsOf, launchBrowser } from "./browser.ts";
 

@@ -1,12 +1,12 @@
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import type { Browser } from "playwright-core";
 import type { KVClient } from "../../../src/client/kv-client.ts";
-import { TestCa } from "../../cluster/tls/certificates.ts";
-import { Cluster } from "../cluster.ts";
+import { TestCa } from "../../support/certificates.ts";
+import { Cluster } from "../../support/processes/cluster.ts";
+import { freePorts } from "../../support/processes/ports.ts";
+import { cleanUp, temporaryDirectory } from "../../support/processes/processes.ts";
+import { until } from "../../support/wait.ts";
 import { startWithHttp } from "../http-cluster.ts";
-import { freePorts } from "../ports.ts";
-import { cleanUp, temporaryDirectory } from "../processes.ts";
-import { until } from "../wait.ts";
 import { chromiumPath, flawsOf, launchBrowser } from "./browser.ts";
 import { password, TeamTab } from "./team-tab.ts";
 

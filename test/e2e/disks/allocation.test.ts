@@ -1,8 +1,8 @@
 import { afterAll, expect, test } from "bun:test";
 import { constants } from "node:os";
 import { join } from "node:path";
-import { withFaults } from "../injection/faults.ts";
-import { cleanUp, temporaryDirectory } from "../processes.ts";
+import { withFaults } from "../../support/injection/faults.ts";
+import { cleanUp, temporaryDirectory } from "../../support/processes/processes.ts";
 
 afterAll(cleanUp);
 

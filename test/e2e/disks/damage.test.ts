@@ -1,10 +1,10 @@
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { cpSync, readFileSync, rmSync, truncateSync, writeFileSync } from "node:fs";
 import { Prng } from "../../../src/env/prng.ts";
-import { Cluster } from "../cluster.ts";
+import { Cluster } from "../../support/processes/cluster.ts";
+import { cleanUp, temporaryDirectory } from "../../support/processes/processes.ts";
 import { killDuringPut } from "../interrupted-put.ts";
 import { awaitRecordedBatch, batchHeaderBytes, readSegments } from "../log-files.ts";
-import { cleanUp, temporaryDirectory } from "../processes.ts";
 
 // The tests corrupt the Raft log of a single node. After kill -9, as after a power cut, the log has more entries than the
 // store.

@@ -3,11 +3,11 @@ import { randomBytes } from "node:crypto";
 import { mkdirSync, rmSync, statfsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { KVClient } from "../../../src/client/kv-client.ts";
-import { Cluster, steadyTimings } from "../cluster.ts";
+import { Cluster, steadyTimings } from "../../support/processes/cluster.ts";
+import { cleanUp, temporaryDirectory } from "../../support/processes/processes.ts";
+import { canMount, mountTmpfs, resizeTmpfs } from "../../support/processes/tmpfs.ts";
+import { hangMs, until } from "../../support/wait.ts";
 import { failureOf, GrpcClient } from "../etcd/clients.ts";
-import { cleanUp, temporaryDirectory } from "../processes.ts";
-import { canMount, mountTmpfs, resizeTmpfs } from "../tmpfs.ts";
-import { hangMs, until } from "../wait.ts";
 import { fill, takeAllBlocks, untilItWrites, value } from "./filling.ts";
 
 // Clients or other programs fill real disks. No server ends, and writes resume when there is space again.

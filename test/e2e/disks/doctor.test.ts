@@ -4,12 +4,12 @@ import { join } from "node:path";
 import { BunDisk } from "../../../src/env/disk/bun-disk.ts";
 import { runPath } from "../../../src/leveldb/directory-names.ts";
 import { filesOf, readManifest } from "../../../src/leveldb/manifest.ts";
-import { kvraft } from "../binary.ts";
-import { Cluster } from "../cluster.ts";
+import { kvraft } from "../../support/processes/binary.ts";
+import { Cluster } from "../../support/processes/cluster.ts";
+import { cleanUp, temporaryDirectory } from "../../support/processes/processes.ts";
+import { until } from "../../support/wait.ts";
 import { killDuringPut } from "../interrupted-put.ts";
 import { readSegments } from "../log-files.ts";
-import { cleanUp, temporaryDirectory } from "../processes.ts";
-import { until } from "../wait.ts";
 
 // `kvraft doctor` on the directory of a real server: while the server runs, after it stopped, after kill -9, and with
 // corruption.

@@ -2,7 +2,7 @@
 import { randomBytes } from "node:crypto";
 import { join } from "node:path";
 import type { KVClient } from "../../../src/client/kv-client.ts";
-import { until } from "../wait.ts";
+import { until } from "../../support/wait.ts";
 
 export const value = randomBytes(100_000);
 

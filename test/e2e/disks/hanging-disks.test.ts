@@ -3,12 +3,12 @@ import { once } from "node:events";
 import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { connect } from "node:net";
 import { join } from "node:path";
-import { sampleIn } from "../../cluster/server/scrape.ts";
-import { Cluster, type ClusterOptions, steadyTimings } from "../cluster.ts";
-import { freePorts, isPortFree } from "../ports.ts";
-import { cleanUp } from "../processes.ts";
+import { Cluster, type ClusterOptions, steadyTimings } from "../../support/processes/cluster.ts";
+import { freePorts, isPortFree } from "../../support/processes/ports.ts";
+import { cleanUp } from "../../support/processes/processes.ts";
+import { sampleIn } from "../../support/simulated/scrape.ts";
+import { hangMs, until } from "../../support/wait.ts";
 import { smallLimits } from "../small-limits.ts";
-import { hangMs, until } from "../wait.ts";
 
 // Goal: clients are served while the disk of one server hangs, for its log or for its store. Method: the
 // binary runs with syncs that the test can block (injection/faults.ts), under a load that fills the store.

@@ -2,12 +2,12 @@
 import { afterAll, expect, test } from "bun:test";
 import { rmSync } from "node:fs";
 import { join } from "node:path";
-import { Cluster } from "../cluster.ts";
+import { Cluster } from "../../support/processes/cluster.ts";
+import { cleanUp, temporaryDirectory } from "../../support/processes/processes.ts";
+import { canMount, mountTmpfs } from "../../support/processes/tmpfs.ts";
+import { hangMs, until } from "../../support/wait.ts";
 import { GrpcClient } from "../etcd/clients.ts";
 import { startWithHttp } from "../http-cluster.ts";
-import { cleanUp, temporaryDirectory } from "../processes.ts";
-import { canMount, mountTmpfs } from "../tmpfs.ts";
-import { hangMs, until } from "../wait.ts";
 import { takeAllBlocks, value } from "./filling.ts";
 
 afterAll(cleanUp);

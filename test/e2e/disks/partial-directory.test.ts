@@ -1,10 +1,10 @@
 import { afterAll, expect, test } from "bun:test";
 import { cpSync, readdirSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { kvraft } from "../binary.ts";
-import { Cluster } from "../cluster.ts";
+import { kvraft } from "../../support/processes/binary.ts";
+import { Cluster } from "../../support/processes/cluster.ts";
+import { cleanUp } from "../../support/processes/processes.ts";
 import { awaitRecordedBatch } from "../log-files.ts";
-import { cleanUp } from "../processes.ts";
 
 // A part of a data directory is missing or was set back to an earlier state. The node has forgotten entries that it
 // acknowledged, and this part alone does not show it. Goal: the node notices that without the others. The other node

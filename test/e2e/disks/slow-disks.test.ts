@@ -1,10 +1,10 @@
 import { afterAll, expect, test } from "bun:test";
 import { existsSync, readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { Cluster } from "../cluster.ts";
-import { cleanUp } from "../processes.ts";
+import { Cluster } from "../../support/processes/cluster.ts";
+import { cleanUp } from "../../support/processes/processes.ts";
+import { hangMs } from "../../support/wait.ts";
 import { smallLimits } from "../small-limits.ts";
-import { hangMs } from "../wait.ts";
 
 // Goal: real servers work on slow disks. Method: injection/faults.ts delays their syncs. test/faults/sim/slow-disks.release.test.ts
 // counts the elections.

@@ -1,9 +1,9 @@
 import { expect, test } from "bun:test";
 import { readFileSync, writeFileSync } from "node:fs";
-import { kvraft } from "../binary.ts";
-import { Cluster, steadyTimings } from "../cluster.ts";
+import { kvraft } from "../../support/processes/binary.ts";
+import { Cluster, steadyTimings } from "../../support/processes/cluster.ts";
+import { until } from "../../support/wait.ts";
 import { restoreNote } from "../notes.ts";
-import { until } from "../wait.ts";
 
 function caller(cluster: Cluster, index: number, token?: string) {
   return async (route: string, body = {}) => {

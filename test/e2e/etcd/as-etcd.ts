@@ -1,12 +1,12 @@
 /** Runs the binary under the name `etcd`. */
 import { symlinkSync } from "node:fs";
 import { join } from "node:path";
-import { binary, cleanEnvironment } from "../binary.ts";
-import { withFaults } from "../injection/faults.ts";
+import { withFaults } from "../../support/injection/faults.ts";
+import { binary, cleanEnvironment } from "../../support/processes/binary.ts";
+import { freePorts } from "../../support/processes/ports.ts";
+import { temporaryDirectory } from "../../support/processes/processes.ts";
+import { until } from "../../support/wait.ts";
 import { background } from "../outside/programs.ts";
-import { freePorts } from "../ports.ts";
-import { temporaryDirectory } from "../processes.ts";
-import { until } from "../wait.ts";
 
 export function linkAsEtcd(program = binary): string {
   const link = join(temporaryDirectory(), "etcd");

@@ -5,14 +5,14 @@ import { Prng } from "../../../src/env/prng.ts";
 import { encode } from "../../../src/etcd-format/wire/encode.ts";
 import { messageAsJson } from "../../../src/etcd-format/wire/json.ts";
 import { methodsByPath } from "../../../src/protocols/etcd/methods.ts";
-import { sampleIn } from "../../cluster/server/scrape.ts";
+import { frame, framed, greeting, requestBlock } from "../../support/http2-frames.ts";
+import { Cluster } from "../../support/processes/cluster.ts";
+import { cleanUp } from "../../support/processes/processes.ts";
+import { Stranger } from "../../support/processes/stranger.ts";
+import { sampleIn } from "../../support/simulated/scrape.ts";
+import { until } from "../../support/wait.ts";
 import { randomValue } from "../../unit/etcd-format/random-message.ts";
-import { frame, framed, greeting, requestBlock } from "../../unit/protocols/http2/frames.ts";
-import { Cluster } from "../cluster.ts";
 import { startWithHttp } from "../http-cluster.ts";
-import { cleanUp } from "../processes.ts";
-import { Stranger } from "../stranger.ts";
-import { until } from "../wait.ts";
 import { BytesClient, etcd3Of } from "./clients.ts";
 
 // Goal: whatever a client sends to the leader's etcd port, it gets an error or is cut off. The leader goes on serving.

@@ -6,7 +6,7 @@ import { Etcd3 } from "etcd3";
 import { decode } from "../../../src/etcd-format/wire/decode.ts";
 import { encode } from "../../../src/etcd-format/wire/encode.ts";
 import { methodsByPath } from "../../../src/protocols/etcd/methods.ts";
-import { until } from "../wait.ts";
+import { until } from "../../support/wait.ts";
 
 /** Each client has a connection of its own. */
 const direct = { "grpc.use_local_subchannel_pool": 1, "grpc.enable_http_proxy": 0 };

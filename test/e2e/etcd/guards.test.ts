@@ -2,9 +2,9 @@
 import { afterAll, expect, test } from "bun:test";
 import { once } from "node:events";
 import { connect } from "node:http2";
-import { kvraft } from "../binary.ts";
-import { freePorts } from "../ports.ts";
-import { cleanUp } from "../processes.ts";
+import { kvraft } from "../../support/processes/binary.ts";
+import { freePorts } from "../../support/processes/ports.ts";
+import { cleanUp } from "../../support/processes/processes.ts";
 import { clientOf, serve } from "../recovery/members.ts";
 import { planMembers } from "./as-etcd.ts";
 import { BytesClient, GrpcClient, pathOf } from "./clients.ts";

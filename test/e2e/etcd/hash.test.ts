@@ -1,5 +1,5 @@
 import { afterAll, expect, test } from "bun:test";
-import { cleanUp } from "../processes.ts";
+import { cleanUp } from "../../support/processes/processes.ts";
 import { serve } from "../recovery/members.ts";
 import { planMembers } from "./as-etcd.ts";
 

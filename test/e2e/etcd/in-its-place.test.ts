@@ -9,11 +9,11 @@ import { ClientEnd } from "../../../src/rpc/client-end.ts";
 import { makeHello, noId } from "../../../src/rpc/hello.ts";
 import { method } from "../../../src/rpc/method.ts";
 import { encodeRequestHead } from "../../../src/rpc/request.ts";
-import { days, TestCa } from "../../cluster/tls/certificates.ts";
-import { binary, kvraft } from "../binary.ts";
-import { freePorts } from "../ports.ts";
-import { cleanUp, temporaryDirectory } from "../processes.ts";
-import { until } from "../wait.ts";
+import { days, TestCa } from "../../support/certificates.ts";
+import { binary, kvraft } from "../../support/processes/binary.ts";
+import { freePorts } from "../../support/processes/ports.ts";
+import { cleanUp, temporaryDirectory } from "../../support/processes/processes.ts";
+import { until } from "../../support/wait.ts";
 import { linkAsEtcd, planMembers, startLogged } from "./as-etcd.ts";
 import { failureOf, GrpcClient, textOf } from "./clients.ts";
 

@@ -1,8 +1,8 @@
 import { afterAll, expect, test } from "bun:test";
-import { TestCa } from "../../cluster/tls/certificates.ts";
-import { kvraft } from "../binary.ts";
-import { cleanUp, temporaryDirectory } from "../processes.ts";
-import { until } from "../wait.ts";
+import { TestCa } from "../../support/certificates.ts";
+import { kvraft } from "../../support/processes/binary.ts";
+import { cleanUp, temporaryDirectory } from "../../support/processes/processes.ts";
+import { until } from "../../support/wait.ts";
 import { planMembers } from "./as-etcd.ts";
 
 // Goal: under etcd's flags, a new cluster does not need all its members at once.

@@ -1,7 +1,7 @@
 import { afterAll, expect, test } from "bun:test";
 import { leaseIdAt } from "../../../src/kv/lease/lease-id.ts";
-import { Cluster } from "../cluster.ts";
-import { cleanUp } from "../processes.ts";
+import { Cluster } from "../../support/processes/cluster.ts";
+import { cleanUp } from "../../support/processes/processes.ts";
 
 afterAll(cleanUp);
 

@@ -1,8 +1,8 @@
 import { afterAll, expect, test } from "bun:test";
 import { status } from "@grpc/grpc-js";
-import { Cluster, steadyTimings } from "../cluster.ts";
-import { cleanUp } from "../processes.ts";
-import { until } from "../wait.ts";
+import { Cluster, steadyTimings } from "../../support/processes/cluster.ts";
+import { cleanUp } from "../../support/processes/processes.ts";
+import { until } from "../../support/wait.ts";
 import { failureOf, GrpcClient, prefix } from "./clients.ts";
 
 // Goal: a login lasts while it is used, and users have the rights that etcd gives them.

@@ -1,8 +1,8 @@
 // Goal: while one deletion is applied, every port of every member answers renewals. Method: a write that follows the
 // deletion waits for it, so renewals that are sent later and answered earlier have passed both. SLOW=1 prints the waits.
 import { afterAll, expect, test } from "bun:test";
-import { freePorts } from "../ports.ts";
-import { cleanUp } from "../processes.ts";
+import { freePorts } from "../../support/processes/ports.ts";
+import { cleanUp } from "../../support/processes/processes.ts";
 import { clientOf } from "../recovery/members.ts";
 import { planMembers } from "./as-etcd.ts";
 import { GrpcClient, prefix } from "./clients.ts";

@@ -1,9 +1,9 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { Range } from "etcd3";
-import { Cluster } from "../cluster.ts";
+import { Cluster } from "../../support/processes/cluster.ts";
+import { cleanUp } from "../../support/processes/processes.ts";
+import { until } from "../../support/wait.ts";
 import { startWithHttp } from "../http-cluster.ts";
-import { cleanUp } from "../processes.ts";
-import { until } from "../wait.ts";
 import { etcd3Of } from "./clients.ts";
 
 // Goal: a client of etcd, the library, the command line and HTTP see the same keys, revisions, leases and permissions.

@@ -11,8 +11,8 @@ import {
   HEADERS,
   parseFrames,
   requestBlock,
-} from "../../unit/protocols/http2/frames.ts";
-import { until } from "../wait.ts";
+} from "../../support/http2-frames.ts";
+import { until } from "../../support/wait.ts";
 import { pathOf } from "./clients.ts";
 
 /** A connection on which a test sends every frame itself. */

@@ -1,11 +1,11 @@
 import { afterAll, expect, test } from "bun:test";
 import { rmSync } from "node:fs";
 import { status } from "@grpc/grpc-js";
-import { GOAWAY, HEADERS, SETTINGS } from "../../unit/protocols/http2/frames.ts";
-import { Cluster, steadyTimings } from "../cluster.ts";
-import { freePorts } from "../ports.ts";
-import { cleanUp } from "../processes.ts";
-import { until } from "../wait.ts";
+import { GOAWAY, HEADERS, SETTINGS } from "../../support/http2-frames.ts";
+import { Cluster, steadyTimings } from "../../support/processes/cluster.ts";
+import { freePorts } from "../../support/processes/ports.ts";
+import { cleanUp } from "../../support/processes/processes.ts";
+import { until } from "../../support/wait.ts";
 import { failureOf, GrpcClient, prefix } from "./clients.ts";
 import { RawConnection } from "./raw-connection.ts";
 

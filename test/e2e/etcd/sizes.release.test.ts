@@ -3,11 +3,11 @@ import { randomBytes } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { connect } from "node:http2";
 import { encode } from "../../../src/etcd-format/wire/encode.ts";
-import { isThorough } from "../../faults/repetitions.ts";
-import { credit, dataOf, framed } from "../../unit/protocols/http2/frames.ts";
-import { Cluster, steadyTimings } from "../cluster.ts";
-import { cleanUp } from "../processes.ts";
-import { until } from "../wait.ts";
+import { credit, dataOf, framed } from "../../support/http2-frames.ts";
+import { Cluster, steadyTimings } from "../../support/processes/cluster.ts";
+import { cleanUp } from "../../support/processes/processes.ts";
+import { isThorough } from "../../support/repetitions.ts";
+import { until } from "../../support/wait.ts";
 import { failureOf, GrpcClient, pathOf, prefix, textOf } from "./clients.ts";
 import { RawConnection } from "./raw-connection.ts";
 

@@ -1,9 +1,9 @@
 import { afterAll, expect, test } from "bun:test";
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
-import { kvraft } from "../binary.ts";
-import { Cluster, steadyTimings } from "../cluster.ts";
-import { cleanUp, temporaryDirectory } from "../processes.ts";
-import { until } from "../wait.ts";
+import { kvraft } from "../../support/processes/binary.ts";
+import { Cluster, steadyTimings } from "../../support/processes/cluster.ts";
+import { cleanUp, temporaryDirectory } from "../../support/processes/processes.ts";
+import { until } from "../../support/wait.ts";
 import { GrpcClient, textOf } from "./clients.ts";
 
 // Goal: the Snapshot call works on a bad day, as etcd's does. outside/etcd-export.test.ts gives its files to etcd.

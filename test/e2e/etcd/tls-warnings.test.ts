@@ -2,9 +2,9 @@
 import { afterAll, expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { Client, credentials } from "@grpc/grpc-js";
-import { days, TestCa } from "../../cluster/tls/certificates.ts";
-import { kvraft } from "../binary.ts";
-import { cleanUp, temporaryDirectory } from "../processes.ts";
+import { days, TestCa } from "../../support/certificates.ts";
+import { kvraft } from "../../support/processes/binary.ts";
+import { cleanUp, temporaryDirectory } from "../../support/processes/processes.ts";
 import { serve } from "../recovery/members.ts";
 import { planMembers } from "./as-etcd.ts";
 import { pathOf } from "./clients.ts";

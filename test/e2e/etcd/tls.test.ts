@@ -1,9 +1,9 @@
 import { afterAll, expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
-import { TestCa } from "../../cluster/tls/certificates.ts";
-import { Cluster } from "../cluster.ts";
+import { TestCa } from "../../support/certificates.ts";
+import { Cluster } from "../../support/processes/cluster.ts";
+import { cleanUp, temporaryDirectory } from "../../support/processes/processes.ts";
 import { enableUsers } from "../cluster-security.ts";
-import { cleanUp, temporaryDirectory } from "../processes.ts";
 import { etcd3Of } from "./clients.ts";
 
 afterAll(cleanUp);

@@ -1,8 +1,8 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
-import { credit, frame, GOAWAY, HEADERS, PING, setting } from "../../unit/protocols/http2/frames.ts";
-import { Cluster } from "../cluster.ts";
-import { cleanUp } from "../processes.ts";
-import { until } from "../wait.ts";
+import { credit, frame, GOAWAY, HEADERS, PING, setting } from "../../support/http2-frames.ts";
+import { Cluster } from "../../support/processes/cluster.ts";
+import { cleanUp } from "../../support/processes/processes.ts";
+import { until } from "../../support/wait.ts";
 import { failureOf, GrpcClient, prefix, textOf } from "./clients.ts";
 import { RawConnection } from "./raw-connection.ts";
 

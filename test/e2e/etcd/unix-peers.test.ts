@@ -1,7 +1,7 @@
 import { afterAll, expect, test } from "bun:test";
 import { readdirSync, readFileSync, readlinkSync } from "node:fs";
-import { cleanUp } from "../processes.ts";
-import { until } from "../wait.ts";
+import { cleanUp } from "../../support/processes/processes.ts";
+import { until } from "../../support/wait.ts";
 import { planMembers } from "./as-etcd.ts";
 import { GrpcClient, textOf } from "./clients.ts";
 

@@ -2,9 +2,9 @@ import { afterAll, expect, test } from "bun:test";
 import { once } from "node:events";
 import { readFileSync, writeFileSync } from "node:fs";
 import { status } from "@grpc/grpc-js";
-import { Cluster } from "../cluster.ts";
-import { cleanUp } from "../processes.ts";
-import { until } from "../wait.ts";
+import { Cluster } from "../../support/processes/cluster.ts";
+import { cleanUp } from "../../support/processes/processes.ts";
+import { until } from "../../support/wait.ts";
 import { etcd3Of, GrpcClient, prefix } from "./clients.ts";
 
 // Goal: a watch that the server ends takes its stream with it, and no client loops or misses events because of that.

@@ -1,7 +1,7 @@
 import { afterAll, expect, test } from "bun:test";
-import { Cluster } from "../cluster.ts";
-import { cleanUp } from "../processes.ts";
-import { until } from "../wait.ts";
+import { Cluster } from "../../support/processes/cluster.ts";
+import { cleanUp } from "../../support/processes/processes.ts";
+import { until } from "../../support/wait.ts";
 import { GrpcClient, prefix } from "./clients.ts";
 
 // Goal: no response comes between the fragments of a revision, because etcd's Go client would drop it.

@@ -1,8 +1,8 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
-import { DATA, frame, HEADERS, requestBlock } from "../../unit/protocols/http2/frames.ts";
-import { Cluster } from "../cluster.ts";
-import { cleanUp } from "../processes.ts";
-import { until } from "../wait.ts";
+import { DATA, frame, HEADERS, requestBlock } from "../../support/http2-frames.ts";
+import { Cluster } from "../../support/processes/cluster.ts";
+import { cleanUp } from "../../support/processes/processes.ts";
+import { until } from "../../support/wait.ts";
 import { GrpcClient, prefix } from "./clients.ts";
 import { RawConnection } from "./raw-connection.ts";
 

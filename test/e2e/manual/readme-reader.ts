@@ -2,7 +2,7 @@
 import { expect } from "bun:test";
 import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
-import { binary } from "../binary.ts";
+import { binary } from "../../support/processes/binary.ts";
 import { consoleBlocks, isExpected } from "../console-blocks.ts";
 import { clientTarball } from "../package/project.ts";
 import { root, Shell } from "../page-shell.ts";

@@ -2,11 +2,11 @@ import { afterAll, describe, expect, test } from "bun:test";
 import { existsSync, readFileSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { Glob } from "bun";
+import { isPortFree } from "../../support/processes/ports.ts";
+import { cleanUp, temporaryDirectory } from "../../support/processes/processes.ts";
+import { until } from "../../support/wait.ts";
 import { consoleBlocks, isExpected, type Step } from "../console-blocks.ts";
 import { hasOwnNetwork, root, runBlocks } from "../page-shell.ts";
-import { isPortFree } from "../ports.ts";
-import { cleanUp, temporaryDirectory } from "../processes.ts";
-import { until } from "../wait.ts";
 import { followReadmeWithoutMake } from "./readme-reader.ts";
 
 // Goal: the commands in the README and in docs/ work and print what the pages show. The test runs all console

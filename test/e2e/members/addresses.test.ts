@@ -1,9 +1,9 @@
 import { afterAll, expect, test } from "bun:test";
 import { rmSync } from "node:fs";
-import { Cluster } from "../cluster.ts";
-import { freePorts } from "../ports.ts";
-import { cleanUp } from "../processes.ts";
-import { until } from "../wait.ts";
+import { Cluster } from "../../support/processes/cluster.ts";
+import { freePorts } from "../../support/processes/ports.ts";
+import { cleanUp } from "../../support/processes/processes.ts";
+import { until } from "../../support/wait.ts";
 
 // Goal: members are known by their ids. A member that moves to a new, reused or swapped address keeps working, and the
 // cluster keeps its quorum.

@@ -5,12 +5,12 @@ import { BunDisk } from "../../../src/env/disk/bun-disk.ts";
 import { Prng } from "../../../src/env/prng.ts";
 import type { NodeId } from "../../../src/raft/types.ts";
 import { BootStore } from "../../../src/replica/boots/boot-store.ts";
-import { Cluster, steadyTimings } from "../cluster.ts";
-import { freePorts } from "../ports.ts";
-import { cleanUp } from "../processes.ts";
+import { Cluster, steadyTimings } from "../../support/processes/cluster.ts";
+import { freePorts } from "../../support/processes/ports.ts";
+import { cleanUp } from "../../support/processes/processes.ts";
+import { ServerProcess } from "../../support/processes/server-process.ts";
+import { hangMs, until } from "../../support/wait.ts";
 import { startProxied } from "../proxied-cluster.ts";
-import { ServerProcess } from "../server-process.ts";
-import { hangMs, until } from "../wait.ts";
 
 // A server starts on a copy of a data directory, or on a directory that was set back to an earlier state. Such a directory has
 // forgotten votes and acknowledgements. Goal: no acknowledged write is lost, whatever the order of events.

@@ -2,7 +2,7 @@
 import { afterAll, expect, test } from "bun:test";
 import { cpSync } from "node:fs";
 import { join } from "node:path";
-import { cleanUp } from "../processes.ts";
+import { cleanUp } from "../../support/processes/processes.ts";
 import { shellOn } from "../stock/machine-shell.ts";
 import { canMakeMachines, makeMachines, profiles } from "../stock/machines.ts";
 

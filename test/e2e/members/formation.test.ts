@@ -1,10 +1,10 @@
 import { afterAll, describe, expect, test } from "bun:test";
 import { mkdirSync, renameSync } from "node:fs";
 import { Prng } from "../../../src/env/prng.ts";
-import { chooseSeed, repetitions } from "../../faults/repetitions.ts";
-import { Cluster } from "../cluster.ts";
-import { cleanUp } from "../processes.ts";
-import { until } from "../wait.ts";
+import { Cluster } from "../../support/processes/cluster.ts";
+import { cleanUp } from "../../support/processes/processes.ts";
+import { chooseSeed, repetitions } from "../../support/repetitions.ts";
+import { until } from "../../support/wait.ts";
 
 afterAll(cleanUp);
 

@@ -1,12 +1,12 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { Cluster, steadyTimings } from "../cluster.ts";
+import { Cluster, steadyTimings } from "../../support/processes/cluster.ts";
+import { freePorts } from "../../support/processes/ports.ts";
+import { cleanUp, temporaryDirectory } from "../../support/processes/processes.ts";
+import { ServerProcess } from "../../support/processes/server-process.ts";
+import { hangMs, until } from "../../support/wait.ts";
 import { fileLines } from "../notes.ts";
-import { freePorts } from "../ports.ts";
-import { cleanUp, temporaryDirectory } from "../processes.ts";
-import { ServerProcess } from "../server-process.ts";
-import { hangMs, until } from "../wait.ts";
 
 // Servers join, become voters, replace others, and leave, with the commands of an operator.
 

@@ -1,11 +1,11 @@
 import { afterAll, expect, test } from "bun:test";
 import type { MemberStatus } from "../../../src/client/kv-client.ts";
-import { Cluster } from "../cluster.ts";
+import { Cluster } from "../../support/processes/cluster.ts";
+import { cleanUp } from "../../support/processes/processes.ts";
+import { hangMs, until } from "../../support/wait.ts";
+import { Workload } from "../../support/workload.ts";
 import { expectEqualStates } from "../node-states.ts";
 import { fileLines } from "../notes.ts";
-import { cleanUp } from "../processes.ts";
-import { hangMs, until } from "../wait.ts";
-import { Workload } from "../workload.ts";
 
 // Servers join and leave while clients write. Goal: no write fails, is lost or is applied twice, and a removed server
 // stops.

@@ -2,14 +2,14 @@ import { afterAll, describe, expect, test } from "bun:test";
 import { existsSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { parseBackupName } from "../../../src/backup/backup-name.ts";
-import { kvraft } from "../binary.ts";
-import { Cluster } from "../cluster.ts";
+import { kvraft } from "../../support/processes/binary.ts";
+import { Cluster } from "../../support/processes/cluster.ts";
+import { cleanUp, temporaryDirectory } from "../../support/processes/processes.ts";
+import { putMany } from "../../support/put-many.ts";
+import { until } from "../../support/wait.ts";
 import { enableUsers, makeClusterCertificate, worker } from "../cluster-security.ts";
 import { awaitRepaired, damageLog, damageManifest, damageTables, wipe } from "../directory-losses.ts";
-import { cleanUp, temporaryDirectory } from "../processes.ts";
-import { putMany } from "../put-many.ts";
 import { smallLimits } from "../small-limits.ts";
-import { until } from "../wait.ts";
 
 // Goal: servers with `rejoin` need no person when a directory is lost or corrupt. Method: the binary, on real files.
 

@@ -1,14 +1,14 @@
 // Goal: changes of the size never destroy the last sound copy of the data.
 import { afterAll, expect, test } from "bun:test";
 import { existsSync, readFileSync } from "node:fs";
-import { Cluster } from "../cluster.ts";
+import { Cluster } from "../../support/processes/cluster.ts";
+import { cleanUp } from "../../support/processes/processes.ts";
+import { putMany } from "../../support/put-many.ts";
+import { hangMs, until } from "../../support/wait.ts";
 import { awaitRepaired, damageTables, wipe } from "../directory-losses.ts";
 import { GrpcClient } from "../etcd/clients.ts";
-import { cleanUp } from "../processes.ts";
-import { putMany } from "../put-many.ts";
 import { smallLimits } from "../small-limits.ts";
 import { Terminal } from "../terminal.ts";
-import { hangMs, until } from "../wait.ts";
 
 afterAll(cleanUp);
 

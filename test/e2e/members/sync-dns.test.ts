@@ -1,5 +1,5 @@
 import { afterAll, expect, test } from "bun:test";
-import { cleanUp, track } from "../processes.ts";
+import { cleanUp, track } from "../../support/processes/processes.ts";
 
 afterAll(cleanUp);
 

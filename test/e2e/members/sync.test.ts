@@ -1,13 +1,13 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { $ } from "bun";
-import { TestCa } from "../../cluster/tls/certificates.ts";
-import { isThorough } from "../../faults/repetitions.ts";
-import { kvraft } from "../binary.ts";
-import { freePorts } from "../ports.ts";
-import { cleanUp, temporaryDirectory } from "../processes.ts";
-import { ServerProcess } from "../server-process.ts";
-import { hangMs, until } from "../wait.ts";
+import { TestCa } from "../../support/certificates.ts";
+import { kvraft } from "../../support/processes/binary.ts";
+import { freePorts } from "../../support/processes/ports.ts";
+import { cleanUp, temporaryDirectory } from "../../support/processes/processes.ts";
+import { ServerProcess } from "../../support/processes/server-process.ts";
+import { isThorough } from "../../support/repetitions.ts";
+import { hangMs, until } from "../../support/wait.ts";
 
 // Goal: `member sync` changes the size of a cluster with TLS and authentication, and never gives a voter's server away.
 // Method: three servers with the chart's settings. Each test begins where the one before it has ended.

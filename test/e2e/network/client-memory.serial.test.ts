@@ -5,11 +5,11 @@ import { concatBytes, toUtf8 } from "../../../src/lib/bytes.ts";
 import { frameKind } from "../../../src/rpc/frame.ts";
 import { method } from "../../../src/rpc/method.ts";
 import { encodeRequestHead } from "../../../src/rpc/request.ts";
-import { bytecodeBinary } from "../binary.ts";
-import { Cluster } from "../cluster.ts";
-import { cleanUp } from "../processes.ts";
-import { frame, Stranger } from "../stranger.ts";
-import { hangMs, until } from "../wait.ts";
+import { bytecodeBinary } from "../../support/processes/binary.ts";
+import { Cluster } from "../../support/processes/cluster.ts";
+import { cleanUp } from "../../support/processes/processes.ts";
+import { frame, Stranger } from "../../support/processes/stranger.ts";
+import { hangMs, until } from "../../support/wait.ts";
 
 // Goal: the memory that a leader uses for its clients has a limit, whatever they send or do not read, and the leader
 // frees it again. Method: the leader tells its live bytes after a collection. Only the bytecode build can load the code for that.

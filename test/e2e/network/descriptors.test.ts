@@ -2,12 +2,12 @@ import { afterAll, expect, test } from "bun:test";
 import { readdirSync } from "node:fs";
 import { clientEndsOf } from "../../../src/client/client-ends.ts";
 import { type KVClient, makeKVClient } from "../../../src/client/kv-client.ts";
-import { Cluster } from "../cluster.ts";
+import { Cluster } from "../../support/processes/cluster.ts";
+import { cleanUp } from "../../support/processes/processes.ts";
+import { Stranger } from "../../support/processes/stranger.ts";
+import { hangMs, until } from "../../support/wait.ts";
 import { startWithHttp } from "../http-cluster.ts";
-import { cleanUp } from "../processes.ts";
 import { smallLimits } from "../small-limits.ts";
-import { Stranger } from "../stranger.ts";
-import { hangMs, until } from "../wait.ts";
 
 // Real servers with few file descriptors. Strangers and clients take as many as they can. Goal: the log, the store and
 // the members always get a descriptor, and no accepted client loses its connection.

@@ -4,10 +4,10 @@ import { parseAddress } from "../../../src/address/address.ts";
 import { hostsOf } from "../../../src/env/net/resolver.ts";
 import { namesToAsk, parseResolverConfig } from "../../../src/env/net/resolver-config.ts";
 import { checkHost } from "../../../src/protocols/http/browser-guard.ts";
-import { kvraft } from "../binary.ts";
-import { Cluster } from "../cluster.ts";
-import { freePorts } from "../ports.ts";
-import { cleanUp } from "../processes.ts";
+import { kvraft } from "../../support/processes/binary.ts";
+import { Cluster } from "../../support/processes/cluster.ts";
+import { freePorts } from "../../support/processes/ports.ts";
+import { cleanUp } from "../../support/processes/processes.ts";
 
 afterAll(cleanUp);
 

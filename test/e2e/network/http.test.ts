@@ -2,9 +2,9 @@ import { afterAll, beforeAll, expect, test } from "bun:test";
 import { randomBytes } from "node:crypto";
 import { readdirSync, readlinkSync } from "node:fs";
 import { connect } from "node:net";
-import { Cluster } from "../cluster.ts";
+import { Cluster } from "../../support/processes/cluster.ts";
+import { until } from "../../support/wait.ts";
 import { startWithHttp } from "../http-cluster.ts";
-import { until } from "../wait.ts";
 
 // Goal: what test/unit/protocols/http cannot show in virtual time: real sockets, descriptors, threads and files.
 

@@ -11,10 +11,10 @@ import { ClientEnd } from "../../../src/rpc/client-end.ts";
 import { makeHello, noId } from "../../../src/rpc/hello.ts";
 import { method } from "../../../src/rpc/method.ts";
 import { encodeRequestHead } from "../../../src/rpc/request.ts";
-import { Cluster, steadyTimings } from "../cluster.ts";
-import { atEnd, cleanUp } from "../processes.ts";
+import { Cluster, steadyTimings } from "../../support/processes/cluster.ts";
+import { atEnd, cleanUp } from "../../support/processes/processes.ts";
+import { until } from "../../support/wait.ts";
 import { FrameProxy } from "../proxy.ts";
-import { until } from "../wait.ts";
 
 // Goal: a server can listen at another address than its `ip` and `port`, and the cluster never tells anyone the
 // any-address (0.0.0.0). Method: a proxy stands before each server, like a forwarded port.

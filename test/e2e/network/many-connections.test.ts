@@ -2,8 +2,6 @@ import { afterAll, afterEach, expect, test } from "bun:test";
 import { connect } from "node:net";
 import { status } from "@grpc/grpc-js";
 import { encode } from "../../../src/etcd-format/wire/encode.ts";
-import { sampleIn } from "../../cluster/server/scrape.ts";
-import { repetitions } from "../../faults/repetitions.ts";
 import {
   DATA,
   frame,
@@ -13,13 +11,15 @@ import {
   RESET,
   requestBlock,
   u32,
-} from "../../unit/protocols/http2/frames.ts";
-import { Cluster } from "../cluster.ts";
+} from "../../support/http2-frames.ts";
+import { Cluster } from "../../support/processes/cluster.ts";
+import { cleanUp } from "../../support/processes/processes.ts";
+import { hello } from "../../support/processes/stranger.ts";
+import { repetitions } from "../../support/repetitions.ts";
+import { sampleIn } from "../../support/simulated/scrape.ts";
+import { hangMs, until } from "../../support/wait.ts";
 import { BytesClient } from "../etcd/clients.ts";
 import { startWithHttp } from "../http-cluster.ts";
-import { cleanUp } from "../processes.ts";
-import { hello } from "../stranger.ts";
-import { hangMs, until } from "../wait.ts";
 
 // Goal: any port can use most descriptors of the server. A full port cuts no call, and answers probes.
 

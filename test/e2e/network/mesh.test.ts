@@ -1,8 +1,8 @@
 // Goal: behind a service mesh that takes the members' port for HTTP, the log of a new cluster names that cause.
 import { afterAll, expect, test } from "bun:test";
-import { Cluster } from "../cluster.ts";
-import { cleanUp } from "../processes.ts";
-import { until } from "../wait.ts";
+import { Cluster } from "../../support/processes/cluster.ts";
+import { cleanUp } from "../../support/processes/processes.ts";
+import { until } from "../../support/wait.ts";
 
 afterAll(cleanUp);
 

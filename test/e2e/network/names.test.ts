@@ -4,10 +4,10 @@ import { join } from "node:path";
 import type { KVClient } from "../../../src/client/kv-client.ts";
 import { BunClock } from "../../../src/env/bun-clock.ts";
 import { BunNet } from "../../../src/env/net/bun-net.ts";
-import { binary, cleanEnvironment, kvraft } from "../binary.ts";
-import { Cluster } from "../cluster.ts";
-import { atEnd, cleanUp, temporaryDirectory, track } from "../processes.ts";
-import { hangMs } from "../wait.ts";
+import { binary, cleanEnvironment, kvraft } from "../../support/processes/binary.ts";
+import { Cluster } from "../../support/processes/cluster.ts";
+import { atEnd, cleanUp, temporaryDirectory, track } from "../../support/processes/processes.ts";
+import { hangMs } from "../../support/wait.ts";
 
 afterAll(cleanUp);
 

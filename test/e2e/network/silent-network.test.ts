@@ -1,11 +1,11 @@
 import { afterAll, test } from "bun:test";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { cleanEnvironment } from "../binary.ts";
-import { atEnd, cleanUp, temporaryDirectory, track } from "../processes.ts";
+import { cleanEnvironment } from "../../support/processes/binary.ts";
+import { atEnd, cleanUp, temporaryDirectory, track } from "../../support/processes/processes.ts";
+import { ServerProcess } from "../../support/processes/server-process.ts";
+import { until } from "../../support/wait.ts";
 import { RoutedNetwork } from "../routed-network.ts";
-import { ServerProcess } from "../server-process.ts";
-import { until } from "../wait.ts";
 
 afterAll(cleanUp);
 

@@ -2,9 +2,9 @@
 import { afterAll, expect, test } from "bun:test";
 import { cpSync, existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { cleanUp, temporaryDirectory } from "../../support/processes/processes.ts";
 import { outputOf, run } from "../outside/programs.ts";
 import { root } from "../page-shell.ts";
-import { cleanUp, temporaryDirectory } from "../processes.ts";
 
 afterAll(cleanUp);
 

@@ -1,7 +1,7 @@
 import { afterAll, expect, test } from "bun:test";
-import { bytecodeBinary, kvraft } from "../binary.ts";
-import { Cluster } from "../cluster.ts";
-import { cleanUp } from "../processes.ts";
+import { bytecodeBinary, kvraft } from "../../support/processes/binary.ts";
+import { Cluster } from "../../support/processes/cluster.ts";
+import { cleanUp } from "../../support/processes/processes.ts";
 
 afterAll(cleanUp);
 

@@ -1,10 +1,10 @@
 import { afterAll, describe, expect, test } from "bun:test";
 import { existsSync, readdirSync, readFileSync, statSync } from "node:fs";
-import { binary, cleanEnvironment, kvraft } from "../binary.ts";
-import { freePorts, isPortFree } from "../ports.ts";
-import { atEnd, cleanUp, temporaryDirectory, track } from "../processes.ts";
+import { binary, cleanEnvironment, kvraft } from "../../support/processes/binary.ts";
+import { freePorts, isPortFree } from "../../support/processes/ports.ts";
+import { atEnd, cleanUp, temporaryDirectory, track } from "../../support/processes/processes.ts";
+import { until } from "../../support/wait.ts";
 import { Terminal } from "../terminal.ts";
-import { until } from "../wait.ts";
 
 // `kvraft dev` starts three servers and runs commands on them. Goal: no process is left, whatever ends `dev`.
 

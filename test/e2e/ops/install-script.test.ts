@@ -2,7 +2,7 @@ import { afterAll, expect, test } from "bun:test";
 import { appendFileSync, readdirSync, statSync, writeFileSync } from "node:fs";
 import { resolve } from "node:path";
 import { $ } from "bun";
-import { cleanUp, temporaryDirectory } from "../processes.ts";
+import { cleanUp, temporaryDirectory } from "../../support/processes/processes.ts";
 
 afterAll(cleanUp);
 

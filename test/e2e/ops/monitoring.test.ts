@@ -1,9 +1,9 @@
 import { afterAll, expect, test } from "bun:test";
-import { sampleIn } from "../../cluster/server/scrape.ts";
-import { kvraft } from "../binary.ts";
+import { kvraft } from "../../support/processes/binary.ts";
+import { cleanUp, temporaryDirectory } from "../../support/processes/processes.ts";
+import { sampleIn } from "../../support/simulated/scrape.ts";
+import { until } from "../../support/wait.ts";
 import { monitoredCluster } from "../monitored-cluster.ts";
-import { cleanUp, temporaryDirectory } from "../processes.ts";
-import { until } from "../wait.ts";
 
 // Goal: what only real processes and sockets can show. test/cluster/server/monitor.test.ts has the rest.
 

@@ -2,8 +2,8 @@ import { afterAll, expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { noticesOf } from "../../../ops/package/notices.ts";
-import { kvraft } from "../binary.ts";
-import { cleanUp, temporaryDirectory } from "../processes.ts";
+import { kvraft } from "../../support/processes/binary.ts";
+import { cleanUp, temporaryDirectory } from "../../support/processes/processes.ts";
 
 afterAll(cleanUp);
 

@@ -11,14 +11,14 @@ import {
 } from "node:fs";
 import { join } from "node:path";
 import { chooseSpool } from "../../../src/env/spool-directory.ts";
-import { binary } from "../binary.ts";
-import { Cluster } from "../cluster.ts";
+import { binary } from "../../support/processes/binary.ts";
+import { Cluster } from "../../support/processes/cluster.ts";
+import { cleanUp, temporaryDirectory } from "../../support/processes/processes.ts";
+import { canMount, mountTmpfs } from "../../support/processes/tmpfs.ts";
+import { until } from "../../support/wait.ts";
 import { linkAsEtcd, planMembers } from "../etcd/as-etcd.ts";
 import { GrpcClient } from "../etcd/clients.ts";
 import { outputOf, run } from "../outside/programs.ts";
-import { cleanUp, temporaryDirectory } from "../processes.ts";
-import { canMount, mountTmpfs } from "../tmpfs.ts";
-import { until } from "../wait.ts";
 
 afterAll(cleanUp);
 

@@ -1,10 +1,10 @@
 import { afterAll, expect, test } from "bun:test";
 import { join } from "node:path";
-import { binary, cleanEnvironment } from "../binary.ts";
-import { Cluster } from "../cluster.ts";
-import { cleanUp, temporaryDirectory, track } from "../processes.ts";
+import { binary, cleanEnvironment } from "../../support/processes/binary.ts";
+import { Cluster } from "../../support/processes/cluster.ts";
+import { cleanUp, temporaryDirectory, track } from "../../support/processes/processes.ts";
+import { hangMs, until } from "../../support/wait.ts";
 import { Terminal } from "../terminal.ts";
-import { hangMs, until } from "../wait.ts";
 
 // Signals to a server, and the end of its terminal or of its log pipe.
 

@@ -2,11 +2,11 @@ import { afterAll, describe, expect, test } from "bun:test";
 import { existsSync, readFileSync } from "node:fs";
 import { hostname } from "node:os";
 import { $ } from "bun";
-import { binary, cleanEnvironment, kvraft } from "../binary.ts";
-import { freePorts } from "../ports.ts";
-import { cleanUp, temporaryDirectory, track } from "../processes.ts";
-import { canMount, mountTmpfs } from "../tmpfs.ts";
-import { until } from "../wait.ts";
+import { binary, cleanEnvironment, kvraft } from "../../support/processes/binary.ts";
+import { freePorts } from "../../support/processes/ports.ts";
+import { cleanUp, temporaryDirectory, track } from "../../support/processes/processes.ts";
+import { canMount, mountTmpfs } from "../../support/processes/tmpfs.ts";
+import { until } from "../../support/wait.ts";
 
 afterAll(cleanUp);
 

@@ -1,5 +1,5 @@
 import { join, parse } from "node:path";
-import { installOnce, runInstaller } from "./install.ts";
+import { installOnce, runInstaller } from "../../support/processes/install.ts";
 
 const packages = [
   ...["jest@30.5.2", "vitest@4.0.18", "vite@7.3.1", "deno@2.9.6", "webpack@5.114.5", "esbuild@0.28.2"],

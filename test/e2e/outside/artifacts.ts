@@ -4,9 +4,9 @@ import { join } from "node:path";
 import { $ } from "bun";
 import { parseAllDocuments } from "yaml";
 import { version } from "../../../package.json";
-import { binary } from "../binary.ts";
-import { temporaryDirectory } from "../processes.ts";
-import { installOnce } from "./install.ts";
+import { binary } from "../../support/processes/binary.ts";
+import { installOnce } from "../../support/processes/install.ts";
+import { temporaryDirectory } from "../../support/processes/processes.ts";
 import { condaPrograms, outputOf } from "./programs.ts";
 import { released } from "./release-programs.ts";
 

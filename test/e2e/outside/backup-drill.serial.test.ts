@@ -2,12 +2,12 @@
 import { afterAll, expect, test } from "bun:test";
 import { randomBytes } from "node:crypto";
 import { cpSync, rmSync, writeFileSync } from "node:fs";
+import { binary, kvraft } from "../../support/processes/binary.ts";
+import { Cluster } from "../../support/processes/cluster.ts";
+import { installDebianPackages } from "../../support/processes/install.ts";
+import { cleanUp, temporaryDirectory } from "../../support/processes/processes.ts";
+import { until } from "../../support/wait.ts";
 import { awaitSaved } from "../backups/saved.ts";
-import { binary, kvraft } from "../binary.ts";
-import { Cluster } from "../cluster.ts";
-import { cleanUp, temporaryDirectory } from "../processes.ts";
-import { until } from "../wait.ts";
-import { installDebianPackages } from "./install.ts";
 import { background, outputOf } from "./programs.ts";
 import { startSeaweedFs } from "./seaweedfs.ts";
 

@@ -1,8 +1,8 @@
 /** Real memory limits for servers. Needs root. */
 import { existsSync, mkdirSync, readFileSync, rmdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { Cluster, type ClusterOptions } from "../cluster.ts";
-import { until } from "../wait.ts";
+import { Cluster, type ClusterOptions } from "../../support/processes/cluster.ts";
+import { until } from "../../support/wait.ts";
 
 const ownGroups = readFileSync("/proc/self/cgroup", "utf8");
 

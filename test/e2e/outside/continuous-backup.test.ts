@@ -1,12 +1,12 @@
 // Goal: after a wrong command, a compaction and the loss of all machines, Kubernetes gets the moment before it back from S3.
 import { afterAll, expect, test } from "bun:test";
 import { rmSync } from "node:fs";
+import { binary, kvraft } from "../../support/processes/binary.ts";
+import { cleanUp, temporaryDirectory } from "../../support/processes/processes.ts";
 import { awaitSaved } from "../backups/saved.ts";
-import { binary, kvraft } from "../binary.ts";
 import { consoleBlocks, isExpected } from "../console-blocks.ts";
 import { planMembers } from "../etcd/as-etcd.ts";
 import { root } from "../page-shell.ts";
-import { cleanUp, temporaryDirectory } from "../processes.ts";
 import { directoryOf, whileServing } from "../recovery/members.ts";
 import { configMap, Kubernetes } from "./kubernetes.ts";
 import { etcdTool, outputOf } from "./programs.ts";

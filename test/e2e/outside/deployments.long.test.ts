@@ -1,7 +1,7 @@
 import { afterAll, describe, expect, test } from "bun:test";
 import { join } from "node:path";
-import { cleanUp } from "../processes.ts";
-import { installDebianPackages } from "./install.ts";
+import { installDebianPackages } from "../../support/processes/install.ts";
+import { cleanUp } from "../../support/processes/processes.ts";
 import { canIsolate, isolated } from "./isolated/isolation.ts";
 import { condaPrograms, etcdTool, goProgram, run } from "./programs.ts";
 

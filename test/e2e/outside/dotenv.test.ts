@@ -2,10 +2,10 @@ import { afterAll, expect, test } from "bun:test";
 import { join } from "node:path";
 import { exportFormats } from "../../../src/cli/kv/export-formats.ts";
 import { Prng } from "../../../src/env/prng.ts";
+import { Cluster } from "../../support/processes/cluster.ts";
+import { installOnce, installPythonPackages, runInstaller } from "../../support/processes/install.ts";
+import { cleanUp } from "../../support/processes/processes.ts";
 import { awkwardValues } from "../awkward-values.ts";
-import { Cluster } from "../cluster.ts";
-import { cleanUp } from "../processes.ts";
-import { installOnce, installPythonPackages, runInstaller } from "./install.ts";
 
 // Goal: the four common readers get the same values from `export --format dotenv`, and from `env` unless it warns.
 

@@ -1,6 +1,6 @@
 import { afterAll, expect, test } from "bun:test";
+import { cleanUp, temporaryDirectory } from "../../support/processes/processes.ts";
 import { linkAsEtcd } from "../etcd/as-etcd.ts";
-import { cleanUp, temporaryDirectory } from "../processes.ts";
 import { thingDefinition } from "./kubernetes.ts";
 import { condaPrograms, goProgram, outputOf } from "./programs.ts";
 

@@ -2,9 +2,9 @@ import { afterAll, expect, test } from "bun:test";
 import { mkdirSync, readFileSync, symlinkSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { etcdFlags } from "../../../src/cli/etcd/flag-table.ts";
-import { isThorough } from "../../faults/repetitions.ts";
+import { cleanUp, temporaryDirectory } from "../../support/processes/processes.ts";
+import { isThorough } from "../../support/repetitions.ts";
 import { linkAsEtcd } from "../etcd/as-etcd.ts";
-import { cleanUp, temporaryDirectory } from "../processes.ts";
 import { canIsolate, isolated } from "./isolated/isolation.ts";
 import { etcdTool, goProgram, outputOf, run } from "./programs.ts";
 

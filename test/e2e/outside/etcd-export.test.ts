@@ -3,12 +3,12 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { readdirSync, statSync } from "node:fs";
 import { dirname } from "node:path";
-import { kvraft } from "../binary.ts";
-import { Cluster } from "../cluster.ts";
+import { kvraft } from "../../support/processes/binary.ts";
+import { Cluster } from "../../support/processes/cluster.ts";
+import { cleanUp } from "../../support/processes/processes.ts";
+import { until } from "../../support/wait.ts";
 import { planMembers } from "../etcd/as-etcd.ts";
 import { GrpcClient, textOf } from "../etcd/clients.ts";
-import { cleanUp } from "../processes.ts";
-import { until } from "../wait.ts";
 import {
   contentOf,
   etcdctl,

@@ -7,12 +7,12 @@ import { realEnv } from "../../../src/env/real-env.ts";
 import { KvraftError } from "../../../src/lib/error.ts";
 import { readIdentity } from "../../../src/replica/datadir/identity.ts";
 import { prepareDirectory } from "../../../src/server/start/data-directory.ts";
-import { Cluster } from "../cluster.ts";
+import { Cluster } from "../../support/processes/cluster.ts";
+import { freePorts } from "../../support/processes/ports.ts";
+import { cleanUp } from "../../support/processes/processes.ts";
+import { until } from "../../support/wait.ts";
 import { planMembers } from "../etcd/as-etcd.ts";
 import { GrpcClient } from "../etcd/clients.ts";
-import { freePorts } from "../ports.ts";
-import { cleanUp } from "../processes.ts";
-import { until } from "../wait.ts";
 import {
   contentOf,
   etcdctl,

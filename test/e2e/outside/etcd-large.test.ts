@@ -1,9 +1,9 @@
 import { afterAll, expect, test } from "bun:test";
 import { statSync } from "node:fs";
-import { binary } from "../binary.ts";
-import { Cluster } from "../cluster.ts";
-import { cleanUp, track } from "../processes.ts";
-import { until } from "../wait.ts";
+import { binary } from "../../support/processes/binary.ts";
+import { Cluster } from "../../support/processes/cluster.ts";
+import { cleanUp, track } from "../../support/processes/processes.ts";
+import { until } from "../../support/wait.ts";
 import { etcdctl, etcdRelease, etcdutlRestore, newPath } from "./etcd-snapshots.ts";
 import { outputOf } from "./programs.ts";
 

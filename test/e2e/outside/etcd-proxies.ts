@@ -1,8 +1,8 @@
 /** Debian's nginx and haproxy in front of etcd ports. Each function returns the proxy, with its `address`. */
 import { join } from "node:path";
-import { freePorts } from "../ports.ts";
-import { temporaryDirectory } from "../processes.ts";
-import { installDebianPackages } from "./install.ts";
+import { installDebianPackages } from "../../support/processes/install.ts";
+import { freePorts } from "../../support/processes/ports.ts";
+import { temporaryDirectory } from "../../support/processes/processes.ts";
 import { background } from "./programs.ts";
 
 const nginx = await installDebianPackages("nginx");

@@ -2,9 +2,9 @@
 import { expect } from "bun:test";
 import { readdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { freePorts } from "../ports.ts";
-import { temporaryDirectory } from "../processes.ts";
-import { installOnce, runInstaller } from "./install.ts";
+import { installOnce, runInstaller } from "../../support/processes/install.ts";
+import { freePorts } from "../../support/processes/ports.ts";
+import { temporaryDirectory } from "../../support/processes/processes.ts";
 import { etcdTool, goProgram, outputOf, run, startEtcd } from "./programs.ts";
 
 export const newPath = (name = "etcd.db") => join(temporaryDirectory(), name);

@@ -1,12 +1,12 @@
 // Goal: kvraft works where systemd's `myhostname` answers for the machine's own name, before DNS or in its place.
 import { afterAll, expect, test } from "bun:test";
 import { join } from "node:path";
+import { installDebianPackages } from "../../support/processes/install.ts";
+import { cleanUp } from "../../support/processes/processes.ts";
 import { followReadmeWithoutMake } from "../manual/readme-reader.ts";
 import { root } from "../page-shell.ts";
-import { cleanUp } from "../processes.ts";
 import { shellOn } from "../stock/machine-shell.ts";
 import { makeMachines, profiles } from "../stock/machines.ts";
-import { installDebianPackages } from "./install.ts";
 
 afterAll(cleanUp);
 
@@ -17,7 +17,7 @@ const shellsOn = async (count: number) =>
 const onBun = (code: string) => `'${process.execPath}' -e '${code}'`;
 /** Starts a name server on the first machine. `react` is that of `nameServer`. */
 const nameServer = (react: string) =>
-  `${onBun(`const { nameServer } = await import("${join(root, "test/unit/env/name-server.ts")}");
+  `${onBun(`const { nameServer } = await import("${join(root, "test/support/processes/name-server.ts")}");
     await nameServer(${react}, { hostname: "10.9.0.1", port: 53 }); console.log("up");`)} > dns.log &
   until grep -q up dns.log; do sleep 0.1; done`;
 

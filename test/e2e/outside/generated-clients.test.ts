@@ -1,9 +1,9 @@
 import { afterAll, expect, test } from "bun:test";
 import { join } from "node:path";
-import { Cluster } from "../cluster.ts";
+import { Cluster } from "../../support/processes/cluster.ts";
+import { installJava, installPythonPackages } from "../../support/processes/install.ts";
+import { cleanUp, track } from "../../support/processes/processes.ts";
 import { startWithHttp } from "../http-cluster.ts";
-import { cleanUp, track } from "../processes.ts";
-import { installJava, installPythonPackages } from "./install.ts";
 
 // Goal: the Python clients that two generators make from /openapi.json put, get, list, and use a transaction, a lease and a lock.
 

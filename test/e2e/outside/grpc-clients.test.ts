@@ -1,10 +1,10 @@
 import { afterAll, expect, test } from "bun:test";
 import { copyFileSync } from "node:fs";
 import { join } from "node:path";
-import { TestCa } from "../../cluster/tls/certificates.ts";
-import { Cluster } from "../cluster.ts";
-import { cleanUp, temporaryDirectory } from "../processes.ts";
-import { installOnce, installPythonPackages, runInstaller } from "./install.ts";
+import { TestCa } from "../../support/certificates.ts";
+import { Cluster } from "../../support/processes/cluster.ts";
+import { installOnce, installPythonPackages, runInstaller } from "../../support/processes/install.ts";
+import { cleanUp, temporaryDirectory } from "../../support/processes/processes.ts";
 import { condaPrograms, outputOf } from "./programs.ts";
 
 // Goal: three other implementations of HTTP/2 work with ours. Each puts 30 MB, lists it in one answer, and waits for its events.

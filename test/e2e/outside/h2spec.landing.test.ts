@@ -1,7 +1,7 @@
 import { afterAll, expect, test } from "bun:test";
-import { Cluster } from "../cluster.ts";
+import { Cluster } from "../../support/processes/cluster.ts";
+import { cleanUp } from "../../support/processes/processes.ts";
 import { makeClusterCertificate } from "../cluster-security.ts";
-import { cleanUp } from "../processes.ts";
 import { goProgram, outputOf } from "./programs.ts";
 
 // Goal: the etcd port speaks HTTP/2 and HPACK as the RFCs say, in the judgement of h2spec.

@@ -3,11 +3,11 @@
 import { afterAll, describe, expect, test } from "bun:test";
 import { rmSync } from "node:fs";
 import { join } from "node:path";
-import { kvraft } from "../binary.ts";
+import { kvraft } from "../../support/processes/binary.ts";
+import { cleanUp } from "../../support/processes/processes.ts";
+import { until } from "../../support/wait.ts";
 import { linkAsEtcd, planMembers } from "../etcd/as-etcd.ts";
 import { failureOf, GrpcClient } from "../etcd/clients.ts";
-import { cleanUp } from "../processes.ts";
-import { until } from "../wait.ts";
 import { goProgram, run } from "./programs.ts";
 
 afterAll(cleanUp);

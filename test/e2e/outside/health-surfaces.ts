@@ -1,9 +1,9 @@
 /** Asks every surface that reports health about one member. */
 import { writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
+import { freePorts } from "../../support/processes/ports.ts";
+import { temporaryDirectory } from "../../support/processes/processes.ts";
 import { GrpcClient } from "../etcd/clients.ts";
-import { freePorts } from "../ports.ts";
-import { temporaryDirectory } from "../processes.ts";
 import { setVariables } from "../standby/sites.ts";
 
 /** Gives each server all three listeners. Call it before they start. */

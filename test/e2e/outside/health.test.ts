@@ -5,12 +5,13 @@ import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { chromium } from "playwright-core";
 import { version } from "../../../package.json";
-import { Cluster } from "../cluster.ts";
+import { Cluster } from "../../support/processes/cluster.ts";
+import { installDebianPackages } from "../../support/processes/install.ts";
+import { cleanUp } from "../../support/processes/processes.ts";
+import { hangMs, until } from "../../support/wait.ts";
 import { damageLog } from "../directory-losses.ts";
-import { cleanUp } from "../processes.ts";
 import { smallLimits } from "../small-limits.ts";
 import { awaitFollowing, patient, Sites, startAll, wipe } from "../standby/sites.ts";
-import { hangMs, until } from "../wait.ts";
 import {
   askCommands,
   askGrpc,
@@ -21,7 +22,6 @@ import {
   urlOf,
   withListeners,
 } from "./health-surfaces.ts";
-import { installDebianPackages } from "./install.ts";
 import { programOf } from "./release-programs.ts";
 
 const promtool = join((await installDebianPackages("prometheus")).root, "usr/bin/promtool");

@@ -3,8 +3,8 @@
  * test still installs whatever it lacks.
  */
 import { readdirSync } from "node:fs";
-import { isLanding } from "../../faults/repetitions.ts";
-import { cleanUp } from "../processes.ts";
+import { cleanUp } from "../../support/processes/processes.ts";
+import { isLanding } from "../../support/repetitions.ts";
 import { buildArtifacts } from "./artifacts.ts";
 import { etcdRelease, release35 } from "./etcd-snapshots.ts";
 import { etcdTool, goProgram } from "./programs.ts";

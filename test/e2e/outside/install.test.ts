@@ -2,12 +2,12 @@
 import { expect, test } from "bun:test";
 import { readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { temporaryDirectory } from "../processes.ts";
-import { installOnce } from "./install.ts";
+import { installOnce } from "../../support/processes/install.ts";
+import { temporaryDirectory } from "../../support/processes/processes.ts";
 
 /** Starts a process whose installation writes the file `first`, and then lasts until its input ends. */
 async function beginInstallation(parent: string) {
-  const script = `import { installOnce } from "${import.meta.dir}/install.ts";
+  const script = `import { installOnce } from "${import.meta.dir}/../../support/processes/install.ts";
     await installOnce("program", async (directory) => {
       await Bun.write(directory + "/first", "");
       console.log("begun");

@@ -1,8 +1,8 @@
 import { afterAll, expect, test } from "bun:test";
+import { Cluster } from "../../support/processes/cluster.ts";
+import { cleanUp, temporaryDirectory } from "../../support/processes/processes.ts";
+import { until } from "../../support/wait.ts";
 import { awaitSaved } from "../backups/saved.ts";
-import { Cluster } from "../cluster.ts";
-import { cleanUp, temporaryDirectory } from "../processes.ts";
-import { until } from "../wait.ts";
 import { configMap, Kubernetes } from "./kubernetes.ts";
 
 // Goal: under a running API server, one command brings deleted ConfigMaps back from a backup, and touches nothing else.

@@ -2,8 +2,8 @@ import { afterAll, expect, test } from "bun:test";
 import { randomBytes } from "node:crypto";
 import { join } from "node:path";
 import { parse, parseAllDocuments } from "yaml";
-import { Cluster } from "../cluster.ts";
-import { cleanUp } from "../processes.ts";
+import { Cluster } from "../../support/processes/cluster.ts";
+import { cleanUp } from "../../support/processes/processes.ts";
 import { configMap, Kubernetes, thingDefinition } from "./kubernetes.ts";
 
 // Goal: `get --decode` reads all that a real API server stores, and agrees with what that server says about it.

@@ -1,11 +1,11 @@
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { randomBytes } from "node:crypto";
 import { Prng } from "../../../src/env/prng.ts";
-import { isThorough } from "../../faults/repetitions.ts";
-import { Cluster } from "../cluster.ts";
+import { Cluster } from "../../support/processes/cluster.ts";
+import { cleanUp } from "../../support/processes/processes.ts";
+import { isThorough } from "../../support/repetitions.ts";
+import { until } from "../../support/wait.ts";
 import { makeClusterCertificate } from "../cluster-security.ts";
-import { cleanUp } from "../processes.ts";
-import { until } from "../wait.ts";
 import { configMap, Kubernetes, thingDefinition } from "./kubernetes.ts";
 import { background } from "./programs.ts";
 

@@ -1,8 +1,8 @@
 import { generateKeyPairSync, randomBytes } from "node:crypto";
 import { join } from "node:path";
-import { freePorts } from "../ports.ts";
-import { temporaryDirectory } from "../processes.ts";
-import { until } from "../wait.ts";
+import { freePorts } from "../../support/processes/ports.ts";
+import { temporaryDirectory } from "../../support/processes/processes.ts";
+import { until } from "../../support/wait.ts";
 import { background, condaPrograms, outputOf, run } from "./programs.ts";
 
 /** A control plane on loopback, without nodes. Its keys outlive its API servers, so it can move to another database. */

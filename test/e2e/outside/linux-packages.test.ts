@@ -3,11 +3,11 @@ import { cpSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { basename } from "node:path";
 import { $ } from "bun";
 import { version } from "../../../package.json";
-import { isThorough } from "../../faults/repetitions.ts";
-import { binary, kvraft } from "../binary.ts";
-import { cleanUp, temporaryDirectory } from "../processes.ts";
+import { binary, kvraft } from "../../support/processes/binary.ts";
+import { installDebianPackages } from "../../support/processes/install.ts";
+import { cleanUp, temporaryDirectory } from "../../support/processes/processes.ts";
+import { isThorough } from "../../support/repetitions.ts";
 import { buildArtifacts } from "./artifacts.ts";
-import { installDebianPackages } from "./install.ts";
 import { outputOf, run } from "./programs.ts";
 
 // Goal: the deb and the rpm have the right files and scripts. test/machines/packages.test.ts installs them under systemd.

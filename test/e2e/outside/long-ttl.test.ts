@@ -1,9 +1,9 @@
 import { afterAll, expect, test } from "bun:test";
-import { kvraft } from "../binary.ts";
-import { Cluster } from "../cluster.ts";
+import { kvraft } from "../../support/processes/binary.ts";
+import { Cluster } from "../../support/processes/cluster.ts";
+import { cleanUp } from "../../support/processes/processes.ts";
+import { until } from "../../support/wait.ts";
 import { failureOf, GrpcClient } from "../etcd/clients.ts";
-import { cleanUp } from "../processes.ts";
-import { until } from "../wait.ts";
 import { etcdctl, etcdutlRestore, newPath } from "./etcd-snapshots.ts";
 import { RealEtcd } from "./standby/real-etcd.ts";
 import { EtcdStandby, quick } from "./standby/standbys.ts";

@@ -2,11 +2,11 @@ import { afterAll, expect, test } from "bun:test";
 import { linkSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { formatBackupName, parseBackupName } from "../../../src/backup/backup-name.ts";
 import { formatIncrementName } from "../../../src/backup/chain/increment-name.ts";
-import { repetitions } from "../../faults/repetitions.ts";
-import { binary, cleanEnvironment } from "../binary.ts";
-import { Cluster } from "../cluster.ts";
-import { cleanUp, temporaryDirectory } from "../processes.ts";
-import { until } from "../wait.ts";
+import { binary, cleanEnvironment } from "../../support/processes/binary.ts";
+import { Cluster } from "../../support/processes/cluster.ts";
+import { cleanUp, temporaryDirectory } from "../../support/processes/processes.ts";
+import { repetitions } from "../../support/repetitions.ts";
+import { until } from "../../support/wait.ts";
 
 afterAll(cleanUp);
 

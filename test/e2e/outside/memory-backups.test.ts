@@ -1,9 +1,9 @@
 import { afterAll, expect, test } from "bun:test";
 import { randomBytes } from "node:crypto";
 import { readFileSync } from "node:fs";
-import { isThorough } from "../../faults/repetitions.ts";
-import { cleanUp, temporaryDirectory } from "../processes.ts";
-import { until } from "../wait.ts";
+import { cleanUp, temporaryDirectory } from "../../support/processes/processes.ts";
+import { isThorough } from "../../support/repetitions.ts";
+import { until } from "../../support/wait.ts";
 import { LimitedCluster } from "./cgroups.ts";
 
 // Goal: with the manual's minimum of memory, a server and its helper processes save a large deletion and test its restore,

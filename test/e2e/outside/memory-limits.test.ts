@@ -8,10 +8,10 @@ import * as limits from "../../../src/kv/state-limits.ts";
 import { toUtf8 } from "../../../src/lib/bytes.ts";
 import { method } from "../../../src/rpc/method.ts";
 import { encodeRequestHead } from "../../../src/rpc/request.ts";
-import { isThorough } from "../../faults/repetitions.ts";
-import { cleanUp } from "../processes.ts";
+import { cleanUp } from "../../support/processes/processes.ts";
+import { isThorough } from "../../support/repetitions.ts";
+import { until } from "../../support/wait.ts";
 import { awaitFollowing, nameSource, startAll } from "../standby/sites.ts";
-import { until } from "../wait.ts";
 import { LimitedCluster } from "./cgroups.ts";
 import { previousRelease, programOf } from "./release-programs.ts";
 

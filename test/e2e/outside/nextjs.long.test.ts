@@ -1,14 +1,14 @@
 import { afterAll, expect, test } from "bun:test";
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { cleanEnvironment } from "../binary.ts";
-import { Cluster } from "../cluster.ts";
+import { cleanEnvironment } from "../../support/processes/binary.ts";
+import { Cluster } from "../../support/processes/cluster.ts";
+import { installOnce, runInstaller } from "../../support/processes/install.ts";
+import { freePorts } from "../../support/processes/ports.ts";
+import { cleanUp, temporaryDirectory, track } from "../../support/processes/processes.ts";
+import { until } from "../../support/wait.ts";
 import { clientTarball } from "../package/project.ts";
 import { root, run, runtimes } from "../package/run.ts";
-import { freePorts } from "../ports.ts";
-import { cleanUp, temporaryDirectory, track } from "../processes.ts";
-import { until } from "../wait.ts";
-import { installOnce, runInstaller } from "./install.ts";
 
 // Goal: with the guide's lines, a page and a route of Next.js share one client, although each has its own copy of the package.
 

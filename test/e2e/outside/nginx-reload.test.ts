@@ -1,12 +1,12 @@
 import { afterAll, expect, test } from "bun:test";
 import { readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { binary, cleanEnvironment } from "../binary.ts";
-import { Cluster } from "../cluster.ts";
-import { freePorts } from "../ports.ts";
-import { cleanUp, temporaryDirectory, track } from "../processes.ts";
-import { until } from "../wait.ts";
-import { installDebianPackages } from "./install.ts";
+import { binary, cleanEnvironment } from "../../support/processes/binary.ts";
+import { Cluster } from "../../support/processes/cluster.ts";
+import { installDebianPackages } from "../../support/processes/install.ts";
+import { freePorts } from "../../support/processes/ports.ts";
+import { cleanUp, temporaryDirectory, track } from "../../support/processes/processes.ts";
+import { until } from "../../support/wait.ts";
 
 // Goal: with the line of docs/watch.md, a directory of 50 files reaches nginx by exactly one reload. nginx's log counts them.
 

@@ -2,12 +2,12 @@ import { afterAll, beforeAll, expect, test } from "bun:test";
 import { join } from "node:path";
 import { chromium } from "playwright-core";
 import type { KVClient } from "../../../src/client/kv-client.ts";
-import { Cluster } from "../cluster.ts";
+import { Cluster } from "../../support/processes/cluster.ts";
+import { installDebianPackages } from "../../support/processes/install.ts";
+import { freePorts } from "../../support/processes/ports.ts";
+import { cleanUp, track } from "../../support/processes/processes.ts";
+import { until } from "../../support/wait.ts";
 import { startWithHttp } from "../http-cluster.ts";
-import { freePorts } from "../ports.ts";
-import { cleanUp, track } from "../processes.ts";
-import { until } from "../wait.ts";
-import { installDebianPackages } from "./install.ts";
 
 // Goal: the API, a watch and the console work behind Debian's nginx, with the configuration of the manual and with the
 // shortest one.

@@ -1,8 +1,8 @@
 import { afterAll, expect, test } from "bun:test";
 import { join } from "node:path";
+import { installOnce, runInstaller } from "../../support/processes/install.ts";
+import { cleanUp } from "../../support/processes/processes.ts";
 import { Project } from "../package/project.ts";
-import { cleanUp } from "../processes.ts";
-import { installOnce, runInstaller } from "./install.ts";
 
 const name = `node-linux-${process.arch}`;
 const directory = await installOnce("npm-node-18.20.8", (prefix) =>

@@ -1,9 +1,9 @@
 import { afterAll, afterEach, beforeAll, expect, test } from "bun:test";
 import { cpSync, existsSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { freePorts } from "../../support/processes/ports.ts";
+import { cleanUp, temporaryDirectory } from "../../support/processes/processes.ts";
 import { pathWith, root, run, shellTools, tsc } from "../package/run.ts";
-import { freePorts } from "../ports.ts";
-import { cleanUp, temporaryDirectory } from "../processes.ts";
 
 // Goal: each way to install the package gives a command that runs a cluster, and a library with types. The package
 // managers use the registry, on machines that have no make, and only one of Node.js and Bun.

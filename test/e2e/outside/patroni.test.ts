@@ -1,7 +1,7 @@
 import { afterAll, expect, test } from "bun:test";
-import { Cluster } from "../cluster.ts";
-import { cleanUp } from "../processes.ts";
-import { until } from "../wait.ts";
+import { Cluster } from "../../support/processes/cluster.ts";
+import { cleanUp } from "../../support/processes/processes.ts";
+import { until } from "../../support/wait.ts";
 import { startPatroni, ttl } from "./patroni.ts";
 
 // Goal: Patroni keeps exactly one of two PostgreSQL servers primary, with kvraft in the place of etcd.

@@ -1,9 +1,9 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { freePorts } from "../ports.ts";
-import { temporaryDirectory } from "../processes.ts";
-import { until } from "../wait.ts";
-import { installPythonPackages } from "./install.ts";
+import { installPythonPackages } from "../../support/processes/install.ts";
+import { freePorts } from "../../support/processes/ports.ts";
+import { temporaryDirectory } from "../../support/processes/processes.ts";
+import { until } from "../../support/wait.ts";
 import { background, condaPrograms, outputOf, run } from "./programs.ts";
 
 const python = await installPythonPackages("patroni[etcd3,psycopg3]==4.1.5", "psycopg-binary");

@@ -1,8 +1,8 @@
 /** Machines with Debian's Podman and runc. Each has its own network namespace, and keeps all its state in one directory. */
 import { mkdirSync, writeFileSync } from "node:fs";
-import { atEnd, temporaryDirectory } from "../processes.ts";
+import { installDebianPackages } from "../../support/processes/install.ts";
+import { atEnd, temporaryDirectory } from "../../support/processes/processes.ts";
 import { RoutedNetwork } from "../routed-network.ts";
-import { installDebianPackages } from "./install.ts";
 import { outputOf } from "./programs.ts";
 
 export interface PodmanMachine {

@@ -1,10 +1,10 @@
 /** The programs that judge kvraft's etcd port, and how tests run them. */
 import { closeSync, existsSync, openSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { freePorts } from "../ports.ts";
-import { temporaryDirectory, track } from "../processes.ts";
-import { awaitExit, until } from "../wait.ts";
-import { installOnce, runInstaller } from "./install.ts";
+import { installOnce, runInstaller } from "../../support/processes/install.ts";
+import { freePorts } from "../../support/processes/ports.ts";
+import { temporaryDirectory, track } from "../../support/processes/processes.ts";
+import { awaitExit, until } from "../../support/wait.ts";
 
 const goModule = join(import.meta.dir, "go");
 

@@ -2,12 +2,12 @@ import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { randomBytes } from "node:crypto";
 import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { installDebianPackages } from "../../support/processes/install.ts";
+import { freePorts } from "../../support/processes/ports.ts";
+import { cleanUp, temporaryDirectory } from "../../support/processes/processes.ts";
+import { until } from "../../support/wait.ts";
 import { linkAsEtcd, planMembers } from "../etcd/as-etcd.ts";
 import { failureOf, GrpcClient } from "../etcd/clients.ts";
-import { freePorts } from "../ports.ts";
-import { cleanUp, temporaryDirectory } from "../processes.ts";
-import { until } from "../wait.ts";
-import { installDebianPackages } from "./install.ts";
 import { background, goProgram } from "./programs.ts";
 
 // Goal: the same incidents move the same metrics in etcd and in kvraft. Method: one real Prometheus scrapes three members

@@ -1,10 +1,10 @@
 import { afterAll, expect, test } from "bun:test";
 import { join } from "node:path";
-import { Cluster } from "../cluster.ts";
+import { Cluster } from "../../support/processes/cluster.ts";
+import { installPythonPackages } from "../../support/processes/install.ts";
+import { cleanUp, track } from "../../support/processes/processes.ts";
+import { until } from "../../support/wait.ts";
 import { startWithHttp } from "../http-cluster.ts";
-import { cleanUp, track } from "../processes.ts";
-import { until } from "../wait.ts";
-import { installPythonPackages } from "./install.ts";
 
 // Goal: the Python program of docs/http.md prints what its comments say, and waits for a lock of the library.
 

@@ -4,9 +4,9 @@ import { afterAll, test } from "bun:test";
 import { chmodSync, mkdirSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { $ } from "bun";
+import { cleanUp, temporaryDirectory } from "../../support/processes/processes.ts";
 import { followReadme } from "../manual/readme-reader.ts";
 import { root, Shell } from "../page-shell.ts";
-import { cleanUp, temporaryDirectory } from "../processes.ts";
 
 afterAll(cleanUp);
 

@@ -3,13 +3,13 @@ import { mkdirSync, readFileSync, rmSync, symlinkSync } from "node:fs";
 import { connect } from "node:net";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
-import { binary, cleanEnvironment } from "../binary.ts";
-import { Cluster } from "../cluster.ts";
+import { binary, cleanEnvironment } from "../../support/processes/binary.ts";
+import { Cluster } from "../../support/processes/cluster.ts";
+import { freePorts } from "../../support/processes/ports.ts";
+import { cleanUp, temporaryDirectory, track } from "../../support/processes/processes.ts";
+import { until } from "../../support/wait.ts";
 import { Project } from "../package/project.ts";
 import { root, run, runtimes } from "../package/run.ts";
-import { freePorts } from "../ports.ts";
-import { cleanUp, temporaryDirectory, track } from "../processes.ts";
-import { until } from "../wait.ts";
 import { bundle, deno, tools } from "./application-tools.ts";
 
 // Goal: the programs of docs/recipes.md compile as strict TypeScript against the installed kvraft-client, and do what the

@@ -1,12 +1,12 @@
 // Goal: etcd's usual recoveries bring the objects of a real Kubernetes back. CONTROL=1 runs the same steps with etcd.
 import { afterAll, expect, test } from "bun:test";
 import { $ } from "bun";
+import { cleanUp } from "../../support/processes/processes.ts";
+import { until } from "../../support/wait.ts";
 import { consoleBlocks } from "../console-blocks.ts";
 import { linkAsEtcd, planMembers } from "../etcd/as-etcd.ts";
 import { root, runBlocks } from "../page-shell.ts";
-import { cleanUp } from "../processes.ts";
 import { directoryOf, serve } from "../recovery/members.ts";
-import { until } from "../wait.ts";
 import { contentOf, etcdctl } from "./etcd-snapshots.ts";
 import { configMap, Kubernetes } from "./kubernetes.ts";
 import { etcdTool, goProgram } from "./programs.ts";

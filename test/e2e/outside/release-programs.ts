@@ -1,8 +1,8 @@
 /** The programs of earlier releases. Each is built once from its commit, with today's Bun and dependencies. */
 import { copyFileSync, existsSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { temporaryDirectory } from "../processes.ts";
-import { installOnce, runInstaller } from "./install.ts";
+import { installOnce, runInstaller } from "../../support/processes/install.ts";
+import { temporaryDirectory } from "../../support/processes/processes.ts";
 
 const root = join(import.meta.dir, "../../..");
 

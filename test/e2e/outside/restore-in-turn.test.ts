@@ -3,8 +3,8 @@ import { afterAll, beforeAll, expect, spyOn, test } from "bun:test";
 import { parseServerConfig } from "../../../src/config/server-config.ts";
 import { realEnv } from "../../../src/env/real-env.ts";
 import { prepareDirectory } from "../../../src/server/start/data-directory.ts";
+import { cleanUp } from "../../support/processes/processes.ts";
 import { planMembers } from "../etcd/as-etcd.ts";
-import { cleanUp } from "../processes.ts";
 import { etcdctl, etcdRelease, etcdutlRestore, newPath } from "./etcd-snapshots.ts";
 import { startEtcd } from "./programs.ts";
 

@@ -1,10 +1,10 @@
 import { afterAll, expect, test } from "bun:test";
 import { Prng } from "../../../src/env/prng.ts";
-import { repetitions } from "../../faults/repetitions.ts";
-import { Cluster } from "../cluster.ts";
-import { cleanUp } from "../processes.ts";
+import { Cluster } from "../../support/processes/cluster.ts";
+import { cleanUp } from "../../support/processes/processes.ts";
+import { repetitions } from "../../support/repetitions.ts";
+import { until } from "../../support/wait.ts";
 import { startProxied } from "../proxied-cluster.ts";
-import { until } from "../wait.ts";
 import { background, goProgram } from "./programs.ts";
 
 // Goal: etcd's own robustness traffic and validators find no fault, while leaders are killed, paused and cut off.

@@ -1,10 +1,10 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { join } from "node:path";
-import { Cluster } from "../cluster.ts";
+import { Cluster } from "../../support/processes/cluster.ts";
+import { freePorts } from "../../support/processes/ports.ts";
+import { cleanUp, temporaryDirectory } from "../../support/processes/processes.ts";
 import { Project } from "../package/project.ts";
 import { run, runtimes } from "../package/run.ts";
-import { freePorts } from "../ports.ts";
-import { cleanUp, temporaryDirectory } from "../processes.ts";
 import { bundle, deno, tools } from "./application-tools.ts";
 
 // Goal: both installed packages work in Jest, TypeScript 5 and bundlers without any setting, and on Deno.

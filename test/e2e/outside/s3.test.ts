@@ -3,11 +3,11 @@ import { randomBytes } from "node:crypto";
 import { readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { formatBackupName, parseBackupName } from "../../../src/backup/backup-name.ts";
-import { kvraft } from "../binary.ts";
-import { Cluster } from "../cluster.ts";
+import { kvraft } from "../../support/processes/binary.ts";
+import { Cluster } from "../../support/processes/cluster.ts";
+import { cleanUp, temporaryDirectory } from "../../support/processes/processes.ts";
+import { until } from "../../support/wait.ts";
 import { awaitRepaired, wipe } from "../directory-losses.ts";
-import { cleanUp, temporaryDirectory } from "../processes.ts";
-import { until } from "../wait.ts";
 import { startSeaweedFs } from "./seaweedfs.ts";
 
 // Backups in a real S3 server. Each process gets an endpoint on loopback, and none of this machine's variables or files.

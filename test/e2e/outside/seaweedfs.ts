@@ -2,9 +2,9 @@
 import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { S3Client } from "bun";
-import { freePorts } from "../ports.ts";
-import { temporaryDirectory } from "../processes.ts";
-import { until } from "../wait.ts";
+import { freePorts } from "../../support/processes/ports.ts";
+import { temporaryDirectory } from "../../support/processes/processes.ts";
+import { until } from "../../support/wait.ts";
 import { background, condaPrograms } from "./programs.ts";
 
 const writer = { accessKey: "writer", secretKey: "secret-of-the-writer" };

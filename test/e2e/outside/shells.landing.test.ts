@@ -1,9 +1,9 @@
 import { afterAll, expect, test } from "bun:test";
 import { exportFormats } from "../../../src/cli/kv/export-formats.ts";
+import { Cluster } from "../../support/processes/cluster.ts";
+import { installDebianPackages } from "../../support/processes/install.ts";
+import { cleanUp } from "../../support/processes/processes.ts";
 import { awkwardValues } from "../awkward-values.ts";
-import { Cluster } from "../cluster.ts";
-import { cleanUp } from "../processes.ts";
-import { installDebianPackages } from "./install.ts";
 
 // Goal: any value stays text when a shell sources what `export --format env` has written.
 

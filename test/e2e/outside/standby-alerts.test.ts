@@ -3,9 +3,9 @@ import { afterAll, expect, test } from "bun:test";
 import { writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { isStandbyLagging } from "../../../src/api/conditions.ts";
-import { cleanUp, temporaryDirectory } from "../processes.ts";
+import { installDebianPackages } from "../../support/processes/install.ts";
+import { cleanUp, temporaryDirectory } from "../../support/processes/processes.ts";
 import { checkAlerts } from "./health-surfaces.ts";
-import { installDebianPackages } from "./install.ts";
 
 afterAll(cleanUp);
 

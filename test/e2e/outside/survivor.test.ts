@@ -1,12 +1,12 @@
 import { afterAll, expect, test } from "bun:test";
 import { Prng } from "../../../src/env/prng.ts";
 import { Nodes } from "../../faults/chaos/nodes.ts";
-import { Cluster } from "../cluster.ts";
+import { Cluster } from "../../support/processes/cluster.ts";
+import { cleanUp } from "../../support/processes/processes.ts";
+import { until } from "../../support/wait.ts";
 import { wipe } from "../directory-losses.ts";
 import { GrpcClient } from "../etcd/clients.ts";
-import { cleanUp } from "../processes.ts";
 import { startProxied } from "../proxied-cluster.ts";
-import { until } from "../wait.ts";
 import { startHaproxy, startNginx } from "./etcd-proxies.ts";
 import { background, goProgram } from "./programs.ts";
 

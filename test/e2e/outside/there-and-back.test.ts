@@ -1,10 +1,10 @@
 import { afterAll, expect, test } from "bun:test";
 import { rmSync, symlinkSync } from "node:fs";
 import { resolve } from "node:path";
-import { binary } from "../binary.ts";
-import { freePorts } from "../ports.ts";
-import { cleanUp } from "../processes.ts";
-import { until } from "../wait.ts";
+import { binary } from "../../support/processes/binary.ts";
+import { freePorts } from "../../support/processes/ports.ts";
+import { cleanUp } from "../../support/processes/processes.ts";
+import { until } from "../../support/wait.ts";
 import { contentOf, etcdctl, etcdutlRestore, newPath, startEtcdByMistake } from "./etcd-snapshots.ts";
 import { configMap, Kubernetes } from "./kubernetes.ts";
 import { background, goProgram } from "./programs.ts";

@@ -1,7 +1,7 @@
 import { afterAll, expect, test } from "bun:test";
-import { repetitions } from "../../faults/repetitions.ts";
-import { Cluster } from "../cluster.ts";
-import { cleanUp } from "../processes.ts";
+import { Cluster } from "../../support/processes/cluster.ts";
+import { cleanUp } from "../../support/processes/processes.ts";
+import { repetitions } from "../../support/repetitions.ts";
 import { goProgram, run, startEtcd } from "./programs.ts";
 import { RealEtcd } from "./standby/real-etcd.ts";
 

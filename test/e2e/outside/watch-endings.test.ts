@@ -1,10 +1,10 @@
 import { afterAll, expect, test } from "bun:test";
-import { Cluster } from "../cluster.ts";
+import { Cluster } from "../../support/processes/cluster.ts";
+import { installPythonPackages } from "../../support/processes/install.ts";
+import { cleanUp } from "../../support/processes/processes.ts";
+import { hangMs, until } from "../../support/wait.ts";
 import { GrpcClient, prefix } from "../etcd/clients.ts";
-import { cleanUp } from "../processes.ts";
 import { Sites, startAll, wipe } from "../standby/sites.ts";
-import { hangMs, until } from "../wait.ts";
-import { installPythonPackages } from "./install.ts";
 import { background, goProgram } from "./programs.ts";
 
 // Goal: when the server ends a watch, the clients of Go and Python get their events or an error, and none loops.

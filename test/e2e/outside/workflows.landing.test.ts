@@ -1,8 +1,8 @@
 import { afterAll, expect, test } from "bun:test";
 import { readdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { parse } from "yaml";
+import { cleanUp, temporaryDirectory } from "../../support/processes/processes.ts";
 import { root } from "../page-shell.ts";
-import { cleanUp, temporaryDirectory } from "../processes.ts";
 import { condaPrograms, outputOf, run } from "./programs.ts";
 
 afterAll(cleanUp);

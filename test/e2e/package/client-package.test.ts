@@ -4,10 +4,10 @@ import { join } from "node:path";
 import { checkPackage, createPackageFromTarballData } from "@arethetypeswrong/core";
 import { publint } from "publint";
 import * as library from "../../../src/client/kv-client.ts";
-import { Cluster } from "../cluster.ts";
+import { Cluster } from "../../support/processes/cluster.ts";
+import { freePorts } from "../../support/processes/ports.ts";
+import { cleanUp } from "../../support/processes/processes.ts";
 import { makeClusterCertificate } from "../cluster-security.ts";
-import { freePorts } from "../ports.ts";
-import { cleanUp } from "../processes.ts";
 import { clientTarball, Project } from "./project.ts";
 import { run, runtimes } from "./run.ts";
 

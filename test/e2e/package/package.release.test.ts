@@ -6,10 +6,10 @@ import { Glob } from "bun";
 import { publint } from "publint";
 import { reachedFrom } from "../../../ops/package/reached.ts";
 import { devDependencies, exports, optionalDependencies } from "../../../package.json";
-import { isThorough } from "../../faults/repetitions.ts";
-import { Cluster } from "../cluster.ts";
-import { freePorts } from "../ports.ts";
-import { cleanUp } from "../processes.ts";
+import { Cluster } from "../../support/processes/cluster.ts";
+import { freePorts } from "../../support/processes/ports.ts";
+import { cleanUp } from "../../support/processes/processes.ts";
+import { isThorough } from "../../support/repetitions.ts";
 import { Project } from "./project.ts";
 import { pathWith, root, run, runtimes, shellTools, tsc } from "./run.ts";
 

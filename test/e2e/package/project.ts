@@ -1,7 +1,7 @@
 import { mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { dependencies, version } from "../../../package.json";
-import { temporaryDirectory } from "../processes.ts";
+import { temporaryDirectory } from "../../support/processes/processes.ts";
 import { root, run } from "./run.ts";
 
 export const clientTarball = join(root, `dist/kvraft-client-${version}.tgz`);

@@ -1,6 +1,6 @@
 import { existsSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
-import { temporaryDirectory, track } from "../processes.ts";
+import { temporaryDirectory, track } from "../../support/processes/processes.ts";
 
 export const root = join(import.meta.dir, "../../..");
 export const library = join(root, "dist/library");

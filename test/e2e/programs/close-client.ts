@@ -5,7 +5,7 @@
 
 import { clientEndsOf, type KVClient, makeKVClient } from "../../../src/client/kv-client.ts";
 import { BunClock } from "../../../src/env/bun-clock.ts";
-import { neverMs } from "../wait.ts";
+import { neverMs } from "../../support/wait.ts";
 
 const calls: Record<string, (client: KVClient) => Promise<unknown>> = {
   get: (client) => client.get("k"),

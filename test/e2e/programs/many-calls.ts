@@ -4,8 +4,8 @@
 //     bun many-calls.ts PORTS get|put COUNT
 
 import { clientEndsOf, makeKVClient } from "../../../src/client/kv-client.ts";
-import { liveBytes } from "../../unit/live-bytes.ts";
-import { neverMs } from "../wait.ts";
+import { liveBytes } from "../../support/live-bytes.ts";
+import { neverMs } from "../../support/wait.ts";
 
 const [ports, what, countText] = process.argv.slice(2) as [string, string, string];
 const count = Number(countText);

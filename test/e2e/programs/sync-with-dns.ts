@@ -1,9 +1,9 @@
 /** sync-dns.test.ts runs this program in its own network and with its own mounts. It prints each case's outcome as JSON. */
 import { writeFileSync } from "node:fs";
-import { nameServer } from "../../unit/env/name-server.ts";
-import { kvraft } from "../binary.ts";
-import { Cluster } from "../cluster.ts";
-import { cleanUp, temporaryDirectory } from "../processes.ts";
+import { kvraft } from "../../support/processes/binary.ts";
+import { Cluster } from "../../support/processes/cluster.ts";
+import { nameServer } from "../../support/processes/name-server.ts";
+import { cleanUp, temporaryDirectory } from "../../support/processes/processes.ts";
 
 const file = `${temporaryDirectory()}/resolv.conf`;
 writeFileSync(

@@ -1,9 +1,9 @@
 /** names.test.ts runs this program in its own network and with its own mounts. It prints what a put through DNS gives. */
 import { writeFileSync } from "node:fs";
-import { nameServer, replyTo } from "../../unit/env/name-server.ts";
-import { kvraft } from "../binary.ts";
-import { Cluster } from "../cluster.ts";
-import { cleanUp, temporaryDirectory } from "../processes.ts";
+import { kvraft } from "../../support/processes/binary.ts";
+import { Cluster } from "../../support/processes/cluster.ts";
+import { nameServer, replyTo } from "../../support/processes/name-server.ts";
+import { cleanUp, temporaryDirectory } from "../../support/processes/processes.ts";
 
 const file = `${temporaryDirectory()}/resolv.conf`;
 writeFileSync(file, "");

@@ -14,9 +14,9 @@ import { dirname } from "node:path";
 import { BunDisk } from "../../../src/env/disk/bun-disk.ts";
 import { writeMark } from "../../../src/offline/set-aside.ts";
 import { aloneIdentity, readIdentity, writeIdentity } from "../../../src/replica/datadir/identity.ts";
-import { binary, cleanEnvironment, kvraft } from "../binary.ts";
-import { freePorts } from "../ports.ts";
-import { cleanUp, temporaryDirectory, track } from "../processes.ts";
+import { binary, cleanEnvironment, kvraft } from "../../support/processes/binary.ts";
+import { freePorts } from "../../support/processes/ports.ts";
+import { cleanUp, temporaryDirectory, track } from "../../support/processes/processes.ts";
 
 afterAll(cleanUp);
 

@@ -3,10 +3,10 @@
 import { afterAll, expect, test } from "bun:test";
 import { randomBytes } from "node:crypto";
 import { rmSync, statfsSync, writeFileSync } from "node:fs";
+import { cleanUp } from "../../support/processes/processes.ts";
+import { canMount, mountTmpfs } from "../../support/processes/tmpfs.ts";
+import { until } from "../../support/wait.ts";
 import { planMembers } from "../etcd/as-etcd.ts";
-import { cleanUp } from "../processes.ts";
-import { canMount, mountTmpfs } from "../tmpfs.ts";
-import { until } from "../wait.ts";
 import { directoryOf, serve } from "./members.ts";
 
 afterAll(cleanUp);

@@ -2,12 +2,12 @@
 // crashes. CONTROL names an etcd for the test with learners.
 import { afterAll, expect, test } from "bun:test";
 import { cpSync, readdirSync, readFileSync, rmSync, statfsSync, writeFileSync } from "node:fs";
-import { kvraft } from "../binary.ts";
-import { Cluster } from "../cluster.ts";
+import { kvraft } from "../../support/processes/binary.ts";
+import { Cluster } from "../../support/processes/cluster.ts";
+import { cleanUp, temporaryDirectory } from "../../support/processes/processes.ts";
+import { canMount, mountTmpfs } from "../../support/processes/tmpfs.ts";
+import { until } from "../../support/wait.ts";
 import { planMembers } from "../etcd/as-etcd.ts";
-import { cleanUp, temporaryDirectory } from "../processes.ts";
-import { canMount, mountTmpfs } from "../tmpfs.ts";
-import { until } from "../wait.ts";
 import { clientOf, directoryOf, refusalOf, serve, whileServing } from "./members.ts";
 
 afterAll(cleanUp);

@@ -3,9 +3,9 @@
 import { afterAll, expect, test } from "bun:test";
 import { appendFileSync, closeSync, mkdirSync, openSync, readdirSync, readSync } from "node:fs";
 import { Prng } from "../../../src/env/prng.ts";
+import { cleanUp, temporaryDirectory } from "../../support/processes/processes.ts";
+import { until } from "../../support/wait.ts";
 import { planMembers } from "../etcd/as-etcd.ts";
-import { cleanUp, temporaryDirectory } from "../processes.ts";
-import { until } from "../wait.ts";
 import { clientOf, directoryOf, whileServing } from "./members.ts";
 
 afterAll(cleanUp);

@@ -7,7 +7,7 @@ import { parseServerConfig } from "../../../src/config/server-config.ts";
 import { realEnv } from "../../../src/env/real-env.ts";
 import { KvraftError } from "../../../src/lib/error.ts";
 import { prepareDirectory } from "../../../src/server/start/data-directory.ts";
-import { cleanUp, temporaryDirectory } from "../processes.ts";
+import { cleanUp, temporaryDirectory } from "../../support/processes/processes.ts";
 import { releases } from "../release-data.ts";
 
 afterAll(cleanUp);

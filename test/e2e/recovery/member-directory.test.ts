@@ -2,9 +2,9 @@
 import { afterAll, expect, test } from "bun:test";
 import { cpSync, mkdirSync, readdirSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { $ } from "bun";
-import { kvraft } from "../binary.ts";
+import { kvraft } from "../../support/processes/binary.ts";
+import { cleanUp, temporaryDirectory } from "../../support/processes/processes.ts";
 import { planMembers } from "../etcd/as-etcd.ts";
-import { cleanUp, temporaryDirectory } from "../processes.ts";
 import { clientOf, directoryOf, refusalOf, serve, whileServing } from "./members.ts";
 
 afterAll(cleanUp);

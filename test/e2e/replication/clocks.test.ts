@@ -1,8 +1,8 @@
 import { expect, test } from "bun:test";
 import { renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { Cluster } from "../cluster.ts";
-import { until } from "../wait.ts";
+import { Cluster } from "../../support/processes/cluster.ts";
+import { until } from "../../support/wait.ts";
 
 // Goal: a wrong clock of a server never ends a session, never stops a client, and never changes the time of the cluster.
 // Method: the binary runs with a wrong Date.now. A file holds the difference.

@@ -2,14 +2,14 @@ import { afterAll, expect, test } from "bun:test";
 import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { spareName } from "../../../src/raftlog/spare-segment.ts";
-import { repetitions } from "../../faults/repetitions.ts";
-import { kvraft } from "../binary.ts";
-import { Cluster } from "../cluster.ts";
+import { kvraft } from "../../support/processes/binary.ts";
+import { Cluster } from "../../support/processes/cluster.ts";
+import { cleanUp } from "../../support/processes/processes.ts";
+import { keyOf, putMany } from "../../support/put-many.ts";
+import { repetitions } from "../../support/repetitions.ts";
+import { until } from "../../support/wait.ts";
 import { expectEqualStates } from "../node-states.ts";
-import { cleanUp } from "../processes.ts";
-import { keyOf, putMany } from "../put-many.ts";
 import { smallLimits } from "../small-limits.ts";
-import { until } from "../wait.ts";
 
 // Goal: the size of a data directory depends on the content of the database, not on the number of writes.
 

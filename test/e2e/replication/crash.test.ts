@@ -1,7 +1,7 @@
 import { afterAll, expect, test } from "bun:test";
-import { Cluster } from "../cluster.ts";
-import { cleanUp } from "../processes.ts";
-import { Workload } from "../workload.ts";
+import { Cluster } from "../../support/processes/cluster.ts";
+import { cleanUp } from "../../support/processes/processes.ts";
+import { Workload } from "../../support/workload.ts";
 
 // Goal: after kill -9, every acknowledged write is there, no write was applied twice, and the cluster works again.
 // kill -9 does not clear the page cache, so these tests cannot find a missing sync. The tests of the log and the

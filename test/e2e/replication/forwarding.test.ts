@@ -1,10 +1,10 @@
 import { afterAll, expect, test } from "bun:test";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { kvraft, type Outcome } from "../binary.ts";
-import { Cluster } from "../cluster.ts";
-import { cleanUp } from "../processes.ts";
-import { until } from "../wait.ts";
+import { kvraft, type Outcome } from "../../support/processes/binary.ts";
+import { Cluster } from "../../support/processes/cluster.ts";
+import { cleanUp } from "../../support/processes/processes.ts";
+import { until } from "../../support/wait.ts";
 
 // Goal: a client that can reach only one follower can do everything. Method: a preload file changes the connections of
 // the command to all other servers. They go to a port where nothing listens, or to a port that accepts connections and

@@ -1,8 +1,8 @@
 import { afterAll, expect, test } from "bun:test";
-import { Cluster, steadyTimings } from "../cluster.ts";
-import { cleanUp } from "../processes.ts";
-import { until } from "../wait.ts";
-import { Workload } from "../workload.ts";
+import { Cluster, steadyTimings } from "../../support/processes/cluster.ts";
+import { cleanUp } from "../../support/processes/processes.ts";
+import { until } from "../../support/wait.ts";
+import { Workload } from "../../support/workload.ts";
 
 // Goal: no write fails when a leader stops, is killed or hands over. test/cluster/server/failover.test.ts counts the
 // elections, and limits how long clients wait.

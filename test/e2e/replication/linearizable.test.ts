@@ -1,10 +1,10 @@
 import { afterAll, expect, test } from "bun:test";
 import { Prng } from "../../../src/env/prng.ts";
-import { Cluster, steadyTimings } from "../cluster.ts";
+import { Cluster, steadyTimings } from "../../support/processes/cluster.ts";
+import { cleanUp } from "../../support/processes/processes.ts";
+import { until } from "../../support/wait.ts";
 import { DirectReads } from "../direct-reads.ts";
-import { cleanUp } from "../processes.ts";
 import { startProxied } from "../proxied-cluster.ts";
-import { until } from "../wait.ts";
 
 // A suspended leader does not know that there is a new leader. When it continues, reads wait in its socket. Each of them
 // began after the new value was acknowledged. Goal: no read returns the old value.

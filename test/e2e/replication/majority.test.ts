@@ -1,8 +1,8 @@
 import { afterAll, expect, test } from "bun:test";
-import { Cluster } from "../cluster.ts";
-import { cleanUp } from "../processes.ts";
-import { hangMs, until } from "../wait.ts";
-import { Workload } from "../workload.ts";
+import { Cluster } from "../../support/processes/cluster.ts";
+import { cleanUp } from "../../support/processes/processes.ts";
+import { hangMs, until } from "../../support/wait.ts";
+import { Workload } from "../../support/workload.ts";
 
 // Goal: a cluster of three works without one of its nodes. Without two nodes, it gives no wrong answer and loses no
 // write. Whether a request is under way at its deadline depends on the machine, so the exact outcomes at a deadline are

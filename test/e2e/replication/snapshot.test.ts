@@ -1,15 +1,15 @@
 import { afterAll, expect, test } from "bun:test";
 import { rmSync } from "node:fs";
 import { Prng } from "../../../src/env/prng.ts";
-import { Cluster, steadyTimings } from "../cluster.ts";
+import { Cluster, steadyTimings } from "../../support/processes/cluster.ts";
+import { cleanUp } from "../../support/processes/processes.ts";
+import { type Puts, putMany } from "../../support/put-many.ts";
+import { until } from "../../support/wait.ts";
+import { Workload } from "../../support/workload.ts";
 import { expectEqualStates } from "../node-states.ts";
-import { cleanUp } from "../processes.ts";
 import { startProxied } from "../proxied-cluster.ts";
 import type { FrameProxy } from "../proxy.ts";
-import { type Puts, putMany } from "../put-many.ts";
 import { smallLimits } from "../small-limits.ts";
-import { until } from "../wait.ts";
-import { Workload } from "../workload.ts";
 
 // The others have dropped log entries that a node lacks. Goal: the node installs a snapshot instead, while clients write.
 

@@ -6,12 +6,12 @@ import { connect, createServer } from "node:net";
 import { networkInterfaces } from "node:os";
 import { s3AccessOf } from "../../../src/env/storage/s3-access.ts";
 import { S3Storage } from "../../../src/env/storage/s3-storage.ts";
-import { days, TestCa } from "../../cluster/tls/certificates.ts";
+import { days, TestCa } from "../../support/certificates.ts";
+import { kvraft } from "../../support/processes/binary.ts";
+import { Cluster } from "../../support/processes/cluster.ts";
+import { cleanUp, temporaryDirectory } from "../../support/processes/processes.ts";
+import { until } from "../../support/wait.ts";
 import { awaitSaved } from "../backups/saved.ts";
-import { kvraft } from "../binary.ts";
-import { Cluster } from "../cluster.ts";
-import { cleanUp, temporaryDirectory } from "../processes.ts";
-import { until } from "../wait.ts";
 import { MockStore, s3Error, xml } from "./mock-store.ts";
 
 if (Object.keys(networkInterfaces()).join() !== "lo")

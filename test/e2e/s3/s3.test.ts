@@ -1,6 +1,6 @@
 import { afterAll, expect, test } from "bun:test";
-import { binary, cleanEnvironment } from "../binary.ts";
-import { cleanUp, track } from "../processes.ts";
+import { binary, cleanEnvironment } from "../../support/processes/binary.ts";
+import { cleanUp, track } from "../../support/processes/processes.ts";
 
 // The cases run in a network with only loopback, so that not even a bug can reach a real service.
 

@@ -1,12 +1,12 @@
 // Goal: an administrator learns what a restore takes back, and who a deleted user was.
 import { afterAll, expect, test } from "bun:test";
 import { chmodSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
-import { TestCa } from "../../cluster/tls/certificates.ts";
+import { TestCa } from "../../support/certificates.ts";
+import { kvraft } from "../../support/processes/binary.ts";
+import { Cluster } from "../../support/processes/cluster.ts";
+import { cleanUp, temporaryDirectory } from "../../support/processes/processes.ts";
+import { until } from "../../support/wait.ts";
 import { awaitSaved } from "../backups/saved.ts";
-import { kvraft } from "../binary.ts";
-import { Cluster } from "../cluster.ts";
-import { cleanUp, temporaryDirectory } from "../processes.ts";
-import { until } from "../wait.ts";
 
 afterAll(cleanUp);
 

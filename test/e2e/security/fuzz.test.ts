@@ -1,11 +1,11 @@
 import { afterAll, expect, test } from "bun:test";
 import { BunClock } from "../../../src/env/bun-clock.ts";
 import { Prng } from "../../../src/env/prng.ts";
-import { Cluster } from "../cluster.ts";
-import { atEnd, cleanUp } from "../processes.ts";
+import { Cluster } from "../../support/processes/cluster.ts";
+import { atEnd, cleanUp } from "../../support/processes/processes.ts";
+import { Workload } from "../../support/workload.ts";
 import { startProxied } from "../proxied-cluster.ts";
 import { FrameProxy, RoutedNet, type Weather } from "../proxy.ts";
-import { Workload } from "../workload.ts";
 
 afterAll(cleanUp);
 

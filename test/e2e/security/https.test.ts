@@ -1,11 +1,11 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { randomBytes, X509Certificate } from "node:crypto";
 import { copyFileSync } from "node:fs";
-import { sampleIn } from "../../cluster/server/scrape.ts";
-import { type CertificateFiles, days, TestCa } from "../../cluster/tls/certificates.ts";
-import { Cluster } from "../cluster.ts";
-import { freePorts } from "../ports.ts";
-import { until } from "../wait.ts";
+import { type CertificateFiles, days, TestCa } from "../../support/certificates.ts";
+import { Cluster } from "../../support/processes/cluster.ts";
+import { freePorts } from "../../support/processes/ports.ts";
+import { sampleIn } from "../../support/simulated/scrape.ts";
+import { until } from "../../support/wait.ts";
 
 // Goal: the HTTP port has the TLS of the native port: verified clients, users from certificates, reloads, revocation.
 

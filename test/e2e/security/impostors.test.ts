@@ -13,10 +13,10 @@ import { ClientEnd } from "../../../src/rpc/client-end.ts";
 import { frameKind } from "../../../src/rpc/frame.ts";
 import { makeHello, noId } from "../../../src/rpc/hello.ts";
 import { method } from "../../../src/rpc/method.ts";
-import { Cluster, steadyTimings } from "../cluster.ts";
-import { cleanUp } from "../processes.ts";
-import { frame, Stranger } from "../stranger.ts";
-import { hangMs, until } from "../wait.ts";
+import { Cluster, steadyTimings } from "../../support/processes/cluster.ts";
+import { cleanUp } from "../../support/processes/processes.ts";
+import { frame, Stranger } from "../../support/processes/stranger.ts";
+import { hangMs, until } from "../../support/wait.ts";
 
 // An impostor connects as a member, and sends Raft messages with the present term and real ids. Members are not
 // authenticated, so an impostor can disturb the cluster. Goal: no message of an impostor ends a process, neither now nor

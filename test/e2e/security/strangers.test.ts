@@ -4,11 +4,11 @@ import { ByteWriter } from "../../../src/lib/codec.ts";
 import { frameKind } from "../../../src/rpc/frame.ts";
 import type { Hello } from "../../../src/rpc/hello.ts";
 import { method } from "../../../src/rpc/method.ts";
-import { Cluster } from "../cluster.ts";
-import { cleanUp } from "../processes.ts";
-import { frame, getOf, hello, Stranger } from "../stranger.ts";
-import { hangMs, until } from "../wait.ts";
-import { Workload } from "../workload.ts";
+import { Cluster } from "../../support/processes/cluster.ts";
+import { cleanUp } from "../../support/processes/processes.ts";
+import { frame, getOf, hello, Stranger } from "../../support/processes/stranger.ts";
+import { hangMs, until } from "../../support/wait.ts";
+import { Workload } from "../../support/workload.ts";
 
 // Strangers send wrong data to a running server. Goal: the server closes their connections with one log line each, and
 // no other client notices it. A workload runs during all tests, and is checked at the end.

@@ -1,8 +1,8 @@
 // Troubles that users of other databases have reported with their standbys. See test/faults/FIELD-REPORTS.md.
 import { afterAll, expect, test } from "bun:test";
-import { cleanUp } from "../processes.ts";
-import { putMany } from "../put-many.ts";
-import { until } from "../wait.ts";
+import { cleanUp } from "../../support/processes/processes.ts";
+import { putMany } from "../../support/put-many.ts";
+import { until } from "../../support/wait.ts";
 import {
   awaitFollowing,
   awaitRole,

@@ -2,15 +2,15 @@
 import { afterAll, expect, test } from "bun:test";
 import { readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { repetitions } from "../../faults/repetitions.ts";
+import { kvraft } from "../../support/processes/binary.ts";
+import { Cluster } from "../../support/processes/cluster.ts";
+import { cleanUp, temporaryDirectory } from "../../support/processes/processes.ts";
+import { repetitions } from "../../support/repetitions.ts";
+import { until } from "../../support/wait.ts";
 import { awaitSaved } from "../backups/saved.ts";
-import { kvraft } from "../binary.ts";
-import { Cluster } from "../cluster.ts";
 import { enableUsers, makeClusterCertificate, worker } from "../cluster-security.ts";
 import { planMembers } from "../etcd/as-etcd.ts";
 import { failureOf, GrpcClient, prefix, textOf } from "../etcd/clients.ts";
-import { cleanUp, temporaryDirectory } from "../processes.ts";
-import { until } from "../wait.ts";
 import {
   awaitFollowing,
   awaitRole,

@@ -3,10 +3,10 @@ import { afterAll, expect, test } from "bun:test";
 import { randomBytes } from "node:crypto";
 import { join } from "node:path";
 import { sendLargeUpkeep } from "../../faults/sim/large-upkeep.ts";
+import { cleanUp } from "../../support/processes/processes.ts";
+import { canMount, mountTmpfs, resizeTmpfs } from "../../support/processes/tmpfs.ts";
+import { until } from "../../support/wait.ts";
 import { fill, takeAllBlocks } from "../disks/filling.ts";
-import { cleanUp } from "../processes.ts";
-import { canMount, mountTmpfs, resizeTmpfs } from "../tmpfs.ts";
-import { until } from "../wait.ts";
 import { awaitFollowing, patient, recordsOf, Sites } from "./sites.ts";
 
 afterAll(cleanUp);

@@ -1,8 +1,8 @@
 // Goal: in an outage, an operator can inspect a standby's data, and no watch there stays silent.
 import { afterAll, expect, test } from "bun:test";
+import { cleanUp } from "../../support/processes/processes.ts";
+import { until } from "../../support/wait.ts";
 import { GrpcClient } from "../etcd/clients.ts";
-import { cleanUp } from "../processes.ts";
-import { until } from "../wait.ts";
 import { awaitTrouble, killAll, patient, Sites, says, startAll, wipe, withHttp } from "./sites.ts";
 
 afterAll(cleanUp);

@@ -1,11 +1,11 @@
 // Goal: `standby promote` does what it says, and programs notice it in time.
 import { afterAll, expect, test } from "bun:test";
 import { hasCode } from "../../../src/client/kv-error.ts";
-import { Cluster } from "../cluster.ts";
+import { Cluster } from "../../support/processes/cluster.ts";
+import { cleanUp } from "../../support/processes/processes.ts";
+import { until } from "../../support/wait.ts";
 import { GrpcClient, textOf } from "../etcd/clients.ts";
-import { cleanUp } from "../processes.ts";
 import { Terminal } from "../terminal.ts";
-import { until } from "../wait.ts";
 import {
   awaitFollowing,
   awaitRole,

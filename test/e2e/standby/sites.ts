@@ -8,10 +8,10 @@ import type { StandbyStatus } from "../../../src/api/status.ts";
 import { Prng } from "../../../src/env/prng.ts";
 import { frameKind } from "../../../src/rpc/frame.ts";
 import { method } from "../../../src/rpc/method.ts";
-import { Cluster, type ClusterOptions } from "../cluster.ts";
-import { freePorts } from "../ports.ts";
+import { Cluster, type ClusterOptions } from "../../support/processes/cluster.ts";
+import { freePorts } from "../../support/processes/ports.ts";
+import { hangMs } from "../../support/wait.ts";
 import { FrameProxy, type Weather } from "../proxy.ts";
-import { hangMs } from "../wait.ts";
 
 export const says = (code: number, pattern: string | RegExp) => ({
   code,

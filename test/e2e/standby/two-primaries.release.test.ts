@@ -2,9 +2,9 @@
 import { afterAll, expect, test } from "bun:test";
 import { cpSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { Cluster } from "../cluster.ts";
+import { Cluster } from "../../support/processes/cluster.ts";
+import { cleanUp, temporaryDirectory } from "../../support/processes/processes.ts";
 import { makeClusterCertificate } from "../cluster-security.ts";
-import { cleanUp, temporaryDirectory } from "../processes.ts";
 import {
   awaitFollowing,
   awaitRole,

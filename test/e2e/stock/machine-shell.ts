@@ -1,8 +1,8 @@
 import { mkdirSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
-import { binary } from "../binary.ts";
+import { binary } from "../../support/processes/binary.ts";
+import { atEnd } from "../../support/processes/processes.ts";
 import { Shell } from "../page-shell.ts";
-import { atEnd } from "../processes.ts";
 import type { Machine } from "./machines.ts";
 
 /** Opens a shell on the machine, with kvraft in its PATH. `variables` are such as `A=b`. */

@@ -1,7 +1,7 @@
 /** Machines with the names and resolvers of stock distributions, as namespaces on one LAN. They need no root. */
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { atEnd, temporaryDirectory } from "../processes.ts";
+import { atEnd, temporaryDirectory } from "../../support/processes/processes.ts";
 
 /** In `hosts`, HOSTNAME and ADDRESS stand for those of the machine. `services` is the line `hosts:` of nsswitch.conf. */
 export interface Profile {

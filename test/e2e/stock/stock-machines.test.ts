@@ -1,7 +1,7 @@
 // Goal: a server listens where its name leads, on the machines that users have. Fedora is in test/e2e/outside/fedora.landing.test.ts.
 import { afterAll, describe, expect, test } from "bun:test";
+import { cleanUp } from "../../support/processes/processes.ts";
 import { followReadmeWithoutMake } from "../manual/readme-reader.ts";
-import { cleanUp } from "../processes.ts";
 import { shellOn } from "./machine-shell.ts";
 import { canMakeMachines, makeMachines, otherMachines, profiles } from "./machines.ts";
 

@@ -1,8 +1,8 @@
 import { expect, test } from "bun:test";
 import { TracerProvider } from "@opentelemetry/sdk-trace";
 import { batchSpansMax, queuedSpansMax, SpanQueue } from "../../../src/server/tracing/span-queue.ts";
-import { HeldClock } from "../../unit/rpc/memory-net.ts";
-import { until } from "../wait.ts";
+import { HeldClock } from "../../support/simulated/memory-net.ts";
+import { until } from "../../support/wait.ts";
 import { accept, answerWith, startReceiver } from "./receiver.ts";
 
 // Goal: whatever a collector does, the queue stays bounded, counts what it drops, and recovers.

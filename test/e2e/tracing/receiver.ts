@@ -2,7 +2,7 @@
 import { readFileSync } from "node:fs";
 import { BinaryReader, WireType } from "@bufbuild/protobuf/wire";
 import { Server, ServerCredentials } from "@grpc/grpc-js";
-import { until } from "../wait.ts";
+import { until } from "../../support/wait.ts";
 
 /** Returns the values of a field of a protobuf message: bytes or numbers. */
 function field(message, number) {

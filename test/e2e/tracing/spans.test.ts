@@ -1,12 +1,12 @@
 import { afterAll, expect, test } from "bun:test";
 import { once } from "node:events";
 import { connect } from "node:http2";
-import { TestCa } from "../../cluster/tls/certificates.ts";
-import { Cluster } from "../cluster.ts";
+import { TestCa } from "../../support/certificates.ts";
+import { Cluster } from "../../support/processes/cluster.ts";
+import { freePorts } from "../../support/processes/ports.ts";
+import { cleanUp, temporaryDirectory } from "../../support/processes/processes.ts";
+import { until } from "../../support/wait.ts";
 import { failureOf, GrpcClient } from "../etcd/clients.ts";
-import { freePorts } from "../ports.ts";
-import { cleanUp, temporaryDirectory } from "../processes.ts";
-import { until } from "../wait.ts";
 import { startReceiver } from "./receiver.ts";
 
 // Goal: each sampled call of the binary has one span, which reveals no key and no value.

@@ -4,9 +4,9 @@ import { join } from "node:path";
 import { defaultHistory, defaultLimits, defaultTimings } from "../../../src/config/defaults.ts";
 import { supportedLevel, testLevel } from "../../../src/kv/feature-level.ts";
 import { startKVServer } from "../../../src/server/kv-server.ts";
-import { kvraft } from "../binary.ts";
-import { freePorts } from "../ports.ts";
-import { cleanUp, temporaryDirectory } from "../processes.ts";
+import { kvraft } from "../../support/processes/binary.ts";
+import { freePorts } from "../../support/processes/ports.ts";
+import { cleanUp, temporaryDirectory } from "../../support/processes/processes.ts";
 
 afterAll(cleanUp);
 

@@ -5,9 +5,9 @@
 import { cpSync, mkdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { version } from "../../../package.json";
+import { Cluster } from "../../support/processes/cluster.ts";
+import { cleanUp, temporaryDirectory } from "../../support/processes/processes.ts";
 import { awaitSaved } from "../backups/saved.ts";
-import { Cluster } from "../cluster.ts";
-import { cleanUp, temporaryDirectory } from "../processes.ts";
 import { releases } from "../release-data.ts";
 
 const tenYearsMs = 3650 * 86_400_000;

@@ -4,7 +4,7 @@ import { readFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import packageJson from "../../../package.json";
 import { supportedLevel, testLevel } from "../../../src/kv/feature-level.ts";
-import { temporaryDirectory } from "../processes.ts";
+import { temporaryDirectory } from "../../support/processes/processes.ts";
 
 const root = resolve(import.meta.dir, "../../..");
 const [major, minor] = packageJson.version.split(".").map(Number);

@@ -2,12 +2,12 @@ import { afterAll, expect, test } from "bun:test";
 import { cpSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { clientEndsOf, makeKVClient } from "../../../src/client/kv-client.ts";
-import { kvraft } from "../binary.ts";
-import { freePorts } from "../ports.ts";
-import { cleanUp, temporaryDirectory } from "../processes.ts";
+import { kvraft } from "../../support/processes/binary.ts";
+import { freePorts } from "../../support/processes/ports.ts";
+import { cleanUp, temporaryDirectory } from "../../support/processes/processes.ts";
+import { ServerProcess } from "../../support/processes/server-process.ts";
+import { until } from "../../support/wait.ts";
 import { copyReleaseData, releases, runPrintedCommands, upgradableReleases } from "../release-data.ts";
-import { ServerProcess } from "../server-process.ts";
-import { until } from "../wait.ts";
 
 afterAll(cleanUp);
 

@@ -2,12 +2,12 @@ import { afterAll, expect, test } from "bun:test";
 import { version } from "../../../package.json";
 import type { NodeStatus } from "../../../src/client/kv-client.ts";
 import { supportedLevel, testLevel } from "../../../src/kv/feature-level.ts";
-import { binary } from "../binary.ts";
-import { Cluster } from "../cluster.ts";
+import { binary } from "../../support/processes/binary.ts";
+import { Cluster } from "../../support/processes/cluster.ts";
+import { cleanUp } from "../../support/processes/processes.ts";
+import { until } from "../../support/wait.ts";
+import { Workload } from "../../support/workload.ts";
 import { expectEqualStates } from "../node-states.ts";
-import { cleanUp } from "../processes.ts";
-import { until } from "../wait.ts";
-import { Workload } from "../workload.ts";
 import { buildNextRelease, nextVersion } from "./next-release.ts";
 
 // Goal: a cluster under load is upgraded server by server to a build that supports one more level, and no write is lost

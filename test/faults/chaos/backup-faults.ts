@@ -1,8 +1,8 @@
 import { renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import type { KVClient } from "../../../src/client/kv-client.ts";
-import { kvraft } from "../../e2e/binary.ts";
-import { Cluster } from "../../e2e/cluster.ts";
+import { kvraft } from "../../support/processes/binary.ts";
+import { Cluster } from "../../support/processes/cluster.ts";
 import { endAfter, runOperation } from "./chaos-client.ts";
 import { type Fault, namesOf } from "./fault.ts";
 import type { Nodes } from "./nodes.ts";

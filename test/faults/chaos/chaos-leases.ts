@@ -3,7 +3,7 @@ import { BunClock } from "../../../src/env/bun-clock.ts";
 import type { Clock, Timer } from "../../../src/env/clock.ts";
 import { BunNet } from "../../../src/env/net/bun-net.ts";
 import type { Prng } from "../../../src/env/prng.ts";
-import { until } from "../../e2e/wait.ts";
+import { until } from "../../support/wait.ts";
 import { holdOnce, LockHistory, lockPrefix } from "../history/lock-workload.ts";
 import { sleep } from "./sleep.ts";
 

@@ -2,7 +2,7 @@ import type { KVClient, WatchUpdate } from "../../../src/client/kv-client.ts";
 import type { Prng } from "../../../src/env/prng.ts";
 import { assert } from "../../../src/lib/assert.ts";
 import { messageOf } from "../../../src/lib/error.ts";
-import { until } from "../../e2e/wait.ts";
+import { until } from "../../support/wait.ts";
 import { modelOfRecord } from "../history/model-of.ts";
 import type { Operation } from "../history/operation.ts";
 import { type ModelRecord, Versions } from "../history/versions.ts";

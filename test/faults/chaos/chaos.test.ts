@@ -1,5 +1,5 @@
 import { afterAll, expect, test } from "bun:test";
-import { cleanUp } from "../../e2e/processes.ts";
+import { cleanUp } from "../../support/processes/processes.ts";
 import { runChaos } from "./chaos-run.ts";
 
 // A short run of `make chaos`. It shows that the faults work, and finds obvious bugs.

@@ -1,7 +1,7 @@
 import { cpSync, existsSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import type { KVClient } from "../../../src/client/kv-client.ts";
-import { until } from "../../e2e/wait.ts";
+import { until } from "../../support/wait.ts";
 import { anyOne } from "./choices.ts";
 import { type Fault, namesOf } from "./fault.ts";
 import type { Nodes } from "./nodes.ts";

@@ -3,7 +3,7 @@ import type { Prng } from "../../../src/env/prng.ts";
 import { decode } from "../../../src/etcd-format/wire/decode.ts";
 import { encode } from "../../../src/etcd-format/wire/encode.ts";
 import { fromUtf8 } from "../../../src/lib/bytes.ts";
-import { until } from "../../e2e/wait.ts";
+import { until } from "../../support/wait.ts";
 import type { Versions } from "../history/versions.ts";
 import { callMember, type EtcdCallError, type EtcdClient, unknownCodes } from "./etcd-client.ts";
 import { sleep } from "./sleep.ts";

@@ -1,7 +1,7 @@
 import { cpSync, existsSync, renameSync } from "node:fs";
 import type { Prng } from "../../../src/env/prng.ts";
 import { awaitRepaired, damageLog, damageManifest, damageTables, wipe } from "../../e2e/directory-losses.ts";
-import { until } from "../../e2e/wait.ts";
+import { until } from "../../support/wait.ts";
 import { namesOf } from "./fault.ts";
 import type { Nodes } from "./nodes.ts";
 import { sleep } from "./sleep.ts";

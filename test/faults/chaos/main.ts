@@ -6,7 +6,7 @@
  * KVRAFT_BINARY (the binary under test) [dist/kvraft], SECURE=1 (mutual TLS and users), REJOIN=1 (lost directories).
  */
 import { writeFileSync } from "node:fs";
-import { cleanUp } from "../../e2e/processes.ts";
+import { cleanUp } from "../../support/processes/processes.ts";
 import { toJsonLine } from "../history/operation.ts";
 import { type ChaosReport, runChaos } from "./chaos-run.ts";
 

@@ -9,10 +9,10 @@ import {
 } from "node:fs";
 import { join } from "node:path";
 import { type KVClient, KVError } from "../../../src/client/kv-client.ts";
-import type { Cluster } from "../../e2e/cluster.ts";
-import { freePorts } from "../../e2e/ports.ts";
-import { track } from "../../e2e/processes.ts";
-import { ServerProcess } from "../../e2e/server-process.ts";
+import type { Cluster } from "../../support/processes/cluster.ts";
+import { freePorts } from "../../support/processes/ports.ts";
+import { track } from "../../support/processes/processes.ts";
+import { ServerProcess } from "../../support/processes/server-process.ts";
 import type { Backup } from "./backup-faults.ts";
 import { sleep } from "./sleep.ts";
 import { descriptorsMax } from "./stranger-faults.ts";
@@ -42,7 +42,7 @@ const statusMsMax = 250;
  */
 export const limitedWrapper = ["sh", "-c", `trap "" XFSZ; ulimit -n ${descriptorsMax}; exec "$@"`, "sh"];
 
-/** Returns the directory whose files make a node's disk hang, see `test/e2e/injection/faults.ts`. */
+/** Returns the directory whose files make a node's disk hang, see `test/support/injection/faults.ts`. */
 export function hangsDirectoryOf(cluster: Cluster, index: number): string {
   return join(cluster.directory, `hangs${index + 1}`);
 }

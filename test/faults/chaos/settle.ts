@@ -1,5 +1,5 @@
 import type { KVClient } from "../../../src/client/kv-client.ts";
-import { until } from "../../e2e/wait.ts";
+import { until } from "../../support/wait.ts";
 import { readRestored, restoreOneMember } from "./backup-faults.ts";
 import { runOperation } from "./chaos-client.ts";
 import { runCopiesBeside, setDirectoriesBack } from "./directory-faults.ts";

@@ -2,7 +2,6 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { ignoreKVError, KVError } from "../../../src/client/kv-error.ts";
 import { Prng } from "../../../src/env/prng.ts";
-import type { Cluster } from "../../e2e/cluster.ts";
 import {
   awaitFollowing,
   awaitRole,
@@ -14,7 +13,8 @@ import {
   Sites,
   startAll,
 } from "../../e2e/standby/sites.ts";
-import { until } from "../../e2e/wait.ts";
+import type { Cluster } from "../../support/processes/cluster.ts";
+import { until } from "../../support/wait.ts";
 import { checkLinearizable } from "../history/linearizability.ts";
 import { toJsonLine } from "../history/operation.ts";
 import { ChaosClient, runOperation } from "./chaos-client.ts";

@@ -1,6 +1,6 @@
 import { afterAll, expect, test } from "bun:test";
-import { cleanUp, keepDirectory } from "../../e2e/processes.ts";
-import { repetitions } from "../repetitions.ts";
+import { cleanUp, keepDirectory } from "../../support/processes/processes.ts";
+import { repetitions } from "../../support/repetitions.ts";
 import { SwitchoverRun } from "./switchover-run.ts";
 
 afterAll(cleanUp);

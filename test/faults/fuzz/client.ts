@@ -14,7 +14,7 @@ import { encodeHelloReply, type HelloReply } from "../../../src/rpc/hello.ts";
 import { method } from "../../../src/rpc/method.ts";
 import { encodeAnswerHead, encodeRefusal } from "../../../src/rpc/reply.ts";
 import { frameBodyBytesMax } from "../../../src/rpc/wire-limits.ts";
-import { ManualClock, MemoryNet } from "../../unit/rpc/memory-net.ts";
+import { ManualClock, MemoryNet } from "../../support/simulated/memory-net.ts";
 import { ensure, type FuzzTarget } from "./fuzzer.ts";
 import { mutate, randomBytes, randomNumber, randomOrMutated, randomText } from "./mutate.ts";
 import { encoded, frameOf, randomHelloReply, randomRefusal } from "./values.ts";

@@ -16,7 +16,7 @@ import { type Greeting, Listener, type ListenerOwner } from "../../../src/rpc/li
 import { method } from "../../../src/rpc/method.ts";
 import { decodeRequestHead, encodeRequestHead } from "../../../src/rpc/request.ts";
 import { decodeFormRequest, encodeFormRequest } from "../../../src/server/start/formation-messages.ts";
-import { ManualClock, MemoryNet } from "../../unit/rpc/memory-net.ts";
+import { ManualClock, MemoryNet } from "../../support/simulated/memory-net.ts";
 import { bytesTarget, ensure } from "./fuzzer.ts";
 import { mutate, randomBytes, randomOrMutated } from "./mutate.ts";
 import {

@@ -7,7 +7,7 @@ import { nobody } from "../../../src/kv/command-head.ts";
 import { supportedLevel } from "../../../src/kv/feature-level.ts";
 import { DecodeError } from "../../../src/lib/codec.ts";
 import { checkEntries } from "../../../src/replica/entry-check.ts";
-import { Replica } from "../../unit/kv/replica.ts";
+import { Replica } from "../../support/state/replica.ts";
 import { ensure } from "./fuzzer.ts";
 import { mutate } from "./mutate.ts";
 import { randomUserChange } from "./user-values.ts";

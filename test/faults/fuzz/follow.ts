@@ -6,7 +6,7 @@ import { unknownPosition } from "../../../src/kv/standby/progress.ts";
 import { plainPrimary } from "../../../src/kv/standby/role-record.ts";
 import { toUtf8 } from "../../../src/lib/bytes.ts";
 import { DecodeError } from "../../../src/lib/codec.ts";
-import { Replica } from "../../unit/kv/replica.ts";
+import { Replica } from "../../support/state/replica.ts";
 import { bytesTarget, ensure } from "./fuzzer.ts";
 import { mutate } from "./mutate.ts";
 import { encoded } from "./values.ts";

@@ -3,7 +3,7 @@ import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { Prng } from "../../../src/env/prng.ts";
 import { fromHex } from "../../../src/lib/bytes.ts";
-import { freshSeed, hasFreshSeeds } from "../repetitions.ts";
+import { freshSeed, hasFreshSeeds } from "../../support/repetitions.ts";
 import { allocatedBytesOf } from "./allocation-meter.ts";
 import { bytesTarget, ensure, fuzz, withinMemory } from "./fuzzer.ts";
 import { mutate } from "./mutate.ts";

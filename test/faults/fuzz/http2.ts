@@ -1,5 +1,5 @@
 /** Conversations of HTTP/2 with random frames and changed bytes. The result must not depend on how the bytes are cut. */
-import { EchoServer } from "../../unit/protocols/http2/echo-server.ts";
+
 import {
   credit,
   DATA,
@@ -9,7 +9,8 @@ import {
   parseFrames,
   requestBlock,
   setting,
-} from "../../unit/protocols/http2/frames.ts";
+} from "../../support/http2-frames.ts";
+import { EchoServer } from "../../unit/protocols/http2/echo-server.ts";
 import { ensure, type FuzzTarget } from "./fuzzer.ts";
 
 const compressed = Buffer.from("828684418cf1e3c2e5f23a6ba0ab90f4ff", "hex");

@@ -9,7 +9,7 @@ import {
   readIdentity,
   writeIdentity,
 } from "../../../src/replica/datadir/identity.ts";
-import { MemoryDisk } from "../../unit/leveldb/memory-disk.ts";
+import { MemoryDisk } from "../../support/simulated/memory-disk.ts";
 import { ensure, ensureEqual, type FuzzTarget, withinMemory } from "./fuzzer.ts";
 import { mutate, randomOrMutated } from "./mutate.ts";
 import { encoded, randomIdentity } from "./values.ts";

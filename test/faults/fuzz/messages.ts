@@ -61,7 +61,7 @@ import {
   encodeFormReply,
   encodeFormRequest,
 } from "../../../src/server/start/formation-messages.ts";
-import { MapStore } from "../../unit/kv/map-store.ts";
+import { MapStore } from "../../support/state/map-store.ts";
 import { bytesTarget, ensure, ensureEqual, withinMemory } from "./fuzzer.ts";
 import { randomBytes, randomId, randomNumber, randomOrMutated, randomText } from "./mutate.ts";
 import {

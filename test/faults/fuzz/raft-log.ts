@@ -12,7 +12,7 @@ import { batchHeaderBytes, batchSeed } from "../../../src/raftlog/batch.ts";
 import { BatchReader } from "../../../src/raftlog/batch-reader.ts";
 import type { Persister } from "../../../src/raftlog/persister.ts";
 import { segmentHeaderBytes } from "../../../src/raftlog/segment.ts";
-import { CrashDisk } from "../../unit/raftlog/crash-disk.ts";
+import { CrashDisk } from "../../support/simulated/crash-disk.ts";
 import {
   contentOf,
   directory,

@@ -33,8 +33,8 @@ import { type Bytes, compareBytes, concatBytes, emptyBytes, equalBytes } from ".
 import { crc32 } from "../../../src/lib/checksum.ts";
 import { ByteReader, DecodeError, readU32 } from "../../../src/lib/codec.ts";
 import { KvraftError } from "../../../src/lib/error.ts";
-import { MemoryDisk } from "../../unit/leveldb/memory-disk.ts";
-import { MemoryTables } from "../../unit/leveldb/memory-tables.ts";
+import { MemoryDisk } from "../../support/simulated/memory-disk.ts";
+import { MemoryTables } from "../../support/simulated/memory-tables.ts";
 import { versionIn } from "../../unit/leveldb/rows.ts";
 import { ensure, ensureEqual, type FuzzTarget, withinMemory } from "./fuzzer.ts";
 import { mutate, randomBytes, randomNumber, randomOrMutated } from "./mutate.ts";

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "bun:test";
 import type { Prng } from "../../../src/env/prng.ts";
-import { eachSeed } from "../../unit/leveldb/seed.ts";
+import { eachSeed } from "../../support/seed.ts";
 import { databaseHistoryOf } from "./database-notation.ts";
 import type { DatabaseOperation } from "./database-operation.ts";
 import { searchOrder } from "./order-search.ts";

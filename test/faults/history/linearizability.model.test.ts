@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import type { Prng } from "../../../src/env/prng.ts";
-import { eachSeed, seeds } from "../../unit/leveldb/seed.ts";
+import { eachSeed, seeds } from "../../support/seed.ts";
 import { checkLinearizable } from "./linearizability.ts";
 import { type Operation, toJsonLine } from "./operation.ts";
 import { isLinearizableByDefinition } from "./permutations.ts";

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "bun:test";
 import type { Prng } from "../../../src/env/prng.ts";
-import { eachSeed } from "../../unit/leveldb/seed.ts";
-import { repetitions } from "../repetitions.ts";
+import { repetitions } from "../../support/repetitions.ts";
+import { eachSeed } from "../../support/seed.ts";
 import { checkLinearizable } from "./linearizability.ts";
 import { historyOf } from "./notation.ts";
 import type { Operation } from "./operation.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { eachSeed } from "../../unit/leveldb/seed.ts";
+import { eachSeed } from "../../support/seed.ts";
 import { fromJsonLine, type Operation, toJsonLine } from "./operation.ts";
 import { randomHistory } from "./random-history.ts";
 

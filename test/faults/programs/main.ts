@@ -7,7 +7,7 @@
  *     MINUTES=10       how long to run
  *     SEED=n           the first seed; each seed decides one program and the faults during it [random]
  */
-import { cleanUp } from "../../e2e/processes.ts";
+import { cleanUp } from "../../support/processes/processes.ts";
 import { runPrograms } from "./run-programs.ts";
 
 const { MINUTES = "10", SEED } = process.env;

@@ -8,8 +8,8 @@
 
 import { clientEndsOf, type KVClient, KVError, makeKVClient } from "../../../src/client/kv-client.ts";
 import { Prng } from "../../../src/env/prng.ts";
-import { liveBytes } from "../../unit/live-bytes.ts";
-import { afterRunning } from "../../unit/running-time.ts";
+import { liveBytes } from "../../support/live-bytes.ts";
+import { afterRunning } from "../../support/running-time.ts";
 import type { Operation } from "../history/operation.ts";
 import { CacheModel } from "./cache-model.ts";
 

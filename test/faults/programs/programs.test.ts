@@ -1,6 +1,6 @@
 import { afterAll, expect, test } from "bun:test";
-import { cleanUp } from "../../e2e/processes.ts";
-import { repetitions } from "../repetitions.ts";
+import { cleanUp } from "../../support/processes/processes.ts";
+import { repetitions } from "../../support/repetitions.ts";
 import { runPrograms } from "./run-programs.ts";
 
 // A short run of `make programs`.

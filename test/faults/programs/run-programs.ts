@@ -1,8 +1,8 @@
 import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { Prng } from "../../../src/env/prng.ts";
-import { Cluster } from "../../e2e/cluster.ts";
-import { track } from "../../e2e/processes.ts";
+import { Cluster } from "../../support/processes/cluster.ts";
+import { track } from "../../support/processes/processes.ts";
 import { checkLinearizable } from "../history/linearizability.ts";
 import type { Operation } from "../history/operation.ts";
 

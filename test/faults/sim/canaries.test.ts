@@ -1,6 +1,6 @@
 import { beforeAll, expect, test } from "bun:test";
 import { readdirSync } from "node:fs";
-import { isLanding } from "../repetitions.ts";
+import { isLanding } from "../../support/repetitions.ts";
 import { type Canary, canaryNamed, editedTexts } from "./canary.ts";
 import type { Finding } from "./canary-search.ts";
 import { isSwitchable } from "./canary-switch.ts";

@@ -14,7 +14,7 @@ import { readIdentity } from "../../../src/replica/datadir/identity.ts";
 import { Replica } from "../../../src/replica/replica.ts";
 import { KVServer } from "../../../src/server/kv-server.ts";
 import { forceNewCluster } from "../../../src/server/start/force.ts";
-import { MemoryTables } from "../../unit/leveldb/memory-tables.ts";
+import { MemoryTables } from "../../support/simulated/memory-tables.ts";
 import { calmWorld } from "./calm-world.ts";
 import { EventLoop } from "./event-loop.ts";
 import type { Plan } from "./plan.ts";

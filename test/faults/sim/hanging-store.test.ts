@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { repetitions } from "../repetitions.ts";
+import { repetitions } from "../../support/repetitions.ts";
 import { calmWorld } from "./calm-world.ts";
 import type { Incident, Target } from "./plan.ts";
 import { Simulation } from "./simulation.ts";

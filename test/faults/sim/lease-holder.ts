@@ -11,7 +11,15 @@ import type { ClientEnd } from "../../../src/rpc/client-end.ts";
 import { method } from "../../../src/rpc/method.ts";
 import { decodeAnswerHead } from "../../../src/rpc/reply.ts";
 import { encodeRequestHead, mayForward } from "../../../src/rpc/request.ts";
-import { bytesOf, commandOf, grant, head, leaseId, put, renewedIn } from "../../unit/kv/timed-replica.ts";
+import {
+  bytesOf,
+  commandOf,
+  grant,
+  head,
+  leaseId,
+  put,
+  renewedIn,
+} from "../../support/state/timed-replica.ts";
 import type { LifetimeChecker } from "./lifetime-checker.ts";
 import { endsWithLogin } from "./sim-logins.ts";
 import type { SimNet } from "./sim-net.ts";

@@ -10,7 +10,7 @@ import { assert } from "../../../src/lib/assert.ts";
 import { fromUtf8, toUtf8 } from "../../../src/lib/bytes.ts";
 import { ByteReader } from "../../../src/lib/codec.ts";
 import type { Entry } from "../../../src/raft/types.ts";
-import { renewedIn } from "../../unit/kv/timed-replica.ts";
+import { renewedIn } from "../../support/state/timed-replica.ts";
 import { TransactionModel } from "../../unit/kv/transaction-model.ts";
 import { modelOfRecord } from "../history/model-of.ts";
 import type { ModelRecord } from "../history/versions.ts";

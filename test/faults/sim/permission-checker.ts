@@ -5,7 +5,7 @@ import type { Transaction, TxnOperation } from "../../../src/kv/transaction/tran
 import type { UserChange } from "../../../src/kv/users/user-change.ts";
 import { assert } from "../../../src/lib/assert.ts";
 import { type Bytes, fromUtf8 } from "../../../src/lib/bytes.ts";
-import { quickHash } from "../../cluster/server/quick-passwords.ts";
+import { quickHash } from "../../support/simulated/quick-passwords.ts";
 
 /** All keys of guests begin with this. They sort after all other keys, so a range without an end has only them. */
 export const guestPrefix = "zone/";

@@ -5,9 +5,9 @@ import type { Bytes } from "../../../src/lib/bytes.ts";
 import { restoredEntry } from "../../../src/replica/datadir/data-directory.ts";
 import { unstartedIdentity, writeIdentity } from "../../../src/replica/datadir/identity.ts";
 import { bornAheadMsMax } from "../../../src/replica/replica-limits.ts";
-import { MemoryTables } from "../../unit/leveldb/memory-tables.ts";
-import { MemoryWorkers } from "../../unit/leveldb/memory-workers.ts";
-import { CrashDisk } from "../../unit/raftlog/crash-disk.ts";
+import { CrashDisk } from "../../support/simulated/crash-disk.ts";
+import { MemoryTables } from "../../support/simulated/memory-tables.ts";
+import { MemoryWorkers } from "../../support/simulated/memory-workers.ts";
 
 /** Founders whose directories were prepared from a backup, and mistakes that people make with them. */
 export interface RestoredFounders {

@@ -1,7 +1,11 @@
 import type { Socket, SocketHandler } from "../../../src/env/net/net.ts";
 import { type Bytes, emptyBytes } from "../../../src/lib/bytes.ts";
+import {
+  dataRetransmissionMs,
+  dialRetransmissionMs,
+  retransmissionMs,
+} from "../../support/simulated/retransmission.ts";
 import { FrameSorter } from "./frame-sorter.ts";
-import { dataRetransmissionMs, dialRetransmissionMs, retransmissionMs } from "./retransmission.ts";
 import type { SimProcess } from "./sim-process.ts";
 import { between, type Sky } from "./sky.ts";
 import type { SimEvent } from "./timeline.ts";

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { frameKind } from "../../../src/rpc/frame.ts";
-import { eachSeed } from "../../unit/leveldb/seed.ts";
+import { eachSeed } from "../../support/seed.ts";
 import {
   frame,
   isAscending,

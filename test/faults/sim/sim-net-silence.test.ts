@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
-import { eachSeed } from "../../unit/leveldb/seed.ts";
-import { retransmissionMs } from "./retransmission.ts";
+import { eachSeed } from "../../support/seed.ts";
+import { retransmissionMs } from "../../support/simulated/retransmission.ts";
 import { message, refusedText, resetText, upTo, World } from "./sim-net-world.ts";
 
 // Goal: a network that drops every packet has the same effects as with real TCP. There is no error, the buffer fills,

@@ -6,7 +6,7 @@ import { KvraftError } from "../../../src/lib/error.ts";
 import { ClientEnd } from "../../../src/rpc/client-end.ts";
 import { method } from "../../../src/rpc/method.ts";
 import type { CallResult } from "../../../src/rpc/pending-calls.ts";
-import { eachSeed, seeds } from "../../unit/leveldb/seed.ts";
+import { eachSeed, seeds } from "../../support/seed.ts";
 import { EchoService, peerHello } from "../../unit/rpc/echo-service.ts";
 import type { NetWeather } from "./sim-net.ts";
 import {

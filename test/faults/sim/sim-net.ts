@@ -2,8 +2,8 @@ import type { Acceptor, ConnectFailure, Net, Socket, SocketHandler } from "../..
 import type { Prng } from "../../../src/env/prng.ts";
 import { emptyBytes } from "../../../src/lib/bytes.ts";
 import { type ErrorCode, KvraftError } from "../../../src/lib/error.ts";
+import { dialRetransmissionMs, retransmissionMs } from "../../support/simulated/retransmission.ts";
 import { DialChecker } from "./dial-checker.ts";
-import { dialRetransmissionMs, retransmissionMs } from "./retransmission.ts";
 import { type Dialler, Link, type LinkMode, type NetMachine, SimSocket } from "./sim-connection.ts";
 import type { SimProcess } from "./sim-process.ts";
 import { type NetCounts, type NetWeather, Sky } from "./sky.ts";

@@ -2,7 +2,7 @@ import type { Workers, WorkerThread } from "../../../src/env/workers.ts";
 import { Compactor } from "../../../src/leveldb/compaction/compactor.ts";
 import type { CompactorOrder, CompactorReport } from "../../../src/leveldb/compaction/compactor-messages.ts";
 import { assert } from "../../../src/lib/assert.ts";
-import { MemoryTables } from "../../unit/leveldb/memory-tables.ts";
+import { MemoryTables } from "../../support/simulated/memory-tables.ts";
 import type { SimDisk } from "./sim-disk.ts";
 import type { SimProcess } from "./sim-process.ts";
 import type { Timeline } from "./timeline.ts";

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { Prng } from "../../../src/env/prng.ts";
-import { repetitions } from "../repetitions.ts";
+import { repetitions } from "../../support/repetitions.ts";
 import type { Coverage } from "./coverage.ts";
 import { CoverageSum } from "./coverage-sum.ts";
 import { withLaggards } from "./draw-field-faults.ts";

@@ -15,7 +15,7 @@ import { spareName } from "../../../src/raftlog/spare-segment.ts";
 import { reserveFileBytesOn } from "../../../src/replica/space/budget.ts";
 import { KVServer } from "../../../src/server/kv-server.ts";
 import { ownSource } from "../../../src/service/caller.ts";
-import { MemoryTables } from "../../unit/leveldb/memory-tables.ts";
+import { MemoryTables } from "../../support/simulated/memory-tables.ts";
 import { calmWorld } from "./calm-world.ts";
 import { EventLoop } from "./event-loop.ts";
 import { sendLargeUpkeep } from "./large-upkeep.ts";

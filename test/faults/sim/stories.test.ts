@@ -1,7 +1,7 @@
 // Goal: each situation that once showed a fault, or that shows a rare canary, arises and passes all checkers.
 // `SEED=n TRACE=1` with `-t TITLE` prints every event of one story.
 import { expect, test } from "bun:test";
-import { repetitions } from "../repetitions.ts";
+import { repetitions } from "../../support/repetitions.ts";
 import { stories } from "./stories/all.ts";
 import { runStory } from "./story.ts";
 

@@ -23,7 +23,14 @@ import { encodeRecord } from "../../../src/leveldb/record.ts";
 import { toUtf8 } from "../../../src/lib/bytes.ts";
 import { ByteWriter } from "../../../src/lib/codec.ts";
 import { KvraftError } from "../../../src/lib/error.ts";
-import { cleanUp, origin, stateOf, temporaryDirectory, userRow, writeBackup } from "./directories.ts";
+import {
+  cleanUp,
+  origin,
+  stateOf,
+  temporaryDirectory,
+  userRow,
+  writeBackup,
+} from "../../support/state/directories.ts";
 
 afterAll(cleanUp);
 

@@ -10,9 +10,9 @@ import { stretchesOf } from "../../../src/backup/chain/spans.ts";
 import { SeenNames } from "../../../src/backup/schedule/seen-names.ts";
 import type { Prng } from "../../../src/env/prng.ts";
 import { DirectoryStorage } from "../../../src/env/storage/directory-storage.ts";
-import { repetitions } from "../../faults/repetitions.ts";
-import { eachSeed, eachSeedLater } from "../leveldb/seed.ts";
-import { cleanUp, temporaryDirectory } from "./directories.ts";
+import { repetitions } from "../../support/repetitions.ts";
+import { eachSeed, eachSeedLater } from "../../support/seed.ts";
+import { cleanUp, temporaryDirectory } from "../../support/state/directories.ts";
 
 afterAll(cleanUp);
 

@@ -8,7 +8,7 @@ import { jobStorageOf } from "../../../src/backup/schedule/job-storage.ts";
 import { DirectoryStorage } from "../../../src/env/storage/directory-storage.ts";
 import { encodeRecord } from "../../../src/leveldb/record.ts";
 import { ByteWriter } from "../../../src/lib/codec.ts";
-import { cleanUp, origin, stateOf, temporaryDirectory, userRow } from "./directories.ts";
+import { cleanUp, origin, stateOf, temporaryDirectory, userRow } from "../../support/state/directories.ts";
 
 afterAll(cleanUp);
 

@@ -13,7 +13,7 @@ import { newKeyFile, noKeys, readKeyFile } from "../../../src/env/storage/backup
 import { BlockSpool } from "../../../src/env/storage/block-spool.ts";
 import { DirectoryStorage } from "../../../src/env/storage/directory-storage.ts";
 import { EncryptedStorage } from "../../../src/env/storage/encrypted-storage.ts";
-import { cleanUp, temporaryDirectory } from "./directories.ts";
+import { cleanUp, temporaryDirectory } from "../../support/state/directories.ts";
 
 afterAll(cleanUp);
 

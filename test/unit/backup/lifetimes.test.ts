@@ -12,10 +12,10 @@ import { StateMachine } from "../../../src/kv/state-machine.ts";
 import type { UserChange } from "../../../src/kv/users/user-change.ts";
 import { decodeRows } from "../../../src/leveldb/install/row-chunk.ts";
 import { concatBytes, toHex, toUtf8 } from "../../../src/lib/bytes.ts";
-import { quickHash } from "../../cluster/server/quick-passwords.ts";
-import { MapStore } from "../kv/map-store.ts";
-import { grant, leaseId, put, TimedReplica } from "../kv/timed-replica.ts";
-import { cleanUp, origin, temporaryDirectory } from "./directories.ts";
+import { quickHash } from "../../support/simulated/quick-passwords.ts";
+import { cleanUp, origin, temporaryDirectory } from "../../support/state/directories.ts";
+import { MapStore } from "../../support/state/map-store.ts";
+import { grant, leaseId, put, TimedReplica } from "../../support/state/timed-replica.ts";
 
 afterAll(cleanUp);
 

@@ -7,10 +7,10 @@ import { Prng } from "../../../src/env/prng.ts";
 import { emptyManifest, writeManifest } from "../../../src/leveldb/manifest.ts";
 import { KvraftError } from "../../../src/lib/error.ts";
 import { readIdentity } from "../../../src/replica/datadir/identity.ts";
-import { type Machine, World } from "../../cluster/server/world.ts";
-import { seeds } from "../leveldb/seed.ts";
-import type { Fate } from "../raftlog/crash-disk.ts";
-import { backupOf, prepare } from "./prepared.ts";
+import { seeds } from "../../support/seed.ts";
+import type { Fate } from "../../support/simulated/crash-disk.ts";
+import { type Machine, World } from "../../support/simulated/world.ts";
+import { backupOf, prepare } from "../../support/state/prepared.ts";
 
 async function prepareAll(world: World, letters = "aaa"): Promise<void> {
   for (const [place, machine] of world.machines.entries())

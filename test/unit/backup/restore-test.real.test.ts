@@ -16,8 +16,8 @@ import { decodeRows } from "../../../src/leveldb/install/row-chunk.ts";
 import { toUtf8 } from "../../../src/lib/bytes.ts";
 import { ByteWriter } from "../../../src/lib/codec.ts";
 import { KvraftError } from "../../../src/lib/error.ts";
-import { grant, leaseId, put, TimedReplica } from "../kv/timed-replica.ts";
-import { cleanUp, origin, temporaryDirectory } from "./directories.ts";
+import { cleanUp, origin, temporaryDirectory } from "../../support/state/directories.ts";
+import { grant, leaseId, put, TimedReplica } from "../../support/state/timed-replica.ts";
 
 afterAll(cleanUp);
 

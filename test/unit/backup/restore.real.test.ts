@@ -22,8 +22,8 @@ import { findDirectory } from "../../../src/offline/open.ts";
 import { restore } from "../../../src/offline/restore.ts";
 import { StoppedNode } from "../../../src/offline/stopped-node.ts";
 import { type KVServer, startKVServer } from "../../../src/server/kv-server.ts";
+import { cleanUp, temporaryDirectory, userRow, writeBackup } from "../../support/state/directories.ts";
 import { World } from "../cli/world.ts";
-import { cleanUp, temporaryDirectory, userRow, writeBackup } from "./directories.ts";
 
 const servers = new Set<KVServer>();
 

@@ -13,8 +13,8 @@ import { StateMachine } from "../../../src/kv/state-machine.ts";
 import { decodeRows } from "../../../src/leveldb/install/row-chunk.ts";
 import { concatBytes, toHex, toUtf8 } from "../../../src/lib/bytes.ts";
 import { bornAheadMsMax } from "../../../src/replica/replica-limits.ts";
-import { MapStore } from "../kv/map-store.ts";
-import { origin } from "./directories.ts";
+import { origin } from "../../support/state/directories.ts";
+import { MapStore } from "../../support/state/map-store.ts";
 
 const backup = { ...origin, level: 1, revision: 100, clockMs: 1_000_000, keys: 3, bytes: 0 };
 const users: BackupRow[] = ["", "a", "b"].map((key, at) => ({

@@ -5,7 +5,7 @@ import { SharedRecord } from "../../../src/backup/schedule/backup-record.ts";
 import { BackupSchedule } from "../../../src/backup/schedule/backup-schedule.ts";
 import { Prng } from "../../../src/env/prng.ts";
 import { noKeys } from "../../../src/env/storage/backup-keys.ts";
-import { ManualClock } from "../rpc/memory-net.ts";
+import { ManualClock } from "../../support/simulated/memory-net.ts";
 
 const clusterId = "00000000000000aa";
 const everyMs = 20_000;

@@ -3,7 +3,7 @@ import { metaKey, userKey } from "../../../src/kv/keys.ts";
 import { fromUtf8, toUtf8 } from "../../../src/lib/bytes.ts";
 import { ByteWriter } from "../../../src/lib/codec.ts";
 import { OldStateMachine } from "../../../src/offline/version-0.1/old-state-machine.ts";
-import { MapStore } from "../kv/map-store.ts";
+import { MapStore } from "../../support/state/map-store.ts";
 
 // Goal: the replay of a log of version 0.1 skips the commands that its cluster has skipped, and no others.
 

@@ -4,7 +4,7 @@ import { Latencies } from "../../../src/cli/bench/latencies.ts";
 import { Load } from "../../../src/cli/bench/load.ts";
 import { Workload, type WorkloadOptions } from "../../../src/cli/bench/workload.ts";
 import { KVError } from "../../../src/client/kv-error.ts";
-import { ManualClock } from "../rpc/memory-net.ts";
+import { ManualClock } from "../../support/simulated/memory-net.ts";
 
 /** Runs 4 clients on 2 connections for 2 s. `delayOf` gives the delay of each reply, and `error` makes it a failure. */
 async function run(rate: number | undefined, delayOf: (nowMs: number) => number, error?: Error) {

@@ -2,9 +2,9 @@
 import { afterAll, afterEach, expect, test } from "bun:test";
 import { processContext } from "../../../src/cli/process-context.ts";
 import { makeKVClient } from "../../../src/client/kv-client.ts";
-import { TestCa } from "../../cluster/tls/certificates.ts";
 import { host, Stage } from "../../cluster/tls/stage.ts";
-import { until } from "../../e2e/wait.ts";
+import { TestCa } from "../../support/certificates.ts";
+import { until } from "../../support/wait.ts";
 import { World } from "./world.ts";
 
 const stage = new Stage();

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { ChangeRuns } from "../../../src/cli/watch/change-runs.ts";
 import { EventProgram } from "../../../src/cli/watch/event-program.ts";
-import { World } from "../../cluster/server/world.ts";
+import { World } from "../../support/simulated/world.ts";
 
 /** Returns when the runs begin, in steps of 100 ms of virtual time. A burst settles in two steps. */
 async function runsFor(changes, { runSteps = 0, failures = 0 } = {}) {

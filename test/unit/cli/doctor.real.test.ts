@@ -29,7 +29,7 @@ import {
   writeIdentity,
 } from "../../../src/replica/datadir/identity.ts";
 import { membersOf, noMembers } from "../../../src/replica/members/members.ts";
-import { MemoryWorkers } from "../leveldb/memory-workers.ts";
+import { MemoryWorkers } from "../../support/simulated/memory-workers.ts";
 import { World } from "./world.ts";
 
 const root = mkdtempSync(join(tmpdir(), "kvraft-doctor-"));

@@ -1,7 +1,7 @@
 import { afterAll, expect, test } from "bun:test";
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { restoreNote } from "../../e2e/notes.ts";
-import { cleanUp, temporaryDirectory } from "../backup/directories.ts";
+import { cleanUp, temporaryDirectory } from "../../support/state/directories.ts";
 import { World } from "./world.ts";
 
 // Goal: a snapshot of etcd brings no key that the servers cannot read or delete.

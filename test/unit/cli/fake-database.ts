@@ -8,7 +8,7 @@ import { emptyState, type State } from "../../../src/kv/state.ts";
 import type { TxnOperation } from "../../../src/kv/transaction/transaction.ts";
 import { type Bytes, compareBytes, emptyBytes, toHex } from "../../../src/lib/bytes.ts";
 import { ByteReader } from "../../../src/lib/codec.ts";
-import { MapStore } from "../kv/map-store.ts";
+import { MapStore } from "../../support/state/map-store.ts";
 
 /** The keys and values of a fake cluster. Transactions run with the code of a real server. All old states are kept. */
 export class FakeDatabase {

@@ -4,7 +4,7 @@ import { jsonLines } from "../../../src/cli/import/json-reader.ts";
 import { Reading } from "../../../src/cli/import/reading.ts";
 import { chunksOf } from "../../../src/cli/input.ts";
 import { toUtf8 } from "../../../src/lib/bytes.ts";
-import { World } from "../../cluster/server/world.ts";
+import { World } from "../../support/simulated/world.ts";
 
 test("the last line of a key wins, also when an earlier batch is too large and is repeated line by line", async () => {
   const world = new World(1, 1, { keyBytes: 100, valueBytes: 1000 });

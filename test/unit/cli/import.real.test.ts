@@ -1,8 +1,8 @@
 import { describe, expect, test } from "bun:test";
 import { gzipSync } from "node:zlib";
 import { type Bytes, toUtf8 } from "../../../src/lib/bytes.ts";
-import { World as ClusterWorld } from "../../cluster/server/world.ts";
-import { processorMs } from "../processor-time.ts";
+import { processorMs } from "../../support/processor-time.ts";
+import { World as ClusterWorld } from "../../support/simulated/world.ts";
 import { inPieces, savedForms, storedIn } from "./saved-forms.ts";
 import { World } from "./world.ts";
 

@@ -6,7 +6,7 @@ import { parse } from "yaml";
 import { parseClientConfig } from "../../../src/config/client-config.ts";
 import { GivenSettings } from "../../../src/config/given-settings.ts";
 import { parseServerConfig } from "../../../src/config/server-config.ts";
-import { cleanUp, temporaryDirectory } from "../../e2e/processes.ts";
+import { cleanUp, temporaryDirectory } from "../../support/processes/processes.ts";
 import { World } from "./world.ts";
 
 afterAll(cleanUp);

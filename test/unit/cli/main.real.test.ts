@@ -2,7 +2,7 @@ import { afterAll, expect, test } from "bun:test";
 import { existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { freePorts } from "../../e2e/ports.ts";
+import { freePorts } from "../../support/processes/ports.ts";
 
 // Goal: a failed assertion ends the server, so that it does not continue with a wrong state. Bun continues after an
 // uncaught exception while an await is pending at the top level of the program.

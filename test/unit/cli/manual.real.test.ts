@@ -2,8 +2,8 @@ import { afterAll, describe, expect, test } from "bun:test";
 import { writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { commands } from "../../../src/cli/commands.ts";
-import { cleanUp, temporaryDirectory, track } from "../../e2e/processes.ts";
-import { until } from "../../e2e/wait.ts";
+import { cleanUp, temporaryDirectory, track } from "../../support/processes/processes.ts";
+import { until } from "../../support/wait.ts";
 import { World } from "./world.ts";
 
 // Goal: completion and the manual know every command and flag, and real shells and groff accept them.

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { ServerLog } from "../../../src/cli/server/log.ts";
 import { RateLimitedLog } from "../../../src/rpc/rate-limited-log.ts";
-import { ManualClock } from "../rpc/memory-net.ts";
+import { ManualClock } from "../../support/simulated/memory-net.ts";
 
 function scene() {
   const clock = new ManualClock();

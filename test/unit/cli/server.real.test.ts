@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { until } from "../../e2e/wait.ts";
+import { until } from "../../support/wait.ts";
 
 const main = join(import.meta.dir, "../../../src/main.ts");
 

@@ -4,7 +4,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { gunzipSync } from "node:zlib";
 import { parseServerConfig } from "../../../src/config/server-config.ts";
-import { cleanUp, temporaryDirectory } from "../../e2e/processes.ts";
+import { cleanUp, temporaryDirectory } from "../../support/processes/processes.ts";
 import { World } from "./world.ts";
 
 afterAll(cleanUp);

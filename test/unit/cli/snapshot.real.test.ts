@@ -7,7 +7,13 @@ import { runCommandLine } from "../../../src/cli/commands.ts";
 import { encodeRecord } from "../../../src/leveldb/record.ts";
 import { type Bytes, toUtf8 } from "../../../src/lib/bytes.ts";
 import { ByteWriter } from "../../../src/lib/codec.ts";
-import { cleanUp, stateOf, temporaryDirectory, userRow, writeBackup } from "../backup/directories.ts";
+import {
+  cleanUp,
+  stateOf,
+  temporaryDirectory,
+  userRow,
+  writeBackup,
+} from "../../support/state/directories.ts";
 import { FakeKvError, World } from "./world.ts";
 
 afterAll(cleanUp);

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { formatAddress } from "../../../src/address/address.ts";
 import { clientEndsOf, KVClient, type KVRecord } from "../../../src/client/kv-client.ts";
-import { World as Cluster } from "../../cluster/server/world.ts";
+import { World as Cluster } from "../../support/simulated/world.ts";
 import { World as Shell } from "./world.ts";
 
 // Goal: commands say what is wrong with a cluster that does not work. Real servers and clients run in virtual time.

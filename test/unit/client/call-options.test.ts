@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { clientEndsOf, KVClient, makeKVClient } from "../../../src/client/kv-client.ts";
 import type { Net } from "../../../src/env/net/net.ts";
-import { World } from "../../cluster/server/world.ts";
+import { World } from "../../support/simulated/world.ts";
 import { Call, FakeCluster } from "./fake-cluster.ts";
 
 // Goal: a call ends when its own time is up or its signal is aborted, and its error says what may have happened.

@@ -8,8 +8,8 @@ import { sessionLifeMs } from "../../../src/kv/state-limits.ts";
 import { StateMachine } from "../../../src/kv/state-machine.ts";
 import { type Bytes, fromUtf8 } from "../../../src/lib/bytes.ts";
 import { ByteWriter } from "../../../src/lib/codec.ts";
-import { MapStore } from "../kv/map-store.ts";
-import { seeds } from "../leveldb/seed.ts";
+import { seeds } from "../../support/seed.ts";
+import { MapStore } from "../../support/state/map-store.ts";
 import { Call, FakeCluster, type Request } from "./fake-cluster.ts";
 
 // Goal: whatever the servers and the network do to the requests of a client, the outcome of each write is true. A write

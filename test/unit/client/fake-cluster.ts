@@ -15,7 +15,7 @@ import { type Greeting, Listener } from "../../../src/rpc/listener.ts";
 import { method, methodName } from "../../../src/rpc/method.ts";
 import { encodeAnswerHead, encodeRefusal, type Refusal } from "../../../src/rpc/reply.ts";
 import { decodeRequestHead } from "../../../src/rpc/request.ts";
-import { ManualClock, MemoryNet } from "../rpc/memory-net.ts";
+import { ManualClock, MemoryNet } from "../../support/simulated/memory-net.ts";
 
 const writes: ReadonlySet<number> = new Set([method.put, method.delete, method.propose]);
 

@@ -5,7 +5,7 @@ import type { Address } from "../../../src/address/address.ts";
 import type { ServerConfig } from "../../../src/config/config.ts";
 import { defaultHistory, defaultLimits, defaultTimings } from "../../../src/config/defaults.ts";
 import { type KVServer, startKVServer } from "../../../src/server/kv-server.ts";
-import { freePorts } from "../../e2e/ports.ts";
+import { freePorts } from "../../support/processes/ports.ts";
 
 /** Three real servers that run in this process, on real sockets and disks. */
 export class RealCluster {

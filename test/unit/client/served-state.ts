@@ -17,7 +17,7 @@ import { StateMachine } from "../../../src/kv/state-machine.ts";
 import { type Bytes, compareBytes, emptyBytes, equalBytes } from "../../../src/lib/bytes.ts";
 import { ByteWriter } from "../../../src/lib/codec.ts";
 import { method } from "../../../src/rpc/method.ts";
-import { MapStore } from "../kv/map-store.ts";
+import { MapStore } from "../../support/state/map-store.ts";
 import { FakeCluster, type Request } from "./fake-cluster.ts";
 
 interface Found {

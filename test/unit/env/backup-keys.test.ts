@@ -1,7 +1,7 @@
 import { afterAll, expect, test } from "bun:test";
 import { writeFileSync } from "node:fs";
 import { newKeyFile, readKeyFile } from "../../../src/env/storage/backup-keys.ts";
-import { cleanUp, temporaryDirectory } from "../backup/directories.ts";
+import { cleanUp, temporaryDirectory } from "../../support/state/directories.ts";
 
 afterAll(cleanUp);
 

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { BunNet } from "../../../src/env/net/bun-net.ts";
 import type { Acceptor, Socket, SocketHandler } from "../../../src/env/net/net.ts";
 import { KvraftError } from "../../../src/lib/error.ts";
-import { until } from "../../e2e/wait.ts";
+import { until } from "../../support/wait.ts";
 
 const net = new BunNet();
 const acceptors: Acceptor[] = [];

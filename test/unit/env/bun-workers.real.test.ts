@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import { join } from "node:path";
 import { BunWorkers } from "../../../src/env/bun-workers.ts";
 import type { WorkerThread } from "../../../src/env/workers.ts";
-import { neverMs } from "../../e2e/wait.ts";
+import { neverMs } from "../../support/wait.ts";
 import type { WorkerOrder } from "./worker-program.ts";
 
 // The real workers follow the rules in src/env/workers.ts. The service in worker-program.ts does what the tests ask

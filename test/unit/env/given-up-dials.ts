@@ -4,7 +4,7 @@
  */
 import { readdirSync } from "node:fs";
 import { BunNet } from "../../../src/env/net/bun-net.ts";
-import { afterRunning } from "../running-time.ts";
+import { afterRunning } from "../../support/running-time.ts";
 
 const net = new BunNet();
 const handler = { data: () => {}, drain: () => {}, ended: () => {}, closed: () => {} };

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { freshMs, HostNames, lingerMs, lookupsMax, staleAfterMs } from "../../../src/env/net/host-names.ts";
 import { hostsOf } from "../../../src/env/net/resolver.ts";
-import { ManualClock } from "../rpc/memory-net.ts";
+import { ManualClock } from "../../support/simulated/memory-net.ts";
 
 /** A resolver whose answers a test sends. */
 class Resolver {

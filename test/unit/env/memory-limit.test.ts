@@ -1,6 +1,6 @@
 import { afterAll, expect, test } from "bun:test";
 import { cgroupLimitReader } from "../../../src/env/memory-limit.ts";
-import { cleanUp, temporaryDirectory } from "../../e2e/processes.ts";
+import { cleanUp, temporaryDirectory } from "../../support/processes/processes.ts";
 
 afterAll(cleanUp);
 

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { DnsLookup } from "../../../src/env/net/resolver.ts";
 import { namesToAsk, parseResolverConfig } from "../../../src/env/net/resolver-config.ts";
-import { nameServer } from "./name-server.ts";
+import { nameServer } from "../../support/processes/name-server.ts";
 
 // Goal: names resolve as resolv.conf(5) describes.
 

@@ -4,7 +4,7 @@ import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { PageReads } from "../../../src/env/tables/page-reads.ts";
 import { SqliteBlocks, schema } from "../../../src/env/tables/sqlite-blocks.ts";
 import { LevelDB } from "../../../src/leveldb/embedded/embedded-level-db.ts";
-import { cleanUp, temporaryDirectory } from "../../e2e/processes.ts";
+import { cleanUp, temporaryDirectory } from "../../support/processes/processes.ts";
 
 afterAll(cleanUp);
 

@@ -5,7 +5,7 @@ import { singleFlight } from "../../../src/env/tasks/single-flight.ts";
 import { pollUntil, withTimeout } from "../../../src/env/tasks/waits.ts";
 import { Wakeup } from "../../../src/env/tasks/wakeup.ts";
 import { BackgroundJobs } from "../../../src/replica/background-jobs.ts";
-import { ManualClock } from "../rpc/memory-net.ts";
+import { ManualClock } from "../../support/simulated/memory-net.ts";
 
 async function pass(clock: ManualClock, ms: number): Promise<void> {
   for (let passed = 0; passed <= ms; passed++) {

@@ -2,7 +2,7 @@ import { afterAll, expect, test } from "bun:test";
 import { existsSync, mkdirSync, readdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { basename } from "node:path";
 import { inTemporaryDirectory } from "../../../src/env/storage/temporary-directory.ts";
-import { cleanUp, temporaryDirectory, track } from "../../e2e/processes.ts";
+import { cleanUp, temporaryDirectory, track } from "../../support/processes/processes.ts";
 
 afterAll(cleanUp);
 

@@ -6,7 +6,7 @@ import { encode } from "../../../src/etcd-format/wire/encode.ts";
 import { descriptorOf } from "../../../src/etcd-format/wire/json.ts";
 import { messages } from "../../../src/etcd-format/wire/schema.ts";
 import { DecodeError } from "../../../src/lib/codec.ts";
-import { repetitions } from "../../faults/repetitions.ts";
+import { repetitions } from "../../support/repetitions.ts";
 import { randomValue } from "./random-message.ts";
 
 // Goal: our codec and @bufbuild/protobuf read each other's bytes alike, also joined and corrupt ones.

@@ -7,7 +7,7 @@ import { decodeRecord, encodeRecord } from "../../../src/leveldb/record.ts";
 import { toUtf8 } from "../../../src/lib/bytes.ts";
 import { ByteWriter } from "../../../src/lib/codec.ts";
 import { rowsAtLevel } from "../../../src/replica/older-client-rows.ts";
-import { MapStore } from "./map-store.ts";
+import { MapStore } from "../../support/state/map-store.ts";
 
 const principals = [7, 7, 0x7fff_fffe, 0, 0, 7, 7];
 

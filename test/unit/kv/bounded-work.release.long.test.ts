@@ -20,8 +20,8 @@ import { MergingIterator } from "../../../src/leveldb/read/merging-iterator.ts";
 import { Store } from "../../../src/leveldb/store.ts";
 import { fromHex, toUtf8 } from "../../../src/lib/bytes.ts";
 import { ByteReader, ByteWriter } from "../../../src/lib/codec.ts";
-import { isThorough } from "../../faults/repetitions.ts";
-import { eachSeed } from "../leveldb/seed.ts";
+import { isThorough } from "../../support/repetitions.ts";
+import { eachSeed } from "../../support/seed.ts";
 import {
   bytesOf,
   commandOf,
@@ -31,7 +31,7 @@ import {
   put,
   TimedReplica,
   transactionOf,
-} from "./timed-replica.ts";
+} from "../../support/state/timed-replica.ts";
 
 const putCommand = (key, value) => bytesOfCommand(sessionlessPut(key, value));
 

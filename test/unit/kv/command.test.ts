@@ -6,7 +6,7 @@ import type { PutCommand } from "../../../src/kv/commands/put.ts";
 import { commandTimeMsMax } from "../../../src/kv/state-limits.ts";
 import { type Bytes, emptyBytes, equalBytes, fromHex, toHex, toUtf8 } from "../../../src/lib/bytes.ts";
 import { ByteWriter, DecodeError } from "../../../src/lib/codec.ts";
-import { eachSeed } from "../leveldb/seed.ts";
+import { eachSeed } from "../../support/seed.ts";
 
 const put: PutCommand = {
   type: "put",

@@ -8,8 +8,8 @@ import type { Result } from "../../../src/kv/result.ts";
 import { StateMachine } from "../../../src/kv/state-machine.ts";
 import { toHex, toUtf8 } from "../../../src/lib/bytes.ts";
 import { ByteReader, ByteWriter } from "../../../src/lib/codec.ts";
-import { MapStore } from "./map-store.ts";
-import { Replica } from "./replica.ts";
+import { MapStore } from "../../support/state/map-store.ts";
+import { Replica } from "../../support/state/replica.ts";
 
 const head = { ...nobody, timeMs: 5, session: undefined };
 

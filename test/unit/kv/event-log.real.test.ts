@@ -4,8 +4,8 @@ import { nobody } from "../../../src/kv/command-head.ts";
 import { EventLog } from "../../../src/kv/history/event-log.ts";
 import { type Bytes, emptyBytes, toUtf8 } from "../../../src/lib/bytes.ts";
 import { ByteWriter } from "../../../src/lib/codec.ts";
-import { MapStore } from "./map-store.ts";
-import { Replica } from "./replica.ts";
+import { MapStore } from "../../support/state/map-store.ts";
+import { Replica } from "../../support/state/replica.ts";
 
 function encoded(command: LogCommand): Bytes {
   const writer = new ByteWriter();

@@ -11,8 +11,8 @@ import { userKey } from "../../../src/kv/keys.ts";
 import type { TxnOperation } from "../../../src/kv/transaction/transaction.ts";
 import { type Bytes, fromUtf8, toUtf8 } from "../../../src/lib/bytes.ts";
 import { ByteWriter } from "../../../src/lib/codec.ts";
-import { eachSeed } from "../leveldb/seed.ts";
-import { Replica } from "./replica.ts";
+import { eachSeed } from "../../support/seed.ts";
+import { Replica } from "../../support/state/replica.ts";
 
 // Goal: the events name each changed key once, at the right revision and in the order of the changes. Old values can be
 // read from the oldest revision on. Both stay so after restarts and state transfers. Method: random writes on two replicas with the real store, and a list as the model.

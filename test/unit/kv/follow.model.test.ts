@@ -19,10 +19,10 @@ import { encodeMirrored } from "../../../src/kv/standby/mirrored-changes.ts";
 import { unknownPosition } from "../../../src/kv/standby/progress.ts";
 import { emptyBytes, fromUtf8, toUtf8 } from "../../../src/lib/bytes.ts";
 import { ByteWriter } from "../../../src/lib/codec.ts";
-import { repetitions } from "../../faults/repetitions.ts";
-import { eachSeed } from "../leveldb/seed.ts";
+import { repetitions } from "../../support/repetitions.ts";
+import { eachSeed } from "../../support/seed.ts";
+import { Replica } from "../../support/state/replica.ts";
 import { randomTransaction } from "./random-transaction.ts";
-import { Replica } from "./replica.ts";
 
 const keys = ["a", "b", "c", "d", "e"].map(toUtf8);
 const leases = ["00000000000000a1", "00000000000000a2"];

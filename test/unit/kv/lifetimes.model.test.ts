@@ -4,10 +4,10 @@ import { attachedBytesOf } from "../../../src/kv/lease/lease-table.ts";
 import { decodeTransactionResult } from "../../../src/kv/transaction/transaction-result.ts";
 import { fromUtf8, toUtf8 } from "../../../src/lib/bytes.ts";
 import { ByteReader } from "../../../src/lib/codec.ts";
-import { eachSeed } from "../leveldb/seed.ts";
+import { eachSeed } from "../../support/seed.ts";
+import { Replica } from "../../support/state/replica.ts";
+import { bytesOf, head, leaseId, TimedReplica } from "../../support/state/timed-replica.ts";
 import { type Drawn, fewKeys, randomTransaction } from "./random-transaction.ts";
-import { Replica } from "./replica.ts";
-import { bytesOf, head, leaseId, TimedReplica } from "./timed-replica.ts";
 import { TransactionModel } from "./transaction-model.ts";
 
 // Goal: leases and times to live behave like a model that has no index and no table of keys. Nothing ends early, everything

@@ -31,7 +31,7 @@ import {
   put,
   TimedReplica,
   transactionOf,
-} from "./timed-replica.ts";
+} from "../../support/state/timed-replica.ts";
 
 const lease = leaseId(1);
 

@@ -6,7 +6,15 @@ import { expireCountMax } from "../../../src/kv/state-limits.ts";
 import { decodeTransactionResult } from "../../../src/kv/transaction/transaction-result.ts";
 import { fromUtf8, toUtf8 } from "../../../src/lib/bytes.ts";
 import { ByteReader } from "../../../src/lib/codec.ts";
-import { bytesOf, grant, head, leaseId, put, TimedReplica, transactionOf } from "./timed-replica.ts";
+import {
+  bytesOf,
+  grant,
+  head,
+  leaseId,
+  put,
+  TimedReplica,
+  transactionOf,
+} from "../../support/state/timed-replica.ts";
 
 // Goal: from level 5 on, no command sees a key or a lease after its time, although no `expire` has run.
 

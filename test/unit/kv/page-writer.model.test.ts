@@ -15,10 +15,10 @@ import type { SliceLimits } from "../../../src/kv/scan.ts";
 import { Store } from "../../../src/leveldb/store.ts";
 import { type Bytes, compareBytes, fromUtf8, toUtf8 } from "../../../src/lib/bytes.ts";
 import { ByteReader, ByteWriter } from "../../../src/lib/codec.ts";
-import { MemoryDisk } from "../leveldb/memory-disk.ts";
-import { MemoryTables } from "../leveldb/memory-tables.ts";
-import { MemoryWorkers } from "../leveldb/memory-workers.ts";
-import { eachSeed } from "../leveldb/seed.ts";
+import { eachSeed } from "../../support/seed.ts";
+import { MemoryDisk } from "../../support/simulated/memory-disk.ts";
+import { MemoryTables } from "../../support/simulated/memory-tables.ts";
+import { MemoryWorkers } from "../../support/simulated/memory-workers.ts";
 
 // Goal: all pages of a read together are what a simple model says, at any revision, in both directions, however small the
 // pages are, and while the database changes between two pages.

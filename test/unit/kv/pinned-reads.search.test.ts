@@ -9,9 +9,16 @@ import { PinnedTransaction } from "../../../src/kv/pinned/pinned-transaction.ts"
 import { queryOf } from "../../../src/kv/query.ts";
 import { isReadOnly } from "../../../src/kv/transaction/transaction.ts";
 import { fromUtf8, toUtf8 } from "../../../src/lib/bytes.ts";
-import { eachSeed } from "../leveldb/seed.ts";
+import { eachSeed } from "../../support/seed.ts";
+import {
+  commandOf,
+  grant,
+  leaseId,
+  put,
+  TimedReplica,
+  transactionOf,
+} from "../../support/state/timed-replica.ts";
 import { randomTransaction, randomWideOperation } from "./random-transaction.ts";
-import { commandOf, grant, leaseId, put, TimedReplica, transactionOf } from "./timed-replica.ts";
 
 // Goal: a read in slices shows one revision, and finds exactly the overdue keys that it would show.
 

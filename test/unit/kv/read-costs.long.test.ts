@@ -7,7 +7,7 @@ import { MemtableCursor } from "../../../src/leveldb/memtable/memtable-cursor.ts
 import { RowPointer } from "../../../src/leveldb/run/block.ts";
 import { fromUtf8, successorOf, toUtf8 } from "../../../src/lib/bytes.ts";
 import { ByteReader, ByteWriter } from "../../../src/lib/codec.ts";
-import { bytesOf, head, put, TimedReplica, transactionOf } from "./timed-replica.ts";
+import { bytesOf, head, put, TimedReplica, transactionOf } from "../../support/state/timed-replica.ts";
 
 const putCommand = (key, value) => bytesOfCommand(sessionlessPut(key, value));
 

@@ -5,7 +5,7 @@ import { plainResult, type Result } from "../../../src/kv/result.ts";
 import { type SessionRecords, SessionTable } from "../../../src/kv/session-table.ts";
 import { sessionLifeMs, sessionResultsMax } from "../../../src/kv/state-limits.ts";
 import { type Bytes, toHex } from "../../../src/lib/bytes.ts";
-import { eachSeed } from "../leveldb/seed.ts";
+import { eachSeed } from "../../support/seed.ts";
 
 // Goal: each command is applied at most once, a duplicate gets the result of the original, and two replicas never differ.
 // This holds while commands are repeated, reordered and delayed past the end of their session, and while replicas

@@ -11,7 +11,7 @@ import {
 } from "../../../src/kv/state-limits.ts";
 import type { Bytes } from "../../../src/lib/bytes.ts";
 import { DecodeError } from "../../../src/lib/codec.ts";
-import { processorMs } from "../processor-time.ts";
+import { processorMs } from "../../support/processor-time.ts";
 
 const noRecords: SessionRecords = { read: () => expect.unreachable(), write: () => expect.unreachable() };
 

@@ -9,9 +9,9 @@ import { StateMachine } from "../../../src/kv/state-machine.ts";
 import type { StateStore } from "../../../src/kv/state-store.ts";
 import { type Bytes, fromUtf8, toUtf8 } from "../../../src/lib/bytes.ts";
 import { ByteWriter } from "../../../src/lib/codec.ts";
-import { eachSeed } from "../leveldb/seed.ts";
-import { MapStore } from "./map-store.ts";
-import { Replica } from "./replica.ts";
+import { eachSeed } from "../../support/seed.ts";
+import { MapStore } from "../../support/state/map-store.ts";
+import { Replica } from "../../support/state/replica.ts";
 
 const t0 = 1_700_000_000_000;
 

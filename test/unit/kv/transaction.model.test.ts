@@ -8,9 +8,9 @@ import type { Transaction } from "../../../src/kv/transaction/transaction.ts";
 import { decodeTransactionResult } from "../../../src/kv/transaction/transaction-result.ts";
 import { type Bytes, fromUtf8, toUtf8 } from "../../../src/lib/bytes.ts";
 import { ByteReader, ByteWriter } from "../../../src/lib/codec.ts";
-import { eachSeed } from "../leveldb/seed.ts";
+import { eachSeed } from "../../support/seed.ts";
+import { Replica } from "../../support/state/replica.ts";
 import { fewKeys, randomTransaction } from "./random-transaction.ts";
-import { Replica } from "./replica.ts";
 import { TransactionModel } from "./transaction-model.ts";
 
 // Goal: results, records and revisions of transactions are those of a simple model, also for nested transactions. A

@@ -19,10 +19,10 @@ import {
 import { decodeTransactionResult } from "../../../src/kv/transaction/transaction-result.ts";
 import { type Bytes, emptyBytes, fromUtf8, toHex, toUtf8 } from "../../../src/lib/bytes.ts";
 import { ByteReader, ByteWriter, DecodeError } from "../../../src/lib/codec.ts";
-import { eachSeed } from "../leveldb/seed.ts";
-import { MapStore } from "./map-store.ts";
+import { eachSeed } from "../../support/seed.ts";
+import { MapStore } from "../../support/state/map-store.ts";
+import { applyWhole, Replica } from "../../support/state/replica.ts";
 import { fewKeys, randomTransaction } from "./random-transaction.ts";
-import { applyWhole, Replica } from "./replica.ts";
 
 const t0 = 1_000_000;
 const everything = { start: emptyBytes, end: undefined };

@@ -18,7 +18,7 @@ import {
   put,
   TimedReplica,
   transactionOf,
-} from "./timed-replica.ts";
+} from "../../support/state/timed-replica.ts";
 
 const lease = leaseId(1);
 const range = rangeOfPrefix(toUtf8("k"));

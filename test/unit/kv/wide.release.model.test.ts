@@ -3,9 +3,17 @@ import { wideLevel } from "../../../src/kv/feature-level.ts";
 import { decodeTransactionResult } from "../../../src/kv/transaction/transaction-result.ts";
 import { fromUtf8, toUtf8 } from "../../../src/lib/bytes.ts";
 import { ByteReader } from "../../../src/lib/codec.ts";
-import { eachSeed } from "../leveldb/seed.ts";
+import { eachSeed } from "../../support/seed.ts";
+import {
+  bytesOf,
+  grant,
+  head,
+  leaseId,
+  put,
+  TimedReplica,
+  transactionOf,
+} from "../../support/state/timed-replica.ts";
 import { randomTransaction, randomWideOperation } from "./random-transaction.ts";
-import { bytesOf, grant, head, leaseId, put, TimedReplica, transactionOf } from "./timed-replica.ts";
 import { TransactionModel } from "./transaction-model.ts";
 
 // Goal: queries, clears and revocations of many keys give what a simple model gives, among all other operations.

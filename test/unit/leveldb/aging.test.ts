@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { AgingCounter, agedBytes } from "../../../src/leveldb/run/aging.ts";
-import { eachSeed } from "./seed.ts";
+import { eachSeed } from "../../support/seed.ts";
 
 test("a file never seems to have more garbage than a merge can remove, and hardly less", () => {
   eachSeed(200, (prng, seed) => {

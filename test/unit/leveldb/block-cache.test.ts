@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import { pageBlockBytes } from "../../../src/env/tables/tables.ts";
 import { RowBlock, sealBlock } from "../../../src/leveldb/run/block.ts";
 import { BlockCache } from "../../../src/leveldb/run/block-cache.ts";
-import { eachSeed } from "./seed.ts";
+import { eachSeed } from "../../support/seed.ts";
 
 /** A block with one empty row, and padding. */
 function blockOf(bytes = 64): RowBlock {

@@ -15,8 +15,8 @@ import {
   toUtf8,
 } from "../../../src/lib/bytes.ts";
 import { DecodeError } from "../../../src/lib/codec.ts";
+import { eachSeed } from "../../support/seed.ts";
 import { randomKey } from "./random-keys.ts";
-import { eachSeed } from "./seed.ts";
 
 test("a separator is as short as possible", () => {
   const separator = (last: string, first: string) => fromUtf8(separatorOf(toUtf8(last), toUtf8(first)));

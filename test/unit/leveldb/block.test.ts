@@ -2,8 +2,8 @@ import { expect, test } from "bun:test";
 import { checkBlock, openBlock, RowBlock, RowPointer, sealBlock } from "../../../src/leveldb/run/block.ts";
 import { emptyBytes, fromHex, fromUtf8, toHex, toUtf8 } from "../../../src/lib/bytes.ts";
 import { DecodeError } from "../../../src/lib/codec.ts";
+import { eachSeed } from "../../support/seed.ts";
 import { RunFiles, tombstone } from "./rows.ts";
-import { eachSeed } from "./seed.ts";
 
 /** The example of the grammar. */
 const example = fromHex("0701026b0103" + "00000000" + "01000000" + "8ef5c56a")!;

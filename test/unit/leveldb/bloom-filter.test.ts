@@ -3,8 +3,8 @@ import { Prng } from "../../../src/env/prng.ts";
 import { hashKey, hashRange } from "../../../src/leveldb/key-hash.ts";
 import { buildFilter, mayContain } from "../../../src/leveldb/run/bloom-filter.ts";
 import { toHex, toUtf8 } from "../../../src/lib/bytes.ts";
+import { eachSeed } from "../../support/seed.ts";
 import { randomKey } from "./random-keys.ts";
-import { eachSeed } from "./seed.ts";
 
 test("hashes and filters have the bytes that files contain, because other bytes would need a new format", () => {
   expect(["", "k", "key", "key1", "a longer key"].map((key) => hashKey(toUtf8(key)))).toEqual([

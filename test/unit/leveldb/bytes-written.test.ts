@@ -1,7 +1,7 @@
 /** What merges write for the garbage that they remove, and which files they leave alone. */
 import { expect, test } from "bun:test";
 import type { GarbageTolerance } from "../../../src/leveldb/compaction/merge-policy.ts";
-import { eachSeed } from "./seed.ts";
+import { eachSeed } from "../../support/seed.ts";
 import { TextStore } from "./text-store.ts";
 import { manifestOf } from "./twin-store.ts";
 

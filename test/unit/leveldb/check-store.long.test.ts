@@ -21,9 +21,9 @@ import { Store } from "../../../src/leveldb/store.ts";
 import { concatBytes, fromUtf8, toUtf8 } from "../../../src/lib/bytes.ts";
 import { crc32 } from "../../../src/lib/checksum.ts";
 import type { Finding } from "../../../src/lib/examination.ts";
-import { MemoryDisk } from "./memory-disk.ts";
-import { MemoryTables } from "./memory-tables.ts";
-import { MemoryWorkers } from "./memory-workers.ts";
+import { MemoryDisk } from "../../support/simulated/memory-disk.ts";
+import { MemoryTables } from "../../support/simulated/memory-tables.ts";
+import { MemoryWorkers } from "../../support/simulated/memory-workers.ts";
 import { addRow, put, putBytes } from "./rows.ts";
 import { directory, TextStore } from "./text-store.ts";
 

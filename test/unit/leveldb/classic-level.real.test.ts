@@ -16,11 +16,11 @@ import type { StoreEnv } from "../../../src/leveldb/run/run-directory.ts";
 import { Store } from "../../../src/leveldb/store.ts";
 import { WriteBatch } from "../../../src/leveldb/write-batch.ts";
 import { type Bytes, compareBytes } from "../../../src/lib/bytes.ts";
-import { repetitions } from "../../faults/repetitions.ts";
-import { MemoryDisk } from "./memory-disk.ts";
-import { MemoryTables } from "./memory-tables.ts";
-import { MemoryWorkers } from "./memory-workers.ts";
-import { eachSeedLater } from "./seed.ts";
+import { repetitions } from "../../support/repetitions.ts";
+import { eachSeedLater } from "../../support/seed.ts";
+import { MemoryDisk } from "../../support/simulated/memory-disk.ts";
+import { MemoryTables } from "../../support/simulated/memory-tables.ts";
+import { MemoryWorkers } from "../../support/simulated/memory-workers.ts";
 
 const directory = mkdtempSync(join(tmpdir(), "kvraft-classic-level-"));
 afterAll(() => rmSync(directory, { recursive: true, force: true }));

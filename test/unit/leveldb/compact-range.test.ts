@@ -2,9 +2,9 @@ import { expect, test } from "bun:test";
 import { filesOf, readManifest } from "../../../src/leveldb/manifest.ts";
 import { Store } from "../../../src/leveldb/store.ts";
 import { fromUtf8, toUtf8 } from "../../../src/lib/bytes.ts";
-import type { MemoryDisk } from "./memory-disk.ts";
-import { MemoryTables } from "./memory-tables.ts";
-import { MemoryWorkers } from "./memory-workers.ts";
+import type { MemoryDisk } from "../../support/simulated/memory-disk.ts";
+import { MemoryTables } from "../../support/simulated/memory-tables.ts";
+import { MemoryWorkers } from "../../support/simulated/memory-workers.ts";
 import { directory, TextStore } from "./text-store.ts";
 
 const [begin, end] = [toUtf8("140"), toUtf8("160")];

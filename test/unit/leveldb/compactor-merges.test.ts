@@ -1,7 +1,7 @@
 /** Merges in steps: the state that readers and the next open see before, between and after the steps. */
 import { describe, expect, test } from "bun:test";
 import { toUtf8 } from "../../../src/lib/bytes.ts";
-import { eachSeed } from "./seed.ts";
+import { eachSeed } from "../../support/seed.ts";
 import { at, TextStore } from "./text-store.ts";
 import { keyOf, manifestOf, TwinStore, unmergedStore } from "./twin-store.ts";
 

@@ -1,5 +1,5 @@
+import type { MemoryDisk } from "../../support/simulated/memory-disk.ts";
 import type { Moment } from "./crash-stories.ts";
-import type { MemoryDisk } from "./memory-disk.ts";
 
 /** Yields every disk that a crash at one of the moments may leave. Of equal disks it yields only the first. */
 export function* imagesOf(

@@ -8,9 +8,9 @@ import { type Manifest, readManifest } from "../../../src/leveldb/manifest.ts";
 import type { StoreOptions } from "../../../src/leveldb/options.ts";
 import { Store } from "../../../src/leveldb/store.ts";
 import { toUtf8 } from "../../../src/lib/bytes.ts";
-import { MemoryDisk } from "./memory-disk.ts";
-import { MemoryTables } from "./memory-tables.ts";
-import { MemoryWorkers } from "./memory-workers.ts";
+import { MemoryDisk } from "../../support/simulated/memory-disk.ts";
+import { MemoryTables } from "../../support/simulated/memory-tables.ts";
+import { MemoryWorkers } from "../../support/simulated/memory-workers.ts";
 import { describeIterator, describeState, StoreModel } from "./store-model.ts";
 
 export const directory = "data/store";

@@ -14,7 +14,8 @@ import { filesOf, readManifest } from "../../../src/leveldb/manifest.ts";
 import type { Store } from "../../../src/leveldb/store.ts";
 import { toUtf8 } from "../../../src/lib/bytes.ts";
 import { KvraftError } from "../../../src/lib/error.ts";
-import { isThorough, repetitions } from "../../faults/repetitions.ts";
+import { isThorough, repetitions } from "../../support/repetitions.ts";
+import { MemoryDisk, PowerCut } from "../../support/simulated/memory-disk.ts";
 import { imagesOf } from "./crash-images.ts";
 import {
   aboveColdRun,
@@ -29,7 +30,6 @@ import {
   type Story,
   stories,
 } from "./crash-stories.ts";
-import { MemoryDisk, PowerCut } from "./memory-disk.ts";
 import { describeIterator, describeState, type StoreModel } from "./store-model.ts";
 import { text } from "./text-store.ts";
 

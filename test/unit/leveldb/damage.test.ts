@@ -10,7 +10,7 @@ import { TableWriter } from "../../../src/leveldb/run/table-writer.ts";
 import { Store } from "../../../src/leveldb/store.ts";
 import { equalBytes, fromUtf8, toUtf8 } from "../../../src/lib/bytes.ts";
 import { KvraftError } from "../../../src/lib/error.ts";
-import { MemoryWorkers } from "./memory-workers.ts";
+import { MemoryWorkers } from "../../support/simulated/memory-workers.ts";
 import { addRow, put } from "./rows.ts";
 
 const root = mkdtempSync(join(tmpdir(), "kvraft-damage-"));

@@ -4,8 +4,8 @@ import { filesOf, readManifest } from "../../../src/leveldb/manifest.ts";
 import { Table } from "../../../src/leveldb/run/table.ts";
 import { Store } from "../../../src/leveldb/store.ts";
 import { fromUtf8, toUtf8 } from "../../../src/lib/bytes.ts";
-import { MemoryTables } from "./memory-tables.ts";
-import { MemoryWorkers } from "./memory-workers.ts";
+import { MemoryTables } from "../../support/simulated/memory-tables.ts";
+import { MemoryWorkers } from "../../support/simulated/memory-workers.ts";
 import { directory, TextStore } from "./text-store.ts";
 
 const versioned = { start: toUtf8("0") };

@@ -2,10 +2,10 @@ import { expect, test } from "bun:test";
 import { Store } from "../../../src/leveldb/store.ts";
 import { toUtf8 } from "../../../src/lib/bytes.ts";
 import { KvraftError } from "../../../src/lib/error.ts";
-import { CrashDisk } from "../raftlog/crash-disk.ts";
-import { ManualClock } from "../rpc/memory-net.ts";
-import { MemoryTables } from "./memory-tables.ts";
-import { MemoryWorkers } from "./memory-workers.ts";
+import { CrashDisk } from "../../support/simulated/crash-disk.ts";
+import { ManualClock } from "../../support/simulated/memory-net.ts";
+import { MemoryTables } from "../../support/simulated/memory-tables.ts";
+import { MemoryWorkers } from "../../support/simulated/memory-workers.ts";
 
 test("flushes and a merge end well, whichever of their calls finds no free descriptor", () => {
   let calls = 1;

@@ -3,7 +3,7 @@ import { describe, expect, test } from "bun:test";
 import type { StoreReadOptions } from "../../../src/leveldb/options.ts";
 import type { StoreRecord } from "../../../src/leveldb/record.ts";
 import { fromUtf8, toUtf8 } from "../../../src/lib/bytes.ts";
-import { eachSeed } from "./seed.ts";
+import { eachSeed } from "../../support/seed.ts";
 import { failureOf, TextStore, text } from "./text-store.ts";
 
 const versioned = { start: toUtf8("a"), end: toUtf8("x") };

@@ -10,8 +10,8 @@ import { join } from "node:path";
 import type { Prng } from "../../../src/env/prng.ts";
 import { realEnv } from "../../../src/env/real-env.ts";
 import { Store } from "../../../src/leveldb/store.ts";
+import { eachSeedLater } from "../../support/seed.ts";
 import { options, writeOf } from "./kill-writer.ts";
-import { eachSeedLater } from "./seed.ts";
 import { describeIterator, describeState, StoreModel } from "./store-model.ts";
 
 const directory = mkdtempSync(join(tmpdir(), "kvraft-kill-"));

@@ -4,11 +4,11 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Prng } from "../../../src/env/prng.ts";
 import { realEnv } from "../../../src/env/real-env.ts";
-import { repetitions } from "../../faults/repetitions.ts";
-import { MemoryDisk } from "./memory-disk.ts";
-import { MemoryTables } from "./memory-tables.ts";
-import { MemoryWorkers } from "./memory-workers.ts";
-import { eachSeedLater } from "./seed.ts";
+import { repetitions } from "../../support/repetitions.ts";
+import { eachSeedLater } from "../../support/seed.ts";
+import { MemoryDisk } from "../../support/simulated/memory-disk.ts";
+import { MemoryTables } from "../../support/simulated/memory-tables.ts";
+import { MemoryWorkers } from "../../support/simulated/memory-workers.ts";
 import { StoreWalk } from "./store-walk.ts";
 
 const directory = mkdtempSync(join(tmpdir(), "kvraft-model-"));

@@ -4,9 +4,9 @@ import { RunWriter } from "../../../src/leveldb/run/run-writer.ts";
 import { placeOfIndex } from "../../../src/leveldb/run/section-places.ts";
 import { defaultLayout } from "../../../src/leveldb/run/table-layout.ts";
 import { type Bytes, compareBytes, concatBytes, toUtf8 } from "../../../src/lib/bytes.ts";
-import { liveBytes } from "../live-bytes.ts";
+import { liveBytes } from "../../support/live-bytes.ts";
+import { eachSeed } from "../../support/seed.ts";
 import { compareRows, putBytes, type Row, RunFiles } from "./rows.ts";
-import { eachSeed } from "./seed.ts";
 
 const value = toUtf8("v");
 const numbered = (number: number): string => `${number}`.padStart(5, "0");

@@ -11,7 +11,7 @@ import {
 import { fromHex, toHex, toUtf8 } from "../../../src/lib/bytes.ts";
 import { crc32 } from "../../../src/lib/checksum.ts";
 import { KvraftError } from "../../../src/lib/error.ts";
-import { MemoryDisk } from "./memory-disk.ts";
+import { MemoryDisk } from "../../support/simulated/memory-disk.ts";
 
 const path = "store/MANIFEST";
 

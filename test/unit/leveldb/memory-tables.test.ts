@@ -1,6 +1,6 @@
+import { MemoryDisk } from "../../support/simulated/memory-disk.ts";
+import { MemoryTables } from "../../support/simulated/memory-tables.ts";
 import { tablesConformance } from "../env/tables-conformance.ts";
-import { MemoryDisk } from "./memory-disk.ts";
-import { MemoryTables } from "./memory-tables.ts";
 
 tablesConformance("the tables in memory that other tests use", () => {
   const disk = new MemoryDisk();

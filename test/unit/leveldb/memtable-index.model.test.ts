@@ -7,9 +7,9 @@ import { EntryMemory } from "../../../src/leveldb/memtable/memtable-entry.ts";
 import { MemtableSource } from "../../../src/leveldb/memtable/memtable-source.ts";
 import { valueOfRecord } from "../../../src/leveldb/record.ts";
 import { type Bytes, compareBytes, emptyBytes, equalBytes, toHex } from "../../../src/lib/bytes.ts";
+import { eachSeed } from "../../support/seed.ts";
 import { moveToVisible } from "./cursor-walk.ts";
 import { randomKey } from "./random-keys.ts";
-import { eachSeed } from "./seed.ts";
 
 interface Written {
   readonly key: Bytes;

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { type MergeGoals, pickMerge, type RunSize } from "../../../src/leveldb/compaction/merge-policy.ts";
-import { eachSeed } from "./seed.ts";
+import { eachSeed } from "../../support/seed.ts";
 
 const aims: MergeGoals = { runsMax: 100, spaceRatioMax: 1.5 };
 

@@ -5,9 +5,9 @@ import { decodeRecord, foldLife } from "../../../src/leveldb/record.ts";
 import type { RowSource } from "../../../src/leveldb/run/row-stream.ts";
 import { concatBytes, emptyBytes, fromUtf8, toHex, toUtf8 } from "../../../src/lib/bytes.ts";
 import { DecodeError } from "../../../src/lib/codec.ts";
+import { eachSeed } from "../../support/seed.ts";
 import { randomKey } from "./random-keys.ts";
 import { compareRows, put, putBytes, type Row, tombstone } from "./rows.ts";
-import { eachSeed } from "./seed.ts";
 
 /** A source whose rows are each in the middle of a larger buffer. */
 class ArraySource implements RowSource {

@@ -6,9 +6,9 @@ import { describe, expect, test } from "bun:test";
 import { Store } from "../../../src/leveldb/store.ts";
 import { WriteBatch } from "../../../src/leveldb/write-batch.ts";
 import { toUtf8 } from "../../../src/lib/bytes.ts";
-import { MemoryDisk } from "./memory-disk.ts";
-import { MemoryTables } from "./memory-tables.ts";
-import { MemoryWorkers } from "./memory-workers.ts";
+import { MemoryDisk } from "../../support/simulated/memory-disk.ts";
+import { MemoryTables } from "../../support/simulated/memory-tables.ts";
+import { MemoryWorkers } from "../../support/simulated/memory-workers.ts";
 import { directory, failureOf, TextStore } from "./text-store.ts";
 
 describe("open, close and destroy", () => {

@@ -5,8 +5,8 @@ import { packRows } from "../../../src/leveldb/run/packed-block.ts";
 import { defaultLayout } from "../../../src/leveldb/run/table-layout.ts";
 import { fromHex, toHex, toUtf8 } from "../../../src/lib/bytes.ts";
 import { ByteWriter } from "../../../src/lib/codec.ts";
+import { eachSeed } from "../../support/seed.ts";
 import { contentOf } from "./directory-content.ts";
-import { eachSeed } from "./seed.ts";
 import { at, directory, failureOf, TextStore } from "./text-store.ts";
 
 const keyOf = (number: number) => `customers/europe/orders/${1000 + number}`;

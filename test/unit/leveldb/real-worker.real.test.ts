@@ -9,7 +9,7 @@ import { checkStore } from "../../../src/leveldb/check/check-store.ts";
 import { Store } from "../../../src/leveldb/store.ts";
 import { fromUtf8, toUtf8 } from "../../../src/lib/bytes.ts";
 import type { KvraftError } from "../../../src/lib/error.ts";
-import { until } from "../../e2e/wait.ts";
+import { until } from "../../support/wait.ts";
 import { text } from "./text-store.ts";
 import { keyOf } from "./twin-store.ts";
 

@@ -16,7 +16,7 @@ import {
 } from "../../../src/leveldb/record.ts";
 import { fromHex, toHex, toUtf8 } from "../../../src/lib/bytes.ts";
 import { DecodeError } from "../../../src/lib/codec.ts";
-import { eachSeed } from "./seed.ts";
+import { eachSeed } from "../../support/seed.ts";
 
 const plain: StoredRecord = {
   isTombstone: false,

@@ -14,10 +14,10 @@ import { Store } from "../../../src/leveldb/store.ts";
 import { fromUtf8, toUtf8 } from "../../../src/lib/bytes.ts";
 import { crc32 } from "../../../src/lib/checksum.ts";
 import { KvraftError } from "../../../src/lib/error.ts";
+import type { MemoryDisk } from "../../support/simulated/memory-disk.ts";
+import { MemoryTables } from "../../support/simulated/memory-tables.ts";
+import { MemoryWorkers } from "../../support/simulated/memory-workers.ts";
 import { contentOf } from "./directory-content.ts";
-import type { MemoryDisk } from "./memory-disk.ts";
-import { MemoryTables } from "./memory-tables.ts";
-import { MemoryWorkers } from "./memory-workers.ts";
 import { at, directory, failureOf, TextStore } from "./text-store.ts";
 
 const root = mkdtempSync(`${tmpdir()}/kvraft-repair-`);

@@ -9,8 +9,8 @@ import {
 } from "../../../src/leveldb/install/row-chunk.ts";
 import { type Bytes, concatBytes, equalBytes, toHex, toUtf8 } from "../../../src/lib/bytes.ts";
 import { DecodeError } from "../../../src/lib/codec.ts";
+import { eachSeed } from "../../support/seed.ts";
 import { put, putBytes, type Row, tombstone } from "./rows.ts";
-import { eachSeed } from "./seed.ts";
 
 const complete = { isComplete: true };
 

@@ -8,8 +8,8 @@ import { Run } from "../../../src/leveldb/run/run.ts";
 import { Table } from "../../../src/leveldb/run/table.ts";
 import { TableWriter } from "../../../src/leveldb/run/table-writer.ts";
 import { type Bytes, compareBytes, concatBytes, toUtf8 } from "../../../src/lib/bytes.ts";
-import { MemoryDisk } from "./memory-disk.ts";
-import { MemoryTables } from "./memory-tables.ts";
+import { MemoryDisk } from "../../support/simulated/memory-disk.ts";
+import { MemoryTables } from "../../support/simulated/memory-tables.ts";
 
 export interface Row {
   readonly key: Bytes;

@@ -8,11 +8,11 @@ import type { Run } from "../../../src/leveldb/run/run.ts";
 import { RunCursor } from "../../../src/leveldb/run/run-cursor.ts";
 import { RunSource } from "../../../src/leveldb/run/run-source.ts";
 import { type Bytes, compareBytes, equalBytes, toHex } from "../../../src/lib/bytes.ts";
+import { eachSeed } from "../../support/seed.ts";
 import { moveCursor } from "./cursor-walk.ts";
 import { randomKey } from "./random-keys.ts";
 import { randomRows } from "./random-rows.ts";
 import { type Row, RunFiles, versionIn } from "./rows.ts";
-import { eachSeed } from "./seed.ts";
 
 /** A run whose files may be cut, and the rows that belong to it. */
 function randomRun(prng: Prng, files: RunFiles): { run: Run; rows: Row[]; keys: Bytes[] } {

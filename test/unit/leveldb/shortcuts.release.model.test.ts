@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { fromUtf8, toUtf8 } from "../../../src/lib/bytes.ts";
 import { ColdRead } from "../../../src/lib/cold-read.ts";
-import { eachSeed } from "./seed.ts";
+import { eachSeed } from "../../support/seed.ts";
 import { TextStore } from "./text-store.ts";
 
 // Goal: heads, split files, gaps and remembered counts change no result, in the present, in the past, or in a snapshot.

@@ -2,10 +2,10 @@
 import { expect, test } from "bun:test";
 import { Store } from "../../../src/leveldb/store.ts";
 import { toUtf8 } from "../../../src/lib/bytes.ts";
-import { MemoryDisk } from "./memory-disk.ts";
-import { MemoryTables } from "./memory-tables.ts";
-import { MemoryWorkers } from "./memory-workers.ts";
-import { eachSeed } from "./seed.ts";
+import { eachSeed } from "../../support/seed.ts";
+import { MemoryDisk } from "../../support/simulated/memory-disk.ts";
+import { MemoryTables } from "../../support/simulated/memory-tables.ts";
+import { MemoryWorkers } from "../../support/simulated/memory-workers.ts";
 
 const directory = "data/store";
 const keys = 20_000;

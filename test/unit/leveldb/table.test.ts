@@ -10,9 +10,9 @@ import { AssertionError } from "../../../src/lib/assert.ts";
 import { concatBytes, equalBytes, fromUtf8, toHex, toUtf8 } from "../../../src/lib/bytes.ts";
 import { crc32 } from "../../../src/lib/checksum.ts";
 import { DecodeError } from "../../../src/lib/codec.ts";
+import { eachSeed } from "../../support/seed.ts";
 import { randomRows } from "./random-rows.ts";
 import { addRow, put, putBytes, RunFiles, tombstone, versionIn } from "./rows.ts";
-import { eachSeed } from "./seed.ts";
 
 test("every version is found at its sequence number, and no others", () => {
   eachSeed(25, (prng, seed) => {

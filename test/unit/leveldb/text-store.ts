@@ -3,9 +3,9 @@ import type { MergingIterator } from "../../../src/leveldb/read/merging-iterator
 import { Store } from "../../../src/leveldb/store.ts";
 import { type Bytes, fromUtf8, toUtf8 } from "../../../src/lib/bytes.ts";
 import { KvraftError } from "../../../src/lib/error.ts";
-import { MemoryDisk } from "./memory-disk.ts";
-import { MemoryTables } from "./memory-tables.ts";
-import { MemoryWorkers } from "./memory-workers.ts";
+import { MemoryDisk } from "../../support/simulated/memory-disk.ts";
+import { MemoryTables } from "../../support/simulated/memory-tables.ts";
+import { MemoryWorkers } from "../../support/simulated/memory-workers.ts";
 
 /** The directory of the store. */
 export const directory = "data/store";

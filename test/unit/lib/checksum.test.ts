@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { toUtf8 } from "../../../src/lib/bytes.ts";
 import { crc32, portableCrc32 } from "../../../src/lib/checksum.ts";
-import { eachSeed } from "../leveldb/seed.ts";
+import { eachSeed } from "../../support/seed.ts";
 
 test("the checksum in JavaScript equals the native one", () => {
   expect(crc32(toUtf8("123456789"))).toBe(0xcbf43926);

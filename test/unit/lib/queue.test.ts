@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { Queue } from "../../../src/lib/queue.ts";
-import { eachSeed } from "../leveldb/seed.ts";
+import { eachSeed } from "../../support/seed.ts";
 
 test("a queue behaves like an array while its ring wraps and grows", () => {
   eachSeed(10, (prng, seed) => {

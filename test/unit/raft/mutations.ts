@@ -728,7 +728,7 @@ if (import.meta.main) {
   if (chosen.length === 0)
     throw new Error(`No mutation has "${process.argv[2]}" in its name; to mutate a file, begin with src/`);
   const directory = mkdtempSync(join(tmpdir(), "kvraft-mutations-"));
-  const parts = ["src/lib", "src/env", "src/raft", "test/unit/raft", "test/faults/repetitions.ts"];
+  const parts = ["src/lib", "src/env", "src/raft", "test/unit/raft", "test/support"];
   for (const part of [...parts, "package.json", "tsconfig.json"])
     cpSync(part, join(directory, part), { recursive: true });
   symlinkSync(resolve("node_modules"), join(directory, "node_modules"));

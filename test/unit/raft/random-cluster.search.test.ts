@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { repetitions } from "../../faults/repetitions.ts";
+import { repetitions } from "../../support/repetitions.ts";
 import { type Coverage, noCoverage, RandomRun } from "./random-run.ts";
 
 /** `SEED` is the first seed, and `RUNS` is the number of seeds. */

@@ -8,7 +8,7 @@ import { BatchReader } from "../../../src/raftlog/batch-reader.ts";
 import { checkLog, type LogCheck, ownerOfLog } from "../../../src/raftlog/check-log.ts";
 import type { LogOwner } from "../../../src/raftlog/log-options.ts";
 import { segmentHeaderBytes } from "../../../src/raftlog/segment.ts";
-import { CrashDisk } from "./crash-disk.ts";
+import { CrashDisk } from "../../support/simulated/crash-disk.ts";
 import {
   directory,
   entries,

@@ -8,8 +8,8 @@ import { Prng } from "../../../src/env/prng.ts";
 import type { Entry, EntryId } from "../../../src/raft/types.ts";
 import type { Keep } from "../../../src/raftlog/compaction.ts";
 import type { Persister } from "../../../src/raftlog/persister.ts";
-import { repetitions } from "../../faults/repetitions.ts";
-import { CrashDisk, type Fate, PowerCut } from "./crash-disk.ts";
+import { repetitions } from "../../support/repetitions.ts";
+import { CrashDisk, type Fate, PowerCut } from "../../support/simulated/crash-disk.ts";
 import {
   contentOf,
   directory,

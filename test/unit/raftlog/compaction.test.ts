@@ -6,7 +6,7 @@ import type { Keep } from "../../../src/raftlog/compaction.ts";
 import { LogMap } from "../../../src/raftlog/log-map.ts";
 import type { Persister } from "../../../src/raftlog/persister.ts";
 import { StoredSegment } from "../../../src/raftlog/stored-segment.ts";
-import { CrashDisk } from "./crash-disk.ts";
+import { CrashDisk } from "../../support/simulated/crash-disk.ts";
 import {
   contentOf,
   directory,

@@ -2,7 +2,7 @@ import { describe, expect, test } from "bun:test";
 import { Prng } from "../../../src/env/prng.ts";
 import type { Entry } from "../../../src/raft/types.ts";
 import type { Persister } from "../../../src/raftlog/persister.ts";
-import { CrashDisk, type Fate, PowerCut } from "./crash-disk.ts";
+import { CrashDisk, type Fate, PowerCut } from "../../support/simulated/crash-disk.ts";
 import {
   contentOf,
   entries,

@@ -7,7 +7,7 @@ import { BatchReader, endOfContent, findBatch } from "../../../src/raftlog/batch
 import { defaultLogOptions } from "../../../src/raftlog/log-options.ts";
 import { Persister } from "../../../src/raftlog/persister.ts";
 import { segmentHeaderBytes } from "../../../src/raftlog/segment.ts";
-import { CrashDisk } from "./crash-disk.ts";
+import { CrashDisk } from "../../support/simulated/crash-disk.ts";
 import {
   contentOf,
   directory,

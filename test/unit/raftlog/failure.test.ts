@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import { Prng } from "../../../src/env/prng.ts";
 import { KvraftError } from "../../../src/lib/error.ts";
 import type { Persister } from "../../../src/raftlog/persister.ts";
-import { CrashDisk } from "./crash-disk.ts";
+import { CrashDisk } from "../../support/simulated/crash-disk.ts";
 import {
   contentOf,
   directory,

@@ -20,7 +20,7 @@ import {
   unfinishedName,
 } from "../../../src/raftlog/segment.ts";
 import { TermTable } from "../../../src/raftlog/term-table.ts";
-import { CrashDisk } from "./crash-disk.ts";
+import { CrashDisk } from "../../support/simulated/crash-disk.ts";
 import {
   contentOf,
   directory,

@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import { Prng } from "../../../src/env/prng.ts";
 import { KvraftError } from "../../../src/lib/error.ts";
 import { removeLogLeftovers } from "../../../src/raftlog/leftovers.ts";
-import { CrashDisk } from "./crash-disk.ts";
+import { CrashDisk } from "../../support/simulated/crash-disk.ts";
 import { directory, entries, openLog, owner, save, state } from "./log-fixture.ts";
 
 const noSpace = new KvraftError("NO_SPACE", "Cannot sync the directory");

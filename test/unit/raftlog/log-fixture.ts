@@ -4,7 +4,7 @@ import { KvraftError } from "../../../src/lib/error.ts";
 import type { Entry, EntryKind, HardState, NodeId } from "../../../src/raft/types.ts";
 import type { LogOptions } from "../../../src/raftlog/log-options.ts";
 import { Persister, type SavedState } from "../../../src/raftlog/persister.ts";
-import type { CrashDisk } from "./crash-disk.ts";
+import type { CrashDisk } from "../../support/simulated/crash-disk.ts";
 
 export const directory = "data/raftlog";
 export const owner = { clusterId: "00000000000000c1", nodeId: "00000000000000a1" };

@@ -2,7 +2,7 @@ import { describe, expect, test } from "bun:test";
 import { batchHeaderBytes } from "../../../src/raftlog/batch.ts";
 import type { LogOptions } from "../../../src/raftlog/log-options.ts";
 import type { Persister } from "../../../src/raftlog/persister.ts";
-import { CrashDisk } from "./crash-disk.ts";
+import { CrashDisk } from "../../support/simulated/crash-disk.ts";
 import {
   contentOf,
   directory,

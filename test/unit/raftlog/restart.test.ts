@@ -3,7 +3,7 @@ import { describe, expect, test } from "bun:test";
 import { KvraftError } from "../../../src/lib/error.ts";
 import type { EntryId } from "../../../src/raft/types.ts";
 import type { Persister } from "../../../src/raftlog/persister.ts";
-import { CrashDisk } from "./crash-disk.ts";
+import { CrashDisk } from "../../support/simulated/crash-disk.ts";
 import {
   contentOf,
   directory,

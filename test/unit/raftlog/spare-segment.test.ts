@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { Prng } from "../../../src/env/prng.ts";
 import { KvraftError } from "../../../src/lib/error.ts";
 import { spareName } from "../../../src/raftlog/spare-segment.ts";
-import { CrashDisk, PowerCut } from "./crash-disk.ts";
+import { CrashDisk, PowerCut } from "../../support/simulated/crash-disk.ts";
 import {
   contentOf,
   directory,

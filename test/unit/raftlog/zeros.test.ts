@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { defaultLogOptions } from "../../../src/raftlog/log-options.ts";
 import { segmentHeaderBytes } from "../../../src/raftlog/segment.ts";
-import { CrashDisk } from "./crash-disk.ts";
+import { CrashDisk } from "../../support/simulated/crash-disk.ts";
 import { entry, openLog, save } from "./log-fixture.ts";
 
 /** Saves one batch for each size, and returns the bytes of zeros for each byte of entries in the second half. */

@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import type { NodeId } from "../../../src/raft/types.ts";
 import { AddressBook } from "../../../src/replica/members/address-book.ts";
 import type { Member } from "../../../src/replica/members/members.ts";
-import { ManualClock } from "../rpc/memory-net.ts";
+import { ManualClock } from "../../support/simulated/memory-net.ts";
 
 const member: Member = { nodeId: "0000000000000001" as NodeId, address: "a:1", role: "voter" };
 

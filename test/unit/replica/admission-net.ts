@@ -7,7 +7,7 @@ import type { BootList } from "../../../src/replica/boots/boot-list.ts";
 import type { BootMessage } from "../../../src/replica/boots/boot-messages.ts";
 import type { BootStore } from "../../../src/replica/boots/boot-store.ts";
 import type { Boot, ProcessStart } from "../../../src/rpc/hello.ts";
-import { ManualClock } from "../rpc/memory-net.ts";
+import { ManualClock } from "../../support/simulated/memory-net.ts";
 
 const silenceMs = 1200;
 

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { eachSeed } from "../leveldb/seed.ts";
+import { eachSeed } from "../../support/seed.ts";
 import { AdmissionNet, type Process } from "./admission-net.ts";
 
 // Goal: members that reach each other count one process of a node, and neither a copy nor a restart costs the true directory

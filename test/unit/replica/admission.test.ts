@@ -6,7 +6,7 @@ import type { BootMessage } from "../../../src/replica/boots/boot-messages.ts";
 import type { Remembered } from "../../../src/replica/boots/boot-rules.ts";
 import type { BootStore } from "../../../src/replica/boots/boot-store.ts";
 import type { Boot, ProcessStart } from "../../../src/rpc/hello.ts";
-import { ManualClock } from "../rpc/memory-net.ts";
+import { ManualClock } from "../../support/simulated/memory-net.ts";
 
 // Goal: a member admits exactly the processes that DESIGN.md allows (see "Boots"), whatever the processes and the other
 // members answer, in any order and with any delay. Method: one `Admission` whose connections, memory and clock belong

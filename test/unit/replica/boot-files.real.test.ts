@@ -8,7 +8,7 @@ import { KvraftError } from "../../../src/lib/error.ts";
 import type { NodeId } from "../../../src/raft/types.ts";
 import { BootList } from "../../../src/replica/boots/boot-list.ts";
 import { BootStore } from "../../../src/replica/boots/boot-store.ts";
-import { MemoryDisk } from "../leveldb/memory-disk.ts";
+import { MemoryDisk } from "../../support/simulated/memory-disk.ts";
 
 const disk = new BunDisk();
 const root = mkdtempSync(join(tmpdir(), "kvraft-boots-"));

@@ -6,7 +6,7 @@ import type { StartResult } from "../../../src/raft/raft-options.ts";
 import type { Configuration, NodeId, RaftMessage } from "../../../src/raft/types.ts";
 import { ClusterTime } from "../../../src/replica/cluster-time.ts";
 import { medianOffset } from "../../../src/replica/median-offset.ts";
-import { ManualClock } from "../rpc/memory-net.ts";
+import { ManualClock } from "../../support/simulated/memory-net.ts";
 import { live } from "./live.ts";
 
 const ids = ["000000000000000a", "000000000000000b", "000000000000000c", "000000000000000d"] as NodeId[];

@@ -13,10 +13,10 @@ import type { EntryId, NodeId, RaftMessage } from "../../../src/raft/types.ts";
 import { Persister } from "../../../src/raftlog/persister.ts";
 import { Driver } from "../../../src/replica/driver.ts";
 import { LogCompaction } from "../../../src/replica/log-compaction.ts";
-import { MemoryTables } from "../leveldb/memory-tables.ts";
-import { MemoryWorkers } from "../leveldb/memory-workers.ts";
-import { CrashDisk } from "../raftlog/crash-disk.ts";
-import { ManualClock } from "../rpc/memory-net.ts";
+import { CrashDisk } from "../../support/simulated/crash-disk.ts";
+import { ManualClock } from "../../support/simulated/memory-net.ts";
+import { MemoryTables } from "../../support/simulated/memory-tables.ts";
+import { MemoryWorkers } from "../../support/simulated/memory-workers.ts";
 
 export const ids = ["000000000000000a", "000000000000000b", "000000000000000c"] as NodeId[];
 export const [own, peer] = ids as [NodeId, NodeId, NodeId];

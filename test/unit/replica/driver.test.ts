@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import { Prng } from "../../../src/env/prng.ts";
 import { type Bytes, emptyBytes } from "../../../src/lib/bytes.ts";
 import { KvraftError } from "../../../src/lib/error.ts";
-import { CrashDisk } from "../raftlog/crash-disk.ts";
+import { CrashDisk } from "../../support/simulated/crash-disk.ts";
 import { Bench, ids, own, peer, put } from "./driver-bench.ts";
 
 test("a refused command or change of the members schedules no turn, because it is tried again in each", () => {

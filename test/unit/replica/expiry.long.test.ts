@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import type { Bytes } from "../../../src/lib/bytes.ts";
 import { Expiry } from "../../../src/replica/expiry.ts";
-import { commandOf, put, TimedReplica } from "../kv/timed-replica.ts";
+import { commandOf, put, TimedReplica } from "../../support/state/timed-replica.ts";
 
 test("expiry keeps up with clients that put more keys in each commit than one command can expire", () => {
   const replica = new TimedReplica();

@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import type { Clock } from "../../../src/env/clock.ts";
 import type { NodeId, RaftMessage } from "../../../src/raft/types.ts";
 import { Freshness } from "../../../src/replica/freshness.ts";
-import { ManualClock } from "../rpc/memory-net.ts";
+import { ManualClock } from "../../support/simulated/memory-net.ts";
 import { live } from "./live.ts";
 
 // Goal: the age of a state is never much too low. Method: each rule with numbers that the test sets.

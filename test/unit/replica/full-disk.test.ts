@@ -1,7 +1,7 @@
 /** Goal: a node that starts on a full disk first removes its leftovers, before it needs any space. */
 import { expect, test } from "bun:test";
 import { KvraftError } from "../../../src/lib/error.ts";
-import { type Machine, World } from "../../cluster/server/world.ts";
+import { type Machine, World } from "../../support/simulated/world.ts";
 
 /** While these files exist, the disk is full, and each action that needs space fails. */
 function fill(machine: Machine, files: readonly string[]): void {

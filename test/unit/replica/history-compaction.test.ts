@@ -9,8 +9,8 @@ import { ByteReader, ByteWriter } from "../../../src/lib/codec.ts";
 import type { HeartbeatReply, NodeId } from "../../../src/raft/types.ts";
 import { HistoryCompaction } from "../../../src/replica/history/history-compaction.ts";
 import { decodeMessage, encodeMessage, raftMethods } from "../../../src/replica/peers/raft-messages.ts";
-import { Replica } from "../kv/replica.ts";
-import { ManualClock } from "../rpc/memory-net.ts";
+import { ManualClock } from "../../support/simulated/memory-net.ts";
+import { Replica } from "../../support/state/replica.ts";
 
 const minuteMs = 60_000;
 

@@ -14,7 +14,7 @@ import {
   writeIdentity,
 } from "../../../src/replica/datadir/identity.ts";
 import { membersOf } from "../../../src/replica/members/members.ts";
-import { MemoryDisk, PowerCut } from "../leveldb/memory-disk.ts";
+import { MemoryDisk, PowerCut } from "../../support/simulated/memory-disk.ts";
 
 const nodeId = "1122334455667788" as NodeId;
 const formed: Identity = {

@@ -1,8 +1,8 @@
 import { expect, test } from "bun:test";
 import { Scope } from "../../../src/env/tasks/scope.ts";
 import { KeyCount } from "../../../src/replica/key-count.ts";
-import { put, TimedReplica } from "../kv/timed-replica.ts";
-import { ManualClock } from "../rpc/memory-net.ts";
+import { ManualClock } from "../../support/simulated/memory-net.ts";
+import { put, TimedReplica } from "../../support/state/timed-replica.ts";
 
 test("few keys are counted at once, and many in the background", () => {
   const [replica, clock] = [new TimedReplica(5), new ManualClock()];

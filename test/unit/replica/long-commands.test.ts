@@ -6,8 +6,8 @@ import { decodeRows } from "../../../src/leveldb/install/row-chunk.ts";
 import { filesOf } from "../../../src/leveldb/manifest.ts";
 import { type Bytes, emptyBytes, toUtf8 } from "../../../src/lib/bytes.ts";
 import { ByteWriter } from "../../../src/lib/codec.ts";
-import { repetitions } from "../../faults/repetitions.ts";
-import { Replica } from "../kv/replica.ts";
+import { repetitions } from "../../support/repetitions.ts";
+import { Replica } from "../../support/state/replica.ts";
 import { Bench, ids, put } from "./driver-bench.ts";
 
 // Goal: a transaction that takes longer than a turn of the event loop holds up neither heartbeats nor a state transfer, and

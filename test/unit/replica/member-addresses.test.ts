@@ -3,7 +3,7 @@ import { Scope } from "../../../src/env/tasks/scope.ts";
 import type { NodeId } from "../../../src/raft/types.ts";
 import { MemberAddresses } from "../../../src/replica/members/member-addresses.ts";
 import type { Member } from "../../../src/replica/members/members.ts";
-import { ManualClock } from "../rpc/memory-net.ts";
+import { ManualClock } from "../../support/simulated/memory-net.ts";
 import { live } from "./live.ts";
 
 const [own, one, two] = ["1", "2", "3"].map((digit) => digit.repeat(16)) as [NodeId, NodeId, NodeId];

@@ -5,7 +5,7 @@ import type { NodeId, RaftMessage } from "../../../src/raft/types.ts";
 import { encodeBootMessage } from "../../../src/replica/boots/boot-messages.ts";
 import { MemberBoots, type MemberBootsOptions } from "../../../src/replica/boots/member-boots.ts";
 import type { Boot, ProcessStart } from "../../../src/rpc/hello.ts";
-import { ManualClock } from "../rpc/memory-net.ts";
+import { ManualClock } from "../../support/simulated/memory-net.ts";
 
 // Goal: one wrong member cannot quarantine a directory, no message takes effect before its term is durable, and the log tells
 // people when too few voters are left. Method: the `MemberBoots` of one member with a real core and directory. The

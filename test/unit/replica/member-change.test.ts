@@ -8,7 +8,7 @@ import { planChange } from "../../../src/replica/members/change-plan.ts";
 import type { MemberRole } from "../../../src/replica/members/member-record.ts";
 import { type Member, type Members, membersOf } from "../../../src/replica/members/members.ts";
 import { afterJoint, withVoters } from "../../../src/replica/members/membership.ts";
-import { chooseSeed } from "../../faults/repetitions.ts";
+import { chooseSeed } from "../../support/repetitions.ts";
 
 const idOf = (number: number) => `${number}`.padStart(16, "0") as NodeId;
 const addressOf = (number: number) => `sim:${7000 + number}`;

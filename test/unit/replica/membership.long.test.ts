@@ -13,8 +13,8 @@ import { makeHello, noId } from "../../../src/rpc/hello.ts";
 import { method } from "../../../src/rpc/method.ts";
 import { encodeRequestHead } from "../../../src/rpc/request.ts";
 import { helloServersBytesMax } from "../../../src/rpc/wire-limits.ts";
-import { type Machine, World } from "../../cluster/server/world.ts";
-import { MemoryTables } from "../leveldb/memory-tables.ts";
+import { MemoryTables } from "../../support/simulated/memory-tables.ts";
+import { type Machine, World } from "../../support/simulated/world.ts";
 
 function idOf(machine: Machine): string {
   return readIdentity(machine.disk, "data")!.nodeId;

@@ -6,7 +6,7 @@ import type { Connection } from "../../../src/rpc/connection.ts";
 import { type Frame, frameKind } from "../../../src/rpc/frame.ts";
 import { type Greeting, Listener } from "../../../src/rpc/listener.ts";
 import { methodName } from "../../../src/rpc/method.ts";
-import { ManualClock, MemoryNet } from "../rpc/memory-net.ts";
+import { ManualClock, MemoryNet } from "../../support/simulated/memory-net.ts";
 
 export const own = "000000000000000a" as NodeId;
 export const peer = "000000000000000b" as NodeId;

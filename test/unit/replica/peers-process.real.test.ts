@@ -5,7 +5,7 @@ import { BunNet } from "../../../src/env/net/bun-net.ts";
 import { Prng } from "../../../src/env/prng.ts";
 import { Peers } from "../../../src/replica/peers/peers.ts";
 import { stableMs } from "../../../src/rpc/wire-limits.ts";
-import { until } from "../../e2e/wait.ts";
+import { until } from "../../support/wait.ts";
 import { clusterId, heartbeatTo, own, peer } from "./peer-world.ts";
 
 // `Peers` relies on how the system reports a killed, a paused and a reset process. These tests use real processes and

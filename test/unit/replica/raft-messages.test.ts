@@ -24,7 +24,7 @@ import {
   type FormReply,
   type FormRequest,
 } from "../../../src/server/start/formation-messages.ts";
-import { eachSeed } from "../leveldb/seed.ts";
+import { eachSeed } from "../../support/seed.ts";
 
 const [from, to] = ["0000000000000001" as NodeId, "0000000000000002" as NodeId];
 const envelope = { from, to, term: 3 };

@@ -3,7 +3,7 @@ import { replaceFile } from "../../../src/env/disk/replace-file.ts";
 import { Prng } from "../../../src/env/prng.ts";
 import { fromUtf8, toUtf8 } from "../../../src/lib/bytes.ts";
 import { deleteSpareDirectories, finishSettingAside, writeMark } from "../../../src/offline/set-aside.ts";
-import { CrashDisk } from "../raftlog/crash-disk.ts";
+import { CrashDisk } from "../../support/simulated/crash-disk.ts";
 
 const own = ["identity", "boots", "log/1.log", "log/2.log", "store/MANIFEST", "store/1.run"];
 const mark = { stage: "clearing", why: "damage", oldId: "a", clusterId: "b", folder: "set-aside" };

@@ -15,7 +15,7 @@ import { method } from "../../../src/rpc/method.ts";
 import { encodeAnswerHead, encodeRefusal } from "../../../src/rpc/reply.ts";
 import { decodeRequestHead } from "../../../src/rpc/request.ts";
 import { Snapshots } from "../../../src/service/snapshots.ts";
-import { ManualClock } from "../rpc/memory-net.ts";
+import { ManualClock } from "../../support/simulated/memory-net.ts";
 
 const [one, two] = ["1".repeat(16), "2".repeat(16)] as [NodeId, NodeId];
 

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { SpaceReclaimer } from "../../../src/replica/space/space-reclaimer.ts";
-import { ManualClock } from "../rpc/memory-net.ts";
+import { ManualClock } from "../../support/simulated/memory-net.ts";
 
 /** Returns a reclaimer's parts: a store with discarded revisions on a tight disk, which has flushed up to entry 5 of 9. */
 function reclaiming(staysFull: boolean) {

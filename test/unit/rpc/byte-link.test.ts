@@ -5,7 +5,7 @@ import { type Bytes, concatBytes, emptyBytes, fromUtf8, toUtf8 } from "../../../
 import { ByteLink, type Closing, type LinkOwner } from "../../../src/rpc/byte-link.ts";
 import { Account } from "../../../src/rpc/memory/ledger.ts";
 import { ReadBudget } from "../../../src/rpc/read-budget.ts";
-import { ManualClock, MemoryNet, type MemorySocket } from "./memory-net.ts";
+import { ManualClock, MemoryNet, type MemorySocket } from "../../support/simulated/memory-net.ts";
 
 // These tests run a byte link with a protocol of lines. Each line is a request, and its answer is the line in capitals.
 

@@ -8,9 +8,9 @@ import { method } from "../../../src/rpc/method.ts";
 import type { CallResult } from "../../../src/rpc/pending-calls.ts";
 import { connectAll } from "../../../src/rpc/try-connect.ts";
 import { frameBodyBytesMax } from "../../../src/rpc/wire-limits.ts";
-import { hangMs, until } from "../../e2e/wait.ts";
+import { HeldClock, ManualClock, MemoryNet } from "../../support/simulated/memory-net.ts";
+import { hangMs, until } from "../../support/wait.ts";
 import { chance, clientHello, EchoService, env, peerHello } from "./echo-service.ts";
-import { HeldClock, ManualClock, MemoryNet } from "./memory-net.ts";
 
 const services: EchoService[] = [];
 const ends: ClientEnd[] = [];

@@ -6,7 +6,7 @@ import { DecodeError } from "../../../src/lib/codec.ts";
 import type { Closing, LinkOptions } from "../../../src/rpc/byte-link.ts";
 import { Connection, type ConnectionOwner } from "../../../src/rpc/connection.ts";
 import { type Frame, frameKind } from "../../../src/rpc/frame.ts";
-import { ManualClock, MemoryNet, type MemorySocket } from "./memory-net.ts";
+import { ManualClock, MemoryNet, type MemorySocket } from "../../support/simulated/memory-net.ts";
 
 const seed = Number(process.env["SEED"] ?? 20260723);
 

@@ -5,7 +5,7 @@ import { ByteWriter } from "../../../src/lib/codec.ts";
 import { beginFrame, endFrame, FrameParser, frameKind } from "../../../src/rpc/frame.ts";
 import { method } from "../../../src/rpc/method.ts";
 import { frameBodyBytesMax } from "../../../src/rpc/wire-limits.ts";
-import { liveBytes } from "../live-bytes.ts";
+import { liveBytes } from "../../support/live-bytes.ts";
 
 const seed = Number(process.env["SEED"] ?? 20260722);
 

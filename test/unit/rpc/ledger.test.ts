@@ -6,7 +6,7 @@ import { beginFrame, endFrame, frameKind } from "../../../src/rpc/frame.ts";
 import { Account, type Holder, Ledger } from "../../../src/rpc/memory/ledger.ts";
 import { Reservation } from "../../../src/rpc/memory/reservation.ts";
 import { freedBytesMax } from "../../../src/rpc/wire-limits.ts";
-import { ManualClock } from "./memory-net.ts";
+import { ManualClock } from "../../support/simulated/memory-net.ts";
 
 class FakeHolder implements Holder {
   readonly memory = new Reservation();

@@ -12,9 +12,9 @@ import {
   frameBodyBytesMax,
   memberBytesMax,
 } from "../../../src/rpc/wire-limits.ts";
-import { hangMs, until } from "../../e2e/wait.ts";
+import { HeldClock } from "../../support/simulated/memory-net.ts";
+import { hangMs, until } from "../../support/wait.ts";
 import { clientHello, EchoService, env, peerHello } from "./echo-service.ts";
-import { HeldClock } from "./memory-net.ts";
 
 const services: EchoService[] = [];
 const ends: ClientEnd[] = [];

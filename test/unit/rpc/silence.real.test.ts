@@ -13,8 +13,8 @@ import {
   keepAliveMissesMax,
   silentChecks,
 } from "../../../src/rpc/wire-limits.ts";
+import { ManualClock, MemoryNet } from "../../support/simulated/memory-net.ts";
 import { chance, clientHello, EchoService, peerHello } from "./echo-service.ts";
-import { ManualClock, MemoryNet } from "./memory-net.ts";
 
 /** The longest time from the last answer to the dial of a second connection. */
 const noticedMs = (silentChecks + 1) * checkEveryMs;

@@ -4,7 +4,7 @@ import { noDeadlineMs } from "../../../src/kv/lease/lease-rows.ts";
 import { renewalsMax } from "../../../src/kv/state-limits.ts";
 import { toHex } from "../../../src/lib/bytes.ts";
 import { InheritedLeases } from "../../../src/standby/inherited-leases.ts";
-import { leaseId } from "../kv/timed-replica.ts";
+import { leaseId } from "../../support/state/timed-replica.ts";
 
 test("all leases without a deadline get one, also if one command cannot renew them all", async () => {
   const ids = Array.from({ length: 2 * renewalsMax + 1 }, (_, at) => leaseId(at + 2));

@@ -7,7 +7,7 @@ import { EtcdGuard } from "../../../src/standby/etcd-guard.ts";
 import { LeaderTask } from "../../../src/standby/leader-task.ts";
 import { SourceBarrier } from "../../../src/standby/source-barrier.ts";
 import { SourceSide } from "../../../src/standby/source-side.ts";
-import { ManualClock } from "../rpc/memory-net.ts";
+import { ManualClock } from "../../support/simulated/memory-net.ts";
 
 function newHost() {
   const [clock, proposed] = [new ManualClock(), []];

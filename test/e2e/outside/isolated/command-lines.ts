@@ -1,8 +1,8 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { $ } from "bun";
 import { stringify } from "yaml";
+import { cleanUp, temporaryDirectory } from "../../../support/processes/processes.ts";
 import { linkAsEtcd, startLogged } from "../../etcd/as-etcd.ts";
-import { cleanUp, temporaryDirectory } from "../../processes.ts";
 import { outputOf } from "../programs.ts";
 import { connectMachines, etcdctl, filesOf, machines } from "./control-plane.ts";
 import { assertIsolated } from "./isolation.ts";

@@ -3,9 +3,9 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { $ } from "bun";
 import { parse } from "yaml";
+import { temporaryDirectory } from "../../../support/processes/processes.ts";
+import { until } from "../../../support/wait.ts";
 import { linkAsEtcd, startLogged } from "../../etcd/as-etcd.ts";
-import { temporaryDirectory } from "../../processes.ts";
-import { until } from "../../wait.ts";
 import { outputOf, run } from "../programs.ts";
 
 const { KUBEADM, ETCDCTL } = process.env;

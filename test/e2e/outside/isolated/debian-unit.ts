@@ -3,10 +3,10 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { basename } from "node:path";
 import { parseEnv } from "node:util";
 import { $ } from "bun";
-import { TestCa } from "../../../cluster/tls/certificates.ts";
-import { binary } from "../../binary.ts";
+import { TestCa } from "../../../support/certificates.ts";
+import { binary } from "../../../support/processes/binary.ts";
+import { cleanUp } from "../../../support/processes/processes.ts";
 import { receiveNotifications, startLogged } from "../../etcd/as-etcd.ts";
-import { cleanUp } from "../../processes.ts";
 import { outputOf } from "../programs.ts";
 import { assertIsolated } from "./isolation.ts";
 

@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { renameSync } from "node:fs";
-import { cleanUp, temporaryDirectory } from "../../processes.ts";
-import { until } from "../../wait.ts";
+import { cleanUp, temporaryDirectory } from "../../../support/processes/processes.ts";
+import { until } from "../../../support/wait.ts";
 import { configMap, Kubernetes } from "../kubernetes.ts";
 import { outputOf } from "../programs.ts";
 import { connectMachines, etcdctl, filesOf, machines } from "./control-plane.ts";

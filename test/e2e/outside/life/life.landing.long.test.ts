@@ -2,8 +2,8 @@
 // Method: life.ts draws ordinary steps on the binary, and remedies.ts follows the messages. `SEED=n` repeats the steps of a
 // life, but not their timing. `RUNS=100 FROM=n` takes other seeds.
 import { afterEach, test } from "bun:test";
-import { freshSeed, hasFreshSeeds, repetitions } from "../../../faults/repetitions.ts";
-import { cleanUp } from "../../processes.ts";
+import { cleanUp } from "../../../support/processes/processes.ts";
+import { freshSeed, hasFreshSeeds, repetitions } from "../../../support/repetitions.ts";
 import { Life } from "./life.ts";
 
 afterEach(cleanUp);

@@ -1,5 +1,5 @@
 /** Does what kvraft's messages say. A message that it cannot follow, or that would destroy data, fails the test. */
-import { until } from "../../wait.ts";
+import { until } from "../../../support/wait.ts";
 import type { Life } from "./life.ts";
 import type { Server } from "./site.ts";
 

@@ -1,10 +1,10 @@
 /** The servers of one user, as files and processes on machines with Debian's hosts file. */
 import { appendFileSync, mkdirSync, openSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { binary, cleanEnvironment } from "../../binary.ts";
-import { temporaryDirectory, track } from "../../processes.ts";
+import { binary, cleanEnvironment } from "../../../support/processes/binary.ts";
+import { temporaryDirectory, track } from "../../../support/processes/processes.ts";
+import { awaitExit } from "../../../support/wait.ts";
 import { type Machine, makeMachines, otherMachines, profiles } from "../../stock/machines.ts";
-import { awaitExit } from "../../wait.ts";
 
 export class Server {
   /** The lines of its configuration, by their keys. */

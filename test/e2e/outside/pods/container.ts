@@ -1,8 +1,8 @@
 /** Containers as plain processes. They use only namespaces and bind mounts, which need root. */
 import { chmodSync, chownSync, copyFileSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { binary } from "../../binary.ts";
-import { temporaryDirectory } from "../../processes.ts";
+import { binary } from "../../../support/processes/binary.ts";
+import { temporaryDirectory } from "../../../support/processes/processes.ts";
 
 /** Each container has its own version of these directories. The rest of its files are the machine's. */
 const ownDirectories = ["etc", "var", "usr/local", "tmp"];

@@ -1,8 +1,8 @@
 import { chmodSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { temporaryDirectory } from "../../processes.ts";
+import { temporaryDirectory } from "../../../support/processes/processes.ts";
+import { until } from "../../../support/wait.ts";
 import type { RoutedNetwork } from "../../routed-network.ts";
-import { until } from "../../wait.ts";
 import type { Kubernetes } from "../kubernetes.ts";
 import { background, run } from "../programs.ts";
 import { commandOf, enter, environmentOf, idsOf, makeVolume } from "./container.ts";

@@ -1,9 +1,9 @@
 import { expect } from "bun:test";
 import { join } from "node:path";
-import { kvraft } from "../../binary.ts";
-import { atEnd, temporaryDirectory, track } from "../../processes.ts";
+import { kvraft } from "../../../support/processes/binary.ts";
+import { atEnd, temporaryDirectory, track } from "../../../support/processes/processes.ts";
+import { until } from "../../../support/wait.ts";
 import { RoutedNetwork } from "../../routed-network.ts";
-import { until } from "../../wait.ts";
 import { installHelm, renderChart } from "../artifacts.ts";
 import type { Kubernetes } from "../kubernetes.ts";
 import { outputOf } from "../programs.ts";

@@ -1,7 +1,7 @@
 import { afterAll, expect, test } from "bun:test";
 import { SourceError } from "../../../../src/standby/source.ts";
-import { cleanUp } from "../../processes.ts";
-import { until } from "../../wait.ts";
+import { cleanUp } from "../../../support/processes/processes.ts";
+import { until } from "../../../support/wait.ts";
 import { olderReleases } from "../etcd-snapshots.ts";
 import { Copy } from "./copy.ts";
 import { RealEtcd } from "./real-etcd.ts";

@@ -1,7 +1,7 @@
 import { afterAll, expect, test } from "bun:test";
-import { TestCa } from "../../../cluster/tls/certificates.ts";
-import { cleanUp, temporaryDirectory } from "../../processes.ts";
-import { until } from "../../wait.ts";
+import { TestCa } from "../../../support/certificates.ts";
+import { cleanUp, temporaryDirectory } from "../../../support/processes/processes.ts";
+import { until } from "../../../support/wait.ts";
 import { configMap, Kubernetes } from "../kubernetes.ts";
 import { startPatroni, ttl } from "../patroni.ts";
 import { RealEtcd } from "./real-etcd.ts";

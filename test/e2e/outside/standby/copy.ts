@@ -4,9 +4,9 @@ import { realEnv } from "../../../../src/env/real-env.ts";
 import { decode } from "../../../../src/etcd-format/wire/decode.ts";
 import { decodeUserRow } from "../../../../src/kv/users/user-rows.ts";
 import { EtcdSource } from "../../../../src/standby/etcd/etcd-source.ts";
+import { temporaryDirectory } from "../../../support/processes/processes.ts";
+import { until } from "../../../support/wait.ts";
 import { textOf } from "../../etcd/clients.ts";
-import { temporaryDirectory } from "../../processes.ts";
-import { until } from "../../wait.ts";
 
 /** Keeps what a feed tells, as a standby would. */
 export class Copy {

@@ -1,10 +1,10 @@
 import { afterAll, expect, test } from "bun:test";
 import { writeFileSync } from "node:fs";
-import { isThorough } from "../../../faults/repetitions.ts";
-import { kvraft } from "../../binary.ts";
+import { kvraft } from "../../../support/processes/binary.ts";
+import { cleanUp } from "../../../support/processes/processes.ts";
+import { isThorough } from "../../../support/repetitions.ts";
+import { until } from "../../../support/wait.ts";
 import { failureOf, prefix, textOf } from "../../etcd/clients.ts";
-import { cleanUp } from "../../processes.ts";
-import { until } from "../../wait.ts";
 import { newPath, olderReleases } from "../etcd-snapshots.ts";
 import { RealEtcd } from "./real-etcd.ts";
 import { EtcdStandby, patient, postTo, quick, recordAt } from "./standbys.ts";

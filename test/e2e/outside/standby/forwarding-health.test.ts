@@ -1,12 +1,12 @@
 import { afterAll, expect, test } from "bun:test";
 import { connect } from "node:http2";
 import { join } from "node:path";
-import { kvraft } from "../../binary.ts";
+import { kvraft } from "../../../support/processes/binary.ts";
+import { freePorts } from "../../../support/processes/ports.ts";
+import { cleanUp, temporaryDirectory } from "../../../support/processes/processes.ts";
+import { until } from "../../../support/wait.ts";
 import { planMembers, receiveNotifications } from "../../etcd/as-etcd.ts";
 import { failureOf, GrpcClient } from "../../etcd/clients.ts";
-import { freePorts } from "../../ports.ts";
-import { cleanUp, temporaryDirectory } from "../../processes.ts";
-import { until } from "../../wait.ts";
 import { background, goProgram } from "../programs.ts";
 import { startMovableName } from "./movable-name.ts";
 import { RealEtcd } from "./real-etcd.ts";

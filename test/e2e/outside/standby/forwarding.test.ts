@@ -1,10 +1,10 @@
 import { afterAll, expect, test } from "bun:test";
 import { Prng } from "../../../../src/env/prng.ts";
-import { TestCa } from "../../../cluster/tls/certificates.ts";
+import { TestCa } from "../../../support/certificates.ts";
+import { cleanUp, temporaryDirectory } from "../../../support/processes/processes.ts";
+import { until } from "../../../support/wait.ts";
 import { failureOf, prefix, textOf } from "../../etcd/clients.ts";
-import { cleanUp, temporaryDirectory } from "../../processes.ts";
 import { startProxied } from "../../proxied-cluster.ts";
-import { until } from "../../wait.ts";
 import { startGrpcProxy } from "./grpc-proxy.ts";
 import { RealEtcd } from "./real-etcd.ts";
 import { EtcdStandby, patient, postTo, quick, recordAt } from "./standbys.ts";

@@ -1,5 +1,5 @@
 import { connect, createServer } from "node:http2";
-import { freePorts } from "../../ports.ts";
+import { freePorts } from "../../../support/processes/ports.ts";
 
 /** Passes calls of gRPC on. `holds` and `cutsAnswer` choose those that never arrive, and those whose answer is lost. */
 export async function startGrpcProxy(address) {

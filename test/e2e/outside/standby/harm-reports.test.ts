@@ -1,9 +1,9 @@
 // Goal: what people report of programs beside etcd does not happen beside a standby. See test/faults/FIELD-REPORTS.md.
 import { afterAll, expect, test } from "bun:test";
-import { isThorough } from "../../../faults/repetitions.ts";
-import { Cluster } from "../../cluster.ts";
-import { cleanUp } from "../../processes.ts";
-import { until } from "../../wait.ts";
+import { Cluster } from "../../../support/processes/cluster.ts";
+import { cleanUp } from "../../../support/processes/processes.ts";
+import { isThorough } from "../../../support/repetitions.ts";
+import { until } from "../../../support/wait.ts";
 import { goProgram, run } from "../programs.ts";
 import { startGrpcProxy } from "./grpc-proxy.ts";
 import { RealEtcd } from "./real-etcd.ts";

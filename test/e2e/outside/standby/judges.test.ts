@@ -1,7 +1,7 @@
 import { afterAll, expect, test } from "bun:test";
-import { repetitions } from "../../../faults/repetitions.ts";
-import { cleanUp } from "../../processes.ts";
-import { until } from "../../wait.ts";
+import { cleanUp } from "../../../support/processes/processes.ts";
+import { repetitions } from "../../../support/repetitions.ts";
+import { until } from "../../../support/wait.ts";
 import { background, goProgram, run } from "../programs.ts";
 import { RealEtcd } from "./real-etcd.ts";
 import { EtcdStandby, patient, quick } from "./standbys.ts";

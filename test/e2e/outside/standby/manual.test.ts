@@ -1,7 +1,7 @@
 import { afterAll, expect, test } from "bun:test";
+import { cleanUp } from "../../../support/processes/processes.ts";
 import { consoleBlocks } from "../../console-blocks.ts";
 import { root, runBlocks } from "../../page-shell.ts";
-import { cleanUp } from "../../processes.ts";
 import { goProgram } from "../programs.ts";
 
 afterAll(cleanUp);

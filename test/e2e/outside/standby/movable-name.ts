@@ -1,5 +1,5 @@
 import { connect, createServer } from "node:net";
-import { freePorts } from "../../ports.ts";
+import { freePorts } from "../../../support/processes/ports.ts";
 
 /** An address that leads to the URL `target`. Like a name in DNS, it leads only new connections elsewhere. */
 export function startMovableName(target) {

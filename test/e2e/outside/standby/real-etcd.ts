@@ -1,12 +1,12 @@
 import { rmSync } from "node:fs";
 import { connect, createServer } from "node:net";
 import { join } from "node:path";
+import { installDebianPackages } from "../../../support/processes/install.ts";
+import { freePorts } from "../../../support/processes/ports.ts";
+import { temporaryDirectory } from "../../../support/processes/processes.ts";
+import { until } from "../../../support/wait.ts";
 import { GrpcClient } from "../../etcd/clients.ts";
-import { freePorts } from "../../ports.ts";
-import { temporaryDirectory } from "../../processes.ts";
-import { until } from "../../wait.ts";
 import { etcdRelease, etcdutlRestore } from "../etcd-snapshots.ts";
-import { installDebianPackages } from "../install.ts";
 import { background, goProgram, outputOf, run } from "../programs.ts";
 
 /** `version` is a release, "debian" for Debian's 3.4, or undefined for that of the Go module. */

@@ -1,7 +1,7 @@
 import { afterAll, expect, test } from "bun:test";
+import { cleanUp } from "../../../support/processes/processes.ts";
+import { until } from "../../../support/wait.ts";
 import { failureOf, prefix } from "../../etcd/clients.ts";
-import { cleanUp } from "../../processes.ts";
-import { until } from "../../wait.ts";
 import { newPath } from "../etcd-snapshots.ts";
 import { background, goProgram } from "../programs.ts";
 import { RealEtcd } from "./real-etcd.ts";

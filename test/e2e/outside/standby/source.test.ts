@@ -1,8 +1,8 @@
 import { afterAll, expect, test } from "bun:test";
-import { TestCa } from "../../../cluster/tls/certificates.ts";
+import { TestCa } from "../../../support/certificates.ts";
+import { cleanUp, temporaryDirectory } from "../../../support/processes/processes.ts";
+import { until } from "../../../support/wait.ts";
 import { prefix, textOf } from "../../etcd/clients.ts";
-import { cleanUp, temporaryDirectory } from "../../processes.ts";
-import { until } from "../../wait.ts";
 import { newPath, olderReleases } from "../etcd-snapshots.ts";
 import { Copy } from "./copy.ts";
 import { RealEtcd } from "./real-etcd.ts";

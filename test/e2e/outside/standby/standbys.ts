@@ -1,6 +1,6 @@
-import { Cluster } from "../../cluster.ts";
+import { Cluster } from "../../../support/processes/cluster.ts";
+import { hangMs } from "../../../support/wait.ts";
 import { GrpcClient } from "../../etcd/clients.ts";
-import { hangMs } from "../../wait.ts";
 
 /** For an etcd of one member that no test crashes. */
 export const quick = ["--unsafe-no-fsync", "--heartbeat-interval=50", "--election-timeout=500"];

@@ -1,8 +1,8 @@
 import { afterAll, expect, test } from "bun:test";
-import { isThorough } from "../../../faults/repetitions.ts";
+import { cleanUp } from "../../../support/processes/processes.ts";
+import { isThorough } from "../../../support/repetitions.ts";
+import { until } from "../../../support/wait.ts";
 import { failureOf } from "../../etcd/clients.ts";
-import { cleanUp } from "../../processes.ts";
-import { until } from "../../wait.ts";
 import { release35 } from "../etcd-snapshots.ts";
 import { RealEtcd } from "./real-etcd.ts";
 import { EtcdStandby, quick, recordAt } from "./standbys.ts";

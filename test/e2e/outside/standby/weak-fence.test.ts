@@ -2,9 +2,9 @@
 import { afterAll, describe, expect, test } from "bun:test";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { cleanUp, temporaryDirectory } from "../../../support/processes/processes.ts";
+import { until } from "../../../support/wait.ts";
 import { failureOf } from "../../etcd/clients.ts";
-import { cleanUp, temporaryDirectory } from "../../processes.ts";
-import { until } from "../../wait.ts";
 import { olderReleases } from "../etcd-snapshots.ts";
 import { RealEtcd } from "./real-etcd.ts";
 import { EtcdStandby, quick, recordAt } from "./standbys.ts";

@@ -2,13 +2,13 @@
 // refuses. Method: the real programs of earlier releases, against today's server and that of the next release.
 import { afterAll, expect, test } from "bun:test";
 import { existsSync } from "node:fs";
-import { binary, kvraft } from "../../binary.ts";
-import { Cluster } from "../../cluster.ts";
+import { binary, kvraft } from "../../../support/processes/binary.ts";
+import { Cluster } from "../../../support/processes/cluster.ts";
+import { cleanUp, temporaryDirectory } from "../../../support/processes/processes.ts";
+import { until } from "../../../support/wait.ts";
 import { GrpcClient } from "../../etcd/clients.ts";
-import { cleanUp, temporaryDirectory } from "../../processes.ts";
 import { patient, recordsOf } from "../../standby/sites.ts";
 import { buildNextRelease, keyOfNewKind } from "../../upgrades/next-release.ts";
-import { until } from "../../wait.ts";
 import { compatibleReleases, programOf, released, rollbackReleases } from "../release-programs.ts";
 
 afterAll(cleanUp);

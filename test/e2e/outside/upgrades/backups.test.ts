@@ -1,10 +1,10 @@
 // Goal: the continuous backup of 0.8.0 goes on through an upgrade, and what 0.8.0 has written is restored without a guess.
 import { afterAll, expect, test } from "bun:test";
 import { cpSync } from "node:fs";
+import { binary, kvraft } from "../../../support/processes/binary.ts";
+import { Cluster } from "../../../support/processes/cluster.ts";
+import { cleanUp, temporaryDirectory } from "../../../support/processes/processes.ts";
 import { awaitSaved } from "../../backups/saved.ts";
-import { binary, kvraft } from "../../binary.ts";
-import { Cluster } from "../../cluster.ts";
-import { cleanUp, temporaryDirectory } from "../../processes.ts";
 import { run } from "../programs.ts";
 import { programOf } from "../release-programs.ts";
 

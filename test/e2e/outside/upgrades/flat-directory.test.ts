@@ -3,11 +3,11 @@ import { afterAll, expect, test } from "bun:test";
 import { readdirSync, renameSync, rmSync, statSync, symlinkSync } from "node:fs";
 import { $ } from "bun";
 import { supportedLevel } from "../../../../src/kv/feature-level.ts";
+import { atEnd, cleanUp } from "../../../support/processes/processes.ts";
+import { canMount } from "../../../support/processes/tmpfs.ts";
+import { until } from "../../../support/wait.ts";
 import { planMembers } from "../../etcd/as-etcd.ts";
-import { atEnd, cleanUp } from "../../processes.ts";
 import { clientOf, directoryOf, refusalOf, serve, whileServing } from "../../recovery/members.ts";
-import { canMount } from "../../tmpfs.ts";
-import { until } from "../../wait.ts";
 import { underRelease } from "../release-programs.ts";
 
 afterAll(cleanUp);

@@ -1,13 +1,13 @@
 import { afterAll, expect, test } from "bun:test";
 import type { KVClient } from "../../../../src/client/kv-client.ts";
 import { Prng } from "../../../../src/env/prng.ts";
-import { chooseSeed, repetitions } from "../../../faults/repetitions.ts";
-import { binary } from "../../binary.ts";
-import { Cluster } from "../../cluster.ts";
+import { binary } from "../../../support/processes/binary.ts";
+import { Cluster } from "../../../support/processes/cluster.ts";
+import { freePorts } from "../../../support/processes/ports.ts";
+import { atEnd, cleanUp } from "../../../support/processes/processes.ts";
+import { chooseSeed, repetitions } from "../../../support/repetitions.ts";
+import { hangMs, until } from "../../../support/wait.ts";
 import { startWithHttp } from "../../http-cluster.ts";
-import { freePorts } from "../../ports.ts";
-import { atEnd, cleanUp } from "../../processes.ts";
-import { hangMs, until } from "../../wait.ts";
 import { previousRelease, programOf } from "../release-programs.ts";
 import { type DrawnRequest, drawRequest, type Known } from "./http-requests.ts";
 

@@ -1,8 +1,8 @@
 import { afterAll, expect, test } from "bun:test";
-import { binary } from "../../binary.ts";
+import { binary } from "../../../support/processes/binary.ts";
+import { cleanUp } from "../../../support/processes/processes.ts";
 import { consoleBlocks } from "../../console-blocks.ts";
 import { root, runBlocks } from "../../page-shell.ts";
-import { cleanUp } from "../../processes.ts";
 import { buildNextRelease } from "../../upgrades/next-release.ts";
 import { previousRelease, programOf } from "../release-programs.ts";
 

@@ -1,10 +1,10 @@
 import { Database } from "bun:sqlite";
 import { afterAll, expect, test } from "bun:test";
 import { existsSync } from "node:fs";
-import { kvraft } from "../../binary.ts";
-import { Cluster } from "../../cluster.ts";
+import { kvraft } from "../../../support/processes/binary.ts";
+import { Cluster } from "../../../support/processes/cluster.ts";
+import { cleanUp, temporaryDirectory } from "../../../support/processes/processes.ts";
 import { GrpcClient } from "../../etcd/clients.ts";
-import { cleanUp, temporaryDirectory } from "../../processes.ts";
 import { compatibleReleases, programOf, rollbackReleases } from "../release-programs.ts";
 
 // Goal: the command of an earlier release keeps working after the servers were upgraded. Method: the program of each

@@ -1,7 +1,7 @@
 import { afterAll, expect, test } from "bun:test";
-import { Cluster } from "../../cluster.ts";
-import { cleanUp } from "../../processes.ts";
-import { until } from "../../wait.ts";
+import { Cluster } from "../../../support/processes/cluster.ts";
+import { cleanUp } from "../../../support/processes/processes.ts";
+import { until } from "../../../support/wait.ts";
 import { programOf } from "../release-programs.ts";
 
 afterAll(cleanUp);

@@ -1,7 +1,7 @@
 // Goal: any member can be given an earlier release of its feature level at any time, and nothing is lost. SLOW=1 runs ten rounds.
 import { afterAll, expect, test } from "bun:test";
-import { isLanding, repetitions } from "../../../faults/repetitions.ts";
-import { cleanUp } from "../../processes.ts";
+import { cleanUp } from "../../../support/processes/processes.ts";
+import { isLanding, repetitions } from "../../../support/repetitions.ts";
 import { previousRelease, rollbackReleases } from "../release-programs.ts";
 import { RollbackRun } from "./rollback-run.ts";
 

@@ -12,13 +12,13 @@ import { KeySpace } from "../../../faults/chaos/key-space.ts";
 import { Recorder } from "../../../faults/chaos/recorder.ts";
 import { VersionLedger } from "../../../faults/chaos/version-ledger.ts";
 import { checkLinearizable } from "../../../faults/history/linearizability.ts";
+import { binary, cleanEnvironment, kvraft } from "../../../support/processes/binary.ts";
+import { Cluster } from "../../../support/processes/cluster.ts";
+import { temporaryDirectory } from "../../../support/processes/processes.ts";
+import { hangMs, until } from "../../../support/wait.ts";
 import { awaitSaved } from "../../backups/saved.ts";
-import { binary, cleanEnvironment, kvraft } from "../../binary.ts";
-import { Cluster } from "../../cluster.ts";
 import { linkAsEtcd, planMembers, startLogged } from "../../etcd/as-etcd.ts";
-import { temporaryDirectory } from "../../processes.ts";
 import { recordsOf } from "../../standby/sites.ts";
-import { hangMs, until } from "../../wait.ts";
 import { previousRelease, programOf, rollbackReleases } from "../release-programs.ts";
 
 /** KVRAFT_PREVIOUS names a compiled binary of the previous release, which starts faster than its script. */

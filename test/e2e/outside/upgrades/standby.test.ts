@@ -1,7 +1,7 @@
 // Goal: a switchover and a failover work with version 0.9.0 at either site, and 0.9.0 can take a site back afterwards.
 import { afterAll, describe, expect, test } from "bun:test";
-import { binary } from "../../binary.ts";
-import { cleanUp } from "../../processes.ts";
+import { binary } from "../../../support/processes/binary.ts";
+import { cleanUp } from "../../../support/processes/processes.ts";
 import {
   awaitFollowing,
   awaitRole,

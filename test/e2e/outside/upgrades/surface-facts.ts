@@ -1,10 +1,10 @@
 /** Describes what scripts can see of a binary as facts: lines such as `flag of put: --ttl VALUE`, which later releases keep. */
-import { kvraft } from "../../binary.ts";
-import { Cluster } from "../../cluster.ts";
-import { freePorts } from "../../ports.ts";
-import { temporaryDirectory } from "../../processes.ts";
-import { hangMs, until } from "../../wait.ts";
-import { installOnce } from "../install.ts";
+import { kvraft } from "../../../support/processes/binary.ts";
+import { Cluster } from "../../../support/processes/cluster.ts";
+import { installOnce } from "../../../support/processes/install.ts";
+import { freePorts } from "../../../support/processes/ports.ts";
+import { temporaryDirectory } from "../../../support/processes/processes.ts";
+import { hangMs, until } from "../../../support/wait.ts";
 import { programOf } from "../release-programs.ts";
 import { commandLines, etcdRequests, files, httpRequests, offlineLines } from "./surface-calls.ts";
 

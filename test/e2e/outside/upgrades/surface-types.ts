@@ -1,9 +1,9 @@
 /** Compares the published type declarations of two releases. */
 import { cpSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
+import { installOnce, runInstaller } from "../../../support/processes/install.ts";
+import { temporaryDirectory } from "../../../support/processes/processes.ts";
 import { root } from "../../page-shell.ts";
-import { temporaryDirectory } from "../../processes.ts";
-import { installOnce, runInstaller } from "../install.ts";
 import { released } from "../release-programs.ts";
 
 // The project's TypeScript 7 lacks the compiler API of version 5.

@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
-import { binary } from "../../binary.ts";
+import { binary } from "../../../support/processes/binary.ts";
+import { cleanUp, temporaryDirectory } from "../../../support/processes/processes.ts";
 import { root } from "../../page-shell.ts";
-import { cleanUp, temporaryDirectory } from "../../processes.ts";
 import { previousRelease } from "../release-programs.ts";
 import { factsOf, factsOfRelease } from "./surface-facts.ts";
 import { comparePackages, packageOf } from "./surface-types.ts";

@@ -2,13 +2,13 @@ import { afterAll, expect, test } from "bun:test";
 import { operations } from "kvraft";
 import { version as current } from "../../../../package.json";
 import { supportedLevel } from "../../../../src/kv/feature-level.ts";
-import { binary } from "../../binary.ts";
-import { Cluster } from "../../cluster.ts";
-import { cleanUp } from "../../processes.ts";
-import { keyOf, putMany, valueAt } from "../../put-many.ts";
+import { binary } from "../../../support/processes/binary.ts";
+import { Cluster } from "../../../support/processes/cluster.ts";
+import { cleanUp } from "../../../support/processes/processes.ts";
+import { keyOf, putMany, valueAt } from "../../../support/put-many.ts";
+import { until } from "../../../support/wait.ts";
+import { Workload } from "../../../support/workload.ts";
 import { upgradableReleases } from "../../release-data.ts";
-import { until } from "../../wait.ts";
-import { Workload } from "../../workload.ts";
 import { compatibleReleases, programOf, released } from "../release-programs.ts";
 
 // Goal: a cluster of an earlier release is upgraded server by server under load. No write is lost or applied twice, and

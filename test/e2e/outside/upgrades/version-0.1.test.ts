@@ -1,11 +1,11 @@
 import { afterAll, expect, test } from "bun:test";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { binary, cleanEnvironment, kvraft } from "../../binary.ts";
-import { freePorts } from "../../ports.ts";
-import { cleanUp, temporaryDirectory, track } from "../../processes.ts";
+import { binary, cleanEnvironment, kvraft } from "../../../support/processes/binary.ts";
+import { freePorts } from "../../../support/processes/ports.ts";
+import { cleanUp, temporaryDirectory, track } from "../../../support/processes/processes.ts";
+import { ServerProcess } from "../../../support/processes/server-process.ts";
 import { runPrintedCommands } from "../../release-data.ts";
-import { ServerProcess } from "../../server-process.ts";
 import { programOf } from "../release-programs.ts";
 
 // Goal: the clusters, clients and scripts of version 0.1 find their way to this version. Method: the program of 0.1.0 runs.

@@ -1,7 +1,7 @@
 // Goal: two clusters keep one history through any faults.
 import { expect, test } from "bun:test";
-import { seeds } from "../../../unit/leveldb/seed.ts";
-import { repetitions } from "../../repetitions.ts";
+import { repetitions } from "../../../support/repetitions.ts";
+import { seeds } from "../../../support/seed.ts";
 import { worlds } from "./worlds.ts";
 
 test.each(seeds(repetitions(34, 504, 4)))("a standby is switched over and back, SEED=%d", async (seed) => {

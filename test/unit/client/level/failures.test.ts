@@ -3,7 +3,7 @@ import { makeKVClient } from "../../../../src/client/kv-client.ts";
 import { KvraftClusterLevel } from "../../../../src/client/level/cluster-level.ts";
 import { defaultHistory } from "../../../../src/config/defaults.ts";
 import type { Clock } from "../../../../src/env/clock.ts";
-import { World } from "../../../cluster/server/world.ts";
+import { World } from "../../../support/simulated/world.ts";
 
 // What the official suite cannot test: failing servers and the passing of time. Three servers run in virtual time.
 

@@ -3,8 +3,8 @@ import type { AbstractLevel } from "abstract-level";
 import { MemoryLevel } from "memory-level";
 import { KvraftClusterLevel } from "../../../../src/client/level/cluster-level.ts";
 import { Prng } from "../../../../src/env/prng.ts";
-import { World } from "../../../cluster/server/world.ts";
-import { eachSeedLater } from "../../leveldb/seed.ts";
+import { eachSeedLater } from "../../../support/seed.ts";
+import { World } from "../../../support/simulated/world.ts";
 
 // The official suite uses few keys. These walks have ranges that need several scans, and keys with the bytes 00 and ff.
 

@@ -5,7 +5,7 @@ import * as fs from "node:fs";
 import { BunDisk } from "../../../../src/env/disk/bun-disk.ts";
 import { LevelDB } from "../../../../src/leveldb/embedded/embedded-level-db.ts";
 import { UnreadableFile } from "../../../../src/lib/corrupt-file.ts";
-import { cleanUp, temporaryDirectory } from "../../../e2e/processes.ts";
+import { cleanUp, temporaryDirectory } from "../../../support/processes/processes.ts";
 import { entriesOf } from "./machine.ts";
 
 afterAll(cleanUp);

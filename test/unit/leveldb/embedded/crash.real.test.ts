@@ -8,7 +8,7 @@
 import { expect, test } from "bun:test";
 import { type LevelDB, WriteBatch } from "../../../../src/leveldb/embedded/embedded-level-db.ts";
 import { KvraftError } from "../../../../src/lib/error.ts";
-import { eachSeedLater } from "../seed.ts";
+import { eachSeedLater } from "../../../support/seed.ts";
 import { type Crash, entriesOf, Machine } from "./machine.ts";
 import { batchOf, entriesAfter } from "./numbered-writes.ts";
 

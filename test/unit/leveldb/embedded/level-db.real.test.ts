@@ -3,7 +3,7 @@ import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { ClassicLevel } from "classic-level";
 import { LevelDB, WriteBatch } from "../../../../src/leveldb/embedded/embedded-level-db.ts";
 import { KvraftLevel } from "../../../../src/leveldb/embedded/kvraft-level.ts";
-import { cleanUp, temporaryDirectory } from "../../../e2e/processes.ts";
+import { cleanUp, temporaryDirectory } from "../../../support/processes/processes.ts";
 import { failureOf } from "../text-store.ts";
 import { entriesOf, Machine } from "./machine.ts";
 

@@ -2,7 +2,7 @@
 import { afterAll, expect, test } from "bun:test";
 import { cpSync, rmSync, symlinkSync } from "node:fs";
 import { LevelDB } from "../../../../src/leveldb/embedded/embedded-level-db.ts";
-import { cleanUp, temporaryDirectory } from "../../../e2e/processes.ts";
+import { cleanUp, temporaryDirectory } from "../../../support/processes/processes.ts";
 
 afterAll(cleanUp);
 

@@ -4,7 +4,7 @@ import { logFileOf, logRecordsOf, writeRecord } from "../../../../src/leveldb/em
 import { toHex } from "../../../../src/lib/bytes.ts";
 import { crc32 } from "../../../../src/lib/checksum.ts";
 import { ByteWriter } from "../../../../src/lib/codec.ts";
-import { eachSeed } from "../seed.ts";
+import { eachSeed } from "../../../support/seed.ts";
 import { failureOf } from "../text-store.ts";
 import { directory, entriesOf, Machine } from "./machine.ts";
 

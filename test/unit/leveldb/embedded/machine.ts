@@ -5,8 +5,8 @@ import type { Fate } from "../../../faults/sim/plan.ts";
 import { type DiskWeather, SimDisk } from "../../../faults/sim/sim-disk.ts";
 import { SimProcess } from "../../../faults/sim/sim-process.ts";
 import { Timeline } from "../../../faults/sim/timeline.ts";
-import { MemoryTables } from "../memory-tables.ts";
-import { MemoryWorkers } from "../memory-workers.ts";
+import { MemoryTables } from "../../../support/simulated/memory-tables.ts";
+import { MemoryWorkers } from "../../../support/simulated/memory-workers.ts";
 
 /** A `kill -9`, or a power cut with this fate of the bytes that were not synced. */
 export type Crash = "kill" | Fate;

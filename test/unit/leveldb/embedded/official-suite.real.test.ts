@@ -1,5 +1,5 @@
 import { afterAll, expect, test } from "bun:test";
-import { cleanUp, temporaryDirectory, track } from "../../../e2e/processes.ts";
+import { cleanUp, temporaryDirectory, track } from "../../../support/processes/processes.ts";
 import type { SuiteResult } from "./official-suite.ts";
 
 afterAll(cleanUp);

@@ -2,7 +2,7 @@
 import { afterAll, expect, test } from "bun:test";
 import { readFileSync, writeFileSync } from "node:fs";
 import { resolve } from "node:path";
-import { cleanUp, temporaryDirectory, track } from "../../../e2e/processes.ts";
+import { cleanUp, temporaryDirectory, track } from "../../../support/processes/processes.ts";
 
 afterAll(cleanUp);
 

@@ -3,9 +3,9 @@ import { afterAll, expect, test } from "bun:test";
 import { ClassicLevel } from "classic-level";
 import { MemoryLevel } from "memory-level";
 import { KvraftLevel } from "../../../../src/leveldb/embedded/kvraft-level.ts";
-import { cleanUp, temporaryDirectory, track } from "../../../e2e/processes.ts";
-import { canMount, mountTmpfs, resizeTmpfs } from "../../../e2e/tmpfs.ts";
-import { eachSeedLater } from "../seed.ts";
+import { cleanUp, temporaryDirectory, track } from "../../../support/processes/processes.ts";
+import { canMount, mountTmpfs, resizeTmpfs } from "../../../support/processes/tmpfs.ts";
+import { eachSeedLater } from "../../../support/seed.ts";
 import { entriesAfter, operationsOf } from "./numbered-writes.ts";
 
 afterAll(cleanUp);

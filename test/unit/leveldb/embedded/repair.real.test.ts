@@ -2,7 +2,7 @@ import { afterAll, expect, test } from "bun:test";
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { LevelDB } from "../../../../src/leveldb/embedded/embedded-level-db.ts";
 import { KvraftLevel } from "../../../../src/leveldb/embedded/kvraft-level.ts";
-import { cleanUp, temporaryDirectory } from "../../../e2e/processes.ts";
+import { cleanUp, temporaryDirectory } from "../../../support/processes/processes.ts";
 import { directory, entriesOf, Machine } from "./machine.ts";
 
 afterAll(cleanUp);

@@ -3,9 +3,9 @@ import { afterAll, expect, test } from "bun:test";
 import { ClassicLevel } from "classic-level";
 import { MemoryLevel } from "memory-level";
 import { KvraftLevel } from "../../../../src/leveldb/embedded/kvraft-level.ts";
-import { atEnd, cleanUp, temporaryDirectory } from "../../../e2e/processes.ts";
-import { repetitions } from "../../../faults/repetitions.ts";
-import { eachSeedLater } from "../seed.ts";
+import { atEnd, cleanUp, temporaryDirectory } from "../../../support/processes/processes.ts";
+import { repetitions } from "../../../support/repetitions.ts";
+import { eachSeedLater } from "../../../support/seed.ts";
 import { directory, Machine } from "./machine.ts";
 import {
   type Database,

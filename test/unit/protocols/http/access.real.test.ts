@@ -2,7 +2,7 @@ import { beforeAll, describe, expect, test } from "bun:test";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { routes } from "../../../../src/protocols/http/api/routes.ts";
-import { until } from "../../../e2e/wait.ts";
+import { until } from "../../../support/wait.ts";
 import { HttpWorld } from "./http-world.ts";
 
 // Goal: neither a stranger, nor a foreign web page, nor a user gets more through HTTP than the rules allow.

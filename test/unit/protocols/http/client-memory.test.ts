@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import { defaultEtcd } from "../../../../src/config/defaults.ts";
 import { processUsage } from "../../../../src/env/process-usage.ts";
 import { openEtcdPort } from "../../../../src/server/assembly/etcd-port.ts";
-import { metric } from "../../../cluster/server/scrape.ts";
+import { metric } from "../../../support/simulated/scrape.ts";
 import { HttpWorld, RawHttp } from "./http-world.ts";
 
 // Goal: the clients of all ports are in one ledger. Method: they send bodies that lack their last byte.

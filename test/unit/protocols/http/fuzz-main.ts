@@ -3,8 +3,9 @@
  * servers. Each response must have a status, a media type and a body that the document allows; 500 is not among them.
  * Users are off in the first half of the time, and on in the second.
  */
-import { Cluster } from "../../../e2e/cluster.ts";
+
 import { startWithHttp } from "../../../e2e/http-cluster.ts";
+import { Cluster } from "../../../support/processes/cluster.ts";
 
 const program = process.argv[2]!;
 const seconds = Math.ceil(Number(process.env["MINUTES"] || 10) * 30);

@@ -1,7 +1,7 @@
 import type { HttpSettings, Limits, ServerConfig } from "../../../../src/config/config.ts";
 import { openHttpPort } from "../../../../src/server/assembly/http-port.ts";
-import { type Machine, World } from "../../../cluster/server/world.ts";
-import type { MemorySocket } from "../../rpc/memory-net.ts";
+import type { MemorySocket } from "../../../support/simulated/memory-net.ts";
+import { type Machine, World } from "../../../support/simulated/world.ts";
 
 export interface Asked {
   readonly body?: string;

@@ -1,7 +1,7 @@
 import { ByteWriter } from "../../../../src/lib/codec.ts";
 import { encodeHeaders } from "../../../../src/protocols/http2/hpack.ts";
 import { Http2Session } from "../../../../src/protocols/http2/session.ts";
-import { parseFrames } from "./frames.ts";
+import { parseFrames } from "../../../support/http2-frames.ts";
 
 /** A session that sends each request's body back. */
 export class EchoServer {

@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import { once } from "node:events";
 import { createServer } from "node:net";
 import { Prng } from "../../../../src/env/prng.ts";
-import { repetitions } from "../../../faults/repetitions.ts";
+import { repetitions } from "../../../support/repetitions.ts";
 import { EchoServer } from "./echo-server.ts";
 
 // Goal: with any windows, pauses and cuts of the byte stream, Node's client gets every body back, and sees no violation.

@@ -2,7 +2,6 @@ import { expect, test } from "bun:test";
 import { errorBlockOf } from "../../../../src/protocols/etcd/transport/grpc-stream.ts";
 import { encodeHeaders, HpackDecoder } from "../../../../src/protocols/http2/hpack.ts";
 import { streamsMax } from "../../../../src/protocols/http2/session.ts";
-import { EchoServer } from "./echo-server.ts";
 import {
   CONTINUATION,
   credit,
@@ -19,7 +18,8 @@ import {
   setting,
   u32,
   WINDOW,
-} from "./frames.ts";
+} from "../../../support/http2-frames.ts";
+import { EchoServer } from "./echo-server.ts";
 
 const block = requestBlock("/");
 const open = (id, flags = 4) => frame(HEADERS, flags, id, block);

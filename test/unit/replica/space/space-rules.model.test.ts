@@ -11,8 +11,8 @@ import {
 } from "../../../../src/replica/space/budget.ts";
 import { SpaceLedger } from "../../../../src/replica/space/space-rules.ts";
 import { nameBytesOf } from "../../../../src/service/needs-space.ts";
-import { repetitions } from "../../../faults/repetitions.ts";
-import { eachSeed } from "../../leveldb/seed.ts";
+import { repetitions } from "../../../support/repetitions.ts";
+import { eachSeed } from "../../../support/seed.ts";
 
 const mebibyte = 1024 * 1024;
 const segmentBytesMax = 64 * mebibyte;

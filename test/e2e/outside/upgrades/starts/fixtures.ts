@@ -1,7 +1,7 @@
 /** Usage: bun fixtures.ts PROGRAM DIRECTORY. Lets a release make the data directories that the situations begin with. */
 import { cpSync, mkdirSync } from "node:fs";
 import { join } from "node:path";
-import { cleanEnvironment } from "../../../binary.ts";
+import { cleanEnvironment } from "../../../../support/processes/binary.ts";
 import { clientPortOf, launch, writeConfig } from "./launch.ts";
 
 const [program, fixtures] = process.argv.slice(2);

@@ -1,7 +1,7 @@
 /** Starts a server in a situation. This runs on a machine of its own, so the ports are fixed. */
 import { cpSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { cleanEnvironment } from "../../../binary.ts";
+import { cleanEnvironment } from "../../../../support/processes/binary.ts";
 import { directories, type Situation } from "./situations.ts";
 
 export interface Member {

@@ -11,10 +11,10 @@ import type { ProcessUsage } from "../../../src/env/process-usage.ts";
 import { supportedLevel } from "../../../src/kv/feature-level.ts";
 import type { KvraftError } from "../../../src/lib/error.ts";
 import { KVServer } from "../../../src/server/kv-server.ts";
-import { MemoryTables } from "../../unit/leveldb/memory-tables.ts";
-import { MemoryWorkers } from "../../unit/leveldb/memory-workers.ts";
-import { CrashDisk, type Fate } from "../../unit/raftlog/crash-disk.ts";
-import { ManualClock, MemoryNet, type MemorySocket } from "../../unit/rpc/memory-net.ts";
+import { CrashDisk, type Fate } from "./crash-disk.ts";
+import { ManualClock, MemoryNet, type MemorySocket } from "./memory-net.ts";
+import { MemoryTables } from "./memory-tables.ts";
+import { MemoryWorkers } from "./memory-workers.ts";
 import { quickPasswords } from "./quick-passwords.ts";
 
 /** The clock of one process. After the death of the process its timers do not fire. */

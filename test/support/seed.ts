@@ -1,4 +1,4 @@
-import { Prng } from "../../../src/env/prng.ts";
+import { Prng } from "../../src/env/prng.ts";
 
 /** `SEED` repeats one run. Without it the seeds are fixed, so that a failure repeats. */
 export function seeds(count: number): number[] {

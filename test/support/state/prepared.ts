@@ -5,8 +5,8 @@ import type { BackupRow } from "../../../src/env/tables/sqlite-backup.ts";
 import { supportedLevel } from "../../../src/kv/feature-level.ts";
 import { toUtf8 } from "../../../src/lib/bytes.ts";
 import { restore } from "../../../src/offline/restore.ts";
-import { MemoryTables } from "../leveldb/memory-tables.ts";
-import { MemoryWorkers } from "../leveldb/memory-workers.ts";
+import { MemoryTables } from "../simulated/memory-tables.ts";
+import { MemoryWorkers } from "../simulated/memory-workers.ts";
 import { origin } from "./directories.ts";
 
 /** Returns a backup of ten keys, without a file. Another letter gives another backup. */

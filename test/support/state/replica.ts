@@ -4,9 +4,9 @@ import type { Result } from "../../../src/kv/result.ts";
 import { StateMachine } from "../../../src/kv/state-machine.ts";
 import { Store } from "../../../src/leveldb/store.ts";
 import type { Bytes } from "../../../src/lib/bytes.ts";
-import { MemoryDisk } from "../leveldb/memory-disk.ts";
-import { MemoryTables } from "../leveldb/memory-tables.ts";
-import { MemoryWorkers } from "../leveldb/memory-workers.ts";
+import { MemoryDisk } from "../simulated/memory-disk.ts";
+import { MemoryTables } from "../simulated/memory-tables.ts";
+import { MemoryWorkers } from "../simulated/memory-workers.ts";
 
 /** Applies a command completely, in as many steps as it needs. */
 export function applyWhole(machine: StateMachine, index: number, data: Bytes): Result {

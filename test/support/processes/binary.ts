@@ -1,14 +1,14 @@
 import { existsSync } from "node:fs";
 import { join, resolve } from "node:path";
-import type { Bytes } from "../../src/lib/bytes.ts";
-import { withFaults } from "./injection/faults.ts";
+import type { Bytes } from "../../../src/lib/bytes.ts";
+import { withFaults } from "../injection/faults.ts";
+import { hangMs } from "../wait.ts";
 import { track } from "./processes.ts";
-import { hangMs } from "./wait.ts";
 
 /** The binary under test. KVRAFT_BINARY names another one, for example a build with a deliberate fault. */
-export const binary = resolve(process.env["KVRAFT_BINARY"] ?? join(import.meta.dir, "../../dist/kvraft"));
+export const binary = resolve(process.env["KVRAFT_BINARY"] ?? join(import.meta.dir, "../../../dist/kvraft"));
 /** The build of the targets that are not compiled ahead of time. */
-export const bytecodeBinary = join(import.meta.dir, "../../dist/bytecode/kvraft");
+export const bytecodeBinary = join(import.meta.dir, "../../../dist/bytecode/kvraft");
 
 if (!existsSync(binary)) throw new Error(`Cannot test "${binary}": there is no such file; run make build`);
 

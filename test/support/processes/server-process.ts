@@ -1,8 +1,8 @@
 import { closeSync, existsSync, openSync, readFileSync } from "node:fs";
+import { withFaults } from "../injection/faults.ts";
+import { awaitExit, hangMs, until } from "../wait.ts";
 import { binary, cleanEnvironment, codeOf } from "./binary.ts";
-import { withFaults } from "./injection/faults.ts";
 import { track } from "./processes.ts";
-import { awaitExit, hangMs, until } from "./wait.ts";
 
 /** Runs `kvraft server` with one configuration, at most one process at a time. Its stderr is appended to a log file. */
 export class ServerProcess {

@@ -1,12 +1,6 @@
 /** Real certificates for tests, as files in a directory. */
 import { mkdirSync, writeFileSync } from "node:fs";
-import {
-  issue,
-  type KeyPair,
-  makeAuthority,
-  revoke,
-  type Validity,
-} from "../../../src/env/crypto/authority.ts";
+import { issue, type KeyPair, makeAuthority, revoke, type Validity } from "../../src/env/crypto/authority.ts";
 
 /** The paths of a certificate, its key and its CA. It fits the option `tls` of a client and `peerTls` of a server. */
 export interface CertificateFiles {

@@ -6,13 +6,13 @@ import {
   type KVClientOptions,
   makeKVClient,
   type NodeStatus,
-} from "../../src/client/kv-client.ts";
-import type { CertificateFiles } from "../cluster/tls/certificates.ts";
+} from "../../../src/client/kv-client.ts";
+import type { CertificateFiles } from "../certificates.ts";
+import { hangMs, until } from "../wait.ts";
 import { kvraft, type Outcome, type RunOptions } from "./binary.ts";
 import { freePorts } from "./ports.ts";
 import { temporaryDirectory } from "./processes.ts";
 import { ServerProcess } from "./server-process.ts";
-import { hangMs, until } from "./wait.ts";
 
 /** Settings in the configuration of a node, besides `me`, `servers` and `dataDir`. */
 export interface Overrides {

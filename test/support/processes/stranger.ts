@@ -1,7 +1,7 @@
 import type { Socket } from "bun";
-import { supportedLevel } from "../../src/kv/feature-level.ts";
-import { ByteWriter } from "../../src/lib/codec.ts";
-import { beginFrame, endFrame, type FrameKind, FrameParser, frameKind } from "../../src/rpc/frame.ts";
+import { supportedLevel } from "../../../src/kv/feature-level.ts";
+import { ByteWriter } from "../../../src/lib/codec.ts";
+import { beginFrame, endFrame, type FrameKind, FrameParser, frameKind } from "../../../src/rpc/frame.ts";
 import {
   decodeHelloReply,
   encodeHello,
@@ -9,11 +9,11 @@ import {
   type HelloReply,
   makeHello,
   noId,
-} from "../../src/rpc/hello.ts";
-import { method } from "../../src/rpc/method.ts";
-import { encodeRequestHead } from "../../src/rpc/request.ts";
-import { frameBodyBytesMax } from "../../src/rpc/wire-limits.ts";
-import { hangMs, until } from "./wait.ts";
+} from "../../../src/rpc/hello.ts";
+import { method } from "../../../src/rpc/method.ts";
+import { encodeRequestHead } from "../../../src/rpc/request.ts";
+import { frameBodyBytesMax } from "../../../src/rpc/wire-limits.ts";
+import { hangMs, until } from "../wait.ts";
 
 /** A connection to a server that can send any bytes. It reads the answers unless the test forbids it. */
 export class Stranger {

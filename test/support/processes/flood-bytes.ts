@@ -1,14 +1,14 @@
 // What the floods send: to the binary (floods.ts), and to servers in virtual time.
 
-import { encodeCommand } from "../../src/kv/command.ts";
-import { nobody } from "../../src/kv/command-head.ts";
-import { type Bytes, concatBytes, toUtf8 } from "../../src/lib/bytes.ts";
-import type { ByteWriter } from "../../src/lib/codec.ts";
-import { frameKind } from "../../src/rpc/frame.ts";
-import { method } from "../../src/rpc/method.ts";
-import { encodeRequestHead } from "../../src/rpc/request.ts";
+import { encodeCommand } from "../../../src/kv/command.ts";
+import { nobody } from "../../../src/kv/command-head.ts";
+import { type Bytes, concatBytes, toUtf8 } from "../../../src/lib/bytes.ts";
+import type { ByteWriter } from "../../../src/lib/codec.ts";
+import { frameKind } from "../../../src/rpc/frame.ts";
+import { method } from "../../../src/rpc/method.ts";
+import { encodeRequestHead } from "../../../src/rpc/request.ts";
+import { hangMs } from "../wait.ts";
 import { frame } from "./stranger.ts";
-import { hangMs } from "./wait.ts";
 
 export const bursts: Record<
   string,
