@@ -1,6 +1,5 @@
 import type { Address } from "../address/address.ts";
-import type { SnapshotSource } from "../backup/save.ts";
-import type { KVClient, KVClientOptions, SnapshotOptions } from "../client/kv-client.ts";
+import type { KVClient, KVClientOptions } from "../client/kv-client.ts";
 import type { ClientTlsConfig } from "../config/config.ts";
 import type { Bytes, Encoding } from "../lib/bytes.ts";
 import type { InterruptStatus } from "./exit-status.ts";
@@ -80,60 +79,8 @@ export interface PromptContext {
   readonly timeoutMs: number | undefined;
 }
 
-/** The part of the client library that the commands use. */
-export type Client = Pick<
-  KVClient,
-  | "getBytes"
-  | "getRecord"
-  | "getMany"
-  | "getStale"
-  | "scan"
-  | "count"
-  | "versions"
-  | "changes"
-  | "watch"
-  | "put"
-  | "putIfAbsent"
-  | "putIfRevision"
-  | "compareAndSet"
-  | "increment"
-  | "delete"
-  | "deleteRange"
-  | "batch"
-  | "transaction"
-  | "expire"
-  | "persist"
-  | "leases"
-  | "users"
-  | "roles"
-  | "auth"
-  | "standby"
-  | "lock"
-  | "elect"
-  | "observe"
-  | "compact"
-  | "revisionBefore"
-  | "status"
-  | "allowFormation"
-  | "scrub"
-  | "upgradeStatus"
-  | "finalizeUpgrade"
-  | "activity"
-  | "usage"
-  | "members"
-  | "changeMembers"
-  | "reserveVoter"
-  | "announcedMembers"
-  | "tlsProblems"
-  | "isClusterReplaced"
-  | "scrubOnly"
-  | "statusFromHere"
-  | "transferLeadership"
-  | "close"
-> & {
-  snapshot(options?: SnapshotOptions): Promise<SnapshotSource>;
-  duplicate(): Client;
-};
+/** The public members of the library's client. Without the private ones, a test can pass a client of its own. */
+export type Client = Pick<KVClient, keyof KVClient>;
 
 /**
  * The environment variables that the commands read. Each setting of a server has a variable, too. For example,
