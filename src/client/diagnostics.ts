@@ -82,26 +82,25 @@ function withoutValues(name: string, error: unknown): Error {
 
 type Method = (this: unknown, ...given: unknown[]) => Promise<unknown>;
 
-/** Traces the methods that `names` and `namesWithKey` list, separated by spaces. The latter take a key first. */
-export function traceMethods(
-  owner: { readonly prototype: object },
+/** Traces the methods `names` of a class. `firstArgument` says whether they take a key first. */
+export function traceMethods<Name extends string>(
+  owner: { readonly prototype: Record<NoInfer<Name>, (...given: never[]) => Promise<unknown>> },
   prefix: string,
-  names: string,
-  namesWithKey = "",
+  names: readonly Name[],
+  firstArgument?: "key",
 ): void {
-  const methods = owner.prototype as Record<string, Method>;
-  for (const list of [names, namesWithKey])
-    for (const own of list.match(/\w+/g) ?? []) {
-      const method = methods[own]!;
-      const name = prefix + own.replace("modifyBytes", "modify");
-      const hasKey = list === namesWithKey;
-      // No call has more than four arguments. Naming them saves an array for each call.
-      methods[own] = function (a, b, c, d) {
-        if (!isTraced()) return method.call(this, a, b, c, d);
-        return traceMethod(name, hasKey, method, this, [a, b, c, d]);
-      };
-      Object.defineProperty(methods[own], "name", { value: own });
-    }
+  const methods = owner.prototype as Record<Name, Method>;
+  const hasKey = firstArgument === "key";
+  for (const own of names) {
+    const method = methods[own];
+    const name = prefix + own.replace("modifyBytes", "modify");
+    // No call has more than four arguments. Naming them saves an array for each call.
+    methods[own] = function (a, b, c, d) {
+      if (!isTraced()) return method.call(this, a, b, c, d);
+      return traceMethod(name, hasKey, method, this, [a, b, c, d]);
+    };
+    Object.defineProperty(methods[own], "name", { value: own });
+  }
 }
 
 /** A function of its own, because a closure would make each call allocate its variables, also an untraced one. */

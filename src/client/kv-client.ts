@@ -315,19 +315,22 @@ export class KVClient extends KeyClient implements KeySpace {
 
   static #traceCalls(): void {
     // The other calls make one of these, or are traced where they send their requests.
-    const ofKeys = `get getBytes getRecord getStale put delete expire persist putIfAbsent compareAndSet
-      putIfRevision increment rename modifyBytes update updateBytes`;
-    traceMethods(KeyClient, "", "getMany count batch deleteRange compact revisionBefore", ofKeys);
-    const others = `cache lease status scrub activity usage finalizeUpgrade allowFormation members changeMembers
-      transferLeadership snapshot`;
-    traceMethods(KVClient, "", others, "register lock elect leaderOf");
-    traceMethods(Lease, "lease.", "revoke");
-    traceMethods(Registration, "registration.", "update release");
-    traceMethods(Leases, "leases.", "grant renew revoke show");
-    traceMethods(Users, "users.", "add setPassword delete grant revoke list show");
-    traceMethods(Roles, "roles.", "add delete grant revoke list show");
-    traceMethods(Auth, "auth.", "enable disable status login");
-    traceMethods(StandbyControl, "standby.", "plan promote abort detach verify");
+    traceMethods(KeyClient, "", ["getMany", "count", "batch", "deleteRange", "compact", "revisionBefore"]);
+    traceMethods(KeyClient, "", ["get", "getBytes", "getRecord", "getStale"], "key");
+    traceMethods(KeyClient, "", ["put", "delete", "expire", "persist", "increment", "rename"], "key");
+    traceMethods(KeyClient, "", ["putIfAbsent", "compareAndSet", "putIfRevision"], "key");
+    traceMethods(KeyClient, "", ["modifyBytes", "update", "updateBytes"], "key");
+    traceMethods(KVClient, "", ["cache", "lease", "status", "scrub", "activity", "usage", "snapshot"]);
+    traceMethods(KVClient, "", ["members", "changeMembers", "transferLeadership"]);
+    traceMethods(KVClient, "", ["allowFormation", "finalizeUpgrade"]);
+    traceMethods(KVClient, "", ["register", "lock", "elect", "leaderOf"], "key");
+    traceMethods(Lease, "lease.", ["revoke"]);
+    traceMethods(Registration, "registration.", ["update", "release"]);
+    traceMethods(Leases, "leases.", ["grant", "renew", "revoke", "show"]);
+    traceMethods(Users, "users.", ["add", "setPassword", "delete", "grant", "revoke", "list", "show"]);
+    traceMethods(Roles, "roles.", ["add", "delete", "grant", "revoke", "list", "show"]);
+    traceMethods(Auth, "auth.", ["enable", "disable", "status", "login"]);
+    traceMethods(StandbyControl, "standby.", ["plan", "promote", "abort", "detach", "verify"]);
   }
 
   constructor(ends: readonly ClientEnd[], options: KVClientOptions) {
