@@ -4,12 +4,12 @@ import { formatDuration, parseDuration } from "../config/units.ts";
 import { KvraftError } from "../lib/error.ts";
 import { briefly, shellWord } from "../lib/text.ts";
 import { tlsFlags, tlsOfFlags } from "./cert/tls-flags.ts";
-import type { Call, Encoding, Flag, Settings, Syntax } from "./context.ts";
-import { tokensOf } from "./flag-tokens.ts";
+import type { Call, Command, Encoding, Flag, FlagMap, Settings, Syntax } from "./context.ts";
+import { flagOf, tokensOf } from "./flag-tokens.ts";
 import { etcdctlFlags, foreignFlags, hintForCommand } from "./manual/suggestions.ts";
 
 /** The flags that every command takes. They may come before or after the name of the command. */
-export const globalFlags: readonly Flag[] = [
+export const globalFlags = [
   {
     name: "config",
     short: "c",
@@ -39,7 +39,20 @@ export const globalFlags: readonly Flag[] = [
   { name: "base64", summary: "read and print keys and values as base64 digits" },
   { name: "help", short: "h", summary: "show help for kvraft or for a command" },
   { name: "version", summary: "print the version" },
-];
+] as const satisfies readonly Flag[];
+
+type GlobalFlagName = (typeof globalFlags)[number]["name"];
+type Literal<Name extends string> = string extends Name ? never : Name;
+
+/**
+ * Lets `run` look up the names in `flags`, and no others. A flag of the plain type `Flag` has lost its name, and then `run`
+ * can look up none. If `run` refers to its own command, it must declare its return type.
+ */
+export function defineCommand<Name extends string>(
+  command: Command<Literal<Name>> & { readonly flags: readonly Flag<Name>[] },
+): Command<Literal<Name>> {
+  return command;
+}
 
 /** The result of parsing a command line. */
 export type Parsed<Command extends Syntax> =
@@ -55,7 +68,7 @@ export type Parsed<Command extends Syntax> =
 export function parseCommandLine<Command extends Syntax>(
   args: readonly string[],
   commands: readonly Command[],
-  general = globalFlags,
+  general: readonly Flag[] = globalFlags,
 ): Parsed<Command> {
   const { positionals, given, beforeDashes, flagProgram } =
     tokenizeAsEtcdctl(args, commands, general) ?? tokenizeFor(args, commands, general);
@@ -168,6 +181,21 @@ export class UsageError extends KvraftError {
 
 export function usageError(problem: string, topic: Syntax | readonly Syntax[] | undefined): UsageError {
   return new UsageError(problem, topic);
+}
+
+/** Returns undefined without the flag. Throws a UsageError that says what is `wanted` if `parse` returns undefined. */
+export function parsedFlag<Name extends string, Value>(
+  { flags }: Pick<Call<Name>, "flags">,
+  name: NoInfer<Name>,
+  command: Syntax | undefined,
+  wanted: string,
+  parse: (text: string) => Value | undefined,
+): Value | undefined {
+  const text = flags.get(name);
+  if (typeof text !== "string") return undefined;
+  const value = parse(text);
+  if (value !== undefined) return value;
+  throw usageError(`--${name} is ${JSON.stringify(text)}, must be ${wanted}`, command);
 }
 
 function howToCall(topic: Syntax | readonly Syntax[] | undefined): {
@@ -294,13 +322,6 @@ function hintForFlag({ name, raw }: GivenFlag, known: readonly Flag[], command: 
   return meant === undefined ? hintForDashes(command) : `; did you mean ${meant}?`;
 }
 
-function isFlagOf(word: string, known: readonly Flag[]): boolean {
-  const [spelling] = word.split("=", 1);
-  return known.some(
-    ({ name, short }) => spelling === `--${name}` || (short !== undefined && word === `-${short}`),
-  );
-}
-
 function checkFlag(
   given: GivenFlag,
   known: readonly Flag[],
@@ -312,9 +333,9 @@ function checkFlag(
     throw usageError(`Unknown flag ${given.raw}${hintForFlag(given, known, command)}`, command);
   // Detect a missing value: with an unset variable in `--a $X --b`, --a would take --b as its value.
   const next = given.isInline || flag.takesProgram ? undefined : given.value;
+  const nextFlag = flagOf(next?.startsWith("--") ? next.split("=", 1)[0] : next, known);
   // `put --value --json` is older than the flag --json, and stores that text.
-  const isFlagNext =
-    next !== undefined && isFlagOf(next, known) && !(flag.name === "value" && next === "--json");
+  const isFlagNext = nextFlag !== undefined && !(flag.name === "value" && next === "--json");
   const lacksValue = flag.value !== undefined && (given.value === undefined || isFlagNext);
   const problem = `${given.raw} needs a value`;
   if (flag.name === "prefix" && lacksValue && command?.takesBytes) {
@@ -370,11 +391,8 @@ function checkCount(command: Syntax, positionals: readonly string[]): void {
   throw usageError(`${command.name} takes ${wanted}, found ${count === 0 ? "none" : found}${hint}`, command);
 }
 
-function settingsOf(values: ReadonlyMap<string, string | true>): Settings {
-  const text = (name: string) => {
-    const value = values.get(name);
-    return value === true ? undefined : value;
-  };
+function settingsOf(values: FlagMap<GlobalFlagName>): Settings {
+  const text = (name: GlobalFlagName): string | undefined => values.get(name)?.toString();
   const format = text("output") ?? "plain";
   if (format !== "plain" && format !== "json")
     throw usageError(`--output is ${JSON.stringify(format)}, must be plain or json`, undefined);

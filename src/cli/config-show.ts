@@ -3,23 +3,24 @@ import { GivenSettings, type UsedSetting } from "../config/given-settings.ts";
 import { formatDuration } from "../config/units.ts";
 import { toUtf8 } from "../lib/bytes.ts";
 import { looksLikeKey } from "../lib/text.ts";
-import type { Command, Context, Settings } from "./context.ts";
+import { defineCommand } from "./args.ts";
+import type { Context, Settings } from "./context.ts";
 import { recordFor, resolveEndpoints } from "./endpoints.ts";
 import { exitStatus } from "./exit-status.ts";
 import { alignColumns } from "./output/columns.ts";
 import { jsonLine } from "./output/output.ts";
 import { showBytes } from "./prompt/quoting.ts";
-import { serverCommand, sourceOf } from "./server/server.ts";
+import { settingFlags, sourceOf } from "./server/server.ts";
 import { checkSource, readServerSettings } from "./server/server-file.ts";
 
-export const configShowCommand: Command = {
+export const configShowCommand = defineCommand({
   name: "config show",
   foreignNames: ["config get", "config list", "settings", "env"],
   summary: "Show each setting, and where its value comes from",
   usage: "[server.yml]",
   argumentsMin: 0,
   argumentsMax: 1,
-  flags: serverCommand.flags.filter(({ name }) => ["me", "log-level", "log-format"].includes(name)),
+  flags: settingFlags,
   details: [
     "Without a file, shows the settings with which commands reach the servers. With a file, or with KVRAFT_SERVERS, shows",
     "the settings that kvraft server would start with. It asks no running server, and shows no password or key.",
@@ -27,7 +28,7 @@ export const configShowCommand: Command = {
     "Flags override the environment, and the environment overrides files. A setting without a value is shown as -.",
   ].join("\n"),
   examples: ["kvraft config show", "kvraft config show -c client.yml", "kvraft config show kvraft.yml"],
-  run: async (context, call) => {
+  run: async (context, call): Promise<number> => {
     // Pass the format "plain" to `sourceOf`, which would otherwise take `-o json` as the server's log format. In this
     // command, `-o json` only formats the output.
     const source = sourceOf({ ...call, settings: { ...call.settings, format: "plain" } });
@@ -50,7 +51,7 @@ export const configShowCommand: Command = {
     );
     return exitStatus.done;
   },
-};
+});
 
 const hidden = "(hidden)";
 

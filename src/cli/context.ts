@@ -132,8 +132,8 @@ export interface Output {
 }
 
 /** Describes a command-line flag, for both the argument parser and the help text. */
-export interface Flag {
-  readonly name: string;
+export interface Flag<Name extends string = string> {
+  readonly name: Name;
   readonly short?: string;
   /** For a flag that needs a value: the word that help shows for the value, such as `FILE`. */
   readonly value?: string;
@@ -174,8 +174,8 @@ export interface Syntax {
   readonly flags: readonly Flag[];
 }
 
-/** One command: its name, its flags, its help, and the function that runs it. */
-export interface Command extends Syntax {
+/** One command: its name, its flags, its help, and the function that runs it. `defineCommand` infers `Name`. */
+export interface Command<Name extends string = never> extends Syntax {
   readonly summary: string;
   /** How many of the first arguments are database keys. At the interactive prompt, Tab completes these arguments. */
   readonly keyArguments?: number;
@@ -188,7 +188,7 @@ export interface Command extends Syntax {
    * Runs the command and returns the exit status. Throws a KvraftError or a KVError for an expected failure.
    * `groups` lists all commands. Commands such as `help` need this list.
    */
-  run(context: Context, call: Call, groups: readonly CommandGroup[]): Promise<number>;
+  run(context: Context, call: Call<Name>, groups: readonly CommandGroup[]): Promise<number>;
 }
 
 /** A titled section of the command list in `kvraft help`. */
@@ -197,8 +197,8 @@ export interface CommandGroup {
   readonly commands: readonly Command[];
 }
 
-/** The arguments and flags that the user has given to a command. */
-export interface Call {
+/** The arguments and flags that the user has given to a command. Only the flags in `Name` can be looked up. */
+export interface Call<Name extends string = never> {
   readonly settings: Settings;
   readonly positionals: readonly string[];
   /** The program to run as a child process, and its arguments: the words after `lock NAME --` or `watch --exec`. */
@@ -207,9 +207,18 @@ export interface Call {
    * The command-specific flags that the user gave, by name. A flag without a value maps to `true`. Global flags, such as
    * --timeout, are in `settings`.
    */
-  readonly flags: ReadonlyMap<string, string | true>;
+  readonly flags: FlagMap<Name>;
   /** All values of each flag with `isRepeatable` that was given. */
-  readonly repeated?: ReadonlyMap<string, readonly string[]>;
+  readonly repeated?: FlagMap<Name, readonly string[]>;
+}
+
+export type CallOf<Own extends Command> = Parameters<Own["run"]>[1];
+
+/** The lookups are properties, because the compiler would let methods pass for a map with more names. */
+export interface FlagMap<Name extends string, Value = string | true> extends Iterable<[string, Value]> {
+  readonly size: number;
+  readonly has: (name: Name) => boolean;
+  readonly get: (name: Name) => Value | undefined;
 }
 
 /**

@@ -3,12 +3,13 @@ import { nodeFs } from "../env/node-modules.ts";
 import { KvraftError } from "../lib/error.ts";
 import type { Diagnosed, Diagnosis, DoctorProgress } from "../offline/examination.ts";
 import type { DirectoryIdentity } from "../replica/datadir/identity.ts";
-import type { Call, Command, Context, Output } from "./context.ts";
+import { defineCommand } from "./args.ts";
+import type { Call, Context, Output } from "./context.ts";
 import { exitStatus } from "./exit-status.ts";
 import { jsonLine } from "./output/output.ts";
 import { ProgressLine, percentOf } from "./output/progress-line.ts";
 
-export const doctorCommand: Command = {
+export const doctorCommand = defineCommand({
   name: "doctor",
   summary: "Check the data directory of a stopped server",
   usage: "<data directory or config.yml>",
@@ -27,7 +28,7 @@ export const doctorCommand: Command = {
     "  2  the directory is in use, or is not a data directory",
   ].join("\n"),
   examples: ["kvraft doctor kvraft.yml", "kvraft doctor -o json data/server1"],
-  run: async (context, call) => {
+  run: async (context, call): Promise<number> => {
     const directory = await directoryOf(context, call);
     const diagnosis = await examine(directory, context.stderr);
     const wording = context.stdout.isTerminal ? terminalWording : pipedWording;
@@ -38,10 +39,11 @@ export const doctorCommand: Command = {
     );
     return diagnosis.ok ? exitStatus.done : exitStatus.negative;
   },
-};
+});
 
 /** Returns the directory that the argument names, without trailing slashes, so that printed file paths contain no "//". */
-async function directoryOf(context: Context, { positionals: [argument = ""], flags }: Call): Promise<string> {
+async function directoryOf(context: Context, { positionals, flags }: Call<"me">): Promise<string> {
+  const [argument = ""] = positionals;
   if (argument === "")
     throw new KvraftError("USAGE", 'Cannot check "": wanted the path of a data directory, like data/server1');
   const me = flags.get("me")?.toString();

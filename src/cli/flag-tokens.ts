@@ -48,3 +48,10 @@ export function tokensOf(args: readonly string[], flags: readonly Flag[]): Token
   }
   return tokens;
 }
+
+/** Returns the flag that `word` spells, such as `--output` or `-o`. */
+export function flagOf(word: string | undefined, flags: readonly Flag[]): Flag | undefined {
+  return flags.find(
+    ({ name, short }) => word === `--${name}` || (short !== undefined && word === `-${short}`),
+  );
+}

@@ -1,4 +1,4 @@
-import { findTopic, globalFlags, isGroup, usageError, usageOf } from "./args.ts";
+import { defineCommand, findTopic, globalFlags, isGroup, usageError, usageOf } from "./args.ts";
 import type { Command, CommandGroup, Flag, Settings } from "./context.ts";
 import { exitStatus } from "./exit-status.ts";
 import { helpList } from "./output/columns.ts";
@@ -25,7 +25,7 @@ const dailyCommands = [
   ...["status", "health", "member list", "snapshot save"],
 ];
 
-export const helpCommand: Command = {
+export const helpCommand = defineCommand({
   name: "help",
   summary: "Show help for kvraft or for a command",
   usage: "[command]",
@@ -39,7 +39,7 @@ export const helpCommand: Command = {
     "kvraft help member",
     "kvraft help member add",
   ],
-  run: async (context, { positionals: words, settings, flags }, groups) => {
+  run: async (context, { positionals: words, settings, flags }, groups): Promise<number> => {
     const commands = groups.flatMap((group) => group.commands);
     const topic = words.length === 0 ? undefined : findTopic(words, commands);
     if (topic !== undefined && flags.has("all")) throw usageError("--all takes no command", helpCommand);
@@ -47,7 +47,7 @@ export const helpCommand: Command = {
     context.stdout.write(isFull ? fullHelp(groups) : helpOn(topic, groups, settings.format));
     return exitStatus.done;
   },
-};
+});
 
 /** Returns the help text for one command, for a command group such as `member`, or for the whole program. */
 export function helpOn(

@@ -1,6 +1,9 @@
 import { globalFlags, parseCommandLine } from "./args.ts";
 import type { Command, Context } from "./context.ts";
+import { flagOf } from "./flag-tokens.ts";
 import { runCall } from "./run-call.ts";
+
+type Load = () => Promise<Command>;
 
 const loadPut = async () => (await import("./kv/put.ts")).putKeyCommand;
 const loadList = async () => (await import("./kv/list.ts")).listCommand;
@@ -11,7 +14,7 @@ const loadDelete = async () => (await import("./kv/delete.ts")).deleteCommand;
  * The commands that scripts call in loops, so their startup time matters. Each is loaded without the other commands. It must
  * end by itself, use the process only through its `Context`, and not need the list of commands.
  */
-export const shortCommands: ReadonlyMap<string, () => Promise<Command>> = new Map([
+export const shortCommands: ReadonlyMap<string, Load> = new Map<string, Load>([
   ["get", async () => (await import("./kv/get.ts")).getCommand],
   ["put", loadPut],
   ["set", loadPut],
@@ -48,9 +51,7 @@ export async function shortCallIn(
 function afterGlobalFlags(args: readonly string[]): string | undefined {
   for (let at = 0; at < args.length; at++) {
     const [word, inlineValue] = args[at]!.split("=", 2);
-    const flag = globalFlags.find(
-      ({ name, short }) => word === `--${name}` || (short && word === `-${short}`),
-    );
+    const flag = flagOf(word, globalFlags);
     if (flag === undefined) return args[at];
     if (flag.value !== undefined && inlineValue === undefined) at++;
   }

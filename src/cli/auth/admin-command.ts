@@ -1,4 +1,4 @@
-import type { Call, Client, Command, Context } from "../context.ts";
+import type { Call, Client, Command, Context, Flag } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
 import { tellProblem } from "../output/messages.ts";
 import { printDone } from "../output/output.ts";
@@ -8,14 +8,17 @@ type Description = Pick<Command, "name" | "summary" | "usage" | "details" | "exa
   Partial<Omit<Command, "run">>;
 
 /** Validates a command's arguments before any password prompt. Returns the function that sends the command's requests. */
-type Prepare<Result> = (
-  call: Call,
+type Prepare<Result, Name extends string = never> = (
+  call: Call<NoInfer<Name>>,
   context: Context,
   command: Command,
 ) => (client: Client) => Promise<Result>;
 
 /** Makes a command that changes the users or roles, and prints OK. */
-export function changingCommand(description: Description, prepare: Prepare<void>): Command {
+export function changingCommand<Name extends string = never>(
+  description: Description & { readonly flags?: readonly Flag<Name>[] },
+  prepare: Prepare<void, Name>,
+): Command {
   const details = [
     description.details,
     "",
@@ -41,13 +44,13 @@ export function showingCommand(description: Description, prepare: Prepare<string
 }
 
 /** Makes a command for managing users and roles. By default, it takes one argument for each `<word>` in its `usage`. */
-function commandOf<Result>(
+function commandOf<Result, Name extends string>(
   description: Description,
-  prepare: Prepare<Result>,
+  prepare: Prepare<Result, Name>,
   print: (result: Result, context: Context, call: Call) => number,
 ): Command {
   const count = description.usage.split("<").length - 1;
-  const command: Command = {
+  const command: Command<Name> = {
     argumentsMin: count,
     argumentsMax: count,
     flags: [],

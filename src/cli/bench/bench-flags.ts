@@ -12,7 +12,7 @@ export interface BenchPlan extends WorkloadOptions {
   readonly rate: number | undefined;
 }
 
-export const benchFlags: readonly Flag[] = [
+export const benchFlags = [
   { name: "clients", value: "N", summary: "at most N requests are under way (default 64)" },
   { name: "connections", value: "N", summary: "the clients share N connections (default 4)" },
   { name: "seconds", value: "N", summary: "how long to measure (default 10)" },
@@ -24,7 +24,8 @@ export const benchFlags: readonly Flag[] = [
   { name: "scan-keys", value: "N", summary: "a scan reads N records (default 100)" },
   { name: "rate", value: "N", summary: "send N requests a second, instead of as many as possible" },
   { name: "prefix", value: "P", summary: "all keys begin with P (default kvraft-bench/)" },
-];
+] as const satisfies readonly Flag[];
+type FlagName = (typeof benchFlags)[number]["name"];
 
 /** Without --key-count, the number of keys is limited so that their values total at most about this many bytes. */
 const defaultDataBytes = 64 * 1024 * 1024;
@@ -35,17 +36,17 @@ const secondsMax = 1_000_000;
 /**
  * Parses the flags of `kvraft bench`. Adds a random part to the key prefix, so that the benchmark touches no existing keys.
  */
-export function benchPlanOf({ flags }: Call, command: Syntax): BenchPlan {
-  const read = <T>(name: string, wanted: string, parse: (text: string) => T | undefined) => {
+export function benchPlanOf({ flags }: Call<FlagName>, command: Syntax): BenchPlan {
+  const read = <T>(name: FlagName, wanted: string, parse: (text: string) => T | undefined) => {
     const text = flags.get(name);
     if (typeof text !== "string") return undefined;
     const value = parse(text);
     if (value !== undefined) return value;
     throw usageError(`--${name} found ${JSON.stringify(text)}, wanted ${wanted}`, command);
   };
-  const whole = (name: string, max: number, why = "") =>
-    read(name, `a whole number from 1 to ${max}${why}`, (text) => within(wholeNumber(text), 1, max));
-  const seconds = (name: string, min: number) =>
+  const whole = (name: FlagName, max: number, why = "") =>
+    read(name, `a whole number from 1 to ${max}${why}`, (text) => wholeNumber(text, 1, max));
+  const seconds = (name: FlagName, min: number) =>
     read(name, `a number of seconds from ${min} to ${secondsMax}`, (text) =>
       /^\d+(\.\d+)?s?$/.test(text) ? within(Number.parseFloat(text), min, secondsMax) : undefined,
     );

@@ -1,9 +1,9 @@
-import type { Command } from "../context.ts";
+import { defineCommand } from "../args.ts";
 import { withLastingClient } from "../with-client.ts";
 import { benchFlags, benchPlanOf } from "./bench-flags.ts";
 import { BenchRun } from "./bench-run.ts";
 
-export const benchCommand: Command = {
+export const benchCommand = defineCommand({
   name: "bench",
   foreignNames: ["benchmark", "perf"],
   summary: "Measure the throughput and the latency of a cluster",
@@ -23,10 +23,10 @@ export const benchCommand: Command = {
     "kvraft bench --mix get=9,put=1 --distribution zipf --value-size 16-4KiB",
     "kvraft bench --rate 5000 --seconds 60 -o json",
   ],
-  run: async (context, call) => {
+  run: async (context, call): Promise<number> => {
     const plan = benchPlanOf(call, benchCommand);
     return withLastingClient(context, call.settings, (client) =>
       new BenchRun(context, plan, client).run(call.settings.format),
     );
   },
-};
+});

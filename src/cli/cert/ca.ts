@@ -1,9 +1,9 @@
-import type { Command } from "../context.ts";
-import { CertDirectory, daysFlag, dirFlag, loadAuthority } from "./cert-directory.ts";
+import { defineCommand } from "../args.ts";
+import { CertDirectory, daysFlag, dirFlag, loadAuthority, validityOf } from "./cert-directory.ts";
 
 const daysDefault = 3650;
 
-export const certCaCommand: Command = {
+export const certCaCommand = defineCommand({
   name: "cert ca",
   summary: "Make a certificate authority (CA)",
   usage: "",
@@ -17,10 +17,10 @@ export const certCaCommand: Command = {
   details:
     "Writes ca.crt, which all servers and clients get, and ca.key, which signs and belongs on no server.",
   examples: ["kvraft cert ca", "kvraft cert ca --peer"],
-  async run(context, call) {
-    const directory = new CertDirectory(context, call, certCaCommand);
-    const validity = directory.validity(daysDefault);
+  async run(context, call): Promise<number> {
+    const directory = new CertDirectory(context, call, certCaCommand, call.flags.has("peer"));
+    const validity = validityOf(call, certCaCommand, daysDefault);
     const { makeAuthority } = await loadAuthority();
     return directory.writePair(directory.caName, await makeAuthority(`kvraft ${directory.caName}`, validity));
   },
-};
+});

@@ -12,17 +12,17 @@ import { exitStatus } from "../exit-status.ts";
 import { NewFile } from "../output/new-file.ts";
 import { printDone } from "../output/output.ts";
 
-export const dirFlag: Flag = {
+export const dirFlag = {
   name: "dir",
   value: "DIR",
   summary: "the directory of the certificates (default: certs)",
-};
-export const peerFlag: Flag = {
+} as const satisfies Flag;
+export const peerFlag = {
   name: "peer",
   summary: "use the members' own CA, peer-ca.crt, instead of ca.crt",
-};
+} as const satisfies Flag;
 
-export function daysFlag(otherwise: number): Flag {
+export function daysFlag(otherwise: number): Flag<"days"> {
   return {
     name: "days",
     value: "N",
@@ -33,6 +33,18 @@ export function daysFlag(otherwise: number): Flag {
 const hourMs = 3_600_000;
 const daysMax = 36_500;
 
+/** Returns a new certificate's validity period, from --days. It starts an hour in the past, to allow for clock skew. */
+export function validityOf(call: Call<"days">, command: Command, daysDefault: number): Validity {
+  const text = String(call.flags.get("days") ?? daysDefault);
+  const days = /^\d+$/.test(text) ? Number(text) : 0;
+  if (days < 1 || days > daysMax)
+    throw usageError(
+      `--days is ${JSON.stringify(text)}, must be a whole number from 1 to ${daysMax}`,
+      command,
+    );
+  return { notBefore: new Date(Date.now() - hourMs), notAfter: new Date(Date.now() + days * 24 * hourMs) };
+}
+
 /** The directory that a `cert` command works in. */
 export class CertDirectory {
   readonly path: string;
@@ -40,26 +52,12 @@ export class CertDirectory {
   readonly caName: string;
   readonly #context: Context;
   readonly #call: Call;
-  readonly #command: Command;
 
-  constructor(context: Context, call: Call, command: Command) {
+  constructor(context: Context, call: Call<"dir">, command: Command, isPeer = false) {
     this.path = directoryFlag(call, "dir", command) ?? "certs";
-    this.caName = call.flags.has("peer") ? "peer-ca" : "ca";
+    this.caName = isPeer ? "peer-ca" : "ca";
     this.#context = context;
     this.#call = call;
-    this.#command = command;
-  }
-
-  /** Returns a new certificate's validity period, from --days. It starts an hour in the past, to allow for clock skew. */
-  validity(daysDefault: number): Validity {
-    const text = String(this.#call.flags.get("days") ?? daysDefault);
-    const days = /^\d+$/.test(text) ? Number(text) : 0;
-    if (days < 1 || days > daysMax)
-      throw usageError(
-        `--days is ${JSON.stringify(text)}, must be a whole number from 1 to ${daysMax}`,
-        this.#command,
-      );
-    return { notBefore: new Date(Date.now() - hourMs), notAfter: new Date(Date.now() + days * 24 * hourMs) };
   }
 
   /** Issues a certificate that lasts no longer than its chain. Its text ends with the intermediate CAs, if any. */

@@ -1,10 +1,9 @@
-import { usageError } from "../args.ts";
-import type { Command } from "../context.ts";
-import { CertDirectory, daysFlag, dirFlag } from "./cert-directory.ts";
+import { defineCommand, usageError } from "../args.ts";
+import { CertDirectory, daysFlag, dirFlag, validityOf } from "./cert-directory.ts";
 
 const daysDefault = 730;
 
-export const certClientCommand: Command = {
+export const certClientCommand = defineCommand({
   name: "cert client",
   summary: "Issue a certificate for a client",
   usage: "<name>",
@@ -14,7 +13,7 @@ export const certClientCommand: Command = {
   details:
     "Writes NAME.crt and NAME.key. With authentication, the holder is the user NAME. It can never act as a member.",
   examples: ["kvraft cert client alice"],
-  async run(context, call) {
+  async run(context, call): Promise<number> {
     const name = call.positionals[0]!;
     if (!/^[\p{L}\p{N}_][\p{L}\p{N}_.@:+-]{0,63}$/u.test(name)) {
       const wanted = "wanted 1 to 64 letters, digits and _.@:+-, with a letter or a digit first";
@@ -24,7 +23,7 @@ export const certClientCommand: Command = {
       );
     }
     const directory = new CertDirectory(context, call, certClientCommand);
-    const validity = directory.validity(daysDefault);
+    const validity = validityOf(call, certClientCommand, daysDefault);
     return directory.writePair(name, await directory.issue(name, [], validity));
   },
-};
+});

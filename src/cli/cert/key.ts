@@ -1,9 +1,8 @@
 import { toHex } from "../../lib/bytes.ts";
-import { usageError } from "../args.ts";
-import type { Command } from "../context.ts";
+import { defineCommand, usageError } from "../args.ts";
 import { CertDirectory, dirFlag } from "./cert-directory.ts";
 
-export const certKeyCommand: Command = {
+export const certKeyCommand = defineCommand({
   name: "cert key",
   summary: "Make a cluster key, for members without TLS",
   usage: "[name]",
@@ -13,7 +12,7 @@ export const certKeyCommand: Command = {
   details:
     "Writes NAME.key, by default cluster.key. Copy it to all members, and name it in their setting clusterKey.",
   examples: ["kvraft cert key", "kvraft cert key next"],
-  async run(context, call) {
+  async run(context, call): Promise<number> {
     const [name = "cluster"] = call.positionals;
     if (!/^\w[\w.-]{0,63}$/.test(name))
       throw usageError(
@@ -22,7 +21,7 @@ export const certKeyCommand: Command = {
       );
     return new CertDirectory(context, call, certKeyCommand).write({ [`${name}.key`]: newClusterKey() });
   },
-};
+});
 
 /** Returns the content of a new key file: 32 random bytes as hexadecimal digits. */
 export function newClusterKey(): string {

@@ -4,13 +4,14 @@ import { replaceFile } from "../../env/disk/replace-file.ts";
 import { nodeCrypto } from "../../env/node-modules.ts";
 import { fromUtf8, toUtf8 } from "../../lib/bytes.ts";
 import { KvraftError } from "../../lib/error.ts";
-import type { Command, Context } from "../context.ts";
+import { defineCommand } from "../args.ts";
+import type { Context } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
 import { tellWarning } from "../output/messages.ts";
 import { printDone } from "../output/output.ts";
 import { CertDirectory, dirFlag, loadAuthority, peerFlag, readCertificates } from "./cert-directory.ts";
 
-export const certRevokeCommand: Command = {
+export const certRevokeCommand = defineCommand({
   name: "cert revoke",
   foreignNames: ["cert rm", "cert del", "cert delete", "cert remove"],
   summary: "Add certificates to the revocation list",
@@ -22,8 +23,8 @@ export const certRevokeCommand: Command = {
     "Writes ca.crl, and keeps all its entries. Without a file, the list may be empty. Copy the list to the file that\n" +
     "the setting crl of each server names. A second later the server has closed the connections of these certificates.",
   examples: ["kvraft cert revoke certs/alice.crt"],
-  async run(context, call) {
-    const directory = new CertDirectory(context, call, certRevokeCommand);
+  async run(context, call): Promise<number> {
+    const directory = new CertDirectory(context, call, certRevokeCommand, call.flags.has("peer"));
     const name = `${directory.caName}.crl`;
     const path = `${directory.path}/${name}`;
     const { revoke } = await loadAuthority();
@@ -60,7 +61,7 @@ export const certRevokeCommand: Command = {
       );
     return exitStatus.done;
   },
-};
+});
 
 /** Returns the first certificate of a file. Throws a KvraftError unless the CA has issued it to somebody else. */
 async function readIssued(context: Context, path: string, ca: string): Promise<string> {

@@ -1,16 +1,15 @@
 import { isIP } from "node:net";
 import { isAnyHost, isHost, withoutFinalDot } from "../../address/address.ts";
 import { isServerName } from "../../address/server-name.ts";
-import { usageError } from "../args.ts";
-import type { Command } from "../context.ts";
-import { CertDirectory, daysFlag, dirFlag, peerFlag } from "./cert-directory.ts";
+import { defineCommand, usageError } from "../args.ts";
+import { CertDirectory, daysFlag, dirFlag, peerFlag, validityOf } from "./cert-directory.ts";
 
 /** The default validity of a server certificate, in days. macOS refuses more than 825. */
 const daysDefault = 730;
 /** The maximum length of a certificate's common name (RFC 5280). */
 const nameLengthMax = 64;
 
-export const certServerCommand: Command = {
+export const certServerCommand = defineCommand({
   name: "cert server",
   summary: "Issue a certificate for a server",
   usage: "<host>...",
@@ -21,7 +20,7 @@ export const certServerCommand: Command = {
     "Give the name of the member, if it has one, and each host name and IP address at which the server is dialled.\n" +
     "The files are named after the first one: HOST.crt and HOST.key, with --peer HOST.peer.crt and HOST.peer.key.",
   examples: ["kvraft cert server 127.0.0.1 localhost", "kvraft cert server alpha 10.0.0.1"],
-  async run(context, call) {
+  async run(context, call): Promise<number> {
     const hosts = call.positionals.map((host) => (isDialled(host) ? withoutFinalDot(host) : host));
     const wrong = hosts.find((host) => !isServerName(host) && !isDialled(host));
     if (wrong !== undefined) {
@@ -31,15 +30,15 @@ export const certServerCommand: Command = {
         certServerCommand,
       );
     }
-    const directory = new CertDirectory(context, call, certServerCommand);
-    const validity = directory.validity(daysDefault);
+    const directory = new CertDirectory(context, call, certServerCommand, call.flags.has("peer"));
+    const validity = validityOf(call, certServerCommand, daysDefault);
     const pair = await directory.issue(hosts[0]!.slice(0, nameLengthMax), hosts, validity);
     return directory.writePair(
       hosts[0]!.replace("*", "wildcard") + (call.flags.has("peer") ? ".peer" : ""),
       pair,
     );
   },
-};
+});
 
 /** Whether clients can connect to this host. A leading `*.` is valid before a name, but not before an IP address. */
 function isDialled(host: string): boolean {

@@ -5,9 +5,9 @@ import { defaultTimeoutMs } from "../../config/config.ts";
 import type { DiskLock } from "../../env/disk/disk.ts";
 import { ignoreUnusedSignals } from "../../env/unused-signals.ts";
 import { KvraftError } from "../../lib/error.ts";
-import { usageError } from "../args.ts";
+import { defineCommand, parsedFlag, usageError } from "../args.ts";
 import { loginOptions } from "../auth/login-options.ts";
-import type { Call, Client, Command, CommandGroup, Context } from "../context.ts";
+import type { CallOf, Client, CommandGroup, Context } from "../context.ts";
 import { directoryFlag } from "../directory-flag.ts";
 import { exitStatus } from "../exit-status.ts";
 import { jsonLine } from "../output/output.ts";
@@ -32,7 +32,7 @@ const dataDirDefault = "data/dev";
 const leaderMsMax = 30_000;
 const pollMs = 50;
 
-export const devCommand: Command = {
+export const devCommand = defineCommand({
   name: "dev",
   summary: "Start a cluster on this machine, and open a REPL",
   usage: "",
@@ -85,7 +85,7 @@ export const devCommand: Command = {
     "kvraft dev --detach --port 6001 -o json",
     "kvraft dev --stop",
   ],
-  run: async (context, call, groups) => {
+  run: async (context, call, groups): Promise<number> => {
     const dataDir = directoryOf(call);
     if (call.flags.has("stop")) return stop(context, call, dataDir);
     if (call.flags.has("detach") && !isDetached()) return detach(context);
@@ -102,11 +102,13 @@ export const devCommand: Command = {
       if (cluster === undefined) lock.release();
     }
   },
-};
+});
+
+type DevCall = CallOf<typeof devCommand>;
 
 async function runCluster(
   context: Context,
-  call: Call,
+  call: DevCall,
   cluster: DevCluster,
   plan: DevPlan,
   reservation: DiskLock,
@@ -153,8 +155,8 @@ async function runCluster(
   }
 }
 
-async function stop(context: Context, call: Call, dataDir: string): Promise<number> {
-  const other = ["detach", "nodes", "port", "etcd", "listen"].find((name) => call.flags.has(name));
+async function stop(context: Context, call: DevCall, dataDir: string): Promise<number> {
+  const other = (["detach", "nodes", "port", "etcd", "listen"] as const).find((name) => call.flags.has(name));
   if (other !== undefined)
     throw usageError(`--stop finds its cluster by --data-dir; leave out --${other}`, devCommand);
   const stopped = await stopCluster(dataDir);
@@ -175,14 +177,14 @@ function addressesOf(plan: DevPlan): object {
   return { endpoints, url: `kvraft://${endpoints.join(",")}`, http, etcd, dataDir: resolve(dataDir) };
 }
 
-function directoryOf(call: Call): string {
+function directoryOf(call: DevCall): string {
   const { endpoints, configPath } = call.settings;
   if (endpoints !== undefined || configPath !== undefined)
     throw usageError("dev starts its own servers; leave out --endpoints and --config", devCommand);
   return directoryFlag(call, "data-dir", devCommand) ?? dataDirDefault;
 }
 
-async function planOf(context: Context, call: Call, dataDir: string): Promise<DevPlan> {
+async function planOf(context: Context, call: DevCall, dataDir: string): Promise<DevPlan> {
   const nodes = call.flags.get("nodes");
   const count = typeof nodes === "string" ? parseNodes(nodes) : undefined;
   const { refuseOldDirectories } = await import("../../offline/version-0.1/migration.ts");
@@ -205,15 +207,12 @@ async function planOf(context: Context, call: Call, dataDir: string): Promise<De
   return { ...(call.flags.has("etcd") ? withEtcdPorts(plan, isFree) : plan), listen };
 }
 
-function listenHostOf(call: Call): string | undefined {
-  const text = call.flags.get("listen");
-  if (typeof text !== "string") return undefined;
-  const host = text.replace(/^\[(.*)\]$/, "$1");
-  if (isHost(host) && isPortFree(0, host)) return host;
-  throw usageError(
-    `--listen is ${JSON.stringify(text)}, must be an address of this machine without a port, such as 0.0.0.0`,
-    devCommand,
-  );
+function listenHostOf(call: DevCall): string | undefined {
+  const wanted = "an address of this machine without a port, such as 0.0.0.0";
+  return parsedFlag(call, "listen", devCommand, wanted, (text) => {
+    const host = text.replace(/^\[(.*)\]$/, "$1");
+    return isHost(host) && isPortFree(0, host) ? host : undefined;
+  });
 }
 
 function announce(context: Context, plan: DevPlan): void {

@@ -1,15 +1,15 @@
 import { parseListenUrl } from "../../address/listen-url.ts";
 import { BunNet } from "../../env/net/bun-net.ts";
 import { boundHost } from "./cluster-flags.ts";
-import { GivenFlags } from "./given-flags.ts";
+import { type EtcdFlagName, GivenFlags } from "./given-flags.ts";
 
 /** For each flag of listeners, the flags that advertise them. */
-const advertisers: Readonly<Record<string, readonly string[]>> = {
-  "listen-client-urls": ["advertise-client-urls"],
-  "listen-client-http-urls": [],
-  "listen-metrics-urls": [],
-  "listen-peer-urls": ["initial-advertise-peer-urls", "initial-cluster"],
-};
+const advertisers: ReadonlyMap<EtcdFlagName, readonly EtcdFlagName[]> = new Map([
+  ["listen-client-urls", ["advertise-client-urls"]],
+  ["listen-client-http-urls", []],
+  ["listen-metrics-urls", []],
+  ["listen-peer-urls", ["initial-advertise-peer-urls", "initial-cluster"]],
+]);
 const portZero = /(?<=(?:^|=)https?:.*):0\/?$/i;
 
 /** Replaces port 0 by free ports before the server starts, because a member must know the addresses that it advertises. */
@@ -19,7 +19,7 @@ export class ChosenPorts {
 
   async fillIn(flags: GivenFlags): Promise<GivenFlags> {
     const net = new BunNet();
-    const unchosen = Object.keys(advertisers).flatMap((name) =>
+    const unchosen = [...advertisers.keys()].flatMap((name) =>
       (flags.list(name) ?? []).filter((url) => portZero.test(url) && !this.#ports.has(name + url)),
     );
     await net.ownNames.lookUp(
@@ -28,13 +28,13 @@ export class ChosenPorts {
     );
     using held = new DisposableStack();
     const values = new Map(flags.values);
-    const replace = (name: string, portOf: (url: string) => number): void => {
+    const replace = (name: EtcdFlagName, portOf: (url: string) => number): void => {
       const urls = flags.list(name);
       if (!urls?.some((url) => portZero.test(url))) return;
       const text = urls.map((url) => url.replace(portZero, () => `:${portOf(url)}`)).join(",");
       values.set(name, { ...values.get(name)!, text });
     };
-    for (const [name, others] of Object.entries(advertisers)) {
+    for (const [name, others] of advertisers) {
       let first = 0;
       replace(name, (url) => {
         const port = this.#ports.get(name + url) ?? choose(net, url, held);

@@ -5,7 +5,7 @@ import { formatListenUrl, type ListenUrl, parseListenUrl } from "../../address/l
 import { isSocketUrl, peerlessAddress } from "../../address/member-url.ts";
 import { isMemberName } from "../../address/server-name.ts";
 import { hasDualStack } from "../../env/net/bun-acceptor.ts";
-import type { GivenFlags } from "./given-flags.ts";
+import type { EtcdFlagName, GivenFlags } from "./given-flags.ts";
 
 type PeerUrl = ListenUrl & Address;
 type NamedPeer = PeerUrl & { readonly name: string };
@@ -71,8 +71,8 @@ export function clusterSettings(flags: GivenFlags, listeners: EtcdListeners, has
 
 /** Returns the member's peer URL if that is a Unix socket. */
 function peerSocketOf(flags: GivenFlags): string | undefined {
-  const names = ["initial-advertise-peer-urls", "listen-peer-urls"];
-  const urlsOf = (name: string): string[] => flags.urls(name)?.map(formatListenUrl) ?? [];
+  const names = ["initial-advertise-peer-urls", "listen-peer-urls"] as const;
+  const urlsOf = (name: EtcdFlagName): string[] => flags.urls(name)?.map(formatListenUrl) ?? [];
   const socket = names.flatMap(urlsOf).find(isSocketUrl);
   const mixed = socket && names.find((name) => !urlsOf(name).every(isSocketUrl));
   if (mixed) throw flags.wrong(mixed, `only Unix sockets, because the peer URL ${socket} is one`);
@@ -157,7 +157,7 @@ function findable<Url extends ListenUrl>(url: Url): Url {
   return "host" in url && isAnyHost(url.host) ? { ...url, host: "localhost" } : url;
 }
 
-function peerUrlsOf(flags: GivenFlags, name: string): PeerUrl[] | undefined {
+function peerUrlsOf(flags: GivenFlags, name: EtcdFlagName): PeerUrl[] | undefined {
   return flags.urls(name)?.map((url, _, [first]) => {
     if ("host" in url && url.isTls === first!.isTls) return url;
     throw flags.wrong(name, "only http:// URLs, or only https:// URLs");

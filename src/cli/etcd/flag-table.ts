@@ -11,7 +11,7 @@ export interface EtcdFlag {
 /** Names, separated by spaces, and their note. `?` marks a boolean, and `*` a flag that also exists as `experimental-`. */
 type Rows = readonly (readonly [names: string, note: string])[];
 
-const translated: Rows = [
+const translated = [
   ["config-file", "read in place of all other flags and `ETCD_*` variables"],
   ["name initial-cluster", "`servers`, `me`"],
   ["data-dir", "`dataDir`"],
@@ -58,7 +58,7 @@ const translated: Rows = [
   ["distributed-tracing-sampling-rate*", "`tracing.sampleRate`; the flag is per million"],
   ["distributed-tracing-service-name*", "`tracing.serviceName`, by default `etcd`"],
   ["distributed-tracing-instance-id*", "`tracing.instanceId`"],
-];
+] as const satisfies Rows;
 
 const withoutEffect: Rows = [
   ["snapshot-count max-snapshots max-wals", "the log is truncated after each flush of the store"],
@@ -106,14 +106,19 @@ const withoutEffect: Rows = [
   ],
 ];
 
-const refused: Rows = [
+const refused = [
   [
     "discovery discovery-srv discovery-endpoints",
     "list the members in `--initial-cluster`; a directory with data ignores the flag",
   ],
   ["proxy", "give the clients the addresses of the members, or run etcd's own `grpc-proxy` in front of them"],
   ["enable-log-rotation?", "use logrotate; the server opens the file anew for each line"],
-];
+] as const satisfies Rows;
+
+type Words<Text> = Text extends `${infer First} ${infer Rest}` ? First | Words<Rest> : Text;
+type Unmarked<Word> = Word extends `${infer Name}${"?" | "*"}` ? Unmarked<Name> : Word;
+/** The flags whose values are read. */
+export type ReadFlagName = Unmarked<Words<(typeof translated | typeof refused)[number][0]>>;
 
 /** The flags by each of their names. */
 export const etcdFlags: ReadonlyMap<string, EtcdFlag> = new Map([

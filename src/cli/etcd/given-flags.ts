@@ -3,7 +3,7 @@ import { suggest } from "../../config/suggest.ts";
 import { addAgain } from "../../lib/advice.ts";
 import { KvraftError } from "../../lib/error.ts";
 import { abridged } from "../../lib/text.ts";
-import { etcdFlags } from "./flag-table.ts";
+import { etcdFlags, type ReadFlagName } from "./flag-table.ts";
 
 export interface FlagValue {
   readonly text: string;
@@ -13,7 +13,10 @@ export interface FlagValue {
 }
 
 /** The flags that select an action, such as printing the version, instead of configuring the server. */
-const actions = ["version", "help", "h", "print-config"];
+const actions = ["version", "help", "h", "print-config"] as const;
+/** The names that can be looked up. Only a configuration file can give `client-cert-allowed-cn`. */
+export type EtcdFlagName = ReadFlagName | (typeof actions)[number] | "client-cert-allowed-cn";
+
 const msOfUnit: Readonly<Record<string, number>> = {
   ns: 1e-6,
   us: 1e-3,
@@ -32,11 +35,11 @@ export class GivenFlags {
     this.values = new Map([...new Map(values)].filter(([, { text }]) => text !== ""));
   }
 
-  text(name: string): string | undefined {
+  text(name: EtcdFlagName): string | undefined {
     return this.values.get(name)?.text;
   }
 
-  list(name: string): string[] | undefined {
+  list(name: EtcdFlagName): string[] | undefined {
     const items = this.text(name)
       ?.split(",")
       .map((item) => item.trim())
@@ -44,7 +47,7 @@ export class GivenFlags {
     return items?.length ? [...new Set(items)] : undefined;
   }
 
-  boolean(name: string): boolean | undefined {
+  boolean(name: EtcdFlagName): boolean | undefined {
     const text = this.text(name);
     if (text === undefined) return undefined;
     if (/^(1|t|true|y|yes|on)$/i.test(text)) return true;
@@ -55,7 +58,7 @@ export class GivenFlags {
   /**
    * Reads a number as Go does, where a leading 0 means octal. Templates also write 8e+09 and 5.0, but 5.000 is ambiguous.
    */
-  whole(name: string, min = 0): number | undefined {
+  whole(name: EtcdFlagName, min = 0): number | undefined {
     const text = this.text(name);
     if (text === undefined) return undefined;
     const number = Number(text.replaceAll("_", "").replace(/^0(?=\d)/, "0o"));
@@ -63,7 +66,7 @@ export class GivenFlags {
     throw this.wrong(name, min > 0 ? `a whole number of at least ${min}` : "a whole number");
   }
 
-  durationMs(name: string): number | undefined {
+  durationMs(name: EtcdFlagName): number | undefined {
     const value = this.values.get(name);
     if (value === undefined) return undefined;
     const ms = goDurationMs(value.isOfFile && /^\d+$/.test(value.text) ? `${value.text}ns` : value.text);
@@ -72,7 +75,7 @@ export class GivenFlags {
   }
 
   /** Returns what `meanings` has for the value. */
-  word<Meaning>(name: string, meanings: Readonly<Record<string, Meaning>>): Meaning | undefined {
+  word<Meaning>(name: EtcdFlagName, meanings: Readonly<Record<string, Meaning>>): Meaning | undefined {
     const text = this.text(name);
     if (text === undefined) return undefined;
     const found = Object.entries(meanings).find(([word]) => word.toLowerCase() === text.toLowerCase());
@@ -80,7 +83,7 @@ export class GivenFlags {
     return found[1];
   }
 
-  urls(name: string): ListenUrl[] | undefined {
+  urls(name: EtcdFlagName): ListenUrl[] | undefined {
     return this.list(name)?.map((text) => {
       const url = parseListenUrl(text);
       if (url === undefined)
@@ -89,11 +92,11 @@ export class GivenFlags {
     });
   }
 
-  nameOf(name: string): string {
+  nameOf(name: EtcdFlagName): string {
     return this.values.get(name)?.from ?? `--${name}`;
   }
 
-  wrong(name: string, wanted: string): KvraftError {
+  wrong(name: EtcdFlagName, wanted: string): KvraftError {
     const text = this.text(name);
     const found = text === undefined ? "nothing" : JSON.stringify(abridged(text, 300));
     return new KvraftError("CONFIG", `${this.nameOf(name)}: found ${found}; wanted ${wanted}`);
@@ -115,7 +118,7 @@ export function flagsOfArguments(args: readonly string[]): Map<string, FlagValue
     if (word === "--" && at === args.length - 1) break;
     const [, name, inline] = /^--?([^-=][^=]*)(?:=(.*))?$/s.exec(word) ?? [];
     if (name === undefined) throw noFlag(word);
-    const flag = actions.includes(name) ? { name, isBoolean: true } : etcdFlags.get(name);
+    const flag = actions.some((each) => each === name) ? { name, isBoolean: true } : etcdFlags.get(name);
     if (flag === undefined) {
       // Messages about a corrupt directory advise this flag of `kvraft server`.
       if (name === "join")

@@ -19,7 +19,8 @@ export function tlsSettings(
 ): object {
   const sectionOf = (side: "client" | "peer", isUsed: boolean): object | undefined => {
     const prefix = side === "peer" ? "peer-" : "";
-    const isAsked = (name: string): boolean => flags.boolean(prefix + name) === true;
+    const isAsked = (name: "client-cert-auth" | "auto-tls"): boolean =>
+      flags.boolean(`${prefix}${name}`) === true;
     const ca = flags.text(`${prefix}trusted-ca-file`);
     const limits = {
       crl: flags.text(`${side}-crl-file`),
@@ -69,7 +70,7 @@ export function tlsSettings(
   return { tls, peerTls, insecurePeers: isInsecure || undefined };
 }
 
-function ownCertificate(flags: GivenFlags, prefix: string, directory: string): object {
+function ownCertificate(flags: GivenFlags, prefix: "" | "peer-", directory: string): object {
   const [cert, key] = [flags.text(`${prefix}cert-file`), flags.text(`${prefix}key-file`)];
   if (cert !== undefined && key !== undefined) return { cert, key };
   if ((cert ?? key) !== undefined || !flags.boolean(`${prefix}auto-tls`))

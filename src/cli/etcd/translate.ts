@@ -5,7 +5,7 @@ import { formatDuration, formatSize } from "../../config/units.ts";
 import { KvraftError } from "../../lib/error.ts";
 import { clusterSettings, listenersOf, listenTexts, memberNameOf } from "./cluster-flags.ts";
 import { etcdFlags } from "./flag-table.ts";
-import type { GivenFlags } from "./given-flags.ts";
+import type { EtcdFlagName, GivenFlags } from "./given-flags.ts";
 import { tlsSettings, tokenRules } from "./security-flags.ts";
 import { tracingOfFlags } from "./tracing-flags.ts";
 
@@ -70,7 +70,7 @@ function checkFates(flags: GivenFlags, hasData: boolean, warn: Warn): void {
     if (flag === undefined || flag.fate === "translated") continue;
     if (flag.fate === "without effect" || (hasData && name.startsWith("discovery")))
       idle.push(isOfFile ? name : from);
-    else if (flag.isBoolean ? flags.boolean(name) : text !== "off")
+    else if (flag.isBoolean ? flags.boolean(name as EtcdFlagName) : text !== "off")
       throw new KvraftError("CONFIG", `${from}: kvraft cannot do this; ${flag.note.replaceAll("`", '"')}`);
   }
   if (idle.length > 0) warn(`These flags of etcd have no effect in kvraft: ${idle.join(", ")}`);
@@ -79,7 +79,7 @@ function checkFates(flags: GivenFlags, hasData: boolean, warn: Warn): void {
 function portSettings(flags: GivenFlags, warn: Warn): object {
   /** Clamps a flag's value to kvraft's range, so that a generous limit does not stop the server. 0 selects the default. */
   const within = (
-    name: string,
+    name: EtcdFlagName,
     value: number | undefined,
     { min, max }: NumberRange,
     format: (value: number) => string | number,

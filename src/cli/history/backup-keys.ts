@@ -8,24 +8,28 @@ import type { Call, Context, Flag, Syntax } from "../context.ts";
 import { endOf } from "../interruption.ts";
 import { ProgressLine, percentOf } from "../output/progress-line.ts";
 import type { OpenBackup } from "../snapshot/open-backup.ts";
-import { accessOf, storageFlags } from "../snapshot/places.ts";
+import { accessOf, type StorageFlagName, storageFlags } from "../snapshot/places.ts";
 import { pointOf } from "../snapshot/point-flag.ts";
 import { type WantedBackup, withBackup } from "../snapshot/with-backup.ts";
 
-export const backupFlags: readonly Flag[] = [
+export const backupFlags = [
   {
     name: "backup",
     value: "SOURCE",
     summary: "take the keys from this backup: a file, a directory or an s3:// address",
   },
   ...storageFlags,
-];
+] as const satisfies readonly Flag[];
 
 /** Yield to the event loop this often, in ms. The backup is read synchronously, which would block signals and replies. */
 const sliceMs = 20;
 
 /** Returns undefined without --backup. Throws a UsageError. */
-export function wantedBackupOf(context: Context, call: Call, command: Syntax): WantedBackup | undefined {
+export function wantedBackupOf(
+  context: Context,
+  call: Call<"backup" | "to" | StorageFlagName>,
+  command: Syntax,
+): WantedBackup | undefined {
   const place = call.flags.get("backup")?.toString();
   const useless = storageFlags.find(({ name }) => call.flags.has(name));
   if (place === undefined && useless !== undefined)

@@ -4,7 +4,8 @@ import { presentRevisionOf } from "../../client/reads/present-revision.ts";
 import { eventKinds } from "../../kv/history/event-row.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import { jsonField, originJson, versionJson } from "../../protocols/json/records.ts";
-import type { Call, Client, Command, Context, Settings } from "../context.ts";
+import { defineCommand } from "../args.ts";
+import type { Call, Client, Context, Settings } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
 import { limitFlag, numberFlag, prefixFlag, rangeOptions, revisionFlag } from "../kv/range-flags.ts";
 import { longFlag, writeField, writeOrigin } from "../kv/record-lines.ts";
@@ -18,7 +19,7 @@ import { type GivenMoment, momentFlag, targetAt } from "./moment.ts";
 /** A revision with more keys is summed up in one line. */
 const listedKeysMax = 10;
 
-export const historyCommand: Command = {
+export const historyCommand = defineCommand({
   name: "history",
   foreignNames: ["versions", "log", "revisions", "blame", "changes"],
   summary: "Print the old values of a key, or the changes below a prefix, the newest first",
@@ -58,7 +59,7 @@ export const historyCommand: Command = {
     "kvraft history greeting --limit 5 -o json",
     "kvraft history --prefix app/ --long --since '10 minutes ago'",
   ],
-  run: async (context, call) => {
+  run: async (context, call): Promise<number> => {
     const { key, isPrefix, range: keys } = keyOrPrefixOf(call, historyCommand);
     const limit = numberFlag(call, "limit", historyCommand);
     const revision = numberFlag(call, "revision", historyCommand);
@@ -77,7 +78,7 @@ export const historyCommand: Command = {
       return exitStatus.negative;
     });
   },
-};
+});
 
 interface Bounds {
   readonly since: number;
@@ -107,7 +108,7 @@ async function revisionOf(
 
 function printVersions(
   { stdout }: Context,
-  { settings, flags }: Call,
+  { settings, flags }: Call<"long">,
   client: Client,
   key: Bytes,
   { since, ...bounds }: Bounds,
@@ -136,7 +137,7 @@ interface ChangeLine {
 
 function printChanges(
   { stdout }: Context,
-  { settings, flags }: Call,
+  { settings, flags }: Call<"long">,
   client: Client,
   prefix: Bytes,
   bounds: Bounds,

@@ -7,7 +7,7 @@ import { decodeArgument } from "../output/output.ts";
 
 /** Reads the keys of a command that takes either one key or --prefix. */
 export function keyOrPrefixOf(
-  call: Call,
+  call: Call<"prefix">,
   command: Command,
 ): { readonly key: Bytes; readonly isPrefix: boolean; readonly range: KeyRange } {
   const [[text], prefix] = [call.positionals, bytesFlag(call, "prefix")];

@@ -42,9 +42,9 @@ const offsets: ReadonlyMap<string, string> = new Map(
 );
 
 /** Returns undefined without the flag. Throws a UsageError. `others` names what the command takes besides moments. */
-export function momentFlag(
-  { flags }: Call,
-  name: string,
+export function momentFlag<Name extends string>(
+  { flags }: Call<Name>,
+  name: NoInfer<Name>,
   command: Syntax,
   others = "",
 ): GivenMoment | undefined {

@@ -10,16 +10,16 @@ import type { Bytes } from "../../lib/bytes.ts";
 import { usageError } from "../args.ts";
 import type { Call, Client, Context, Flag, Syntax } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
-import { isYes } from "../kv/delete.ts";
+import { isDeclined } from "../kv/delete.ts";
 import { encodeText, jsonLine, keysText } from "../output/output.ts";
 import { ProgressLine } from "../output/progress-line.ts";
 import { quoteWord } from "../prompt/quoting.ts";
 import { withUndoHint } from "./undo-hint.ts";
 
-export const confirmationFlags: readonly Flag[] = [
+export const confirmationFlags = [
   { name: "yes", summary: "do not ask" },
   { name: "dry-run", summary: "only show what would change" },
-];
+] as const satisfies readonly Flag[];
 
 export interface TakeBack {
   readonly verbs: { readonly question: string; readonly would: string; readonly did: string };
@@ -37,14 +37,18 @@ export interface TakeBack {
 
 type Action = keyof RollbackSummary["counts"];
 
-export function checkCanConfirm({ stdin }: Context, { flags }: Call, command: Syntax): void {
+export function checkCanConfirm(
+  { stdin }: Context,
+  { flags }: Call<"yes" | "dry-run">,
+  command: Syntax,
+): void {
   if (!stdin.isTerminal && !flags.has("yes") && !flags.has("dry-run"))
     throw usageError(`${command.name} cannot ask without a terminal; add --dry-run or --yes`, command);
 }
 
 export async function takeBack(
   context: Context,
-  call: Call,
+  call: Call<"yes" | "dry-run">,
   client: Client,
   work: TakeBack,
 ): Promise<number> {
@@ -59,10 +63,8 @@ export async function takeBack(
     (isJson ? context.stderr : context.stdout).write(
       linesOf(call, preview, ["restore", "revert", "delete", "skip", "conflict"]),
     );
-  if (asks && !isYes(await context.ask(`${verbs.question} ${keysText(count)} ${way}? [y/N] `))) {
-    context.stderr.write("nothing was changed\n");
+  if (asks && (await isDeclined(context, `${verbs.question} ${keysText(count)} ${way}? [y/N] `)))
     return exitStatus.negative;
-  }
   return withUndoHint(context, settings, work.prefix, async (onRevision, signal) => {
     const result =
       isDryRun || count === 0

@@ -9,8 +9,8 @@ import type { KeyRange } from "../../kv/key-range.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import { withoutControls } from "../../lib/text.ts";
 import { rollbackJson } from "../../protocols/json/rollback.ts";
-import { usageError } from "../args.ts";
-import type { Call, Client, Command, Context } from "../context.ts";
+import { defineCommand, usageError } from "../args.ts";
+import type { CallOf, Client, Context } from "../context.ts";
 import { prefixFlag, rangeOptions } from "../kv/range-flags.ts";
 import { tellWarning } from "../output/messages.ts";
 import type { WantedBackup } from "../snapshot/with-backup.ts";
@@ -21,7 +21,7 @@ import { keyOrPrefixOf } from "./key-or-prefix.ts";
 import { type GivenMoment, momentFlag, targetAt } from "./moment.ts";
 import { checkCanConfirm, confirmationFlags, type TakeBack, takeBack } from "./revert.ts";
 
-export const rollbackCommand: Command = {
+export const rollbackCommand = defineCommand({
   name: "rollback",
   summary: "Put keys back as they were",
   usage: "(<key> | --prefix P) --to POINT",
@@ -63,7 +63,7 @@ export const rollbackCommand: Command = {
     "kvraft rollback --prefix user/ --to 1h --dry-run",
     "kvraft rollback --prefix user/ --backup backups --to '2 days ago' --only-deleted",
   ],
-  run: async (context, call) => {
+  run: async (context, call): Promise<number> => {
     const { key, range } = keyOrPrefixOf(call, rollbackCommand);
     const source = wantedBackupOf(context, call, rollbackCommand) ?? momentFlag(call, "to", rollbackCommand);
     if (source === undefined)
@@ -77,11 +77,11 @@ export const rollbackCommand: Command = {
       return "place" in source ? fromBackup(rolling, source) : namingBackups(fromHistory(rolling, source));
     });
   },
-};
+});
 
 interface Rolling {
   readonly context: Context;
-  readonly call: Call;
+  readonly call: CallOf<typeof rollbackCommand>;
   readonly client: Client;
   /** The key or the prefix. */
   readonly key: Bytes;

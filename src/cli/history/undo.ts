@@ -3,14 +3,13 @@ import { planUndo, undoSteps } from "../../client/writes/undo.ts";
 import { rangeWithin } from "../../kv/key-range.ts";
 import { abridged } from "../../lib/text.ts";
 import { undoJson } from "../../protocols/json/rollback.ts";
-import { usageError } from "../args.ts";
-import type { Command } from "../context.ts";
+import { defineCommand, usageError } from "../args.ts";
 import { bytesFlag, prefixFlag, rangeOptions, wholeNumber } from "../kv/range-flags.ts";
 import { withClient } from "../with-client.ts";
 import { namingBackups } from "./backup-hint.ts";
 import { checkCanConfirm, confirmationFlags, takeBack } from "./revert.ts";
 
-export const undoCommand: Command = {
+export const undoCommand = defineCommand({
   name: "undo",
   foreignNames: ["revert", "undelete"],
   summary: "Take back the changes of single revisions",
@@ -32,10 +31,10 @@ export const undoCommand: Command = {
     "  5  only a part may be done; repeat the command",
   ].join("\n"),
   examples: ["kvraft undo 120", "kvraft undo 120 121 --prefix config/ --dry-run"],
-  run: async (context, call) => {
+  run: async (context, call): Promise<number> => {
     const revisions = call.positionals.map((text) => {
-      const revision = wholeNumber(text);
-      if (revision !== undefined && revision > 0) return revision;
+      const revision = wholeNumber(text, 1);
+      if (revision !== undefined) return revision;
       const way = "kvraft history lists them, and rollback takes a key or a time";
       throw usageError(
         `undo found ${JSON.stringify(abridged(text))}, wanted a revision; ${way}`,
@@ -66,4 +65,4 @@ export const undoCommand: Command = {
       });
     });
   },
-};
+});

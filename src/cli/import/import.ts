@@ -1,8 +1,8 @@
 import { type Bytes, fromUtf8 } from "../../lib/bytes.ts";
 import { KvraftError } from "../../lib/error.ts";
 import { abridged } from "../../lib/text.ts";
-import { usageError } from "../args.ts";
-import type { Call, Command, Context, Settings } from "../context.ts";
+import { defineCommand, parsedFlag, usageError } from "../args.ts";
+import type { Call, CallOf, Context, Settings } from "../context.ts";
 import { exitStatus, exitStatusOf, failedOutcomeOf, Interruption } from "../exit-status.ts";
 import { untilInterrupted } from "../interruption.ts";
 import { bytesFlag, numberFlag } from "../kv/range-flags.ts";
@@ -23,9 +23,17 @@ import { directorySource, fileSource, tellSkipped } from "./sync-source.ts";
 import { isTimeZone } from "./time.ts";
 
 const shownKeysMax = 10;
-const directoryFlags = ["sync", "prefix", "dry-run", "trim", "exclude", "strip-prefix", "no-strip-prefix"];
+const directoryFlags: readonly FlagName[] = [
+  "sync",
+  "prefix",
+  "dry-run",
+  "trim",
+  "exclude",
+  "strip-prefix",
+  "no-strip-prefix",
+];
 
-export const importCommand: Command = {
+export const importCommand = defineCommand({
   name: "import",
   foreignNames: ["load", "ingest", "bulk"],
   summary: "Store the keys of an export, or of a JSON, YAML, CSV or .env file",
@@ -112,7 +120,7 @@ export const importCommand: Command = {
     "kvraft import settings/ --prefix app/ --sync --trim --exclude '*.md'",
     "kvraft import values.yaml --prefix app/ --sync --nested",
   ],
-  run: async (context, call) => {
+  run: async (context, call): Promise<number> => {
     if (call.flags.has("sync")) return sync(context, call);
     if (eitherFlag(call, "strip-prefix") !== undefined)
       throw usageError(
@@ -166,15 +174,18 @@ export const importCommand: Command = {
       return exitStatus.done;
     });
   },
-};
+});
 
-async function sync(context: Context, call: Call): Promise<number> {
+type ImportCall = CallOf<typeof importCommand>;
+type FlagName = Parameters<ImportCall["flags"]["has"]>[0];
+
+async function sync(context: Context, call: ImportCall): Promise<number> {
   const { prefix, ...reading } = optionsOf(call);
   const [path] = call.positionals as [string];
   if (prefix === undefined) throw usageError("--sync needs --prefix P, such as --prefix app/", importCommand);
   if (call.flags.has("from"))
     throw usageError("--sync needs the whole source; leave out --from", importCommand);
-  const useless = [...call.flags.keys()].find((name) => !directoryFlags.includes(name));
+  const useless = [...call.flags].find(([name]) => !directoryFlags.some((each) => each === name))?.[0];
   if (useless !== undefined && namesDirectory(path))
     throw usageError(
       `The files of a directory are stored as they are; leave out --${useless}`,
@@ -188,19 +199,15 @@ async function sync(context: Context, call: Call): Promise<number> {
 }
 
 /** Returns true for --NAME, false for --no-NAME, and undefined without both. */
-function eitherFlag({ flags }: Call, name: string): boolean | undefined {
+function eitherFlag({ flags }: ImportCall, name: "header" | "strip-prefix"): boolean | undefined {
   const [isOn, isOff] = [flags.has(name), flags.has(`no-${name}`)];
   if (isOn && isOff) throw usageError(`--${name} and --no-${name} contradict each other`, importCommand);
   return isOn || isOff ? isOn : undefined;
 }
 
-function optionsOf(call: Call): ReadingOptions {
-  const flag = <T>(name: string, wanted: string, read: (text: string) => T | undefined): T | undefined => {
-    const text = call.flags.get(name);
-    const value = typeof text === "string" ? read(text) : undefined;
-    if (text === undefined || value !== undefined) return value;
-    throw usageError(`--${name} is ${JSON.stringify(text)}, must be ${wanted}`, importCommand);
-  };
+function optionsOf(call: ImportCall): ReadingOptions {
+  const flag = <T>(name: FlagName, wanted: string, read: (text: string) => T | undefined): T | undefined =>
+    parsedFlag(call, name, importCommand, wanted, read);
   const [prefix, globs] = [bytesFlag(call, "prefix"), call.repeated?.get("exclude")];
   const odd = globs?.find((glob) => /^(!|$)/.test(glob));
   if (odd !== undefined)

@@ -15,7 +15,7 @@ import { cannotSync, type SyncOptions, type SyncSource } from "./sync-source.ts"
 /** Runs `import --sync` with the keys of a source that was read whole, and returns the exit status. */
 export function syncPrefix(
   context: Context,
-  call: Call,
+  call: Call<"dry-run">,
   options: SyncOptions,
   source: SyncSource,
 ): Promise<number> {
@@ -105,7 +105,11 @@ function keepsAnyKey({ steps, unchanged }: SyncPlan): boolean {
   return unchanged > 0 || steps.some(({ action }) => action === "change");
 }
 
-function reportOf({ flags, settings }: Call, { steps, unchanged }: SyncPlan, revision: number): string {
+function reportOf(
+  { flags, settings }: Call<"dry-run">,
+  { steps, unchanged }: SyncPlan,
+  revision: number,
+): string {
   const { format, encoding } = settings;
   const dryRun = flags.has("dry-run");
   const count = (wanted: SyncStep["action"]): number =>

@@ -10,7 +10,7 @@ import { byHostName, placesOfHost } from "../../config/own-place.ts";
 
 /** A question that `kvraft init` asks. The user can also give the answer on the command line, with `flag`. */
 export interface Question<Answer> {
-  readonly flag: string;
+  readonly flag: "servers" | "me" | "data-dir" | "http";
   readonly text: string;
   /** The default answer, used when the user just presses Enter. Undefined when there is no safe default. */
   readonly proposal: string | undefined;

@@ -19,9 +19,9 @@ import { lookUpAnywhere } from "../../env/net/system-resolver.ts";
 import { withTimeout } from "../../env/tasks/waits.ts";
 import { toUtf8 } from "../../lib/bytes.ts";
 import { shellPath, shellWord } from "../../lib/text.ts";
-import { usageError } from "../args.ts";
+import { defineCommand, parsedFlag, usageError } from "../args.ts";
 import { newClusterKey } from "../cert/key.ts";
-import type { Call, Command, Context } from "../context.ts";
+import type { CallOf, Context } from "../context.ts";
 import { exitStatus, Interruption } from "../exit-status.ts";
 import { stderrFor } from "../output/messages.ts";
 import { NewFile } from "../output/new-file.ts";
@@ -40,7 +40,7 @@ import {
 const cancelled = "\n";
 const lookupMsMax = 2_000;
 
-export const initCommand: Command = {
+export const initCommand = defineCommand({
   name: "init",
   summary: "Write the configuration of a server",
   usage: "[file]",
@@ -87,7 +87,7 @@ export const initCommand: Command = {
     "With --me hostname all machines can use the same file: each server finds its own entry by its host name.",
   ].join("\n"),
   examples: ["kvraft init", "kvraft init /etc/kvraft/kvraft.yml --servers db1,db2,db3 --me db1 --yes"],
-  run: async (context, call) => {
+  run: async (context, call): Promise<number> => {
     const [path = initFileName] = call.positionals;
     // Fail now if the file cannot be written, before the user spends time on the setup questions.
     if (path !== "-") new NewFile(path).close();
@@ -114,10 +114,12 @@ export const initCommand: Command = {
     else context.stdout.write(path === "-" ? text : nextSteps(path, answers));
     return exitStatus.done;
   },
-};
+});
 
-async function answersOf(context: Context, call: Call, path: string): Promise<Answers> {
-  const etcd = etcdAddressOf(call);
+type InitCall = CallOf<typeof initCommand>;
+
+async function answersOf(context: Context, call: InitCall, path: string): Promise<Answers> {
+  const etcd = parsedFlag(call, "etcd", initCommand, "HOST:PORT", parseAddress);
   const clusterKey = keyPathOf(call, path);
   const servers = await answerTo(serversQuestion, context, call);
   const me =
@@ -157,7 +159,7 @@ function hasOnlyIpv6(all: readonly string[]): boolean {
 }
 
 /** Returns the whole path of the key file, which exists if the flag names it, and does not yet otherwise. */
-function keyPathOf({ flags }: Call, path: string): string | undefined {
+function keyPathOf({ flags }: InitCall, path: string): string | undefined {
   const given = flags.get("cluster-key")?.toString();
   if (given !== undefined) {
     if (statSync(given, { throwIfNoEntry: false })?.isFile() === true) return resolve(given);
@@ -172,17 +174,10 @@ function keyPathOf({ flags }: Call, path: string): string | undefined {
   throw usageError(`${fresh} exists; to use it, add --cluster-key ${shellWord(fresh)}`, initCommand);
 }
 
-function etcdAddressOf({ flags }: Call): Address | undefined {
-  const given = flags.get("etcd")?.toString();
-  const address = given === undefined ? undefined : parseAddress(given);
-  if (given === undefined || address !== undefined) return address;
-  throw usageError(`--etcd is ${JSON.stringify(given)}, must be HOST:PORT`, initCommand);
-}
-
 async function answerTo<Answer>(
   question: Question<Answer>,
   context: Context,
-  { flags }: Call,
+  { flags }: InitCall,
 ): Promise<Answer> {
   const { flag, text, proposal, wanted } = question;
   const mayAsk = context.stdin.isTerminal && !flags.has("yes") && !flags.has(flag);

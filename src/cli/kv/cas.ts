@@ -1,11 +1,11 @@
-import type { Command } from "../context.ts";
+import { defineCommand } from "../args.ts";
 import { exitStatus } from "../exit-status.ts";
 import { tellProblem } from "../output/messages.ts";
 import { decodeArgument, printDone } from "../output/output.ts";
 import { withClient } from "../with-client.ts";
 import { lifetimeFlags, lifetimeIn } from "./lifetime-flags.ts";
 
-export const casCommand: Command = {
+export const casCommand = defineCommand({
   name: "cas",
   foreignNames: ["compare-and-set", "compare-and-swap", "compareandset", "swap", "replace"],
   summary: "Change a value only if it is the expected one",
@@ -24,7 +24,7 @@ export const casCommand: Command = {
     "  1  the key has another value or does not exist; nothing was changed",
   ].join("\n"),
   examples: ["kvraft cas door open closed"],
-  run: async (context, call) => {
+  run: async (context, call): Promise<number> => {
     const { settings, positionals } = call;
     const [key, old, next] = positionals.map((text, at) =>
       decodeArgument(text, settings.encoding, at === 0 ? "key" : "value"),
@@ -39,4 +39,4 @@ export const casCommand: Command = {
       return exitStatus.done;
     });
   },
-};
+});

@@ -1,16 +1,16 @@
 import { KVError } from "../../client/kv-error.ts";
 import { emptyBytes } from "../../lib/bytes.ts";
-import { usageError } from "../args.ts";
-import type { Client, Command } from "../context.ts";
+import { defineCommand, usageError } from "../args.ts";
+import type { Client } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
 import { jsonLine } from "../output/output.ts";
 import { withClient } from "../with-client.ts";
-import { isYes } from "./delete.ts";
+import { isDeclined } from "./delete.ts";
 import { wholeNumber } from "./range-flags.ts";
 
 const question = "Discard all history? No earlier change can be undone afterwards. [y/N] ";
 
-export const compactHistoryCommand: Command = {
+export const compactHistoryCommand = defineCommand({
   name: "compact",
   foreignNames: ["compaction"],
   summary: "Discard the history of old values, to free its space",
@@ -25,20 +25,18 @@ export const compactHistoryCommand: Command = {
     "At a terminal, compact without REVISION asks first, because history, undo and rollback need the old values.",
   ].join("\n"),
   examples: ["kvraft compact", "kvraft compact 120"],
-  run: async (context, call) => {
+  run: async (context, call): Promise<number> => {
     const [text] = call.positionals;
-    const revision = text === undefined ? undefined : wholeNumber(text);
-    if (text !== undefined && (revision === undefined || revision === 0))
+    const revision = text === undefined ? undefined : wholeNumber(text, 1);
+    if (text !== undefined && revision === undefined)
       throw usageError(
         `compact found ${JSON.stringify(text)}, wanted a revision, a whole number from 1`,
         compactHistoryCommand,
       );
     // A script that runs in a terminal reads the output, or redirects it.
     const asks = text === undefined && context.stdin.isTerminal && context.stdout.isTerminal;
-    if (asks && !call.flags.has("yes") && !isYes(await context.ask(question))) {
-      context.stderr.write("nothing was compacted\n");
+    if (asks && !call.flags.has("yes") && (await isDeclined(context, question, "compacted")))
       return exitStatus.negative;
-    }
     return withClient(context, call.settings, async (client) => {
       const oldestRevision = await compact(client, revision);
       context.stdout.write(
@@ -47,7 +45,7 @@ export const compactHistoryCommand: Command = {
       return exitStatus.done;
     });
   },
-};
+});
 
 /** Discards the history before `revision` (default: the current one). Returns the oldest revision that is still readable. */
 async function compact(client: Client, revision: number | undefined): Promise<number> {

@@ -1,6 +1,6 @@
 import type { Bytes } from "../../lib/bytes.ts";
-import { usageError } from "../args.ts";
-import type { Call, Client, Command, Context } from "../context.ts";
+import { defineCommand, usageError } from "../args.ts";
+import type { Call, Client, Context } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
 import { withUndoHint } from "../history/undo-hint.ts";
 import { tellError } from "../output/messages.ts";
@@ -9,7 +9,7 @@ import { quoteWord } from "../prompt/quoting.ts";
 import { withClient } from "../with-client.ts";
 import { bytesFlag, prefixFlag } from "./range-flags.ts";
 
-export const deleteCommand: Command = {
+export const deleteCommand = defineCommand({
   name: "delete",
   aliases: ["del", "rm"],
   foreignNames: ["remove", "unlink", "erase", "drop", "flushall", "flushdb", "truncate"],
@@ -33,7 +33,7 @@ export const deleteCommand: Command = {
     "many, and the exit status is 5.",
   ].join("\n"),
   examples: ["kvraft delete greeting", "kvraft delete a b c", "kvraft delete --prefix session/ --yes"],
-  run: async (context, call) => {
+  run: async (context, call): Promise<number> => {
     const { positionals, settings } = call;
     const prefix = bytesFlag(call, "prefix");
     if (positionals.length === 0 && prefix === undefined)
@@ -52,7 +52,7 @@ export const deleteCommand: Command = {
         : deletePrefix(context, client, call, prefix),
     );
   },
-};
+});
 
 async function deleteKeys(
   context: Context,
@@ -84,14 +84,20 @@ async function deleteKeys(
   return exitStatus.done;
 }
 
-async function deletePrefix(context: Context, client: Client, call: Call, prefix: Bytes): Promise<number> {
+async function deletePrefix(
+  context: Context,
+  client: Client,
+  call: Call<"yes">,
+  prefix: Bytes,
+): Promise<number> {
   if (context.stdin.isTerminal && !call.flags.has("yes")) {
     const count = await client.count({ prefix });
     const keys = count === 1 ? "1 key that begins" : `${count} keys that begin`;
-    if (count > 0 && !isYes(await context.ask(`Delete ${keys} with ${quoteWord(prefix)}? [y/N] `))) {
-      context.stderr.write("nothing was deleted\n");
+    if (
+      count > 0 &&
+      (await isDeclined(context, `Delete ${keys} with ${quoteWord(prefix)}? [y/N] `, "deleted"))
+    )
       return exitStatus.negative;
-    }
   }
   return withUndoHint(context, call.settings, prefix, async (onRevision) => {
     const deleted = await client.deleteRange({ prefix }, { onRevision });
@@ -102,4 +108,11 @@ async function deletePrefix(context: Context, client: Client, call: Call, prefix
 
 export function isYes(answer: string): boolean {
   return ["y", "yes"].includes(answer.trim().toLowerCase());
+}
+
+/** Asks a question that --yes would skip. Unless the answer is yes, says that nothing was `done`, and returns true. */
+export async function isDeclined(context: Context, question: string, done = "changed"): Promise<boolean> {
+  if (isYes(await context.ask(question))) return false;
+  context.stderr.write(`nothing was ${done}\n`);
+  return true;
 }

@@ -4,8 +4,8 @@ import { operations } from "../../client/writes/operations.ts";
 import { type Bytes, emptyBytes, equalBytes, fromUtf8, fromUtf8Strict, toUtf8 } from "../../lib/bytes.ts";
 import { KvraftError } from "../../lib/error.ts";
 import { shellWord } from "../../lib/text.ts";
-import { usageError } from "../args.ts";
-import type { Call, Client, Command, Context, Encoding } from "../context.ts";
+import { defineCommand, usageError } from "../args.ts";
+import type { Call, Client, Context, Encoding } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
 import { tellProblem } from "../output/messages.ts";
 import { decodeArgument, decodeContent, encodeText, printDone } from "../output/output.ts";
@@ -18,7 +18,7 @@ const storeAttemptsMax = 5;
 /** An editor that exits within this many ms has probably not waited for the user. */
 const editMsMin = 500;
 
-export const editCommand: Command = {
+export const editCommand = defineCommand({
   name: "edit",
   foreignNames: ["vi", "vim", "nano", "modify"],
   summary: "Change a value in your editor",
@@ -40,7 +40,7 @@ export const editCommand: Command = {
     "  1  somebody changed the key meanwhile, the editor failed, or the answer was no; nothing was stored",
   ].join("\n"),
   examples: ["kvraft edit app/settings.json", "EDITOR='code --wait' kvraft edit greeting"],
-  run: async (context, call) => {
+  run: async (context, call): Promise<number> => {
     const key = decodeArgument(call.positionals[0]!, call.settings.encoding, "key");
     const editor = context.environment.VISUAL || context.environment.EDITOR;
     if (!editor && !context.stdin.isTerminal)
@@ -66,7 +66,7 @@ export const editCommand: Command = {
       }
     });
   },
-};
+});
 
 interface Editing {
   readonly key: Bytes;
@@ -78,7 +78,7 @@ interface Editing {
 /** Returns why nothing was stored, or undefined if all is well. */
 async function editAndStore(
   context: Context,
-  { flags, settings }: Call,
+  { flags, settings }: Call<"yes">,
   client: Client,
   { key, record, file, editor }: Editing,
 ): Promise<{ readonly code: string; readonly reason: string } | undefined> {

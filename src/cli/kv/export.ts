@@ -2,9 +2,9 @@ import type { KeyRecord } from "../../client/kv-client.ts";
 import { nodeZlib } from "../../env/node-modules.ts";
 import { type Bytes, emptyBytes } from "../../lib/bytes.ts";
 import { shellPath, withoutControls } from "../../lib/text.ts";
-import { usageError } from "../args.ts";
+import { defineCommand, usageError } from "../args.ts";
 import { isLoggedIn } from "../auth/login-options.ts";
-import type { Call, Client, Command, Context, Output, Settings } from "../context.ts";
+import type { CallOf, Client, Context, Output, Settings } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
 import { backupFlags, wantedBackupOf, withBackupKeys } from "../history/backup-keys.ts";
 import { untilInterrupted } from "../interruption.ts";
@@ -28,7 +28,7 @@ import {
 import { printRecord } from "./record-lines.ts";
 import { staleDetails, staleFlag, withRange } from "./stale-flag.ts";
 
-export const exportCommand: Command = {
+export const exportCommand = defineCommand({
   name: "export",
   foreignNames: ["dump", "unload", "extract"],
   summary: "Write keys and values as lines of JSON, or as a .env, JSON or YAML file",
@@ -81,7 +81,7 @@ export const exportCommand: Command = {
     "kvraft export --prefix app/ --strip-prefix --format yaml --nested",
     "kvraft export --prefix app/ --backup backups --to 2h",
   ],
-  run: async (context, call) => {
+  run: async (context, call): Promise<number> => {
     const [path] = call.positionals;
     if (path === "") throw usageError('export found "", wanted the name of a file', exportCommand);
     if (path?.endsWith("/"))
@@ -141,7 +141,9 @@ export const exportCommand: Command = {
       ? withRange(context, call, exportCommand, options, (client, wanted) => use(client.scan(wanted), client))
       : withBackupKeys(context, backup, range, (_, records) => use(records));
   },
-};
+});
+
+type ExportCall = CallOf<typeof exportCommand>;
 
 /** The records to export. They can be iterated several times, with the same result. */
 type Records = AsyncIterable<KeyRecord & { readonly key: Bytes }>;
@@ -149,7 +151,7 @@ type Records = AsyncIterable<KeyRecord & { readonly key: Bytes }>;
 /** The format is undefined for kvraft's own lines. */
 type Layout = Omit<DocumentLayout, "format"> & { readonly format: ExportFormat | undefined };
 
-function layoutOf(context: Context, call: Call): Layout {
+function layoutOf(context: Context, call: ExportCall): Layout {
   const { flags, settings } = call;
   const name = flags.get("format")?.toString().toLowerCase() ?? "kvraft";
   const names = flags.has("nested") ? "nested" : flags.has("env-names") ? "variables" : "keys";
@@ -188,7 +190,7 @@ async function outputTo(file: NewFile, path: string): Promise<Pick<Output, "send
   return { send };
 }
 
-function strippedBytesOf(call: Call): number {
+function strippedBytesOf(call: ExportCall): number {
   if (!call.flags.has("strip-prefix")) return 0;
   const prefix = bytesFlag(call, "prefix");
   if (prefix === undefined) throw usageError("--strip-prefix needs --prefix P", exportCommand);
@@ -198,7 +200,7 @@ function strippedBytesOf(call: Call): number {
 /** Returns the number of keys. */
 async function write(
   context: Context,
-  call: Call,
+  call: ExportCall,
   records: Records,
   { format, ...layout }: Layout,
   output: Pick<Output, "send">,

@@ -1,8 +1,8 @@
 import type { StaleOptions } from "../../client/kv-client.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import { jsonField } from "../../protocols/json/records.ts";
-import { usageError } from "../args.ts";
-import type { Call, Client, Command, Context } from "../context.ts";
+import { defineCommand, usageError } from "../args.ts";
+import type { CallOf, Client, Context } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
 import { LineWriter, writeLines } from "../output/line-writer.ts";
 import { keyNotFound } from "../output/messages.ts";
@@ -23,7 +23,7 @@ import {
 } from "./stale-flag.ts";
 import { waitForKey } from "./wait-for-key.ts";
 
-export const getCommand: Command = {
+export const getCommand = defineCommand({
   name: "get",
   foreignNames: ["mget", "read", "cat", "fetch", "exists", "getall", "lookup"],
   summary: "Print the value of a key, or of several keys",
@@ -85,7 +85,7 @@ export const getCommand: Command = {
     "kvraft get --stale=5s greeting",
     "kvraft get --decode /registry/pods/default/web",
   ],
-  run: async (context, call) => {
+  run: async (context, call): Promise<number> => {
     const { positionals, settings } = call;
     const keys = positionals.map((text) => decodeArgument(text, settings.encoding, "key"));
     const prefix = bytesFlag(call, "prefix");
@@ -107,19 +107,21 @@ export const getCommand: Command = {
         : printStale(context, client, call, keys[0]!, stale);
     });
   },
-};
+});
+
+type GetCall = CallOf<typeof getCommand>;
 
 /** Throws a UsageError when some of the flags and arguments do not fit together. */
-function checkFlags(call: Call): void {
+function checkFlags(call: GetCall): void {
   const { flags } = call;
   const count = call.positionals.length;
   if (count === 0 && !flags.has("prefix")) throw usageError("get needs a key, or --prefix P", getCommand);
   if (count > 0 && flags.has("prefix"))
     throw usageError("get found a key and --prefix; give only one of them", getCommand);
-  const single = ["raw", "default", "wait"].find((name) => flags.has(name));
+  const single = (["raw", "default", "wait"] as const).find((name) => flags.has(name));
   if (single !== undefined && count !== 1)
     throw usageError(`--${single} works with one key, found ${count === 0 ? "--prefix" : count}`, getCommand);
-  const past = ["stale", "revision"].find((name) => flags.has(name));
+  const past = (["stale", "revision"] as const).find((name) => flags.has(name));
   if (flags.has("wait") && past !== undefined)
     throw usageError(`--wait and --${past} cannot be used together`, getCommand);
   // A malformed default must not stay unnoticed until the key is missing.
@@ -141,7 +143,7 @@ interface AtRevision {
 async function printOne(
   context: Context,
   client: Client,
-  call: Call,
+  call: GetCall,
   key: Bytes,
   at: AtRevision,
 ): Promise<number> {
@@ -155,7 +157,7 @@ async function printOne(
 /** `more` has further fields for -o json. */
 function printFound(
   context: Context,
-  call: Call,
+  call: GetCall,
   key: Bytes,
   record: PrintedRecord | undefined,
   more = {},
@@ -167,7 +169,7 @@ function printFound(
   return exitStatus.done;
 }
 
-function printMissing(context: Context, call: Call, key: Bytes, more = {}): number {
+function printMissing(context: Context, call: GetCall, key: Bytes, more = {}): number {
   const value = bytesFlag(call, "default");
   if (value === undefined) return keyNotFound(context);
   const { format, encoding } = call.settings;
@@ -183,7 +185,7 @@ function printMissing(context: Context, call: Call, key: Bytes, more = {}): numb
 
 type PrintedRecord = Parameters<typeof recordFields>[1] & { readonly value: Bytes };
 
-function fieldsOf(call: Call, key: Bytes, record: PrintedRecord): object {
+function fieldsOf(call: GetCall, key: Bytes, record: PrintedRecord): object {
   const fields = recordFields(key, record, call.settings);
   const decoded = decodedTreeOf(call, record.value);
   if (decoded === undefined) return fields;
@@ -195,12 +197,12 @@ function fieldsOf(call: Call, key: Bytes, record: PrintedRecord): object {
 }
 
 /** Prints one of several decoded values. */
-function printDocument(lines: LineWriter, call: Call, key: Bytes, record: PrintedRecord): void {
+function printDocument(lines: LineWriter, call: GetCall, key: Bytes, record: PrintedRecord): void {
   if (call.settings.format === "json") lines.text(jsonLine(fieldsOf(call, key, record)).trimEnd());
   else lines.text(`--- # ${quoteWord(key)}\n${decodedTextOf(call, record.value)}`);
 }
 
-function printValue({ stdout, prompt }: Context, call: Call, value: Bytes): void {
+function printValue({ stdout, prompt }: Context, call: GetCall, value: Bytes): void {
   const { settings, flags } = call;
   if (flags.has("decode")) return stdout.write(`${decodedTextOf(call, value)}\n`);
   // Escape the value if a person reads the output. Raw control characters could, for example, clear the screen.
@@ -213,7 +215,7 @@ function printValue({ stdout, prompt }: Context, call: Call, value: Bytes): void
 async function printRecords(
   context: Context,
   client: Client,
-  call: Call,
+  call: GetCall,
   keys: readonly Bytes[],
   at: AtRevision,
 ): Promise<number> {
@@ -234,7 +236,7 @@ async function printRecords(
 async function printValues(
   context: Context,
   client: Client,
-  call: Call,
+  call: GetCall,
   range: AtRevision & { readonly prefix: Bytes },
 ): Promise<number> {
   await writeLines(context.stdout, client.scan(range), (lines, record) => {
@@ -252,7 +254,7 @@ async function printValues(
 async function printStale(
   context: Context,
   client: Client,
-  call: Call,
+  call: GetCall,
   key: Bytes,
   options: StaleOptions,
 ): Promise<number> {

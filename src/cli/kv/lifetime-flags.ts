@@ -5,17 +5,17 @@ import { usageError } from "../args.ts";
 import type { Call, Flag, Syntax } from "../context.ts";
 
 /** The flags that say how long a stored key lives. */
-export const lifetimeFlags: readonly Flag[] = [
+export const lifetimeFlags = [
   {
     name: "ttl",
     value: "DURATION",
     summary: "delete the key after this time, like 10s or 7d; keep: as before",
   },
   { name: "lease", value: "ID", summary: "delete the key when this lease ends; keep: as before" },
-];
+] as const satisfies readonly Flag[];
 
 /** Returns the values of --ttl and --lease. Throws a UsageError when one is not valid. */
-export function lifetimeIn({ flags }: Call, command: Syntax): GivenLifetime {
+export function lifetimeIn({ flags }: Call<"ttl" | "lease">, command: Syntax): GivenLifetime {
   const [ttl, lease] = [flags.get("ttl"), flags.get("lease")];
   return {
     ...(typeof ttl === "string" && { ttlMs: ttl === "keep" ? ttl : parseTtl(ttl, command) }),
@@ -40,7 +40,7 @@ export function durationWithUnit(text: string): number | undefined {
 }
 
 /** Returns the value of --wait in ms, or 0 without that flag. */
-export function waitMsOf({ flags }: Call, command: Syntax): number {
+export function waitMsOf({ flags }: Call<"wait">, command: Syntax): number {
   const text = flags.get("wait");
   const waitMs = typeof text === "string" && text !== "0" ? durationWithUnit(text) : 0;
   if (waitMs !== undefined) return waitMs;

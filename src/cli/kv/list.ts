@@ -2,8 +2,8 @@ import { PrefixScan } from "../../client/reads/prefix-scan.ts";
 import type { ScannedRecord } from "../../client/reads/scanned-record.ts";
 import { type Bytes, toUtf8 } from "../../lib/bytes.ts";
 import { prefixAtDepth } from "../../lib/key-separators.ts";
-import { usageError } from "../args.ts";
-import type { Call, Command } from "../context.ts";
+import { defineCommand, usageError } from "../args.ts";
+import type { CallOf } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
 import { type LineWriter, writeLines } from "../output/line-writer.ts";
 import { decodeArgument, jsonLine } from "../output/output.ts";
@@ -19,7 +19,7 @@ import {
 import { printRecord, writeKey } from "./record-lines.ts";
 import { staleDetails, staleFlag, withRange } from "./stale-flag.ts";
 
-export const listCommand: Command = {
+export const listCommand = defineCommand({
   name: "list",
   aliases: ["ls"],
   foreignNames: ["keys", "scan", "range", "find", "dir", "all", "show", "count", "dbsize", "tree"],
@@ -65,7 +65,7 @@ export const listCommand: Command = {
     "kvraft list --stale user/",
     "kvraft list -o json > all.jsonl",
   ],
-  run: async (context, call) => {
+  run: async (context, call): Promise<number> => {
     const wanted = optionsOf(call);
     const prefixRule = prefixRuleOf(call);
     if (!call.flags.has("count"))
@@ -95,9 +95,11 @@ export const listCommand: Command = {
       return exitStatus.done;
     });
   },
-};
+});
 
-function prefixOf(call: Call): Bytes | undefined {
+type ListCall = CallOf<typeof listCommand>;
+
+function prefixOf(call: ListCall): Bytes | undefined {
   const [text] = call.positionals;
   if (text === undefined) return bytesFlag(call, "prefix");
   if (call.flags.has("prefix"))
@@ -105,7 +107,7 @@ function prefixOf(call: Call): Bytes | undefined {
   return decodeArgument(text, call.settings.encoding, "prefix");
 }
 
-function prefixRuleOf(call: Call): ((key: Bytes) => Bytes | undefined) | undefined {
+function prefixRuleOf(call: ListCall): ((key: Bytes) => Bytes | undefined) | undefined {
   const depth = numberFlag(call, "depth", listCommand);
   if (depth === undefined && call.flags.has("separator"))
     throw usageError("--separator divides the keys for --depth; add --depth 1", listCommand);
@@ -115,10 +117,10 @@ function prefixRuleOf(call: Call): ((key: Bytes) => Bytes | undefined) | undefin
   return depth === undefined ? undefined : (key) => prefixAtDepth(key, prefixBytes, separator, depth);
 }
 
-function optionsOf(call: Call) {
+function optionsOf(call: ListCall) {
   const { flags } = call;
   const prefix = prefixOf(call);
-  const useless = ["keys", "reverse", "limit", "depth"].find((name) => flags.has(name));
+  const useless = (["keys", "reverse", "limit", "depth"] as const).find((name) => flags.has(name));
   if (flags.has("count") && useless !== undefined)
     throw usageError(`--count prints only a number; leave out --${useless}`, listCommand);
   const limit = numberFlag(call, "limit", listCommand);

@@ -5,8 +5,8 @@ import { defaultTimeoutMs } from "../../config/config.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import { KvraftError } from "../../lib/error.ts";
 import { shellWord } from "../../lib/text.ts";
-import { checkText, usageError } from "../args.ts";
-import type { Call, Client, Command, Context } from "../context.ts";
+import { checkText, defineCommand, usageError } from "../args.ts";
+import type { Call, Client, Context } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
 import { inputBytesMax, readAll } from "../input.ts";
 import { tellProblem } from "../output/messages.ts";
@@ -15,7 +15,7 @@ import { withClient } from "../with-client.ts";
 import { lifetimeFlags, lifetimeIn } from "./lifetime-flags.ts";
 import { numberFlag } from "./range-flags.ts";
 
-export const putKeyCommand: Command = {
+export const putKeyCommand = defineCommand({
   name: "put",
   aliases: ["set"],
   foreignNames: ["store", "write", "insert", "add", "update", "setnx", "create", "mset", "setex"],
@@ -71,7 +71,7 @@ export const putKeyCommand: Command = {
     "kvraft put --if-absent owner alice",
     "kvraft put --if-revision 120 greeting hi",
   ],
-  run: async (context, call) => {
+  run: async (context, call): Promise<number> => {
     // Validate the arguments before connecting, so that a typo is reported at once.
     const key = decodeArgument(call.positionals[0]!, call.settings.encoding, "key");
     const revision = numberFlag(call, "if-revision", putKeyCommand, 0);
@@ -94,7 +94,7 @@ export const putKeyCommand: Command = {
       return exitStatus.done;
     });
   },
-};
+});
 
 /**
  * Stores the value only if the key was last changed at the revision `wanted`. With 0, the key must not exist. Returns the
@@ -119,7 +119,7 @@ function refuse(context: Context, reason: string): number {
   return exitStatus.negative;
 }
 
-async function readValue(context: Context, call: Call): Promise<Bytes> {
+async function readValue(context: Context, call: Call<"value">): Promise<Bytes> {
   const { encoding } = call.settings;
   const literal = call.flags.get("value");
   const text = call.positionals[1];

@@ -1,39 +1,44 @@
 import { type KeyRange, rangeWithin } from "../../kv/key-range.ts";
 import { type Bytes, compareBytes } from "../../lib/bytes.ts";
-import { usageError } from "../args.ts";
+import { parsedFlag, usageError } from "../args.ts";
 import type { Call, Flag, Syntax } from "../context.ts";
 import { decodeArgument } from "../output/output.ts";
 
-export const prefixFlag: Flag = {
+export const prefixFlag = {
   name: "prefix",
   value: "P",
   summary: "all keys that begin with P",
   takesBytes: true,
-};
+} as const satisfies Flag;
 /** The flags that choose a range of keys. */
-export const rangeFlags: readonly Flag[] = [
+export const rangeFlags = [
   prefixFlag,
   { name: "start", value: "KEY", summary: "only this key and the keys after it", takesBytes: true },
   { name: "end", value: "KEY", summary: "only the keys before this one", takesBytes: true },
-];
-export const limitFlag: Flag = { name: "limit", value: "N", summary: "print at most N lines" };
-export const revisionFlag: Flag = {
+] as const satisfies readonly Flag[];
+export type RangeFlagName = (typeof rangeFlags)[number]["name"];
+export const limitFlag = { name: "limit", value: "N", summary: "print at most N lines" } as const;
+export const revisionFlag = {
   name: "revision",
   value: "N",
   summary: "read the data as it was at revision N",
-};
+} as const satisfies Flag;
 
 /** Returns the value of the flag `name` as bytes, decoding --hex or --base64. Undefined when the flag was not given. */
-export function bytesFlag({ flags, settings }: Call, name: string): Bytes | undefined {
-  const text = flags.get(name);
-  return typeof text === "string" ? decodeArgument(text, settings.encoding, name) : undefined;
+export function bytesFlag<Name extends string>(call: Call<Name>, name: NoInfer<Name>): Bytes | undefined {
+  const text = call.flags.get(name);
+  return typeof text === "string" ? decodeArgument(text, call.settings.encoding, name) : undefined;
 }
 
 /**
  * Returns the range of keys that begin with `prefix` (default: --prefix) and lie between --start and --end. Throws a
  * UsageError when --end is empty or before --start.
  */
-export function rangeOfFlags(call: Call, command: Syntax, prefix = bytesFlag(call, "prefix")): KeyRange {
+export function rangeOfFlags(
+  call: Call<RangeFlagName>,
+  command: Syntax,
+  prefix = bytesFlag(call, "prefix"),
+): KeyRange {
   const [start, end] = [bytesFlag(call, "start"), bytesFlag(call, "end")];
   // An empty --end would match no key. Refuse it, because it usually comes from an unset shell variable.
   if (end?.length === 0) throw usageError("--end is empty; leave it out to read up to the last key", command);
@@ -52,19 +57,19 @@ export function rangeOptions({ start, end }: KeyRange): { start: Bytes; end?: By
 }
 
 /** Parses the flag `name` as an integer of at least `min`, or throws a UsageError. Undefined when it was not given. */
-export function numberFlag({ flags }: Call, name: string, command: Syntax, min = 1): number | undefined {
-  const text = flags.get(name);
-  if (typeof text !== "string") return undefined;
-  const number = wholeNumber(text);
-  if (number !== undefined && number >= min) return number;
-  throw usageError(
-    `--${name} is ${JSON.stringify(text)}, must be a whole number from ${min} to ${Number.MAX_SAFE_INTEGER}`,
-    command,
+export function numberFlag<Name extends string>(
+  call: Call<Name>,
+  name: NoInfer<Name>,
+  command: Syntax,
+  min = 1,
+): number | undefined {
+  return parsedFlag(call, name, command, `a whole number from ${min} to ${Number.MAX_SAFE_INTEGER}`, (text) =>
+    wholeNumber(text, min),
   );
 }
 
-/** Parses a decimal integer from 0 to 2^53 - 1. Returns undefined for any other text. */
-export function wholeNumber(text: string): number | undefined {
+/** Parses a decimal integer from `min` to `max`. Returns undefined for any other text. */
+export function wholeNumber(text: string, min = 0, max = Number.MAX_SAFE_INTEGER): number | undefined {
   const number = /^\d{1,16}$/.test(text) ? Number(text) : Number.NaN;
-  return Number.isSafeInteger(number) ? number : undefined;
+  return number >= min && number <= max ? number : undefined;
 }

@@ -2,11 +2,11 @@ import type { KeyRecord } from "../../client/kv-client.ts";
 import type { ChangeOrigin } from "../../kv/history/origin.ts";
 import { type Bytes, toUtf8 } from "../../lib/bytes.ts";
 import { recordJson } from "../../protocols/json/records.ts";
-import type { Flag, Settings } from "../context.ts";
+import type { Settings } from "../context.ts";
 import type { LineWriter } from "../output/line-writer.ts";
 import { encodeText, jsonField, jsonText } from "../output/output.ts";
 
-export const longFlag: Flag = { name: "long", summary: "also print the time and the user of each change" };
+export const longFlag = { name: "long", summary: "also print the time and the user of each change" } as const;
 
 /** Adds the time and the user of a change, for --long. The time is in a form that --to and --since accept. */
 export function writeOrigin(lines: LineWriter, { timeMs, user = "-" }: ChangeOrigin): void {

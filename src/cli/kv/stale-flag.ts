@@ -10,11 +10,11 @@ import { exitStatus } from "../exit-status.ts";
 import { tellError } from "../output/messages.ts";
 import { withClient } from "../with-client.ts";
 
-export const staleFlag: Flag = {
+export const staleFlag = {
   name: "stale",
   optionalValue: "AGE",
   summary: "read from any server, also without a majority",
-};
+} as const satisfies Flag;
 
 export const staleDetails = [
   "With --stale, the answer comes from the first server that can be reached, also without a majority, and also from a",
@@ -23,7 +23,10 @@ export const staleDetails = [
 ];
 
 /** Returns undefined without the flag. Throws a UsageError. */
-export function staleOptionsOf({ flags }: Call, command: Syntax): Pick<StaleOptions, "maxAgeMs"> | undefined {
+export function staleOptionsOf(
+  { flags }: Call<"stale" | "revision">,
+  command: Syntax,
+): Pick<StaleOptions, "maxAgeMs"> | undefined {
   const given = flags.get("stale");
   if (typeof given !== "string") return given && {};
   const maxAgeMs = /^\d+$/.test(given) ? undefined : parseDuration(given);
@@ -54,7 +57,7 @@ type Wanted = GivenRange & { readonly revision?: number };
  */
 export function withRange<Options extends Wanted>(
   context: Context,
-  call: Call,
+  call: Call<"stale" | "revision">,
   command: Syntax,
   options: Options,
   run: (client: Client, options: Options & { readonly stale?: boolean }) => Promise<number>,

@@ -1,10 +1,10 @@
-import type { Command } from "../context.ts";
+import { defineCommand } from "../args.ts";
 import { exitStatus } from "../exit-status.ts";
 import { parseLeaseId, parseTtl } from "../kv/lifetime-flags.ts";
 import { jsonLine } from "../output/output.ts";
 import { withClient } from "../with-client.ts";
 
-export const leaseGrantCommand: Command = {
+export const leaseGrantCommand = defineCommand({
   name: "lease grant",
   foreignNames: ["lease create", "lease new", "lease add"],
   summary: "Make a lease, and print its id",
@@ -23,7 +23,7 @@ export const leaseGrantCommand: Command = {
     "  1  a lease with this id exists, or there are too many leases",
   ].join("\n"),
   examples: ["kvraft lease grant 30s"],
-  run: async (context, { positionals, flags, settings }) => {
+  run: async (context, { positionals, flags, settings }): Promise<number> => {
     const ttlMs = parseTtl(positionals[0]!, leaseGrantCommand);
     const given = flags.get("id");
     const id = typeof given === "string" ? parseLeaseId(given, leaseGrantCommand) : undefined;
@@ -33,4 +33,4 @@ export const leaseGrantCommand: Command = {
       return exitStatus.done;
     });
   },
-};
+});

@@ -1,4 +1,4 @@
-import type { Call, Client, Command, Context } from "../context.ts";
+import type { Call, Client, Command, Context, Flag } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
 import { parseLeaseId } from "../kv/lifetime-flags.ts";
 import { tellProblem } from "../output/messages.ts";
@@ -8,11 +8,13 @@ import { withClient } from "../with-client.ts";
  * Creates a command that takes a lease id, such as `lease revoke`. If `run` resolves with false, the command prints "lease
  * not found" and exits with status 1.
  */
-export function commandOnLease(
-  help: Required<Pick<Command, "name" | "foreignNames" | "summary" | "flags" | "details">>,
-  run: (context: Context, call: Call, client: Client, id: string) => Promise<boolean>,
+export function commandOnLease<Name extends string = never>(
+  help: Required<Pick<Command, "name" | "foreignNames" | "summary" | "details">> & {
+    flags: readonly Flag<Name>[];
+  },
+  run: (context: Context, call: Call<NoInfer<Name>>, client: Client, id: string) => Promise<boolean>,
 ): Command {
-  const command: Command = {
+  const command: Command<Name> = {
     ...help,
     usage: "<id>",
     argumentsMin: 1,

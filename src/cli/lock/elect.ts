@@ -1,7 +1,7 @@
 import { onCause } from "../../client/watch/delay-warning.ts";
 import type { Bytes } from "../../lib/bytes.ts";
-import { usageError } from "../args.ts";
-import type { Command, Context, Settings } from "../context.ts";
+import { defineCommand, usageError } from "../args.ts";
+import type { Context, Settings } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
 import { untilStopped } from "../interruption.ts";
 import { printRecord, writeField } from "../kv/record-lines.ts";
@@ -11,7 +11,7 @@ import { DelayLines } from "../watch/delay-lines.ts";
 import { withLastingClient } from "../with-client.ts";
 import { lockFlags, lockStatuses, nameIn, runUnderLock } from "./under-lock.ts";
 
-export const electCommand: Command = {
+export const electCommand = defineCommand({
   name: "elect",
   foreignNames: ["campaign", "election", "observe"],
   summary: "Run a command as the leader of an election, or print its leaders",
@@ -36,7 +36,7 @@ export const electCommand: Command = {
     "kvraft elect locks/scheduler host1:8080 -- ./scheduler",
     "kvraft elect --observe locks/scheduler",
   ],
-  run: async (context, call) => {
+  run: async (context, call): Promise<number> => {
     const { positionals, flags, settings, program = [] } = call;
     const name = nameIn(call, electCommand);
     if (flags.has("observe")) {
@@ -49,7 +49,7 @@ export const electCommand: Command = {
     const value = decodeArgument(positionals[1]!, settings.encoding, "value");
     return runUnderLock(context, call, electCommand, (client, options) => client.elect(name, value, options));
   },
-};
+});
 
 function observe(context: Context, settings: Settings, name: Bytes): Promise<number> {
   return withLastingClient(context, settings, async (client) => {

@@ -1,7 +1,7 @@
-import type { Command } from "../context.ts";
+import { defineCommand } from "../args.ts";
 import { lockFlags, lockStatuses, nameIn, runUnderLock } from "./under-lock.ts";
 
-export const lockCommand: Command = {
+export const lockCommand = defineCommand({
   name: "lock",
   foreignNames: ["flock", "mutex", "acquire"],
   summary: "Run a command while holding a lock",
@@ -28,8 +28,8 @@ export const lockCommand: Command = {
     "kvraft lock locks/migration -- ./migrate.sh",
     "kvraft lock locks/nightly --wait 0 -- make report",
   ],
-  run: async (context, call) => {
+  run: async (context, call): Promise<number> => {
     const name = nameIn(call, lockCommand);
     return runUnderLock(context, call, lockCommand, (client, options) => client.lock(name, options));
   },
-};
+});

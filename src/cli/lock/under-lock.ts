@@ -21,7 +21,7 @@ import { ProcessGroup } from "./process-group.ts";
 /** The maximum time, in ms, between the SIGTERM and the SIGKILL with which kvraft stops the command's processes. */
 const graceMsMax = 5000;
 
-export const lockFlags: readonly Flag[] = [
+export const lockFlags = [
   {
     name: "ttl",
     value: "DURATION",
@@ -32,7 +32,7 @@ export const lockFlags: readonly Flag[] = [
     value: "DURATION",
     summary: "give up after this time; 0: do not wait (default: without end)",
   },
-];
+] as const satisfies readonly Flag[];
 
 export const lockStatuses = [
   "Exit status: that of the command, or one of these with a line on stderr:",
@@ -52,7 +52,7 @@ export function nameIn({ positionals, settings }: Call, syntax: Syntax): Bytes {
 /** Takes a lock with `acquire`, runs `call.program` as a child process, and releases the lock. Returns the exit status. */
 export function runUnderLock(
   context: Context,
-  call: Call,
+  call: Call<"ttl" | "wait">,
   syntax: Syntax,
   acquire: (client: Client, options: LockOptions) => Promise<Lock>,
 ): Promise<number> {
@@ -77,7 +77,7 @@ export function runUnderLock(
   });
 }
 
-function optionsIn({ flags }: Call, syntax: Syntax): LockOptions {
+function optionsIn({ flags }: Call<"ttl" | "wait">, syntax: Syntax): LockOptions {
   const [ttl, wait] = [flags.get("ttl"), flags.get("wait")];
   const ttlMs = typeof ttl === "string" ? parseTtl(ttl, syntax) : undefined;
   if (typeof wait !== "string") return { ttlMs };

@@ -1,6 +1,7 @@
 import { globalFlags, usageError } from "../args.ts";
 import type { Command, Flag } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
+import { flagOf } from "../flag-tokens.ts";
 
 /**
  * The Tab completion script for each shell. A script gets its candidates from `kvraft completion SHELL -- WORDS`, so it
@@ -95,7 +96,7 @@ function candidates(before: readonly string[], typed: string, commands: readonly
     [name, ...aliases].some((each) => line.startsWith(`${each} `)),
   );
   const own = command ?? commands.find(({ name }) => name === words[0]);
-  const flags = [...(own?.flags ?? []), ...globalFlags].filter(({ isHidden }) => !isHidden);
+  const flags = [...(own?.flags ?? []), ...globalFlags].filter(({ isHidden }: Flag) => !isHidden);
   const value = flagOf(before.at(-1), flags)?.value;
   if (value !== undefined) return choicesIn(value);
   const [name, begun] = typed.split("=");
@@ -110,12 +111,6 @@ function candidates(before: readonly string[], typed: string, commands: readonly
       const [word, second] = name.slice(line.length).split(" ");
       return [word!, second === undefined ? summary : `The ${word} commands`];
     });
-}
-
-function flagOf(word: string | undefined, flags: readonly Flag[]): Flag | undefined {
-  return flags.find(
-    ({ name, short }) => word === `--${name}` || (short !== undefined && word === `-${short}`),
-  );
 }
 
 /** Returns the choices that a placeholder such as `plain|json` lists. A placeholder such as `FILE` has none. */

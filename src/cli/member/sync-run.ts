@@ -9,7 +9,7 @@ import { usageError } from "../args.ts";
 import type { Call, Client, Command, Context } from "../context.ts";
 import { resolveEndpoints } from "../endpoints.ts";
 import { exitStatus, failedOutcomeOf } from "../exit-status.ts";
-import { isYes } from "../kv/delete.ts";
+import { isDeclined } from "../kv/delete.ts";
 import { stderrFor } from "../output/messages.ts";
 import { jsonLine } from "../output/output.ts";
 import { withClient } from "../with-client.ts";
@@ -27,7 +27,11 @@ interface Synced extends MemberSyncPlan {
 const removalsMax = 5;
 const nothing: MemberSyncPlan = { remove: [], reserve: [], notes: [] };
 
-export async function runSync(context: Context, call: Call, command: Command): Promise<number> {
+export async function runSync(
+  context: Context,
+  call: Call<"dry-run" | "yes" | "optional-credentials" | "within">,
+  command: Command,
+): Promise<number> {
   const goal = goalOf(call, command);
   const isDryRun = call.flags.has("dry-run");
   const asks = !isDryRun && !call.flags.has("yes");
@@ -58,10 +62,7 @@ export async function runSync(context: Context, call: Call, command: Command): P
     if (isDryRun || plan.remove.length + plan.reserve.length === 0) return report(context, call, plan);
     if (asks) {
       context.stderr.write(linesOf(plan, true));
-      if (!isYes(await context.ask("Change the members? [y/N] "))) {
-        context.stderr.write("nothing was changed\n");
-        return exitStatus.negative;
-      }
+      if (await isDeclined(context, "Change the members? [y/N] ")) return exitStatus.negative;
     }
     const notes = [...plan.notes, ...(await scrubRemaining(context, client, goal, found.list, timeoutMs))];
     return report(
@@ -72,7 +73,7 @@ export async function runSync(context: Context, call: Call, command: Command): P
   });
 }
 
-function goalOf({ positionals, flags }: Call, command: Command): SyncGoal {
+function goalOf({ positionals, flags }: Call<"within">, command: Command): SyncGoal {
   const wanted = new Map<string, Address>();
   for (const text of positionals) {
     const address = parseFindableAddress(text);
@@ -125,7 +126,7 @@ async function removeSurplus(client: Client, goal: SyncGoal, { remove }: MemberS
   }
 }
 
-function report(context: Context, { flags, settings }: Call, synced: Synced): number {
+function report(context: Context, { flags, settings }: Call<"dry-run">, synced: Synced): number {
   const { remove, reserve, notes, warning } = synced;
   const stderr = stderrFor(settings.format, context.stderr);
   for (const note of notes) stderr.write(`kvraft: ${note}\n`);

@@ -1,6 +1,6 @@
-import type { Command } from "../context.ts";
+import { defineCommand } from "../args.ts";
 
-export const memberSyncCommand: Command = {
+export const memberSyncCommand = defineCommand({
   name: "member sync",
   summary: "Remove and reserve members to match a list of addresses",
   usage: "<host:port>...",
@@ -34,5 +34,6 @@ export const memberSyncCommand: Command = {
     "kvraft member sync db1:5001 db2:5001 db3:5001 --within 'db*:5001' --dry-run",
     "kvraft member sync 127.0.0.1:5001 --within '127.0.0.1:*' --yes",
   ],
-  run: async (context, call) => (await import("./sync-run.ts")).runSync(context, call, memberSyncCommand),
-};
+  run: async (context, call): Promise<number> =>
+    (await import("./sync-run.ts")).runSync(context, call, memberSyncCommand),
+});

@@ -10,6 +10,7 @@ import type {
   CommandGroup,
   Context,
   Flag,
+  FlagMap,
   Input,
   Output,
   Settings,
@@ -74,11 +75,12 @@ const clearCommand: Command = {
 };
 
 /** The global flags allowed at the prompt. Connection flags such as --endpoints are excluded: the client already exists. */
-const promptFlags: readonly Flag[] = [
+const promptFlags = [
   ...globalFlags.filter(({ name }) => ["output", "json", "hex", "base64", "help"].includes(name)),
   { name: "text", summary: "read and print keys and values as they are, also in repl --hex" },
   { name: "full", summary: "do not shorten long lines" },
-];
+] as const satisfies readonly Flag[];
+type PromptFlagName = (typeof promptFlags)[number]["name"];
 
 /**
  * Runs the input lines of `repl` and `dev`, one at a time. Each line is a command without the word `kvraft`, such as
@@ -95,7 +97,7 @@ export class ReplSession {
   readonly #isForPeople: boolean;
   #client: Client;
   /** The flags on the most recently entered line. They override `#settings` for that command. */
-  #flags: ReadonlyMap<string, string | undefined> = new Map();
+  #flags: FlagMap<PromptFlagName | "raw" | "all", string | undefined> = new Map();
   /** The `txn` ... `end` block that is being entered. Undefined outside a block. */
   #transaction: OpenTransaction | undefined;
   #quote: OpenQuote | undefined;
@@ -230,7 +232,7 @@ export class ReplSession {
     if (parsed.kind === "help" && parsed.topic !== undefined) return this.#help(parsed.topic);
     if (parsed.kind !== "call") return this.#help(undefined);
     const { command } = parsed;
-    const hasEncoding = ["hex", "base64", "text"].some((name) => this.#flags.has(name));
+    const hasEncoding = (["hex", "base64", "text"] as const).some((name) => this.#flags.has(name));
     const { encoding } = hasEncoding ? parsed.call.settings : this.#settings;
     const call = { ...parsed.call, settings: { ...this.#settings, format: this.#format, encoding } };
     if (command.isShellOnly)

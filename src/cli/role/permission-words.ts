@@ -10,14 +10,17 @@ import { bytesFlag, prefixFlag } from "../kv/range-flags.ts";
 import { decodeArgument, encodeText, jsonLine } from "../output/output.ts";
 import { isShownAsText, quoteWord } from "../prompt/quoting.ts";
 
-export const permissionFlags: readonly Flag[] = [
+export const permissionFlags = [
   prefixFlag,
   { name: "range", summary: "followed by START END: the keys from START up to but not including END" },
   { name: "start", value: "KEY", summary: "this key and all keys after it", takesBytes: true },
-];
+] as const satisfies readonly Flag[];
 
 /** Parses the arguments after the role name, such as `read --prefix P`. Throws a UsageError if they are invalid. */
-export function permissionArgument(call: Call, command: Syntax): RolePermission {
+export function permissionArgument(
+  call: Call<"prefix" | "range" | "start">,
+  command: Syntax,
+): RolePermission {
   const [, word = "", ...rest] = call.positionals;
   const access = accesses.find((each) => each === word);
   if (access === undefined)

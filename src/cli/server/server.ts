@@ -6,8 +6,8 @@ import { isReadOnlyDisk } from "../../env/error-code.ts";
 import { ignoreUnusedSignals } from "../../env/unused-signals.ts";
 import { KvraftError, messageOf } from "../../lib/error.ts";
 import type { KVServer } from "../../server/kv-server.ts";
-import { usageError } from "../args.ts";
-import type { Call, Command, Context } from "../context.ts";
+import { defineCommand, parsedFlag } from "../args.ts";
+import type { Call, Context, Flag } from "../context.ts";
 import { exitStatus, exitStatusOf } from "../exit-status.ts";
 import { stderrFor, tellWarning } from "../output/messages.ts";
 import { printDone } from "../output/output.ts";
@@ -40,7 +40,17 @@ const tryingAdvice = [
   ...(process.pid === 1 ? ["  Or try this image:    run IMAGE dev --etcd --listen 0.0.0.0"] : []),
 ].join("\n");
 
-export const serverCommand: Command = {
+export const settingFlags = [
+  { name: "me", value: "N", summary: "this server's index in the list of servers, from 0" },
+  {
+    name: "log-level",
+    value: "error|warn|info|debug",
+    summary: "how much to log (default: info)",
+  },
+  { name: "log-format", value: "text|json", summary: "json writes one object on each line" },
+] as const satisfies readonly Flag[];
+
+export const serverCommand = defineCommand({
   name: "server",
   summary: "Run a server, alone or as a member of a cluster",
   usage: "[config.yml]",
@@ -57,13 +67,7 @@ export const serverCommand: Command = {
       name: "force-new-cluster",
       summary: "after the loss of a majority: go on alone, with the data of this server",
     },
-    { name: "me", value: "N", summary: "this server's index in the list of servers, from 0" },
-    {
-      name: "log-level",
-      value: "error|warn|info|debug",
-      summary: "how much to log (default: info)",
-    },
-    { name: "log-format", value: "text|json", summary: "json writes one object on each line" },
+    ...settingFlags,
     { name: "check-config", summary: "say whether the configuration can be used, and end" },
     {
       name: "exit-with-stdin",
@@ -103,11 +107,11 @@ export const serverCommand: Command = {
     "kvraft server --check-config kvraft.yml",
     "kvraft server server2.yml --join 127.0.0.1:5001",
   ],
-  run: async (context, call) => {
-    const source = sourceOf(call);
+  run: async (context, call): Promise<number> => {
+    const source = sourceOf(call, call.flags.has("force-new-cluster"));
     if (source.path === undefined) await checkForgottenFile(context, call);
     checkSource(context, call, source, serverCommand, tryingAdvice);
-    const join = joinOf(call);
+    const join = parsedFlag(call, "join", serverCommand, "the host:port of a member", parseFindableAddress);
     if (!call.flags.has("check-config"))
       return runWithLog(context, source, { join, endsWithStdin: call.flags.has("exit-with-stdin") });
     const formatted = { ...context, stderr: stderrFor(call.settings.format, context.stderr) };
@@ -118,30 +122,19 @@ export const serverCommand: Command = {
     printDone(context, call.settings, "OK", { valid: true });
     return exitStatus.done;
   },
-};
+});
 
-export function sourceOf(call: Call): ServerSource {
+export function sourceOf(call: Call<"me" | "log-level" | "log-format">, isForced = false): ServerSource {
   const [path] = call.positionals;
   const flags = new Map<string, string>();
   if (call.settings.format === "json") flags.set("logFormat", "json");
-  if (call.flags.has("force-new-cluster")) flags.set("forceNewCluster", "true");
-  for (const [setting, flag] of Object.entries({
-    me: "me",
-    logLevel: "log-level",
-    logFormat: "log-format",
-  })) {
+  if (isForced) flags.set("forceNewCluster", "true");
+  const flagBySetting = { me: "me", logLevel: "log-level", logFormat: "log-format" } as const;
+  for (const [setting, flag] of Object.entries(flagBySetting)) {
     const text = call.flags.get(flag);
     if (typeof text === "string") flags.set(setting, text);
   }
   return { path, flags };
-}
-
-function joinOf(call: Call): Address | undefined {
-  const text = call.flags.get("join");
-  if (typeof text !== "string") return undefined;
-  const address = parseFindableAddress(text);
-  if (address !== undefined) return address;
-  throw usageError(`--join is ${JSON.stringify(text)}, must be the host:port of a member`, serverCommand);
 }
 
 interface RunOptions {

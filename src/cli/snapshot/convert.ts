@@ -1,8 +1,7 @@
 import { dirname } from "node:path";
 import { hasScheme } from "../../address/s3-address.ts";
 import { KvraftError } from "../../lib/error.ts";
-import { usageError } from "../args.ts";
-import type { Command } from "../context.ts";
+import { defineCommand, usageError } from "../args.ts";
 import { exitStatus } from "../exit-status.ts";
 import { forceExportFlag, wantsEtcdFormat, writeEtcdFormat } from "./etcd-format.ts";
 import { accessOf, storageFlags } from "./places.ts";
@@ -11,7 +10,7 @@ import { tellRestoredAccess } from "./restored-access.ts";
 import { tellSaved } from "./save.ts";
 import { withBackup } from "./with-backup.ts";
 
-export const snapshotConvertCommand: Command = {
+export const snapshotConvertCommand = defineCommand({
   name: "snapshot convert",
   summary: "Turn a backup into a snapshot of etcd, or a point in time into a backup",
   usage: "(<file> | <directory> | s3://... | -) <new-file>",
@@ -43,7 +42,7 @@ export const snapshotConvertCommand: Command = {
     "kvraft snapshot convert monday.kvraft etcd.db --format etcd",
     "kvraft snapshot convert backups before.kvraft --to 10m",
   ],
-  run: async (context, call) => {
+  run: async (context, call): Promise<number> => {
     const [place, path] = call.positionals as [string, string];
     const isForEtcd = wantsEtcdFormat(call, snapshotConvertCommand);
     const point = pointOf(call, snapshotConvertCommand);
@@ -80,4 +79,4 @@ export const snapshotConvertCommand: Command = {
       },
     );
   },
-};
+});

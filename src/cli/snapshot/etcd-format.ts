@@ -8,13 +8,13 @@ import type { Call, Context, Flag, Syntax } from "../context.ts";
 import { untilInterrupted } from "../interruption.ts";
 import { ProgressLine, percentOf } from "../output/progress-line.ts";
 
-export const forceExportFlag: Flag = {
+export const forceExportFlag = {
   name: "force",
   summary: "with --format etcd: accept the loss of the empty key, or of all admins' passwords",
-};
+} as const satisfies Flag;
 
 /** Whether the flags ask for etcd's format. Throws a UsageError. */
-export function wantsEtcdFormat({ flags }: Call, command: Syntax): boolean {
+export function wantsEtcdFormat({ flags }: Call<"format" | "force">, command: Syntax): boolean {
   const format = flags.get("format") ?? "kvraft";
   if (format !== "kvraft" && format !== "etcd")
     throw usageError(`--format is ${JSON.stringify(format)}, must be kvraft or etcd`, command);
@@ -25,7 +25,7 @@ export function wantsEtcdFormat({ flags }: Call, command: Syntax): boolean {
 /** Writes a snapshot of etcd. `backupIn` returns a backup to convert, which it may write into the given directory. */
 export async function writeEtcdFormat(
   context: Context,
-  call: Call,
+  call: Call<"force">,
   path: string,
   backupIn: (directory: string) => Promise<{ from: string; backup: Backup }>,
 ): Promise<Backup> {

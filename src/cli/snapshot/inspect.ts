@@ -1,13 +1,12 @@
 import type { CheckedBackup } from "../../backup/backup-reader.ts";
-import { usageError } from "../args.ts";
-import type { Command } from "../context.ts";
+import { defineCommand, usageError } from "../args.ts";
 import { exitStatus } from "../exit-status.ts";
 import { jsonLine, keysText } from "../output/output.ts";
 import { accessOf, storageFlags } from "./places.ts";
 import { pointFlag, pointOf } from "./point-flag.ts";
 import { withBackup } from "./with-backup.ts";
 
-export const snapshotInspectCommand: Command = {
+export const snapshotInspectCommand = defineCommand({
   name: "snapshot inspect",
   foreignNames: ["snapshot status", "snapshot verify"],
   summary: "Check a backup, and show what it contains",
@@ -31,7 +30,7 @@ export const snapshotInspectCommand: Command = {
     "kvraft snapshot inspect -o json monday.kvraft",
     "kvraft snapshot inspect backups --to latest",
   ],
-  run: (context, call) => {
+  run: (context, call): Promise<number> => {
     const [path] = call.positionals as [string];
     if (path === "")
       throw usageError('snapshot inspect found "", wanted the name of a file', snapshotInspectCommand);
@@ -46,7 +45,7 @@ export const snapshotInspectCommand: Command = {
       return exitStatus.done;
     });
   },
-};
+});
 
 function describe(
   {

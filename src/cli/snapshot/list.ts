@@ -4,15 +4,14 @@ import { type Stretch, stretchesOf } from "../../backup/chain/spans.ts";
 import type { ListedBackup } from "../../backup/listing.ts";
 import { toUtf8 } from "../../lib/bytes.ts";
 import { roundedSize, withoutControls } from "../../lib/text.ts";
-import { usageError } from "../args.ts";
-import type { Command } from "../context.ts";
+import { defineCommand, usageError } from "../args.ts";
 import { exitStatus } from "../exit-status.ts";
 import { alignColumns, cellOf } from "../output/columns.ts";
 import { jsonLine } from "../output/output.ts";
 import { showBytes } from "../prompt/quoting.ts";
 import { accessOf, storageFlags, withStorage } from "./places.ts";
 
-export const snapshotListCommand: Command = {
+export const snapshotListCommand = defineCommand({
   name: "snapshot list",
   summary: "List the backups in a directory or in S3",
   usage: "<directory> | s3://BUCKET/PREFIX",
@@ -35,7 +34,7 @@ export const snapshotListCommand: Command = {
     "  2  the directory or the bucket cannot be read",
   ].join("\n"),
   examples: ["kvraft snapshot list backups", "kvraft snapshot list s3://bucket/kvraft -o json"],
-  run: async (context, call) => {
+  run: async (context, call): Promise<number> => {
     const [place] = call.positionals as [string];
     if (place === "") throw usageError('snapshot list found "", wanted a directory', snapshotListCommand);
     const { listBackups } = await import("../../backup/listing.ts");
@@ -71,7 +70,7 @@ export const snapshotListCommand: Command = {
       },
     );
   },
-};
+});
 
 function fileOf({ name, bytes, origin }: ListedBackup, file: string) {
   const { clusterId, incarnation, revision } = origin ?? {};

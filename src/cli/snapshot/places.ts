@@ -14,20 +14,21 @@ import type { Call, Context, Flag, Syntax } from "../context.ts";
 import { untilInterrupted } from "../interruption.ts";
 import { ProgressLine, percentOf } from "../output/progress-line.ts";
 
-export const backupKeyFlag: Flag = {
+export const backupKeyFlag = {
   name: "backup-key",
   value: "FILE",
   summary: "the key file of encrypted backups (default: $KVRAFT_BACKUP_KEYFILE)",
-};
+} as const satisfies Flag;
 
-const s3Flags: readonly Flag[] = [
+const s3Flags = [
   { name: "s3-endpoint", value: "URL", summary: "the S3 server (default: $AWS_ENDPOINT_URL, or AWS)" },
   { name: "s3-region", value: "NAME", summary: "the region of the bucket (default: $AWS_REGION)" },
   { name: "s3-ca", value: "FILE", summary: "a private CA of the S3 server (default: $AWS_CA_BUNDLE)" },
-];
+] as const satisfies readonly Flag[];
 
 /** The flags of every command that reads or writes backups. */
-export const storageFlags: readonly Flag[] = [backupKeyFlag, ...s3Flags];
+export const storageFlags = [backupKeyFlag, ...s3Flags];
+export type StorageFlagName = (typeof storageFlags)[number]["name"];
 
 /** How a command gets at the backups of a place. */
 export interface StorageAccess extends S3Service {
@@ -40,7 +41,7 @@ export interface StorageAccess extends S3Service {
 /** Reads `storageFlags`. `otherwise` has the settings of a server. Throws a UsageError if `place` has no use for a flag. */
 export function accessOf(
   { environment, prompt }: Context,
-  call: Call,
+  call: Call<StorageFlagName>,
   place: string,
   command: Syntax,
   otherwise: StorageAccess = {},
@@ -48,11 +49,10 @@ export function accessOf(
   const { flags } = call;
   const [endpoint, region, ca] = s3Flags.map(({ name }) => {
     if (flags.has(name) && !hasScheme(place)) throw usageError(`--${name} needs an s3:// address`, command);
-    return flags.get(name) as string | undefined;
+    return flags.get(name)?.toString();
   });
   const keyFile =
-    (flags.get(backupKeyFlag.name) as string | undefined) ??
-    (environment["KVRAFT_BACKUP_KEYFILE"] || otherwise.keyFile);
+    flags.get("backup-key")?.toString() ?? (environment["KVRAFT_BACKUP_KEYFILE"] || otherwise.keyFile);
   if (keyFile === "" || /AGE-SECRET-KEY-/i.test(keyFile ?? ""))
     throw usageError(
       `--backup-key is ${keyFile ? "a secret key" : "empty"}, must be the path of a key file`,

@@ -1,6 +1,7 @@
 import type { ServerConfig } from "../../config/config.ts";
 import type { RestoreOptions } from "../../offline/restore.ts";
-import type { Command, Context } from "../context.ts";
+import { defineCommand } from "../args.ts";
+import type { Context } from "../context.ts";
 import { directoryFlag } from "../directory-flag.ts";
 import { exitStatus } from "../exit-status.ts";
 import { tellWarning } from "../output/messages.ts";
@@ -12,7 +13,7 @@ import { pointFlag, pointOf } from "./point-flag.ts";
 import { tellRestoredAccess } from "./restored-access.ts";
 import { withBackup } from "./with-backup.ts";
 
-export const snapshotRestoreCommand: Command = {
+export const snapshotRestoreCommand = defineCommand({
   name: "snapshot restore",
   foreignNames: ["restore"],
   summary: "Make a data directory for a server of a new cluster from a backup",
@@ -67,7 +68,7 @@ export const snapshotRestoreCommand: Command = {
     "kvraft snapshot restore backups kvraft.yml --to latest",
     "kvraft snapshot restore backups kvraft.yml --to 2026-11-25T08:00:00Z",
   ],
-  run: async (context, call) => {
+  run: async (context, call): Promise<number> => {
     const [path, configPath] = call.positionals as [string, string?];
     const point = pointOf(call, snapshotRestoreCommand);
     checkSource(context, call, { path: configPath }, snapshotRestoreCommand);
@@ -125,7 +126,7 @@ export const snapshotRestoreCommand: Command = {
       }
     });
   },
-};
+});
 
 function nextStep(servers: number): string {
   return servers === 1

@@ -11,8 +11,8 @@ import { checkFree } from "../../env/storage/storage.ts";
 import { inTemporaryDirectory } from "../../env/storage/temporary-directory.ts";
 import { roundedSize } from "../../lib/text.ts";
 import type { EntryRange, StoppedNode } from "../../offline/stopped-node.ts";
-import { usageError } from "../args.ts";
-import type { Call, Command, Context } from "../context.ts";
+import { defineCommand, parsedFlag, usageError } from "../args.ts";
+import type { Call, Context } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
 import { tellProblem, tellWarning, warnOfCompressedName } from "../output/messages.ts";
 import { jsonLine, keysText } from "../output/output.ts";
@@ -22,7 +22,7 @@ import { forceExportFlag, wantsEtcdFormat, writeEtcdFormat } from "./etcd-format
 import { accessOf, type StorageAccess, splitAddress, storageFlags, withStorage } from "./places.ts";
 import { sendThroughFile } from "./through-file.ts";
 
-export const snapshotSaveCommand: Command = {
+export const snapshotSaveCommand = defineCommand({
   name: "snapshot save",
   foreignNames: ["backup", "save", "bgsave"],
   summary: "Write a backup of all keys into a file",
@@ -75,7 +75,7 @@ export const snapshotSaveCommand: Command = {
     "kvraft snapshot save monday.kvraft --server 127.0.0.1:5002",
     "kvraft snapshot save last.kvraft --data-dir data/server3",
   ],
-  run: async (context, call) => {
+  run: async (context, call): Promise<number> => {
     const [path] = call.positionals as [string];
     if (path === "")
       throw usageError('snapshot save found "", wanted the name of a file', snapshotSaveCommand);
@@ -115,7 +115,7 @@ export const snapshotSaveCommand: Command = {
     tellSaved(context, call, path, backup);
     return exitStatus.done;
   },
-};
+});
 
 async function upload(
   context: Context,
@@ -132,8 +132,8 @@ async function upload(
   return saveInto(context, place, name, access, save);
 }
 
-function kmsKeyOf({ environment }: Context, { flags }: Call, path: string): string | undefined {
-  const given = flags.get("s3-kms-key") as string | undefined;
+function kmsKeyOf({ environment }: Context, { flags }: Call<"s3-kms-key">, path: string): string | undefined {
+  const given = flags.get("s3-kms-key")?.toString();
   if (given !== undefined && !hasScheme(path))
     throw usageError("--s3-kms-key needs an s3:// address", snapshotSaveCommand);
   const key = given ?? (environment["KVRAFT_BACKUP_KMSKEY"] || undefined);
@@ -159,23 +159,21 @@ function saveInto(
   });
 }
 
-function sourceOf({ flags }: Call): { server: Address | undefined; directory: string | undefined } {
-  const [serverText, directory] = [flags.get("server"), flags.get("data-dir")];
-  if (serverText !== undefined && directory !== undefined)
+function sourceOf({ flags }: Call<"server" | "data-dir" | "uncommitted">): {
+  server: Address | undefined;
+  directory: string | undefined;
+} {
+  const directory = flags.get("data-dir")?.toString();
+  if (flags.has("server") && directory !== undefined)
     throw usageError("--server and --data-dir cannot be used together", snapshotSaveCommand);
   if (flags.has("uncommitted") && directory === undefined)
     throw usageError(
       "--uncommitted needs --data-dir; a running cluster knows which entries are committed",
       snapshotSaveCommand,
     );
-  const server = typeof serverText === "string" ? parseAddress(serverText) : undefined;
-  if (serverText !== undefined && server === undefined)
-    throw usageError(`--server is ${JSON.stringify(serverText)}, must be host:port`, snapshotSaveCommand);
+  const server = parsedFlag({ flags }, "server", snapshotSaveCommand, "host:port", parseAddress);
   if (directory === "") throw usageError('--data-dir is "", must be a data directory', snapshotSaveCommand);
-  return {
-    server,
-    directory: typeof directory === "string" ? directory.replace(/(?<=.)\/+$/, "") : undefined,
-  };
+  return { server, directory: directory?.replace(/(?<=.)\/+$/, "") };
 }
 
 async function saveRunning(

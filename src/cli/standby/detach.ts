@@ -1,10 +1,10 @@
-import type { Command } from "../context.ts";
+import { defineCommand } from "../args.ts";
 import { exitStatus } from "../exit-status.ts";
 import { printDone } from "../output/output.ts";
 import { withClient } from "../with-client.ts";
 import { limitOf } from "./time-limit.ts";
 
-export const standbyDetachCommand: Command = {
+export const standbyDetachCommand = defineCommand({
   name: "standby detach",
   summary: "Tell a primary that the other primary is stopped for good",
   usage: "",
@@ -27,7 +27,7 @@ export const standbyDetachCommand: Command = {
     "  4  the cluster is not a primary, or etcd still answers",
   ].join("\n"),
   examples: ["kvraft standby detach"],
-  run: (context, { flags, settings }) =>
+  run: (context, { flags, settings }): Promise<number> =>
     withClient(context, settings, async (client) => {
       const options = { ...limitOf(settings), force: flags.has("force") };
       const { leases, detached = true } = await client.standby.detach(options);
@@ -41,4 +41,4 @@ export const standbyDetachCommand: Command = {
         );
       return exitStatus.done;
     }),
-};
+});

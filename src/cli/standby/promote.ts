@@ -1,11 +1,11 @@
 import type { PromotionPlan } from "../../client/kv-client.ts";
 import { KVError } from "../../client/kv-error.ts";
 import { roundedAge } from "../../lib/text.ts";
-import { usageError } from "../args.ts";
-import type { Call, Client, Command, Context } from "../context.ts";
+import { defineCommand, usageError } from "../args.ts";
+import type { Call, Client, Context } from "../context.ts";
 import { exitStatus, failedOutcomeOf, Interruption } from "../exit-status.ts";
 import { untilInterrupted } from "../interruption.ts";
-import { isYes } from "../kv/delete.ts";
+import { isDeclined } from "../kv/delete.ts";
 import { jsonLine, printDone } from "../output/output.ts";
 import { ProgressLine } from "../output/progress-line.ts";
 import { withClient } from "../with-client.ts";
@@ -15,7 +15,7 @@ import { verificationText, verify } from "./verify.ts";
 
 const progressEveryMs = 1_000;
 
-export const standbyPromoteCommand: Command = {
+export const standbyPromoteCommand = defineCommand({
   name: "standby promote",
   foreignNames: ["promote", "failover", "switchover"],
   summary: "Make a standby the primary",
@@ -53,7 +53,7 @@ export const standbyPromoteCommand: Command = {
     "  5  it may still be under way, or the source may still be fenced; repeat the command, or use --abort",
   ].join("\n"),
   examples: ["kvraft standby promote", "kvraft standby promote --force", "kvraft standby promote --abort"],
-  run: async (context, call) => {
+  run: async (context, call): Promise<number> => {
     const { flags, settings } = call;
     if (flags.has("abort") && flags.has("force"))
       throw usageError("--abort and --force exclude each other", standbyPromoteCommand);
@@ -63,7 +63,7 @@ export const standbyPromoteCommand: Command = {
       (flags.has("abort") ? abort : promote)(context, call, client),
     );
   },
-};
+});
 
 async function abort(context: Context, { settings }: Call, client: Client): Promise<number> {
   const aborted = await client.standby.abort(limitOf(settings));
@@ -74,7 +74,7 @@ async function abort(context: Context, { settings }: Call, client: Client): Prom
   return exitStatus.done;
 }
 
-async function promote(context: Context, call: Call, client: Client): Promise<number> {
+async function promote(context: Context, call: Call<"force" | "yes">, client: Client): Promise<number> {
   const { flags, settings } = call;
   const [isForced, isJson] = [flags.has("force"), settings.format === "json"];
   const plan = await client.standby.plan(limitOf(settings));
@@ -97,11 +97,9 @@ async function promote(context: Context, call: Call, client: Client): Promise<nu
   (isJson ? context.stderr : context.stdout).write(planText(plan, isForced));
   if (
     !flags.has("yes") &&
-    !isYes(await context.ask(`Promote this cluster${isForced ? " by force" : ""}? [y/N] `))
-  ) {
-    context.stderr.write("nothing was changed\n");
+    (await isDeclined(context, `Promote this cluster${isForced ? " by force" : ""}? [y/N] `))
+  )
     return exitStatus.negative;
-  }
   const after = await carryOut(context, call, client, plan);
   const forced = isForced && { lastRevision: plan.revision, lagMs: plan.lagMs };
   context.stdout.write(
@@ -131,7 +129,7 @@ function checkPossible(
 
 async function carryOut(
   context: Context,
-  { flags, settings }: Call,
+  { flags, settings }: Call<"force">,
   client: Client,
   { epoch }: PromotionPlan,
 ): Promise<PromotionPlan> {

@@ -2,8 +2,8 @@ import type { Space, Usage } from "../../client/kv-client.ts";
 import { spaceOf, usageDepthMax } from "../../kv/reports/usage-page.ts";
 import { roundedSize } from "../../lib/text.ts";
 import { usageJson } from "../../protocols/json/reports.ts";
-import { usageError } from "../args.ts";
-import type { Command, Encoding } from "../context.ts";
+import { defineCommand, usageError } from "../args.ts";
+import type { Encoding } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
 import { untilInterrupted } from "../interruption.ts";
 import { numberFlag } from "../kv/range-flags.ts";
@@ -15,7 +15,7 @@ import { figureLines, nameCell } from "./figure-table.ts";
 const terminalPrefixesMax = 20;
 const keysShown = 10;
 
-export const duCommand: Command = {
+export const duCommand = defineCommand({
   name: "du",
   summary: "Show which prefixes and keys take the space",
   usage: "[prefix]",
@@ -31,7 +31,7 @@ export const duCommand: Command = {
     "Only keys that the user may read count. The server reads no large values, and goes on answering.",
   ].join("\n"),
   examples: ["kvraft du", "kvraft du /registry/ --depth 2", "kvraft du -o json"],
-  run: async (context, call) => {
+  run: async (context, call): Promise<number> => {
     const { encoding, format } = call.settings;
     const prefix = decodeArgument(call.positionals[0] ?? "", encoding, "prefix");
     const depth = numberFlag(call, "depth", duCommand, 0) ?? 1;
@@ -53,7 +53,7 @@ export const duCommand: Command = {
       return exitStatus.done;
     });
   },
-};
+});
 
 function textOf(usage: Usage, prefixBytes: number, encoding: Encoding, rowsMax: number | undefined): string {
   const titles = ["TOTAL", "LIVE", "HISTORY"];

@@ -1,7 +1,7 @@
 import { type ClusterHealth, isError, judgeCluster } from "../../api/cluster-health.ts";
 import { clusterRoleOf } from "../../api/cluster-role.ts";
 import type { HealthCondition, NodeStatus } from "../../api/status.ts";
-import type { Command } from "../context.ts";
+import { defineCommand } from "../args.ts";
 import { exitStatus } from "../exit-status.ts";
 import { waitMsOf } from "../kv/lifetime-flags.ts";
 import { jsonLine } from "../output/output.ts";
@@ -28,7 +28,7 @@ interface Verdict {
   readonly conditions: readonly (HealthCondition & { readonly address: string })[];
 }
 
-export const healthCommand: Command = {
+export const healthCommand = defineCommand({
   name: "health",
   foreignNames: ["ping", "ready", "wait", "healthcheck", "endpoint health", "alarm"],
   summary: "Say whether the cluster works, or wait until it does",
@@ -49,7 +49,7 @@ export const healthCommand: Command = {
     "  3  unreachable: no server answers",
   ].join("\n"),
   examples: ["kvraft health", "kvraft health --wait 30s && kvraft import keys.jsonl"],
-  run: (context, call) => {
+  run: (context, call): Promise<number> => {
     const waitMs = waitMsOf(call, healthCommand);
     return withClient(context, call.settings, async (client) => {
       const deadlineMs = performance.now() + waitMs;
@@ -67,7 +67,7 @@ export const healthCommand: Command = {
       return statusByHealth[verdict.health];
     });
   },
-};
+});
 
 export function verdictOn(nodes: readonly NodeStatus[]): Verdict {
   const cluster = judgeCluster(nodes);

@@ -5,7 +5,8 @@ import { type HealthCondition, versionOf } from "../../api/status.ts";
 import type { NodeStatus } from "../../client/kv-client.ts";
 import { toUtf8 } from "../../lib/bytes.ts";
 import { roundedSize } from "../../lib/text.ts";
-import type { Call, Client, Command, Context } from "../context.ts";
+import { defineCommand } from "../args.ts";
+import type { Call, Client, Context } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
 import { untilStopped } from "../interruption.ts";
 import { type Column, narrowTable } from "../output/narrow-table.ts";
@@ -36,7 +37,7 @@ const delayColumns: readonly Column<NodeStatus>[] = [
   },
 ];
 
-export const statusCommand: Command = {
+export const statusCommand = defineCommand({
   name: "status",
   foreignNames: ["info", "endpoint", "cluster"],
   summary: "Show the state of each server",
@@ -71,7 +72,7 @@ export const statusCommand: Command = {
     "  3  no server is reachable",
   ].join("\n"),
   examples: ["kvraft status", "kvraft status --watch", "kvraft status -o json"],
-  run: (context, call) =>
+  run: (context, call): Promise<number> =>
     withClient(context, call.settings, async (client) => {
       if (call.flags.has("watch")) return watchStatus(context, client, call);
       const nodes = await client.statusFromHere();
@@ -79,16 +80,16 @@ export const statusCommand: Command = {
       if (leaderOf(nodes) !== undefined) await warnOfNeedlessLogin(context, call.settings, client);
       return statusOf(nodes);
     }),
-};
+});
 
-function textOf(nodes: readonly NodeStatus[], call: Call, hasLegend: boolean): string {
+function textOf(nodes: readonly NodeStatus[], call: Call<"debug">, hasLegend: boolean): string {
   if (call.settings.format === "json")
     return jsonLine({ leader: leaderOf(nodes)?.address ?? null, standby: clusterRoleOf(nodes), nodes });
   return (call.flags.has("debug") ? counterTable : statusTable)(nodes, hasLegend);
 }
 
 /** Prints the status again and again, until Ctrl-C or until the reader closes stdout. */
-async function watchStatus(context: Context, client: Client, call: Call): Promise<number> {
+async function watchStatus(context: Context, client: Client, call: Call<"debug">): Promise<number> {
   const { stdout } = context;
   const start = stdout.isTerminal && !stdout.isDumb ? clearScreen : "\n";
   await untilStopped(context, async (signal) => {

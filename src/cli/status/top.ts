@@ -1,8 +1,8 @@
 import { messageOf } from "../../lib/error.ts";
 import { activityJson } from "../../protocols/json/reports.ts";
 import { printableQuote } from "../../rpc/printable.ts";
-import { usageError } from "../args.ts";
-import type { Command, Output } from "../context.ts";
+import { defineCommand, parsedFlag } from "../args.ts";
+import type { Output } from "../context.ts";
 import { exitStatus, failedOutcomeOf } from "../exit-status.ts";
 import { untilStopped } from "../interruption.ts";
 import { jsonLine } from "../output/output.ts";
@@ -11,7 +11,7 @@ import { type TopView, topLines, topTables } from "./top-lines.ts";
 
 const everyMs = 2_000;
 
-export const topCommand: Command = {
+export const topCommand = defineCommand({
   name: "top",
   summary: "Show the busiest prefixes, keys and clients, and slow requests",
   usage: "",
@@ -31,15 +31,12 @@ export const topCommand: Command = {
     "It needs the role admin, and works without a leader.",
   ].join("\n"),
   examples: ["kvraft top", "kvraft top --once --by client", "kvraft top -o json"],
-  run: async (context, { settings, flags }) => {
+  run: async (context, { settings, flags }): Promise<number> => {
     const { stdout } = context;
     const { encoding, format } = settings;
-    const by = topTables.find((table) => table === flags.get("by"));
-    if (flags.has("by") && by === undefined)
-      throw usageError(
-        `--by is ${JSON.stringify(flags.get("by"))}, must be prefix, key or client`,
-        topCommand,
-      );
+    const by = parsedFlag({ flags }, "by", topCommand, "prefix, key or client", (text) =>
+      topTables.find((table) => table === text),
+    );
     return withLastingClient(context, settings, async (client) => {
       const load = async (): Promise<TopView> => {
         const [activity, nodes] = await Promise.all([client.activity(), client.status()]);
@@ -53,7 +50,7 @@ export const topCommand: Command = {
       return exitStatus.done;
     });
   },
-};
+});
 
 /** The maximum number of rows in each table of `kvraft top`. With --by, there is only one table, so it gets more. */
 const rowsMaxOf = ({ by }: TopView): number => (by === undefined ? 10 : 100);

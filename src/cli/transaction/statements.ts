@@ -1,6 +1,6 @@
 import { lifetimeOf } from "../../client/arguments/given-lifetime.ts";
 import { operations } from "../../client/writes/operations.ts";
-import type { KeyRange } from "../../kv/key-range.ts";
+import { type KeyRange, rangeWithin } from "../../kv/key-range.ts";
 import { noLease } from "../../kv/lease/lease-rows.ts";
 import { type Relation, relationBySign, type TxnComparison } from "../../kv/transaction/comparison.ts";
 import type { TxnOperation } from "../../kv/transaction/transaction.ts";
@@ -17,6 +17,7 @@ import {
   limitFlag,
   numberFlag,
   prefixFlag,
+  type RangeFlagName,
   rangeFlags,
   rangeOfFlags,
   wholeNumber,
@@ -24,15 +25,15 @@ import {
 import { decodeArgument } from "../output/output.ts";
 
 /** A transaction statement that begins with `if`, such as `if value alice = 100`. */
-export interface Condition extends Syntax {
+export interface Condition<Name extends string = never> extends Syntax {
   readonly kind: "condition";
-  compare(call: Call): TxnComparison;
+  compare(call: Call<Name>): TxnComparison;
 }
 
 /** A transaction statement that reads or changes keys, such as `put alice 90`. */
-export interface Action extends Syntax {
+export interface Action<Name extends string = never> extends Syntax {
   readonly kind: "action";
-  operate(call: Call): TxnOperation;
+  operate(call: Call<Name>): TxnOperation;
 }
 
 /** A keyword that begins a branch of a transaction, or begins or ends a nested transaction. */
@@ -42,16 +43,16 @@ export interface Mark extends Syntax {
 
 export type Statement = Condition | Action | Mark;
 
-const allFlag: Flag = { name: "all", summary: "delete all keys" };
+const allFlag = { name: "all", summary: "delete all keys" } as const satisfies Flag;
 const rangeUsage = "<key> | --prefix P";
 
 function condition(
   name: string,
   usage: string,
   argumentsMax: number,
-  compare: (call: Call, self: Condition) => TxnComparison,
+  compare: (call: Call<RangeFlagName>, self: Condition) => TxnComparison,
 ): Condition {
-  const self: Condition = {
+  const self: Condition<RangeFlagName> = {
     kind: "condition",
     name: `if ${name}`,
     usage,
@@ -149,15 +150,15 @@ export const actions: readonly Action[] = [
   }),
 ];
 
-function action(
+function action<Name extends string = never>(
   name: string,
   usage: string,
   argumentsMax: number,
   argumentsMin: number,
-  flags: readonly Flag[],
-  operate: (call: Call, self: Action) => TxnOperation,
+  flags: readonly Flag<Name>[],
+  operate: (call: Call<NoInfer<Name>>, self: Action) => TxnOperation,
 ): Action {
-  const self: Action = {
+  const self: Action<Name> = {
     kind: "action",
     name,
     aliases:
@@ -188,37 +189,37 @@ function keyOf({ positionals, settings }: Call): Bytes {
  * Returns a statement's key argument, or the range given by flags such as --prefix. Throws unless exactly one of the two
  * is given. `others` is the number of arguments that follow the key.
  */
-function keysOf(call: Call, self: Syntax, others: number): Bytes | KeyRange {
+function keysOf(call: Call<RangeFlagName>, self: Syntax, others: number): Bytes | KeyRange {
   const hasRange = rangeFlags.some(({ name }) => call.flags.has(name));
-  const hasKey = call.positionals.length > others;
-  if (hasRange === hasKey)
-    throw usageError(
-      hasKey
-        ? `${self.name} found a key and a range; give only one of them`
-        : `${self.name} needs a key or a range`,
-      self,
-    );
+  checkKeyOrRange(self, call.positionals.length > others, hasRange);
   return hasRange ? rangeOfFlags(call, self) : keyOf(call);
+}
+
+function checkKeyOrRange(self: Syntax, hasKey: boolean, hasRange: boolean): void {
+  if (hasKey && hasRange)
+    throw usageError(`${self.name} found a key and a range; give only one of them`, self);
+  if (!hasKey && !hasRange) throw usageError(`${self.name} needs a key or a range`, self);
 }
 
 /**
  * Returns the key or range of a `delete` statement. Refuses an empty --prefix: it would delete all keys, and it often comes
  * from an unset shell variable.
  */
-function keysToDelete(call: Call, self: Syntax): Bytes | KeyRange {
-  const { flags, positionals } = call;
-  if (bytesFlag(call, "prefix")?.length === 0)
+function keysToDelete(call: Call<"prefix" | "all">, self: Syntax): Bytes | KeyRange {
+  const [hasKey, prefix] = [call.positionals.length > 0, bytesFlag(call, "prefix")];
+  if (prefix?.length === 0)
     throw usageError(
       "delete found an empty prefix, which means all keys; to delete them all, write delete --all",
       self,
     );
-  if (!flags.has("all")) return keysOf(call, self, 0);
-  if (!flags.has("prefix") && positionals.length === 0) return rangeOfFlags(call, self);
-  throw usageError("delete found --all and a key or a prefix; give only one of them", self);
+  if (!call.flags.has("all")) checkKeyOrRange(self, hasKey, prefix !== undefined);
+  else if (hasKey || prefix !== undefined)
+    throw usageError("delete found --all and a key or a prefix; give only one of them", self);
+  return hasKey ? keyOf(call) : rangeWithin(prefix, undefined, undefined);
 }
 
 function comparisonOf(
-  call: Call,
+  call: Call<RangeFlagName>,
   self: Condition,
 ): { keys: Bytes | KeyRange; relation: Relation; text: string } {
   const keys = keysOf(call, self, 2);

@@ -1,13 +1,13 @@
 import type { UpgradeStatus } from "../../api/upgrade.ts";
 import { KVError } from "../../client/kv-error.ts";
-import type { Command } from "../context.ts";
+import { defineCommand } from "../args.ts";
 import { exitStatus } from "../exit-status.ts";
-import { isYes } from "../kv/delete.ts";
+import { isDeclined } from "../kv/delete.ts";
 import { printDone } from "../output/output.ts";
 import { withClient } from "../with-client.ts";
 import { progressOf } from "./status.ts";
 
-export const upgradeFinalizeCommand: Command = {
+export const upgradeFinalizeCommand = defineCommand({
   name: "upgrade finalize",
   summary: "Enable a new release's features, and give up the rollback",
   usage: "",
@@ -27,7 +27,7 @@ export const upgradeFinalizeCommand: Command = {
     "  5  the outcome is unknown; run the command again",
   ].join("\n"),
   examples: ["kvraft upgrade finalize", "kvraft upgrade finalize --yes"],
-  run: (context, { flags, settings }) =>
+  run: (context, { flags, settings }): Promise<number> =>
     withClient(context, settings, async (client) => {
       const status = await client.upgradeStatus();
       const { state, level, targetLevel } = status;
@@ -43,10 +43,8 @@ export const upgradeFinalizeCommand: Command = {
           : new KVError("refused", "ErrLevel", text);
       }
       (settings.format === "json" ? context.stderr : context.stdout).write(planText(status));
-      if (!flags.has("yes") && !isYes(await context.ask("Finalize the upgrade? [y/N] "))) {
-        context.stderr.write("nothing was changed\n");
+      if (!flags.has("yes") && (await isDeclined(context, "Finalize the upgrade? [y/N] ")))
         return exitStatus.negative;
-      }
       await client.finalizeUpgrade(targetLevel);
       printDone(context, settings, `finalized: the cluster has feature level ${targetLevel}`, {
         finalized: true,
@@ -54,7 +52,7 @@ export const upgradeFinalizeCommand: Command = {
       });
       return exitStatus.done;
     }),
-};
+});
 
 function planText({
   level,

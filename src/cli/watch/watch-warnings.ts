@@ -6,7 +6,7 @@ import { quoteWord } from "../prompt/quoting.ts";
 
 export function watchWarnings(
   { environment }: Context,
-  { positionals: [text], flags, settings }: Call,
+  { positionals: [text], flags, settings }: Call<"on-change">,
 ): string[] {
   const warnings: string[] = [];
   const key = text === undefined ? undefined : decodeArgument(text, settings.encoding, "key");

@@ -4,9 +4,9 @@ import { BunClock } from "../../env/bun-clock.ts";
 import { eventKinds } from "../../kv/history/event-row.ts";
 import { compareBytes } from "../../lib/bytes.ts";
 import { eventJson } from "../../protocols/json/records.ts";
-import { usageError } from "../args.ts";
+import { defineCommand, usageError } from "../args.ts";
 import { failWithReadableKeys } from "../auth/readable-keys.ts";
-import type { Call, Command, Context, Settings } from "../context.ts";
+import type { CallOf, Context, Settings } from "../context.ts";
 import { exitStatus, Interruption } from "../exit-status.ts";
 import { untilInterrupted } from "../interruption.ts";
 import { durationWithUnit } from "../kv/lifetime-flags.ts";
@@ -26,7 +26,7 @@ const defaultSettle = "200ms";
 const settleMsMax = 3_600_000;
 const runTimeoutMsMax = 24 * 3_600_000;
 
-export const watchCommand: Command = {
+export const watchCommand = defineCommand({
   name: "watch",
   foreignNames: ["subscribe", "psubscribe", "monitor", "tail", "follow"],
   summary: "Print the changes of keys as they happen",
@@ -92,7 +92,7 @@ export const watchCommand: Command = {
     "kvraft watch settings --type put --exec sh -c 'cat > settings.txt'",
     "kvraft watch --prefix web/ --wait --run-timeout 1m --on-change ./reload.sh",
   ],
-  run: async (context, call) => {
+  run: async (context, call): Promise<number> => {
     const options = optionsOf(call);
     const limit = numberFlag(call, "limit", watchCommand) ?? Number.POSITIVE_INFINITY;
     const settleMs = settleMsOf(call);
@@ -123,16 +123,18 @@ export const watchCommand: Command = {
       }
     });
   },
-};
+});
+
+type WatchCall = CallOf<typeof watchCommand>;
 
 /** Returns the value of --settle in ms, or undefined without --on-change. Throws a UsageError for conflicting flags. */
-function settleMsOf({ flags }: Call): number | undefined {
+function settleMsOf({ flags }: WatchCall): number | undefined {
   if (!flags.has("on-change")) {
     if (flags.has("settle"))
       throw usageError("--settle is for --on-change; add that, or leave it out", watchCommand);
     return undefined;
   }
-  const useless = ["from", "previous", "long", "limit"].find((name) => flags.has(name));
+  const useless = (["from", "previous", "long", "limit"] as const).find((name) => flags.has(name));
   if (useless !== undefined)
     throw usageError(
       `--on-change does not run for single changes; leave out --${useless}, or use --exec`,
@@ -147,7 +149,7 @@ function settleMsOf({ flags }: Call): number | undefined {
   );
 }
 
-function runTimeoutMsOf({ flags, program }: Call): number | undefined {
+function runTimeoutMsOf({ flags, program }: WatchCall): number | undefined {
   const text = flags.get("run-timeout")?.toString();
   if (text === undefined) return undefined;
   if (program === undefined)
@@ -160,7 +162,7 @@ function runTimeoutMsOf({ flags, program }: Call): number | undefined {
   );
 }
 
-function optionsOf(call: Call): WatchOptions {
+function optionsOf(call: WatchCall): WatchOptions {
   const from = numberFlag(call, "from", watchCommand);
   const names = call.flags.get("type")?.toString().split(",") ?? eventKinds;
   const types = names.map((name) => {
@@ -180,7 +182,7 @@ function optionsOf(call: Call): WatchOptions {
   };
 }
 
-function keysOf(call: Call): WatchOptions {
+function keysOf(call: WatchCall): WatchOptions {
   const [key] = call.positionals;
   const flag = rangeFlags.find(({ name }) => call.flags.has(name));
   if (key !== undefined && flag !== undefined)
@@ -194,7 +196,7 @@ function keysOf(call: Call): WatchOptions {
 /** Prints up to `limit` events of the watch, and runs the --exec program for each. Returns the exit status. */
 async function printEvents(
   { stdout, stderr }: Context,
-  { settings, flags }: Call,
+  { settings, flags }: WatchCall,
   watch: Watch,
   limit: number,
   program: EventProgram | undefined,
