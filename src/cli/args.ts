@@ -403,22 +403,30 @@ function settingsOf(values: FlagMap<GlobalFlagName>): Settings {
     configPath: text("config"),
     endpoints: text("endpoints"),
     user: text("user"),
-    timeoutMs: timeoutOf(text("timeout")),
+    timeoutMs: timeoutOf(values),
     ...tlsOfFlags(values),
     format,
     encoding,
   };
 }
 
-function timeoutOf(text: string | undefined): number | undefined {
-  if (text === undefined) return undefined;
-  // Require a unit: a user who types `--timeout 5` usually means 5 s, but `parseDuration` would read 5 ms.
-  const timeoutMs = /^\d+$/.test(text) ? undefined : parseDuration(text);
+function timeoutOf(flags: FlagMap<"timeout">): number | undefined {
   const { min, max } = timeoutRangeMs;
-  if (timeoutMs !== undefined && timeoutMs >= min && timeoutMs <= max) return timeoutMs;
-  const range = `${formatDuration(min)} to ${formatDuration(max)}`;
-  throw usageError(
-    `--timeout is ${JSON.stringify(text)}, must be a duration from ${range} with its unit, like 5s`,
-    undefined,
+  const wanted = `a duration from ${formatDuration(min)} to ${formatDuration(max)} with its unit, like 5s`;
+  return parsedFlag({ flags }, "timeout", undefined, wanted, (text) =>
+    durationWithUnit(text, { min, max, isLenient: true }),
   );
+}
+
+/**
+ * Parses a duration such as "10s" into ms. Returns undefined if it is malformed or out of range. The unit is required,
+ * because a bare 10 is ambiguous: it means 10 ms in kvraft's configuration, but 10 s in other databases. With `isLenient`,
+ * only plain digits are refused, because releases have taken "10.0" and "10s " for --timeout and --stale.
+ */
+export function durationWithUnit(
+  text: string,
+  { min = 0, max = Infinity, isLenient = false } = {},
+): number | undefined {
+  const ms = (isLenient ? /\D/ : /[a-z]$/i).test(text) ? parseDuration(text) : undefined;
+  return ms !== undefined && ms >= min && ms <= max ? ms : undefined;
 }

@@ -5,7 +5,7 @@ import { ttlMsMax, ttlMsMin } from "../../kv/state-limits.ts";
 import { fromBase64 } from "../../lib/base64.ts";
 import { type Bytes, emptyBytes } from "../../lib/bytes.ts";
 import { decodeField, type FieldForm, formOf, formsOf } from "../../protocols/json/byte-fields.ts";
-import { durationWithUnit } from "../kv/lifetime-flags.ts";
+import { durationWithUnit } from "../args.ts";
 import { damaged, type ImportedPut, type Reading } from "./reading.ts";
 import { timeOf } from "./time.ts";
 

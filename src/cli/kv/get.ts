@@ -97,7 +97,7 @@ export const getCommand = defineCommand({
         printValues(context, client, call, range),
       );
     const stale = staleOptionsOf(call, getCommand);
-    const waitMs = call.flags.has("wait") ? waitMsOf(call, getCommand) : undefined;
+    const waitMs = waitMsOf(call, getCommand);
     return withClient(context, settings, async (client, timeoutMs) => {
       if (keys.length > 1) return printRecords(context, client, call, keys, at);
       if (waitMs !== undefined)

@@ -1,7 +1,7 @@
 import { type GivenLifetime, isLeaseId } from "../../client/arguments/given-lifetime.ts";
-import { formatDuration, parseDuration } from "../../config/units.ts";
+import { formatDuration } from "../../config/units.ts";
 import { ttlMsMax, ttlMsMin } from "../../kv/state-limits.ts";
-import { usageError } from "../args.ts";
+import { durationWithUnit, parsedFlag, usageError } from "../args.ts";
 import type { Call, Flag, Syntax } from "../context.ts";
 
 /** The flags that say how long a stored key lives. */
@@ -25,26 +25,19 @@ export function lifetimeIn({ flags }: Call<"ttl" | "lease">, command: Syntax): G
 
 /** Parses a time to live such as "10s" into ms. Throws a UsageError when it is malformed or out of range. */
 export function parseTtl(text: string, command: Syntax): number {
-  const ttlMs = durationWithUnit(text);
-  if (ttlMs !== undefined && ttlMs >= ttlMsMin && ttlMs <= ttlMsMax) return ttlMs;
+  const ttlMs = durationWithUnit(text, { min: ttlMsMin, max: ttlMsMax });
+  if (ttlMs !== undefined) return ttlMs;
   const wanted = `a duration from ${formatDuration(ttlMsMin)} to 10 years with its unit (ms, s, m, h, d), like 10s`;
   throw usageError(`The TTL is ${JSON.stringify(text)}, must be ${wanted}`, command);
 }
 
-/**
- * Parses a duration such as "10s" into ms, or returns undefined. The unit is required, because a bare 10 is ambiguous: it
- * means 10 ms in kvraft's configuration, but 10 s in other databases.
- */
-export function durationWithUnit(text: string): number | undefined {
-  return /[a-z]$/i.test(text) ? parseDuration(text) : undefined;
-}
-
-/** Returns the value of --wait in ms, or 0 without that flag. */
-export function waitMsOf({ flags }: Call<"wait">, command: Syntax): number {
-  const text = flags.get("wait");
-  const waitMs = typeof text === "string" && text !== "0" ? durationWithUnit(text) : 0;
-  if (waitMs !== undefined) return waitMs;
-  throw usageError(`--wait is ${JSON.stringify(text)}, must be a duration with its unit, like 30s`, command);
+/** Returns the value of --wait in ms, or undefined without that flag. */
+export function waitMsOf(
+  call: Call<"wait">,
+  command: Syntax,
+  wanted = "a duration with its unit, like 30s",
+): number | undefined {
+  return parsedFlag(call, "wait", command, wanted, (text) => (text === "0" ? 0 : durationWithUnit(text)));
 }
 
 export function parseLeaseId(text: string, command: Syntax): string {

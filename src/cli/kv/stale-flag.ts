@@ -1,9 +1,8 @@
 /** The flag --stale, with which a command reads the data of one server, also without a majority. */
 import type { GivenRange, StaleOptions } from "../../client/kv-client.ts";
 import { hasCode } from "../../client/kv-error.ts";
-import { parseDuration } from "../../config/units.ts";
 import { lagText } from "../../lib/text.ts";
-import { usageError } from "../args.ts";
+import { durationWithUnit, parsedFlag, usageError } from "../args.ts";
 import { failWithReadableKeys } from "../auth/readable-keys.ts";
 import type { Call, Client, Context, Flag, Syntax } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
@@ -27,11 +26,10 @@ export function staleOptionsOf(
   { flags }: Call<"stale" | "revision">,
   command: Syntax,
 ): Pick<StaleOptions, "maxAgeMs"> | undefined {
-  const given = flags.get("stale");
-  if (typeof given !== "string") return given && {};
-  const maxAgeMs = /^\d+$/.test(given) ? undefined : parseDuration(given);
-  if (maxAgeMs === undefined)
-    throw usageError(`--stale is ${JSON.stringify(given)}, must be an age with its unit, like 5s`, command);
+  const maxAgeMs = parsedFlag({ flags }, "stale", command, "an age with its unit, like 5s", (text) =>
+    durationWithUnit(text, { isLenient: true }),
+  );
+  if (maxAgeMs === undefined) return flags.has("stale") ? {} : undefined;
   if (flags.has("revision"))
     throw usageError("--revision reads data of any age; give --stale without an age", command);
   return { maxAgeMs };

@@ -12,7 +12,7 @@ import { usageError } from "../args.ts";
 import { cannotStart } from "../cannot-start.ts";
 import type { Call, Client, Context, Flag, Syntax } from "../context.ts";
 import { describeError, exitStatus, Interruption } from "../exit-status.ts";
-import { durationWithUnit, parseTtl } from "../kv/lifetime-flags.ts";
+import { parseTtl, waitMsOf } from "../kv/lifetime-flags.ts";
 import { tellError, tellProblem } from "../output/messages.ts";
 import { decodeArgument, encodeText } from "../output/output.ts";
 import { withLastingClient } from "../with-client.ts";
@@ -77,16 +77,11 @@ export function runUnderLock(
   });
 }
 
-function optionsIn({ flags }: Call<"ttl" | "wait">, syntax: Syntax): LockOptions {
-  const [ttl, wait] = [flags.get("ttl"), flags.get("wait")];
+function optionsIn(call: Call<"ttl" | "wait">, syntax: Syntax): LockOptions {
+  const ttl = call.flags.get("ttl");
   const ttlMs = typeof ttl === "string" ? parseTtl(ttl, syntax) : undefined;
-  if (typeof wait !== "string") return { ttlMs };
-  const waitMs = wait === "0" ? 0 : durationWithUnit(wait);
-  if (waitMs !== undefined) return { ttlMs, waitMs };
-  throw usageError(
-    `--wait is ${JSON.stringify(wait)}, must be 0 or a duration with its unit, like 5s`,
-    syntax,
-  );
+  const waitMs = waitMsOf(call, syntax, "0 or a duration with its unit, like 5s");
+  return waitMs === undefined ? { ttlMs } : { ttlMs, waitMs };
 }
 
 /** Waits for the lock. Returns undefined when --wait times out. Ctrl-C cancels the wait and throws an Interruption. */

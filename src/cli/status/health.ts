@@ -50,7 +50,7 @@ export const healthCommand = defineCommand({
   ].join("\n"),
   examples: ["kvraft health", "kvraft health --wait 30s && kvraft import keys.jsonl"],
   run: (context, call): Promise<number> => {
-    const waitMs = waitMsOf(call, healthCommand);
+    const waitMs = waitMsOf(call, healthCommand) ?? 0;
     return withClient(context, call.settings, async (client) => {
       const deadlineMs = performance.now() + waitMs;
       let verdict = verdictOn(await client.statusFromHere());

@@ -4,12 +4,11 @@ import { BunClock } from "../../env/bun-clock.ts";
 import { eventKinds } from "../../kv/history/event-row.ts";
 import { compareBytes } from "../../lib/bytes.ts";
 import { eventJson } from "../../protocols/json/records.ts";
-import { defineCommand, usageError } from "../args.ts";
+import { defineCommand, durationWithUnit, parsedFlag, usageError } from "../args.ts";
 import { failWithReadableKeys } from "../auth/readable-keys.ts";
 import type { CallOf, Context, Settings } from "../context.ts";
 import { exitStatus, Interruption } from "../exit-status.ts";
 import { untilInterrupted } from "../interruption.ts";
-import { durationWithUnit } from "../kv/lifetime-flags.ts";
 import { numberFlag, rangeFlags, rangeOfFlags, rangeOptions } from "../kv/range-flags.ts";
 import { longFlag, writeField, writeOrigin } from "../kv/record-lines.ts";
 import { LineWriter } from "../output/line-writer.ts";
@@ -22,7 +21,7 @@ import { runOnChange } from "./on-change.ts";
 import { waitingForServers } from "./wait-for-servers.ts";
 import { watchWarnings } from "./watch-warnings.ts";
 
-const defaultSettle = "200ms";
+const defaultSettleMs = 200;
 const settleMsMax = 3_600_000;
 const runTimeoutMsMax = 24 * 3_600_000;
 
@@ -53,7 +52,7 @@ export const watchCommand = defineCommand({
     {
       name: "settle",
       value: "DURATION",
-      summary: `the quiet time that ends a burst of changes (default: ${defaultSettle})`,
+      summary: `the quiet time that ends a burst of changes (default: ${defaultSettleMs}ms)`,
     },
     {
       name: "on-change",
@@ -140,26 +139,18 @@ function settleMsOf({ flags }: WatchCall): number | undefined {
       `--on-change does not run for single changes; leave out --${useless}, or use --exec`,
       watchCommand,
     );
-  const text = String(flags.get("settle") ?? defaultSettle);
-  const settleMs = durationWithUnit(text);
-  if (settleMs !== undefined && settleMs <= settleMsMax) return settleMs;
-  throw usageError(
-    `--settle is ${JSON.stringify(text)}, must be a duration up to 1h with its unit, like 500ms`,
-    watchCommand,
-  );
+  const wanted = "a duration up to 1h with its unit, like 500ms";
+  const parse = (text: string): number | undefined => durationWithUnit(text, { max: settleMsMax });
+  return parsedFlag({ flags }, "settle", watchCommand, wanted, parse) ?? defaultSettleMs;
 }
 
 function runTimeoutMsOf({ flags, program }: WatchCall): number | undefined {
-  const text = flags.get("run-timeout")?.toString();
-  if (text === undefined) return undefined;
-  if (program === undefined)
+  if (flags.has("run-timeout") && program === undefined)
     throw usageError("--run-timeout is for --on-change and --exec; write it before them", watchCommand);
-  const ms = durationWithUnit(text);
-  if (ms !== undefined && ms > 0 && ms <= runTimeoutMsMax) return ms;
-  throw usageError(
-    `--run-timeout is ${JSON.stringify(text)}, must be a duration up to 24h with its unit, like 1m`,
-    watchCommand,
-  );
+  const wanted = "a duration up to 24h with its unit, like 1m";
+  const parse = (text: string): number | undefined =>
+    durationWithUnit(text, { min: 1, max: runTimeoutMsMax });
+  return parsedFlag({ flags }, "run-timeout", watchCommand, wanted, parse);
 }
 
 function optionsOf(call: WatchCall): WatchOptions {
