@@ -151,7 +151,7 @@ test.if(canMount).each(["ops/install.sh", "ops/package/kvraft"])(
 test.each(["setpriority", "fchown"])(
   "a server flushes and saves under a filter that kills for %s",
   async (name) => {
-    const launcher = `${process.execPath} ${import.meta.dir}/../injection/forbid.ts ${name}`;
+    const launcher = `${process.execPath} ${import.meta.dir}/../../support/injection/forbid.ts ${name}`;
     await using server = await serve(fileWith(`#!/bin/sh\nexec ${launcher} ${linkAsEtcd()} "$@"`));
     using client = new GrpcClient(server.address);
     await client.call("Put", { key: "a" });
