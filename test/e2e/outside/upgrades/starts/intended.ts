@@ -20,17 +20,6 @@ export const intended: readonly Difference[] = [
       (listen === "127.0.0.1" || (listen === "none" && command === "etcd")) &&
       /^it does not answer at \[::1\]:500\d$/.test(loss),
   },
-  {
-    since: "0.13.0",
-    reason:
-      "The other members could not reach the server on ::1, so it never learned that its directory is an old copy.",
-    changelog: "**`servers: [localhost:5001]` listened only on ::1**",
-    covers: ({ directory, spelling, others }, loss) =>
-      directory.includes("copy") &&
-      spelling === "localhost" &&
-      others === "running" &&
-      loss.includes("Cannot go on as node"),
-  },
 ];
 
 export function isIntended(earlier: string, situation: Situation, loss: string): boolean {

@@ -60,6 +60,12 @@ async function compare(situation: Situation, isConfirming = false) {
       (service, ms) => ms > hangMs || (ms > 300 && lacks(service).length === 0),
     ),
   );
+  // A release without a linearizable read still waits for the verdict of the others, which may refuse it at any time. So
+  // only a refusal that also comes without them counts.
+  const awaitsVerdict =
+    situation.others === "running" && Object.values(served).every(({ current }) => current === undefined);
+  if (awaitsVerdict && losses.some((loss) => loss.includes("it refuses")))
+    return compare({ ...situation, others: "down" });
   // The release may have been about to end, or to catch up.
   return losses.length === 0 || isConfirming ? { served, losses } : compare(situation, true);
 }
