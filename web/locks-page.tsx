@@ -134,17 +134,17 @@ function LocksAndLeases({ status }: { status: Status | undefined }) {
   );
 }
 
-/** Returns no keys while they are loading, for a large lease, and unless `isWanted`. */
-function useKeysOf({ id, keyCount }: Lease, isWanted = true): string[] {
+/** Returns undefined while the keys are loading. Returns no keys for a large lease, and unless `isWanted`. */
+function useKeysOf({ id, keyCount }: Lease, isWanted = true): string[] | undefined {
   const isLoaded = isWanted && keyCount > 0 && keyCount <= loadedKeysMax;
   const load = async (): Promise<string[]> =>
     isLoaded ? (await read<{ keys: object[] }>(`leases/${id}`)).keys.map((key) => keyIn(key)) : [];
-  return useLoad(load, [keyCount, isWanted], keysEveryMs).data ?? [];
+  return useLoad(load, [keyCount, isWanted], keysEveryMs).data;
 }
 
 function FirstKeys(lease: Lease) {
   const { keyCount } = lease;
-  const names = useKeysOf(lease).slice(0, shownKeysMax);
+  const names = useKeysOf(lease)?.slice(0, shownKeysMax) ?? [];
   if (names.length === 0) return <>{keysText(keyCount)}</>;
   return (
     <div class="lease-keys">
@@ -161,7 +161,8 @@ function LeaseActions(lease: Lease) {
   const rights = useRights();
   const mayEditAll = rights.mayEdit(allKeys);
   const keys = useKeysOf(lease, rights.mayWriteAny && !mayEditAll);
-  const mayRevoke = mayEditAll || (keys.length > 0 && keys.every((key) => rights.mayEdit(scopeOfKey(key))));
+  const mayRevoke =
+    mayEditAll || (rights.mayWriteAny && keys?.every((key) => rights.mayEdit(scopeOfKey(key))));
   const [isOpen, setOpen] = useState(false);
   return (
     <>

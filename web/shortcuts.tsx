@@ -14,7 +14,7 @@ export function runShortcut(event: KeyboardEvent): void {
     document.querySelector("dialog[open], [data-suspends-shortcuts]")
   )
     return;
-  if (event.target instanceof HTMLInputElement) {
+  if (event.target instanceof HTMLInputElement && event.target.type !== "checkbox") {
     if (event.key === "Escape") event.target.blur();
     return;
   }

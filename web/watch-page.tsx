@@ -1,4 +1,4 @@
-import { useLayoutEffect, useRef, useState } from "preact/hooks";
+import { useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
 import { idOf, isPrefix, nameOf, type Scope } from "./access/scope.ts";
 import { useRights } from "./access/use-rights.ts";
 import { keyIn, previewOf } from "./byte-text.ts";
@@ -36,7 +36,10 @@ function rowOf(event: KeyEvent, number: number) {
 export function WatchPage({ asked }: { asked: Scope }) {
   const [starts, setStarts] = useState(0);
   const rights = useRights();
-  const scope = rights.mayRead(asked) ? asked : rights.readableWithin(asked.prefix)[0];
+  const [first] = rights.readableWithin(asked.prefix);
+  // A new grant must not move a running watch to other keys.
+  const begun = useMemo(() => first, [idOf(asked), first === undefined]);
+  const scope = [asked, begun].find((each) => each && rights.mayRead(each)) ?? first;
   const offered = rights.readableWithin("").filter((each) => !isPrefix(each) || each.prefix !== "");
   return (
     <>

@@ -94,7 +94,10 @@ export class Rights {
   /** Returns the start of a name for a new key, within `scope` if possible. Undefined if the user can add no key. */
   newKeyNear(scope: Scope): string | undefined {
     const wanted = rangeOf(scope);
-    const range = this.#editable.map((each) => intersection(each, wanted)).find(hasKeys) ?? this.#editable[0];
+    const near = this.#editable.map((each) => intersection(each, wanted)).filter(hasKeys);
+    // The key of a grant on a single key usually exists already.
+    const ranges = [...near, ...this.#editable];
+    const range = ranges.find(({ start, end }) => end !== `${start}00`) ?? ranges[0];
     return range && escaped(parseHex(range.start));
   }
 }

@@ -56,10 +56,8 @@ function ChangeList({
     return { changes: await Promise.all(changes.map(withValues)), more };
   }, [newest]);
   const rights = useRights();
-  const mayUndo = ({ keys, counts }: Changes): boolean =>
-    rights.mayEdit(scope) ||
-    (keys.length === counts.put + counts.delete + counts.expired &&
-      keys.every((key) => rights.mayEdit(scopeOfKey(keyIn(key)))));
+  // A large change lists only its first keys. The preview checks the others.
+  const mayUndo = ({ keys }: Changes): boolean => keys.every((key) => rights.mayEdit(scopeOfKey(keyIn(key))));
   return (
     <>
       <Problem error={error} />
@@ -93,7 +91,9 @@ function ChangeList({
         <HideValuesSwitch />
         {newest && <Button onClick={() => setNewest(undefined)}>Newest</Button>}
         {data?.more && <Button onClick={() => setNewest(data.changes.at(-1)!.revision - 1)}>Older</Button>}
-        <Button onClick={close}>Close</Button>
+        <Button autofocus onClick={close}>
+          Close
+        </Button>
       </div>
     </>
   );

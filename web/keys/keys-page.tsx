@@ -6,7 +6,7 @@ import { escaped, unescaped } from "../byte-text.ts";
 import { Button, PrefixSearch } from "../parts/controls.tsx";
 import { HideValuesSwitch } from "../parts/hidden-values.tsx";
 import { PageHead } from "../parts/layout.tsx";
-import { linkTo } from "../parts/route.ts";
+import { linkTo, useWindowEvent } from "../parts/route.ts";
 import { reloadAll } from "../parts/use-load.ts";
 import { FolderDetails } from "./folder-details.tsx";
 import { type Edit, keepEdit, keptEdit } from "./kept-edit.ts";
@@ -40,6 +40,8 @@ export function KeysPage({ query }: { query: URLSearchParams }) {
     setEdit(undefined);
     if (savedKey !== undefined && edit?.version === null) location.assign(linkOf(savedKey));
   };
+  // Back abandons an edit, which would otherwise stay open over another key.
+  useWindowEvent("popstate", () => closeEditor());
   return (
     <>
       <PageHead title="Keys">

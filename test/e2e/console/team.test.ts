@@ -192,6 +192,64 @@ describe.skipIf(chromiumPath === null)("the console with authentication", () => 
     expect(await revoke.getAttribute("aria-label")).toBe(`Revoke lease ${lease}`);
   });
 
+  test("she may also revoke an empty and a large lease, and undo her change of many keys", async () => {
+    await addUser("liz", ["read", { prefix: "" }], ["write", { prefix: "wide/liz/" }]);
+    const [empty, lease] = await Promise.all([1, 2].map(() => root.leases.grant({ ttlMs: 600_000 })));
+    const putAll = (prefix, length, options = {}) =>
+      Promise.all(Array.from({ length }, (_, at) => root.put(`${prefix}${at}`, "1", options)));
+    await putAll("wide/liz/leased/", 1001, { lease });
+    await using tab = await open("liz", "#locks");
+    for (const id of [empty, lease]) {
+      await tab.click(`Revoke lease ${id}`);
+      await tab.click("Revoke");
+      await tab.page.getByRole("button", { name: `Revoke lease ${id}` }).waitFor({ state: "detached" });
+    }
+    await putAll("wide/liz/", 26);
+    await root.deleteRange({ prefix: "wide/" });
+    await tab.go("#keys?prefix=wide/");
+    await tab.click("Changes of the keys that start with wide/");
+    await tab.page.locator("dialog tr", { hasText: "26 deleted" }).getByRole("button").click();
+    await tab.click("Undo 26 keys");
+    await tab.see("Undid 26 keys", "dialog");
+  });
+
+  test.each(["#cluster", "#keys?key=teams/shop/port"])("Back to %s abandons an edit", async (earlier) => {
+    await using tab = await open("alice", earlier);
+    await tab.go("#keys?key=teams/shop/db/password");
+    await tab.see("db/password", "[aria-label=Key] h2");
+    await tab.click("Edit");
+    await tab.page.fill("[aria-label=Value]", "abandoned");
+    await tab.page.goBack();
+    await tab.go("#keys?folder=teams/shop/");
+    await tab.see("port", ".folder td");
+    expect(await tab.page.locator("dialog").count()).toBe(0);
+  });
+
+  test("a grant on one more key changes neither a running watch nor the start of a new key", async () => {
+    await addUser("wes", ["readwrite", { prefix: "wes/" }]);
+    await using tab = await open("wes", "#watch");
+    await tab.see("Live");
+    await root.roles.grant("wes", "readwrite", { key: "motd" });
+    await tab.see("motd", ".scopes");
+    expect(await tab.textsOf(".scopes [aria-current=true]")).toEqual(["wes/"]);
+    await root.put("wes/a", "1");
+    await tab.see("wes/a", "td");
+    await tab.go("#keys");
+    await tab.click("New key");
+    expect(await tab.page.inputValue("[name=key]")).toBe("wes/");
+  });
+
+  test("the switch that hides the values takes neither the first focus of a dialog nor the shortcuts", async () => {
+    await using tab = await open("alice");
+    await tab.click("Changes of the keys that start with teams/shop/");
+    await tab.see("put", "dialog td");
+    expect(await tab.page.evaluate("document.activeElement.textContent")).toBe("Close");
+    await tab.click("Close");
+    await tab.page.getByLabel("Hide values").uncheck();
+    await tab.page.keyboard.press("n");
+    await tab.see("New key", "dialog h2");
+  });
+
   test("an open page follows a change of roles, and keeps the draft", async () => {
     await addUser("joe", ["readwrite", { prefix: "joe/" }]);
     await using tab = await beginEdit("joe", "joe/app");
