@@ -1,7 +1,7 @@
 import { Scope } from "../env/tasks/scope.ts";
 import type { GivenBytes } from "./arguments/given-bytes.ts";
 import type { GivenLifetime } from "./arguments/given-lifetime.ts";
-import { checkTimeout } from "./arguments/given-options.ts";
+import { checkTimeout, shown } from "./arguments/given-options.ts";
 import { KVError, unchanged, withCaller } from "./kv-error.ts";
 import type { DelayWarning } from "./watch/delay-warning.ts";
 
@@ -72,6 +72,10 @@ export function abortable<T>(
     }
     if (signal.aborted)
       return reject(new KVError("not-done", "Aborted", `Cannot ${name}: the call was aborted`));
+    if (typeof signal.addEventListener !== "function")
+      throw new TypeError(
+        `Cannot use ${shown(signal)} as signal: expected an AbortSignal, such as controller.signal`,
+      );
     let abort: (() => void) | undefined;
     let isSettled = false;
     const settled = () => {

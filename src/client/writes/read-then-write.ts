@@ -138,6 +138,7 @@ export class ReadThenWrite {
     const deadlineMs = clock.monotonicMs() + timeoutOf(options, timeoutMs);
     const withRest = () => {
       if (scope.isClosed) throw unchanged("not-done", "Closed", name, "the client is closed");
+      if (options.signal?.aborted) throw unchanged("not-done", "Aborted", name, "the call was aborted");
       const leftMs = deadlineMs - clock.monotonicMs();
       if (leftMs > 0) return { ...options, timeoutMs: leftMs };
       throw unchanged("not-done", "Deadline", name, "the time was up");

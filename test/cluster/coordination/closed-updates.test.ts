@@ -28,3 +28,22 @@ test.each(calls)("%s behind others fails with Closed, also if it is then aborted
     expect((await Promise.all(errors)).map(({ code }) => code)).toEqual(Array(4).fill("Closed"));
   })(),
 );
+
+test.each(calls)("%s with an aborted signal names itself, and not its read", (_, call) =>
+  onStage(async ({ client }) => {
+    const { message } = await errorOf(call(client, { signal: AbortSignal.abort() }));
+    expect(message).toMatch(/^Cannot (update|modify|rename).*: the call was aborted/);
+  })(),
+);
+
+test.each([...calls, ["put", (client, options) => client.put("key", "1", options)]])(
+  "%s with a controller in place of its signal writes nothing",
+  (_, call) =>
+    onStage(async ({ client }) => {
+      await client.put("key", "0");
+      const error = await call(client, { signal: new AbortController() }).catch((error) => error);
+      expect(`${error}`).toMatch(/^TypeError: .* expected an AbortSignal/);
+      await client.put("later", "");
+      expect(await client.get("key")).toBe("0");
+    })(),
+);
