@@ -1,6 +1,9 @@
+import { configBytesMax } from "../config/config.ts";
 import { runInSlices } from "../env/in-slices.ts";
 import { nodeFs } from "../env/node-modules.ts";
+import type { Bytes } from "../lib/bytes.ts";
 import { KvraftError } from "../lib/error.ts";
+import { savedText } from "../lib/saved-text.ts";
 import type { Diagnosed, Diagnosis, DoctorProgress } from "../offline/examination.ts";
 import type { DirectoryIdentity } from "../replica/datadir/identity.ts";
 import { defineCommand } from "./args.ts";
@@ -48,26 +51,31 @@ async function directoryOf(context: Context, { positionals, flags }: Call<"me">)
     throw new KvraftError("USAGE", 'Cannot check "": wanted the path of a data directory, like data/server1');
   const me = flags.get("me")?.toString();
   let directory = argument;
-  if (isFile(argument)) {
+  if (mayBeConfig(argument)) {
     const { readServerConfig } = await import("./server/server-file.ts");
     const source = { path: argument, flags: new Map(me === undefined ? [] : [["me", me]]) };
     directory = (await readServerConfig(context, source)).dataDir;
   } else if (me !== undefined)
     throw new KvraftError(
       "USAGE",
-      `Cannot check "${argument}": --me needs a configuration, and this is no file`,
+      `Cannot check "${argument}": --me needs a configuration, and this is no text file`,
     );
   return directory.replace(/(?<=.)\/+$/, "");
 }
 
-/** A path that cannot be read counts as a directory, whose check explains the error. */
-function isFile(path: string): boolean {
+/** A binary file, such as a backup, and a path that cannot be read go to the check of a directory, which explains them. */
+function mayBeConfig(path: string): boolean {
   try {
-    return !nodeFs().statSync(path).isDirectory();
+    const stats = nodeFs().statSync(path);
+    // A pipe can be read only once.
+    if (!stats.isFile()) return !stats.isDirectory();
+    return stats.size <= configBytesMax && !isBinary(nodeFs().readFileSync(path));
   } catch {
     return false;
   }
 }
+
+const isBinary = (content: Bytes): boolean => savedText(content)?.includes("\0") ?? content.includes(0);
 
 /** Checks a data directory for corruption. Shows a progress line if stderr is a terminal. */
 async function examine(directory: string, stderr: Output): Promise<Diagnosis> {

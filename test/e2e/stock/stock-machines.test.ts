@@ -82,6 +82,11 @@ describe.skipIf(!canMakeMachines)("on stock machines", () => {
     expect(await shell.run("kill $server; wait $server; kvraft doctor kvraft.yml; echo $?")).toEndWith(
       '"data/server1" is whole\n0\n',
     );
+    await shell.run("head -c 2000000 /dev/zero > large; iconv -t UTF-16 kvraft.yml > wide.yml");
+    for (const file of ["data/server1/identity", "large"])
+      expect(await shell.run(`kvraft doctor -o json ${file}`)).toContain("NOT_FOUND");
+    for (const file of ["wide.yml", "<(cat kvraft.yml)"])
+      expect(await shell.run(`kvraft doctor ${file}`)).toEndWith('"data/server1" is whole\n');
     const shared = "echo 'servers: [a:1, b:1]' > shared.yml; kvraft doctor shared.yml --me";
     expect(await shell.run(`${shared} 0`)).toEndWith('"data/server1" is whole\n');
     expect(await shell.run(`${shared} 1`)).toContain('"data/server2": there is no such directory');
