@@ -27,6 +27,7 @@ export const leaseRenewCommand = commandOnLease(
     printDone(context, settings, "OK", { lease: id, ttlMs });
     return !flags.has("keep-alive") || keepAlive(context, client, id, ttlMs);
   },
+  ({ flags }) => flags.has("keep-alive"),
 );
 
 /** Renews the lease repeatedly. Resolves with true after Ctrl-C, and with false when the lease has expired or is revoked. */

@@ -1,0 +1,21 @@
+import { expect, test } from "bun:test";
+import { World } from "./world.ts";
+
+test.each([
+  ["get a", true],
+  ["put a 1", true],
+  ["lease renew 00000000000000ab", true],
+  ["get a --wait 1h", false],
+  ["lease renew 00000000000000ab --keep-alive", false],
+  ["rollback a --to 2 --yes", false],
+  ["undo 2 --yes", false],
+  ["watch a", false],
+])("whether %s may shorten the search for a second cluster: %p", async (line, endsSoon) => {
+  const [world, opened] = [new World(), []];
+  world.openClient = async (_servers, _timeoutMs, _clusterId, options) => {
+    opened.push(options);
+    throw new Error("The test needs no client");
+  };
+  await world.run(...line.split(" "));
+  expect(opened).toMatchObject([{ endsSoon }]);
+});
