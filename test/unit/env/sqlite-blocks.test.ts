@@ -26,6 +26,14 @@ test("long blocks are read correctly when their pages are scattered over the fil
   expect(found.map((bytes, number) => Buffer.compare(bytes, blocks[number]!))).toEqual([0, 0, 0]);
 });
 
+/** The bytes that this machine's SQLite reserves in each page. It can raise that number, but never lower it. */
+const ownReserve = (() => {
+  const path = `${temporaryDirectory()}/table`;
+  using database = new Database(path);
+  database.run(`PRAGMA synchronous = OFF; ${schema}`);
+  return readFileSync(path)[20];
+})();
+
 /** Rewrites a file so that each page ends with reserved bytes, as in the files of Apple's SQLite. */
 function reserve(path: string, bytes: number): void {
   const database = new Database(path);
@@ -36,7 +44,7 @@ function reserve(path: string, bytes: number): void {
   expect(readFileSync(path)[20]).toBe(bytes);
 }
 
-test.each([0, 1, 12, 32, 255])(
+test.each([0, 1, 12, 32, 255].filter((bytes) => bytes >= ownReserve))(
   "pages with %d reserved bytes are read, and salvaged without the header",
   (reserved) => {
     const path = `${temporaryDirectory()}/table`;
