@@ -7,7 +7,7 @@ RUN := $(BUN) test/run.ts
 AGAIN := --no-print-directory
 STAMP := node_modules/.installed
 VERSION := $(shell sed -n 's/.*"version": "\(.*\)".*/\1/p' package.json)
-COMMIT := $(shell git describe --always --dirty --abbrev=12 2>/dev/null || echo unknown)
+COMMIT := $(shell [ -e .git ] && git describe --always --dirty --abbrev=12 2>/dev/null || echo unknown)
 CODE := $(shell find src -name '*.ts' 2>/dev/null)
 SOURCES := $(CODE) dist/console dist/notices
 COMMA := ,
@@ -61,7 +61,7 @@ test-machines: $(MACHINE_PROGRAMS) ## systemd, packages, power cuts, memory limi
 	@$(RUN) $@
 # Each part is a job of .github/workflows/long.yml.
 RELEASE_PARTS := unit e2e searches outside-1 outside-2 outside-3 slow-1 slow-2 slow-3 slow-4 machines kubelet seeds fuzz chaos mutations
-test-release: ## Every test, with fresh seeds, fuzzing and chaos. It takes hours, so PART=e2e runs one part (needs root, and what test-outside and test-machines need)
+test-release: test-tools ## Every test, with fresh seeds, fuzzing and chaos. It takes hours, so PART=e2e runs one part (needs root, and what test-outside and test-machines need)
 	$(if $(filter-out $(RELEASE_PARTS),$(PART)),$(error Cannot run the part $(PART): the parts are $(RELEASE_PARTS)))
 	@FRESH=1 $(MAKE) $(AGAIN) --keep-going -j1 $(addprefix release-,$(or $(PART),$(RELEASE_PARTS)))
 sim: $(STAMP) ## Random worlds in virtual time: RUNS=100, or SEED=n with TRACE=1, SHRINK=1

@@ -4,9 +4,9 @@ PARTS := $(addprefix release-,$(RELEASE_PARTS))
 .PHONY: test-tools $(PARTS) bench-list bench-most bench-peers profile
 
 test-tools:
-	@.ci/install-tools --check
-release-unit: test-tools check unit
-release-e2e: test-tools e2e
+	@.ci/install-tools --check $(PART)
+release-unit: check unit
+release-e2e: e2e
 release-searches: searches
 release-fuzz: fuzz fuzz-http
 release-mutations: mutations

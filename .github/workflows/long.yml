@@ -12,6 +12,10 @@ permissions:
 
 jobs:
   test-release:
+    # ops/release/draft.sh finds the result of a part by this name.
+    name: ${{ matrix.part }}
+    # A private repository would use a month's free minutes in a few nights.
+    if: github.event_name != 'schedule' || !github.event.repository.private
     strategy:
       fail-fast: false
       matrix:
@@ -19,16 +23,18 @@ jobs:
         part: [unit, e2e, searches, outside-1, outside-2, outside-3, slow-1, slow-2, slow-3, slow-4, machines, kubelet, seeds, fuzz, chaos, mutations]
     runs-on: ubuntu-24.04
     timeout-minutes: 240
-    # The tests unpack Debian's packages. They also make namespaces and mounts, which needs root and privileges.
+    # The tests unpack Debian's packages. They also make namespaces, cgroups and loop devices, which needs these options.
     container:
       image: node:22-bookworm
-      options: --privileged --init
+      options: --privileged --init --cgroupns=host -v /dev:/dev
     steps:
       - uses: actions/checkout@v7
         with:
           # The tests of upgrades build earlier releases from their commits.
           fetch-depth: 0
           persist-credentials: false
+      - name: Probe the container
+        run: .ci/install-tools && .ci/install-tools --check ${{ matrix.part }}
       - uses: ./.github/actions/tools
         with:
           cache: ${{ matrix.part }}

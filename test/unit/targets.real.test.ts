@@ -100,7 +100,7 @@ async function runCi(tools, tests) {
   return { last: stdout.trimEnd().split("\n").at(-1), stdout, stderr, status };
 }
 
-const tools = ["chromium", "systemd-analyze", "zsh", "fish", "groff", "ip"];
+const tools = ["chromium", "systemd-analyze", "zsh", "fish", "groff", "ip", "nft"];
 const passing = 'test("a", () => {}); test.skip("left out", () => {});';
 
 test(".ci/run names and counts the skipped tests, and goes on after a failure", async () => {
