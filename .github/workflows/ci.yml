@@ -5,17 +5,21 @@ on:
   push:
     branches: [main]
   pull_request:
+  workflow_call:
 
 permissions:
   contents: read
 
 concurrency:
-  group: ci-${{ github.ref }}
+  # In a call, this is the name of the caller, so a push does not cancel the rehearsal of a release.
+  group: ci-${{ github.workflow }}-${{ github.ref }}
   cancel-in-progress: true
 
 jobs:
   # The README's command, without root and without the tools of the other tests.
   quick:
+    # A release waits only for the next job, which has these tests too.
+    if: github.workflow == 'CI'
     runs-on: ubuntu-24.04
     timeout-minutes: 30
     steps:

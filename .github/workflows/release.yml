@@ -4,6 +4,8 @@ name: Release
 on:
   push:
     tags: ["v*"]
+  # On a branch, this is a rehearsal: it leaves the files as an artifact, and makes no draft.
+  workflow_dispatch:
 
 permissions:
   contents: read
@@ -12,13 +14,39 @@ defaults:
   run:
     shell: bash
 
+# Only one run at a time may write the draft of a tag.
+concurrency:
+  group: release-${{ github.ref }}
+  cancel-in-progress: true
+
+env:
+  PRIVATE: ${{ github.event.repository.private }}
+  # A private repository pays for the storage of artifacts.
+  RETENTION_DAYS: ${{ github.event.repository.private && 1 || 7 }}
+
 jobs:
+  version:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 5
+    steps:
+      - uses: actions/checkout@v7
+        with:
+          persist-credentials: false
+      - run: ops/release/check-version.sh
+
+  landing-check:
+    needs: version
+    uses: ./.github/workflows/ci.yml
+
   long-check:
+    needs: version
+    if: github.ref_type == 'tag'
     uses: ./.github/workflows/long.yml
 
   # A binary for musl gets an archive only after a smoke test, which needs Alpine's libraries.
   musl:
     strategy:
+      fail-fast: false
       matrix:
         include:
           - {processor: x86_64, runner: ubuntu-24.04}
@@ -39,9 +67,13 @@ jobs:
         with:
           name: musl-${{ matrix.processor }}
           path: "*.tar"
+          overwrite: true
+          retention-days: ${{ env.RETENTION_DAYS }}
 
   build:
-    needs: musl
+    needs: [version, musl]
+    # A failure for musl or on macOS holds back only its own archive. Without !cancelled(), it would skip all later jobs.
+    if: ${{ !cancelled() && needs.version.result == 'success' }}
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     # The image takes its C library from Debian's packages.
@@ -56,13 +88,6 @@ jobs:
         with:
           go-version-file: test/e2e/outside/go/go.mod
           cache: false
-      - name: Compare the tag with the version
-        run: |
-          version=$(node -p 'require("./package.json").version')
-          if [ "$GITHUB_REF_NAME" != "v$version" ]; then
-            echo "Cannot release $GITHUB_REF_NAME: package.json has the version $version; tag it v$version" >&2
-            exit 1
-          fi
       - name: Install what starts the binary for arm64
         run: |
           git config --global --add safe.directory "$GITHUB_WORKSPACE"
@@ -75,17 +100,20 @@ jobs:
           path: dist/roots
       - name: Build the release
         run: |
-          for archive in dist/roots/*.tar; do tar -C dist/roots -xf "$archive"; done
+          mkdir -p dist/roots
+          find dist/roots -name '*.tar' -exec tar -C dist/roots -xf {} ';'
           make release ROOTS="$PWD/dist/roots"
-          if grep '^linux.*no archive' dist/release/TARGETS.txt; then exit 1; fi
       - uses: actions/upload-artifact@v7
         with:
-          name: release
+          name: build
           path: dist/release
           compression-level: 0
+          overwrite: true
+          retention-days: ${{ env.RETENTION_DAYS }}
 
   macos:
     needs: build
+    if: ${{ !cancelled() && needs.build.result == 'success' }}
     strategy:
       fail-fast: false
       matrix:
@@ -100,7 +128,7 @@ jobs:
           persist-credentials: false
       - uses: actions/download-artifact@v8
         with:
-          name: release
+          name: build
           path: dist/release
       - name: Verify the code signature, and sign again if it is invalid
         env:
@@ -117,54 +145,63 @@ jobs:
           path: dist/signed/*.tar.gz
           if-no-files-found: error
           compression-level: 0
+          overwrite: true
+          retention-days: ${{ env.RETENTION_DAYS }}
 
-  publish:
-    needs: [long-check, build, macos]
-    # A failure on macOS holds back only its own archive.
-    if: ${{ !cancelled() && needs.long-check.result == 'success' && needs.build.result == 'success' }}
+  draft:
+    needs: [landing-check, build, macos]
+    if: ${{ !cancelled() && needs.landing-check.result == 'success' && needs.build.result == 'success' }}
     runs-on: ubuntu-24.04
     timeout-minutes: 30
     permissions:
+      actions: read
       contents: write
       id-token: write
       attestations: write
     env:
       # In a private repository, attestations need GitHub Enterprise Cloud. With that plan, set the variable ATTEST to true.
-      ATTEST: ${{ !github.event.repository.private || vars.ATTEST == 'true' }}
+      ATTEST: ${{ github.ref_type == 'tag' && (!github.event.repository.private || vars.ATTEST == 'true') }}
     steps:
+      - uses: actions/checkout@v7
+        with:
+          persist-credentials: false
       - uses: actions/download-artifact@v8
-      - name: Take the signed archives for macOS, and remove those that have not passed
-        working-directory: release
-        run: |
-          for target in darwin-arm64 darwin-x64; do
-            if [ -e "../passed-$target" ]; then
-              find "../passed-$target" -name "kvraft-*-$target.tar.gz" -exec cp {} . ';'
-              sed -i "s/.*-$target.tar.gz\$/$(sha256sum kvraft-*-"$target".tar.gz)/" SHA256SUMS
-              sed -i "/^$target /s/not started/passed the smoke test on macOS/" TARGETS.txt
-            else
-              rm kvraft-*-"$target".tar.gz
-              sed -i "/-$target.tar.gz\$/d" SHA256SUMS
-              sed -i "/^$target /s/for the commands.*/no archive: it has not passed the smoke test/" TARGETS.txt
-            fi
-          done
-          sha256sum --check --quiet SHA256SUMS
+        with:
+          name: build
+          path: dist/release
+      - uses: actions/download-artifact@v8
+        with:
+          pattern: passed-*
+          merge-multiple: true
+          path: dist/passed
+      - run: ops/release/merge-macos.sh dist/release dist/passed
+      - run: ops/release/notes.sh dist/release >> "$GITHUB_STEP_SUMMARY"
+      - if: github.ref_type != 'tag'
+        uses: actions/upload-artifact@v7
+        with:
+          name: release
+          path: dist/release
+          compression-level: 0
+          overwrite: true
+          retention-days: ${{ env.RETENTION_DAYS }}
+      - if: github.ref_type == 'tag'
+        env:
+          GH_TOKEN: ${{ github.token }}
+        run: ops/release/draft.sh upload dist/release
       - name: Name the image, which image.yml pushes when the draft is published
         id: image
-        run: |
-          version=${GITHUB_REF_NAME#v}
-          digest=$(skopeo inspect --raw "oci-archive:release/kvraft-$version-image.tar" | sha256sum | cut -d' ' -f1)
-          printf 'version=%s\nname=%s\ndigest=sha256:%s\n' "$version" "ghcr.io/${GITHUB_REPOSITORY,,}" "$digest" >> "$GITHUB_OUTPUT"
+        run: ops/release/image-reference.sh dist/release | sed -E 's/(.*):(.*)@/name=\1\nversion=\2\ndigest=/' >> "$GITHUB_OUTPUT"
       - name: Attest where the files were built
         if: env.ATTEST == 'true'
         uses: actions/attest@v4
         with:
-          subject-path: release/*
+          subject-path: dist/release/*
       - name: Attest what the archives and packages contain
         if: env.ATTEST == 'true'
         uses: actions/attest@v4
         with:
-          subject-path: release/*.tar.gz,release/*.deb,release/*.rpm
-          sbom-path: release/kvraft-${{ steps.image.outputs.version }}.cdx.json
+          subject-path: dist/release/*.tar.gz,dist/release/*.deb,dist/release/*.rpm
+          sbom-path: dist/release/kvraft-${{ steps.image.outputs.version }}.cdx.json
       - name: Attest where the image was built
         if: env.ATTEST == 'true'
         uses: actions/attest@v4
@@ -177,12 +214,21 @@ jobs:
         with:
           subject-name: ${{ steps.image.outputs.name }}
           subject-digest: ${{ steps.image.outputs.digest }}
-          sbom-path: release/kvraft-${{ steps.image.outputs.version }}-image.cdx.json
-      - name: Attach the files to a draft
-        env:
+          sbom-path: dist/release/kvraft-${{ steps.image.outputs.version }}-image.cdx.json
+
+  report:
+    needs: [draft, long-check]
+    # The parts of a cancelled run have failed, too.
+    if: ${{ always() && github.ref_type == 'tag' && contains(fromJSON('["success", "failure"]'), needs.draft.result) }}
+    runs-on: ubuntu-24.04
+    timeout-minutes: 10
+    permissions:
+      actions: read
+      contents: write
+    steps:
+      - uses: actions/checkout@v7
+        with:
+          persist-credentials: false
+      - env:
           GH_TOKEN: ${{ github.token }}
-          GH_REPO: ${{ github.repository }}
-          IMAGE: ${{ steps.image.outputs.name }}:${{ steps.image.outputs.version }}@${{ steps.image.outputs.digest }}
-        run: |
-          notes="See CHANGELOG.md. The image: $IMAGE. The checksum for install.sh --sha256: $(sha256sum < release/SHA256SUMS | cut -d' ' -f1)"
-          gh release create "$GITHUB_REF_NAME" release/* --draft --verify-tag --title "kvraft ${GITHUB_REF_NAME#v}" --notes "$notes"
+        run: ops/release/draft.sh report | tee -a "$GITHUB_STEP_SUMMARY"

@@ -3,16 +3,29 @@ set -euo pipefail
 export LC_ALL=C
 umask 022
 
+fail() {
+  echo "$1" >&2
+  exit 1
+}
+
+# Usage: need_clone WHAT. Without .git, git would fail, or answer for a repository further up.
+need_clone() {
+  [ -e .git ] ||
+    fail "Cannot build the files of a release: git must tell $1, but this directory has no .git, as in a ZIP; use git clone"
+}
+
 version=$(sed -n 's/.*"version": "\(.*\)".*/\1/p' package.json)
-SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(git log -1 --format=%ct)}
+if [ -z "${SOURCE_DATE_EPOCH:-}" ]; then
+  need_clone 'the date of the commit'
+  SOURCE_DATE_EPOCH=$(git log -1 --format=%ct)
+fi
 export SOURCE_DATE_EPOCH
 bun=node_modules/.bin/bun
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 
-fail() {
-  echo "$1" >&2
-  exit 1
+changelog_section() {
+  awk -v version="$version" '/^## / { inside = $2 == version; next } inside' CHANGELOG.md
 }
 
 # As tar -c, but with no time, owner, mode or order that depends on the machine.

@@ -2,7 +2,10 @@
 # Makes all files of a release in dist/release. Run it as `make release`; README.md here explains the variables.
 # A Linux target is released only if its binary has passed the smoke test on this machine, directly or under QEMU.
 . "$(dirname "$0")/common.sh"
+need_clone 'which files belong into an archive'
 out=dist/release
+# Ctrl-C does not reach the smoke test below `timeout`, so bash would go on.
+trap 'exit 130' INT
 
 # Sets `runner` to the words that run a binary of the target. Fails if this machine cannot run the target.
 find_runner() {
@@ -37,6 +40,12 @@ pack() {
 
 report() { printf '%-17s %s\n' "$1" "$2" | tee -a "$out/TARGETS.txt"; }
 
+# Usage: leave_out TARGET REASON. The image and the packages are made of the targets for glibc, so these must not fail.
+leave_out() {
+  [[ $1 = *musl || $1 = darwin-* ]] || fail "Cannot make a release for $1: $2; to leave it out, name the other targets in TARGETS"
+  report "$1" "no archive: $2"
+}
+
 rm -rf "$out"
 mkdir -p "$out"
 glibc_binaries=()
@@ -44,16 +53,17 @@ for target in linux-x64 linux-arm64 linux-x64-musl linux-arm64-musl darwin-arm64
   binary=dist/targets/$target/kvraft
   if [[ ,${TARGETS:-$target}, != *,$target,* ]]; then
     report "$target" "no archive: not in TARGETS"
+  elif [[ $target = linux-* ]] && ! find_runner "$target"; then
+    report "$target" "no archive: a start needs $lacks"
+  elif ! make --silent "$binary"; then
+    leave_out "$target" "the build has failed"
   elif [[ $target = darwin-* ]]; then
     # The release workflow repairs the code signature on macOS, and removes an archive that fails the smoke test there.
-    make --silent "$binary"
     pack "$target"
     report "$target" "for the commands and dev; not started"
-  elif ! find_runner "$target"; then
-    report "$target" "no archive: a start needs $lacks"
+  elif ! timeout --kill-after 10s 15m ops/release/smoke.sh "${runner[@]}" "$binary" < /dev/null; then
+    leave_out "$target" "it has not passed the smoke test"
   else
-    make --silent "$binary"
-    ops/release/smoke.sh "${runner[@]}" "$binary"
     pack "$target"
     report "$target" "passed the smoke test, with $(basename "${runner[0]:-no emulator}")"
     [[ $target = *musl ]] || glibc_binaries+=("$binary")

@@ -9,9 +9,10 @@
  * The tests run in a copy of the checkout, and must load the file into their own process. The exit status is 1 when less
  * than nine tenths of a file's mutants are killed.
  */
-import { cpSync, existsSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { existsSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, dirname, join, resolve } from "node:path";
+import { copyCheckout } from "../support/checkout.ts";
 import { instrument, type Lines, type Mutant } from "./mutants.ts";
 
 const scoreMin = 0.9;
@@ -43,9 +44,8 @@ function testsOf(source: string): string[] {
   return filesOf("test/unit", "**/*.test.ts").filter((test) => namesakes.match(test) || imports(test));
 }
 
-function copyCheckout(copy: string): void {
-  const listed = Bun.spawnSync(["git", "ls-files", "-z", "--cached", "--others", "--exclude-standard"]);
-  for (const path of listed.stdout.toString().split("\0").filter(existsSync)) cpSync(path, join(copy, path));
+function prepareCopy(copy: string): void {
+  copyCheckout(copy);
   for (const name of ["node_modules", "dist"]) symlinkSync(resolve(name), join(copy, name));
 }
 
@@ -116,7 +116,7 @@ async function mutate(copy: string, source: string, lines: Lines | undefined): P
 const copy = mkdtempSync(join(tmpdir(), "kvraft-mutants-"));
 process.on("exit", () => rmSync(copy, { recursive: true }));
 for (const signal of ["SIGINT", "SIGTERM"]) process.on(signal, () => process.exit(130));
-copyCheckout(copy);
+prepareCopy(copy);
 const scores: string[] = [];
 for (const target of listOf(process.argv[2])) {
   const [, path, first, last = first] = target.match(/^(.*?)(?::(\d+)(?:-(\d+))?)?$/)!;

@@ -14,6 +14,9 @@ const firstLines = /type (.*?)\. /
   .match(/`.*?`/g)
   .map((line) => line.slice(1, -1));
 
+/** The section "One binary, three commands", from where its reader has the binary. */
+export const threeCommands = /^Save this as `cfg.yml`.*?^## /ms.exec(readme)[0];
+
 /** What the test runs in place of these lines. */
 const replaced = {
   "make run": `${piped(firstLines)} | make run | grep -x hello`,
@@ -25,12 +28,12 @@ const replaced = {
   "kvraft snapshot restore s3://bucket/kvraft kvraft.yml --to latest": "kvraft help snapshot restore",
 };
 
-export async function followReadme(shell: Shell, directory: string): Promise<void> {
+export async function followReadme(shell: Shell, directory: string, part = readme): Promise<void> {
   const succeeds = async (command: string) =>
     expect(await shell.run(`${command}\necho "status $?"`), command).toEndWith("status 0\n");
   // The shell has no network, and npm would wait a minute for its registry.
   await shell.run("export npm_config_offline=true");
-  const blocks = [...readme.matchAll(/^```(\w+)\n(.*?)^```$/gms)];
+  const blocks = [...part.matchAll(/^```(\w+)\n(.*?)^```$/gms)];
   for (const [at, [block, language, text]] of blocks.entries()) {
     if (language === "sh")
       for (const line of text.trimEnd().split("\n")) await succeeds(replaced[line] ?? line);

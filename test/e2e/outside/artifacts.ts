@@ -8,7 +8,7 @@ import { binary } from "../../support/processes/binary.ts";
 import { installOnce } from "../../support/processes/install.ts";
 import { temporaryDirectory } from "../../support/processes/processes.ts";
 import { condaPrograms, outputOf } from "./programs.ts";
-import { released } from "./release-programs.ts";
+import { commitOf } from "./release-programs.ts";
 
 const root = join(import.meta.dir, "../../..");
 
@@ -27,7 +27,7 @@ export async function packChart(env = {}): Promise<string> {
 /** Returns the directory of an earlier release's chart. */
 export async function chartOf(release: string): Promise<string> {
   const out = temporaryDirectory();
-  await $`git archive ${released[release].commit} ops/helm ops/monitoring | tar -x -C ${out}`.cwd(root);
+  await $`git archive ${commitOf(release)} ops/helm ops/monitoring | tar -x -C ${out}`.cwd(root);
   return `${out}/ops/helm/kvraft`;
 }
 

@@ -7,7 +7,7 @@ import { binary } from "../../support/processes/binary.ts";
 import { cleanUp, temporaryDirectory } from "../../support/processes/processes.ts";
 import { chartOf, installHelm, packChart, parentChart, renderChart, templateOf } from "./artifacts.ts";
 import { outputOf, run } from "./programs.ts";
-import { programOf, released } from "./release-programs.ts";
+import { commitOf, programOf } from "./release-programs.ts";
 
 // Goal: the Helm chart renders valid objects, which can be upgraded and rolled back. Its pods run in image.test.ts,
 // statefulset.long.test.ts and test/machines/kubernetes.test.ts.
@@ -124,7 +124,7 @@ test("with all features, this release and 0.9.0 accept the configuration and the
 });
 
 test("no value and no version changes what Kubernetes forbids to change in the StatefulSet of 0.9.0", async () => {
-  const file = await $`git show ${released["0.9.0"].commit}:ops/kubernetes/kvraft.yml`.text();
+  const file = await $`git show ${commitOf("0.9.0")}:ops/kubernetes/kvraft.yml`.text();
   const old = parseAllDocuments(file).map((document) => document.toJS());
   const fixedOf = (objects) => {
     const { replicas, template, updateStrategy, ...fixed } = objects.find(

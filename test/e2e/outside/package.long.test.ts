@@ -1,6 +1,7 @@
 import { afterAll, afterEach, beforeAll, expect, test } from "bun:test";
-import { cpSync, existsSync, mkdirSync, writeFileSync } from "node:fs";
+import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { commitAll, copyCheckout } from "../../support/checkout.ts";
 import { freePorts } from "../../support/processes/ports.ts";
 import { cleanUp, temporaryDirectory } from "../../support/processes/processes.ts";
 import { pathWith, root, run, shellTools, tsc } from "../package/run.ts";
@@ -22,25 +23,9 @@ beforeAll(async () => {
   const directory = temporaryDirectory();
   const name = await run(["npm", "pack", "--ignore-scripts", "--pack-destination", directory], root);
   sources.tarball = join(directory, name.trim());
-  // A repository of the files as they are, also if they are not committed.
   const clone = join(directory, "kvraft");
-  const listed = await run(
-    ["git", "ls-files", "-z", "--cached", "--others", "--exclude-standard", ":!test"],
-    root,
-  );
-  for (const file of listed.split("\0"))
-    if (file !== "" && existsSync(join(root, file))) cpSync(join(root, file), join(clone, file));
-  const git = [
-    "git",
-    "-c",
-    "user.name=test",
-    "-c",
-    "user.email=test@example.org",
-    "-c",
-    "commit.gpgsign=false",
-  ];
-  for (const words of ["init -q", "add -A", "commit -q -m all"])
-    await run([...git, ...words.split(" ")], clone);
+  copyCheckout(clone, ":!test");
+  await commitAll(clone);
   sources.git = `git+file://${clone}`;
 });
 

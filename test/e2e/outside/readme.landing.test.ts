@@ -7,16 +7,9 @@ import { $ } from "bun";
 import { cleanUp, temporaryDirectory } from "../../support/processes/processes.ts";
 import { followReadme } from "../manual/readme-reader.ts";
 import { root, Shell } from "../page-shell.ts";
+import { asUserInOwnNetwork, giveToUser } from "./ordinary-user.ts";
 
 afterAll(cleanUp);
-
-const isRoot = process.getuid!() === 0;
-const nobody = 65534;
-/** A user namespace would not do for root: its user could still write to all files of root. */
-const asUser = [
-  ...["unshare", isRoot ? "-n" : "-rn", "sh", "-c", 'ip link set lo up && exec "$@"', "sh"],
-  ...(isRoot ? ["setpriv", `--reuid=${nobody}`, `--regid=${nobody}`, "--clear-groups"] : []),
-];
 
 /** The dependencies are there already, because the shell reaches no registry. */
 async function copyOfCheckout(): Promise<string> {
@@ -24,13 +17,13 @@ async function copyOfCheckout(): Promise<string> {
   mkdirSync(join(directory, ".path"), { recursive: true });
   await $`tar -C ${root} -c --anchored --exclude=./.git --exclude=./dist --exclude=./data --exclude=./kvraft.yml --exclude=./node_modules/.cache . | tar -C ${directory} -x`;
   chmodSync(dirname(directory), 0o755);
-  if (isRoot) await $`chown -R ${nobody}:${nobody} ${dirname(directory)}`;
+  await giveToUser(dirname(directory));
   return directory;
 }
 
 test("all commands of the README work in its order, without root", async () => {
   const directory = await copyOfCheckout();
-  const shell = new Shell(directory, join(directory, ".path"), asUser);
+  const shell = new Shell(directory, join(directory, ".path"), asUserInOwnNetwork);
   try {
     // Bytecode is built in a fraction of the time.
     await shell.run("export AOT=0");

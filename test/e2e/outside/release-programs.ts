@@ -1,6 +1,7 @@
 /** The programs of earlier releases. Each is built once from its commit, with today's Bun and dependencies. */
 import { copyFileSync, existsSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { needClone } from "../../support/checkout.ts";
 import { installOnce, runInstaller } from "../../support/processes/install.ts";
 import { temporaryDirectory } from "../../support/processes/processes.ts";
 
@@ -42,7 +43,7 @@ export async function programOf(version: string): Promise<string> {
   const { commit } = released[version]!;
   const bun = await installBun();
   const directory = await installOnce(`kvraft-${commit}-${buildInputs}`, async (directory) => {
-    await build(version, commit, join(directory, "bin/main.js"));
+    await build(version, join(directory, "bin/main.js"));
     // The threads of some releases run this file.
     writeFileSync(join(directory, "main.ts"), 'import "./bin/main.js";\n');
     const run = `#!/bin/sh\nexec "${bun}" "${directory}/bin/main.js"`;
@@ -52,9 +53,22 @@ export async function programOf(version: string): Promise<string> {
   return join(directory, "bin/kvraft");
 }
 
-async function build(version: string, commit: string, program: string): Promise<void> {
-  if (!Bun.spawnSync(["git", "-C", root, "cat-file", "-e", commit]).success)
-    throw new Error(`Cannot build kvraft ${version}: this clone lacks ${commit}; run git fetch --unshallow`);
+/** Returns the commit of a release. Throws if git does not have it here. */
+export function commitOf(version: string): string {
+  const { commit } = released[version]!;
+  needClone(`read kvraft ${version} from git's history`);
+  const git = (...words: string[]) => Bun.spawnSync(["git", "-C", root, ...words]);
+  if (git("cat-file", "-e", commit).success) return commit;
+  const shallow = git("rev-parse", "--is-shallow-repository");
+  const remedy = `${shallow.stdout}`.startsWith("true")
+    ? "run git fetch --unshallow"
+    : "use a clone of a repository that has kvraft's whole history";
+  const cause = shallow.success ? `this clone lacks ${commit}; ${remedy}` : shallow.stderr;
+  throw new Error(`Cannot read kvraft ${version} from git's history: ${cause}`);
+}
+
+async function build(version: string, program: string): Promise<void> {
+  const commit = commitOf(version);
   // Bun runs no macro below node_modules.
   const source = temporaryDirectory();
   await runInstaller("git", "-C", root, "archive", "--output", `${source}/tar`, commit, ":!test", ":!docs");

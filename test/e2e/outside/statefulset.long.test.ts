@@ -12,7 +12,7 @@ import { Kubernetes } from "./kubernetes.ts";
 import { makeImage } from "./pods/container.ts";
 import { makeNetwork, Site } from "./pods/site.ts";
 import { background, outputOf } from "./programs.ts";
-import { programOf, released } from "./release-programs.ts";
+import { commitOf, programOf } from "./release-programs.ts";
 
 // Goal: the manifests and the chart give a cluster that needs no person. Method: a real API server and real controllers,
 // whose own database is kvraft, and a stand-in for the kubelet. Each test begins where the one before it has ended.
@@ -112,7 +112,7 @@ describe.skipIf(network === undefined)("the StatefulSet", () => {
   afterAll(() => kubelet?.stop());
 
   test("pods of 0.5.0 form a cluster from the plain file of 0.9.0", async () => {
-    const file = await outputOf(["git", "show", `${released["0.9.0"].commit}:ops/kubernetes/kvraft.yml`]);
+    const file = await outputOf(["git", "show", `${commitOf("0.9.0")}:ops/kubernetes/kvraft.yml`]);
     await kubectl("apply -f -", file.replace(/image: .*/, `image: ${oldImage}`));
     await settled();
     expect((await kubelet.exec(names[0], "kvraft", "version")).stdout).toContain("0.5.0");

@@ -1,9 +1,10 @@
 import { afterAll, expect, test } from "bun:test";
 import { readdirSync, symlinkSync, writeFileSync } from "node:fs";
-import { parse } from "yaml";
+import { version } from "../../../package.json";
 import { cleanUp, temporaryDirectory } from "../../support/processes/processes.ts";
 import { root } from "../page-shell.ts";
 import { condaPrograms, outputOf, run } from "./programs.ts";
+import { parts, workflow } from "./release/workflow-run.ts";
 
 afterAll(cleanUp);
 
@@ -24,46 +25,77 @@ test("shellcheck finds no mistake in the scripts of a release", async () => {
   expect(await run(command, { cwd: root })).toEqual({ status: 0, stdout: "", stderr: "" });
 });
 
-const workflow = async (name) => parse(await Bun.file(`${root}/.github/workflows/${name}.yml`).text());
-
-test("each part of make test-release runs each night, and before a release is published", async () => {
-  const { on, jobs } = await workflow("long");
-  const parts = await outputOf(["make", "-s", "--eval", "parts: ; @echo $(RELEASE_PARTS)", "parts"], {
+test("each part of make test-release runs each night, in a container that has been probed", async () => {
+  const { on, jobs } = workflow("long");
+  const listed = await outputOf(["make", "-s", "--eval", "parts: ; @echo $(RELEASE_PARTS)", "parts"], {
     cwd: root,
   });
-  expect(jobs["test-release"].strategy.matrix.part).toEqual(parts.trim().split(" "));
+  expect(parts).toEqual(listed.trim().split(" "));
   expect(on.schedule).not.toBeEmpty();
-  expect((await workflow("release")).jobs).toMatchObject({
-    "long-check": { uses: "./.github/workflows/long.yml" },
-    publish: { if: expect.stringContaining("&& needs.long-check.result == 'success' &&") },
-  });
+  const { container, steps } = jobs["test-release"];
+  expect(container.options).toContain("--cgroupns=host -v /dev:/dev");
+  expect(steps[1].run).toContain("install-tools --check");
 });
 
-test("the release keeps only the archive for macOS that has passed its smoke test", async () => {
-  const { jobs } = await workflow("release");
-  const step = jobs.publish.steps.find(({ name }) => name?.includes("macOS"));
-  const cwd = `${temporaryDirectory()}/${step["working-directory"]}`;
-  const targets = ["darwin-arm64", "darwin-x64", "linux-x64"];
-  for (const target of targets) await Bun.write(`${cwd}/kvraft-1.2.3-${target}.tar.gz`, target);
-  await Bun.write(
-    `${cwd}/TARGETS.txt`,
-    targets.map((target) => `${target}  for the commands; not started\n`).join(""),
-  );
-  await outputOf(["bash", "-ec", `sha256sum *.gz > SHA256SUMS; mkdir ../passed-darwin-arm64\n${step.run}`], {
-    cwd,
-  });
-  const kept = ["kvraft-1.2.3-darwin-arm64.tar.gz", "kvraft-1.2.3-linux-x64.tar.gz"];
-  expect(readdirSync(cwd).sort()).toEqual(["SHA256SUMS", "TARGETS.txt", ...kept]);
-  expect((await Bun.file(`${cwd}/SHA256SUMS`).text()).match(/kvraft\S+/g)).toEqual(kept);
-  expect(await Bun.file(`${cwd}/TARGETS.txt`).text()).toMatch(
-    /arm64 .*passed the smoke test on macOS\n.*x64 +no archive/,
-  );
+/** Returns the jobs that GitHub skips if the job `failed` fails. These conditions are also valid JavaScript. */
+function skippedJobs(name, github, failed = undefined) {
+  const { jobs } = workflow(name);
+  const results = {};
+  const needsOf = (job) => [jobs[job].needs ?? []].flat();
+  const succeeded = (job) => needsOf(job).every((each) => results[each] === "success" && succeeded(each));
+  for (const [job, { if: condition = "true" }] of Object.entries(jobs)) {
+    const scope = {
+      github,
+      needs: Object.fromEntries(needsOf(job).map((each) => [each, { result: results[each] }])),
+      always: () => true,
+      cancelled: () => false,
+      contains: (list, item) => list.includes(item),
+      fromJSON: JSON.parse,
+    };
+    const code = condition.replace(/\$\{\{|}}/g, "").replace(/needs\.([\w-]+)/g, 'needs["$1"]');
+    // A condition without a status function also needs the success of all jobs before it.
+    const runs =
+      (/(always|cancelled)\(\)/.test(code) || succeeded(job)) &&
+      new Function(...Object.keys(scope), `return ${code}`)(...Object.values(scope));
+    results[job] = !runs ? "skipped" : job === failed ? "failure" : "success";
+  }
+  return Object.keys(jobs).filter((job) => results[job] === "skipped");
+}
+
+test("only the version, the landing check and the build can hold back the draft", () => {
+  const { jobs } = workflow("release");
+  const skippedAfter = (job) => skippedJobs("release", { ref_type: "tag" }, job);
+  for (const job of ["version", "landing-check", "build"]) expect(skippedAfter(job)).toContain("draft");
+  for (const job of ["long-check", "musl", "macos"]) expect(skippedAfter(job)).toEqual([]);
+  expect(Object.keys(jobs).filter((job) => jobs[job].needs?.includes("long-check"))).toEqual(["report"]);
+  expect(skippedJobs("release", { ref_type: "branch" })).toEqual(["long-check", "report"]);
+});
+
+test.each([
+  ["long", "schedule"],
+  ["macos", "push"],
+])("a private repository runs %s.yml by hand, and not at each %s", (name, event) => {
+  const runs = (event_name, isPrivate) =>
+    skippedJobs(name, { event_name, event: { repository: { private: isPrivate } } }).length === 0;
+  expect([runs(event, false), runs(event, true), runs("workflow_dispatch", true)]).toEqual([
+    true,
+    false,
+    true,
+  ]);
+});
+
+test("each artifact expires, and a repeated job may replace it", () => {
+  const steps = Object.values(workflow("release").jobs).flatMap(({ steps = [] }) => steps);
+  const uploads = steps.filter(({ uses }) => uses?.startsWith("actions/upload-artifact"));
+  expect(uploads).not.toBeEmpty();
+  for (const upload of uploads)
+    expect(upload.with).toMatchObject({ overwrite: true, "retention-days": expect.anything() });
 });
 
 /** Runs sign-macos.sh on an archive whose binary is the text `content`. The mock of codesign signs by appending `signature`. */
 async function sign(content, signature) {
   const directory = temporaryDirectory();
-  const name = "kvraft-1.2.3-darwin-x64";
+  const name = `kvraft-${version}-darwin-x64`;
   const shell = (script) => outputOf(["bash", "-ec", script], { cwd: directory });
   await shell(`mkdir release ${name}; echo ${content} > ${name}/kvraft; chmod +x ${name}/kvraft; ln -s kvraft ${name}/etcd
     tar -czf release/${name}.tar.gz ${name}; rm -r ${name}`);
@@ -93,14 +125,18 @@ test("a binary whose new code signature is invalid gets no archive", async () =>
 test("a binary that was signed again is the one that gets the checksum and the attestations", async () => {
   const { status, shell } = await sign("stale", "valid");
   expect(status).toBe(0);
-  const { steps } = (await workflow("release")).jobs.publish;
-  const index = steps.findIndex(({ name }) => name?.includes("macOS"));
-  expect(index).toBeLessThan(steps.findIndex(({ uses }) => uses?.startsWith("actions/attest")));
+  const { steps } = workflow("release").jobs.draft;
+  const index = steps.findIndex(({ run }) => run?.includes("merge-macos.sh"));
+  expect(index).toBeWithin(
+    0,
+    steps.findIndex(({ uses }) => uses?.startsWith("actions/attest")),
+  );
   await shell(
-    `cd release; touch TARGETS.txt kvraft-1.2.3-darwin-arm64.tar.gz; sha256sum *.gz > SHA256SUMS\n${steps[index].run}`,
+    `cd release; touch TARGETS.txt; sha256sum *.gz > SHA256SUMS
+    env -C ${root} ops/release/merge-macos.sh "$PWD" "$PWD/../passed-darwin-x64"`,
   );
   expect(await shell("cd release; sha256sum --check SHA256SUMS")).toBe(
-    "kvraft-1.2.3-darwin-x64.tar.gz: OK\n",
+    `kvraft-${version}-darwin-x64.tar.gz: OK\n`,
   );
   expect(await shell("tar -xzf release/*.gz; test -x kvraft-*/kvraft; cat kvraft-*/etcd")).toBe(
     "stale\nvalid\n",

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { installOnce, runInstaller } from "../../../support/processes/install.ts";
 import { temporaryDirectory } from "../../../support/processes/processes.ts";
 import { root } from "../../page-shell.ts";
-import { released } from "../release-programs.ts";
+import { commitOf } from "../release-programs.ts";
 
 // The project's TypeScript 7 lacks the compiler API of version 5.
 const compiler = await installOnce("npm-typescript-5.9.3", (directory) =>
@@ -14,7 +14,7 @@ const ts = require(join(compiler, "node_modules/typescript"));
 
 /** Returns a directory with the release's package.json and declarations, and today's dependencies. */
 export async function packageOf(version: string): Promise<string> {
-  const { commit } = released[version];
+  const commit = commitOf(version);
   const directory = temporaryDirectory();
   symlinkSync(join(root, "node_modules"), join(directory, "node_modules"));
   const cached = await installOnce(`declarations-${commit}`, async (cache) => {
