@@ -1,5 +1,6 @@
 /** Copies a store without moving its rows. Table files never change, so two stores can share them as hard links. */
 import type { Disk } from "../env/disk/disk.ts";
+import { withFile } from "../env/disk/with-file.ts";
 import type { Tables } from "../env/tables/tables.ts";
 import type { ExaminationProgress } from "../lib/examination.ts";
 import { checkBlocks } from "./check/scrub-table.ts";
@@ -50,12 +51,7 @@ export function linkStore(disk: Disk, from: string, to: string, applied: Applied
   for (const { number } of filesOf(manifest)) {
     if (disk.link?.(runPath(from, number), runPath(to, number)) !== true) return false;
     // Sync the file, because `from` may be a fresh copy that is not durable yet.
-    const file = disk.open(runPath(to, number), "read");
-    try {
-      file.sync();
-    } finally {
-      file.close();
-    }
+    withFile(disk, runPath(to, number), (file) => file.sync());
   }
   writeManifest(disk, to, { ...manifest, applied, logStart: applied });
   return true;

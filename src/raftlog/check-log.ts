@@ -2,7 +2,8 @@
  * Checks a Raft log for `kvraft doctor`, and changes nothing. A starting server uses the same rules to detect corruption
  * (recovery.ts). The server stops at the first corruption, but this check continues.
  */
-import type { Disk, DiskFile } from "../env/disk/disk.ts";
+import type { Disk } from "../env/disk/disk.ts";
+import { withFile } from "../env/disk/with-file.ts";
 import { DecodeError } from "../lib/codec.ts";
 import { KvraftError, problemOf } from "../lib/error.ts";
 import type { ExaminationProgress, Finding } from "../lib/examination.ts";
@@ -57,7 +58,7 @@ export interface LogCheck {
 export function ownerOfLog(disk: Disk, directory: string): LogOwner | undefined {
   for (const name of disk.list(directory)) {
     if (!name.endsWith(".log")) continue;
-    const owner = reading(disk, `${directory}/${name}`, (file) =>
+    const owner = withFile(disk, `${directory}/${name}`, (file) =>
       ownerOfSegment(file.read(0, segmentHeaderBytes)),
     );
     if (owner !== undefined) return owner;
@@ -220,7 +221,7 @@ class Check {
    * follow it.
    */
   #afterCorruption(path: string, from: number, numberMin: number, next: StoredSegment | undefined): void {
-    reading(this.#disk, path, (file) => {
+    withFile(this.#disk, path, (file) => {
       const limit = file.size();
       const lastNumber = next?.header.afterBatch ?? Number.MAX_SAFE_INTEGER;
       let batch = findBatch(file, from, limit, this.#seed, numberMin);
@@ -316,14 +317,5 @@ class Check {
       // Guard the `failed` callback too, so that a KvraftError from it is also recorded as a finding.
       if (failed !== undefined) this.#guard(file, () => failed(error));
     }
-  }
-}
-
-function reading<T>(disk: Disk, path: string, look: (file: DiskFile) => T): T {
-  const file = disk.open(path, "read");
-  try {
-    return look(file);
-  } finally {
-    file.close();
   }
 }

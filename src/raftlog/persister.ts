@@ -1,4 +1,5 @@
 import type { Disk } from "../env/disk/disk.ts";
+import { withFile } from "../env/disk/with-file.ts";
 import { lacksDescriptor } from "../env/error-code.ts";
 import { assert } from "../lib/assert.ts";
 import type { Bytes } from "../lib/bytes.ts";
@@ -560,10 +561,5 @@ function partState(save: Save, entriesEnd: number): HardState | undefined {
 }
 
 function readPayload(disk: Disk, path: string, offset: number, length: number): Bytes {
-  const file = disk.open(path, "read");
-  try {
-    return file.read(offset, length);
-  } finally {
-    file.close();
-  }
+  return withFile(disk, path, (file) => file.read(offset, length));
 }

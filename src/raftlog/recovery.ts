@@ -14,6 +14,7 @@
  */
 
 import type { Disk, DiskFile } from "../env/disk/disk.ts";
+import { withFile } from "../env/disk/with-file.ts";
 import { assert } from "../lib/assert.ts";
 import type { Bytes } from "../lib/bytes.ts";
 import { DecodeError } from "../lib/codec.ts";
@@ -105,12 +106,7 @@ export function syncLogEnd(disk: Disk, directory: string): void {
   try {
     const [newest] = disk.list(directory).toSorted((a, b) => batchOf(b) - batchOf(a));
     if (newest === undefined || batchOf(newest) < 0) return;
-    const file = disk.open(`${directory}/${newest}`, "read");
-    try {
-      file.sync();
-    } finally {
-      file.close();
-    }
+    withFile(disk, `${directory}/${newest}`, (file) => file.sync());
     disk.syncFolder(directory);
   } catch (error) {
     // A read-only or failing disk must stay readable, because it may hold the last copy.
@@ -123,13 +119,10 @@ export function readSegment(disk: Disk, directory: string, name: string, owner: 
   const path = `${directory}/${name}`;
   if (firstBatchOfName(name) === undefined)
     throw corruptionError(path, 0, "segments only in this directory", "another name");
-  const file = disk.open(path, "read");
-  try {
+  return withFile(disk, path, (file) => {
     const header = decodeSegmentHeader(file.read(0, segmentHeaderBytes), path, name, owner);
     return new StoredSegment(path, header, file.size());
-  } finally {
-    file.close();
-  }
+  });
 }
 
 /**

@@ -1,6 +1,7 @@
 import { statSync } from "node:fs";
 import { BackupReader } from "../../backup/backup-reader.ts";
 import { BunDisk } from "../../env/disk/bun-disk.ts";
+import { withFile } from "../../env/disk/with-file.ts";
 import { isBolt } from "../../etcd-format/snapshot/bolt-file.ts";
 import type { EtcdSnapshot } from "../../etcd-format/snapshot/etcd-snapshot.ts";
 
@@ -31,12 +32,7 @@ export async function openBackup(path: string): Promise<OpenBackup> {
 function isEtcdSnapshot(path: string): boolean {
   try {
     if (!statSync(path).isFile()) return false;
-    const file = new BunDisk().open(path, "read");
-    try {
-      return isBolt(file);
-    } finally {
-      file.close();
-    }
+    return withFile(new BunDisk(), path, isBolt);
   } catch {
     // `BackupReader` says why the file cannot be read.
     return false;

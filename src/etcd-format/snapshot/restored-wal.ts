@@ -7,6 +7,7 @@
  * The checksum of a record is the CRC-32C of the data of all records up to it.
  */
 import type { Disk } from "../../env/disk/disk.ts";
+import { withFile } from "../../env/disk/with-file.ts";
 import { type Bytes, fromUtf8 } from "../../lib/bytes.ts";
 import { DecodeError } from "../../lib/codec.ts";
 import { decode } from "../wire/decode.ts";
@@ -37,12 +38,7 @@ export function readRestoredWal(disk: Disk, directory: string): RestoredWal | "m
   const names = disk.list(directory).filter((name) => name.endsWith(".wal"));
   if (names.length === 0) return "missing";
   if (names.some((name) => name !== firstName)) return "used";
-  const file = disk.open(`${directory}/${firstName}`, "read");
-  try {
-    return readRecords(file);
-  } finally {
-    file.close();
-  }
+  return withFile(disk, `${directory}/${firstName}`, readRecords);
 }
 
 function readRecords(file: ReadableFile): RestoredWal | "used" {

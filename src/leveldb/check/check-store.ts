@@ -3,6 +3,7 @@
  * find each key. Unlike `Store.open`, it continues after corruption and reports all of it.
  */
 import type { Disk } from "../../env/disk/disk.ts";
+import { withFile } from "../../env/disk/with-file.ts";
 import type { Tables } from "../../env/tables/tables.ts";
 import { compareBytes } from "../../lib/bytes.ts";
 import { KvraftError, problemOf } from "../../lib/error.ts";
@@ -270,7 +271,7 @@ function isThere(disk: Disk, path: string, file: TableFile, findings: Finding[])
       find("no such file", "the file that MANIFEST names");
       return false;
     }
-    const found = sizeOf(disk, path);
+    const found = withFile(disk, path, (file) => file.size());
     if (found !== bytes) find(`${found} bytes`, `${bytes} bytes, as MANIFEST says`);
     if (blocks > metaBlocks) return found > 0;
     find(`${blocks} blocks, as MANIFEST says`, `more than ${metaBlocks}`);
@@ -279,13 +280,4 @@ function isThere(disk: Disk, path: string, file: TableFile, findings: Finding[])
     find(problemOf(error), "a file that can be read", error.code);
   }
   return false;
-}
-
-function sizeOf(disk: Disk, path: string): number {
-  const file = disk.open(path, "read");
-  try {
-    return file.size();
-  } finally {
-    file.close();
-  }
 }

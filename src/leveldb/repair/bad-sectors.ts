@@ -1,4 +1,5 @@
 import type { Disk } from "../../env/disk/disk.ts";
+import { withFile } from "../../env/disk/with-file.ts";
 import { codeOf } from "../../env/error-code.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import { KvraftError } from "../../lib/error.ts";
@@ -16,8 +17,7 @@ export function isBadSector(error: unknown): boolean {
 
 /** Returns the content of a file, with zeros in the place of the pages that the disk cannot read. */
 export function readAroundBadSectors(disk: Disk, path: string): { bytes: Bytes; isComplete: boolean } {
-  const file = disk.open(path, "read");
-  try {
+  return withFile(disk, path, (file) => {
     const content = { bytes: new Uint8Array(file.size()), isComplete: true };
     for (let at = 0; at < content.bytes.length; at += pageBytes) {
       try {
@@ -28,7 +28,5 @@ export function readAroundBadSectors(disk: Disk, path: string): { bytes: Bytes; 
       }
     }
     return content;
-  } finally {
-    file.close();
-  }
+  });
 }

@@ -1,5 +1,6 @@
 import type { Clock } from "../../env/clock.ts";
 import type { Disk, DiskLock } from "../../env/disk/disk.ts";
+import { withFile } from "../../env/disk/with-file.ts";
 import type { Tables } from "../../env/tables/tables.ts";
 import type { Workers } from "../../env/workers.ts";
 import { assert } from "../../lib/assert.ts";
@@ -245,7 +246,7 @@ export class RunDirectory {
 function checkFile(disk: Disk, directory: string, file: TableFile): void {
   const path = runPath(directory, file.number);
   if (!disk.exists(path)) throw corruption(`open run "${path}"`, "it is missing, and MANIFEST names it");
-  const bytes = sizeOf(disk, path);
+  const bytes = withFile(disk, path, (file) => file.size());
   const found = `it has ${bytes} bytes, MANIFEST names ${file.bytes}`;
   if (bytes !== file.bytes) throw corruptFile(`open run "${path}"`, found);
 }
@@ -293,13 +294,4 @@ export function removeStore(env: StoreEnv, directory: string): void {
   disk.remove(manifestTemporaryPath(directory));
   disk.remove(manifestPath(directory));
   disk.syncFolder(directory);
-}
-
-function sizeOf(disk: Disk, path: string): number {
-  const file = disk.open(path, "read");
-  try {
-    return file.size();
-  } finally {
-    file.close();
-  }
 }

@@ -1,3 +1,4 @@
+import { withFile } from "../../env/disk/with-file.ts";
 import type { TableSyncs } from "../../env/tables/tables.ts";
 import type { WorkerEnv } from "../../env/workers.ts";
 import type { Bytes } from "../../lib/bytes.ts";
@@ -89,12 +90,9 @@ export class RunWriter implements RunRowSink {
     if (this.#writer === undefined) return;
     const { sample, ...file } = this.#writer.finish();
     this.#writer = undefined;
-    const onDisk = this.#env.disk.open(this.#path, "read");
-    try {
+    withFile(this.#env.disk, this.#path, (onDisk) => {
       this.outputs.push({ file: { ...file, bytes: onDisk.size() }, sample });
-    } finally {
-      onDisk.close();
-    }
+    });
     this.#options.built(this.outputs.at(-1)!.file);
   }
 

@@ -13,6 +13,7 @@
  */
 import type { Disk, DiskFile } from "../../env/disk/disk.ts";
 import { replaceFile } from "../../env/disk/replace-file.ts";
+import { withFile } from "../../env/disk/with-file.ts";
 import { advice, joined } from "../../lib/advice.ts";
 import { type Bytes, equalBytes, toHex } from "../../lib/bytes.ts";
 import { crc32 } from "../../lib/checksum.ts";
@@ -47,8 +48,7 @@ export class BootList {
   static check(disk: Disk, directory: string): void {
     const path = `${directory}/${fileName}`;
     if (!disk.exists(path)) throw missing(directory, path);
-    const file = disk.open(path, "read");
-    try {
+    withFile(disk, path, (file) => {
       checkHeader(path, file.read(0, headerBytes));
       const count = Math.floor((file.size() - headerBytes) / bootBytes);
       for (let number = 1; number <= Math.max(1, count); number++) {
@@ -57,9 +57,7 @@ export class BootList {
         const mayBeTorn = number === count && number > 1;
         if (readBoot(file, number) === undefined && !mayBeTorn) throw damaged(path, number);
       }
-    } finally {
-      file.close();
-    }
+    });
   }
 
   /**
@@ -112,12 +110,11 @@ export class BootList {
    */
   isIn(disk: Disk, directory: string): boolean {
     try {
-      const file = disk.open(`${directory}/${fileName}`, "read");
-      try {
-        return readBoot(file, this.boot.number) === this.boot.id;
-      } finally {
-        file.close();
-      }
+      return withFile(
+        disk,
+        `${directory}/${fileName}`,
+        (file) => readBoot(file, this.boot.number) === this.boot.id,
+      );
     } catch (error) {
       if (error instanceof KvraftError) return error.code !== "NOT_FOUND";
       throw error;
