@@ -17,14 +17,9 @@ export interface NumberRange {
  * undefined.
  */
 
-export function readWhole(
-  from: Mapping,
-  key: string,
-  range: NumberRange,
-  otherwise?: number,
-): number | undefined {
+export function readWhole(from: Mapping, key: string, range: NumberRange): number | undefined {
   const wanted = `a whole number from ${range.min} to ${range.max}`;
-  return readScalar(from, key, wanted, otherwise, ({ scalar }) => {
+  return readScalar(from, key, wanted, undefined, ({ scalar }) => {
     // Flags, variables and templates give numbers as text.
     const isDigits = /^(\d{1,15}|\d{1,3}(_\d{3}){1,4})$/.test(String(scalar));
     const number = isDigits ? Number(String(scalar).replaceAll("_", "")) : scalar;

@@ -249,10 +249,6 @@ export class Driver {
     return this.#raft.readIndex(context).ok;
   }
 
-  reportUnreachable(id: Parameters<Raft["reportUnreachable"]>[0]): void {
-    this.#raft.reportUnreachable(id);
-  }
-
   /**
    * Schedules one call of `#drain`, which does the driver's work. The call happens after all input of this event loop
    * iteration has been handled.

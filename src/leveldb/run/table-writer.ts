@@ -87,10 +87,6 @@ export class TableWriter {
     );
   }
 
-  get rows(): number {
-    return this.#rows;
-  }
-
   /** Returns a copy of the last key. Requires at least one row. */
   lastKey(): Bytes {
     assert(this.#lastLength >= 0, "a file has a row before it has a last key");
