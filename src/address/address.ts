@@ -184,6 +184,7 @@ export function isLoopbackAddress(address: Address): boolean {
   return /^(127\.[\d.]+|\[::1\]):\d+$/.test(placeOf(address));
 }
 
+/** Whether only this machine can reach a listener on `host`. */
 export function isLoopbackHost(host: string): boolean {
   return isLoopbackAddress({ host, port: 0 });
 }

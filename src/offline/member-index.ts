@@ -4,6 +4,7 @@ import { defaultDataDir, type ServerConfig } from "../config/config.ts";
 import type { Env } from "../env/env.ts";
 import { KvraftError } from "../lib/error.ts";
 import { type DirectoryIdentity, readIdentity, writeIdentity } from "../replica/datadir/identity.ts";
+import { ignoringDiskErrors } from "../replica/datadir/scratch.ts";
 import { openDirectory } from "./open.ts";
 
 /**
@@ -63,12 +64,7 @@ export async function refuseSibling(env: Env, { dataDir, me, servers, etcd }: Se
 }
 
 function identityIn({ disk }: Env, directory: string): DirectoryIdentity | undefined {
-  try {
-    return readIdentity(disk, directory);
-  } catch (error) {
-    if (error instanceof KvraftError) return undefined;
-    throw error;
-  }
+  return ignoringDiskErrors(() => readIdentity(disk, directory));
 }
 
 function foundingAddressOf({ members, nodeId }: DirectoryIdentity): string {

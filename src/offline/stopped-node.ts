@@ -27,6 +27,7 @@ import {
   followStore,
   quarantineOf,
 } from "../replica/datadir/data-directory.ts";
+import { ignoringDiskErrors } from "../replica/datadir/scratch.ts";
 import { type Members, noMembers } from "../replica/members/members.ts";
 import { inspectDirectory } from "./inspect.ts";
 import { type OpenDirectory, openDirectory } from "./open.ts";
@@ -333,12 +334,7 @@ function warningsAbout(disk: Disk, directory: string, lastBatch: number): string
  * server saves this number outside the log. So if the log ends before that batch, log files were lost.
  */
 function logBatchOf(disk: Disk, directory: string): number {
-  try {
-    return BootStore.check(disk, directory).logBatch;
-  } catch (error) {
-    if (error instanceof KvraftError) return 0;
-    throw error;
-  }
+  return ignoringDiskErrors(() => BootStore.check(disk, directory).logBatch) ?? 0;
 }
 
 const allKeysEnd = Uint8Array.of(0xff);

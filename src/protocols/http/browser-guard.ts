@@ -1,5 +1,5 @@
 /** Stops a malicious web page from reaching a private kvraft server through its visitor's browser. */
-import { isLoopbackAddress, withoutFinalDot } from "../../address/address.ts";
+import { withoutFinalDot } from "../../address/address.ts";
 import { HttpError, quoted } from "../http1/http-error.ts";
 import type { HttpRequestHead } from "../http1/request-head.ts";
 
@@ -46,9 +46,4 @@ export function checkHost({ headers }: HttpRequestHead, names: readonly string[]
     return;
   const advice = "use an IP address, or add the name to the setting http.hosts";
   throw new HttpError(403, "ForeignHost", `Cannot answer a request for the host ${quoted(host)}: ${advice}`);
-}
-
-/** Whether only this machine can reach a listener on `host`. */
-export function isLoopback(host: string): boolean {
-  return isLoopbackAddress({ host, port: 0 });
 }

@@ -1,3 +1,4 @@
+import { isLoopbackHost } from "../../address/address.ts";
 import type { Credential } from "../../api/calls/users.ts";
 import { withTimeout } from "../../env/tasks/waits.ts";
 import type { Login } from "../../kv/users/login.ts";
@@ -9,7 +10,7 @@ import type { HttpRequestHead } from "../http1/request-head.ts";
 import { busy } from "./api-errors.ts";
 import { bodyShareMax, callMsMax, connectionShares } from "./api-limits.ts";
 import { parseAuthorization, unauthenticated, usersUnknown } from "./authorization.ts";
-import { checkHost, checkOrigin, isLoopback } from "./browser-guard.ts";
+import { checkHost, checkOrigin } from "./browser-guard.ts";
 
 /**
  * A kind of HTTP work, such as "event streams". `connectionShares` limits how much of each kind may run at once. The kind
@@ -30,7 +31,7 @@ export class RequestGuard {
 
   constructor(host: HttpHost) {
     this.#host = host;
-    this.#isOpenForWrites = host.settings.allowWrites || isLoopback(host.settings.listen.host);
+    this.#isOpenForWrites = host.settings.allowWrites || isLoopbackHost(host.settings.listen.host);
   }
 
   get allowsWrites(): boolean {

@@ -2,7 +2,7 @@ import { expiryPrefix } from "../../kv/keys.ts";
 import { approximateSize } from "../../leveldb/properties.ts";
 import type { Run } from "../../leveldb/run/run.ts";
 import { deletionBytesOf, manifestBytesOf, mergeBytesOf } from "../../leveldb/space-needs.ts";
-import { KvraftError } from "../../lib/error.ts";
+import { ignoringDiskErrors } from "../datadir/scratch.ts";
 import type { ConsensusParts } from "../member-parts.ts";
 import type { SpaceUsage } from "./budget.ts";
 
@@ -83,10 +83,5 @@ export class UsageGauge {
 
 /** Returns the estimate, or 0 if a file is corrupt. The next command that reads that file reports the corruption. */
 export function orZeroIfCorrupt(estimate: () => number): number {
-  try {
-    return estimate();
-  } catch (error) {
-    if (error instanceof KvraftError) return 0;
-    throw error;
-  }
+  return ignoringDiskErrors(estimate) ?? 0;
 }
