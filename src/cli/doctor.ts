@@ -4,6 +4,7 @@ import { nodeFs } from "../env/node-modules.ts";
 import type { Bytes } from "../lib/bytes.ts";
 import { KvraftError } from "../lib/error.ts";
 import { savedText } from "../lib/saved-text.ts";
+import { plural } from "../lib/text.ts";
 import type { Diagnosed, Diagnosis, DoctorProgress } from "../offline/examination.ts";
 import type { DirectoryIdentity } from "../replica/datadir/identity.ts";
 import { defineCommand } from "./args.ts";
@@ -114,7 +115,7 @@ function diagnosisText(directory: string, diagnosis: Diagnosis, wording: Wording
   const { findings, notes, ok } = diagnosis;
   const result = ok
     ? `"${directory}" is ${wording.intact}`
-    : `${count(findings.length, "finding")} in "${directory}"; nothing was changed`;
+    : `${plural(findings.length, "finding")} in "${directory}"; nothing was changed`;
   return [
     ...summaryOf(diagnosis, wording),
     ...notes.map((note) => `note: ${note}`),
@@ -132,13 +133,13 @@ function summaryOf({ identity, log, store }: Diagnosis, wording: Wording): strin
     const { firstIndex, lastIndex, lastTerm, segments, bytes } = log;
     const entries =
       lastIndex < firstIndex ? `no entries after ${lastIndex}` : `entries ${firstIndex} to ${lastIndex}`;
-    lines.push(`log: ${entries}, term ${lastTerm}, ${count(segments, "segment")}, ${bytes} bytes`);
+    lines.push(`log: ${entries}, term ${lastTerm}, ${plural(segments, "segment")}, ${bytes} bytes`);
   }
   if (store !== undefined) {
     const { sequence, applied, runs, files, rows, bytes } = store;
     lines.push(
-      `store: sequence ${sequence}, applied entry ${applied.index} of term ${applied.term}, ${count(runs, "run")}, ` +
-        `${count(files, "file")}, ${count(rows, "row")}, ${bytes} bytes`,
+      `store: sequence ${sequence}, applied entry ${applied.index} of term ${applied.term}, ${plural(runs, "run")}, ` +
+        `${plural(files, "file")}, ${plural(rows, "row")}, ${bytes} bytes`,
     );
   }
   return lines;
@@ -173,8 +174,4 @@ function findingText({ file, offset, block, lastBlock, key, found, wanted, advic
     key === undefined ? "" : ` key ${key}`,
   ];
   return `"${file}"${places.join("")}; found: ${found}; wanted: ${wanted}; ${advice}`;
-}
-
-function count(number: number, what: string): string {
-  return `${number} ${what}${number === 1 ? "" : "s"}`;
 }

@@ -22,10 +22,11 @@ const terminalControls = /[^\P{Cc}\t\n]|[\u202a-\u202e\u2066-\u2069]/gu;
 
 /** Writes the characters that could control a terminal as escapes of JSON. */
 export function withoutControls(text: string): string {
-  return text.replace(
-    terminalControls,
-    (control) => `\\u${control.charCodeAt(0).toString(16).padStart(4, "0")}`,
-  );
+  return text.replace(terminalControls, jsonEscapeOf);
+}
+
+export function jsonEscapeOf(codeUnit: string): string {
+  return `\\u${codeUnit.charCodeAt(0).toString(16).padStart(4, "0")}`;
 }
 
 /** Returns a word of a POSIX shell that stands for exactly this text. */
@@ -69,4 +70,8 @@ export function lagText(ms: number): string {
  */
 export function looksLikeKey(text: string): boolean {
   return /-----|\n|^[\da-f]{32,}$|^(?!\/[a-z]+\/)[a-z\d+/]{43,}=*$/i.test(text);
+}
+
+export function plural(number: number, what: string): string {
+  return `${number} ${what}${number === 1 ? "" : "s"}`;
 }

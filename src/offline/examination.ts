@@ -13,6 +13,7 @@ import { type Advice, advice, type Dialect, joined, worded } from "../lib/advice
 import { equalBytes } from "../lib/bytes.ts";
 import { type ErrorCode, KvraftError, problemOf } from "../lib/error.ts";
 import type { ExaminationProgress, Finding } from "../lib/examination.ts";
+import { plural } from "../lib/text.ts";
 import { checkLog, type LogCheck, type LogSummary, ownerOfLog } from "../raftlog/check-log.ts";
 import type { LogOwner } from "../raftlog/log-options.ts";
 import { BootList } from "../replica/boots/boot-list.ts";
@@ -211,7 +212,7 @@ class Examination {
       this.#checkApplied(directory, store);
       if (store.merges > 0)
         this.#notes.push(
-          `${count(store.merges, "merge")} of runs under way: the next start goes on with them`,
+          `${plural(store.merges, "merge")} of runs under way: the next start goes on with them`,
         );
     } else if (this.#store.findings.length > 0)
       this.#notes.push(
@@ -359,7 +360,7 @@ class Examination {
     const { torn } = check;
     if (torn !== undefined)
       this.#notes.push(
-        `"${torn.path}" has a torn tail of ${count(torn.bytes, "byte")} at byte ${torn.offset}: the next start cuts it ` +
+        `"${torn.path}" has a torn tail of ${plural(torn.bytes, "byte")} at byte ${torn.offset}: the next start cuts it ` +
           "off, and nothing that was acknowledged is in it",
       );
     this.#noteFiles(check);
@@ -368,11 +369,11 @@ class Examination {
   #noteFiles({ leftovers, strangers }: { leftovers: readonly string[]; strangers: readonly string[] }): void {
     if (leftovers.length > 0)
       this.#notes.push(
-        `${count(leftovers.length, "file")} left over from what was cut off or replaced, which the next start removes: ` +
+        `${plural(leftovers.length, "file")} left over from what was cut off or replaced, which the next start removes: ` +
           list(leftovers),
       );
     if (strangers.length > 0)
-      this.#notes.push(`${count(strangers.length, "file")} that kvraft did not write: ${list(strangers)}`);
+      this.#notes.push(`${plural(strangers.length, "file")} that kvraft did not write: ${list(strangers)}`);
   }
 
   #find(code: ErrorCode, file: string, found: string, wanted: string): void {
@@ -397,10 +398,6 @@ function adviceOn(code: ErrorCode): string | Advice {
     default:
       return advice.replaceNode;
   }
-}
-
-function count(number: number, what: string): string {
-  return `${number} ${what}${number === 1 ? "" : "s"}`;
 }
 
 /** Formats up to `namesShown` paths for a message, followed by "..." if there are more. */

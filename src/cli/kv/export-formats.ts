@@ -1,5 +1,6 @@
 /** The formats of `export` that other programs read. They hold only keys and values, and `import` reads them back equal. */
 import { type Bytes, fromUtf8Strict } from "../../lib/bytes.ts";
+import { jsonEscapeOf } from "../../lib/text.ts";
 import { jsonText } from "../output/output.ts";
 
 export interface ExportFormat {
@@ -120,8 +121,5 @@ export function yamlString(text: string): string {
 
 /** YAML forbids or folds a few characters that JSON allows. */
 export function yamlSafe(json: string): string {
-  return json.replaceAll(
-    /[\x7f-\x9f\u2028\u2029\ufeff\ufffe\uffff]/g,
-    (mark) => `\\u${mark.charCodeAt(0).toString(16).padStart(4, "0")}`,
-  );
+  return json.replaceAll(/[\x7f-\x9f\u2028\u2029\ufeff\ufffe\uffff]/g, jsonEscapeOf);
 }

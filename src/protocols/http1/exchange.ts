@@ -4,7 +4,7 @@ import { type Bytes, emptyBytes, toUtf8 } from "../../lib/bytes.ts";
 import type { Reservation } from "../../rpc/memory/reservation.ts";
 import { ByteQueue } from "./byte-queue.ts";
 import type { ConnectionUse } from "./connection-table.ts";
-import { badRequest, HttpError } from "./http-error.ts";
+import { badRequest, bodyTooLarge, HttpError } from "./http-error.ts";
 import { bufferedBytesMax, headBytesMax, headersMax, progressBytesMin, receiveMsMax } from "./http-limits.ts";
 import type { IterationBudget } from "./iteration-budget.ts";
 import { type HttpRequestHead, parseChunkSize, parseHeaders, parseRequestHead } from "./request-head.ts";
@@ -104,12 +104,7 @@ export class Exchange {
     const { bodyBytes, headers, isOld } = this.#head!;
     const body = new ByteQueue();
     const checkRoom = (bytes: number) => {
-      if (body.length + bytes > bytesMax)
-        throw new HttpError(
-          413,
-          "ErrTooLarge",
-          `Cannot read the request: its body has more than ${bytesMax} bytes`,
-        );
+      if (body.length + bytes > bytesMax) throw bodyTooLarge(bytesMax);
     };
     if (bodyBytes !== "chunked") checkRoom(bodyBytes);
     if (!isOld && headers.get("expect")?.toLowerCase() === "100-continue")

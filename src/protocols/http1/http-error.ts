@@ -37,6 +37,14 @@ export function badRequest(problem: string): HttpError {
   return new HttpError(400, "BadRequest", `Cannot read the request: ${problem}`);
 }
 
+export function bodyTooLarge(bytesMax: number): HttpError {
+  return new HttpError(
+    413,
+    "ErrTooLarge",
+    `Cannot read the request: its body has more than ${bytesMax} bytes`,
+  );
+}
+
 /** Quotes the beginning of a part of a request's head, for an error message. `raw` has one character for each byte. */
 export function quoted(raw: string): string {
   const bytes = startOfBytes(Buffer.from(raw.slice(0, 300), "latin1"), 256);

@@ -3,7 +3,7 @@ import { type Bytes, toUtf8 } from "../../../lib/bytes.ts";
 import type { Reservation } from "../../../rpc/memory/reservation.ts";
 import { ByteQueue } from "../../http1/byte-queue.ts";
 import type { ConnectionUse } from "../../http1/connection-table.ts";
-import { HttpError } from "../../http1/http-error.ts";
+import { bodyTooLarge } from "../../http1/http-error.ts";
 import { bufferedBytesMax } from "../../http1/http-limits.ts";
 import { ClientGone } from "../../http1/socket-stream.ts";
 import { errorCode } from "../../http2/frames.ts";
@@ -62,11 +62,7 @@ export class PlainStream implements StreamHandler, PlainRequest {
     this.#stream.resume();
     if (this.#body.length <= bytesMax && (await this.#read.promise)) return this.#body.view;
     if (this.signal.aborted) throw new ClientGone();
-    throw new HttpError(
-      413,
-      "ErrTooLarge",
-      `Cannot read the request: its body has more than ${bytesMax} bytes`,
-    );
+    throw bodyTooLarge(bytesMax);
   }
 
   use(use: ConnectionUse): string | undefined {

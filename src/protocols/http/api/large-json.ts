@@ -3,6 +3,7 @@
  * MiB of JSON escapes. Encoding them at once took 137 ms, which is close to an election timeout.
  */
 import { toUtf8 } from "../../../lib/bytes.ts";
+import { jsonEscapeOf } from "../../../lib/text.ts";
 import { type BodyStream, type HeaderFields, type HttpResponse, jsonResponse } from "../../http1/response.ts";
 import { jsonPieceLength } from "../api-limits.ts";
 import type { ApiCall } from "./route.ts";
@@ -27,10 +28,7 @@ export function isOnePiece(json: unknown): boolean {
 
 /** Escapes the line ends of Unicode in JSON. Python's `iter_lines` would cut an event in two at them. */
 export function asOneLine(json: string): string {
-  return json.replace(
-    /[\u0085\u2028\u2029]/g,
-    (end) => `\\u${end.charCodeAt(0).toString(16).padStart(4, "0")}`,
-  );
+  return json.replace(/[\u0085\u2028\u2029]/g, jsonEscapeOf);
 }
 
 /** Returns a response body that encodes and writes `json` piece by piece, followed by a line feed. */
