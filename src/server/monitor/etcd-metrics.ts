@@ -26,14 +26,7 @@ export function writeEtcdMetrics(
   out.gauge("etcd_server_has_leader", "1 if this member knows a leader.", Number(raft?.leader !== undefined));
   out.gauge("etcd_server_is_leader", "1 if this member is the leader.", Number(raft?.isLeader === true));
   out.gauge("process_resident_memory_bytes", "Resident memory, of all threads.", usage?.residentBytes);
-  out.counter(
-    "process_cpu_seconds_total",
-    "Processor time of all threads.",
-    usage && usage.processorMs / 1000,
-  );
-  out.gauge("process_start_time_seconds", "When the process began.", usage && usage.startedMs / 1000);
-  out.gauge("process_open_fds", "Open file descriptors.", usage?.descriptors);
-  out.gauge("process_max_fds", "The limit of open file descriptors.", descriptorsMax);
+  writeProcess(out, usage, descriptorsMax);
   out.gauge("etcd_server_version", "The version of etcd's API.", [[{ server_version: apiVersion }, 1]]);
   writeCalls(out, calls);
   if (node === undefined) return;
@@ -215,4 +208,20 @@ function writeTraffic(out: Exposition, { replica, services: { etcdTraffic } }: N
     "From a ping to the member's answer.",
     peers.map(({ id, peer }) => [{ To: id }, peer.roundTrips.twin]),
   );
+}
+
+/** These are also among kvraft's own metrics. */
+export function writeProcess(
+  out: Exposition,
+  usage: ProcessUsage | undefined,
+  descriptorsMax: number | undefined,
+): void {
+  out.counter(
+    "process_cpu_seconds_total",
+    "Processor time of all threads.",
+    usage && usage.processorMs / 1000,
+  );
+  out.gauge("process_start_time_seconds", "When the process began.", usage && usage.startedMs / 1000);
+  out.gauge("process_open_fds", "Open file descriptors.", usage?.descriptors);
+  out.gauge("process_max_fds", "The limit of open file descriptors.", descriptorsMax);
 }

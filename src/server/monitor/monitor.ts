@@ -13,7 +13,7 @@ import { type SidePortName, sidePortTitles } from "../side-ports.ts";
 import { rejoinProblemOf } from "../start/start-report.ts";
 import { statusReportOf } from "../status-report.ts";
 import { writeBackupMetrics } from "./backup-metrics.ts";
-import { writeEtcdMetrics } from "./etcd-metrics.ts";
+import { writeEtcdMetrics, writeProcess } from "./etcd-metrics.ts";
 import { by, Exposition } from "./exposition.ts";
 import { HealthObserver, type HealthSources } from "./health-observer.ts";
 import { writeNodeMetrics } from "./node-metrics.ts";
@@ -81,7 +81,7 @@ export class Monitor {
       this.tracer?.droppedSpans,
     );
     this.#writeMemory(out, serving, usage);
-    this.#writeProcess(out, usage);
+    writeProcess(out, usage, this.#options.env.descriptorsMax);
     if (withEtcdNames)
       writeEtcdMetrics(out, serving, this.etcdCalls, usage, this.#options.env.descriptorsMax);
     return { contentType: out.contentType, body: out.body };
@@ -229,16 +229,5 @@ export class Monitor {
     out.gauge("process_heap_bytes", "The JavaScript heap of the main thread.", usage?.heapBytes);
     out.gauge("process_resident_memory_bytes", "Resident memory, of all threads.", usage?.residentBytes);
     out.gauge("process_max_memory_bytes", "The memory of the machine or container.", usage?.memoryBytesMax);
-  }
-
-  #writeProcess(out: Exposition, usage: ProcessUsage | undefined): void {
-    out.counter(
-      "process_cpu_seconds_total",
-      "Processor time of all threads.",
-      usage && usage.processorMs / 1000,
-    );
-    out.gauge("process_start_time_seconds", "When the process began.", usage && usage.startedMs / 1000);
-    out.gauge("process_open_fds", "Open file descriptors.", usage?.descriptors);
-    out.gauge("process_max_fds", "The limit of open file descriptors.", this.#options.env.descriptorsMax);
   }
 }
