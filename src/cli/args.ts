@@ -5,7 +5,7 @@ import { KvraftError } from "../lib/error.ts";
 import { briefly, shellWord } from "../lib/text.ts";
 import { tlsFlags, tlsOfFlags } from "./cert/tls-flags.ts";
 import type { Call, Command, Encoding, Flag, FlagMap, Settings, Syntax } from "./context.ts";
-import { flagOf, tokensOf } from "./flag-tokens.ts";
+import { flagOf, type GivenFlag, tokensOf } from "./flag-tokens.ts";
 import { etcdctlFlags, foreignFlags, hintForCommand } from "./manual/suggestions.ts";
 
 /** The flags that every command takes. They may come before or after the name of the command. */
@@ -212,14 +212,6 @@ function howToCall(topic: Syntax | readonly Syntax[] | undefined): {
 /** Returns the usage line of a command without `kvraft`, such as `ttl <key>`. */
 export function usageOf(command: Syntax): string {
   return `${command.name} ${command.usage}`.trim();
-}
-
-interface GivenFlag {
-  readonly name: string;
-  /** The flag as the user wrote it: `--raw`, `-o`. */
-  readonly raw: string;
-  readonly value: string | undefined;
-  readonly isInline: boolean;
 }
 
 /**

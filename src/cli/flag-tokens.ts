@@ -1,16 +1,17 @@
 import type { Flag } from "./context.ts";
 
+export interface GivenFlag {
+  readonly name: string;
+  /** The flag as the user wrote it: `--raw`, `-o`. */
+  readonly raw: string;
+  readonly value: string | undefined;
+  readonly isInline: boolean;
+}
+
 /** `index` is the position of the argument in which the token begins. */
 type Token =
   | { readonly kind: "positional" | "dashes"; readonly index: number }
-  | {
-      readonly kind: "flag";
-      readonly index: number;
-      readonly name: string;
-      readonly raw: string;
-      readonly value: string | undefined;
-      readonly isInline: boolean;
-    };
+  | ({ readonly kind: "flag"; readonly index: number } & GivenFlag);
 
 /** A longer group of short flags is a mistake, which its first letters show. */
 const groupLettersMax = 7;
