@@ -9,6 +9,7 @@
  */
 import { nodeFs } from "../env/node-modules.ts";
 import { type Bytes, fromUtf8, fromUtf8Strict, toUtf8 } from "../lib/bytes.ts";
+import { orUndefined } from "../lib/or-undefined.ts";
 
 const replacement = "\ufffd";
 const unknown = "\ud800";
@@ -85,11 +86,7 @@ export function bytesOfArgument(argument: string): Bytes | undefined {
  * systems.
  */
 function commandLine(): Bytes | undefined {
-  try {
-    return nodeFs().readFileSync("/proc/self/cmdline");
-  } catch {
-    return undefined;
-  }
+  return orUndefined(() => nodeFs().readFileSync("/proc/self/cmdline"));
 }
 
 function splitLine(line: Bytes): Bytes[] {

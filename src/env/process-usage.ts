@@ -1,5 +1,6 @@
 import { readdirSync, readFileSync, statfsSync, statSync } from "node:fs";
 import { availableParallelism, constants } from "node:os";
+import { orUndefined } from "../lib/or-undefined.ts";
 import { softLimit } from "./descriptor-limit.ts";
 import { codeOf } from "./error-code.ts";
 import { currentMemoryLimit } from "./memory-limit.ts";
@@ -22,7 +23,7 @@ export interface ProcessUsage {
 /** Measures the resource usage of this process. Never throws, even if the process has run out of file descriptors. */
 export function processUsage(): ProcessUsage {
   const { user, system } = process.cpuUsage();
-  const memory = unlessItFails(() => process.memoryUsage());
+  const memory = orUndefined(() => process.memoryUsage());
   return {
     processorMs: (user + system) / 1000,
     processors: availableParallelism(),
@@ -30,7 +31,7 @@ export function processUsage(): ProcessUsage {
     residentBytes: memory?.rss,
     heapBytes: memory?.heapUsed,
     memoryBytesMax: currentMemoryLimit(),
-    descriptors: unlessItFails(openDescriptors),
+    descriptors: orUndefined(openDescriptors),
   };
 }
 
@@ -44,12 +45,12 @@ export function anonymousBytes(): number {
 
 /** Returns the part of `anonymousBytes` that the children of the main thread hold. Any thread may call it. */
 export function helperBytes(): number {
-  const children = unlessItFails(() => readFileSync(`/proc/self/task/${process.pid}/children`, "utf8")) ?? "";
+  const children = orUndefined(() => readFileSync(`/proc/self/task/${process.pid}/children`, "utf8")) ?? "";
   return (children.match(/\d+/g) ?? []).reduce((sum, id) => sum + anonymousBytesOf(id), 0);
 }
 
 function anonymousBytesOf(processId: string): number {
-  const status = unlessItFails(() => readFileSync(`/proc/${processId}/status`, "utf8")) ?? "";
+  const status = orUndefined(() => readFileSync(`/proc/${processId}/status`, "utf8")) ?? "";
   return 1024 * Number(/^RssAnon:\s*(\d+)/m.exec(status)?.[1] ?? 0);
 }
 
@@ -72,21 +73,13 @@ function openDescriptors(): number {
  * mounts do. The call may block while that file system hangs.
  */
 export function freeDiskBytes(directory: string): number | undefined {
-  const system = unlessItFails(() => statfsSync(directory));
+  const system = orUndefined(() => statfsSync(directory));
   return system?.blocks ? freeBytesOf(system) : undefined;
 }
 
 /** statfs(2) counts blocks in units of `frsize`. `bsize` is only the best size of a transfer: 1 MiB on virtiofs. */
 export function freeBytesOf(system: { bavail: number; bsize: number; frsize?: number }): number {
   return system.bavail * (system.frsize || system.bsize);
-}
-
-function unlessItFails<T>(read: () => T): T | undefined {
-  try {
-    return read();
-  } catch {
-    return undefined;
-  }
 }
 
 /** Whether this process ignores a signal, as it does SIGHUP under `nohup`. Undefined if the system does not tell. */

@@ -6,7 +6,7 @@
  *
  * Example, all keys that begin with "a": 01 61 01 01 62.
  */
-import { type Bytes, compareBytes, compareRange, emptyBytes } from "../lib/bytes.ts";
+import { type Bytes, compareBytes, compareRange, emptyBytes, successorOf } from "../lib/bytes.ts";
 import { type ByteReader, type ByteWriter, DecodeError } from "../lib/codec.ts";
 
 export interface KeyRange {
@@ -34,9 +34,7 @@ export function isInRange({ start, end }: KeyRange, key: Bytes): boolean {
 
 /** The range that has only this key. */
 export function rangeOfKey(key: Bytes): KeyRange {
-  const end = new Uint8Array(key.length + 1);
-  end.set(key);
-  return { start: key, end };
+  return { start: key, end: successorOf(key) };
 }
 
 /** The first key after all keys that begin with `prefix`; undefined when there is none. */

@@ -17,7 +17,7 @@
  */
 import { type Bytes, copyRange, emptyBytes, fromHex } from "../lib/bytes.ts";
 import { ByteReader, DecodeError } from "../lib/codec.ts";
-import { writeVarint } from "../lib/varint.ts";
+import { varintLength, writeVarint } from "../lib/varint.ts";
 
 /** The lease and the expiry time of a key. The store only records them; its caller must delete expired keys. */
 export interface Lifetime {
@@ -112,10 +112,10 @@ export function encodeRecord(record: StoredRecord): Bytes {
  * before the value.
  */
 export function putHeaderBytes(life: Generation, lifetime?: Lifetime): number {
-  const bytes = headerBytes + varintBytes(life.created) + varintBytes(life.count);
+  const bytes = headerBytes + varintLength(life.created) + varintLength(life.count);
   if (lifetime === undefined) return bytes;
   const { lease, expires } = lifetime;
-  return bytes + (lease === undefined ? 0 : leaseBytes) + (expires === undefined ? 0 : varintBytes(expires));
+  return bytes + (lease === undefined ? 0 : leaseBytes) + (expires === undefined ? 0 : varintLength(expires));
 }
 
 /**
@@ -352,10 +352,4 @@ function checkedFlags(bytes: Bytes, start: number, end: number): number {
   if (bytes[start] !== recordFormat) throw new DecodeError(`record format ${bytes[start]} is unknown`);
   if ((flags & ~allFlags) !== 0) throw new DecodeError(`record flags ${flags} are unknown`);
   return flags;
-}
-
-function varintBytes(value: number): number {
-  let length = 1;
-  for (let rest = value; rest >= 128; rest = Math.floor(rest / 128)) length++;
-  return length;
 }

@@ -130,3 +130,8 @@ export function successorOf(bytes: Bytes): Bytes {
   next.set(bytes);
   return next;
 }
+
+/** Converts a key to a Latin-1 string, for use in a Map or Set. The strings sort in the same order as the keys. */
+export function keyAsMapKey(key: Bytes): string {
+  return Buffer.prototype.latin1Slice.call(key as Buffer, 0, key.length);
+}

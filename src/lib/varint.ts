@@ -11,3 +11,9 @@ export function writeVarint(target: Bytes, offset: number, value: number): numbe
   target[at] = low;
   return (at + 1) | 0;
 }
+
+export function varintLength(value: number): number {
+  let count = 1;
+  for (let rest = value; rest >= 128; rest = Math.floor(rest / 128)) count++;
+  return count;
+}

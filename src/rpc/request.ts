@@ -21,6 +21,7 @@
  * Example, a request with 5 seconds left: 04 88 27 00 00.
  */
 import { type ByteReader, type ByteWriter, DecodeError } from "../lib/codec.ts";
+import { varintLength } from "../lib/varint.ts";
 
 export const isStale = 1;
 export const mayForward = 2;
@@ -45,7 +46,7 @@ export function encodeRequestHead(
   userGeneration = 0,
 ): void {
   const ms = Math.max(0, Math.min(Math.ceil(remainingMs), remainingMsMax));
-  body.varint(1 + varintBytes(ms) + varintBytes(principal) + (userGeneration === 0 ? 0 : 6));
+  body.varint(1 + varintLength(ms) + varintLength(principal) + (userGeneration === 0 ? 0 : 6));
   body.varint(ms);
   body.u8(options);
   body.varint(principal);
@@ -81,9 +82,3 @@ export const withLife = 1;
 
 /** A request's timeout (`remainingMs`) is capped at one day, which keeps computed deadlines within range. */
 const remainingMsMax = 86_400_000;
-
-function varintBytes(value: number): number {
-  let count = 1;
-  for (let rest = value; rest >= 128; rest = Math.floor(rest / 128)) count++;
-  return count;
-}

@@ -1,6 +1,5 @@
-import { keyAsMapKey } from "../kv/lease/lease-table.ts";
 import type { GetOperation, Transaction } from "../kv/transaction/transaction.ts";
-import type { Bytes } from "../lib/bytes.ts";
+import { type Bytes, keyAsMapKey } from "../lib/bytes.ts";
 
 /** One command ends at most this many overdue keys. */
 const keysMax = 256;

@@ -14,9 +14,8 @@ import {
   pinnedMark,
   unknownTtlMs,
 } from "../../kv/lease/lease-rows.ts";
-import { keyAsMapKey } from "../../kv/lease/lease-table.ts";
 import { encodeMeta, readMeta } from "../../kv/meta.ts";
-import { type Bytes, compareBytes, emptyBytes } from "../../lib/bytes.ts";
+import { type Bytes, compareBytes, emptyBytes, keyAsMapKey } from "../../lib/bytes.ts";
 import { ByteReader, ByteWriter } from "../../lib/codec.ts";
 import type { Backup } from "../backup.ts";
 import type { BackupReader } from "../backup-reader.ts";

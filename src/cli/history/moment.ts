@@ -1,5 +1,6 @@
 /** The one reader of moments, for `--to` and `--since` of all commands. */
 import { parseRollbackTarget } from "../../client/writes/rollback.ts";
+import { orUndefined } from "../../lib/or-undefined.ts";
 import { abridged } from "../../lib/text.ts";
 import { usageError } from "../args.ts";
 import type { Call, Client, Syntax } from "../context.ts";
@@ -94,15 +95,7 @@ function instantOf(text: string): number | undefined {
     // git log prints the year between the time and the zone.
     .replace(/ (\d{4}) ([+-]\d{4})$/, " $2 $1");
   return (
-    attempt(() => Temporal.Instant.from(iso).epochMilliseconds) ??
-    (attempt(() => spelledTime(spelled, { from: 1 }, "")) || undefined)
+    orUndefined(() => Temporal.Instant.from(iso).epochMilliseconds) ??
+    (orUndefined(() => spelledTime(spelled, { from: 1 }, "")) || undefined)
   );
-}
-
-function attempt(read: () => number): number | undefined {
-  try {
-    return read();
-  } catch {
-    return undefined;
-  }
 }

@@ -5,6 +5,7 @@ import { readGivenFile } from "../../env/disk/read-given-file.ts";
 import { changedBytesMax } from "../../kv/state-limits.ts";
 import { toUtf8 } from "../../lib/bytes.ts";
 import { KvraftError, messageOf } from "../../lib/error.ts";
+import { orUndefined } from "../../lib/or-undefined.ts";
 import { type Exclusion, isBookkeeping, isLitter } from "./exclusion.ts";
 import type { ImportedPut } from "./reading.ts";
 
@@ -67,11 +68,7 @@ export function* directoryPuts(
 
 /** Returns the version of a mounted ConfigMap or Secret: the target of `..data`, which the kubelet swaps on an update. */
 function mountedVersionOf(root: string): string | undefined {
-  try {
-    return readlinkSync(join(root, "..data"));
-  } catch {
-    return undefined;
-  }
+  return orUndefined(() => readlinkSync(join(root, "..data")));
 }
 
 function attempt<Result>(path: string, read: () => Result): Result {

@@ -1,5 +1,6 @@
 import { type Bytes, fromUtf8 } from "../../lib/bytes.ts";
 import { KvraftError } from "../../lib/error.ts";
+import { orUndefined } from "../../lib/or-undefined.ts";
 import { abridged } from "../../lib/text.ts";
 import { defineCommand, parsedFlag, usageError } from "../args.ts";
 import type { Call, CallOf, Context, Settings } from "../context.ts";
@@ -239,11 +240,7 @@ function optionsOf(call: ImportCall): ReadingOptions {
 }
 
 function encodingOf(name: string): string | undefined {
-  try {
-    return new TextDecoder(name as "utf-8").encoding;
-  } catch {
-    return undefined;
-  }
+  return orUndefined(() => new TextDecoder(name as "utf-8").encoding);
 }
 
 interface Source {

@@ -2,6 +2,7 @@
 import { jsonValuesMax, measureJson } from "../../client/request-size.ts";
 import { type Bytes, fromUtf8, fromUtf8Strict } from "../../lib/bytes.ts";
 import { messageOf } from "../../lib/error.ts";
+import { orUndefined } from "../../lib/or-undefined.ts";
 import { abridged } from "../../lib/text.ts";
 import { compactJson, endOfBlanks, endOfValue, memberOf } from "../../protocols/json/value-bytes.ts";
 import { readLines } from "../input.ts";
@@ -223,11 +224,7 @@ function unexpected({ bytes, line }: JsonWindow, wanted: string): MalformedLine 
 }
 
 function nameIn(text: Bytes): string | undefined {
-  try {
-    return text[0] === 0x22 ? JSON.parse(fromUtf8Strict(text) ?? "") : undefined;
-  } catch {
-    return undefined;
-  }
+  return orUndefined(() => (text[0] === 0x22 ? JSON.parse(fromUtf8Strict(text) ?? "") : undefined));
 }
 
 function recordEntry(text: Bytes, reading: Reading, line: number, isLine: boolean): ImportEntry {

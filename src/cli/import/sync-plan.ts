@@ -2,11 +2,10 @@
 import { hasCode, KVError } from "../../client/kv-error.ts";
 import type { ScannedRecord } from "../../client/reads/scanned-record.ts";
 import { type Comparison, compare } from "../../client/writes/comparisons.ts";
-import { nameOfKey } from "../../client/writes/key-mutex.ts";
 import { operations } from "../../client/writes/operations.ts";
 import { formatSize } from "../../config/units.ts";
 import { changedBytesMax, readBytesMax, visitedKeysMax } from "../../kv/state-limits.ts";
-import { type Bytes, compareBytes, concatBytes, equalBytes, fromUtf8 } from "../../lib/bytes.ts";
+import { type Bytes, compareBytes, concatBytes, equalBytes, fromUtf8, keyAsMapKey } from "../../lib/bytes.ts";
 import type { Client } from "../context.ts";
 import type { Exclusion } from "./exclusion.ts";
 import type { ImportedPut } from "./reading.ts";
@@ -41,7 +40,7 @@ export async function wantedKeys(
   const wanted = new Map<string, ImportedPut>();
   let bytes = 0;
   for await (const put of puts) {
-    wanted.set(nameOfKey(put.key), { ...put, key: concatBytes([prefix, put.key]) });
+    wanted.set(keyAsMapKey(put.key), { ...put, key: concatBytes([prefix, put.key]) });
     bytes += put.key.length + put.value.length;
     checkCount(wanted.size);
     if (bytes > readBytesMax) throw tooLarge(`the source has more than ${formatSize(readBytesMax)}`);
@@ -55,7 +54,7 @@ export async function planSync(
   wanted: readonly ImportedPut[],
   isExcluded: Exclusion,
 ): Promise<SyncPlan> {
-  const missing = new Map(wanted.map((put) => [nameOfKey(put.key), put]));
+  const missing = new Map(wanted.map((put) => [keyAsMapKey(put.key), put]));
   const steps: SyncStep[] = [];
   const present: Present[] = [];
   let unchanged = 0;
@@ -63,11 +62,11 @@ export async function planSync(
   for await (const record of scan) {
     const { key, modified } = record;
     const hasLease = record.lease !== undefined;
-    const put = missing.get(nameOfKey(key));
+    const put = missing.get(keyAsMapKey(key));
     const isKept = put === undefined && isExcluded(fromUtf8(key.subarray(prefix.length)));
     checkCount(present.push({ key, modified, hasLease, isKept }));
     if (isKept) continue;
-    missing.delete(nameOfKey(key));
+    missing.delete(keyAsMapKey(key));
     if (hasLease) {
       if (put !== undefined) steps.push({ action: "skip", key });
     } else if (put === undefined) steps.push({ action: "delete", key });

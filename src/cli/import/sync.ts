@@ -1,5 +1,4 @@
-import { nameOfKey } from "../../client/writes/key-mutex.ts";
-import { type Bytes, equalBytes, fromUtf8, toUtf8 } from "../../lib/bytes.ts";
+import { type Bytes, equalBytes, fromUtf8, keyAsMapKey, toUtf8 } from "../../lib/bytes.ts";
 import { KvraftError } from "../../lib/error.ts";
 import { defaultKeySeparators } from "../../lib/key-separators.ts";
 import type { Call, Client, Context } from "../context.ts";
@@ -59,11 +58,11 @@ async function checkPrefix(client: Client, prefix: Bytes): Promise<void> {
 function checkPrefixIsNotDoubled(prefix: Bytes, { wanted }: SyncSource, plan: SyncPlan): void {
   const names = wanted.map(({ key }) => key.subarray(prefix.length));
   const deleted = new Set(
-    plan.steps.filter(({ action }) => action === "delete").map(({ key }) => nameOfKey(key)),
+    plan.steps.filter(({ action }) => action === "delete").map(({ key }) => keyAsMapKey(key)),
   );
   const isDoubled =
     names.every((name) => equalBytes(name.subarray(0, prefix.length), prefix)) && !keepsAnyKey(plan);
-  if (!isDoubled && !names.some((name) => deleted.has(nameOfKey(name)))) return;
+  if (!isDoubled && !names.some((name) => deleted.has(keyAsMapKey(name)))) return;
   throw cannotSync(
     `keys of the source begin with ${quoteWord(prefix)}, and would get it twice; ` +
       "give --strip-prefix to store them under their own names, or --no-strip-prefix if twice is meant",

@@ -15,6 +15,7 @@ import {
   withOtherPrefixes,
 } from "../../kv/reports/activity-report.ts";
 import { emptyBytes, fromHex, fromUtf8 } from "../../lib/bytes.ts";
+import { orUndefined } from "../../lib/or-undefined.ts";
 import type { ClientCore } from "../client-core.ts";
 import { KVError } from "../kv-error.ts";
 
@@ -73,11 +74,7 @@ export async function askActivity(core: ClientCore, nodes: readonly NodeStatus[]
 
 /** Returns undefined if the answer has a wrong form. */
 function parse(json: string): Activity | undefined {
-  try {
-    return activityOf(withOtherPrefixes(JSON.parse(json)));
-  } catch {
-    return undefined;
-  }
+  return orUndefined(() => activityOf(withOtherPrefixes(JSON.parse(json))));
 }
 
 function activityOf({

@@ -1,5 +1,4 @@
-import type { Bytes } from "../../lib/bytes.ts";
-import { nameOfKey } from "../writes/key-mutex.ts";
+import { type Bytes, keyAsMapKey } from "../../lib/bytes.ts";
 
 /**
  * After a client has acquired a lock this many times, it reuses its old keys in the lock's queue instead of creating new
@@ -24,7 +23,7 @@ export class SpareKeys {
   readonly #locks = new Map<string, { uses: number; readonly keys: Bytes[] }>();
 
   take(name: Bytes): Bytes | undefined {
-    return this.#locks.get(nameOfKey(name))?.keys.pop();
+    return this.#locks.get(keyAsMapKey(name))?.keys.pop();
   }
 
   /**
@@ -32,7 +31,7 @@ export class SpareKeys {
    * Call this once after each use of the lock, when the servers have confirmed that the key's lease has ended.
    */
   add(name: Bytes, key: Bytes): void {
-    const [locks, text] = [this.#locks, nameOfKey(name)];
+    const [locks, text] = [this.#locks, keyAsMapKey(name)];
     const lock = locks.get(text) ?? { uses: 0, keys: [] };
     if (++lock.uses >= newKeysMax && lock.keys.length < keysPerLockMax) lock.keys.push(key);
     locks.delete(text);

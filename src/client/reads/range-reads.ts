@@ -1,5 +1,5 @@
 import { type RangeRead, rangeReadBytes } from "../../kv/range-read.ts";
-import type { Bytes } from "../../lib/bytes.ts";
+import { type Bytes, keyAsMapKey } from "../../lib/bytes.ts";
 import type { ByteReader } from "../../lib/codec.ts";
 import { method } from "../../rpc/method.ts";
 import type { AnswerHead } from "../../rpc/reply.ts";
@@ -11,7 +11,6 @@ import type { ClientCore } from "../client-core.ts";
 import { keyBytesPerRequestMax, keysPerRequestMax, pageBytes } from "../client-limits.ts";
 import { traced } from "../diagnostics.ts";
 import { KVError } from "../kv-error.ts";
-import { nameOfKey } from "../writes/key-mutex.ts";
 import { Scan } from "./scan.ts";
 import {
   type KeyVersion,
@@ -215,9 +214,9 @@ export class RangeReads {
       for await (const page of this.pages("get", rangeRead("records", some, revision), options)) {
         // Read all remaining keys at the same revision as the first page, so that the results are consistent.
         revision = page.revision;
-        for (const record of page.rows) found.set(nameOfKey(record.key), record);
+        for (const record of page.rows) found.set(keyAsMapKey(record.key), record);
       }
-    return keys.map((key) => found.get(nameOfKey(key)));
+    return keys.map((key) => found.get(keyAsMapKey(key)));
   }
 }
 

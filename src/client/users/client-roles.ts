@@ -1,6 +1,5 @@
-import type { KeyRange } from "../../kv/key-range.ts";
+import { type KeyRange, rangeOfKey } from "../../kv/key-range.ts";
 import { type Access, accesses } from "../../kv/users/user-change.ts";
-import { concatBytes } from "../../lib/bytes.ts";
 import type { GivenBytes } from "../arguments/given-bytes.ts";
 import { shown } from "../arguments/given-options.ts";
 import { type GivenRange, isRange, keyOf, rangeOf } from "../arguments/given-range.ts";
@@ -99,20 +98,15 @@ export class Roles {
  * more keys than intended.
  */
 function permittedRange(keys: PermittedKeys): KeyRange {
-  if (!isRange(keys)) return rangeOfKey(keys as GivenBytes);
+  if (!isRange(keys)) return rangeOfKey(keyOf(keys as GivenBytes));
   const names = Object.keys(keys)
     .filter((name) => name !== "access")
     .sort()
     .join();
-  if (names === "key" && "key" in keys) return rangeOfKey(keys.key as GivenBytes);
+  if (names === "key" && "key" in keys) return rangeOfKey(keyOf(keys.key as GivenBytes));
   if (["prefix", "start", "end", "end,start"].includes(names) && !Object.values(keys).includes(undefined))
     return rangeOf(keys);
   throw new TypeError(
     'Cannot use these keys for a permission: wanted a key, {prefix}, {start} or {start, end}; {prefix: ""} is all keys',
   );
-}
-
-function rangeOfKey(given: GivenBytes): KeyRange {
-  const start = keyOf(given);
-  return { start, end: concatBytes([start, Uint8Array.of(0)]) };
 }

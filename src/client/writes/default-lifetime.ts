@@ -11,7 +11,7 @@ import {
   type OperationResult,
   type TransactionResult,
 } from "../../kv/transaction/transaction-result.ts";
-import type { Bytes } from "../../lib/bytes.ts";
+import { type Bytes, keyAsMapKey } from "../../lib/bytes.ts";
 import type { ByteReader } from "../../lib/codec.ts";
 import type { AnswerHead } from "../../rpc/reply.ts";
 import { givesLifetime, lifetimeOf, type PutLifetime } from "../arguments/given-lifetime.ts";
@@ -19,7 +19,6 @@ import type { PutOptions } from "../call-options.ts";
 import { KVError } from "../kv-error.ts";
 import { changeOf, type SendChange } from "./change.ts";
 import { putOf, transactionOf } from "./compound-writes.ts";
-import { nameOfKey } from "./key-mutex.ts";
 import type { ResultContext } from "./operation.ts";
 
 export type RunResult = TransactionResult & ResultContext;
@@ -55,14 +54,16 @@ export async function runWithLifetime(
 
 function withLifetime(transaction: Transaction, lifetime: PutLifetime): Transaction {
   const [ifTrue, ifFalse] = [transaction.ifTrue, transaction.ifFalse].map((operations) => {
-    const putKeys = new Set(operations.flatMap((each) => (each.type === "put" ? [nameOfKey(each.key)] : [])));
+    const putKeys = new Set(
+      operations.flatMap((each) => (each.type === "put" ? [keyAsMapKey(each.key)] : [])),
+    );
     return operations.map((operation): TxnOperation => {
       if (operation.type === "transaction")
         return { ...operation, transaction: withLifetime(operation.transaction, lifetime) };
       if (operation.type === "put" && operation.lease === undefined && operation.expiry === undefined)
         return { ...operation, ...lifetime };
       // Only an `add` needs wrapping, unless the transaction also puts its key: that put sets the TTL and the lease.
-      if (operation.type !== "add" || putKeys.has(nameOfKey(operation.key))) return operation;
+      if (operation.type !== "add" || putKeys.has(keyAsMapKey(operation.key))) return operation;
       const { key } = operation;
       const ifNew = ifCreated(key, 0, [operation, putOf(key, undefined, lifetime)]);
       return { type: "transaction", transaction: { ...ifNew, ifFalse: [operation, { type: "get", key }] } };

@@ -1,6 +1,6 @@
 import { newPromise } from "../../env/new-promise.ts";
 import type { Scope } from "../../env/tasks/scope.ts";
-import type { Bytes } from "../../lib/bytes.ts";
+import { type Bytes, keyAsMapKey } from "../../lib/bytes.ts";
 import { abandonable, type TimedOptions } from "../call-options.ts";
 
 /**
@@ -21,8 +21,8 @@ export class KeyMutex {
    * `name` describes the call in error messages.
    */
   async begin(name: string, key: Bytes, options: TimedOptions): Promise<void> {
-    const waiting = this.#waiting.get(nameOfKey(key));
-    if (waiting === undefined) return void this.#waiting.set(nameOfKey(key), []);
+    const waiting = this.#waiting.get(keyAsMapKey(key));
+    if (waiting === undefined) return void this.#waiting.set(keyAsMapKey(key), []);
     const turn = newPromise<void>();
     waiting.push(turn.resolve);
     const late = "earlier calls of this client for the same key did not end in time";
@@ -39,14 +39,9 @@ export class KeyMutex {
 
   /** Releases the mutex for `key`, and starts the next call that waits for it. */
   end(key: Bytes): void {
-    const place = nameOfKey(key);
+    const place = keyAsMapKey(key);
     const next = this.#waiting.get(place)!.shift();
     if (next === undefined) this.#waiting.delete(place);
     else next();
   }
-}
-
-/** Converts a key to a string for use as a Map key, because a Map compares byte arrays by identity. */
-export function nameOfKey(key: Bytes): string {
-  return Buffer.prototype.latin1Slice.call(key as Buffer, 0, key.length);
 }

@@ -1,9 +1,8 @@
 /** Takes back single revisions. It only finds the steps: rollback.ts shows and writes them. */
-import { type Bytes, compareBytes, successorOf } from "../../lib/bytes.ts";
+import { type Bytes, compareBytes, keyAsMapKey, successorOf } from "../../lib/bytes.ts";
 import type { KVClient } from "../kv-client.ts";
 import { KVError } from "../kv-error.ts";
 import { presentRevisionOf } from "../reads/present-revision.ts";
-import { nameOfKey } from "./key-mutex.ts";
 import { type RollbackPlan, type RollbackStep, stepFor } from "./rollback.ts";
 
 type UndoClient = Pick<KVClient, "scan" | "getMany" | "changes">;
@@ -49,8 +48,8 @@ export async function planUndo(client: UndoClient, request: UndoRequest): Promis
   for (const undone of revisions)
     for await (const { keys } of client.changes({ ...range, revision: undone, since: undone - 1 }))
       for (const { key } of keys) {
-        if (byName.has(nameOfKey(key))) continue;
-        byName.set(nameOfKey(key), { key, to: undone - 1, isChanged: false });
+        if (byName.has(keyAsMapKey(key))) continue;
+        byName.set(keyAsMapKey(key), { key, to: undone - 1, isChanged: false });
         bytes += 2 * key.length + keyOverheadBytes;
         request.onGrowth?.(bytes);
       }
@@ -61,7 +60,7 @@ export async function planUndo(client: UndoClient, request: UndoRequest): Promis
     const [start, end, own] = [keys[0]!.key, successorOf(keys.at(-1)!.key), new Set(revisions)];
     for await (const later of client.changes({ ...call, start, end, revision, since }))
       for (const { key } of own.has(later.revision) ? [] : later.keys) {
-        const found = byName.get(nameOfKey(key));
+        const found = byName.get(keyAsMapKey(key));
         if (found !== undefined && later.revision > found.to) found.isChanged = true;
       }
   }

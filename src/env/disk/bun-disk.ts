@@ -4,6 +4,7 @@ import { assert } from "../../lib/assert.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import { UnreadableFile } from "../../lib/corrupt-file.ts";
 import { type ErrorCode, KvraftError } from "../../lib/error.ts";
+import { orUndefined } from "../../lib/or-undefined.ts";
 import { codeOf } from "../error-code.ts";
 import { allocate } from "./allocate.ts";
 import type { Disk, DiskFile, DiskLock } from "./disk.ts";
@@ -289,11 +290,7 @@ class BunFile implements DiskFile {
 }
 
 function openIfPossible(path: string): number | undefined {
-  try {
-    return fs.openSync(path, "r");
-  } catch {
-    return undefined;
-  }
+  return orUndefined(() => fs.openSync(path, "r"));
 }
 
 function isReadable(directory: string): boolean {

@@ -2,6 +2,7 @@ import { readFileSync, type StatsFs, statfs, statfsSync, statSync } from "node:f
 import { hostname } from "node:os";
 import { toUtf8 } from "../../lib/bytes.ts";
 import { crc32 } from "../../lib/checksum.ts";
+import { orUndefined } from "../../lib/or-undefined.ts";
 import { freeBytesOf } from "../process-usage.ts";
 
 export interface FileSystemSpace {
@@ -74,12 +75,4 @@ function isInitialRoot(): boolean {
     orUndefined(() => readFileSync("/proc/self/uid_map", "utf8")) ?? "",
   );
   return isInitialNamespace;
-}
-
-function orUndefined<T>(read: () => T): T | undefined {
-  try {
-    return read();
-  } catch {
-    return undefined;
-  }
 }

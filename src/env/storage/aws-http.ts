@@ -4,6 +4,7 @@ import { readFileSync } from "node:fs";
 import { getCACertificates } from "node:tls";
 import { type Bytes, fromUtf8 } from "../../lib/bytes.ts";
 import { KvraftError, messageOf } from "../../lib/error.ts";
+import { orUndefined } from "../../lib/or-undefined.ts";
 import { certificateProblemOf } from "../crypto/tls-problems.ts";
 import { codeOf } from "../error-code.ts";
 
@@ -185,11 +186,7 @@ function xmlOf({ body }: AwsResponse): unknown {
   const text = fromUtf8(body)
     .trim()
     .replaceAll(/&#(x0*1?[\da-f]|0*([12]?\d|3[01]));/gi, "\ufffd");
-  try {
-    return Bun.XML.parse(text);
-  } catch {
-    return undefined;
-  }
+  return orUndefined(() => Bun.XML.parse(text));
 }
 
 export function childOf(element: unknown, name: string): unknown {

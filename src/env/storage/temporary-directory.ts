@@ -2,6 +2,7 @@
 import { existsSync, lstatSync, mkdtempSync, readdirSync, renameSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { KvraftError, messageOf } from "../../lib/error.ts";
+import { orUndefined } from "../../lib/or-undefined.ts";
 import type { DiskLock } from "../disk/disk.ts";
 import { lockFile } from "../disk/file-lock.ts";
 import { atProcessEnd } from "./process-end.ts";
@@ -54,8 +55,9 @@ function claim(directory: string): DiskLock | undefined {
 }
 
 function removeAbandoned(parent: string): void {
-  for (const name of orNothing(() => readdirSync(parent)) ?? [])
-    if (name.startsWith("kvraft-")) orNothing(() => removeIfAbandoned(`${parent}/${name}`));
+  // What another process has left, or removes just now, must not fail this one.
+  for (const name of orUndefined(() => readdirSync(parent)) ?? [])
+    if (name.startsWith("kvraft-")) orUndefined(() => removeIfAbandoned(`${parent}/${name}`));
 }
 
 function removeIfAbandoned(directory: string): void {
@@ -66,15 +68,6 @@ function removeIfAbandoned(directory: string): void {
   if (lock === undefined) return;
   lock.release();
   remove(directory);
-}
-
-/** What another process has left, or removes just now, must not fail this one. */
-function orNothing<Result>(work: () => Result): Result | undefined {
-  try {
-    return work();
-  } catch {
-    return undefined;
-  }
 }
 
 function makeDirectory(prefix: string, parent: string | undefined): string {

@@ -1,8 +1,8 @@
-import { type Bytes, copyBytes, emptyBytes } from "../../lib/bytes.ts";
+import { type Bytes, copyBytes, emptyBytes, keyAsMapKey } from "../../lib/bytes.ts";
 import type { ExpireCommand } from "../commands/expire.ts";
 import { type Execution, type OnChange, type Steps, stepBytes } from "../execution.ts";
 import { expiryPrefix, userKey } from "../keys.ts";
-import { keyAsMapKey, keysNamed } from "../lease/lease-table.ts";
+import { keysNamed } from "../lease/lease-table.ts";
 import type { Result } from "../result.ts";
 import { type State, wallMsAt } from "../state.ts";
 import { expireBytesMax } from "../state-limits.ts";

@@ -1,9 +1,9 @@
-import type { Bytes } from "../../lib/bytes.ts";
+import { type Bytes, keyAsMapKey } from "../../lib/bytes.ts";
 import type { OnChange, Steps } from "../execution.ts";
 import { overdueLevel } from "../feature-level.ts";
 import { endless } from "../key-record.ts";
 import { userKey } from "../keys.ts";
-import { keyAsMapKey, keysNamed } from "../lease/lease-table.ts";
+import { keysNamed } from "../lease/lease-table.ts";
 import type { State } from "../state.ts";
 import { expireBytesMax, expireCountMax } from "../state-limits.ts";
 

@@ -1,5 +1,5 @@
 import { assert } from "../../lib/assert.ts";
-import { type Bytes, emptyBytes } from "../../lib/bytes.ts";
+import { type Bytes, emptyBytes, keyAsMapKey } from "../../lib/bytes.ts";
 import { DecodeError } from "../../lib/codec.ts";
 import { isLargeWrite } from "../execution.ts";
 import { attachedPrefix, leasePrefix } from "../keys.ts";
@@ -281,11 +281,6 @@ function countOutside({ checks }: HeldLease, key: Bytes, by: number): void {
 /** Estimates the memory of a key that is attached to a lease, for the limits `leaseKeyBytesMax` and `attachedBytesMax`. */
 export function attachedBytesOf(key: Bytes): number {
   return key.length + attachedOverheadBytes;
-}
-
-/** Converts a key to a Latin-1 string, for use in a Map or Set. The strings sort in the same order as the keys. */
-export function keyAsMapKey(key: Bytes): string {
-  return Buffer.prototype.latin1Slice.call(key as Buffer, 0, key.length);
 }
 
 /** Reverses `keyAsMapKey`, one key at a time. */

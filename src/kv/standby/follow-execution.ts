@@ -1,11 +1,10 @@
-import { type Bytes, concatBytes, fromUtf8, toUtf8 } from "../../lib/bytes.ts";
+import { type Bytes, concatBytes, fromUtf8, keyAsMapKey, toUtf8 } from "../../lib/bytes.ts";
 import { abridged } from "../../lib/text.ts";
 import { type FollowCommand, type FollowFields, followOutcome } from "../commands/follow.ts";
 import { type Execution, isLargeWrite, type OnChange, type Steps } from "../execution.ts";
 import type { StateChange } from "../history/state-change.ts";
 import type { KeyRecord } from "../key-record.ts";
 import { partKey, userKey } from "../keys.ts";
-import { keyAsMapKey } from "../lease/lease-table.ts";
 import type { Result } from "../result.ts";
 import type { State } from "../state.ts";
 import { MirrorWriter } from "./mirror-writer.ts";

@@ -1,5 +1,5 @@
-import type { Bytes } from "../../lib/bytes.ts";
-import { attachedBytesOf, keyAsMapKey, keysNamed, type LeaseTable } from "../lease/lease-table.ts";
+import { type Bytes, keyAsMapKey } from "../../lib/bytes.ts";
+import { attachedBytesOf, keysNamed, type LeaseTable } from "../lease/lease-table.ts";
 import type { Status } from "../result-status.ts";
 import { attachedBytesMax } from "../state-limits.ts";
 

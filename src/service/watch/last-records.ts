@@ -1,6 +1,5 @@
 import type { KeyRecord } from "../../kv/key-record.ts";
-import { keyAsMapKey } from "../../kv/lease/lease-table.ts";
-import type { Bytes } from "../../lib/bytes.ts";
+import { type Bytes, keyAsMapKey } from "../../lib/bytes.ts";
 import { objectBytes } from "./watch-limits.ts";
 
 const bytesMax = 4 * 1024 * 1024;

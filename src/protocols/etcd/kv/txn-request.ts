@@ -4,12 +4,11 @@ import { code, errors, ownError } from "../../../etcd-format/errors.ts";
 import { keyRangeOf, leaseOf, numberOf, queryOfRange } from "../../../etcd-format/translation.ts";
 import type { Message } from "../../../etcd-format/wire/messages.ts";
 import { isInRange, type KeyRange, rangeOfKey } from "../../../kv/key-range.ts";
-import { keyAsMapKey } from "../../../kv/lease/lease-table.ts";
 import { isPlain } from "../../../kv/query.ts";
 import { transactionDepthMax } from "../../../kv/state-limits.ts";
 import type { TxnComparison } from "../../../kv/transaction/comparison.ts";
 import type { PutOperation, Transaction, TxnOperation } from "../../../kv/transaction/transaction.ts";
-import { type Bytes, emptyBytes } from "../../../lib/bytes.ts";
+import { type Bytes, emptyBytes, keyAsMapKey } from "../../../lib/bytes.ts";
 
 export function always(...ifTrue: TxnOperation[]): Transaction {
   return { continuesAfterFailure: false, comparisons: [], ifTrue, ifFalse: [] };

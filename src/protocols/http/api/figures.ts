@@ -1,4 +1,5 @@
 import type { AdminReply } from "../../../api/call-reply.ts";
+import { orUndefined } from "../../../lib/or-undefined.ts";
 import type { HttpHost } from "../../../service/port-host.ts";
 import type { RequestSummary } from "../../../service/request-summary.ts";
 
@@ -26,9 +27,5 @@ export async function figuresOfCluster({
 
 /** Extracts the request statistics from a peer's status reply, without validating them. Peers before 0.5.0 send none. */
 function figuresIn(reply: AdminReply<string>): Partial<RequestSummary> | undefined {
-  try {
-    return reply.kind === "answer" ? { ...JSON.parse(reply.payload).requests } : undefined;
-  } catch {
-    return undefined;
-  }
+  return orUndefined(() => (reply.kind === "answer" ? { ...JSON.parse(reply.payload).requests } : undefined));
 }
