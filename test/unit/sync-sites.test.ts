@@ -79,7 +79,7 @@ const sites: Record<string, { readonly canary: string } | { readonly because: st
   "src/leveldb/run/run-directory.ts: if (runs.length > 0) disk.syncFolder(directory);": {
     because: "it also belongs to the removal of a whole store; test/unit/leveldb/open.test.ts",
   },
-  "src/leveldb/linked-copy.ts: file.sync();": {
+  "src/leveldb/linked-copy.ts: withFile(disk, runPath(to, number), (file) => file.sync());": {
     because:
       "a server has synced its files, and only a person's copy may not be; test/faults/sim/force-steps.release.test.ts",
   },
@@ -107,7 +107,7 @@ const sites: Record<string, { readonly canary: string } | { readonly because: st
   "src/raftlog/segment-files.ts: syncDirectoryBeside(this.#disk, directory, done);": {
     because: "a power cut must follow two removals; test/unit/raftlog/compaction-crash.search.test.ts",
   },
-  "src/raftlog/recovery.ts: file.sync();": checkedLogEnd,
+  "src/raftlog/recovery.ts: withFile(disk, `${directory}/${newest}`, (file) => file.sync());": checkedLogEnd,
   "src/raftlog/recovery.ts: disk.syncFolder(directory);": checkedLogEnd,
   "src/raftlog/leftovers.ts: disk.syncFolder(directory);": {
     because:
