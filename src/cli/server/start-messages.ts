@@ -86,7 +86,7 @@ function consoleText(server: KVServer, listen: Address): string {
   const usual = { host: isAnyHost(listen.host) ? server.address.host : listen.host, port: listen.port };
   const certified = certifiedAddress(server, usual, listen);
   if (certified === undefined)
-    return `console on port ${listen.port} (browsers refuse it until the certificate also names ${usual.host})`;
+    return `console on port ${listen.port} (browsers need a name that the certificate has, and it lacks ${usual.host})`;
   return `console at ${server.security.tls ? "https" : "http"}://${formatAddress(certified)}`;
 }
 

@@ -77,7 +77,7 @@ test("with TLS, the ready line names only addresses that the certificate has", a
     await user.stop();
   }
   expect(await start("127.0.0.2", "127.0.0.2")).toContain(
-    "console on port 8001 (browsers refuse it until the certificate also names 127.0.0.1)",
+    "console on port 8001 (browsers need a name that the certificate has, and it lacks 127.0.0.1)",
   );
 });
 
