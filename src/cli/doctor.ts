@@ -1,7 +1,7 @@
 import { configBytesMax } from "../config/config.ts";
 import { runInSlices } from "../env/in-slices.ts";
 import { nodeFs } from "../env/node-modules.ts";
-import type { Bytes } from "../lib/bytes.ts";
+import { type Bytes, fromUtf8 } from "../lib/bytes.ts";
 import { KvraftError } from "../lib/error.ts";
 import { savedText } from "../lib/saved-text.ts";
 import { plural } from "../lib/text.ts";
@@ -59,24 +59,27 @@ async function directoryOf(context: Context, { positionals, flags }: Call<"me">)
   } else if (me !== undefined)
     throw new KvraftError(
       "USAGE",
-      `Cannot check "${argument}": --me needs a configuration, and this is no text file`,
+      `Cannot check "${argument}": --me needs a configuration, and this is none`,
     );
   return directory.replace(/(?<=.)\/+$/, "");
 }
 
-/** A binary file, such as a backup, and a path that cannot be read go to the check of a directory, which explains them. */
+/** Any other file, such as a key, and a path that cannot be read go to the check of a directory, which explains them. */
 function mayBeConfig(path: string): boolean {
   try {
     const stats = nodeFs().statSync(path);
     // A pipe can be read only once.
     if (!stats.isFile()) return !stats.isDirectory();
-    return stats.size <= configBytesMax && !isBinary(nodeFs().readFileSync(path));
+    return stats.size <= configBytesMax && hasSettings(nodeFs().readFileSync(path));
   } catch {
     return false;
   }
 }
 
-const isBinary = (content: Bytes): boolean => savedText(content)?.includes("\0") ?? content.includes(0);
+function hasSettings(content: Bytes): boolean {
+  const text = savedText(content) ?? fromUtf8(content);
+  return !text.includes("\0") && /\b(servers|dataDir)["']?\s*[:=]/.test(text);
+}
 
 /** Checks a data directory for corruption. Shows a progress line if stderr is a terminal. */
 async function examine(directory: string, stderr: Output): Promise<Diagnosis> {

@@ -162,12 +162,10 @@ export function parseMapping(
   };
   const root = document.contents;
   if (isMap(root)) return new Mapping(source, root, "", 1);
-  problems.add(
-    root === null ? 1 : lineOf(source, root, 1),
-    "",
-    root === null ? "an empty file" : show(root),
-    wanted,
-  );
+  // Text without a colon is no mistyped setting. It may be a password or a key that was given in the wrong place.
+  const isPlainText = isScalar(root) && !String(root.value).includes(":");
+  if (root === null) problems.add(1, "", "an empty file", wanted);
+  else problems.add(lineOf(source, root, 1), "", isPlainText ? "plain text" : show(root), wanted);
   problems.throwIfAny();
   return new Mapping(source, undefined, "", 1);
 }

@@ -83,7 +83,8 @@ describe.skipIf(!canMakeMachines)("on stock machines", () => {
       '"data/server1" is whole\n0\n',
     );
     await shell.run("head -c 2000000 /dev/zero > large; iconv -t UTF-16 kvraft.yml > wide.yml");
-    for (const file of ["data/server1/identity", "large"])
+    await shell.run("kvraft snapshot keygen backup.key");
+    for (const file of ["data/server1/identity", "large", "backup.key"])
       expect(await shell.run(`kvraft doctor -o json ${file}`)).toContain("NOT_FOUND");
     for (const file of ["wide.yml", "<(cat kvraft.yml)"])
       expect(await shell.run(`kvraft doctor ${file}`)).toEndWith('"data/server1" is whole\n');

@@ -197,7 +197,12 @@ describe("a configuration with a problem", () => {
       "n.yml:1: found an empty file; wanted settings, such as servers: [localhost:5001]",
     ],
     ["a list", "\n- 1\n", "n.yml:2: found a list; wanted settings, such as servers: [localhost:5001]"],
-    ["a text", "hello", 'n.yml:1: found "hello"; wanted settings, such as servers: [localhost:5001]'],
+    [
+      "a password",
+      "hunter2",
+      "n.yml:1: found plain text; wanted settings, such as servers: [localhost:5001]",
+    ],
+    ["a missing space", "me:0", 'n.yml:1: found "me:0"; wanted settings, such as servers: [localhost:5001]'],
     ["a tab", "me: 0\n\tservers: 1", "n.yml:2: not valid YAML: Tabs are not allowed as indentation"],
     ["an open quote", "me: 'x", "n.yml:1: not valid YAML: Missing closing 'quote"],
     ["an unknown tag", `me: !foo 0\n${three}`, "n.yml:1: not valid YAML: Unresolved tag: !foo"],
