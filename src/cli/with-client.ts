@@ -7,9 +7,9 @@ import { exitStatus, failedOutcomeOf, reportedCodeOf } from "./exit-status.ts";
 
 type Run = (client: Client, timeoutMs: number) => Promise<number>;
 
-/** Like `withClient`, for a command that goes on for long, such as `watch`. */
-export function withLastingClient(context: Context, settings: Settings, run: Run): Promise<number> {
-  return withClient(context, settings, run, { endsSoon: false });
+/** Like `withClient`, for a short command such as `put`. It may shorten the search for a second cluster. */
+export function withBriefClient(context: Context, settings: Settings, run: Run): Promise<number> {
+  return withClient(context, settings, run, { endsSoon: true });
 }
 
 /**
@@ -21,7 +21,7 @@ export async function withClient(
   context: Context,
   settings: Settings,
   run: Run,
-  { endsSoon } = { endsSoon: true },
+  { endsSoon } = { endsSoon: false },
 ): Promise<number> {
   if (context.prompt !== undefined)
     return run(context.prompt.client, context.prompt.timeoutMs ?? defaultTimeoutMs);

@@ -2,7 +2,7 @@ import type { Call, Client, Command, Context, Flag } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
 import { tellProblem } from "../output/messages.ts";
 import { printDone } from "../output/output.ts";
-import { withClient } from "../with-client.ts";
+import { withBriefClient } from "../with-client.ts";
 
 type Description = Pick<Command, "name" | "summary" | "usage" | "details" | "examples"> &
   Partial<Omit<Command, "run">>;
@@ -57,7 +57,9 @@ function commandOf<Result, Name extends string>(
     ...description,
     run: async (context, call) => {
       const work = prepare(call, context, command);
-      return withClient(context, call.settings, async (client) => print(await work(client), context, call));
+      return withBriefClient(context, call.settings, async (client) =>
+        print(await work(client), context, call),
+      );
     },
   };
   return command;

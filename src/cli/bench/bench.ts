@@ -1,5 +1,5 @@
 import { defineCommand } from "../args.ts";
-import { withLastingClient } from "../with-client.ts";
+import { withClient } from "../with-client.ts";
 import { benchFlags, benchPlanOf } from "./bench-flags.ts";
 import { BenchRun } from "./bench-run.ts";
 
@@ -25,7 +25,7 @@ export const benchCommand = defineCommand({
   ],
   run: async (context, call): Promise<number> => {
     const plan = benchPlanOf(call, benchCommand);
-    return withLastingClient(context, call.settings, (client) =>
+    return withClient(context, call.settings, (client) =>
       new BenchRun(context, plan, client).run(call.settings.format),
     );
   },

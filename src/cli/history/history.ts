@@ -12,7 +12,7 @@ import { longFlag, writeField, writeOrigin } from "../kv/record-lines.ts";
 import { type LineWriter, writeLines } from "../output/line-writer.ts";
 import { keyNotFound, tellProblem } from "../output/messages.ts";
 import { jsonText } from "../output/output.ts";
-import { withClient } from "../with-client.ts";
+import { withBriefClient } from "../with-client.ts";
 import { keyOrPrefixOf } from "./key-or-prefix.ts";
 import { type GivenMoment, momentFlag, targetAt } from "./moment.ts";
 
@@ -64,7 +64,7 @@ export const historyCommand = defineCommand({
     const limit = numberFlag(call, "limit", historyCommand);
     const revision = numberFlag(call, "revision", historyCommand);
     const moment = momentFlag(call, "since", historyCommand);
-    return withClient(context, call.settings, async (client) => {
+    return withBriefClient(context, call.settings, async (client) => {
       const range = rangeOptions(keys);
       const since = moment === undefined ? 0 : await revisionOf(context, client, range, moment);
       const bounds = { ...(limit && { limit }), ...(revision && { revision }) };

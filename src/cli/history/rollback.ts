@@ -14,7 +14,7 @@ import type { CallOf, Client, Context } from "../context.ts";
 import { prefixFlag, rangeOptions } from "../kv/range-flags.ts";
 import { tellWarning } from "../output/messages.ts";
 import type { WantedBackup } from "../snapshot/with-backup.ts";
-import { withLastingClient } from "../with-client.ts";
+import { withClient } from "../with-client.ts";
 import { namingBackups } from "./backup-hint.ts";
 import { backupFlags, wantedBackupOf, withBackupKeys } from "./backup-keys.ts";
 import { keyOrPrefixOf } from "./key-or-prefix.ts";
@@ -72,7 +72,7 @@ export const rollbackCommand = defineCommand({
         rollbackCommand,
       );
     checkCanConfirm(context, call, rollbackCommand);
-    return withLastingClient(context, call.settings, async (client) => {
+    return withClient(context, call.settings, async (client) => {
       const rolling = { context, call, client, key, range };
       return "place" in source ? fromBackup(rolling, source) : namingBackups(fromHistory(rolling, source));
     });

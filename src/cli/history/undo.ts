@@ -5,7 +5,7 @@ import { abridged } from "../../lib/text.ts";
 import { undoJson } from "../../protocols/json/rollback.ts";
 import { defineCommand, usageError } from "../args.ts";
 import { bytesFlag, prefixFlag, rangeOptions, wholeNumber } from "../kv/range-flags.ts";
-import { withLastingClient } from "../with-client.ts";
+import { withClient } from "../with-client.ts";
 import { namingBackups } from "./backup-hint.ts";
 import { checkCanConfirm, confirmationFlags, takeBack } from "./revert.ts";
 
@@ -43,7 +43,7 @@ export const undoCommand = defineCommand({
     });
     const prefix = bytesFlag(call, "prefix");
     checkCanConfirm(context, call, undoCommand);
-    return withLastingClient(context, call.settings, async (client) => {
+    return withClient(context, call.settings, async (client) => {
       const plan = await namingBackups(
         planUndo(client, { range: rangeOptions(rangeWithin(prefix)), revisions }),
       ).catch((error: unknown) => {

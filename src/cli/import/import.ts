@@ -11,7 +11,7 @@ import { tellError, tellWarning } from "../output/messages.ts";
 import { encodeText, jsonField, jsonLine, keysText } from "../output/output.ts";
 import { ProgressLine, percentOf } from "../output/progress-line.ts";
 import { showBytes } from "../prompt/quoting.ts";
-import { withLastingClient } from "../with-client.ts";
+import { withClient } from "../with-client.ts";
 import { namesDirectory } from "./directory-reader.ts";
 import { entriesOf, isJsonLines } from "./entries.ts";
 import { exclusionOf } from "./exclusion.ts";
@@ -153,7 +153,7 @@ export const importCommand = defineCommand({
       context.stdout.write(surveyText(reading.format ?? "kvraft", found, call.settings));
       return exitStatus.done;
     }
-    return withLastingClient(context, call.settings, async (client, timeoutMs) => {
+    return withClient(context, call.settings, async (client, timeoutMs) => {
       const job = new ImportJob(client, timeoutMs, reading.options.from);
       try {
         const show = () => progress.show(() => `importing: ${source.share()}${job.keys} keys`);

@@ -7,7 +7,7 @@ import { withUndoHint } from "../history/undo-hint.ts";
 import { tellProblem } from "../output/messages.ts";
 import { encodeText, jsonField, jsonLine } from "../output/output.ts";
 import { quoteWord } from "../prompt/quoting.ts";
-import { withLastingClient } from "../with-client.ts";
+import { withClient } from "../with-client.ts";
 import { applySync, planSync, type SyncPlan, type SyncStep } from "./sync-plan.ts";
 import { cannotSync, type SyncOptions, type SyncSource } from "./sync-source.ts";
 
@@ -21,7 +21,7 @@ export function syncPrefix(
   const { prefix } = options;
   if (source.wanted.length === 0)
     throw cannotSync("the source has no keys; kvraft delete --prefix empties a prefix");
-  return withLastingClient(context, call.settings, async (client) => {
+  return withClient(context, call.settings, async (client) => {
     await checkPrefix(client, prefix);
     const plan = await planSync(client, prefix, source.wanted, source.isExcluded);
     if (options.hasPrefix === undefined) checkPrefixIsNotDoubled(prefix, source, plan);

@@ -2,7 +2,7 @@ import { defineCommand } from "../args.ts";
 import { exitStatus } from "../exit-status.ts";
 import { tellProblem } from "../output/messages.ts";
 import { decodeArgument, printDone } from "../output/output.ts";
-import { withClient } from "../with-client.ts";
+import { withBriefClient } from "../with-client.ts";
 import { lifetimeFlags, lifetimeIn } from "./lifetime-flags.ts";
 
 export const casCommand = defineCommand({
@@ -30,7 +30,7 @@ export const casCommand = defineCommand({
       decodeArgument(text, settings.encoding, at === 0 ? "key" : "value"),
     );
     const lifetime = lifetimeIn(call, casCommand);
-    return withClient(context, settings, async (client) => {
+    return withBriefClient(context, settings, async (client) => {
       if (!(await client.compareAndSet(key!, old!, next!, lifetime))) {
         tellProblem(context, "ConditionFalse", "not stored: the key does not have the expected value");
         return exitStatus.negative;

@@ -6,7 +6,7 @@ import { withUndoHint } from "../history/undo-hint.ts";
 import { tellError } from "../output/messages.ts";
 import { decodeArgument, printDone } from "../output/output.ts";
 import { quoteWord } from "../prompt/quoting.ts";
-import { withClient } from "../with-client.ts";
+import { withBriefClient, withClient } from "../with-client.ts";
 import { bytesFlag, prefixFlag } from "./range-flags.ts";
 
 export const deleteCommand = defineCommand({
@@ -46,11 +46,9 @@ export const deleteCommand = defineCommand({
         deleteCommand,
       );
     const keys = positionals.map((text) => decodeArgument(text, settings.encoding, "key"));
-    return withClient(context, settings, (client) =>
-      prefix === undefined
-        ? deleteKeys(context, client, call, keys)
-        : deletePrefix(context, client, call, prefix),
-    );
+    return prefix === undefined
+      ? withBriefClient(context, settings, (client) => deleteKeys(context, client, call, keys))
+      : withClient(context, settings, (client) => deletePrefix(context, client, call, prefix));
   },
 });
 

@@ -9,7 +9,7 @@ import type { Call, Client, Context, Encoding } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
 import { tellProblem } from "../output/messages.ts";
 import { decodeArgument, decodeContent, encodeText, printDone } from "../output/output.ts";
-import { withLastingClient } from "../with-client.ts";
+import { withClient } from "../with-client.ts";
 import { isYes } from "./delete.ts";
 import { EditedFile } from "./editor.ts";
 
@@ -45,7 +45,7 @@ export const editCommand = defineCommand({
     const editor = context.environment.VISUAL || context.environment.EDITOR;
     if (!editor && !context.stdin.isTerminal)
       throw usageError("edit needs a terminal, or a command in VISUAL or EDITOR", editCommand);
-    return withLastingClient(context, call.settings, async (client) => {
+    return withClient(context, call.settings, async (client) => {
       const record = await client.getRecord(key);
       const shown = contentOf(record?.value ?? emptyBytes, call.settings.encoding);
       const file = new EditedFile(fileNameOf(key, shown), shown);

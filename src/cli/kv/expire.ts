@@ -2,7 +2,7 @@ import type { Call, Command, Context } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
 import { keyNotFound } from "../output/messages.ts";
 import { decodeArgument, printDone } from "../output/output.ts";
-import { withClient } from "../with-client.ts";
+import { withBriefClient } from "../with-client.ts";
 import { parseTtl } from "./lifetime-flags.ts";
 
 const statuses = [
@@ -53,7 +53,7 @@ async function setTtl(
   ttlMs: number | undefined,
 ): Promise<number> {
   const key = decodeArgument(positionals[0]!, settings.encoding, "key");
-  return withClient(context, settings, async (client) => {
+  return withBriefClient(context, settings, async (client) => {
     const exists = await (ttlMs === undefined ? client.persist(key) : client.expire(key, ttlMs));
     if (exists) printDone(context, settings, "OK", { ok: true });
     else keyNotFound(context);

@@ -14,6 +14,7 @@ import { NewFile } from "../output/new-file.ts";
 import { jsonLine, keysText } from "../output/output.ts";
 import { ProgressLine } from "../output/progress-line.ts";
 import { pointFlag } from "../snapshot/point-flag.ts";
+import { withClient } from "../with-client.ts";
 import { checkDocument, type DocumentLayout, writeDocument } from "./export-document.ts";
 import { type ExportFormat, exportFormats } from "./export-formats.ts";
 import { nestedFormats } from "./nested-formats.ts";
@@ -137,8 +138,9 @@ export const exportCommand = defineCommand({
       const file = path === undefined || path === "-" ? undefined : new NewFile(path);
       return exportAll(records, file, client).finally(() => file?.close());
     };
+    const scan = (client: Client, wanted: typeof options) => use(client.scan(wanted), client);
     return backup === undefined
-      ? withRange(context, call, exportCommand, options, (client, wanted) => use(client.scan(wanted), client))
+      ? withRange(context, call, exportCommand, options, scan, withClient)
       : withBackupKeys(context, backup, range, (_, records) => use(records));
   },
 });

@@ -8,7 +8,7 @@ import { LineWriter, writeLines } from "../output/line-writer.ts";
 import { keyNotFound } from "../output/messages.ts";
 import { decodeArgument, encodeOutput, jsonLine } from "../output/output.ts";
 import { quoteWord, showBytes } from "../prompt/quoting.ts";
-import { withClient, withLastingClient } from "../with-client.ts";
+import { withBriefClient, withClient } from "../with-client.ts";
 import { decodedTextOf, decodedTreeOf } from "./decoded-value.ts";
 import { waitMsOf } from "./lifetime-flags.ts";
 import { bytesFlag, numberFlag, prefixFlag, revisionFlag } from "./range-flags.ts";
@@ -98,7 +98,7 @@ export const getCommand = defineCommand({
       );
     const stale = staleOptionsOf(call, getCommand);
     const waitMs = waitMsOf(call, getCommand);
-    const open = waitMs === undefined ? withClient : withLastingClient;
+    const open = waitMs === undefined ? withBriefClient : withClient;
     return open(context, settings, async (client, timeoutMs) => {
       if (keys.length > 1) return printRecords(context, client, call, keys, at);
       if (waitMs !== undefined)

@@ -4,7 +4,7 @@ import { usageError } from "../args.ts";
 import type { Client, Command, Syntax } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
 import { decodeArgument, jsonField, jsonLine } from "../output/output.ts";
-import { withClient } from "../with-client.ts";
+import { withBriefClient } from "../with-client.ts";
 
 export const incrementCommand: Command = {
   name: "increment",
@@ -30,7 +30,7 @@ export const incrementCommand: Command = {
     const { settings, positionals } = call;
     const key = decodeArgument(positionals[0]!, settings.encoding, "key");
     const by = positionals[1] === undefined ? 1n : summandOf(positionals[1], incrementCommand);
-    return withClient(context, settings, async (client) => {
+    return withBriefClient(context, settings, async (client) => {
       const sum = `${await increment(client, key, by)}`;
       context.stdout.write(
         settings.format === "json"

@@ -11,7 +11,7 @@ import { exitStatus } from "../exit-status.ts";
 import { inputBytesMax, readAll } from "../input.ts";
 import { tellProblem } from "../output/messages.ts";
 import { decodeArgument, decodeContent, printDone } from "../output/output.ts";
-import { withClient } from "../with-client.ts";
+import { withBriefClient } from "../with-client.ts";
 import { lifetimeFlags, lifetimeIn } from "./lifetime-flags.ts";
 import { numberFlag } from "./range-flags.ts";
 
@@ -79,7 +79,7 @@ export const putKeyCommand = defineCommand({
       throw usageError("--if-absent and --if-revision cannot be used together", putKeyCommand);
     const lifetime = lifetimeIn(call, putKeyCommand);
     const value = await readValue(context, call);
-    return withClient(context, call.settings, async (client) => {
+    return withBriefClient(context, call.settings, async (client) => {
       const wanted = call.flags.has("if-absent") ? 0 : revision;
       const stored =
         wanted === undefined

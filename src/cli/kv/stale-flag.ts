@@ -7,7 +7,7 @@ import { failWithReadableKeys } from "../auth/readable-keys.ts";
 import type { Call, Client, Context, Flag, Syntax } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
 import { tellError } from "../output/messages.ts";
-import { withClient } from "../with-client.ts";
+import { withBriefClient } from "../with-client.ts";
 
 export const staleFlag = {
   name: "stale",
@@ -59,6 +59,7 @@ export function withRange<Options extends Wanted>(
   command: Syntax,
   options: Options,
   run: (client: Client, options: Options & { readonly stale?: boolean }) => Promise<number>,
+  open = withBriefClient,
 ): Promise<number> {
   const stale = staleOptionsOf(call, command);
   const read = async (client: Client): Promise<number> => {
@@ -73,7 +74,7 @@ export function withRange<Options extends Wanted>(
     context.stderr.write(`${describeAge(first.ageMs)}, and is of revision ${first.revision}\n`);
     return run(client, { ...options, stale: true, revision: first.revision });
   };
-  return withClient(context, call.settings, (client) =>
+  return open(context, call.settings, (client) =>
     read(client).catch((error: unknown) => failWithReadableKeys(context, call.settings, client, error)),
   );
 }

@@ -3,7 +3,7 @@ import type { Command } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
 import { keyNotFound } from "../output/messages.ts";
 import { decodeArgument, jsonField, jsonLine } from "../output/output.ts";
-import { withClient } from "../with-client.ts";
+import { withBriefClient } from "../with-client.ts";
 import { formatRemaining } from "./lifetime-flags.ts";
 
 export const ttlCommand: Command = {
@@ -27,7 +27,7 @@ export const ttlCommand: Command = {
   examples: ["kvraft ttl session/alice"],
   run: async (context, { positionals, settings }) => {
     const key = decodeArgument(positionals[0]!, settings.encoding, "key");
-    return withClient(context, settings, async (client) => {
+    return withBriefClient(context, settings, async (client) => {
       const record = await client.getRecord(key);
       if (record === undefined) return keyNotFound(context);
       let { remainingMs } = record;

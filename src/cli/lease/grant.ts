@@ -2,7 +2,7 @@ import { defineCommand } from "../args.ts";
 import { exitStatus } from "../exit-status.ts";
 import { parseLeaseId, parseTtl } from "../kv/lifetime-flags.ts";
 import { jsonLine } from "../output/output.ts";
-import { withClient } from "../with-client.ts";
+import { withBriefClient } from "../with-client.ts";
 
 export const leaseGrantCommand = defineCommand({
   name: "lease grant",
@@ -27,7 +27,7 @@ export const leaseGrantCommand = defineCommand({
     const ttlMs = parseTtl(positionals[0]!, leaseGrantCommand);
     const given = flags.get("id");
     const id = typeof given === "string" ? parseLeaseId(given, leaseGrantCommand) : undefined;
-    return withClient(context, settings, async (client) => {
+    return withBriefClient(context, settings, async (client) => {
       const lease = await client.leases.grant({ ttlMs, id });
       context.stdout.write(settings.format === "json" ? jsonLine({ lease, ttlMs }) : `${lease}\n`);
       return exitStatus.done;

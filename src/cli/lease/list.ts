@@ -5,7 +5,7 @@ import { exitStatus } from "../exit-status.ts";
 import { formatRemaining } from "../kv/lifetime-flags.ts";
 import { type LineWriter, writeLines } from "../output/line-writer.ts";
 import { keysText } from "../output/output.ts";
-import { withClient } from "../with-client.ts";
+import { withBriefClient } from "../with-client.ts";
 
 export const leaseListCommand: Command = {
   name: "lease list",
@@ -19,7 +19,7 @@ export const leaseListCommand: Command = {
     "Prints one line for each lease: its id, its remaining and its full TTL, and the number of its keys.",
   examples: ["kvraft lease list", "kvraft lease list -o json"],
   run: (context, { settings }) =>
-    withClient(context, settings, async (client) => {
+    withBriefClient(context, settings, async (client) => {
       await writeLines(context.stdout, client.leases.list(), (lines, lease) =>
         settings.format === "json"
           ? lines.text(JSON.stringify(leaseFields(lease)))

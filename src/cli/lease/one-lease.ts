@@ -2,7 +2,7 @@ import type { Call, Client, Command, Context, Flag } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
 import { parseLeaseId } from "../kv/lifetime-flags.ts";
 import { tellProblem } from "../output/messages.ts";
-import { withClient, withLastingClient } from "../with-client.ts";
+import { withBriefClient, withClient } from "../with-client.ts";
 
 /**
  * Creates a command that takes a lease id, such as `lease revoke`. If `run` resolves with false, the command prints "lease
@@ -24,7 +24,7 @@ export function commandOnLease<Name extends string = never>(
     examples: [`kvraft ${help.name} 7c0e19d2a4b3f851`],
     run: async (context, call) => {
       const id = parseLeaseId(call.positionals[0]!, command);
-      const open = isLasting?.(call) ? withLastingClient : withClient;
+      const open = isLasting?.(call) ? withClient : withBriefClient;
       return open(context, call.settings, async (client) => {
         if (await run(context, call, client, id)) return exitStatus.done;
         tellProblem(

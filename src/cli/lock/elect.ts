@@ -8,7 +8,7 @@ import { printRecord, writeField } from "../kv/record-lines.ts";
 import { LineWriter } from "../output/line-writer.ts";
 import { decodeArgument } from "../output/output.ts";
 import { DelayLines } from "../watch/delay-lines.ts";
-import { withLastingClient } from "../with-client.ts";
+import { withClient } from "../with-client.ts";
 import { lockFlags, lockStatuses, nameIn, runUnderLock } from "./under-lock.ts";
 
 export const electCommand = defineCommand({
@@ -52,7 +52,7 @@ export const electCommand = defineCommand({
 });
 
 function observe(context: Context, settings: Settings, name: Bytes): Promise<number> {
-  return withLastingClient(context, settings, async (client) => {
+  return withClient(context, settings, async (client) => {
     const lines = new LineWriter(context.stdout);
     await untilStopped(context, async (signal) => {
       const options = { signal, [onCause]: new DelayLines(context.stderr).onCauseAlone };

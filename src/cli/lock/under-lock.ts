@@ -15,7 +15,7 @@ import { describeError, exitStatus, Interruption } from "../exit-status.ts";
 import { parseTtl, waitMsOf } from "../kv/lifetime-flags.ts";
 import { tellError, tellProblem } from "../output/messages.ts";
 import { decodeArgument, encodeText } from "../output/output.ts";
-import { withLastingClient } from "../with-client.ts";
+import { withClient } from "../with-client.ts";
 import { ProcessGroup } from "./process-group.ts";
 
 /** The maximum time, in ms, between the SIGTERM and the SIGKILL with which kvraft stops the command's processes. */
@@ -60,7 +60,7 @@ export function runUnderLock(
   if (program.length === 0)
     throw usageError(`${syntax.name} needs -- and then the command that it runs`, syntax);
   const options = optionsIn(call, syntax);
-  return withLastingClient(context, call.settings, async (client) => {
+  return withClient(context, call.settings, async (client) => {
     const lock = await awaitLock(context, (signal) => acquire(client, { ...options, signal }));
     if (lock === undefined) return exitStatus.negative;
     const { encoding } = call.settings;

@@ -5,7 +5,7 @@ import type { Command } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
 import { type Column, narrowTable } from "../output/narrow-table.ts";
 import { jsonLine } from "../output/output.ts";
-import { withClient } from "../with-client.ts";
+import { withBriefClient } from "../with-client.ts";
 
 export const memberListCommand: Command = {
   name: "member list",
@@ -33,7 +33,7 @@ export const memberListCommand: Command = {
   ].join("\n"),
   examples: ["kvraft member list", "kvraft member list -o json"],
   run: (context, call) =>
-    withClient(context, call.settings, async (client) => {
+    withBriefClient(context, call.settings, async (client) => {
       const list = await client.members();
       // Only a member itself knows its version.
       const nodes = await client.status();

@@ -12,7 +12,7 @@ import { exitStatus, failedOutcomeOf } from "../exit-status.ts";
 import { isDeclined } from "../kv/delete.ts";
 import { stderrFor } from "../output/messages.ts";
 import { jsonLine } from "../output/output.ts";
-import { withLastingClient } from "../with-client.ts";
+import { withClient } from "../with-client.ts";
 import { lookUpServers, refuseUnknownSurplus } from "./sync-names.ts";
 import { isSurplus, type MemberSyncPlan, planMemberSync, refusal, type SyncGoal } from "./sync-plan.ts";
 import { scrubRemaining } from "./sync-scrub.ts";
@@ -53,7 +53,7 @@ export async function runSync(
   const isMissing = call.flags.has("optional-credentials") && files.some((path) => path && !existsSync(path));
   if (isMissing && !names.present.some((address) => isSurplus(goal, address)))
     return passWithoutList("the password file or a file for TLS does not exist");
-  return withLastingClient(context, call.settings, async (client) => {
+  return withClient(context, call.settings, async (client) => {
     const found = await survey(client, goal, names);
     const [tlsProblem] = call.flags.has("optional-credentials") ? [] : client.tlsProblems();
     if (tlsProblem !== undefined) throw refusal(tlsProblem, "correct the flags for TLS");

@@ -8,7 +8,7 @@ import type { Call, Client, Command, CommandGroup, Context, Settings } from "../
 import { exitStatus, reportedCodeOf } from "../exit-status.ts";
 import { decoded, plainContent, readLines } from "../input.ts";
 import { stderrFor } from "../output/messages.ts";
-import { withLastingClient } from "../with-client.ts";
+import { withClient } from "../with-client.ts";
 import { runPrompt } from "./prompt.ts";
 import { ReplSession } from "./repl-session.ts";
 
@@ -43,7 +43,7 @@ export const replCommand: Command = {
   ],
   run: (context, call, groups) => {
     const settings = settingsOf(call);
-    return withLastingClient(context, settings, (client, timeoutMs) =>
+    return withClient(context, settings, (client, timeoutMs) =>
       runRepl(context, client, { ...settings, clientTimeoutMs: timeoutMs }, groups),
     ).catch(async (error: unknown) => {
       const [path] = call.positionals;

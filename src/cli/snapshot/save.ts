@@ -17,7 +17,7 @@ import { exitStatus } from "../exit-status.ts";
 import { tellProblem, tellWarning, warnOfCompressedName } from "../output/messages.ts";
 import { jsonLine, keysText } from "../output/output.ts";
 import { ProgressLine, percentOf } from "../output/progress-line.ts";
-import { withLastingClient } from "../with-client.ts";
+import { withClient } from "../with-client.ts";
 import { forceExportFlag, wantsEtcdFormat, writeEtcdFormat } from "./etcd-format.ts";
 import { accessOf, type StorageAccess, splitAddress, storageFlags, withStorage } from "./places.ts";
 import { sendThroughFile } from "./through-file.ts";
@@ -187,7 +187,7 @@ async function saveRunning(
   const { checkNewFile } = await import("../../env/tables/sqlite-backup.ts");
   // If the file already exists, fail now, before contacting a server.
   checkNewFile(path);
-  await withLastingClient(context, call.settings, async (client) => {
+  await withClient(context, call.settings, async (client) => {
     const open = () => client.snapshot({ fresh: true, ...(server && { from: server }) });
     backup = await saving(context, (options) => saveSnapshot(path, open, options));
     for (const { code, message } of judgeCluster(await client.status().catch(() => [])).shared)

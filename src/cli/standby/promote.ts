@@ -8,7 +8,7 @@ import { untilInterrupted } from "../interruption.ts";
 import { isDeclined } from "../kv/delete.ts";
 import { jsonLine, printDone } from "../output/output.ts";
 import { ProgressLine } from "../output/progress-line.ts";
-import { withLastingClient } from "../with-client.ts";
+import { withClient } from "../with-client.ts";
 import { doneText, planText } from "./promotion-text.ts";
 import { limitOf } from "./time-limit.ts";
 import { verificationText, verify } from "./verify.ts";
@@ -59,7 +59,7 @@ export const standbyPromoteCommand = defineCommand({
       throw usageError("--abort and --force exclude each other", standbyPromoteCommand);
     if (!flags.has("abort") && !flags.has("yes") && !context.stdin.isTerminal)
       throw usageError("standby promote cannot ask without a terminal; add --yes", standbyPromoteCommand);
-    return withLastingClient(context, settings, (client) =>
+    return withClient(context, settings, (client) =>
       (flags.has("abort") ? abort : promote)(context, call, client),
     );
   },

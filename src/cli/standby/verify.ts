@@ -9,7 +9,7 @@ import { tellWarning } from "../output/messages.ts";
 import { encodeText, jsonField, jsonLine, keysText } from "../output/output.ts";
 import { ProgressLine } from "../output/progress-line.ts";
 import { quoteWord } from "../prompt/quoting.ts";
-import { withLastingClient } from "../with-client.ts";
+import { withClient } from "../with-client.ts";
 import { limitOf } from "./time-limit.ts";
 
 export const standbyVerifyCommand: Command = {
@@ -31,7 +31,7 @@ export const standbyVerifyCommand: Command = {
   ].join("\n"),
   examples: ["kvraft standby verify", "kvraft standby verify -o json"],
   run: (context, { settings }) =>
-    withLastingClient(context, settings, async (client) => {
+    withClient(context, settings, async (client) => {
       const found = await verify(context, settings, client).catch((error) => failWithHalt(client, error));
       if (found.differingCount === 0) await refuseHalted(client, found);
       context.stdout.write(verificationText(found, settings));

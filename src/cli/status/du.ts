@@ -9,7 +9,7 @@ import { untilInterrupted } from "../interruption.ts";
 import { numberFlag } from "../kv/range-flags.ts";
 import { decodeArgument, jsonLine, keysText } from "../output/output.ts";
 import { ProgressLine } from "../output/progress-line.ts";
-import { withClient } from "../with-client.ts";
+import { withBriefClient } from "../with-client.ts";
 import { figureLines, nameCell } from "./figure-table.ts";
 
 const terminalPrefixesMax = 20;
@@ -37,7 +37,7 @@ export const duCommand = defineCommand({
     const depth = numberFlag(call, "depth", duCommand, 0) ?? 1;
     if (depth > usageDepthMax)
       throw usageError(`--depth is ${depth}, must be at most ${usageDepthMax}`, duCommand);
-    return withClient(context, call.settings, async (client) => {
+    return withBriefClient(context, call.settings, async (client) => {
       const line = new ProgressLine(context.stderr);
       const onProgress = (sum: Space): void =>
         line.show(() => `measuring: ${keysText(sum.keys)}, ${roundedSize(spaceOf(sum))}`);

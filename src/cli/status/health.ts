@@ -5,7 +5,7 @@ import { defineCommand } from "../args.ts";
 import { exitStatus } from "../exit-status.ts";
 import { waitMsOf } from "../kv/lifetime-flags.ts";
 import { jsonLine } from "../output/output.ts";
-import { withClient } from "../with-client.ts";
+import { withBriefClient } from "../with-client.ts";
 import { ownLines, slowPartsOf } from "./condition-lines.ts";
 
 /** With --wait, the pause between two checks. */
@@ -51,7 +51,7 @@ export const healthCommand = defineCommand({
   examples: ["kvraft health", "kvraft health --wait 30s && kvraft import keys.jsonl"],
   run: (context, call): Promise<number> => {
     const waitMs = waitMsOf(call, healthCommand) ?? 0;
-    return withClient(context, call.settings, async (client) => {
+    return withBriefClient(context, call.settings, async (client) => {
       const deadlineMs = performance.now() + waitMs;
       let verdict = verdictOn(await client.statusFromHere());
       while (verdict.health !== "healthy" && performance.now() < deadlineMs) {

@@ -2,7 +2,7 @@ import type { Command } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
 import { alignColumns } from "../output/columns.ts";
 import { jsonLine } from "../output/output.ts";
-import { withLastingClient } from "../with-client.ts";
+import { withClient } from "../with-client.ts";
 import { awaitScrubs } from "./await-scrubs.ts";
 
 export const scrubCommand: Command = {
@@ -25,7 +25,7 @@ export const scrubCommand: Command = {
   ].join("\n"),
   examples: ["kvraft scrub", "kvraft scrub -o json"],
   run: (context, call) =>
-    withLastingClient(context, call.settings, async (client) => {
+    withClient(context, call.settings, async (client) => {
       const verdicts = await awaitScrubs(context, client, await client.scrub());
       context.stdout.write(
         call.settings.format === "json"

@@ -11,7 +11,7 @@ import { exitStatus } from "../exit-status.ts";
 import { untilStopped } from "../interruption.ts";
 import { type Column, narrowTable } from "../output/narrow-table.ts";
 import { jsonLine } from "../output/output.ts";
-import { withClient } from "../with-client.ts";
+import { withBriefClient } from "../with-client.ts";
 import { backupLines } from "./backup-lines.ts";
 import { ownLines, slowPartsOf } from "./condition-lines.ts";
 import { counterTable } from "./counter-table.ts";
@@ -73,7 +73,7 @@ export const statusCommand = defineCommand({
   ].join("\n"),
   examples: ["kvraft status", "kvraft status --watch", "kvraft status -o json"],
   run: (context, call): Promise<number> =>
-    withClient(context, call.settings, async (client) => {
+    withBriefClient(context, call.settings, async (client) => {
       if (call.flags.has("watch")) return watchStatus(context, client, call);
       const nodes = await client.statusFromHere();
       context.stdout.write(textOf(nodes, call, context.stdout.isTerminal));

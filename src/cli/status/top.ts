@@ -6,7 +6,7 @@ import type { Output } from "../context.ts";
 import { exitStatus, failedOutcomeOf } from "../exit-status.ts";
 import { untilStopped } from "../interruption.ts";
 import { jsonLine } from "../output/output.ts";
-import { withLastingClient } from "../with-client.ts";
+import { withClient } from "../with-client.ts";
 import { type TopView, topLines, topTables } from "./top-lines.ts";
 
 const everyMs = 2_000;
@@ -37,7 +37,7 @@ export const topCommand = defineCommand({
     const by = parsedFlag({ flags }, "by", topCommand, "prefix, key or client", (text) =>
       topTables.find((table) => table === text),
     );
-    return withLastingClient(context, settings, async (client) => {
+    return withClient(context, settings, async (client) => {
       const load = async (): Promise<TopView> => {
         const [activity, nodes] = await Promise.all([client.activity(), client.status()]);
         return { activity, nodes, by, encoding };

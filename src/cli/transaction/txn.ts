@@ -9,7 +9,7 @@ import { exitStatus } from "../exit-status.ts";
 import { inputBytesMax, plainContent, readAll } from "../input.ts";
 import { tellProblem, tellWarning } from "../output/messages.ts";
 import { jsonLine } from "../output/output.ts";
-import { withClient } from "../with-client.ts";
+import { withBriefClient } from "../with-client.ts";
 import { printResults } from "./results.ts";
 import { parseText } from "./text.ts";
 
@@ -56,7 +56,7 @@ export const txnCommand: Command = {
   ],
   run: async (context, call) => {
     const transaction = await readTransaction(context, call);
-    return withClient(context, call.settings, async (client) => {
+    return withBriefClient(context, call.settings, async (client) => {
       const done = await NewTransaction.run(client.transaction(), transaction);
       if (call.settings.format === "json")
         context.stdout.write(jsonLine(resultJson(transaction, done, call.settings.encoding)));

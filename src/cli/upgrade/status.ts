@@ -5,7 +5,7 @@ import type { Command } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
 import { type Column, narrowTable } from "../output/narrow-table.ts";
 import { jsonLine } from "../output/output.ts";
-import { withClient } from "../with-client.ts";
+import { withBriefClient } from "../with-client.ts";
 
 export const upgradeStatusCommand: Command = {
   name: "upgrade status",
@@ -28,7 +28,7 @@ export const upgradeStatusCommand: Command = {
   ].join("\n"),
   examples: ["kvraft upgrade status", "kvraft upgrade status -o json"],
   run: (context, { settings }) =>
-    withClient(context, settings, async (client) => {
+    withBriefClient(context, settings, async (client) => {
       const status = await client.upgradeStatus();
       context.stdout.write(settings.format === "json" ? jsonLine(status) : upgradeText(status, Date.now()));
       return status.state === "unknown" ? exitStatus.negative : exitStatus.done;

@@ -14,7 +14,7 @@ import { longFlag, writeField, writeOrigin } from "../kv/record-lines.ts";
 import { LineWriter } from "../output/line-writer.ts";
 import { tellWarning } from "../output/messages.ts";
 import { decodeArgument, jsonText } from "../output/output.ts";
-import { withLastingClient } from "../with-client.ts";
+import { withClient } from "../with-client.ts";
 import { DelayLines } from "./delay-lines.ts";
 import { EventProgram } from "./event-program.ts";
 import { runOnChange } from "./on-change.ts";
@@ -102,7 +102,7 @@ export const watchCommand = defineCommand({
     const problem = program?.check();
     if (problem !== undefined) return problem;
     for (const warning of watchWarnings(context, call)) tellWarning(context, warning);
-    return withLastingClient(context, call.settings, async (client) => {
+    return withClient(context, call.settings, async (client) => {
       const lines = new DelayLines(context.stderr);
       try {
         return await untilInterrupted(context, (signal) => {
