@@ -1,5 +1,5 @@
 import { useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
-import { idOf, isPrefix, nameOf, type Scope } from "./access/scope.ts";
+import { idOf, isPrefix, nameOf, phraseOf, type Scope } from "./access/scope.ts";
 import { useRights } from "./access/use-rights.ts";
 import { keyIn, previewOf } from "./byte-text.ts";
 import { type KeyEvent, type Position, watchScope } from "./event-stream.ts";
@@ -65,6 +65,11 @@ export function WatchPage({ asked }: { asked: Scope }) {
             </a>
           ))}
         </div>
+      )}
+      {scope && scope !== asked && asked.prefix !== "" && (
+        <p class="note plain">
+          You may not read all of these keys, so this page watches only {phraseOf(scope)}.
+        </p>
       )}
       {scope ? (
         <Changes key={`${starts} ${idOf(scope)}`} scope={scope} />

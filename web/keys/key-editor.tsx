@@ -138,6 +138,12 @@ function KeyForm({ begun, close, script }: EditorProps & { script: EditorScript 
         </div>
         {conflict && <ConflictView conflict={conflict} draft={draft} ttl={ttl} />}
       </div>
+      {version?.lease && !seen?.lease && (
+        <Answer
+          tone="warn"
+          text="The key has lost its lease. If you overwrite it, no lease will delete it."
+        />
+      )}
       <Answer tone="warn" text={warning} />
       <Answer text={overwriting.error?.message} />
     </Form>

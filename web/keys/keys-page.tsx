@@ -40,8 +40,10 @@ export function KeysPage({ query }: { query: URLSearchParams }) {
     setEdit(undefined);
     if (savedKey !== undefined && edit?.version === null) location.assign(linkOf(savedKey));
   };
-  // Back abandons an edit, which would otherwise stay open over another key.
-  useWindowEvent("popstate", () => closeEditor());
+  // Back abandons an edit, which would otherwise stay open over another key. A new key stays as long as this page does.
+  useWindowEvent("popstate", () => {
+    if (edit?.version !== null || !location.hash.startsWith(linkTo("keys"))) closeEditor();
+  });
   return (
     <>
       <PageHead title="Keys">

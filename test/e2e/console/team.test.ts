@@ -225,6 +225,42 @@ describe.skipIf(chromiumPath === null)("the console with authentication", () => 
     expect(await tab.page.locator("dialog").count()).toBe(0);
   });
 
+  test("Back keeps the draft of a new key, which belongs to no selected key", async () => {
+    await using tab = await open("alice", "#keys?folder=teams/shop/");
+    await tab.go("#keys?key=teams/shop/port");
+    await tab.see("port", "[aria-label=Key] h2");
+    await tab.click("New key");
+    await tab.page.fill("[aria-label=Value]", "kept");
+    await tab.page.goBack();
+    await tab.see("port", ".folder td");
+    await tab.see("New key", "dialog h2");
+    await tab.page.fill("[name=key]", "teams/shop/after-back");
+    await tab.click("Save");
+    await tab.see("after-back", "[aria-label=Key] h2");
+    expect(await root.get("teams/shop/after-back")).toBe("kept");
+    await root.delete("teams/shop/after-back");
+  });
+
+  test("a watch says if it covers only a part of the typed prefix", async () => {
+    await addUser("pia", ["read", { prefix: "pia/a/" }], ["read", { prefix: "pia/b/" }]);
+    await using tab = await open("pia", "#watch?prefix=pia/");
+    await tab.see(/watches only .*pia\/a\//, ".note");
+    await tab.go("#watch?prefix=pia/b/");
+    await tab.see("pia/b/", ".scopes [aria-current=true]");
+    expect(await tab.textsOf(".note")).toEqual([]);
+  });
+
+  test("a conflict says that the key has lost its lease", async () => {
+    const lease = await root.leases.grant({ ttlMs: 600_000 });
+    await root.put("teams/shop/leased", "1", { lease });
+    await using tab = await open("alice", "#keys?key=teams/shop/leased");
+    await tab.click("Edit");
+    await tab.page.fill("[aria-label=Value]", "2");
+    await root.leases.revoke(lease);
+    await tab.click("Save");
+    await tab.see("has lost its lease", "dialog");
+  });
+
   test("a grant on one more key changes neither a running watch nor the start of a new key", async () => {
     await addUser("wes", ["readwrite", { prefix: "wes/" }]);
     await using tab = await open("wes", "#watch");
