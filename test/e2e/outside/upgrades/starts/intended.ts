@@ -20,6 +20,18 @@ export const intended: readonly Difference[] = [
       (listen === "127.0.0.1" || (listen === "none" && command === "etcd")) &&
       /^it does not answer at \[::1\]:500\d$/.test(loss),
   },
+  {
+    since: "0.13.0",
+    reason: "An empty server formed a second cluster, while its old cluster dialled it as a member.",
+    changelog: "A server that listed only itself formed a second cluster after the loss of its disk",
+    covers: ({ directory, list, address, command, others }, loss) =>
+      directory === "empty, of three" &&
+      list === "shrunk" &&
+      address !== "new" &&
+      command === "server" &&
+      others === "running" &&
+      /^its (current|local) keys are undefined, not ""$/.test(loss),
+  },
 ];
 
 export function isIntended(earlier: string, situation: Situation, loss: string): boolean {
