@@ -117,7 +117,7 @@ $(STAMP): package.json package-lock.json
 	@touch $@
 $(SCHEMATHESIS): | $(STAMP)
 	python3 -m venv node_modules/.schemathesis
-	node_modules/.schemathesis/bin/pip install --quiet schemathesis==4.32.5
+	node_modules/.schemathesis/bin/pip install --quiet schemathesis==4.32.5 hypothesis==6.179.0
 
 # Bun calls compiling ahead of time experimental. So only the target on which all tests have passed that way gets it.
 AOT_TARGET := linux-x64

@@ -58,7 +58,9 @@ async function fuzz(hasUsers: boolean): Promise<boolean> {
     "--suppress-health-check all --warnings off --generation-database none --phases examples,fuzzing,stateful";
   const login = Object.entries(headers).flatMap((header) => ["--header", header.join(": ")]);
   const command = [program, "run", "openapi.json", ...`${flags} ${quiet}`.split(" "), ...login];
-  const status = await Bun.spawn(command, { cwd: cluster.directory, stdout: "inherit" }).exited;
+  const hooks = `${import.meta.dir}/fuzz_hooks.py`;
+  const env = { ...process.env, SCHEMATHESIS_HOOKS: hooks, PYTHONDONTWRITEBYTECODE: "1" };
+  const status = await Bun.spawn(command, { cwd: cluster.directory, env, stdout: "inherit" }).exited;
   const metrics = await (await fetch(`${url}/metrics`, { headers })).text();
   const errors = cluster.servers.flatMap(({ log }) => log.match(/^\S+ error .*/gm) ?? []);
   console.log([...(metrics.match(/^kvraft_http_responses_total.*/gm) ?? []), ...errors].join("\n"));
