@@ -419,7 +419,12 @@ describe.skipIf(network === undefined || !isThorough)(
       await expect(site.sync(chart, { ...values, replicas: 1 })).rejects.toThrow("Cannot change the members");
 
       await upgrade({ extraArgs: ["--force-new-cluster"] });
-      await site.kubectl(`delete pods -l app.kubernetes.io/name=${site.name}`);
+      const uids = [...site.kubelet.pods.values()].map(({ uid }) => uid);
+      // kubectl 1.34 can wait for ever if a deleted pod is recreated at once (kubernetes/kubernetes#135562).
+      await site.kubectl(`delete --wait=false pods -l app.kubernetes.io/name=${site.name}`);
+      await site.eventually("the old pods have ended", () =>
+        [...site.kubelet.pods.values()].every(({ uid }) => !uids.includes(uid)),
+      );
       await site.eventually("the survivor is Ready", () => site.kubelet.pods.get(first)?.isReady);
       await upgrade({ extraArgs: [] });
       expect((await site.settled()).clusterId).not.toBe(clusterId);
