@@ -50,8 +50,6 @@ async function fuzz(hasUsers: boolean): Promise<boolean> {
       if (/Hex|Base64|prefix|start|end|all/.test(field)) delete properties[field];
       else if (/^(key|value|operand)$/.test(field) && !required.includes(field)) required.push(field);
   unrollTransactions(schemas);
-  // The fuzzer reuses the names that it sees, and would lock itself out.
-  if (hasUsers) delete document.paths["/v1/users/{user}/password"];
   await Bun.write(`${cluster.directory}/openapi.json`, JSON.stringify(document));
   const flags = `--url ${url} --max-time ${seconds} --seed ${seed} --checks ${checks.join()} --request-timeout 60`;
   const quiet =
@@ -64,7 +62,12 @@ async function fuzz(hasUsers: boolean): Promise<boolean> {
   const metrics = await (await fetch(`${url}/metrics`, { headers })).text();
   const errors = cluster.servers.flatMap(({ log }) => log.match(/^\S+ error .*/gm) ?? []);
   console.log([...(metrics.match(/^kvraft_http_responses_total.*/gm) ?? []), ...errors].join("\n"));
-  return status === 0 && errors.length === 0 && cluster.servers.every(({ isRunning }) => isRunning);
+  // A refusal fits the document, so a fuzzer without access would pass and test nothing.
+  const users = await fetch(`${url}/v1/users`, { headers });
+  if (!users.ok) console.log(`The fuzzer has lost its access: ${await users.text()}`);
+  return (
+    status === 0 && users.ok && errors.length === 0 && cluster.servers.every(({ isRunning }) => isRunning)
+  );
 }
 
 const isGood = (await fuzz(false)) && (await fuzz(true));
