@@ -17,6 +17,7 @@ import {
   protocolProblemOf,
 } from "../crypto/tls-problems.ts";
 import { whyClosed } from "../error-code.ts";
+import { libc } from "../libc.ts";
 import { setImmediate } from "../real-timers.ts";
 import { isCertifiedAddress } from "./certified-address.ts";
 import { keepAliveMs, type Socket, type SocketHandler } from "./net.ts";
@@ -38,6 +39,13 @@ export const events: RawHandler<SocketEvents> = {
   handshake: (raw, isComplete, error) => raw.data?.onHandshake(isComplete, error),
   close: (raw, error) => raw.data?.onClose(error),
 };
+
+/** IPPROTO_TCP and TCP_KEEPINTVL of Linux. */
+const [tcpLevel, probeIntervalOption] = [6, 5];
+/** Bun's `setKeepAlive` makes 10 probes, 1 s apart. With this many seconds between them, they last 150 s. */
+const probeInterval = new Int32Array([15]);
+/** Where the interval cannot be set, the probes begin so late that an outage rarely meets them. */
+const rareKeepAliveMs = 150_000;
 
 /** One TCP connection, which follows the rules of `Socket` in net.ts. */
 export class BunSocket implements Socket {
@@ -79,6 +87,13 @@ export class BunSocket implements Socket {
 
   opened(accept: (socket: Socket) => SocketHandler): void {
     this.#handler = accept(this);
+  }
+
+  outlastOutages(): void {
+    // Bun's types omit the descriptor.
+    const { fd } = this.#raw as RawSocket<SocketEvents> & { readonly fd: number };
+    if (libc()?.setsockopt(fd, tcpLevel, probeIntervalOption, probeInterval, probeInterval.byteLength) !== 0)
+      this.#raw.setKeepAlive(true, rareKeepAliveMs);
   }
 
   write(bytes: Bytes, from = 0, to = bytes.length): number {

@@ -34,6 +34,11 @@ export interface Socket {
    */
   pause?(): void;
   resume?(): void;
+  /**
+   * Makes TCP's keep-alive wait out a network outage of two minutes. By default it gives up within seconds, and its reset is
+   * lost in the outage. That suits only a protocol in which the other side sends pings, and so notices the loss by itself.
+   */
+  outlastOutages?(): void;
   /** Closes the connection at once. Written bytes may be lost. */
   terminate(): void;
   /**

@@ -24,10 +24,16 @@ export const progressBytesMin = 16 * 1024;
  */
 export const sendMsMax = 60_000;
 /**
- * An idle connection is closed after this many ms. Prometheus scrapes once a minute by default, so its connection stays open
- * between scrapes.
+ * After a network outage of two minutes, TCP's next retransmission can take another two. If the server gave up earlier, its
+ * reset would be lost in the outage, and the client would wait for ever. So this many ms replace `sendMsMax` and
+ * `lingerMsMax` for a watch, a lock request or a campaign. The port admits no more of those than it can afford anyway.
  */
-export const idleMsMax = 75_000;
+export const outageMsMax = 300_000;
+/**
+ * An idle connection is closed after this many ms, because TCP may still be delivering its last response. A full port
+ * closes idle connections earlier.
+ */
+export const idleMsMax = outageMsMax;
 /**
  * How long a connection keeps discarding input after its last response, in ms. Closing with unread input causes a TCP
  * reset, which could make the client lose that response.

@@ -5,7 +5,7 @@ import type { Account, Holder } from "../../rpc/memory/ledger.ts";
 import { Reservation } from "../../rpc/memory/reservation.ts";
 import { ByteQueue } from "./byte-queue.ts";
 import type { ConnectionUse } from "./connection-table.ts";
-import { bufferedBytesMax, lingerMsMax, progressBytesMin, sendMsMax } from "./http-limits.ts";
+import { bufferedBytesMax, lingerMsMax, outageMsMax, progressBytesMin, sendMsMax } from "./http-limits.ts";
 
 /** Once this many bytes are buffered, they are sent before the event loop iteration ends, to avoid growing the buffer. */
 const earlyBytes = 64 * 1024;
@@ -46,6 +46,8 @@ export class SocketStream implements SocketHandler, Holder {
   #isClosed = false;
   #isPaused = false;
   #waitsForEver = false;
+  /** Whether the latest call is a long-lived one, whose client has no timeout; see `outageMsMax`. */
+  #isLongLived = false;
   /**
    * Whether a call of `drain` is pending: either `write` has scheduled it, or the socket will call it once it is writable.
    */
@@ -57,6 +59,7 @@ export class SocketStream implements SocketHandler, Holder {
     this.socket = socket;
     this.#owner = owner;
     owner.account.add(this);
+    socket.outlastOutages?.();
   }
 
   /** Aborted when the client has ended its side of the connection, or the connection is closed. */
@@ -66,7 +69,9 @@ export class SocketStream implements SocketHandler, Holder {
 
   /** Declares what the connection is used for, until `rest`. Returns an error text if the port has no capacity for that. */
   use(use: ConnectionUse): string | undefined {
-    return this.#owner.use(this, use);
+    const problem = this.#owner.use(this, use);
+    this.#isLongLived = use === "stream" && problem === undefined;
+    return problem;
   }
 
   rest(): void {
@@ -120,7 +125,7 @@ export class SocketStream implements SocketHandler, Holder {
     if (this.#output.length > bytesMax) this.drain();
     while (this.#output.length > bytesMax) {
       const goal = Math.max(bytesMax, this.#output.length - progressBytesMin);
-      const deadlineMs = this.#owner.clock.monotonicMs() + sendMsMax;
+      const deadlineMs = this.#owner.clock.monotonicMs() + (this.#isLongLived ? outageMsMax : sendMsMax);
       while (this.#output.length > goal) await this.#wait(deadlineMs);
     }
   }
@@ -143,7 +148,8 @@ export class SocketStream implements SocketHandler, Holder {
     await this.sent(0);
     this.socket.shutdown();
     this.socket.resume?.();
-    const deadlineMs = this.#owner.clock.monotonicMs() + lingerMsMax;
+    const isAwaited = this.#isLongLived && !this.signal.aborted;
+    const deadlineMs = this.#owner.clock.monotonicMs() + (isAwaited ? outageMsMax : lingerMsMax);
     for (;;) {
       this.input.take();
       await this.#wait(deadlineMs);

@@ -69,10 +69,12 @@ test("clients that trickle, idle or do not read are closed, but a steady upload 
   deaf.socket!.resume();
   expect((await deaf.end()).received.length).toBeLessThan(large.length);
   expect([idle.isEnded, stream.isEnded, stream.received.match(/event: progress/g)!.length]).toEqual([
-    true,
+    false,
     false,
     6,
   ]);
+  await world.skip(225);
+  expect([idle.isEnded, stream.isEnded]).toEqual([true, false]);
   stream.socket!.terminate();
   await world.run(20);
 });
@@ -99,6 +101,32 @@ test("a stream waits for a client that does not read, and then misses nothing", 
   await world.run(20);
   expect(stream.events.map(({ count }) => count)).toEqual(Array.from({ length: 20 }, (_, n) => n + 1));
   stream.socket!.terminate();
+});
+
+test("a stream whose client is cut off for four minutes misses nothing, and ends after five", async () => {
+  const open = async () => (await world.send("GET /v1/watch?key=cut").has("progress")).deaf();
+  const [back, gone] = [await open(), await open()];
+  for (let n = 0; n < 5; n++) await world.ask("PUT /v1/kv/cut", { body: large.slice(200_000) });
+  await world.skip(240);
+  back.socket!.resume();
+  await back.has('"count":5');
+  await world.skip(65);
+  gone.socket!.resume();
+  expect((await gone.end()).events.length).toBeLessThan(5);
+  back.socket!.terminate();
+});
+
+test("idle connections and streams that nobody reads leave room for a request, at any age", async () => {
+  const streams = Array.from({ length: 16 }, () => world.send("GET /v1/watch?key=deaf"));
+  for (const stream of streams) await (await stream.has("\r\n")).deaf();
+  for (let n = 0; n < 20; n++) await world.ask("PUT /v1/kv/deaf", { body: large.slice(290_000) });
+  const idle = [];
+  for (let minute = 0; minute < 3; minute++) {
+    for (let n = 0; n < 16; n++) idle.push(await world.connect(get.replace("/a", "/none")).has("\r\n"));
+    await world.skip(60);
+    expect(await world.statusOf("PUT /v1/kv/deaf")).toBe(200);
+  }
+  for (const each of [...streams, ...idle]) each.socket!.terminate();
 });
 
 test("the server stops reading from a client that sends requests and reads no response", async () => {
