@@ -2,6 +2,7 @@ import type { Socket as RawSocket, TCPSocketListener } from "bun";
 import { type Address, formatAddress } from "../../address/address.ts";
 import { type ErrorCode, KvraftError } from "../../lib/error.ts";
 import { codeOf } from "../error-code.ts";
+import { libc } from "../libc.ts";
 import { nodeFs } from "../node-modules.ts";
 import { BunSocket, events, type SocketEvents } from "./bun-socket.ts";
 import type { Acceptor, Socket, SocketHandler } from "./net.ts";
@@ -13,13 +14,19 @@ import type { Acceptor, Socket, SocketHandler } from "./net.ts";
 const iterationMsMax = 50;
 /**
  * The minimum number of new connections that counts as a flood. `BunAcceptor` assumes a flood if, in one iteration of the
- * event loop, it has accepted this many connections and has spent more than `iterationMsMax`. It then reopens the port,
- * which resets the connections that are still waiting. With the time limit alone, a slow machine could reset ordinary
- * clients under normal load.
+ * event loop, it has accepted this many connections and has spent more than `iterationMsMax`. With the time limit alone, a
+ * slow machine could reset ordinary clients under normal load, where the kernel's queue cannot be kept.
  */
 const iterationConnectionsMin = 256;
 /** If reopening the port fails, the next attempt follows after this many ms. */
 const retryMs = 100;
+/** The length of the kernel's queue of new connections. Bun asks for 512. The kernel lowers this to `net.core.somaxconn`. */
+const backlog = 4096;
+/** F_DUPFD_CLOEXEC of fcntl(2). */
+const duplicate = 1030;
+
+/** Bun's types omit the descriptor. */
+type Listener = TCPSocketListener<SocketEvents> & { readonly fd: number };
 
 const ownAddressAdvice = "check that the host is an address of this machine";
 
@@ -27,16 +34,16 @@ const ownAddressAdvice = "check that the host is an address of this machine";
  * A listening TCP port that keeps a flood of new connections from blocking the event loop for long.
  *
  * Bun 1.4.5 accepts connections in a loop until the kernel's queue is empty, and runs nothing else meanwhile. During a flood
- * the queue is never empty, and only closing the port ends that loop. So when one iteration of the event loop has taken too
- * long, this class closes the port and opens it again at once. The kernel then resets the connections that still wait in its
- * queue. Accepted connections stay open.
+ * the queue is never empty, and only stopping the listener ends that loop. So when one iteration of the event loop has taken
+ * too long, this class stops the listener and starts another one. A second descriptor keeps the port and its queue meanwhile.
+ * If there is none, the kernel resets the connections that still wait in its queue. Accepted connections stay open.
  */
 class BunAcceptor implements Acceptor {
   readonly port: number;
   readonly #ip: string;
   readonly #accept: (socket: Socket) => SocketHandler;
   /** Undefined while the port is closed. */
-  #listener: TCPSocketListener<SocketEvents> | undefined;
+  #listener: Listener | undefined;
   #retry: Timer | undefined;
   #iterationConnections = 0;
   #iterationStartMs = 0;
@@ -54,9 +61,15 @@ class BunAcceptor implements Acceptor {
     this.#listener = undefined;
   }
 
-  #listen(port: number): TCPSocketListener<SocketEvents> {
+  /** Listens on `port`, or goes on with `fd`, a descriptor of the port. */
+  #listen(port: number, fd = -1): Listener {
     const socket = { ...events, open: (raw: RawSocket<SocketEvents>) => this.#opened(raw) };
-    return Bun.listen<SocketEvents>({ hostname: this.#ip, port, allowHalfOpen: true, socket });
+    const where =
+      fd < 0 ? { hostname: this.#ip, port } : ({ fd } as unknown as { hostname: string; port: number });
+    const listener = Bun.listen<SocketEvents>({ ...where, allowHalfOpen: true, socket }) as Listener;
+    // On a socket that listens already, this call changes only the backlog.
+    libc()?.listen(listener.fd, backlog);
+    return listener;
   }
 
   #opened(raw: RawSocket<SocketEvents>): void {
@@ -76,10 +89,12 @@ class BunAcceptor implements Acceptor {
   };
 
   #reopen(): void {
+    const fd = (this.#listener && libc()?.fcntl(this.#listener.fd, duplicate, 0)) ?? -1;
     this.close();
     try {
-      this.#listener = this.#listen(this.port);
+      this.#listener = this.#listen(this.port, fd);
     } catch {
+      if (fd >= 0) libc()?.close(fd);
       // Listening failed, so try again later. Another process has just taken the port, or no file descriptor is free.
       this.#retry = setTimeout(() => this.#reopen(), retryMs);
     }

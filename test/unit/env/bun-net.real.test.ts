@@ -226,7 +226,7 @@ test("a reset by the peer right after the connection opens closes the connection
   expect(await new Response(child.stdout).text()).toBe("50 opened or failed, 0 exceptions\n");
 });
 
-test("a long queue of new connections does not hold the event loop, and the port stays open", async () => {
+test("a long queue of new connections neither holds the event loop nor loses a connection", async () => {
   let accepted = 0;
   let acceptedInFirstTurn: number | undefined;
   const acceptor = net.listen("127.0.0.1", 0, (socket) => {
@@ -240,7 +240,10 @@ test("a long queue of new connections does not hold the event loop, and the port
   await until("the first turn has ended", () => acceptedInFirstTurn !== undefined);
   expect(acceptedInFirstTurn).toBe(256);
   await dial();
-  await until("a later connection is accepted", () => accepted === 257);
+  await until(
+    "a later connection is accepted",
+    () => accepted === (process.platform === "linux" ? 401 : 257),
+  );
   expect(sides.flatMap(({ told }) => told)).toEqual([]);
   acceptor.close();
   expect(await failureOf("127.0.0.1", acceptor.port)).toStartWith("refused");
