@@ -16,11 +16,11 @@ export type Steps<Outcome> = Generator<undefined, Outcome, undefined>;
 
 /** A command that writes more keys than this does so over several iterations of the event loop. See `Execution.isLarge`. */
 export const writtenAtOnceMax = 8192;
-/** The same holds for this many bytes of deleted keys, which the memtable gets up to three times. */
-const deletedAtOnceBytesMax = 2 * 1024 * 1024;
+/** The same holds for `deletedBytes` of keys, which the memtable gets up to three times. The simulator lowers both. */
+export const atOnceLimits = { keys: writtenAtOnceMax, deletedBytes: 2 * 1024 * 1024 };
 
 export function isLargeWrite(keys: number, deletedBytes: number): boolean {
-  return keys > writtenAtOnceMax || deletedBytes > deletedAtOnceBytesMax;
+  return keys > atOnceLimits.keys || deletedBytes > atOnceLimits.deletedBytes;
 }
 
 /**

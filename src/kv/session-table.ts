@@ -96,8 +96,13 @@ export interface SessionRecords {
   write(change: SessionChange): void;
 }
 
-/** Results take at most this much memory. That holds those of all requests that a server has in flight, several times. */
-const heldResultsBytesMax = 16 * 1024 * 1024;
+/** The simulator lowers these limits, because its short runs would never reach them. */
+export const sessionLimits = {
+  count: sessionsMax,
+  lifeMs: sessionLifeMs,
+  /** Results take at most this much memory. That holds those of all requests that a server has in flight, several times. */
+  heldBytes: 16 * 1024 * 1024,
+};
 /** The estimated memory of a result, and what a payload adds to that besides its bytes. */
 const resultBytes = 64;
 const payloadBytes = 192;
@@ -147,9 +152,9 @@ export class SessionTable {
   constructor(
     records: SessionRecords,
     bornFloorMs = 0,
-    most = sessionsMax,
+    most = sessionLimits.count,
     payloadsBytesMax = keptPayloadsBytesMax,
-    heldBytesMax = heldResultsBytesMax,
+    heldBytesMax = sessionLimits.heldBytes,
   ) {
     this.#records = records;
     this.#heldBytesMax = heldBytesMax;
@@ -361,7 +366,7 @@ export class SessionTable {
   }
 
   #mayOpen(stamp: SessionStamp, clockMs: number): boolean {
-    return stamp.bornMs > this.#bornFloorMs && clockMs - stamp.bornMs <= sessionLifeMs;
+    return stamp.bornMs > this.#bornFloorMs && clockMs - stamp.bornMs <= sessionLimits.lifeMs;
   }
 
   #open(stamp: SessionStamp, principal: number, clockMs: number): Session {
@@ -420,7 +425,7 @@ function bytesOf({ payload }: KeptResult): number {
 
 /** Whether the session has ended, because its last command is more than `sessionLifeMs` ago. */
 function isExpired(session: Session, clockMs: number): boolean {
-  return clockMs - session.activeMs > sessionLifeMs;
+  return clockMs - session.activeMs > sessionLimits.lifeMs;
 }
 
 /** Returns the answer to a retried command: its saved result. Returns ErrResultGone if the result's data was not kept. */

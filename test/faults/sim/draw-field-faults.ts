@@ -45,3 +45,16 @@ export function withLaggards(plan: Plan, prng: Prng): Plan {
   const short = { logTailEntries, logTailBytes: 4000, memtableBytes: 600, segmentBytes: 1024 };
   return { ...plan, incidents, history: defaultHistory, limits: { ...limits, ...short } };
 }
+
+/** Adds faults that let heartbeats pass. The values become so large that some of them fall into a hole. */
+export function withFlawedLinks(plan: Plan, prng: Prng): Plan {
+  // The members that must recognise a copy of a directory have to be present.
+  if (plan.incidents.some(({ kind }) => kind === "set-back" || kind === "copy-beside")) return plan;
+  const flaws = Array.from({ length: prng.int(1, 3) }, (): Incident => {
+    const kind = prng.pick(["mtu-hole", "throttle", "firewall"] as const);
+    const atMs = prng.int(0, plan.faultsMs / 2);
+    return { atMs, ...drawIncident(prng, kind, plan.machines.length, plan.clients.length) };
+  });
+  const incidents = [...plan.incidents, ...flaws].sort((a, b) => a.atMs - b.atMs);
+  return { ...plan, incidents, valueBytesMax: Math.max(plan.valueBytesMax, prng.pick([600, 4000])) };
+}

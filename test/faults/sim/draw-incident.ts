@@ -8,6 +8,11 @@ function drawTarget(prng: Prng, nodes: number): Target {
   return prng.chance(1, 2) ? "leader" : prng.int(0, nodes - 1);
 }
 
+/** Half of these faults outlast the five seconds after which a leader reacts. */
+function drawLongMs(prng: Prng): number {
+  return prng.pick([prng.int(300, 3000), prng.int(6000, 12_000)]);
+}
+
 /** Draws an incident of this kind for a world with so many machines. */
 export function drawIncident(prng: Prng, kind: IncidentKind, nodes: number, clients: number): Happening {
   const target = drawTarget(prng, nodes);
@@ -33,6 +38,14 @@ export function drawIncident(prng: Prng, kind: IncidentKind, nodes: number, clie
       const [from, to] = drawOrder(prng, nodes);
       return { kind, from: from!, to: to ?? from!, isOneWay: prng.chance(1, 2), mode, forMs };
     }
+    case "mtu-hole":
+      return { kind, target, direction, packetBytesMax: prng.pick([300, 1400]), forMs: drawLongMs(prng) };
+    case "throttle": {
+      const everyMs = prng.pick([100, 900]);
+      return { kind, target, direction, bytes: everyMs * prng.int(2, 20), everyMs, forMs: drawLongMs(prng) };
+    }
+    case "firewall":
+      return { kind, target, direction, isReset: prng.chance(1, 2), forMs: drawLongMs(prng) };
     case "clog":
       return { kind, target, delayMs: prng.int(20, 800), forMs };
     case "slow-network":

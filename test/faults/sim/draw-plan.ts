@@ -1,6 +1,6 @@
 import { defaultLimits } from "../../../src/config/defaults.ts";
 import { Prng } from "../../../src/env/prng.ts";
-import { withFieldFaults } from "./draw-field-faults.ts";
+import { withFieldFaults, withFlawedLinks } from "./draw-field-faults.ts";
 import { drawIncident, drawOrder } from "./draw-incident.ts";
 import { withLateFounders } from "./draw-late-founders.ts";
 import { withUpgrades } from "./draw-levels.ts";
@@ -11,6 +11,7 @@ import { withPrograms } from "./draw-programs.ts";
 import { drawSlowDisks } from "./draw-slow-disks.ts";
 import type { LossKind } from "./losses.ts";
 import type { ClientPlan, Incident, IncidentKind, MachinePlan, Plan, Weather } from "./plan.ts";
+import { drawThresholds } from "./thresholds.ts";
 
 export interface DrawOptions {
   /** A cluster of 3 to 5 machines with 200 client operations, so that measurements can be compared. */
@@ -100,7 +101,11 @@ export function drawPlan(seed: number, options: DrawOptions = {}): Plan {
   const { hasVolumes = Object.keys(options).length === 0 && seed > 1000 && seed % 4 === 1 } = options;
   const volumes = hasVolumes &&
     !plan.incidents.some(({ kind }) => kind === "disk-full") && { volumeBytes: 2 ** 30 };
-  return { ...plan, ...long, ...etcd, ...volumes, ...following };
+  const whole = { ...plan, ...long, ...etcd, ...volumes, ...following };
+  if (Object.keys(options).length > 0 || seed <= 1000) return whole;
+  const prng = new Prng(seed ^ flawStream);
+  const isFlawed = prng.chance(1, 4) && plan.losses === undefined;
+  return { ...(isFlawed ? withFlawedLinks(whole, prng) : whole), thresholds: drawThresholds(prng) };
 }
 
 function drawFirstWorld(seed: number, options: DrawOptions): Plan {
@@ -467,4 +472,5 @@ const slowStream = 0x51_0d;
 const guestStream = 0x6e_57;
 const programStream = 0x90_6a;
 const lossStream = 0x10_55_e5;
+const flawStream = 0xf1_a3;
 const lateStream = 0x1a_7e;

@@ -121,6 +121,7 @@ export class ForceWorld {
   readonly machines: Machine[];
   readonly tell: (line: string) => void;
   readonly #operator = new SimProcess(this.timeline, { name: "operator" });
+  #names = 0;
   #step = "";
 
   constructor(plan: Plan, tell: (line: string) => void) {
@@ -264,7 +265,8 @@ export class ForceWorld {
   }
 
   clientOf(machines: Machine[]) {
-    const env = { clock: this.#operator, net: this.net.of(this.#operator, "operator") };
+    const newName = () => `operator/${++this.#names}`;
+    const env = { clock: this.#operator, net: this.net.of(this.#operator, "operator"), newName };
     const addresses = machines.map(({ address }) => address);
     return new KVClient(clientEndsOf(addresses, env), { env, timeoutMs: stepMsMax });
   }

@@ -88,6 +88,9 @@ export class IncidentEffects {
       case "broken-link":
         return () => net.hinderedAt(machines[incident.from]!.name);
       case "isolate":
+      case "mtu-hole":
+      case "throttle":
+      case "firewall":
       case "clog":
       case "echo":
       case "silence":

@@ -7,6 +7,7 @@ import { filesOf } from "./losses.ts";
 import type { SimOperator } from "./operator.ts";
 import { describeIncident, type Incident, type IncidentKind, type Plan, type Target } from "./plan.ts";
 import type { SimClient } from "./sim-client.ts";
+import type { LinkFlaws } from "./sim-connection.ts";
 import type { SimMachine } from "./sim-machine.ts";
 import type { CutMode, SimNet } from "./sim-net.ts";
 import type { Timeline } from "./timeline.ts";
@@ -155,6 +156,13 @@ export class Incidents {
         return this.#partition([this.#machine(incident.target).place], incident);
       case "broken-link":
         return this.#breakLink(incident);
+      case "mtu-hole":
+        return this.#impair(incident, "packetBytesMax", incident.packetBytesMax);
+      case "throttle":
+        return this.#impair(incident, "burst", { bytes: incident.bytes, everyMs: incident.everyMs });
+      case "firewall":
+        this.#impair(incident, "dropsDials", true);
+        return incident.isReset ? this.#reset(this.#machine(incident.target)) : undefined;
       case "clog":
         return this.#clog(this.#machine(incident.target), incident.delayMs, incident.forMs);
       case "slow-network":
@@ -379,6 +387,17 @@ export class Incidents {
     this.#later(incident.forMs, () => {
       net.heal(from, to);
       net.heal(to, from);
+    });
+  }
+
+  #impair({ target, direction, forMs }, flaw: keyof LinkFlaws, value: unknown): void {
+    const { net, machines } = this.#world;
+    const machine = this.#machine(target);
+    const others = machines.filter((other) => other !== machine);
+    const links = others.flatMap(({ name }) => linksBetween(machine.name, name, direction));
+    for (const [from, to] of links) net.impair(from, to, { [flaw]: value });
+    this.#later(forMs, () => {
+      for (const [from, to] of links) net.impair(from, to, { [flaw]: undefined });
     });
   }
 

@@ -77,6 +77,7 @@ export class LayoutWorld {
   readonly counts = { layoutSteps: 0, layoutCrashes: 0 };
   readonly #timeline = new Timeline();
   readonly #operator = new SimProcess(this.#timeline, { name: "operator" });
+  #names = 0;
   readonly #prng: Prng;
   readonly #net: SimNet;
   readonly #tell: (line: string) => void;
@@ -256,7 +257,8 @@ export class LayoutWorld {
     process.soon(() => {
       server = KVServer.start({ ...config, dataDir }, { env: this.#envOf(process) });
     });
-    const env = { clock: this.#operator, net: this.#net.of(this.#operator, "operator") };
+    const newName = () => `operator/${++this.#names}`;
+    const env = { clock: this.#operator, net: this.#net.of(this.#operator, "operator"), newName };
     const client = new KVClient(clientEndsOf([address], env), { env, timeoutMs: 30_000 });
     await use(client);
     await client.close();

@@ -2,6 +2,7 @@ import type { History, Limits, Timings } from "../../../src/config/config.ts";
 import type { LastSilence } from "./last-silence.ts";
 import type { Loss } from "./losses.ts";
 import type { RestoredFounders } from "./restored-founders.ts";
+import type { Thresholds } from "./thresholds.ts";
 
 /** What a power cut does to data that was not synced. */
 export type Fate = "lost" | "kept" | "torn";
@@ -11,6 +12,12 @@ export type Target = number | "leader";
 
 /** A fault at a moment of the first phase. */
 export type Incident = Happening & { readonly atMs: number };
+
+interface OnLinks {
+  readonly target: Target;
+  readonly direction: "both" | "in" | "out";
+  readonly forMs: number;
+}
 
 /** All kinds of fault, with their durations in ms. */
 export type Happening =
@@ -78,6 +85,12 @@ export type Happening =
       readonly mode: "hold" | "drop";
       readonly forMs: number;
     }
+  /** The links between a machine and all others lose each write above this size. */
+  | ({ readonly kind: "mtu-hole"; readonly packetBytesMax: number } & OnLinks)
+  /** These links deliver only so many bytes on each connection, in one burst every `everyMs`. */
+  | ({ readonly kind: "throttle"; readonly bytes: number; readonly everyMs: number } & OnLinks)
+  /** These links drop dials. With `isReset`, the established connections of the machine are reset, too. */
+  | ({ readonly kind: "firewall"; readonly isReset: boolean } & OnLinks)
   | { readonly kind: "clog"; readonly target: Target; readonly delayMs: number; readonly forMs: number }
   | { readonly kind: "slow-network"; readonly delayMs: number; readonly forMs: number }
   /** The machine hears the others later and later, and then nothing that it sends gets out. */
@@ -216,6 +229,9 @@ export const incidentKinds = [
   "partition",
   "isolate",
   "broken-link",
+  "mtu-hole",
+  "throttle",
+  "firewall",
   "clog",
   "slow-network",
   "echo",
@@ -351,6 +367,8 @@ export interface Plan {
   readonly slowWriteMs?: number;
   /** How much of the past the servers keep. Default: little. */
   readonly history?: History;
+  /** Without these, the thresholds are those of a real server, which no run reaches. */
+  readonly thresholds?: Thresholds;
   readonly keys: number;
   readonly valueBytesMax: number;
   readonly timings: Timings;
@@ -415,7 +433,7 @@ export function describePlan(plan: Plan): string[] {
       `${plan.volumeBytes === undefined ? "" : `; volumes of ${plan.volumeBytes} bytes`}`,
     `  limits: memtable ${limits.memtableBytes}, segment ${limits.segmentBytes}, uncommitted ${limits.uncommittedBytes} bytes, ` +
       `tail ${limits.logTailEntries} entries or ${limits.logTailBytes} bytes, agreement every ${limits.agreementEntries} entries; ` +
-      `values up to ${plan.valueBytesMax}`,
+      `values up to ${plan.valueBytesMax}${plan.thresholds ? `; thresholds ${JSON.stringify(plan.thresholds)}` : ""}`,
     `  timings: tick ${timings.tickMs}, heartbeat ${timings.heartbeatMs}, election ${timings.electionMinMs}..` +
       `${timings.electionMaxMs}, disk stall ${timings.diskStallMs} ms`,
     `  survivors: ${plan.survivors.map((place) => `n${place + 1}`).join(" ")}` +

@@ -9,6 +9,7 @@ import type { Script } from "./scene.ts";
 import type { StoreWork } from "./sim-workers.ts";
 import { Simulation } from "./simulation.ts";
 import { SpaceWorld } from "./space-world.ts";
+import { withThresholds } from "./thresholds.ts";
 
 /** The result of one run. */
 export interface Report {
@@ -65,7 +66,7 @@ function simulate(
   let reason: string | undefined;
   let stack = "";
   try {
-    simulation.run(script);
+    withThresholds(plan.thresholds, () => simulation.run(script));
     forced?.run();
     layout?.run();
     space?.run();

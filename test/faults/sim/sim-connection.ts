@@ -24,6 +24,16 @@ export interface NetMachine {
  */
 export type LinkMode = "open" | "hold" | "drop" | "silent";
 
+/** Faults that let some packets of a link pass. */
+export interface LinkFlaws {
+  /** A larger write is lost until the healing, as with a wrong MTU. TCP holds all later bytes of its connection back. */
+  readonly packetBytesMax?: number;
+  /** Each connection delivers at most `bytes` in `everyMs`, in one burst, as TCP does behind a policer. */
+  readonly burst?: { readonly bytes: number; readonly everyMs: number };
+  /** A firewall drops the dials in this direction, and lets established connections pass. */
+  readonly dropsDials?: boolean;
+}
+
 /** The way from one machine to another, in one direction. */
 export class Link {
   readonly from: NetMachine;
@@ -32,6 +42,7 @@ export class Link {
   /** How many times a fault has delayed or removed something on this link. */
   hindered = 0;
   #mode: LinkMode = "open";
+  #flaws: LinkFlaws = {};
   /** Everything that was sent before this moment was on its way during a cut, and is lost. */
   #droppedUntil = 0;
   #waiting: (() => void)[] = [];
@@ -53,6 +64,21 @@ export class Link {
     if (this.#mode === "drop") this.#droppedUntil = this.#sky.timeline.stamp();
     this.#mode = mode;
     for (const wake of this.#waiting.splice(0)) wake();
+  }
+
+  get flaws(): LinkFlaws {
+    return this.#flaws;
+  }
+
+  set flaws(flaws: LinkFlaws) {
+    const hadHole = this.#flaws.packetBytesMax !== undefined;
+    this.#flaws = flaws;
+    if (hadHole) for (const wake of this.#waiting.splice(0)) wake();
+  }
+
+  /** Whether this link silently drops a write of so many bytes. */
+  loses(bytes: number): boolean {
+    return this.#mode === "silent" || bytes > (this.#flaws.packetBytesMax ?? Infinity);
   }
 
   /** Calls `wake` once when the link changes. */
@@ -91,6 +117,7 @@ export class SimSocket implements Socket {
   handler: SocketHandler | undefined = undefined;
   /** Set until the answer to the dial arrives. */
   dialler: Dialler | undefined = undefined;
+  hasDialled = false;
   /** The side was terminated or closed, or its process died. Its handler gets only `closed` from now on. */
   isGone = false;
   /** The other side has ended its direction, and this news has arrived. */
@@ -219,6 +246,8 @@ export class Direction {
   #unackedBytes = 0;
   /** After a silence: the moment when the system sends the lost bytes again. */
   #againMs = 0;
+  /** On a throttled link: when the next burst begins, and how many bytes the present one has left. */
+  readonly #burst = { endMs: 0, bytes: 0 };
   readonly #frames: FrameSorter;
   /** Bytes that have arrived in order, and are held back to be delivered as a separate piece. */
   #rest: Bytes = emptyBytes;
@@ -297,6 +326,7 @@ export class Direction {
     if (this.#mustWait()) return this.#wait();
     if (this.#rest.length > 0) return this.#handOn(this.#rest);
     if (this.#isSilenced()) return this.#waitForRetransmission();
+    if (this.#awaitsBurst()) return this.#schedule();
     const item = this.#queue.shift();
     if (item === undefined) return;
     this.#unackedBytes += item.bytes.length;
@@ -304,6 +334,21 @@ export class Direction {
     else this.#acknowledge();
     this.#take(item);
   };
+
+  /** Cuts the first item to what a throttled link delivers now. Returns true if that is nothing. */
+  #awaitsBurst(): boolean {
+    const [{ burst }, [item], { nowMs }] = [this.link.flaws, this.#queue, this.#sky.timeline];
+    if (burst === undefined || item?.kind !== "data") return false;
+    if (nowMs >= this.#burst.endMs)
+      Object.assign(this.#burst, { endMs: nowMs + burst.everyMs, bytes: burst.bytes });
+    const count = Math.min(item.bytes.length, this.#burst.bytes);
+    this.#burst.bytes -= count;
+    if (count === item.bytes.length) return false;
+    this.link.hindered++;
+    const rest = { ...item, bytes: item.bytes.subarray(count), arriveMs: this.#burst.endMs };
+    this.#queue.splice(0, 1, ...(count > 0 ? [{ ...item, bytes: item.bytes.subarray(0, count) }] : []), rest);
+    return count === 0;
+  }
 
   /** The link on which the acknowledgements come back. */
   get #back(): Link {
@@ -314,7 +359,7 @@ export class Direction {
   #isSilenced(): boolean {
     const [item] = this.#queue;
     if (item === undefined) return false;
-    if (this.link.mode === "silent") return true;
+    if (this.link.loses(item.bytes.length)) return true;
     const isOpening = item.kind === "open" || this.#unackedSinceMs === undefined;
     return (
       this.#back.mode === "silent" &&
@@ -324,12 +369,12 @@ export class Direction {
   }
 
   #waitForRetransmission(): void {
-    const { kind, sentMs } = this.#queue[0]!;
+    const { kind, sentMs, bytes } = this.#queue[0]!;
     if (kind === "reset") return this.#forget();
     if (this.#unackedSinceMs === undefined) this.#sky.counts.silenced++;
     this.#unackedSinceMs ??= sentMs;
     this.#isWaiting = true;
-    const silent = this.link.mode === "silent" ? this.link : this.#back;
+    const silent = this.link.loses(bytes.length) ? this.link : this.#back;
     silent.hindered++;
     silent.wait(() => {
       this.#isWaiting = false;
@@ -380,7 +425,8 @@ export class Direction {
    * takes the reset.
    */
   #isResetLost(): boolean {
-    if (this.link.mode !== "silent" && this.#unackedSinceMs === undefined) return false;
+    const isHeldUp = this.#unackedSinceMs !== undefined || this.link.flaws.burst !== undefined;
+    if (this.link.mode !== "silent" && !isHeldUp) return false;
     this.#forget();
     this.#isWaiting = false;
     return this.link.mode === "silent";

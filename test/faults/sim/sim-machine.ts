@@ -424,7 +424,7 @@ export class SimMachine {
       servers,
       dataDir,
       timings,
-      limits: { ...defaultLimits, ...limits, valueBytes: 16 * 1024, keyBytes: 256 },
+      limits: { ...defaultLimits, valueBytes: 16 * 1024, keyBytes: 256, ...limits },
       history,
       logLevel: "info",
       upgrade: { finalizeAfterMs },

@@ -4,7 +4,14 @@ import { emptyBytes } from "../../../src/lib/bytes.ts";
 import { type ErrorCode, KvraftError } from "../../../src/lib/error.ts";
 import { dialRetransmissionMs, retransmissionMs } from "../../support/simulated/retransmission.ts";
 import { DialChecker } from "./dial-checker.ts";
-import { type Dialler, Link, type LinkMode, type NetMachine, SimSocket } from "./sim-connection.ts";
+import {
+  type Dialler,
+  Link,
+  type LinkFlaws,
+  type LinkMode,
+  type NetMachine,
+  SimSocket,
+} from "./sim-connection.ts";
 import type { SimProcess } from "./sim-process.ts";
 import { type NetCounts, type NetWeather, Sky } from "./sky.ts";
 import type { Timeline } from "./timeline.ts";
@@ -86,6 +93,12 @@ export class SimNet {
     this.link(from, to).mode = "open";
   }
 
+  /** Adds flaws to the way from one machine to another. An undefined one is removed. */
+  impair(from: string, to: string, flaws: LinkFlaws): void {
+    const link = this.link(from, to);
+    link.flaws = { ...link.flaws, ...flaws };
+  }
+
   /** From now on, machines in `from` get no answer when they look up the name of this machine. */
   loseName(from: readonly string[], machine: string): void {
     this.#lostNames.set(machine, from);
@@ -109,11 +122,12 @@ export class SimNet {
     return this.#owners.get(host) ?? host;
   }
 
-  /** Ends all cuts, all clogs and all lost names. */
+  /** Ends all cuts, clogs, flaws and lost names. */
   healAll(): void {
     this.#lostNames.clear();
     for (const link of this.#links.values()) {
       link.clogMs = 0;
+      link.flaws = {};
       link.mode = "open";
     }
   }
@@ -135,6 +149,16 @@ export class SimNet {
       socket.out.clear();
       socket.reset();
     }
+  }
+
+  /** Resets the connections that this machine has dialled, and leaves those that it has accepted. */
+  resetDialledBy(machine: string): void {
+    for (const socket of this.#sockets)
+      if (socket.hasDialled && socket.out.link.from.name === machine)
+        for (const side of [socket, socket.peer]) {
+          side.out.clear();
+          side.reset();
+        }
   }
 
   /**
@@ -184,6 +208,7 @@ export class SimNet {
     const far = new SimSocket(this.#sky, process, this.link(dial.host, dial.from), remote);
     near.join(far);
     near.dialler = dial;
+    near.hasDialled = true;
     this.#track(near, far);
     far.out.push("open", emptyBytes, process.nowMs);
     far.handler = accept(far);
@@ -303,7 +328,9 @@ class Dial implements Dialler {
     const there = this.#net.link(this.from, this.host);
     const back = this.#net.link(this.host, this.from);
     for (const link of [there, back]) if (link.mode !== "open") link.hindered++;
-    if (there.mode === "silent" || back.mode === "silent") return this.#knockLater();
+    if (there.flaws.dropsDials) there.hindered++;
+    if (there.mode === "silent" || back.mode === "silent" || there.flaws.dropsDials)
+      return this.#knockLater();
     const held = [there, back].find((link) => link.mode === "hold");
     if (held !== undefined) return held.wait(() => this.arrived());
     if (there.mode === "drop" || back.mode === "drop" || there.to.isDown) {

@@ -71,6 +71,7 @@ import { type StoreWork, sumOfStoreWork } from "./sim-workers.ts";
 import { StateChecker } from "./state-checker.ts";
 import { StoreChecker } from "./store-checker.ts";
 import { chooseSurvivors, isBearable } from "./survivors.ts";
+import { endsSessions } from "./thresholds.ts";
 import { changesMembers, TimeChecker } from "./time-checker.ts";
 import { Timeline } from "./timeline.ts";
 import { Trace } from "./trace.ts";
@@ -821,9 +822,9 @@ export class Simulation implements Observer {
     // While users are off, a client is anonymous on a node that does not know its user. Its later login ends its session.
     const keepUsers = this.#users === undefined || (this.#hasUsersFirst && !this.#users.turnsOff);
     const steadyClients = keepUsers ? this.clients : [];
-    // A session lives longer than any run, whatever the wall clocks do. And no session has a date before the first
-    // possible one.
-    for (const { name, endedSessions } of steadyClients)
+    // A session with the real limits lives longer than any run, whatever the wall clocks do. And no session has a date before
+    // the first possible one.
+    for (const { name, endedSessions } of endsSessions(this.plan.thresholds) ? [] : steadyClients)
       assert(endedSessions === 0, `the servers have forgotten ${endedSessions} sessions of ${name}`);
     for (const { name, denial } of steadyClients)
       assert(

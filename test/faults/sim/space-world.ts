@@ -163,6 +163,7 @@ export class SpaceWorld {
   readonly history;
   readonly tell: (line: string) => void;
   readonly #operator = new SimProcess(this.timeline, { name: "operator" });
+  #names = 0;
   readonly #layout: Layout;
   readonly #diskBytes: number;
   readonly #valueBytes: number;
@@ -227,7 +228,8 @@ export class SpaceWorld {
 
   async #form() {
     const { machines } = this;
-    const env = { clock: this.#operator, net: this.net.of(this.#operator, "operator") };
+    const newName = () => `operator/${++this.#names}`;
+    const env = { clock: this.#operator, net: this.net.of(this.#operator, "operator"), newName };
     const addresses = machines.map(({ address }) => address);
     this.#client = new KVClient(clientEndsOf(addresses, env), { env, timeoutMs: 3000 });
     this.#begin("the cluster forms");

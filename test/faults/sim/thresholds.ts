@@ -1,0 +1,50 @@
+import type { Prng } from "../../../src/env/prng.ts";
+import { atOnceLimits } from "../../../src/kv/execution.ts";
+import { sessionLimits } from "../../../src/kv/session-table.ts";
+import { Store } from "../../../src/leveldb/store.ts";
+import { wrap } from "./wrap.ts";
+
+/** Limits of a server that 15 virtual seconds would never reach. They are the same for all machines of a world. */
+export interface Thresholds {
+  /** When sessions are evicted, expire and are parked. */
+  readonly sessions: Partial<typeof sessionLimits>;
+  readonly snapshotPieceBytes?: number;
+  /** A command that writes more keys is a large one. */
+  readonly atOnceKeys?: number;
+}
+
+export function drawThresholds(prng: Prng): Thresholds {
+  return {
+    sessions: {
+      ...(prng.chance(1, 4) && { count: prng.int(2, 8) }),
+      ...(prng.chance(1, 4) && { lifeMs: prng.int(2000, 8000) }),
+      ...(prng.chance(1, 2) && { heldBytes: prng.pick([0, 200, 1000]) }),
+    },
+    ...(prng.chance(1, 2) && { snapshotPieceBytes: prng.pick([200, 2000]) }),
+    ...(prng.chance(1, 2) && { atOnceKeys: prng.int(0, 3) }),
+  };
+}
+
+export function endsSessions(thresholds: Thresholds | undefined): boolean {
+  return thresholds?.sessions.count !== undefined || thresholds?.sessions.lifeMs !== undefined;
+}
+
+export function withThresholds(thresholds: Thresholds | undefined, run: () => void): void {
+  if (thresholds === undefined) return run();
+  const { sessions, snapshotPieceBytes = Infinity, atOnceKeys = atOnceLimits.keys } = thresholds;
+  using _sessions = lower(sessionLimits, sessions);
+  using _commands = lower(atOnceLimits, { keys: atOnceKeys });
+  using _pieces = wrap(Store, "scanDurable", function (scanDurable, ...given) {
+    const scan = scanDurable.apply(this, given);
+    const read = scan.read.bind(scan);
+    scan.read = (bytes) => read(Math.min(bytes, snapshotPieceBytes));
+    return scan;
+  });
+  run();
+}
+
+function lower(limits: object, lowered: object): Disposable {
+  const real = { ...limits };
+  Object.assign(limits, lowered);
+  return { [Symbol.dispose]: () => void Object.assign(limits, real) };
+}
