@@ -9,6 +9,7 @@ import type { BackgroundJobs } from "./background-jobs.ts";
 import type { InboundPeers } from "./boots/process-links.ts";
 import type { DataDirectory } from "./datadir/data-directory.ts";
 import type { Identity } from "./datadir/identity.ts";
+import type { BulkConnection } from "./peers/peer.ts";
 
 /** The replica's interface to the incoming connections from its peers. */
 export interface AcceptedConnections extends InboundPeers {
@@ -20,6 +21,8 @@ export interface AcceptedConnections extends InboundPeers {
    * - The peer has moved to a new address. The cluster may need the peer's vote before it can commit the address change.
    */
   readonly sendBack: (message: RaftMessage, bootId: string) => boolean;
+  /** Returns the connection for entries and requests that the peer's process `bootId` has dialled. */
+  readonly bulkFrom: (nodeId: NodeId, bootId: string) => BulkConnection | undefined;
   /** Sends a message to every node that has dialled this node. */
   readonly tellBack: (method: number, write: (body: ByteWriter) => void) => void;
   /**

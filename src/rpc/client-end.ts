@@ -32,6 +32,7 @@ import {
   connectTimeoutMs,
   frameBodyBytesMax,
   helloServersBytesMax,
+  patientChecks,
   pendingCallsMax,
   silentChecks,
   stableMs,
@@ -118,6 +119,8 @@ export class ClientEnd {
   #check: Timer | undefined = undefined;
   /** Whether the connection is in use. "resting": nothing was sent between two checks, so `#check` is a long timer. */
   #use: "used" | "unused" | "resting" = "unused";
+  /** Whether the previous connection was replaced in the middle of a transfer; see `patientChecks`. */
+  #hasLostTransfer = false;
   readonly #backoff = new Backoff(backOffMinMs, backOffMaxMs);
   #connectedAt = 0;
   #servers = "";
@@ -225,6 +228,11 @@ export class ClientEnd {
   /** Whether a call would be sent at once: there is a connection, and its peer still seems to answer. */
   get isReady(): boolean {
     return this.#connection?.isOpen === true && !this.#connection.isSilent;
+  }
+
+  /** @internal */
+  get connection(): Connection<undefined> | undefined {
+    return this.#connection;
   }
 
   /** The server's answer to the hello, the first message on the current connection. Undefined without a connection. */
@@ -417,6 +425,7 @@ export class ClientEnd {
 
   #connected(connection: Connection<undefined>, reply: HelloReply): void {
     this.#attempt = undefined;
+    this.#hasLostTransfer = this.#connection?.isTransferring === true;
     this.#retire("another one was made beside it");
     // The owner may close this end when it hears of the loss, as the connection of watches does.
     if (this.#closed !== undefined) {
@@ -496,7 +505,8 @@ export class ClientEnd {
     if (this.#use === "resting") this.#silence.reset();
     const misses = this.#silence.check(connection.link.takeHeard());
     const isWatched = misses > 0 || this.#calls.size > 0 || this.#options.keepConnected !== undefined;
-    if (misses >= silentChecks) {
+    const isPatient = this.#hasLostTransfer && connection.isTransferring && !connection.hasTransferred;
+    if (misses >= (isPatient ? patientChecks : silentChecks)) {
       connection.markSilent();
       this.#calls.fellSilent();
       if (this.#calls.size > 0 || this.#options.keepConnected !== undefined)

@@ -5,6 +5,7 @@ import { type Bytes, emptyBytes } from "../lib/bytes.ts";
 import { type ByteWriter, DecodeError } from "../lib/codec.ts";
 import type { Histogram } from "../lib/histogram.ts";
 import { ByteLink, type Closing, endedByPeer, type LinkOptions, type LinkOwner } from "./byte-link.ts";
+import { Delivery } from "./delivery.ts";
 import { beginFrame, endFrame, type Frame, type FrameKind, FrameParser, frameKind } from "./frame.ts";
 import type { Hello } from "./hello.ts";
 import type { ClusterKey } from "./key-proof.ts";
@@ -55,6 +56,7 @@ export class Connection<Context = unknown> implements LinkOwner {
   /** The cluster key (a shared secret) with which the peer authenticated in the handshake. Undefined if it used none. */
   key: ClusterKey | undefined = undefined;
 
+  readonly delivery = new Delivery();
   /** An optional histogram in which the connection records the round-trip times of its pings. */
   roundTrips: Histogram | undefined = undefined;
   /** The oldest unanswered ping, kept to measure its round-trip time. Set only if the histogram `roundTrips` exists. */
@@ -74,6 +76,9 @@ export class Connection<Context = unknown> implements LinkOwner {
    * arrived.
    */
   #checked = { bytes: 0, frames: 0 };
+
+  /** Whether a frame has arrived that had taken several reads. */
+  #hasReceivedLarge = false;
 
   #isSilent = false;
   /** The number of the last ping that was sent. The first one is 1. */
@@ -141,6 +146,21 @@ export class Connection<Context = unknown> implements LinkOwner {
     assert(length <= frameBodyBytesMax, "the body of a frame is at most frameBodyBytesMax bytes long");
     endFrame(writer, messageStart);
     this.link.end(this.#isReply);
+  }
+
+  /** Lets `delivery` follow the frames that have been queued. */
+  trackDelivery(): void {
+    this.delivery.queued(this.#pingNumber + 1);
+  }
+
+  /** Whether a replacement of this connection would have to send or to receive a frame again from its first byte. */
+  get isTransferring(): boolean {
+    return this.delivery.isPending || this.#parser.partialBytes > 0;
+  }
+
+  /** Whether such a transfer has been completed on this connection. */
+  get hasTransferred(): boolean {
+    return this.delivery.hasSucceeded || this.#hasReceivedLarge;
   }
 
   /** Queues a frame whose body is already encoded. Does nothing if the connection is closing. */
@@ -228,6 +248,7 @@ export class Connection<Context = unknown> implements LinkOwner {
       this.#timedPing = undefined;
     }
     this.link.heard();
+    this.delivery.ponged(number);
     // A peer that is marked as silent counts as alive again only when it answers the latest ping. A pong for an older ping
     // proves nothing: the peer may have sent it before it went silent.
     if (!this.#isSilent || number !== this.#pingNumber) return;
@@ -275,6 +296,8 @@ export class Connection<Context = unknown> implements LinkOwner {
     if (this.#frameCount === 0 && this.#parser.partialBytes === 0) this.owner.began?.(this, bytes);
     if (!this.isOpen) return emptyBytes;
     if (this.#skippedBytes > 0) return this.#skip(bytes);
+    const framesBefore = this.#frameCount;
+    const wasArriving = this.#parser.partialBytes >= unaskedPongBytesMin;
     this.#parser.feed(bytes);
     try {
       if (!this.#readFrames()) return emptyBytes;
@@ -288,6 +311,7 @@ export class Connection<Context = unknown> implements LinkOwner {
       this.link.terminate({ cause: "protocol", text: error });
       return emptyBytes;
     }
+    this.#hasReceivedLarge ||= wasArriving && this.#frameCount > framesBefore;
     if (partialBytes >= unaskedPongBytesMin) this.link.heard();
     if (this.#owedPong !== undefined || this.#isPongDue(partialBytes)) this.#pong();
     const large = this.#parser.incomplete(largeFrameBytesMin);

@@ -177,6 +177,11 @@ export const deadlineGrainMs = 5;
  */
 export const checkEveryMs = 200;
 export const silentChecks = 3;
+/**
+ * A replacement sends an unfinished frame again from its first byte, and on a congested link TCP often pauses for longer
+ * than `silentChecks`. So after one replacement during a transfer, the next transfer may pause for this many checks.
+ */
+export const patientChecks = 30;
 /** A leader whose connection stays silent for this many more ms has probably been replaced, so a long call moves on. */
 export const silentLeaderMs = 1000;
 /** A connection that answers, and on which nothing is sent, is checked again after this many ms. */
@@ -193,9 +198,10 @@ export const keepAliveMissesMax = 5;
  * While a large frame arrives, the receiver sends pongs without waiting for a ping. The sender's pings are queued behind the
  * frame, so without these pongs the sender would think that the receiver is dead.
  *
- * The pongs start when `unaskedPongBytesMin` bytes of the frame have arrived. At most one is sent per `unaskedPongEveryMs`.
+ * The pongs start when `unaskedPongBytesMin` bytes of the frame have arrived, which is less than one full packet, so that
+ * they also keep a connection on a slow link. At most one is sent per `unaskedPongEveryMs`.
  */
-export const unaskedPongBytesMin = 16 * 1024;
+export const unaskedPongBytesMin = 1024;
 export const unaskedPongEveryMs = 200;
 /**
  * When this many bytes of an incomplete frame have arrived, the connection asks its owner whether to refuse the frame

@@ -3,7 +3,7 @@ import type { ByteWriter } from "../lib/codec.ts";
 import type { ConnectionInfo } from "../protocols/native/connection-info.ts";
 import type { NodeId, RaftMessage } from "../raft/types.ts";
 import type { AcceptedConnections } from "../replica/member-context.ts";
-import { encodeMessage, purposeOf, raftMethods } from "../replica/peers/raft-messages.ts";
+import { carriesEntries, encodeMessage, purposeOf, raftMethods } from "../replica/peers/raft-messages.ts";
 import type {} from "../replica/replica.ts";
 import type { Connection } from "../rpc/connection.ts";
 import { frameKind } from "../rpc/frame.ts";
@@ -57,7 +57,13 @@ export class AcceptedPeers implements AcceptedConnections {
 
   sendBack(message: RaftMessage, bootId: string): boolean {
     const connection = this.#of(message.to, bootId, purposeOf(message));
-    return tell(connection, raftMethods[message.kind], (body) => encodeMessage(body, message));
+    const isSent = tell(connection, raftMethods[message.kind], (body) => encodeMessage(body, message));
+    if (isSent && carriesEntries(message)) connection!.trackDelivery();
+    return isSent;
+  }
+
+  bulkFrom(nodeId: NodeId, bootId: string): Connection<ConnectionInfo> | undefined {
+    return this.#of(nodeId, bootId, "bulk");
   }
 
   tellBack(method: number, write: (body: ByteWriter) => void): void {

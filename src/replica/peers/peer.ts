@@ -7,6 +7,7 @@ import type { ByteWriter } from "../../lib/codec.ts";
 import { Histogram } from "../../lib/histogram.ts";
 import type { NodeId, RaftMessage, Randomness } from "../../raft/types.ts";
 import { ClientEnd, type DialFailure } from "../../rpc/client-end.ts";
+import type { Connection } from "../../rpc/connection.ts";
 import type { Frame } from "../../rpc/frame.ts";
 import { type HelloReply, makeHello, type ProcessStart } from "../../rpc/hello.ts";
 import type { CallFailure, CallResult, PendingCall } from "../../rpc/pending-calls.ts";
@@ -14,7 +15,9 @@ import type { Traffic } from "../../rpc/traffic.ts";
 import { titleOf } from "../members/profile.ts";
 import { windowBytesMax } from "../replica-limits.ts";
 import { ExitDetector } from "./exit-detector.ts";
-import { encodeMessage, type PeerPurpose, purposeOf, raftMethods } from "./raft-messages.ts";
+import { carriesEntries, encodeMessage, type PeerPurpose, purposeOf, raftMethods } from "./raft-messages.ts";
+
+export type BulkConnection = Pick<Connection, "delivery" | "isSilent" | "ping">;
 
 export interface PeerOptions {
   readonly env: { readonly clock: Clock; readonly net: Net };
@@ -132,7 +135,13 @@ export class Peer {
     if (body === undefined) return false;
     encodeMessage(body, message);
     this.#ends[purpose].endMessage();
+    if (carriesEntries(message)) this.#ends.bulk.connection?.trackDelivery();
     return true;
+  }
+
+  /** The connection for entries and requests, if it may be used. */
+  get bulk(): BulkConnection | undefined {
+    return this.#mayUse("bulk") ? this.#ends.bulk.connection : undefined;
   }
 
   isConnected(message: RaftMessage): boolean {

@@ -4,7 +4,7 @@ import type { ByteWriter } from "../../lib/codec.ts";
 import type { NodeId, RaftMessage } from "../../raft/types.ts";
 import type { CallResult, PendingCall } from "../../rpc/pending-calls.ts";
 import { Traffic } from "../../rpc/traffic.ts";
-import { notConnected, Peer, type PeerOptions } from "./peer.ts";
+import { type BulkConnection, notConnected, Peer, type PeerOptions } from "./peer.ts";
 
 /** The options shared by all peers, and the initial list of peers. `Peers.update` replaces that list. */
 export interface PeersOptions extends PeerOptions {
@@ -79,6 +79,11 @@ export class Peers {
   /** Whether the outgoing connection for this message (`control` or `bulk`, depending on its kind) is ready for use. */
   isConnected(message: RaftMessage): boolean {
     return this.#peers.get(message.to)?.isConnected(message) ?? false;
+  }
+
+  /** Returns the connection for entries and requests that this node has dialled, if it may be used. */
+  bulkTo(nodeId: NodeId): BulkConnection | undefined {
+    return this.#peers.get(nodeId)?.bulk;
   }
 
   /** Whether this node has an outgoing connection to the peer, and the handshake has confirmed the peer's node id. */

@@ -58,6 +58,10 @@ export function purposeOf(message: RaftMessage): PeerPurpose {
   return message.kind === "append-entries" || message.kind === "append-entries-reply" ? "bulk" : "control";
 }
 
+export function carriesEntries(message: RaftMessage): boolean {
+  return message.kind === "append-entries" && message.entries.length > 0;
+}
+
 export function encodeMessage(body: ByteWriter, message: RaftMessage): void {
   body.varint(message.term);
   switch (message.kind) {

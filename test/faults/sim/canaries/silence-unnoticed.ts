@@ -5,7 +5,7 @@ export const canary: Canary = {
   edits: [
     {
       file: "src/rpc/client-end.ts",
-      from: "    if (misses >= silentChecks) {",
+      from: "    if (misses >= (isPatient ? patientChecks : silentChecks)) {",
       to: "    if (misses >= 1_000_000) {",
     },
   ],

@@ -1,0 +1,38 @@
+/**
+ * Tells whether the tracked frames of a connection reach the other side, whatever it does with them. TCP keeps the order, so
+ * a pong proves that all frames before its ping have arrived. A pong to an earlier ping proves nothing, because small
+ * packets may pass where large ones do not.
+ */
+export class Delivery {
+  /** Whether any tracked frame is known to have arrived. */
+  hasSucceeded = false;
+  /** The numbers of the first pings behind the oldest and the newest unconfirmed frame; 0 if there is no such frame. */
+  #oldestPing = 0;
+  #newestPing = 0;
+  #hasProgress = false;
+
+  get isPending(): boolean {
+    return this.#oldestPing > 0;
+  }
+
+  queued(nextPing: number): void {
+    this.#oldestPing ||= nextPing;
+    this.#newestPing = nextPing;
+  }
+
+  /** A pong with the number 0 is sent unasked, by the receiver of a large frame. */
+  ponged(number: number): void {
+    if (!this.isPending || (number > 0 && number < this.#oldestPing)) return;
+    this.#hasProgress = true;
+    if (number === 0) return;
+    this.hasSucceeded = true;
+    this.#oldestPing = number >= this.#newestPing ? 0 : number + 1;
+  }
+
+  /** Returns whether the other side has shown progress since the last call. */
+  takeProgress(): boolean {
+    const hasProgress = this.#hasProgress;
+    this.#hasProgress = false;
+    return hasProgress;
+  }
+}
