@@ -26,6 +26,10 @@ export class Configurations {
     return this.#stack[this.#stack.length - 1]!.configuration;
   }
 
+  get committed(): Configuration {
+    return this.#stack[0]!.configuration;
+  }
+
   /** Whether the newest configuration is committed. The next membership change may begin only then (paper 6). */
   get isSettled(): boolean {
     return this.#stack.length === 1;

@@ -408,6 +408,11 @@ export class Raft {
   }
 
   /** Returns entries of this node's log, for tests and status output. */
+  /** The last configuration that this node knows to be committed. */
+  get committedConfiguration(): Configuration {
+    return this.#configurations.committed;
+  }
+
   entries(from: Index, bytesMax: number): Entry[] {
     return this.#log.slice(from, this.#log.lastIndex + 1, bytesMax);
   }

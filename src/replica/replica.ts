@@ -12,7 +12,7 @@ import { isCorruption, UnreadableFile } from "../lib/corrupt-file.ts";
 import { inDialect, isNoSpace, KvraftError, messageOf, NodeRemoved, withoutAdvice } from "../lib/error.ts";
 import { roundedSize } from "../lib/text.ts";
 import type { InvalidMessage } from "../raft/message-check.ts";
-import { voters } from "../raft/quorum.ts";
+import { members as allMembers, voters } from "../raft/quorum.ts";
 import type { Raft } from "../raft/raft.ts";
 import type { AppendEntries, Index, NodeId, RaftMessage } from "../raft/types.ts";
 import type { Persister } from "../raftlog/persister.ts";
@@ -550,7 +550,9 @@ export class Replica extends MemberContext {
       start: boots.start,
       memberAt: () => {
         const hasBeenDown = this.boots.start.boot.number > 1;
-        return hasBeenDown && this.members.hasAppliedOwnMembership ? this.driver.applied.index : undefined;
+        // The log answers this at once. The applied state would not before the replay, and a hello is not repeated.
+        const wasMember = allMembers(this.raft.committedConfiguration).includes(identity.nodeId);
+        return hasBeenDown && wasMember ? this.driver.commitIndex : undefined;
       },
       ...(config.etcd?.dialect && { connectedText: etcdLines.connected }),
       log: (line) => log("info", line),

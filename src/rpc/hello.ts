@@ -116,7 +116,7 @@ export interface Hello {
    * and before the cluster is formed.
    */
   readonly start?: ProcessStart;
-  /** A log index that the sender has applied, and at which it was a member. Sent after a restart, from 0.11.0 on. */
+  /** A committed log index at which the sender was a member. Sent after a restart, from 0.11.0 on. */
   readonly memberAt?: number | undefined;
   /** Random bytes that start the cluster key authentication (key-proof.ts). Absent if the sender has no cluster key. */
   readonly nonce?: Bytes;
