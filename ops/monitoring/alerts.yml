@@ -43,6 +43,15 @@ groups:
           description: "Run kvraft status to see which members answer."
           runbook: "docs/monitoring.md#there-is-no-leader"
 
+      - alert: KvraftWritesHang
+        expr: kvraft_condition{code=~"ReplicationBlocked|ForwardingBlocked|CommitStalled"} == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} knows a leader, but cannot complete writes ({{ $labels.code }})."
+          description: "Run kvraft health. Check the MTU and the firewalls between the members, and their disks."
+          runbook: "docs/monitoring.md#writes-hang"
+
       - alert: KvraftNotReady
         expr: kvraft_ready == 0
         for: 10m

@@ -22,6 +22,8 @@ export const thresholds = {
   hangMs: 60_000,
   /** A member is behind if its data may be older than this, and older than two election timeouts. */
   ageMs: 5_000,
+  /** A fault between members counts when it has lasted this long, and two election timeouts. A restart is over sooner. */
+  networkStallMs: 5_000,
   /**
    * A standby counts as lagging above this many ms. Elections at both sites take less, and a promotion waits equally long.
    */
@@ -57,6 +59,8 @@ interface Rule {
   readonly remedy: string;
   /** The check of /readyz that the condition fails. */
   readonly ready?: (typeof readyChecks)[number];
+  /** Set if the condition delays no start, and leaves a standby ready, because the member still serves stale reads. */
+  readonly allowsStaleReads?: true;
   /** The check of /livez that the condition fails. Set only for conditions that a restart may cure. */
   readonly live?: (typeof liveChecks)[number];
   /** The alarm of etcd for which the condition stands. It fails /health, and no other probe. */
@@ -84,6 +88,7 @@ const warning = (remedy: string, more?: Partial<Rule>): Rule => ({ severity: "wa
 const ofStandby = { topic: "standby", isShared: true } as const;
 const ofBackup = { topic: "backup", isImplied: true } as const;
 const ofAllBackups = { ...ofBackup, isShared: true } as const;
+const ofNetwork = { ready: "leader", allowsStaleReads: true } as const;
 const checkDisk = "Check the disk of the data directory";
 const freeDisk =
   'Delete keys and run "kvraft compact", or free space on the disk; "kvraft du" shows what takes the space';
@@ -121,6 +126,18 @@ const rules = {
     },
   ),
   TakingOver: error("Wait for the log to be applied", { ready: "leader", isImplied: true }),
+  ReplicationBlocked: error("Check the MTU, the firewalls and the bandwidth between the members", {
+    ...ofNetwork,
+    reason: "The entries of this node reach no quorum",
+  }),
+  ForwardingBlocked: error("Let every member open connections to the port for members of every other one", {
+    ...ofNetwork,
+    reason: "This node cannot forward requests",
+  }),
+  // The member stays ready, because all members would be equally unable to write.
+  CommitStalled: error("Check the disks of the members, and the bandwidth between them", {
+    inhibitedBy: ["ReplicationBlocked", "LogStalled", "LogHung", "DiskFull", "OverQuota"],
+  }),
   Behind: error("If this lasts, check the member's disk and network", {
     ready: "caught-up",
     inhibitedBy: ["NoQuorum", "TakingOver"],
@@ -249,6 +266,8 @@ export interface Observations {
   readonly knowsLeader: boolean;
   /** How far the data may be out of date. */
   readonly age?: { readonly ms: number | "unknown"; readonly electionMaxMs: number };
+  /** For how long this leader has committed none of its waiting entries. */
+  readonly uncommitted?: { readonly ms: number; readonly electionMaxMs: number } | undefined;
   readonly stalledMs?: Readonly<Record<StallPart, number>> | undefined;
   readonly standby?: Pick<StandbyStatus, "role" | "lagMs" | "trouble" | "isPromoting"> | undefined;
   /** The alarms of the etcd to which this member forwards. */
@@ -268,6 +287,7 @@ export function judge(observed: Observations): HealthCondition[] {
       !observed.knowsLeader &&
       "This member has no quorum: an election is under way, or it cannot reach a majority of the voters",
     Behind: observed.age && describeAge(observed.age),
+    CommitStalled: observed.uncommitted && describeUncommitted(observed.uncommitted),
     ...judgeStalls(observed.stalledMs),
     ...judgeStandby(observed),
     ...(observed.backup && judgeBackups(observed.backup)),
@@ -324,8 +344,11 @@ export function messagesOf(
   return listed.length === 0 ? undefined : listed.map(({ message }) => message);
 }
 
-/** `live` fails if the server needs a restart, `ready` if clients should go elsewhere, and `primary` if writers should. */
-export type Probe = "live" | "ready" | "primary";
+/**
+ * `live` fails if the server needs a restart, `ready` if clients should go elsewhere, and `primary` if writers should.
+ * `started` passes when a start is complete.
+ */
+export type Probe = "live" | "started" | "ready" | "primary";
 
 /** The result of one check of a probe. */
 export interface HealthCheck {
@@ -341,8 +364,10 @@ export function checksOf(
   role: StandbyStatus["role"],
 ): HealthCheck[] {
   const kind = probe === "live" ? "live" : "ready";
+  const needsLinearizableReads = probe !== "started" && role === "primary";
+  const counted = conditions.filter(({ code }) => needsLinearizableReads || !ruleFor(code).allowsStaleReads);
   const checks = (probe === "live" ? liveChecks : readyChecks).map((name) => {
-    const failed = conditions.find(
+    const failed = counted.find(
       ({ code, severity }) => ruleFor(code)[kind] === name && severity !== "warning",
     );
     return check(name, failed && (ruleFor(failed.code).reason ?? failed.message));
@@ -376,6 +401,17 @@ export function isBehind({ ms, electionMaxMs }: NonNullable<Observations["age"]>
 function describeAge(age: NonNullable<Observations["age"]>): string | false {
   if (age.ms === "unknown") return "This node has not caught up with its cluster yet";
   return isBehind(age) && `The data of this node may be ${Math.round(age.ms)} ms out of date`;
+}
+
+export function networkStallMsOf({ electionMaxMs }: { readonly electionMaxMs: number }): number {
+  return Math.max(thresholds.networkStallMs, 2 * electionMaxMs);
+}
+
+function describeUncommitted(uncommitted: NonNullable<Observations["uncommitted"]>): string | false {
+  return (
+    uncommitted.ms >= networkStallMsOf(uncommitted) &&
+    `Writes wait, because a quorum has stored no entry for ${Math.round(uncommitted.ms)} ms`
+  );
 }
 
 export function describeStall(part: StallPart, ms: number): string {

@@ -142,6 +142,16 @@ export class Raft {
     this.#stalls.isSpaceLow = isLow;
   }
 
+  /** While a node abstains, it starts no campaign. It still votes. */
+  abstain(abstains: boolean): void {
+    this.#stalls.abstains = abstains;
+  }
+
+  /** Gives up the leadership without a transfer, for a leader that cannot bring a successor up to date. */
+  stepDown(why: string): void {
+    if (this.#role === "leader") this.#becomeFollower(this.#term, undefined, why);
+  }
+
   /** Call after the process was suspended for `ticks` ticks. A leader steps down if a new one may have been elected. */
   overslept(ticks: number): void {
     const voterCount = voters(this.configuration).length;
@@ -398,6 +408,11 @@ export class Raft {
     return this.#configurations.latest;
   }
 
+  /** The last configuration that this node knows to be committed. */
+  get committedConfiguration(): Configuration {
+    return this.#configurations.committed;
+  }
+
   /** How many ticks a durable write usually takes: on this node, or on a leader's quorum if that is slower. */
   get writeTicks(): number {
     return this.#stalls.writeTicks(this.#leadership);
@@ -408,11 +423,6 @@ export class Raft {
   }
 
   /** Returns entries of this node's log, for tests and status output. */
-  /** The last configuration that this node knows to be committed. */
-  get committedConfiguration(): Configuration {
-    return this.#configurations.committed;
-  }
-
   entries(from: Index, bytesMax: number): Entry[] {
     return this.#log.slice(from, this.#log.lastIndex + 1, bytesMax);
   }

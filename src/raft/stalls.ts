@@ -29,6 +29,8 @@ export class Stalls {
   /** Whether the log write in flight waits for disk space. */
   isDiskFull = false;
   isSpaceLow = false;
+  /** See `Raft.abstain`. */
+  abstains = false;
   readonly #options: StallOptions;
   readonly #log: RaftLog;
   readonly #write: InflightWrite;
@@ -84,9 +86,10 @@ export class Stalls {
     return this.isSpaceLow && (this.isDiskFull || !this.#write.hangsFor(this.#options.heartbeatTicks));
   }
 
-  /** Whether this node may campaign. False if a log write or the store has been stalled for an election timeout. */
+  /** Whether this node may campaign. False if it abstains, or if its log or store has stalled for an election timeout. */
   get mayLead(): boolean {
     const { electionTicksMin } = this.#options;
+    if (this.abstains) return false;
     return !this.#write.hangsFor(electionTicksMin) && this.#storeTicks < electionTicksMin;
   }
 

@@ -2,6 +2,7 @@ import { isBehind } from "../api/conditions.ts";
 import type { Index, RaftMessage } from "../raft/types.ts";
 import type { ClusterTime } from "./cluster-time.ts";
 import type { MemberParts } from "./member-parts.ts";
+import { Stopwatch } from "./stopwatch.ts";
 
 /**
  * How stale this node's data is estimated to be, in ms. "unknown" if the node has not caught up with a leader since it
@@ -15,8 +16,6 @@ interface Neighbours extends MemberParts {
 
 /** A follower that is behind, and has applied nothing for this long, does not count as catching up. */
 const idleMsMax = 5_000;
-/** A longer pause between two ticks counts only this much, because the process may have been suspended. */
-const tickMsMax = 250;
 
 /**
  * Estimates the age of this node's data, for stale reads. Example: a heartbeat with commit index 7 arrived 50 ms ago. If
@@ -29,6 +28,7 @@ export class Freshness {
   /** Whether this node is behind and does not catch up, so that its watches would wait for ever. As of the last tick. */
   isStranded = false;
   readonly #replica: Neighbours;
+  readonly #stopwatch: Stopwatch;
   /** The highest commit index that a leader has reported to this node. */
   #commit: Index = 0;
   /** The last time at which this node's data was known to be up to date, in monotonic ms. */
@@ -40,10 +40,11 @@ export class Freshness {
    */
   #next: { readonly commit: Index; readonly atMs: number } | undefined;
   /** What the last tick saw, and for how long nothing of that has changed. */
-  #seen = { atMs: 0, index: 0, freshAtMs: 0, idleMs: 0 };
+  #seen = { index: 0, freshAtMs: 0, idleMs: 0 };
 
   constructor(replica: Neighbours) {
     this.#replica = replica;
+    this.#stopwatch = new Stopwatch(replica.clock);
   }
 
   get ageMs(): Age {
@@ -55,14 +56,14 @@ export class Freshness {
   }
 
   tick(): void {
-    const { clock, config, driver, raft } = this.#replica;
+    const { config, driver, raft } = this.#replica;
     const { electionMaxMs } = config.timings;
     const shouldApply =
       raft.leader !== undefined && !raft.isLeader && driver.meter.commandBeganMs === Infinity;
-    const [ms, atMs, index, seen] = [this.ageMs, clock.monotonicMs(), driver.applied.index, this.#seen];
+    const [ms, passedMs, index, seen] = [this.ageMs, this.#stopwatch.lap(), driver.applied.index, this.#seen];
     const isIdle = shouldApply && index === seen.index && this.#freshAtMs === seen.freshAtMs;
-    const idleMs = isIdle ? seen.idleMs + Math.min(atMs - seen.atMs, tickMsMax) : 0;
-    this.#seen = { atMs, index, freshAtMs: this.#freshAtMs, idleMs };
+    const idleMs = isIdle ? seen.idleMs + passedMs : 0;
+    this.#seen = { index, freshAtMs: this.#freshAtMs, idleMs };
     this.isStranded = (driver.avoidsLeading || idleMs >= idleMsMax) && isBehind({ ms, electionMaxMs });
   }
 

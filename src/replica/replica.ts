@@ -32,6 +32,7 @@ import { checkEntries } from "./entry-check.ts";
 import { Expiry } from "./expiry.ts";
 import { ExpirySweep } from "./expiry-sweep.ts";
 import { FeatureLevelRaiser } from "./feature-level-raiser.ts";
+import { ForwardingCheck } from "./forwarding-check.ts";
 import { Freshness } from "./freshness.ts";
 import { HistoryCompaction } from "./history/history-compaction.ts";
 import { KeyCount } from "./key-count.ts";
@@ -46,7 +47,8 @@ import { ownProfile, peerAddressIn } from "./members/profile.ts";
 import { Peers } from "./peers/peers.ts";
 import { decodeMessage } from "./peers/raft-messages.ts";
 import { RecentDelays } from "./recent-delays.ts";
-import { firstMemtableBytes } from "./replica-limits.ts";
+import { firstMemtableBytes, leaderlessMsMaxOf } from "./replica-limits.ts";
+import { ReplicationCheck } from "./replication-check.ts";
 import { Scrub } from "./scrub.ts";
 import { SnapshotFetch } from "./snapshot-fetch.ts";
 import { ClusterSpace } from "./space/cluster-space.ts";
@@ -112,6 +114,8 @@ export class Replica extends MemberContext {
   readonly levelRaiser: FeatureLevelRaiser;
   readonly history: HistoryCompaction;
   readonly freshness: Freshness;
+  readonly replication: ReplicationCheck;
+  readonly forwarding: ForwardingCheck;
   readonly quota: Quota;
   readonly space: DiskSpace;
   readonly clusterSpace: ClusterSpace;
@@ -202,6 +206,8 @@ export class Replica extends MemberContext {
       this.keyCount = new KeyCount(scope, this.machine);
       this.scrub = scope.add(scrub);
       this.freshness = scope.add(new Freshness(parts));
+      this.replication = scope.add(new ReplicationCheck(parts));
+      this.forwarding = scope.add(new ForwardingCheck(parts));
       const snapshotInstalled = (): void => this.#snapshotInstalled();
       this.#snapshotFetch = scope.add(new SnapshotFetch({ ...parts, snapshotInstalled }));
       this.#corruptionCheck = new CorruptionCheck(parts);
@@ -397,7 +403,7 @@ export class Replica extends MemberContext {
         tickMs: this.config.timings.tickMs,
         restTicks: restTicksOf(this.config.timings),
         heartbeatMs: this.config.timings.heartbeatMs,
-        leaderlessMsMax: 4 * this.config.timings.electionMaxMs,
+        leaderlessMsMax: leaderlessMsMaxOf(this.config.timings),
         cannotAppend: () => this.space.cannotAppend,
         get unsealedBytesMax() {
           return Math.min(unsealedMemtables * limits.memtableBytes, memtableBytesOnDisk());

@@ -81,17 +81,19 @@ export class KeyValues {
   readonly #service: RequestProcessor;
   readonly #machine: StateMachine;
   readonly #raft: Pick<Raft, "term" | "leader">;
+  readonly #forwarding: Replica["forwarding"];
   /**
    * The highest revision in any answer so far. It can be ahead of this member's state, because the leader answers forwarded
    * writes.
    */
   #answeredRevision = 0;
 
-  constructor(service: RequestProcessor, { clock, machine, raft }: Replica) {
+  constructor(service: RequestProcessor, { clock, machine, raft, forwarding }: Replica) {
     this.#clock = clock;
     this.#service = service;
     this.#machine = machine;
     this.#raft = raft;
+    this.#forwarding = forwarding;
   }
 
   /** The revision that this member has applied. */
@@ -125,6 +127,11 @@ export class KeyValues {
 
   get knowsLeader(): boolean {
     return this.#raft.leader !== undefined;
+  }
+
+  /** Whether this follower has long been unable to connect to its leader. Calls then fail at once, instead of waiting. */
+  get cannotForward(): boolean {
+    return this.#forwarding.problem !== undefined;
   }
 
   /**
@@ -345,7 +352,7 @@ export class KeyValues {
         if (!(error instanceof ServiceError)) throw error;
         const { status } = error;
         const mayRepeat =
-          status === "ErrWrongLeader" ||
+          (status === "ErrWrongLeader" && !this.cannotForward) ||
           status === "ErrBusy" ||
           (isHarmlessTwice && status === "CommitTimeout");
         const pauseMs = backoffMs(pauseMsMin, pauseMsMax, pauses);

@@ -35,8 +35,8 @@ const ownAddressAdvice = "check that the host is an address of this machine";
  *
  * Bun 1.4.5 accepts connections in a loop until the kernel's queue is empty, and runs nothing else meanwhile. During a flood
  * the queue is never empty, and only stopping the listener ends that loop. So when one iteration of the event loop has taken
- * too long, this class stops the listener and starts another one. A second descriptor keeps the port and its queue meanwhile.
- * If there is none, the kernel resets the connections that still wait in its queue. Accepted connections stay open.
+ * too long, this class stops the listener and starts another one. A second descriptor keeps the port and its queue
+ * meanwhile. If there is none, the kernel resets the connections that still wait. Accepted connections stay open.
  */
 class BunAcceptor implements Acceptor {
   readonly port: number;
@@ -64,8 +64,8 @@ class BunAcceptor implements Acceptor {
   /** Listens on `port`, or goes on with `fd`, a descriptor of the port. */
   #listen(port: number, fd = -1): Listener {
     const socket = { ...events, open: (raw: RawSocket<SocketEvents>) => this.#opened(raw) };
-    const where =
-      fd < 0 ? { hostname: this.#ip, port } : ({ fd } as unknown as { hostname: string; port: number });
+    // Bun's types allow a descriptor only for a dial.
+    const where = (fd < 0 ? { hostname: this.#ip, port } : { fd }) as { hostname: string; port: number };
     const listener = Bun.listen<SocketEvents>({ ...where, allowHalfOpen: true, socket }) as Listener;
     // On a socket that listens already, this call changes only the backlog.
     libc()?.listen(listener.fd, backlog);

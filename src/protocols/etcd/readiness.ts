@@ -90,7 +90,7 @@ export class Readiness {
     const { member } = services;
     if (member === undefined) return false;
     const nowMs = env.clock.monotonicMs();
-    if (monitor.checks("ready").every(({ isOk }) => isOk)) this.#healthyAtMs ??= nowMs;
+    if (monitor.checks("started").every(({ isOk }) => isOk)) this.#healthyAtMs ??= nowMs;
     if (this.#healthyAtMs === undefined) return false;
     const own = services.requireMember().status.members.find(({ nodeId }) => nodeId === member.nodeId);
     return own?.etcdUrl === address.etcdUrl || nowMs - this.#healthyAtMs >= publishMsMax;

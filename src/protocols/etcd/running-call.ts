@@ -238,8 +238,11 @@ export class RunningCall implements GrpcCall {
     if (this.isGone) return;
     this.#measure(error instanceof ServiceError ? error : undefined);
     const lacksLeader =
-      error instanceof ServiceError && error.status === "ErrWrongLeader" && this.#calls.isLeaderless(1);
-    this.#close(lacksLeader && this.transport.metadata.needsLeader ? errors.noLeader : known);
+      error instanceof ServiceError &&
+      error.status === "ErrWrongLeader" &&
+      (this.host.services.member?.db.cannotForward ||
+        (this.transport.metadata.needsLeader && this.#calls.isLeaderless(1)));
+    this.#close(lacksLeader ? errors.noLeader : known);
   }
 
   atEnd(cleanup: () => void | Promise<void>): () => void {

@@ -85,6 +85,10 @@ export class HealthObserver {
         ms: servingNode?.replica.freshness.ageMs ?? "unknown",
         electionMaxMs: config.timings.electionMaxMs,
       },
+      uncommitted: servingNode && {
+        ms: servingNode.replica.replication.uncommittedMs,
+        electionMaxMs: config.timings.electionMaxMs,
+      },
       stalledMs: node?.stalls.stalledMs,
       standby: {
         role,
@@ -108,10 +112,15 @@ export class HealthObserver {
     const { raft, driver, scrub, servedRole } = replica;
     // Only a server that has joined has term 0, until its first message from the cluster.
     const isJoining = raft.term === 0 && rejoinProblemOf(this.#sources.lifecycle.startState) === undefined;
+    const blocked = replica.replication.blockedVoters.map((id) => replica.members.addressOf(id));
     return {
       ...(isJoining && { Joining: "This server has joined, and waits for the cluster to contact it" }),
       TakingOver:
         raft.isLeader && !driver.isReady && "This node was elected, and has not applied its log yet",
+      ReplicationBlocked:
+        blocked.length > 0 &&
+        `Writes wait, because the entries of this member do not reach ${blocked.join(", ")}`,
+      ForwardingBlocked: replica.forwarding.problem,
       OverQuota: replica.quota.ownProblem || replica.clusterSpace.retiredRefusal,
       MembersRefused: replica.boots.problem,
       VotersMissing: lateVoterProblemOf(replica),

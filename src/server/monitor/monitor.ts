@@ -120,7 +120,7 @@ export class Monitor {
    * standby.
    */
   get isWorking(): boolean {
-    return this.checks("ready").every(({ name, isOk }) => isOk || name === "role");
+    return this.checks("started").every(({ name, isOk }) => isOk || name === "role");
   }
 
   summary(): RequestSummary {

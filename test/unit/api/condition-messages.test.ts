@@ -29,6 +29,9 @@ test.each(
     [{ knowsLeader: false }, /^NoQuorum: This member has no quorum/],
     [{ age: { ms: "unknown" } }, /^Behind: .*not caught up/],
     [{ age: { ms: 6000.4, electionMaxMs: 1 } }, /^Behind: .* 6000 ms out of date/],
+    [{ uncommitted: { ms: 4999, electionMaxMs: 2000 } }],
+    [{ uncommitted: { ms: 9000, electionMaxMs: 5000 } }],
+    [{ uncommitted: { ms: 5000, electionMaxMs: 2000 } }, /^CommitStalled: Writes wait.* 5000 ms/],
     [stalled("loop", 1), /^EventLoopStalled: The event loop .* 1 ms/],
     [stalled("apply", 7), /^ApplyStalled: One command .* 7 ms/],
     [stalled("log", 60_000), /^LogStalled: A write of the log .* 60000 ms/, /^LogHung: A write/],
@@ -60,6 +63,17 @@ test.each(
   expect(linesOf(judged(observed))).toEqual(lines.map((line) => expect.stringMatching(line)));
 });
 
+test.each(["ReplicationBlocked", "ForwardingBlocked"])("%s fails only the readiness of a primary", (code) => {
+  const failed = (probe, role) =>
+    checksOf(probe, holding(code), role).flatMap(({ name, isOk }) => (isOk ? [] : [name]));
+  expect(failed("ready", "primary")).toEqual(["leader"]);
+  expect([failed("live", "primary"), failed("started", "primary"), failed("ready", "following")]).toEqual([
+    [],
+    [],
+    [],
+  ]);
+});
+
 test("each condition has a remedy that begins a sentence", () => {
   for (const { code, remedy } of holding(...conditionCodes, "OtherError", "OtherWarning"))
     expect(remedy, code).toMatch(/^[A-Z]\w+ /);
@@ -67,6 +81,7 @@ test("each condition has a remedy that begins a sentence", () => {
 
 test.each([
   ["NoQuorum", "Forming Joining Seeding Rejoining TwoClusters MembersRefused VotersMissing"],
+  ["CommitStalled", "ReplicationBlocked LogStalled LogHung OverQuota DiskFull"],
   ["Behind", "NoQuorum TakingOver"],
   ["LogStalled", "LogHung"],
   ["StoreStalled", "StoreHung"],

@@ -13,7 +13,7 @@ export function checkHarmless(text: string): void {
 /** These conditions end by themselves while all servers run. */
 const passing = new Set(
   ["Unreachable", "OtherTerm", "Forming", "Joining", "Rejoining", "TakingOver", "Behind", "Stopping"].concat(
-    ["EventLoop", "Log", "Store", "Apply"].map((part) => `${part}Stalled`),
+    ["EventLoop", "Log", "Store", "Apply", "Commit"].map((part) => `${part}Stalled`),
   ),
 );
 

@@ -2,7 +2,16 @@ import * as clients from "./clients.ts";
 import * as disks from "./disks.ts";
 import * as leaders from "./leaders.ts";
 import * as members from "./members.ts";
+import * as networks from "./networks.ts";
 import * as rejoins from "./rejoins.ts";
 import * as snapshots from "./snapshots.ts";
 
-export const stories = { ...clients, ...disks, ...leaders, ...members, ...rejoins, ...snapshots };
+export const stories = {
+  ...clients,
+  ...disks,
+  ...leaders,
+  ...members,
+  ...networks,
+  ...rejoins,
+  ...snapshots,
+};

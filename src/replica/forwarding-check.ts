@@ -1,0 +1,85 @@
+import { networkStallMsOf } from "../api/conditions.ts";
+import { Backoff } from "../env/tasks/backoff.ts";
+import { isVoter } from "../raft/quorum.ts";
+import type { NodeId } from "../raft/types.ts";
+import type { BackgroundJob } from "./background-jobs.ts";
+import type { MemberParts } from "./member-parts.ts";
+import { Stopwatch } from "./stopwatch.ts";
+
+/** A transfer that fails interrupts the writes, so the wait before the next one doubles up to this many ms. */
+const patienceMsMax = 300_000;
+
+/**
+ * Raft's messages travel on any connection between two members, but a follower forwards requests only on one that it has
+ * dialled. So behind a one-way firewall, a follower may hear its leader, and yet serve no write and no linearizable read.
+ * This job notices that on a follower. On a leader that no follower can dial, it transfers the leadership.
+ */
+export class ForwardingCheck implements BackgroundJob {
+  readonly #replica: MemberParts;
+  readonly #stopwatch: Stopwatch;
+  readonly #stallMs: number;
+  readonly #backoff: Backoff;
+  #leader: NodeId | undefined;
+  /** For how long this follower has had no connection to `#leader`, or this leader none from any voter. */
+  #unconnectedMs = 0;
+  #transferAtMs = 0;
+
+  constructor(replica: MemberParts) {
+    this.#replica = replica;
+    this.#stopwatch = new Stopwatch(replica.clock);
+    this.#stallMs = networkStallMsOf(replica.config.timings);
+    this.#backoff = new Backoff(this.#stallMs, Math.max(this.#stallMs, patienceMsMax));
+  }
+
+  /** Why this follower cannot forward, if that has lasted longer than a redial or a restart. */
+  get problem(): string | undefined {
+    const { raft, peers, members } = this.#replica;
+    const { leader } = raft;
+    if (this.#unconnectedMs < this.#stallMs || leader === undefined || leader !== this.#leader)
+      return undefined;
+    if (raft.isLeader) return undefined;
+    const address = peers.all.get(leader)?.address ?? (members.addressOf(leader) || `node ${leader}`);
+    return `This member gets heartbeats from ${address}, but cannot connect to it, so it cannot forward requests`;
+  }
+
+  tick(): void {
+    const { raft } = this.#replica;
+    const passedMs = this.#stopwatch.lap();
+    const isUnconnected = raft.leader !== undefined && raft.leader === this.#leader && !this.#isConnected();
+    this.#leader = raft.leader;
+    if (isUnconnected) this.#unconnectedMs += passedMs;
+    else {
+      this.#unconnectedMs = 0;
+      this.#backoff.reset();
+      this.#transferAtMs = this.#backoff.next();
+    }
+    if (raft.isLeader && this.#unconnectedMs >= this.#transferAtMs) this.#transfer();
+  }
+
+  #isConnected(): boolean {
+    const { raft, peers, accepted, boots } = this.#replica;
+    if (!raft.isLeader) return peers.bulkTo(raft.leader!)?.isSilent === false;
+    const voters = this.#otherVoters;
+    return voters.length === 0 || voters.some((id) => accepted.bulkFrom(id, boots.admittedBoot(id) ?? ""));
+  }
+
+  get #otherVoters(): NodeId[] {
+    const { progress, configuration } = this.#replica.raft;
+    return [...progress.keys()].filter((id) => isVoter(configuration, id));
+  }
+
+  /** The successor must be one that this node can dial, so the leadership does not return for the same reason. */
+  #transfer(): void {
+    const { raft, peers, driver, log } = this.#replica;
+    this.#transferAtMs = this.#unconnectedMs + this.#backoff.next();
+    const [successor] = this.#otherVoters
+      .filter((id) => peers.bulkTo(id)?.isSilent === false)
+      .sort((a, b) => raft.progress.get(b)!.match - raft.progress.get(a)!.match);
+    if (successor === undefined || raft.isTransferring || !driver.transferLeadership(successor)) return;
+    const { address } = peers.all.get(successor)!;
+    log(
+      "warn",
+      `No voter can connect to this node, so it hands the leadership to ${address}; check the firewall`,
+    );
+  }
+}

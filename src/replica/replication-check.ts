@@ -1,0 +1,123 @@
+/**
+ * Heartbeats have a connection of their own, so they may reach the followers while entries do not, as with a wrong MTU.
+ * `checkQuorum` then keeps a leader that can commit nothing. This job lets such a leader step down.
+ *
+ * It judges only the network, by the pongs on the connection for entries. Those do not wait for a follower's disk, and also
+ * arrive in the middle of a large entry. So a slow link or a slow disk unseats no leader, where a timeout for commits would
+ * unseat one after the other.
+ */
+import { networkStallMsOf } from "../api/conditions.ts";
+import { Backoff } from "../env/tasks/backoff.ts";
+import { isQuorum, isVoter } from "../raft/quorum.ts";
+import type { Index, NodeId } from "../raft/types.ts";
+import type { BackgroundJob } from "./background-jobs.ts";
+import type { MemberParts } from "./member-parts.ts";
+import { leaderlessMsMaxOf } from "./replica-limits.ts";
+import { Stopwatch } from "./stopwatch.ts";
+
+/** The leader asks for a pong when a follower has shown no progress for this many ms. */
+const pingAfterMs = 500;
+/** The wait before stepping down doubles up to this many ms, as long as no other leader takes over. */
+const patienceMsMax = 300_000;
+
+export class ReplicationCheck implements BackgroundJob {
+  /** For how long this leader has had entries to commit, and has committed none. */
+  uncommittedMs = 0;
+  /** The voters that this leader's entries do not reach, if the others are no quorum. */
+  blockedVoters: readonly NodeId[] = [];
+  readonly #replica: MemberParts;
+  readonly #stopwatch: Stopwatch;
+  readonly #stallMs: number;
+  readonly #backoff: Backoff;
+  #patienceMs: number;
+  /** For each voter, its last `match`, and for how long entries have been on their way to it without progress. */
+  readonly #followers = new Map<NodeId, { match: Index; stalledMs: number }>();
+  #commit: Index = 0;
+  /** The entry that this node could not commit when it stepped down. Undefined once a leader has committed that index. */
+  #blockedIndex: Index | undefined;
+  #leaderlessMs = 0;
+
+  constructor(replica: MemberParts) {
+    this.#replica = replica;
+    this.#stopwatch = new Stopwatch(replica.clock);
+    this.#stallMs = networkStallMsOf(replica.config.timings);
+    this.#backoff = new Backoff(this.#stallMs, Math.max(this.#stallMs, patienceMsMax));
+    this.#patienceMs = this.#backoff.next();
+  }
+
+  tick(): void {
+    const { raft } = this.#replica;
+    const passedMs = this.#stopwatch.lap();
+    const { commit, last } = raft.getState();
+    const isWaiting = raft.isLeader && commit === this.#commit && commit < last.index;
+    this.#commit = commit;
+    this.#abstain(passedMs);
+    if (!isWaiting) return this.#forget();
+    this.uncommittedMs += passedMs;
+    for (const [id, { match }] of raft.progress)
+      if (isVoter(raft.configuration, id)) this.#follow(id, match, passedMs);
+    const isBlocked = (msMax: number): boolean =>
+      !isQuorum(raft.configuration, (id) => this.#stalledMsOf(id) < msMax);
+    this.blockedVoters = isBlocked(this.#stallMs)
+      ? [...this.#followers.keys()].filter((id) => this.#stalledMsOf(id) >= this.#stallMs)
+      : [];
+    const hasSuccessor = isQuorum(raft.configuration, (id) => raft.progress.get(id)?.isHeard === true);
+    if (hasSuccessor && isBlocked(this.#patienceMs)) this.#stepDown();
+  }
+
+  lostLeadership(): void {
+    this.#forget();
+  }
+
+  #forget(): void {
+    this.uncommittedMs = 0;
+    this.blockedVoters = [];
+    this.#followers.clear();
+  }
+
+  #stalledMsOf(id: NodeId): number {
+    return this.#followers.get(id)?.stalledMs ?? 0;
+  }
+
+  #follow(id: NodeId, match: Index, passedMs: number): void {
+    const { peers, accepted, boots } = this.#replica;
+    const follower = this.#followers.get(id) ?? { match, stalledMs: 0 };
+    this.#followers.set(id, follower);
+    const connection = peers.bulkTo(id) ?? accepted.bulkFrom(id, boots.admittedBoot(id) ?? "");
+    const hasProgress = connection?.delivery.takeProgress() === true || match !== follower.match;
+    follower.match = match;
+    if (hasProgress || match > this.#commit) follower.stalledMs = 0;
+    // A new connection carries only empty probes at first. That is neither progress nor a stall.
+    else if (connection === undefined || connection.delivery.isPending) {
+      const before = follower.stalledMs;
+      follower.stalledMs += passedMs;
+      if (Math.floor(follower.stalledMs / pingAfterMs) > Math.floor(before / pingAfterMs)) connection?.ping();
+    }
+  }
+
+  #stepDown(): void {
+    const { raft, driver } = this.#replica;
+    const ms = Math.round(this.uncommittedMs);
+    const why = `its entries have reached no quorum for ${ms} ms; check the MTU and the firewall`;
+    this.#blockedIndex = this.#commit + 1;
+    this.#leaderlessMs = 0;
+    this.#patienceMs = this.#backoff.next();
+    this.#forget();
+    raft.abstain(true);
+    raft.stepDown(why);
+    driver.schedule();
+  }
+
+  /** A leader that has stepped down has the longest log, and would win again. So it campaigns only if nobody else wins. */
+  #abstain(passedMs: number): void {
+    if (this.#blockedIndex === undefined) return;
+    const { raft, config } = this.#replica;
+    this.#leaderlessMs = raft.leader === undefined ? this.#leaderlessMs + passedMs : 0;
+    if (this.#commit >= this.#blockedIndex) {
+      this.#blockedIndex = undefined;
+      this.#backoff.reset();
+      this.#patienceMs = this.#backoff.next();
+    }
+    raft.abstain(this.#blockedIndex !== undefined && this.#leaderlessMs < leaderlessMsMaxOf(config.timings));
+  }
+}

@@ -1,0 +1,14 @@
+import type { Canary } from "../canary.ts";
+
+export const canary: Canary = {
+  fault: "Only acknowledgements count as progress, so a slow link unseats the leader.",
+  edits: [
+    {
+      file: "src/replica/replication-check.ts",
+      from: "connection?.delivery.takeProgress() === true || ",
+      to: "",
+    },
+  ],
+  story: "throttledLeader",
+  runsMax: 5,
+};
