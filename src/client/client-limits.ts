@@ -77,10 +77,16 @@ export const keyBytesPerRequestMax = 1024 * 1024;
  */
 export const keysPerSliceMax = 5000;
 /**
- * The longest pause, in ms, before `update` or `rename` retries after a conflicting write. It is short so that a call that
- * has already retried several times still gets enough attempts before its timeout.
+ * The longest pause, in ms, before `update`, `rename` or `transact` retries after a conflicting write. It is short so that a
+ * call that has already retried several times still gets enough attempts before its timeout.
  */
 export const conflictPauseMsMax = 100;
+/** For this many ms, a repeated attempt of `transact` holds up the client's other transactions with the same keys. */
+export const firstHoldMs = 500;
+/** A client that commits transactions on one key without a break pauses after this many ms, so that others get a chance. */
+export const soleSliceMs = 500;
+/** The same after the client has lost a commit to another one. */
+export const contestedSliceMs = 50;
 /**
  * The default time to live of a lock, in ms: long enough to survive several Raft elections, and short enough that a dead
  * holder does not block others for long.

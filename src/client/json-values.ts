@@ -1,4 +1,8 @@
 import { type Bytes, fromUtf8Strict } from "../lib/bytes.ts";
+import { messageOf } from "../lib/error.ts";
+import type { GivenBytes } from "./arguments/given-bytes.ts";
+import { keyOf } from "./arguments/given-range.ts";
+import { KVError, withKey } from "./kv-error.ts";
 
 /**
  * Throws TypeError where `JSON.stringify` gives nothing, or empties a Map, a Set or a promise. `putJson` allows nested
@@ -16,6 +20,16 @@ export function jsonOf(given: unknown, nestedPromises: "allowed" | "refused"): s
   throw new TypeError(
     `Cannot put ${found} as JSON: wanted an object, an array, a string, a number, a boolean or null`,
   );
+}
+
+/** Parses the value of `key` for `getJson`. Throws `NotJson`. */
+export function parseJsonOf(key: GivenBytes, value: Bytes): unknown {
+  try {
+    return parseJson(value);
+  } catch (error) {
+    const text = `Cannot get the value as JSON (${messageOf(error)}); use get or getBytes for it`;
+    throw withKey(new KVError("refused", "NotJson", text), keyOf(key));
+  }
 }
 
 /** Throws SyntaxError. */

@@ -1,7 +1,6 @@
 import { adminCalls } from "../api/admin-calls.ts";
 import { type Bytes, fromUtf8 } from "../lib/bytes.ts";
 import type { ByteReader } from "../lib/codec.ts";
-import { messageOf } from "../lib/error.ts";
 import type { AnswerHead } from "../rpc/reply.ts";
 import { withLife } from "../rpc/request.ts";
 import { type GivenBytes, type KeptBytes, keepBytes } from "./arguments/given-bytes.ts";
@@ -19,8 +18,8 @@ import {
 import type { ClientCore } from "./client-core.ts";
 import type { CollectionEntry } from "./collection/collection-entry.ts";
 import { traced } from "./diagnostics.ts";
-import { jsonOf, parseJson } from "./json-values.ts";
-import { KVError, withKey } from "./kv-error.ts";
+import { jsonOf, parseJsonOf } from "./json-values.ts";
+import { withKey } from "./kv-error.ts";
 import { type ChangesOptions, changesOf, type RevisionChanges } from "./reads/changes.ts";
 import {
   type CountOptions,
@@ -92,12 +91,7 @@ export class KeyClient {
    */
   async getJson<Value = unknown>(key: GivenBytes, options: ReadOptions = {}): Promise<Value | undefined> {
     const bytes = await this.getBytes(key, options);
-    try {
-      return bytes && (parseJson(bytes) as Value);
-    } catch (error) {
-      const text = `Cannot get the value as JSON (${messageOf(error)}); use get or getBytes for it`;
-      throw withKey(new KVError("refused", "NotJson", text), keyOf(key));
-    }
+    return bytes && (parseJsonOf(key, bytes) as Value);
   }
 
   /**
@@ -382,7 +376,8 @@ export class KeyClient {
 
   /**
    * Returns a transaction builder. Create conditions with `compare`, and reads and writes with `operations`. Await the
-   * builder to run the transaction. All changes have one revision, and other clients see all of them or none.
+   * builder to run the transaction. All changes have one revision, and other clients see all of them or none. The builder
+   * takes one round trip. To compute the writes from what you read, pass a function to `transact`.
    *
    * A false condition is not an error: the result's `isTrue` says which branch ran. Rejects as `put` does. If the option
    * `whileHeld` names a lock that is no longer held, neither `then` nor `else` runs. A lifetime in `options` is for
@@ -396,7 +391,7 @@ export class KeyClient {
    *   .else(operations.get("door"));
    */
   transaction(options: PutOptions = {}): NewTransaction {
-    checkOptions("make the transaction", options, optionsOf.put);
+    checkOptions("make the transaction", options, optionsOf.transaction);
     const send: SendChange = (...given) => traced("transaction", undefined, () => this.#core.send(...given));
     return new NewTransaction(send, options);
   }

@@ -83,6 +83,13 @@ import type { Stale, StaleOptions } from "./reads/stale-read.ts";
 import { type RegisterOptions, Registration } from "./registration/registration.ts";
 import { Registrations } from "./registration/registrations.ts";
 import type { KeyRecord } from "./remaining-time.ts";
+import { CommitQueues } from "./transact/commit-queues.ts";
+import {
+  TransactCall,
+  type TransactContext,
+  type TransactFunction,
+  type TransactOptions,
+} from "./transact/transact-call.ts";
 import { Auth, type Token } from "./users/client-auth.ts";
 import { type PermittedKeys, Roles } from "./users/client-roles.ts";
 import { Users } from "./users/client-users.ts";
@@ -94,6 +101,7 @@ import type { WatchEvent, WatchUpdate } from "./watch/watch-event.ts";
 import type { FollowOptions, WatchOptions } from "./watch/watch-options.ts";
 import { type Comparable, type Comparison, compare } from "./writes/comparisons.ts";
 import { type BatchChange, valueBytes } from "./writes/compound-writes.ts";
+import { Jitter } from "./writes/jitter.ts";
 import type { Operation } from "./writes/operation.ts";
 import { type FoundRange, operations, type Previous } from "./writes/operations.ts";
 import type { Modifier, NextValue } from "./writes/read-then-write.ts";
@@ -137,6 +145,10 @@ export type { CollectionEntry } from "./collection/collection-entry.ts";
 export type { ConnectionEvent, TracedCall } from "./diagnostics.ts";
 export type { KVErrorCode, Outcome, ValueIssue } from "./kv-error.ts";
 export type { ChangedKey, ChangesOptions, RevisionChanges } from "./reads/changes.ts";
+export type { ActiveTransaction } from "./transact/active-transaction.ts";
+export type { TransactionCollection } from "./transact/transaction-collection.ts";
+export type { TransactionScanOptions } from "./transact/transaction-keys.ts";
+export type { TransactionScan } from "./transact/transaction-scan.ts";
 export type { AuthStatus, Role, RolePermission, User } from "./users/user-list.ts";
 export type { DeleteRangeOptions } from "./writes/range-deletion.ts";
 export type {
@@ -209,6 +221,8 @@ export type {
   ThenResult,
   TlsOptions,
   Token,
+  TransactFunction,
+  TransactOptions,
   Usage,
   UsageOptions,
   Users,
@@ -304,6 +318,7 @@ export class KVClient extends KeyClient implements KeySpace {
   readonly #registrations: Registrations;
   readonly #spareKeys = new SpareKeys();
   readonly #watches: ClientWatches;
+  readonly #transacts: TransactContext;
   /** `scan` and `watch` for the client's own use, with options that were checked for another call. */
   readonly #reader: QueueClient;
 
@@ -322,7 +337,7 @@ export class KVClient extends KeyClient implements KeySpace {
     traceMethods(KeyClient, "", ["modifyBytes", "update", "updateBytes"], "key");
     traceMethods(KVClient, "", ["cache", "lease", "status", "scrub", "activity", "usage", "snapshot"]);
     traceMethods(KVClient, "", ["members", "changeMembers", "transferLeadership"]);
-    traceMethods(KVClient, "", ["allowFormation", "finalizeUpgrade"]);
+    traceMethods(KVClient, "", ["allowFormation", "finalizeUpgrade", "transact"]);
     traceMethods(KVClient, "", ["register", "lock", "elect", "leaderOf"], "key");
     traceMethods(Lease, "lease.", ["revoke"]);
     traceMethods(Registration, "registration.", ["update", "release"]);
@@ -346,6 +361,7 @@ export class KVClient extends KeyClient implements KeySpace {
     this.#ownLeases = new OwnLeases(core, this.leases);
     this.#registrations = new Registrations(core, this.#ownLeases);
     this.#watches = new ClientWatches(core);
+    this.#transacts = { core, queues: new CommitQueues(), jitter: new Jitter(core.newName) };
     const ranges = new RangeReads(core);
     this.#reader = { scan: (given = {}) => ranges.scan(given), watch: (given) => this.#watches.watch(given) };
   }
@@ -379,7 +395,29 @@ export class KVClient extends KeyClient implements KeySpace {
     prefix: string,
     schema?: StandardSchema<Input, Value>,
   ): Collection<Value, Input> {
-    return new Collection(this, this.#core.env.clock, prefix, schema);
+    return new Collection(this, this.#core, prefix, schema);
+  }
+
+  /**
+   * Runs `work` as one strictly serializable transaction, and resolves with its result. `work` reads and writes through
+   * `tx`. Its writes are applied together after it has returned, if nothing that it has read has changed.
+   *
+   * **Otherwise `work` runs again, so it must have no side effects.** If `work` throws, nothing is written, and the call
+   * rejects with that error. Other failures are those of `put`: after the outcome `unknown`, the writes may have been
+   * applied, and `work` does not run again. A transaction with too many keys rejects with `ErrTooMuch`.
+   *
+   * @example
+   * const left = await client.transact(async (tx) => {
+   *   const count = Number(await tx.get("stock/apple"));
+   *   if (!(count >= 3)) throw new Error("sold out");
+   *   tx.put("stock/apple", `${count - 3}`);
+   *   tx.putJson("orders/7", { item: "apple", count: 3 });
+   *   return count - 3;
+   * });
+   */
+  async transact<Result>(work: TransactFunction<Result>, options: TransactOptions = {}): Promise<Result> {
+    checkOptions("run the transaction", options, optionsOf.transact);
+    return new TransactCall(this.#transacts, work, options).run();
   }
 
   /**

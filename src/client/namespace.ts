@@ -11,6 +11,7 @@ import type { Lease } from "./lease/lease.ts";
 import type { LeaseOptions } from "./lease/leases.ts";
 import type { LockOptions } from "./lock/acquisition.ts";
 import type { Leadership, Lock } from "./lock/lock.ts";
+import { checkListener } from "./notify.ts";
 import { type ChangesOptions, changedKey, type RevisionChanges } from "./reads/changes.ts";
 import type { CountOptions, ReadOptions, ScanOptions, VersionsOptions } from "./reads/range-reads.ts";
 import { Scan } from "./reads/scan.ts";
@@ -24,6 +25,7 @@ import {
 } from "./reads/scanned-record.ts";
 import type { Stale, StaleOptions } from "./reads/stale-read.ts";
 import type { RegisterOptions, Registration } from "./registration/registration.ts";
+import type { TransactFunction, TransactOptions } from "./transact/transact-call.ts";
 import type { FollowUpdate } from "./watch/follow.ts";
 import { type CacheOptions, KeyCache } from "./watch/key-cache.ts";
 import type { Watch } from "./watch/open-watch.ts";
@@ -37,7 +39,16 @@ import { NewTransaction } from "./writes/transaction-builder.ts";
 type WholeClient = KeyClient &
   Pick<
     Namespace,
-    "watch" | "follow" | "lease" | "lock" | "withLock" | "elect" | "leaderOf" | "observe" | "register"
+    | "watch"
+    | "follow"
+    | "lease"
+    | "lock"
+    | "withLock"
+    | "elect"
+    | "leaderOf"
+    | "observe"
+    | "register"
+    | "transact"
   >;
 
 /** The calls that `KVClient` and `Namespace` share. A function that takes this type works with both. */
@@ -68,7 +79,7 @@ export class Namespace implements Omit<KeyClient, "compact" | "revisionBefore"> 
     prefix: string,
     schema?: StandardSchema<Input, Value>,
   ): Collection<Value, Input> {
-    return new Collection(this, this.#context.scope.clock, prefix, schema, fromUtf8(this.#prefix));
+    return new Collection(this, this.#context, prefix, schema, this.#prefix);
   }
 
   async get(key: GivenBytes, options: ReadOptions = {}): Promise<string | undefined> {
@@ -253,6 +264,11 @@ export class Namespace implements Omit<KeyClient, "compact" | "revisionBefore"> 
     // Validate the range before adding the prefix, so that `{}` throws instead of deleting the whole namespace.
     rangeToDelete(range);
     return this.#client.deleteRange(this.#range(range), options);
+  }
+
+  async transact<Result>(work: TransactFunction<Result>, options: TransactOptions = {}): Promise<Result> {
+    checkListener("the function of transact", work);
+    return this.#client.transact((tx) => work(tx.namespace(this.#prefix)), options);
   }
 
   transaction(options: PutOptions = {}): NewTransaction {

@@ -23,6 +23,8 @@ export interface KnownOptions {
   readonly harmless: Set<string>;
   /** True for the changes of a batch. They are data, and their other fields get no warning. */
   readonly isData?: boolean;
+  /** What to do instead of passing a function in the place of the options. */
+  readonly functionHint?: string;
 }
 
 const trap = (foreign: RegExp, own: readonly string[], advice: string): Trap => ({ foreign, own, advice });
@@ -96,6 +98,21 @@ const cacheTraps = [
 const login = ["user", "password", "token", "usesCertificate"];
 const noLimit = trap(limitNames, ["limit"], "it deletes the whole range, so give start and end");
 
+const put = knows([...write, ...lives], ...lifetime, ...conditions, ifRevision);
+const rangeComesFirst = { ...range, advice: "give prefix, start and end in the first argument" };
+const oneRevision = trap(
+  /^(rev(ision)?|atrevision|asof|snapshot|stale|maxagems)$/,
+  [],
+  "a transaction reads at one revision of its own; use the client for other reads",
+);
+const inTransaction = [
+  trap(/^(lock|fence|ifheld|whileheld)$/, ["whileHeld"], "give whileHeld to client.transact"),
+  ...[...conditions, ifRevision].map((each) => ({
+    ...each,
+    advice: "read the key with tx, and test it in the function",
+  })),
+];
+
 /** The options of each kind of call. */
 export const optionsOf = {
   client: knows([
@@ -135,7 +152,8 @@ export const optionsOf = {
     trap(/^(from|after)$/, ["since"], "use since"),
     range,
   ),
-  put: knows([...write, ...lives], ...lifetime, ...conditions, ifRevision),
+  put,
+  transaction: { ...put, functionHint: "to run a function as a transaction, use client.transact" },
   rename: knows(
     [...write, ...lives, "overwrite"],
     trap(/^(force|replace)$/, ["overwrite"], "use overwrite"),
@@ -144,10 +162,7 @@ export const optionsOf = {
   ),
   write: knows(write, ...conditions),
   delete: knows(write, ...conditions, ifRevision, oneKey),
-  deleteRange: knows([...write, "onRevision"], ...conditions, noLimit, {
-    ...range,
-    advice: "give prefix, start and end in the first argument",
-  }),
+  deleteRange: knows([...write, "onRevision"], ...conditions, noLimit, rangeComesFirst),
   compact: knows(call, trap(/^whileheld$/, [], "a compaction cannot depend on a lock")),
   snapshot: knows(["fresh", "from"]),
   watch: knows([...watch, "from", "authors"], trap(startNames, ["from"], "use from"), ...watchTraps),
@@ -185,6 +200,25 @@ export const optionsOf = {
     trap(ttlNames, ["ttlMs", "lease"], "give ttlMs to client.transaction(), or add operations.expire"),
     ...conditions,
   ),
+  transact: knows(
+    [...write, "onCommit"],
+    trap(ttlNames, lives, "give ttlMs, expires or lease to tx.put"),
+    trap(/^lease(id)?$/, [], "give lease to tx.put"),
+    oneRevision,
+    ...conditions,
+  ),
+  transactGet: knows([], oneRevision, oneKey),
+  transactCount: knows(bounds, oneRevision, range),
+  transactScan: knows(
+    [...bounds, "reverse", "limit", "keysOnly"],
+    oneRevision,
+    range,
+    limit,
+    trap(orderNames, ["reverse"], "use reverse"),
+  ),
+  transactPut: knows(lives, ...lifetime, ...inTransaction),
+  transactDelete: knows([], ...inTransaction, oneKey),
+  transactDeleteRange: knows([], ...inTransaction, noLimit, rangeComesFirst),
   batchPut: { ...knows(["type", "key", "value", ...lives], ...lifetime, ...conditions), isData: true },
   batchDelete: { ...knows(["type", "key"], ...conditions, oneKey), isData: true },
 } as const satisfies Record<string, KnownOptions>;
@@ -206,7 +240,8 @@ export function checkOptions(action: string, options: unknown, known: KnownOptio
     // `put(key, value, 30)` and `put(key, value, "EX", 30)` mean a lifetime in other clients.
     if (known.names.has("ttlMs") && typeof options !== "function")
       throw new TypeError(`Cannot ${action}: ${problem}; wanted an object, for example {ttlMs: 30000}`);
-    warnOnce("", `kvraft ${problem} when it was asked to ${action}, and ignores it`);
+    const hint = typeof options === "function" && known.functionHint ? `; ${known.functionHint}` : "";
+    warnOnce(hint, `kvraft ${problem} when it was asked to ${action}, and ignores it${hint}`);
   }
 }
 

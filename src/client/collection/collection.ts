@@ -1,31 +1,35 @@
-import type { Clock } from "../../env/clock.ts";
-import type { Bytes } from "../../lib/bytes.ts";
-import { messageOf } from "../../lib/error.ts";
-import { printableQuote } from "../../rpc/printable.ts";
-import { shown } from "../arguments/given-options.ts";
+import { type Bytes, concatBytes, emptyBytes, fromUtf8, toUtf8 } from "../../lib/bytes.ts";
 import { type GivenRange, rangeOf } from "../arguments/given-range.ts";
 import { checkOptions, optionsOf } from "../arguments/unknown-options.ts";
-import type { PutOptions, WriteOptions } from "../call-options.ts";
-import { jsonOf, parseJson } from "../json-values.ts";
+import type { CallContext, PutOptions, WriteOptions } from "../call-options.ts";
+import { parseJson } from "../json-values.ts";
 import type { KeyClient } from "../key-client.ts";
-import { KVError, withCaller, withKey } from "../kv-error.ts";
+import { withCaller } from "../kv-error.ts";
 import { checkListener } from "../notify.ts";
 import type { CountOptions, ReadOptions, ScanOptions } from "../reads/range-reads.ts";
 import { Scan } from "../reads/scan.ts";
-import type { ScannedRecord } from "../reads/scanned-record.ts";
 import type { RegisterOptions, Registration } from "../registration/registration.ts";
 import type { CacheOptions, KeyCache } from "../watch/key-cache.ts";
 import type { DeleteRangeOptions } from "../writes/range-deletion.ts";
 import type { Modifier, NextValue } from "../writes/read-then-write.ts";
 import { CollectionCache, type CollectionCacheOptions } from "./collection-cache.ts";
+import { CollectionCodec, checkReadsValues, checkString } from "./collection-codec.ts";
 import type { CollectionEntry } from "./collection-entry.ts";
-import { checkSchema, type StandardSchema, validated } from "./schema.ts";
+import { checkSchema, type StandardSchema } from "./schema.ts";
 
 /** The client or the namespace that has made a collection. */
 interface Parent extends Omit<KeyClient, "compact" | "revisionBefore"> {
   namespace(prefix: string): Parent;
   cache(options: CacheOptions): Promise<KeyCache>;
   register(key: string, value: string, options: RegisterOptions): Promise<Registration>;
+}
+
+/** What a transaction needs of a collection. */
+interface CollectionParts<Value, Input> {
+  readonly context: CallContext;
+  /** With the prefix of the namespace. */
+  readonly prefix: Bytes;
+  readonly codec: CollectionCodec<Value, Input>;
 }
 
 /**
@@ -38,33 +42,39 @@ export class Collection<Value = unknown, Input = Value> {
   readonly #parent: Parent;
   readonly #ranges: Parent;
   readonly #prefix: string;
-  /** With the prefix of the parent, as errors name a key. */
-  readonly #wholePrefix: string;
-  readonly #clock: Clock;
-  readonly #schema: StandardSchema<Input, Value> | undefined;
+  readonly #parts: CollectionParts<Value, Input>;
+  readonly #codec: CollectionCodec<Value, Input>;
 
   /** @internal */
   constructor(
     parent: Parent,
-    clock: Clock,
+    context: CallContext,
     prefix: string,
     schema: StandardSchema<Input, Value> | undefined,
-    parentPrefix = "",
+    parentPrefix = emptyBytes,
   ) {
     checkSchema(schema);
     this.#prefix = checkString("the prefix", prefix);
     this.#parent = parent;
     this.#ranges = parent.namespace(prefix);
-    this.#wholePrefix = parentPrefix + prefix;
-    this.#clock = clock;
-    this.#schema = schema;
+    this.#codec = new CollectionCodec(schema, fromUtf8(parentPrefix) + prefix);
+    this.#parts = { context, prefix: concatBytes([parentPrefix, toUtf8(prefix)]), codec: this.#codec };
+  }
+
+  /**
+   * Returns undefined if `given` is no collection.
+   *
+   * @internal
+   */
+  static partsOf<Value, Input>(given: Collection<Value, Input>): CollectionParts<Value, Input> | undefined {
+    return given instanceof Collection ? given.#parts : undefined;
   }
 
   /** Returns the value of a key, or undefined when the key does not exist. */
   async get(key: string, options: ReadOptions = {}): Promise<Value | undefined> {
     try {
       const bytes = await this.#parent.getBytes(this.#key(key), options);
-      return bytes && this.#decode("get", key, bytes);
+      return bytes && this.#codec.decode("get", key, bytes);
     } catch (error) {
       throw withCaller(error);
     }
@@ -74,24 +84,28 @@ export class Collection<Value = unknown, Input = Value> {
   getEntry(key: string, options: ReadOptions = {}): Promise<CollectionEntry<Value> | undefined> {
     return awaited(async () => {
       const record = await this.#parent.getRecord(this.#key(key), options);
-      return record && { key, value: this.#decode("get", key, record.value), revision: record.modified };
+      return (
+        record && { key, value: this.#codec.decode("get", key, record.value), revision: record.modified }
+      );
     });
   }
 
   /** Sets the value of a key, and resolves with the revision of the write. */
   put(key: string, value: Input, options: PutOptions = {}): Promise<number> {
-    return awaited(() => this.#parent.put(this.#key(key), this.#encode("put", key, value), options));
+    return awaited(() => this.#parent.put(this.#key(key), this.#codec.encode("put", key, value), options));
   }
 
   /** Creates a key only if it does not exist yet, and resolves with whether it did so. */
   putIfAbsent(key: string, value: Input, options: PutOptions = {}): Promise<boolean> {
-    return awaited(() => this.#parent.putIfAbsent(this.#key(key), this.#encode("put", key, value), options));
+    return awaited(() =>
+      this.#parent.putIfAbsent(this.#key(key), this.#codec.encode("put", key, value), options),
+    );
   }
 
   /** Sets the value only if the key was last changed at `revision`, and resolves with whether it did so. */
   putIfRevision(key: string, value: Input, revision: number, options: PutOptions = {}): Promise<boolean> {
     return awaited(() =>
-      this.#parent.putIfRevision(this.#key(key), this.#encode("put", key, value), revision, options),
+      this.#parent.putIfRevision(this.#key(key), this.#codec.encode("put", key, value), revision, options),
     );
   }
 
@@ -117,7 +131,9 @@ export class Collection<Value = unknown, Input = Value> {
         this.#onJson("modify", key, next),
         options,
       );
-      return entry && { key, value: this.#decode("modify", key, entry.value), revision: entry.revision };
+      return (
+        entry && { key, value: this.#codec.decode("modify", key, entry.value), revision: entry.revision }
+      );
     });
   }
 
@@ -153,11 +169,8 @@ export class Collection<Value = unknown, Input = Value> {
 
   /** Reads the entries in the order of their keys, all at one revision. */
   scan(options: Omit<ScanOptions, "keysOnly"> = {}): Scan<CollectionEntry<Value>> {
-    if ((options as ScanOptions)?.keysOnly)
-      throw new TypeError(
-        "Cannot scan a collection with keysOnly: scan the namespace with its prefix instead",
-      );
-    return Scan.map(this.#ranges.scan(options), (record) => this.#entry("read", record));
+    checkReadsValues(options);
+    return Scan.map(this.#ranges.scan(options), (record) => this.#codec.entry("read", record));
   }
 
   /** Loads the collection into a map in memory, which follows the cluster, and survives outages and invalid values. */
@@ -169,13 +182,18 @@ export class Collection<Value = unknown, Input = Value> {
       if (onInvalid !== undefined) checkListener("onInvalid", onInvalid);
       if (others.onDelay !== undefined) checkListener("onDelay", others.onDelay);
       const stored = await this.#ranges.cache(others);
-      return new CollectionCache(stored, this.#clock, (record) => this.#entry("cache", record), onInvalid);
+      return new CollectionCache(
+        stored,
+        this.#parts.context.scope.clock,
+        (record) => this.#codec.entry("cache", record),
+        onInvalid,
+      );
     });
   }
 
   /** Writes a key that exists for as long as this process runs. See `KVClient.register`. */
   register(key: string, value: Input, options: RegisterOptions = {}): Promise<Registration<Input>> {
-    const encode = (given: Input): string => this.#encode("register", key, given);
+    const encode = (given: Input): string => this.#codec.encode("register", key, given);
     return awaited(async () =>
       (await this.#parent.register(this.#key(key), encode(value), options)).encodedBy(encode),
     );
@@ -191,38 +209,12 @@ export class Collection<Value = unknown, Input = Value> {
     if (typeof next !== "function") return next;
     return async (bytes) => {
       // A schema may change its input, so `next` gets a copy of its own.
-      if (bytes !== undefined) this.#decode(action, key, bytes);
+      if (bytes !== undefined) this.#codec.decode(action, key, bytes);
       const given = bytes && (parseJson(bytes) as Input);
       const value = await next(given);
-      if (action === "modify" && this.#schema === undefined) checkModified(key, given, value);
-      return value === undefined ? undefined : this.#encode(action, key, value);
+      if (action === "modify" && !this.#codec.hasSchema) checkModified(key, given, value);
+      return value === undefined ? undefined : this.#codec.encode(action, key, value);
     };
-  }
-
-  #entry(action: string, { keyText: key, value, modified }: ScannedRecord): CollectionEntry<Value> {
-    return { key, value: this.#decode(action, key, value), revision: modified };
-  }
-
-  /** Validates the JSON and not the given value, so that whatever is written can be read. */
-  #encode(action: string, key: string, value: Input): string {
-    const json = jsonOf(value, "refused");
-    if (this.#schema !== undefined)
-      validated(this.#schema, JSON.parse(json), action, this.#wholePrefix + key);
-    return json;
-  }
-
-  #decode(action: string, key: string, bytes: Bytes): Value {
-    let value: unknown;
-    try {
-      value = parseJson(bytes);
-    } catch (error) {
-      const whole = this.#wholePrefix + key;
-      const text = `Cannot ${action} ${shown(whole)}: its value is not JSON (${messageOf(error)}); replace or delete it`;
-      throw withKey(new KVError("refused", "NotJson", printableQuote(text)), whole);
-    }
-    return this.#schema === undefined
-      ? (value as Value)
-      : validated(this.#schema, value, action, this.#wholePrefix + key);
   }
 }
 
@@ -233,11 +225,6 @@ async function awaited<Result>(call: () => Promise<Result>): Promise<Result> {
   } catch (error) {
     throw withCaller(error);
   }
-}
-
-function checkString(what: string, given: string): string {
-  if (typeof given === "string") return given;
-  throw new TypeError(`Cannot use ${shown(given)} as ${what} of a collection: wanted a string`);
 }
 
 /** Without a schema, nothing else notices a function that returns the value of an expression such as `a && b`. */

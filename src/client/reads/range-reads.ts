@@ -256,7 +256,7 @@ export function rangeRead(reads: RangeRead["reads"], keys: RangeRead["keys"], re
 }
 
 /** Divides a list of keys into lists that fit into one request each. */
-function* inRequests(keys: readonly Bytes[]): Generator<readonly Bytes[], undefined> {
+export function* inRequests(keys: readonly Bytes[]): Generator<readonly Bytes[], undefined> {
   let [from, bytes] = [0, 0];
   for (const [at, key] of keys.entries()) {
     if (at > from && (at - from === keysPerRequestMax || bytes + key.length > keyBytesPerRequestMax)) {

@@ -44,7 +44,10 @@ export const compare = {
   exists(keys: GivenBytes | GivenRange): Comparison {
     return numberOf("created")(keys).isGreater(0);
   },
-  /** Starts a condition on a key's value, as in `compare.valueOf("a").is("1")`. Values are compared byte by byte. */
+  /**
+   * Starts a condition on a key's value, as in `compare.valueOf("a").is("1")`. **Values are compared byte by byte, and not
+   * as numbers**, so "5" is greater than "10". To test a number, use `client.transact`.
+   */
   valueOf(keys: GivenBytes | GivenRange): Comparable<GivenBytes> {
     return comparable(keys, (asked, operand) => ({
       ...asked,
@@ -56,7 +59,10 @@ export const compare = {
   createdOf: numberOf("created"),
   /** Compares the revision at which the key was last changed. */
   modifiedOf: numberOf("modified"),
-  /** Compares the number of writes to the key since it was created. */
+  /**
+   * Compares the number of writes to the key since it was created. **For a range, that is each key's number of versions,
+   * and not the number of keys.** To count keys, use `tx.count` in `client.transact`.
+   */
   countOf: numberOf("count"),
   /** Compares the id of the key's lease: 16 hexadecimal digits, or 0 for a key without a lease. */
   leaseOf(keys: GivenBytes | GivenRange): Comparable<string | 0> {

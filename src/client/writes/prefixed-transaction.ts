@@ -9,10 +9,7 @@ import { type Bytes, concatBytes } from "../../lib/bytes.ts";
 export function prefixedTransaction(transaction: Transaction, prefix: Bytes): Transaction {
   if (prefix.length === 0) return transaction;
   const keyOf = (key: Bytes) => concatBytes([prefix, key]);
-  const rangeOf = ({ start, end }: KeyRange) => ({
-    start: keyOf(start),
-    end: end === undefined ? rangeOfPrefix(prefix).end : keyOf(end),
-  });
+  const rangeOf = (range: KeyRange) => prefixedRange(range, prefix);
   const operationOf = (operation: TxnOperation): TxnOperation => {
     if ("key" in operation) return { ...operation, key: keyOf(operation.key) };
     if ("range" in operation) return { ...operation, range: rangeOf(operation.range) };
@@ -27,6 +24,13 @@ export function prefixedTransaction(transaction: Transaction, prefix: Bytes): Tr
     })),
     ifTrue: transaction.ifTrue.map(operationOf),
     ifFalse: transaction.ifFalse.map(operationOf),
+  };
+}
+
+export function prefixedRange({ start, end }: KeyRange, prefix: Bytes): KeyRange {
+  return {
+    start: concatBytes([prefix, start]),
+    end: end === undefined ? rangeOfPrefix(prefix).end : concatBytes([prefix, end]),
   };
 }
 

@@ -20,6 +20,7 @@ import { conflictPauseMsMax } from "../client-limits.ts";
 import { KVError, unchanged, withKey } from "../kv-error.ts";
 import { changeOf, type SendChange } from "./change.ts";
 import { deleteOf, putOf, transactionOf, valueBytes } from "./compound-writes.ts";
+import { Jitter } from "./jitter.ts";
 import { KeyMutex } from "./key-mutex.ts";
 
 /**
@@ -60,15 +61,12 @@ type OperationsFor = (record: KeyRecord | undefined) => Promise<readonly TxnOper
  */
 export class ReadThenWrite {
   readonly #options: ReadThenWriteOptions;
-  /**
-   * The length of the last pause after a conflict, as a pseudo-random fraction (0 to 1) of the maximum pause. Undefined
-   * before the first conflict.
-   */
-  #spread: number | undefined;
+  readonly #jitter: Jitter;
   readonly #mutex: KeyMutex;
 
   constructor(options: ReadThenWriteOptions) {
     this.#options = options;
+    this.#jitter = new Jitter(options.newName);
     this.#mutex = new KeyMutex(options.scope);
   }
 
@@ -197,11 +195,8 @@ export class ReadThenWrite {
    * moment.
    */
   #pause(name: string, mostMs: number, rest: TimedOptions): Promise<unknown> {
-    const { scope, newName } = this.#options;
-    // `#spread` is the fraction of `mostMs` to wait. It starts at a random value, so that clients wait for different times.
-    this.#spread ??= placeIn(newName());
-    this.#spread = (this.#spread + goldenRatio) % 1;
-    return abandonable(scope, name, scope.sleep(mostMs * this.#spread), rest, "the time was up");
+    const { scope } = this.#options;
+    return abandonable(scope, name, scope.sleep(mostMs * this.#jitter.next()), rest, "the time was up");
   }
 }
 
@@ -214,17 +209,4 @@ export function exactText(value: Bytes, name = "update"): string {
   if (text !== undefined) return text;
   const why = "the present value is not UTF-8 text; use updateBytes for it";
   throw unchanged("refused", "NotText", name, why);
-}
-
-/**
- * The step by which the pause between retries varies. Each pause is a fraction of the longest allowed pause, and the next
- * fraction is `(fraction + goldenRatio) % 1`. This spreads the fractions evenly between 0 and 1: 0.62, 0.24, 0.85, 0.47, ...
- */
-const goldenRatio = 0.618034;
-
-/** Hashes a string to a number from 0 to 1. */
-function placeIn(text: string): number {
-  let place = 0;
-  for (const character of text) place = (place * 31 + character.charCodeAt(0) * goldenRatio) % 1;
-  return place;
 }

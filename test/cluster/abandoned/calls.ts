@@ -18,6 +18,12 @@ export interface Use {
 
 const wholeRange = { prefix: "pages/" };
 const slowly = (given, value) => given.sleep(given.slowMs).then(() => value);
+const afterConflict =
+  ({ key, other }, then) =>
+  async (tx) => {
+    await ((await tx.get(key)) === undefined ? other.put(key, "1") : then?.());
+    tx.put(key, "2");
+  };
 const put = (key) => operations.put(key, "1");
 
 /** Calls that clients and namespaces share. An entry's name is the method, and then any variant. */
@@ -62,6 +68,11 @@ const ofKeys = {
     kv.modify(given.key, () => slowly(given, undefined), options),
   modifyBytes: (kv, { key }, options) => kv.modifyBytes(key, () => "1", options),
   updateBytes: (kv, { key }, options) => kv.updateBytes(key, () => "1", options),
+  transact: (kv, { key }, options) =>
+    kv.transact(async (tx) => {
+      const [value, count] = [tx.get("small"), tx.count(wholeRange)];
+      for await (const _ of tx.scan(wholeRange)) tx.put(key, `${await value} ${await count}`);
+    }, options),
   transaction: (kv, { key }, options) => kv.transaction(options).then(put(key)).run(),
   watch: { isEndless: true, run: (kv, _, options) => kv.watch({ key: "tick", ...options }) },
   "watch from a revision": {
@@ -106,6 +117,20 @@ const classes = {
   KVClient: {
     uses: {
       ...ofKeys,
+      "transact with a slow function": (kv, given, options) =>
+        kv.transact((tx) => slowly(given).then(() => tx.put(given.key, "1")), options),
+      "transact behind another": (kv, given, options) => {
+        kv.transact(afterConflict(given, () => slowly(given))).catch(() => {});
+        return kv.transact(
+          (tx) =>
+            tx
+              .get(given.key)
+              .then(() => given.sleep(15))
+              .then(() => tx.put(given.key, "3")),
+          options,
+        );
+      },
+      "transact after a conflict": (kv, given, options) => kv.transact(afterConflict(given), options),
       compact: (client, _, options) => client.compact(1, options).catch(unless("ErrRevision")),
       revisionBefore: (client, _, options) => client.revisionBefore(0, options),
       status: (client) => client.status(),

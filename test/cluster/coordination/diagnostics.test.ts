@@ -59,6 +59,23 @@ test(
 );
 
 test(
+  "kvraft:call shows each attempt of a transaction, and why it was repeated",
+  onStage(async ({ client }) => {
+    const ended = record(calls.asyncEnd);
+    await client.namespace("app/").transact(async (tx) => {
+      if ((await tx.get("a")) === undefined) await client.put("app/a", "1");
+      tx.put("a", "2");
+    });
+    expect(ended.map(({ name, error }) => [name, error?.code])).toEqual([
+      ["put", undefined],
+      ["transact.attempt", "Conflict"],
+      ["transact.attempt", undefined],
+      ["transact", undefined],
+    ]);
+  }),
+);
+
+test(
   "a store that is bound to kvraft:call reaches the call's function, and traced writes keep their order",
   onStage(async ({ client }) => {
     const store = new AsyncLocalStorage();

@@ -11,6 +11,7 @@ import { until } from "../../support/wait.ts";
 import { Project } from "../package/project.ts";
 import { root, run, runtimes } from "../package/run.ts";
 import { bundle, deno, tools } from "./application-tools.ts";
+import { programOf } from "./release-programs.ts";
 
 // Goal: the programs of docs/recipes.md compile as strict TypeScript against the installed kvraft-client, and do what the
 // page says, on each runtime and in each bundler.
@@ -36,9 +37,8 @@ beforeAll(async () => {
   const files = Array.from(page.matchAll(/^```ts\n(\/\/ (\S+)\n.*?)^```/gms), ([, text, name]) =>
     project.write(name, text),
   );
-  files.push(
-    project.write("schemas.ts", readFileSync(join(root, "test/e2e/package/programs/schemas.ts"), "utf8")),
-  );
+  for (const name of ["schemas.ts", "transact.ts"])
+    files.push(project.write(name, readFileSync(join(root, "test/e2e/package/programs", name), "utf8")));
   const strict = ["--strict", "--exactOptionalPropertyTypes", "--noUncheckedIndexedAccess", "--skipLibCheck"];
   const output = ["--module", "nodenext", "--target", "es2022", "--lib", "es2022", "--outDir", "out"];
   await project.run(node, join(tools, ".bin/tsc"), ...strict, ...output, ...files);
@@ -244,6 +244,67 @@ test("the recipes and lease renew --keep-alive outlast a long outage, and a rest
   cluster.restart(0);
   expect(await Promise.all([flags.child.exited, instance.child.exited])).toEqual([1, 1]);
 });
+
+test("four workers apply each job's effects once, also when two run the same job, and then make no calls", async () => {
+  const logger = `import { subscribe } from "node:diagnostics_channel";
+    subscribe("tracing:kvraft:call:start", ({ name }) => console.log("call", name));`;
+  const preload = `./${project.write("log-calls.js", logger)}`;
+  const { client, start } = await siteOf((name) => [node, "--import", preload, `out/${name}.js`]);
+  const workers = [1, 2, 3, 4].map(() => start("queue"));
+  for (const worker of workers) await worker.prints(/call scan/);
+  const runs = () => workers.flatMap(({ output }) => output.match(/^Sent/gm) ?? []).length;
+  const put = (at) => client.putJson(`mail/jobs/${at}`, { to: `${at % 2}@a`, attempts: -1000 });
+  let count = 0;
+  // Deleting a claim does what its expiry would.
+  await until("a job has run twice", async () => {
+    await Promise.all([put(count++), put(count++)]);
+    while ((await client.count({ prefix: "mail/jobs/" })) > 0)
+      await client.deleteRange({ prefix: "mail/claims/" });
+    return count >= 20 && runs() > count;
+  });
+  expect(await Promise.all(["sent/0@a", "sent/1@a"].map((key) => client.getJson(key)))).toEqual([
+    count / 2,
+    count / 2,
+  ]);
+  await until("a second without a call", async () => {
+    const printed = () => workers.map(({ output }) => output).join();
+    const before = printed();
+    await Bun.sleep(1500);
+    return printed() === before;
+  });
+  for (const worker of workers) await worker.stop();
+});
+
+test("the inventory keeps its index, and its limit when programs run at once", async () => {
+  const cluster = await Cluster.start({ nodes: 1 });
+  const inventory = (...args) =>
+    run([...ways.node("inventory"), ...args], project.directory, { KVRAFT_ENDPOINTS: cluster.endpoints });
+  expect([
+    await inventory("A", "apple", "5"),
+    await inventory("A/B", "apple", "4"),
+    await inventory("A"),
+  ]).toEqual(["apple: 5\n", "apple: 4\n", ""]);
+  const outputs = await Promise.all([..."vwxyz"].map((name) => inventory("C", name, "1").catch(String)));
+  expect(outputs.filter((output) => output.includes("The shelf C is full"))).toHaveLength(2);
+  expect(await inventory("C")).toMatch(/^([v-z]: 1\n){3}$/);
+});
+
+test.each(["this build", "0.14.0"])(
+  "transact has its types, and works on each runtime with servers of %s",
+  async (build) => {
+    await using cluster = new Cluster({ nodes: 1 });
+    if (build !== "this build") cluster.servers[0].binary = await programOf(build);
+    cluster.restart(0);
+    await cluster.awaitLeader();
+    const variables = {
+      KVRAFT_ENDPOINTS: cluster.endpoints,
+      DENO_DIR: temporaryDirectory(),
+      DENO_NO_UPDATE_CHECK: "1",
+    };
+    for (const way of ["node", "bun", "deno"])
+      expect(await run(ways[way]("transact"), project.directory, variables), way).toBe("bob 32 ada -32 32\n");
+  },
+);
 
 test("Zod, Valibot and ArkType give a collection its types and its errors", async () => {
   const { endpoints } = await Cluster.start({ nodes: 1 });

@@ -1,0 +1,116 @@
+import { type Bytes, copyBytes } from "../../lib/bytes.ts";
+import type { GivenBytes } from "../arguments/given-bytes.ts";
+import type { GivenLifetime } from "../arguments/given-lifetime.ts";
+import { shown } from "../arguments/given-options.ts";
+import type { GivenRange } from "../arguments/given-range.ts";
+import { checkPrefix } from "../arguments/open-prefix.ts";
+import { Collection } from "../collection/collection.ts";
+import { jsonOf, parseJsonOf } from "../json-values.ts";
+import { type FoundRecord, RecordOfKey, type ScannedRecord } from "../reads/scanned-record.ts";
+import { TransactionCollection } from "./transaction-collection.ts";
+import { TransactionKeys, type TransactionScanOptions } from "./transaction-keys.ts";
+import type { TransactionScan } from "./transaction-scan.ts";
+
+/**
+ * The `tx` that the function of `transact` gets. All its reads see one revision of the database, and the writes that the
+ * function has made so far. Writes return nothing, and are applied together after the function has returned. Using `tx`
+ * after that is a TypeError.
+ *
+ * The options `timeoutMs`, `signal` and `whileHeld` belong to `transact`, and not to these methods.
+ */
+export class ActiveTransaction {
+  readonly #keys: TransactionKeys;
+
+  /** @internal */
+  constructor(keys: TransactionKeys) {
+    this.#keys = keys;
+  }
+
+  /**
+   * Returns a collection as a part of this transaction. The collection keeps its own prefix, also if `tx` is a namespace.
+   * Throws TypeError if the collection belongs to another client.
+   */
+  collection<Value, Input>(collection: Collection<Value, Input>): TransactionCollection<Value, Input> {
+    const { attempt } = this.#keys;
+    attempt.checkOpen("use the collection");
+    const parts = Collection.partsOf(collection);
+    if (parts?.context === attempt.core) return new TransactionCollection(attempt, parts.prefix, parts.codec);
+    const found = parts === undefined ? shown(collection) : "a collection of another client";
+    throw new TypeError(
+      `Cannot use ${found} in the transaction: wanted the result of collection(prefix) on the client that runs it`,
+    );
+  }
+
+  /** Returns the keys that begin with `prefix`, as a part of this transaction. */
+  namespace(prefix: GivenBytes): ActiveTransaction {
+    const { attempt } = this.#keys;
+    attempt.checkOpen("use the namespace");
+    checkPrefix(prefix);
+    return new ActiveTransaction(new TransactionKeys(attempt, this.#keys.wholeKey(prefix)));
+  }
+
+  /** Returns the value of a key as text, or undefined when the key does not exist. */
+  get(key: GivenBytes, noOptions?: undefined): Promise<string | undefined> {
+    return this.#keys.get(key, noOptions, ({ valueText }) => valueText);
+  }
+
+  /** Returns the value of a key as bytes, or undefined when the key does not exist. */
+  getBytes(key: GivenBytes, noOptions?: undefined): Promise<Bytes | undefined> {
+    return this.#keys.get(key, noOptions, ({ value }) => copyBytes(value));
+  }
+
+  /** Returns the parsed JSON value of a key, or undefined when the key does not exist. May reject with `NotJson`. */
+  getJson<Value = unknown>(key: GivenBytes, noOptions?: undefined): Promise<Value | undefined> {
+    return this.#keys.get(key, noOptions, (record) => parseJsonOf(record.key, record.value) as Value);
+  }
+
+  /**
+   * Returns a key's value with its metadata, or undefined when the key does not exist. If this transaction has put the key,
+   * `created`, `modified` and `count` are 0, and the record shows no TTL and no lease.
+   */
+  getRecord(key: GivenBytes, noOptions?: undefined): Promise<FoundRecord | undefined> {
+    return this.#keys.get(key, noOptions, (record) => {
+      const copy = this.#keys.copyOf(record);
+      return new RecordOfKey(copy.key, copy);
+    });
+  }
+
+  /** Returns the records of several keys in the order of `keys`, with undefined for each missing key. */
+  getMany(keys: Iterable<GivenBytes>, noOptions?: undefined): Promise<(ScannedRecord | undefined)[]> {
+    return this.#keys.getMany(keys, noOptions);
+  }
+
+  /**
+   * Reads the keys of a range with their values, in the order of the keys. If another writer inserts, changes or deletes a
+   * key in the part that was read, the function runs again. A transaction that writes can scan about 5,000 keys.
+   */
+  scan(options: TransactionScanOptions = {}): TransactionScan<ScannedRecord> {
+    return this.#keys.scan(options);
+  }
+
+  /** Counts the keys of a range. It has the conflicts and the limit of a scan of that range. */
+  count(range: GivenRange = {}): Promise<number> {
+    return this.#keys.count(range);
+  }
+
+  /** Sets the value of a key. A TTL counts from the commit. Without options, the key loses its TTL and its lease. */
+  put(key: GivenBytes, value: GivenBytes, options: GivenLifetime = {}): void {
+    this.#keys.put(key, value, options);
+  }
+
+  /** Does the same as `put` with the JSON text of `value`. Throws TypeError if JSON cannot hold the value. */
+  putJson(key: GivenBytes, value: unknown, options: GivenLifetime = {}): void {
+    // A promise in the value is a read whose `await` was forgotten.
+    this.#keys.put(key, jsonOf(value, "refused"), options);
+  }
+
+  /** Removes a key if it exists. */
+  delete(key: GivenBytes, noOptions?: undefined): void {
+    this.#keys.delete(key, noOptions);
+  }
+
+  /** Deletes the keys that the range has at the commit, at most 10,000. It reads nothing, and so causes no conflict. */
+  deleteRange(range: GivenRange, noOptions?: undefined): void {
+    this.#keys.deleteRange(range, noOptions);
+  }
+}

@@ -1,0 +1,77 @@
+import { isInRange, type KeyRange } from "../../kv/key-range.ts";
+import { visitedKeysMax } from "../../kv/state-limits.ts";
+import type { TxnComparison } from "../../kv/transaction/comparison.ts";
+import { type Bytes, compareBytes, keyAsMapKey, successorOf } from "../../lib/bytes.ts";
+import type { ScannedRecord } from "../reads/scanned-record.ts";
+
+/** How far one loop over a range has come. */
+export interface Coverage {
+  readonly range: KeyRange;
+  readonly isReverse: boolean;
+  /** The last key that the function has got. */
+  lastKey: Bytes | undefined;
+  isComplete: boolean;
+}
+
+/** What one attempt has read, and the conditions which prove that all of it is unchanged. */
+export class ReadSet {
+  readonly #keys = new Map<string, TxnComparison>();
+  readonly #expiringKeys = new Map<string, TxnComparison>();
+  readonly #coverages: Coverage[] = [];
+
+  /** The keys that were read or passed by a scan, as `keyAsMapKey` gives them. */
+  get names(): Iterable<string> {
+    return this.#keys.keys();
+  }
+
+  get ranges(): KeyRange[] {
+    return this.#coverages.map(({ range }) => range);
+  }
+
+  addKey(key: Bytes, record: ScannedRecord | undefined): void {
+    const [name, operand] = [keyAsMapKey(key), record?.modified ?? 0];
+    const condition = { subject: "modified", relation: "equal", keys: key, operand } as const;
+    // No commit can have more conditions, and an attempt that only reads needs no memory for them.
+    if (this.#keys.size <= visitedKeysMax) this.#keys.set(name, condition);
+    const mayExpire = record?.expires !== undefined || record?.lease !== undefined;
+    if (mayExpire && this.#expiringKeys.size <= visitedKeysMax) this.#expiringKeys.set(name, condition);
+  }
+
+  /** The caller advances the result, and adds each stored key that it passes. */
+  addRange(range: KeyRange, isReverse: boolean): Coverage {
+    const coverage = { range, isReverse, lastKey: undefined, isComplete: false };
+    this.#coverages.push(coverage);
+    return coverage;
+  }
+
+  /** The condition of a range finds insertions and updates. Only the conditions of its keys find deletions. */
+  conditions(revision: number): TxnComparison[] {
+    const conditions = [...this.#keys.values()];
+    for (const keys of united(this.#coverages.flatMap(coveredBy)))
+      conditions.push({ subject: "modified", relation: "less", keys, operand: revision + 1 });
+    return conditions;
+  }
+
+  /** The conditions of the keys that have a TTL or a lease. */
+  expiryConditions(): TxnComparison[] {
+    return [...this.#expiringKeys.values()];
+  }
+}
+
+function coveredBy({ range, isReverse, lastKey, isComplete }: Coverage): KeyRange[] {
+  if (isComplete) return [range];
+  if (lastKey === undefined) return [];
+  return [isReverse ? { start: lastKey, end: range.end } : { start: range.start, end: successorOf(lastKey) }];
+}
+
+/** Merges ranges that overlap, because each condition counts the keys of its range towards the limit. */
+function united(ranges: KeyRange[]): KeyRange[] {
+  const merged: KeyRange[] = [];
+  for (const range of ranges.sort((one, other) => compareBytes(one.start, other.start))) {
+    const last = merged.at(-1);
+    if (last === undefined || !isInRange(last, range.start)) merged.push(range);
+    else if (last.end !== undefined && isInRange(range, last.end))
+      merged[merged.length - 1] = { start: last.start, end: range.end };
+  }
+  return merged;
+}

@@ -1,0 +1,283 @@
+import type { Timer } from "../../env/clock.ts";
+import { backoffMs } from "../../env/tasks/backoff.ts";
+import { changedBytesMax, visitedKeysMax } from "../../kv/state-limits.ts";
+import type { TxnComparison } from "../../kv/transaction/comparison.ts";
+import { emptyBytes } from "../../lib/bytes.ts";
+import type { ByteReader } from "../../lib/codec.ts";
+import type { AnswerHead } from "../../rpc/reply.ts";
+import { abandonable, type TimedOptions, timeoutOf, type WriteOptions } from "../call-options.ts";
+import type { ClientCore } from "../client-core.ts";
+import { conflictPauseMsMax, firstHoldMs, lastMomentMs } from "../client-limits.ts";
+import { traced } from "../diagnostics.ts";
+import { hasCode, KVError, unchanged } from "../kv-error.ts";
+import { checkListener, notify } from "../notify.ts";
+import { changeOf } from "../writes/change.ts";
+import { transactionOf } from "../writes/compound-writes.ts";
+import type { Jitter } from "../writes/jitter.ts";
+import { ActiveTransaction } from "./active-transaction.ts";
+import type { CommitQueues, Ticket } from "./commit-queues.ts";
+import { TransactAttempt } from "./transact-attempt.ts";
+import { TransactionKeys } from "./transaction-keys.ts";
+
+/** The options of `transact`. The time limit and the signal cover all attempts together. */
+export interface TransactOptions extends WriteOptions {
+  /**
+   * Called once with the revision of the commit, before the call resolves. If the function has only read, that is the
+   * revision of its reads. If it has used no key, there is no revision and no call.
+   */
+  readonly onCommit?: (revision: number) => void;
+}
+
+/** The function of `transact`. It may run several times. */
+export type TransactFunction<Result> = (tx: ActiveTransaction) => Result | PromiseLike<Result>;
+
+/** What the calls of one client share. */
+export interface TransactContext {
+  readonly core: ClientCore;
+  readonly queues: CommitQueues;
+  readonly jitter: Jitter;
+}
+
+const name = "run the transaction";
+
+/** Ends an attempt after which the function runs again. Only the diagnostics channel shows it. */
+class Repeat extends KVError {}
+
+/** One call of `transact`: runs the function until an attempt commits. */
+export class TransactCall<Result> {
+  readonly #context: TransactContext;
+  readonly #work: TransactFunction<Result>;
+  readonly #options: TransactOptions;
+  readonly #timeoutMs: number;
+  readonly #deadlineMs: number;
+  #ticket: Ticket | undefined;
+  #holdMs = firstHoldMs;
+  #holdTimer: Timer | undefined;
+  /** The number of attempts that had to be repeated. */
+  #repeats = 0;
+  /** The number of commits that the servers have refused for a false condition. */
+  #lostCommits = 0;
+  /** How long the last of these took, if no pause has followed it yet. */
+  #lostCommitMs: number | undefined;
+
+  constructor(context: TransactContext, work: TransactFunction<Result>, options: TransactOptions) {
+    checkListener("the function of transact", work);
+    if (options.onCommit !== undefined) checkListener("onCommit", options.onCommit);
+    this.#context = context;
+    this.#work = work;
+    this.#options = options;
+    this.#timeoutMs = timeoutOf(options, context.core.timeoutMs);
+    this.#deadlineMs = this.#nowMs + this.#timeoutMs;
+  }
+
+  async run(): Promise<Result> {
+    try {
+      for (; ; this.#repeats++) {
+        try {
+          return await traced("transact.attempt", undefined, () => this.#attempt());
+        } catch (error) {
+          if (!(error instanceof Repeat)) throw error;
+        }
+      }
+    } finally {
+      this.#leaveQueues();
+    }
+  }
+
+  get #nowMs(): number {
+    return this.#context.core.env.clock.monotonicMs();
+  }
+
+  async #attempt(): Promise<Result> {
+    const { core } = this.#context;
+    if (this.#lostCommitMs !== undefined) await this.#pause(this.#lostCommitMs);
+    const attempt = new TransactAttempt(core, this.#deadlineMs);
+    try {
+      const result = await this.#resultOf(attempt);
+      const revision = await this.#commit(attempt);
+      const { onCommit } = this.#options;
+      if (onCommit !== undefined && revision > 0) notify(core.env.clock, onCommit, revision);
+      return result;
+    } finally {
+      attempt.close();
+    }
+  }
+
+  async #resultOf(attempt: TransactAttempt): Promise<Result> {
+    const rest = this.#rest();
+    this.#limitHold();
+    const running = this.#runFunction(attempt);
+    try {
+      const late = "the time was up before its function had returned";
+      return await abandonable(this.#context.core.scope, name, running, rest, late);
+    } catch (error) {
+      attempt.end();
+      if (!hasCode(error, "Deadline") || this.#nowMs < this.#deadlineMs - 1) throw error;
+      // A read has the same deadline, and its error says what is wrong with the servers.
+      const reads = await Promise.allSettled(attempt.reads);
+      const failed = reads.find((read) => read.status === "rejected");
+      throw this.#withConflicts(failed?.reason ?? error);
+    }
+  }
+
+  async #runFunction(attempt: TransactAttempt): Promise<Result> {
+    let result: Result;
+    try {
+      result = await this.#work(new ActiveTransaction(new TransactionKeys(attempt, emptyBytes)));
+      attempt.end();
+      // The code that waits for a forgotten read may belong to the transaction, which must not commit without it.
+      if (attempt.reads.length > 0) {
+        await Promise.allSettled(attempt.reads);
+        await this.#context.core.scope.sleep(0);
+      }
+    } catch (error) {
+      if (!attempt.isCompacted) throw error;
+    }
+    if (attempt.isCompacted)
+      throw new Repeat("not-done", "ErrCompacted", "The servers no longer keep the revision of this attempt");
+    return result!;
+  }
+
+  /** Returns the revision of the transaction. Throws `Repeat` if what the attempt has read is outdated. */
+  async #commit(attempt: TransactAttempt): Promise<number> {
+    const { readSet, buffer, revision } = attempt;
+    if (attempt.lateUse !== undefined) throw attempt.lateUse;
+    if (buffer.isEmpty && this.#options.whileHeld === undefined) {
+      // A read at a revision still shows a key whose time is up, until the servers have deleted it.
+      const conditions = readSet.expiryConditions();
+      if (conditions.length > 0) await this.#send(attempt, conditions);
+      return revision;
+    }
+    if (this.#ticket === undefined) await this.#joinQueues(attempt);
+    const startMs = this.#nowMs;
+    const committed = await this.#send(attempt, readSet.conditions(revision));
+    this.#context.queues.committed(attempt, committed);
+    this.#yieldIfDue(startMs);
+    return committed;
+  }
+
+  /** Keeps the client's next transaction waiting for a moment. This call does not wait. */
+  #yieldIfDue(commitStartMs: number): void {
+    const [{ core, queues }, ticket, nowMs] = [this.#context, this.#ticket, this.#nowMs];
+    if (ticket === undefined || !queues.shouldYield(ticket, nowMs)) return;
+    this.#ticket = undefined;
+    core.scope.after(Math.min(3 * (nowMs - commitStartMs), conflictPauseMsMax), () => queues.leave(ticket));
+  }
+
+  async #send(attempt: TransactAttempt, conditions: readonly TxnComparison[]): Promise<number> {
+    const operations = attempt.buffer.operations();
+    if (conditions.length + operations.length > visitedKeysMax) throw tooMuch();
+    if (attempt.lateUse !== undefined) throw attempt.lateUse;
+    const [rest, startMs] = [this.#rest(), this.#nowMs];
+    // A commit that is cut off by the deadline has an unknown outcome, which is worse than none.
+    if (this.#repeats > 0 && rest.timeoutMs < Math.min(lastMomentMs, this.#timeoutMs / 10))
+      throw this.#late();
+    const change = changeOf(transactionOf(conditions, operations));
+    const revision = await this.#context.core.send(name, change, readCommit, rest).catch((error: unknown) => {
+      throw this.#commitError(error);
+    });
+    if (revision !== undefined) return revision;
+    this.#lostCommitMs = this.#nowMs - startMs;
+    if (this.#ticket !== undefined) this.#context.queues.lost(this.#ticket, this.#nowMs);
+    throw conflict();
+  }
+
+  #commitError(error: unknown): unknown {
+    if (hasCode(error, "ErrTooMuch")) return tooMuch();
+    if (!hasCode(error, "ErrResultGone")) return this.#withConflicts(error);
+    // Only a cluster below feature level 5 forgets the branch together with the result.
+    const why = "its reply was lost, and the servers no longer know whether its conditions were true";
+    return new KVError(
+      "unknown",
+      "ErrResultGone",
+      `The outcome of the attempt to ${name} is unknown: ${why}`,
+    );
+  }
+
+  /** Waits for the earlier transactions of this client that use the same keys. The call keeps its position until it ends. */
+  async #joinQueues(attempt: TransactAttempt): Promise<void> {
+    const { core, queues } = this.#context;
+    const ticket = queues.join(attempt, this.#nowMs);
+    this.#ticket = ticket;
+    if (ticket.admitted !== undefined) {
+      const late = "earlier transactions of this client with the same keys have used up the time";
+      await abandonable(core.scope, name, ticket.admitted.promise, this.#rest(), late).catch(
+        (error: unknown) => {
+          const { lastFailure } = core.search;
+          if (!hasCode(error, "Deadline") || lastFailure === undefined) throw error;
+          throw unchanged("not-done", "Deadline", name, `${late}: ${lastFailure}`);
+        },
+      );
+    }
+    if (queues.isOutdated(ticket, attempt.revision)) throw conflict();
+  }
+
+  /**
+   * Lets the others pass if this attempt takes long, because its function may be waiting for one of them. The limit doubles,
+   * so that a function that is only slow gets through.
+   */
+  #limitHold(): void {
+    this.#holdTimer?.cancel();
+    if (this.#ticket === undefined) return;
+    this.#holdTimer = this.#context.core.scope.after(this.#holdMs, () => {
+      this.#holdMs *= 2;
+      this.#leaveQueues();
+    });
+  }
+
+  #leaveQueues(): void {
+    this.#holdTimer?.cancel();
+    if (this.#ticket !== undefined) this.#context.queues.leave(this.#ticket);
+    this.#ticket = undefined;
+  }
+
+  /** Keeps the clients that conflict on a key from all trying again at the same moment. */
+  async #pause(commitMs: number): Promise<void> {
+    const { core, jitter } = this.#context;
+    this.#lostCommitMs = undefined;
+    const mostMs = backoffMs(commitMs, conflictPauseMsMax, Math.min(this.#lostCommits++, 2));
+    const pause = core.scope.sleep(mostMs * jitter.next());
+    await abandonable(core.scope, name, pause, { ...this.#rest(), timeoutMs: Number.POSITIVE_INFINITY }, "");
+  }
+
+  /** Returns the options of the next step, with the call's remaining time. Throws if the call is over. */
+  #rest(): TimedOptions & WriteOptions {
+    const { signal, whileHeld } = this.#options;
+    if (this.#context.core.scope.isClosed)
+      throw unchanged("not-done", "Closed", name, "the client is closed");
+    if (signal?.aborted) throw unchanged("not-done", "Aborted", name, "the call was aborted");
+    const timeoutMs = this.#deadlineMs - this.#nowMs;
+    if (timeoutMs <= 0) throw this.#late();
+    return { timeoutMs, whileHeld, ...(signal !== undefined && { signal }) };
+  }
+
+  #late(): unknown {
+    return this.#withConflicts(unchanged("not-done", "Deadline", name, "the time was up"));
+  }
+
+  #withConflicts(error: unknown): unknown {
+    if (this.#repeats === 0 || !(error instanceof KVError) || error.code !== "Deadline") return error;
+    const count = this.#repeats === 1 ? "1 attempt" : `${this.#repeats} attempts`;
+    const text =
+      `${error.message}. Before that, ${count} had conflicts with other writes; ` +
+      "read fewer keys, shorten the function, or raise timeoutMs";
+    return new KVError(error.outcome, error.code, text);
+  }
+}
+
+/** Needs only the branch, which the servers still know when they have dropped the rest of the result. */
+function readCommit(payload: ByteReader, { revision }: AnswerHead): number | undefined {
+  return payload.u8() === 1 ? revision : undefined;
+}
+
+function conflict(): Repeat {
+  return new Repeat("not-done", "Conflict", "Another write has changed a key that this attempt has read");
+}
+
+function tooMuch(): KVError {
+  const why =
+    `it is too large. A transaction can read and write ${visitedKeysMax} keys together, and write ` +
+    `${changedBytesMax / 1024 / 1024} MiB. Each key of a scan or a count takes two of those, so about ` +
+    `${visitedKeysMax / 2} keys can be read by range; divide the work into several transactions`;
+  return unchanged("refused", "ErrTooMuch", name, why);
+}

@@ -1,0 +1,118 @@
+import type { KeyRange } from "../../kv/key-range.ts";
+import { type Bytes, concatBytes, copyBytes, emptyBytes } from "../../lib/bytes.ts";
+import type { GivenBytes } from "../arguments/given-bytes.ts";
+import { type GivenLifetime, lifetimeOf } from "../arguments/given-lifetime.ts";
+import { checkLimit } from "../arguments/given-numbers.ts";
+import { type GivenRange, keyOf, rangeOf, rangeToDelete } from "../arguments/given-range.ts";
+import { checkOptions, optionsOf } from "../arguments/unknown-options.ts";
+import type { ScanOptions } from "../reads/range-reads.ts";
+import { ScannedRecord } from "../reads/scanned-record.ts";
+import { valueBytes } from "../writes/compound-writes.ts";
+import { prefixedRange } from "../writes/prefixed-transaction.ts";
+import type { TransactAttempt } from "./transact-attempt.ts";
+import { TransactionScan } from "./transaction-scan.ts";
+
+/** The options of a scan within a transaction. */
+export type TransactionScanOptions = GivenRange & Pick<ScanOptions, "reverse" | "limit" | "keysOnly">;
+
+/** The keys with one prefix, as an attempt sees them. Checks the arguments for `tx` and for its collections. */
+export class TransactionKeys {
+  readonly attempt: TransactAttempt;
+  readonly #prefix: Bytes;
+  readonly #keyOf: (key: GivenBytes) => Bytes;
+
+  constructor(attempt: TransactAttempt, prefix: Bytes, checkedKey = keyOf) {
+    this.attempt = attempt;
+    this.#prefix = prefix;
+    this.#keyOf = checkedKey;
+  }
+
+  wholeKey(key: GivenBytes): Bytes {
+    const own = this.#keyOf(key);
+    return this.#prefix.length === 0 ? own : concatBytes([this.#prefix, own]);
+  }
+
+  /** `decode` gets a record that it must not pass on, because the transaction may still need its bytes. */
+  get<Result>(
+    key: GivenBytes,
+    options: unknown,
+    decode: (record: ScannedRecord) => Result,
+  ): Promise<Result | undefined> {
+    return this.attempt.read("get", async () => {
+      checkOptions("get", options, optionsOf.transactGet);
+      const [record] = await this.attempt.records([this.wholeKey(key)]);
+      return record && decode(record);
+    });
+  }
+
+  getMany(keys: Iterable<GivenBytes>, options: unknown): Promise<(ScannedRecord | undefined)[]> {
+    return this.attempt.read("get", async () => {
+      checkOptions("get", options, optionsOf.transactGet);
+      if (typeof keys === "string" || ArrayBuffer.isView(keys))
+        throw new TypeError("Cannot get several keys: found a single key, wanted a list");
+      const records = await this.attempt.records(Array.from(keys, (key) => this.wholeKey(key)));
+      return records.map((record) => record && this.copyOf(record));
+    });
+  }
+
+  scan(options: TransactionScanOptions): TransactionScan<ScannedRecord> {
+    this.attempt.checkOpen("scan");
+    const range = this.#wholeRange(rangeOf(options));
+    checkOptions("scan", options, optionsOf.transactScan);
+    const [isReverse, needsValues] = [options.reverse === true, options.keysOnly !== true];
+    return new TransactionScan(
+      this.attempt,
+      { name: "read", range, isReverse, limit: checkLimit(options.limit), needsValues },
+      (record) => this.copyOf(needsValues ? record : new ScannedRecord(record.key, emptyBytes, 0, 0, 0)),
+    );
+  }
+
+  count(given: GivenRange): Promise<number> {
+    return this.attempt.read("count", async () => {
+      const range = this.#wholeRange(rangeOf(given));
+      checkOptions("count", given, optionsOf.transactCount);
+      const cursor = this.attempt.cursor({
+        name: "count",
+        range,
+        isReverse: false,
+        limit: 0,
+        needsValues: false,
+      });
+      let count = 0;
+      for (let next = cursor.next(); next !== "end"; next = cursor.next())
+        if (next === "load") await cursor.load();
+        else count++;
+      return count;
+    });
+  }
+
+  put(key: GivenBytes, value: GivenBytes, options: GivenLifetime): void {
+    this.attempt.checkOpen("put");
+    checkOptions("put", options, optionsOf.transactPut);
+    this.attempt.buffer.put(this.wholeKey(key), valueBytes(value), lifetimeOf(options));
+  }
+
+  delete(key: GivenBytes, options: unknown): void {
+    this.attempt.checkOpen("delete");
+    checkOptions("delete", options, optionsOf.transactDelete);
+    this.attempt.buffer.delete(this.wholeKey(key));
+  }
+
+  deleteRange(range: GivenRange, options: unknown): void {
+    this.attempt.checkOpen("delete the range");
+    checkOptions("delete the range", options, optionsOf.transactDeleteRange);
+    this.attempt.buffer.deleteRange(this.#wholeRange(rangeToDelete(range)));
+  }
+
+  /** Returns the record without the prefix, in bytes that the application may change. */
+  copyOf(record: ScannedRecord): ScannedRecord {
+    const { key, value, created, modified, count, remainingMs } = record;
+    const own = copyBytes(key.subarray(this.#prefix.length));
+    const copy = new ScannedRecord(own, copyBytes(value), created, modified, count, record);
+    return remainingMs === undefined ? copy : Object.assign(copy, { remainingMs });
+  }
+
+  #wholeRange(range: KeyRange): KeyRange {
+    return prefixedRange(range, this.#prefix);
+  }
+}

@@ -1,0 +1,440 @@
+import { describe, expect, test } from "bun:test";
+import { z } from "zod";
+import { errorOf, onStage } from "./stage.ts";
+
+const Item = z.object({ count: z.number() });
+const fill = (client, prefix, count, options = {}) =>
+  client.batch(
+    Array.from({ length: count }, (_, at) => ({ type: "put", key: `${prefix}${at}`, value: "" })),
+    options,
+  );
+
+/** Runs a transaction that reads, lets `interfere` write once, and then writes. Returns the number of attempts. */
+async function attemptsOf(client, read, interfere) {
+  let attempts = 0;
+  await client.transact(async (tx) => {
+    await read(tx);
+    if (++attempts === 1) await interfere();
+    tx.put("result", "");
+  });
+  return attempts;
+}
+
+describe("what a transaction does", () => {
+  test(
+    "it changes several collections at one revision, and resolves with the function's result",
+    onStage(async ({ client }) => {
+      const shop = client.namespace(Uint8Array.of(0xfe, 0x2f));
+      const [stock, orders] = [shop.collection("stock/", Item), client.collection("orders/", Item)];
+      const before = await stock.put("apple", { count: 5 });
+      const revisions = [];
+      const order = async (tx) => {
+        const item = await tx.collection(stock).getEntry("apple");
+        expect(item).toEqual({ key: "apple", value: { count: 5 }, revision: before });
+        tx.collection(stock).put("apple", { count: item.value.count - 3 });
+        tx.collection(orders).put("7", { count: 3 });
+        expect(await tx.collection(orders).count()).toBe(1);
+        expect(await tx.getJson("stock/apple")).toEqual({ count: 2 });
+        return tx.collection(stock).scan().toArray();
+      };
+      const result = await shop.transact(order, { onCommit: (revision) => revisions.push(revision) });
+      expect(result).toEqual([{ key: "apple", value: { count: 2 }, revision: 0 }]);
+      expect(revisions).toEqual([before + 1]);
+      for (const entry of [await stock.getEntry("apple"), await orders.getEntry("7")])
+        expect(entry.revision).toBe(before + 1);
+    }),
+  );
+
+  test(
+    "if the function throws, or a value fails its schema, nothing is written",
+    onStage(async ({ client }) => {
+      const [stock, own] = [client.collection("stock/", Item), new Error("sold out")];
+      const failing = (rest) =>
+        errorOf(
+          client.transact(async (tx) => {
+            tx.put("a", "1");
+            await rest(tx);
+          }),
+        );
+      await client.put("stock/bad", "{");
+      expect(await failing(() => Promise.reject(own))).toBe(own);
+      const invalid = await failing((tx) => tx.collection(stock).put("x", { count: "1" }));
+      expect([invalid.code, invalid.key]).toEqual(["NotValid", "stock/x"]);
+      for (const read of [(tx) => tx.collection(stock).get("bad"), (tx) => tx.getJson("stock/bad")])
+        expect(await failing(read)).toMatchObject({ code: "NotJson", key: "stock/bad" });
+      expect((await failing((tx) => tx.put("b", "", { lease: "0123456789abcdef" }))).code).toBe("ErrNoLease");
+      expect(await client.get("a")).toBeUndefined();
+    }),
+  );
+
+  test(
+    "a function that only reads sees one revision, and runs once although its keys change",
+    onStage(async ({ client }) => {
+      const revision = await client.put("a", "1");
+      const revisions = [];
+      const read = async (tx) => {
+        const first = await tx.get("a");
+        await client.batch(["a", "b"].map((key) => ({ type: "put", key, value: "2" })));
+        return [first, await tx.get("a"), await tx.get("b"), await tx.count(), tx.scan().revision];
+      };
+      const seen = await client.transact(read, { onCommit: (at) => revisions.push(at) });
+      expect([seen, revisions]).toEqual([["1", "1", undefined, 1, revision], [revision]]);
+    }),
+  );
+
+  test(
+    '"keep" refers to the transaction\'s own earlier write',
+    onStage(async ({ client }) => {
+      const keys = ["stored", "buffered", "deleted", "cleared", "plain"];
+      for (const key of keys) await client.put(key, "", { ttlMs: 50_000 });
+      await client.transact((tx) => {
+        tx.put("buffered", "", { ttlMs: 90_000 });
+        tx.delete("deleted");
+        tx.deleteRange({ prefix: "cleared" });
+        tx.put("plain", "");
+        for (const key of keys) tx.put(key, "new", { ttlMs: "keep" });
+      });
+      const seconds = (await client.getMany(keys)).map(({ remainingMs = 0 }) =>
+        Math.round(remainingMs / 1000),
+      );
+      expect(seconds).toEqual([50, 90, 0, 0, 0]);
+    }),
+  );
+
+  test(
+    "changing the bytes that a read has returned changes neither a write nor a condition",
+    onStage(async ({ client }) => {
+      await client.put("s/1", "");
+      const spoil = async (tx) => {
+        tx.put("s/2", "kept");
+        (await tx.getBytes("s/2")).fill(0);
+        for (const { key, value } of [await tx.getRecord("s/2"), ...(await tx.scan().toArray())])
+          for (const bytes of [key, value]) bytes.fill(0);
+      };
+      expect(await attemptsOf(client, spoil, () => client.delete("s/1"))).toBe(2);
+      expect(await client.get("s/2")).toBe("kept");
+    }),
+  );
+
+  test(
+    "a loop does not meet the keys that it puts",
+    onStage(async ({ client }) => {
+      await fill(client, "k/", 3);
+      await client.transact(async (tx) => {
+        for await (const { keyText } of tx.scan({ prefix: "k/" })) tx.put(`${keyText}+`, "");
+      });
+      expect(await client.count()).toBe(6);
+    }),
+  );
+});
+
+describe("what repeats the function", () => {
+  const firstTwo = async (tx, options) => {
+    let count = 0;
+    for await (const _ of tx.scan({ prefix: "k/", ...options })) if (++count === 2) break;
+  };
+  test.each([
+    ["a limit", (tx) => tx.scan({ prefix: "k/", limit: 2 }).toArray(), "k/1", "k/1+"],
+    ["a break", (tx) => firstTwo(tx), "k/0+", "k/2"],
+    ["a break in reverse", (tx) => firstTwo(tx, { reverse: true }), "k/3", "k/2+"],
+  ])("a scan that ends by %s guards only what it has covered", (_, read, inside, outside) =>
+    onStage(async ({ client }) => {
+      await fill(client, "k/", 5);
+      expect(await attemptsOf(client, read, () => client.put(outside, "x"))).toBe(1);
+      expect(await attemptsOf(client, read, () => client.put(inside, "x"))).toBe(2);
+    })(),
+  );
+
+  test(
+    "a compaction does, also if the function catches its error",
+    onStage(async ({ client }) => {
+      const seen = [];
+      const result = await client.transact(async (tx) => {
+        await tx.get("a");
+        if (seen.length === 0) await client.compact(await client.put("b", "1"));
+        seen.push(await tx.get("b").catch(({ code }) => code));
+        return seen.at(-1);
+      });
+      expect([seen, result]).toEqual([["ErrCompacted", "1"], "1"]);
+      const outside = client.transact(() => client.get("b", { revision: 1 }));
+      expect((await errorOf(outside)).code).toBe("ErrCompacted");
+    }),
+  );
+
+  test.each([
+    ["get", (tx) => tx.get("token").then(Boolean)],
+    ["count", (tx) => tx.count({ prefix: "token" }).then(Boolean)],
+  ])("a key that has expired since the first read does, also without a write: %s", (_, exists) =>
+    onStage(async ({ client, sleep }) => {
+      for (const lifetime of [
+        () => ({ ttlMs: 50 }),
+        async () => ({ lease: await client.leases.grant({ ttlMs: 50 }) }),
+      ]) {
+        await client.put("token", "x", await lifetime());
+        const seen = [];
+        await client.transact(async (tx) => {
+          await tx.get("other");
+          await sleep(100);
+          seen.push(await exists(tx));
+        });
+        expect(seen).toEqual([true, false]);
+      }
+    })(),
+  );
+
+  test.each([
+    [false, false],
+    [true, false],
+    [false, true],
+    [true, true],
+  ])(
+    "a commit learns its branch after a lost reply with a large result (conflict %p, lock %p)",
+    (conflicts, locks) =>
+      onStage(async ({ world, client, program, sleep }) => {
+        const other = await program();
+        const whileHeld = locks ? await other.client.lock("lock", { ttlMs: 60_000 }) : undefined;
+        let attempts = 0;
+        const work = async (tx) => {
+          tx.put("count", `${Number((await tx.get("count")) ?? 0) + 1}`);
+          for (let at = 0; at < 1500; at++) tx.put(`k/${at}`, "");
+          if (++attempts > 1) return;
+          if (conflicts) await client.put("count", "10");
+          const deliver = other.holdAnswers();
+          void sleep(300).then(() => {
+            world.net.reset(world.addresses[0].port);
+            void sleep(1).then(deliver);
+          });
+        };
+        await other.client.transact(work, { whileHeld });
+        expect([attempts, await client.get("count")]).toEqual(conflicts ? [2, "11"] : [1, "1"]);
+      })(),
+  );
+
+  test(
+    "an unknown outcome does not",
+    onStage(async ({ client, program }) => {
+      const other = await program();
+      let attempts = 0;
+      const work = (tx) => {
+        tx.put("a", `${++attempts}`);
+        other.holdAnswers();
+      };
+      const { outcome, code } = await errorOf(other.client.transact(work, { timeoutMs: 200 }));
+      expect([outcome, code, attempts, await client.get("a")]).toEqual(["unknown", "Deadline", 1, "1"]);
+    }),
+  );
+});
+
+describe("errors", () => {
+  test(
+    "when conflicts use up the time, the error says so",
+    onStage(async ({ client }) => {
+      const work = async (tx) => {
+        tx.put("a", `${await tx.get("a")}`);
+        await client.increment("a");
+      };
+      for (let timeoutMs = 300; timeoutMs < 320; timeoutMs += 3) {
+        const { outcome, code, message } = await errorOf(client.transact(work, { timeoutMs }));
+        expect([outcome, code]).toEqual(["not-done", "Deadline"]);
+        expect(message).toMatch(/\d+ attempts had conflicts with other writes/);
+      }
+    }),
+  );
+
+  test(
+    "when no server answers, the error says that, and does not blame the function",
+    onStage(async ({ world, client }) => {
+      world.machines[0].crash();
+      const error = await errorOf(client.transact((tx) => tx.get("a"), { timeoutMs: 300 }));
+      expect(error).toMatchObject({ outcome: "not-done", code: "Deadline" });
+      expect(error.message).toContain("nothing listens");
+    }),
+  );
+
+  test(
+    "a function that outlives its call writes nothing",
+    onStage(async ({ client, sleep }) => {
+      const work = async (tx) => {
+        tx.put("a", "1");
+        await sleep(100);
+      };
+      const error = await errorOf(client.transact(work, { timeoutMs: 50 }));
+      expect(error.message).toEndWith("the time was up before its function had returned");
+      await sleep(200);
+      expect(await client.get("a")).toBeUndefined();
+    }),
+  );
+
+  test(
+    "whileHeld guards the commit, also of a function that only reads",
+    onStage(async ({ client }) => {
+      const whileHeld = await client.lock("lock");
+      await client.transact((tx) => tx.put("a", "1"), { whileHeld });
+      await whileHeld.release();
+      for (const work of [(tx) => tx.put("a", "2"), (tx) => tx.get("a")])
+        expect(await errorOf(client.transact(work, { whileHeld }))).toMatchObject({
+          outcome: "refused",
+          code: "LockLost",
+        });
+      expect(await client.get("a")).toBe("1");
+    }),
+  );
+
+  test(
+    "a transaction that is too large names the limit, and one that only reads has none",
+    onStage(async ({ client }) => {
+      await fill(client, "a/", 4990);
+      await fill(client, "b/", 5100);
+      const counting = (prefix) => async (tx) => {
+        await tx.count({ prefix });
+        tx.put("count", `${await tx.count({ prefix })}`);
+      };
+      await client.transact(counting("a/"));
+      for (const work of [counting("b/"), counting(""), (tx) => tx.deleteRange({ prefix: "" })]) {
+        const { outcome, code, message } = await errorOf(client.transact(work));
+        expect([outcome, code]).toEqual(["refused", "ErrTooMuch"]);
+        expect(message).toMatch(/10000 keys.*about 5000 keys can be read by range/);
+      }
+      expect(await client.transact(async (tx) => [await tx.count(), await tx.get("count")])).toEqual([
+        10_091,
+        "4990",
+      ]);
+    }),
+  );
+
+  test(
+    "wrong arguments are TypeErrors",
+    onStage(async ({ client, program }) => {
+      const [own, foreign] = [client, (await program()).client].map((each) => each.collection("c/"));
+      const cases = [
+        [(tx) => tx.get("a", { revision: 1 }), "one revision"],
+        [(tx) => tx.getMany(["a"], { revision: 1 }), "one revision"],
+        [(tx) => tx.scan({ stale: true }), "one revision"],
+        [(tx) => tx.count({ stale: true }), "one revision"],
+        [(tx) => tx.put("a", "", { whileHeld: {} }), "give whileHeld to client.transact"],
+        [(tx) => tx.delete("a", { whileHeld: {} }), "give whileHeld to client.transact"],
+        [(tx) => tx.deleteRange({ prefix: "a" }, { whileHeld: {} }), "give whileHeld to client.transact"],
+        [(tx) => tx.put("a", "", { ttl: 5 }), "use ttlMs"],
+        [(tx) => tx.namespace("a/").deleteRange({}), "without prefix"],
+        [(tx) => tx.putJson("a", { forgotten: tx.get("b") }), "await it first"],
+        [(tx) => tx.getMany("ab"), "a single key"],
+        [(tx) => tx.collection(foreign), "another client"],
+        [(tx) => tx.collection("c/"), "wanted the result of collection"],
+        [(tx) => tx.collection(own).get(Uint8Array.of(1)), "wanted a string"],
+        [(tx) => tx.collection(own).scan({ keysOnly: true }), "keysOnly"],
+        [() => {}, "tx.put", { ttlMs: 100 }],
+        [() => {}, "onCommit", { onCommit: 1 }],
+        [undefined, "wanted a function"],
+      ];
+      for (const [work, text, options] of cases)
+        for (const space of [client, client.namespace("n/")]) {
+          const error = await errorOf(space.transact(work, options));
+          expect([error.name, error.message]).toEqual(["TypeError", expect.stringContaining(text)]);
+        }
+    }),
+  );
+
+  test(
+    "tx cannot be used after its attempt",
+    onStage(async ({ client }) => {
+      const numbers = client.collection("n/");
+      const [tx, view, scan] = await client.transact((tx) => [tx, tx.collection(numbers), tx.scan()]);
+      const writes = [() => tx.put("a", ""), () => tx.delete("a"), () => view.deleteRange({ prefix: "" })];
+      for (const use of [
+        ...writes,
+        () => tx.scan(),
+        () => tx.namespace("a/"),
+        () => scan[Symbol.asyncIterator](),
+      ])
+        expect(use).toThrow("has ended");
+      for (const read of [tx.get("a"), view.count(), scan.toArray()].map(errorOf))
+        expect((await read).message).toContain("has ended");
+    }),
+  );
+
+  test(
+    "a function that forgets to await a part of its work commits none of it, but an unused read is harmless",
+    onStage(async ({ client }) => {
+      const forgetful = (tx) => {
+        tx.put("order", "1");
+        void errorOf(tx.get("stock").then(() => tx.put("stock", "0")));
+      };
+      expect((await errorOf(client.transact(forgetful))).message).toContain("await each read");
+      expect(await client.count()).toBe(0);
+      await client.transact((tx) => {
+        void tx.get("stock");
+        tx.put("order", "1");
+      });
+      expect(await client.count()).toBe(1);
+    }),
+  );
+});
+
+describe("transactions of one client with the same keys", () => {
+  const add = (key) => async (tx) => tx.putJson(key, ((await tx.getJson(key)) ?? 0) + 1);
+
+  test.each([
+    ["a key", add("n")],
+    [
+      "a key, and a new one in each attempt",
+      (tx) => add("n")(tx).then(() => tx.put(crypto.randomUUID(), "")),
+    ],
+    ["a range", async (tx) => tx.put(`slots/${await tx.count({ prefix: "slots/" })}`, "")],
+  ])("need two attempts each: %s", (_, work) =>
+    onStage(async ({ client }) => {
+      let attempts = 0;
+      await Promise.all(Array.from({ length: 50 }, () => client.transact((tx) => ++attempts && work(tx))));
+      expect((await client.getJson("n")) ?? (await client.count({ prefix: "slots/" }))).toBe(50);
+      expect(attempts).toBeLessThan(100);
+    })(),
+  );
+
+  test(
+    "do not wait for each other if they only share reads, or only share writes",
+    onStage(async ({ world, client }) => {
+      const startMs = world.clock.monotonicMs();
+      const work = (at) => async (tx) => {
+        await Promise.all([tx.get("settings"), add(`own/${at}`)(tx)]);
+        tx.put("last", `${at}`);
+      };
+      await Promise.all(Array.from({ length: 200 }, (_, at) => client.transact(work(at))));
+      expect(world.clock.monotonicMs() - startMs).toBeLessThan(200);
+    }),
+  );
+
+  test.each([
+    ["a transaction", (client) => client.transact(add("n"))],
+    ["modify", (client) => client.modify("n", (text) => `${Number(text) + 1}`)],
+    [
+      "modify with a transaction",
+      (client) => client.modify("m", () => client.transact(add("n")).then(() => "")),
+    ],
+  ])("do not deadlock if a repeated function waits for %s on its own key", (_, nested) =>
+    onStage(async ({ client }) => {
+      await client.put("n", "0");
+      const outer = () => {
+        let attempts = 0;
+        return client.transact(async (tx) => {
+          await add("n")(tx);
+          if (++attempts <= 2) await nested(client);
+        });
+      };
+      await Promise.all([outer(), outer(), outer()]);
+      expect(await client.get("n")).toBe("9");
+    })(),
+  );
+
+  test(
+    "do not starve a slow function",
+    onStage(async ({ client, sleep }) => {
+      let isDone = false;
+      const busy = async () => {
+        while (!isDone) await client.transact(add("n"));
+      };
+      const others = [busy(), busy()];
+      await client.transact((tx) => add("n")(tx).then(() => sleep(700)));
+      isDone = true;
+      await Promise.all(others);
+    }),
+  );
+});
