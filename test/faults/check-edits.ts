@@ -11,6 +11,7 @@ import { canaryNamed, type Edit, editedTexts } from "./sim/canary.ts";
 import { isSwitchable } from "./sim/canary-switch.ts";
 import { canaries as ofStandbys } from "./sim/standby/canaries.ts";
 import { canaries as ofForwarding } from "./sim/standby/forwarding/canaries.ts";
+import { canaries as ofTransact } from "./sim/transact/canaries.ts";
 
 const transpiler = new Bun.Transpiler({ loader: "ts" });
 
@@ -30,7 +31,8 @@ for (const file of readdirSync(`${import.meta.dir}/sim/canaries`)) {
   const name = file.replace(/\.ts$/, "");
   check(name, (await canaryNamed(name)).edits);
 }
-for (const [name, { edits }] of [ofStandbys, ofForwarding].flatMap(Object.entries)) check(name, edits, true);
+for (const [name, { edits }] of [ofStandbys, ofForwarding, ofTransact].flatMap(Object.entries))
+  check(name, edits, true);
 for (const [name, edit] of [ofBackups, breaks, { inclusiveLimit }].flatMap(Object.entries))
   check(name, [edit]);
 for (const [name, file, from, to] of mutations) check(name, [{ file: `src/raft/${file}`, from, to }]);
