@@ -23,6 +23,7 @@ import { parseCommandLine, UsageError } from "../args.ts";
 import { escapeBytes } from "../argument-bytes.ts";
 import type { Call, Settings } from "../context.ts";
 import { splitWords } from "../prompt/quoting.ts";
+import { warningOfCondition } from "./misleading-conditions.ts";
 import { type Statement, statements } from "./statements.ts";
 
 type Warn = (text: string) => void;
@@ -132,15 +133,19 @@ class TextReader {
     const level = this.#levels.at(-1)!;
     const { parts, section } = level;
     switch (statement.kind) {
-      case "condition":
+      case "condition": {
         if (section !== "if")
           throw this.#source.error(
             line,
             "found if after the first operation, wanted all conditions before it",
           );
         this.#source.countPart(line);
-        parts.comparisons.push(statement.compare(call));
+        const comparison = statement.compare(call);
+        parts.comparisons.push(comparison);
+        const warning = warningOfCondition(comparison);
+        if (warning !== undefined) this.#warn?.(`line ${line}: ${warning}`);
         break;
+      }
       case "action":
         this.#source.countPart(line);
         this.#operationsOf(level).push(statement.operate(call));

@@ -33,8 +33,10 @@ function statement<Fields extends TProperties, Result>(
   type: string,
   fields: Fields,
   read: (fields: Static<TObject<Fields>>, given: GivenFields) => Result,
+  description?: string,
 ): JsonStatement<Result> {
-  return { type, schema: closed<TProperties>({ type: oneOf(type), ...fields }), read };
+  const schema = closed<TProperties>({ type: oneOf(type), ...fields });
+  return { type, schema: description === undefined ? schema : { ...schema, description }, read };
 }
 
 const { Optional } = Type;
@@ -81,6 +83,7 @@ export const jsonConditions: readonly JsonStatement<TxnComparison>[] = [
     ({ operator }, given): TxnComparison => {
       return { subject: "value", ...compared(operator, given), operand: needed(given, "operand") };
     },
+    "Compares the value byte by byte, and not as a number: 5 is greater than 10.",
   ),
   ...(["created", "modified", "count"] as const).map((subject) =>
     statement(
@@ -89,6 +92,9 @@ export const jsonConditions: readonly JsonStatement<TxnComparison>[] = [
       ({ operator, operand }, given): TxnComparison => {
         return { subject, ...compared(operator, given), operand };
       },
+      subject === "count"
+        ? "Compares each key's number of versions, also in a range, and never the number of keys."
+        : undefined,
     ),
   ),
   statement(

@@ -38,6 +38,21 @@ describe("txn", () => {
     expect(world.client.database.revision).toBe(3);
   });
 
+  test.each([
+    ["if value bob > 10", /^kvraft: warning: line 2: if value compares bytes.*if value KEY = .*\n$/],
+    ["txn\nif value alice < 20.5\nend", /^kvraft: warning: line 3: if value compares bytes/],
+    [
+      "if count --start a < 2",
+      /^kvraft: warning: line 2: if count .* number of versions.*if missing KEY.*\n$/,
+    ],
+    ["if value bob = 5\nif value bob > 0010\nif value bob < x", /^$/],
+    ["if count bob < 3\nif count --prefix b > 0\nif count --prefix c < 1", /^$/],
+  ])("warns about a condition that is easy to misread, and runs it: %j", async (conditions, warning) => {
+    const { status, out, err } = await txn(await withBalances(), `# Sell.\n${conditions}\nincrement bob -11`);
+    expect([status, out]).toEqual([0, expect.stringMatching(/-6\n$/)]);
+    expect(err).toMatch(warning);
+  });
+
   test("takes the other names of the commands", async () => {
     const { out } = await txn(await withBalances(), "set carl 1\nincr carl\nrm alice\ndel bob\nls");
     expect(out).toBe("OK\n2\n1\n1\ncarl\t2\n");
