@@ -7,6 +7,11 @@ export interface Metadata {
   readonly userAgent: string | undefined;
   /** etcd's Go client joins fragments that it has not asked for. In grpc-proxy, only its user agent identifies it. */
   readonly joinsFragments: boolean;
+  /**
+   * Whether messages may share a DATA frame. Rust's h2 closes a connection that holds too many small frames. Other clients
+   * get one message in each frame, as from etcd, because Erlang's eetcd decodes no more and sends no user agent.
+   */
+  readonly sharesFrames: boolean;
   readonly traceparent: string | undefined;
   readonly tracestate: string | undefined;
 }
@@ -33,6 +38,7 @@ export function metadataOf(headers: { get(name: string): string | undefined }): 
     needsLeader: headers.get("hasleader") === "true",
     userAgent,
     joinsFragments: userAgent?.includes("grpc-go") === true,
+    sharesFrames: userAgent?.includes("tonic/") === true,
     traceparent,
     tracestate: traceparent && headers.get("tracestate"),
   };

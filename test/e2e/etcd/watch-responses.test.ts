@@ -46,6 +46,21 @@ test("watches that share their pages each get one revision in a response, under 
   call.stream.cancel();
 });
 
+test.each([
+  ["eetcd, which sends no user agent", {}, false],
+  ["Go", { "user-agent": "grpc-go/1.76.0" }, false],
+  ["Rust", { "user-agent": "tonic/0.14.11" }, true],
+  ["Rust with a name of its own", { "user-agent": "shop/1.0 tonic/0.14.11" }, true],
+])("whether the responses to %s share DATA frames", async (name, headers, sharesFrames) => {
+  using raw = new RawConnection(cluster.etcdAddress(0));
+  raw.send(raw.request(1, "Watch", { createRequest: prefix(name) }, headers));
+  await raw.response(1);
+  await putTogether(keysOf(name, 20));
+  const payloads = () => raw.frames.filter(({ type }) => type === DATA).map(({ payload }) => payload);
+  await until("the last event", () => Buffer.concat(payloads()).includes(`${name}/19`));
+  expect(payloads().some((payload) => payload.length > 5 + payload.readUInt32BE(1))).toBe(sharesFrames);
+});
+
 test("the gateway on HTTP/2 sends each revision in a frame of its own", async () => {
   const head = requestBlock("/v3/watch", { "content-type": "application/json" });
   const body = JSON.stringify({ create_request: { key: btoa("json/"), range_end: btoa("json0") } });

@@ -1,13 +1,19 @@
 import { afterAll, expect, test } from "bun:test";
-import { copyFileSync } from "node:fs";
+import { copyFileSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { TestCa } from "../../support/certificates.ts";
 import { Cluster } from "../../support/processes/cluster.ts";
-import { installOnce, installPythonPackages, runInstaller } from "../../support/processes/install.ts";
+import {
+  installDebianPackages,
+  installOnce,
+  installPythonPackages,
+  runInstaller,
+} from "../../support/processes/install.ts";
 import { cleanUp, temporaryDirectory } from "../../support/processes/processes.ts";
-import { condaPrograms, outputOf } from "./programs.ts";
+import { condaPrograms, outputOf, startEtcd } from "./programs.ts";
 
-// Goal: three other implementations of HTTP/2 work with ours. Each puts 30 MB, lists it in one answer, and waits for its events.
+// Goal: other implementations of HTTP/2 work with ours. Three of them put 30 MB, list it in one answer, and wait for its
+// events. Rust's closes a connection that holds too many small frames, so it gets a burst of small events.
 
 afterAll(cleanUp);
 
@@ -43,6 +49,27 @@ async function python() {
   ];
 }
 
+async function rust() {
+  const files = readdirSync(source("rust")).sort();
+  const version = Bun.hash(files.map((file) => readFileSync(source(`rust/${file}`), "utf8")).join());
+  const root = await installOnce(`rust-watcher-${version.toString(16)}`, async (directory) => {
+    const { environment } = await installDebianPackages("protobuf-compiler", "libprotobuf-dev");
+    if (Bun.which("cargo") === null) environment.PATH = `${await condaPrograms("rust")}:${environment.PATH}`;
+    const variables = Object.entries(environment).map((pair) => pair.join("="));
+    const target = join(directory, "target");
+    const flags = [
+      "--quiet",
+      "--locked",
+      `--manifest-path=${source("rust/Cargo.toml")}`,
+      `--target-dir=${target}`,
+    ];
+    await runInstaller("env", ...variables, "cargo", "build", ...flags);
+    copyFileSync(join(target, "debug/watcher"), join(directory, "watcher"));
+    rmSync(target, { recursive: true });
+  });
+  return join(root, "watcher");
+}
+
 test.each([
   ["jetcd on Java", java],
   ["etcd3 on Python", python],
@@ -59,4 +86,16 @@ test.each([
   expect(await outputOf([...command, new URL(cluster.etcdUrls[0]).port, ca.ca, cert, key])).toBe(
     "30000000\n",
   );
+});
+
+test("on etcd, Rust's etcd-client gets all events of a burst that it reads late", async () => {
+  const program = await rust();
+  await using etcd = await startEtcd();
+  expect(await outputOf([program, etcd.address])).toBe("20000\n");
+});
+
+test("on kvraft, Rust's etcd-client gets all events of a burst that it reads late", async () => {
+  const program = await rust();
+  await using cluster = await Cluster.start({ nodes: 1, etcd: {} });
+  expect(await outputOf([program, cluster.etcdAddress(0)])).toBe("20000\n");
 });

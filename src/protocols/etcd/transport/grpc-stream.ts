@@ -240,8 +240,7 @@ export class GrpcStream implements StreamHandler, Transport {
 
   #beginMessage(bytes: number): void {
     this.#respond();
-    // Erlang's eetcd decodes only one message of a frame.
-    this.#stream.beginFrame();
+    if (!this.metadata.sharesFrames) this.#stream.beginFrame();
     this.#stream.write(prefixOf(bytes));
   }
 
