@@ -1,4 +1,4 @@
-import { type Address, formatAddress, parseAddress } from "./address.ts";
+import { type Address, formatAddress, parseAddress, placeOf } from "./address.ts";
 
 /** A TCP address or a Unix socket to listen on. Without `isTls`, it was given without a scheme. */
 export type ListenUrl = (Address | { readonly path: string }) & { readonly isTls?: boolean };
@@ -25,4 +25,10 @@ export function formatListenUrls(urls: readonly ListenUrl[]): string {
 
 export function tcpUrlsOf(urls: readonly ListenUrl[] = []): (ListenUrl & Address)[] {
   return urls.filter((url) => "host" in url);
+}
+
+/** Keeps the first of the URLs that have the same address, such as localhost and 127.0.0.1, as `HttpListener` does. */
+export function distinctUrlsOf(urls: readonly ListenUrl[]): ListenUrl[] {
+  const groups = Map.groupBy(urls, (url) => ("path" in url ? `/${url.path}` : placeOf(url)));
+  return [...groups.values()].map((same) => same[0]!);
 }

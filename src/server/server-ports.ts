@@ -1,5 +1,5 @@
 import { type Address, formatAddress, isIp } from "../address/address.ts";
-import { formatListenUrl, formatListenUrls, type ListenUrl } from "../address/listen-url.ts";
+import { distinctUrlsOf, formatListenUrl, formatListenUrls, type ListenUrl } from "../address/listen-url.ts";
 import { isPeerless } from "../address/member-url.ts";
 import { peerAddressOf, type ServerConfig } from "../config/config.ts";
 import { unlimitedConnections } from "../config/connections.ts";
@@ -268,8 +268,8 @@ export function listenUrlsOf(config: ServerConfig): ListenUrl[] {
   return [
     ...(etcd?.nativeClients ? [] : [listen ?? own]),
     ...(hasPeerPort ? [peerListen ?? peerAddressOf(own), ...morePeerListen] : []),
-    ...sidePortsOf(config).flatMap((port) => port.listen),
-    ...(etcd?.httpListen ?? []),
+    ...sidePortsOf(config).flatMap((port) => distinctUrlsOf(port.listen)),
+    ...distinctUrlsOf(etcd?.httpListen ?? []),
   ];
 }
 

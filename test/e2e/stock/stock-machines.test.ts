@@ -34,6 +34,22 @@ describe.skipIf(!canMakeMachines)("on stock machines", () => {
     expect(await shell.run("cat log")).toContain("listens on localhost:5001 (127.0.0.1, ::1);");
   });
 
+  test.each(
+    [
+      ["etcd: {listen: [localhost:2379, 127.0.0.1:2379]}"],
+      ['etcd: {listen: [localhost:2379, 127.0.0.1:2379, "[::1]:2379"]}'],
+      ["metrics: {listen: [localhost:2379, 127.0.0.1:2379]}"],
+      ["peerListen: [localhost:2379, 127.0.0.1:2379]", "{ip: 127.0.0.1, port: 5001, peerPort: 2379}"],
+    ].map(([setting, server = "127.0.0.1"]) => [setting, server]),
+  )("%s listens on both loopback addresses", async (setting, server) => {
+    const shell = shellOn((await makeMachines(profiles.Debian, 1))[0]);
+    await shell.run(serve(`servers: [${server}]\\n${setting}`));
+    await shell.run("until grep -q ' ready:\\| error ' log; do sleep 0.1; done");
+    expect(await shell.run(`export LC_ALL=C; ${listeners}`), await shell.run("cat log")).toBe(
+      "127.0.0.1:2379 127.0.0.1:5001 [::1]:2379\n",
+    );
+  });
+
   test.each(["127.0.0.1", "::1"])("localhost does not start beside another database on %s", async (ip) => {
     const shell = shellOn((await makeMachines(profiles.Debian, 1))[0]);
     await shell.run(serve(`servers: [{ip: "${ip}", port: 5001}]\\ndataDir: other`));

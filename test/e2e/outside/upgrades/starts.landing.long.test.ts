@@ -32,6 +32,7 @@ const regressions = [
   { directory: "second founder", list: "shrunk", address: "new", flag: "force" },
   { command: "etcd", clients: "db1:0" },
   { machine: "db1 beside localhost", clients: "localhost:2379,db1:2379" },
+  { clients: "localhost:2379,127.0.0.1:2379" },
 ].map(situationOf);
 
 const generated = allSituations(seed).filter((each) => titleOf(each).includes(MATCH ?? ""));

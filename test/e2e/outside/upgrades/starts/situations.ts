@@ -38,6 +38,19 @@ export const directories = {
 };
 
 const hosts = ["127.0.0.1", "localhost", "db1", "0.0.0.0", "[::1]"];
+/** On some machines, these hosts share their addresses. */
+const redundantHosts = ["127.0.0.1", "localhost", "db1", "[::1]"];
+
+/** Returns all lists of `length` different items, in each order. */
+function arrangements(items: readonly string[], length: number): string[][] {
+  if (length === 0) return [[]];
+  return items.flatMap((first) =>
+    arrangements(
+      items.filter((item) => item !== first),
+      length - 1,
+    ).map((rest) => [first, ...rest]),
+  );
+}
 
 /** The first value of each factor changes nothing. */
 const ofMember = {
@@ -52,10 +65,9 @@ const ofNames = {
   listen: ["none", "0.0.0.0", "[::]", "127.0.0.1", "db1"],
   /** The addresses of etcd's API. */
   clients: [
-    ...hosts.flatMap((host, at) => [
-      `${host}:2379`,
-      ...hosts.slice(at + 1).map((other) => `${host}:2379,${other}:2379`),
-    ]),
+    ...[...arrangements(hosts, 1), ...arrangements(hosts, 2), ...arrangements(redundantHosts, 3)].map(
+      (list) => list.map((host) => `${host}:2379`).join(","),
+    ),
     ...hosts.slice(0, 3).map((host) => `${host}:0`),
   ],
 };
