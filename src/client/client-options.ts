@@ -54,7 +54,7 @@ export interface KVClientOptions extends LoginOptions {
   readonly failFast?: boolean | "tls";
   /** @internal The addresses are defaults, so the client expects no server at those that are no members. */
   readonly guessesServers?: boolean;
-  /** @internal The client serves one short command, so it waits at most half of its time for a second cluster. */
+  /** @internal The client serves one short command, so it shortens a search for a second cluster that would time out. */
   readonly endsSoon?: boolean;
   /** Enables TLS for all connections. Default: the `tls` of the configuration file. If there is none, no TLS. */
   readonly tls?: TlsOptions | undefined;

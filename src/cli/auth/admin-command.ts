@@ -2,7 +2,7 @@ import type { Call, Client, Command, Context, Flag } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
 import { tellProblem } from "../output/messages.ts";
 import { printDone } from "../output/output.ts";
-import { withBriefClient } from "../with-client.ts";
+import { withBriefClient, withClient } from "../with-client.ts";
 
 type Description = Pick<Command, "name" | "summary" | "usage" | "details" | "examples"> &
   Partial<Omit<Command, "run">>;
@@ -27,7 +27,7 @@ export function changingCommand<Name extends string = never>(
     "  1  the change does not fit the present users and roles",
     "  4  the login failed, or the user may not make this change",
   ].join("\n");
-  return commandOf({ ...description, details }, prepare, (_, context, { settings }) => {
+  return commandOf({ ...description, details }, withClient, prepare, (_, context, { settings }) => {
     printDone(context, settings, "OK", { ok: true });
     return exitStatus.done;
   });
@@ -35,7 +35,7 @@ export function changingCommand<Name extends string = never>(
 
 /** Makes a command that prints its result, such as `role show`. An undefined result is reported as "not found". */
 export function showingCommand(description: Description, prepare: Prepare<string | undefined>): Command {
-  return commandOf(description, prepare, (text, { stdout, stderr }) => {
+  return commandOf(description, withBriefClient, prepare, (text, { stdout, stderr }) => {
     if (text === undefined)
       tellProblem({ stderr }, "NOT_FOUND", `${description.name.split(" ")[0]} not found`);
     else stdout.write(text);
@@ -46,6 +46,7 @@ export function showingCommand(description: Description, prepare: Prepare<string
 /** Makes a command for managing users and roles. By default, it takes one argument for each `<word>` in its `usage`. */
 function commandOf<Result, Name extends string>(
   description: Description,
+  open: typeof withBriefClient,
   prepare: Prepare<Result, Name>,
   print: (result: Result, context: Context, call: Call) => number,
 ): Command {
@@ -57,9 +58,7 @@ function commandOf<Result, Name extends string>(
     ...description,
     run: async (context, call) => {
       const work = prepare(call, context, command);
-      return withBriefClient(context, call.settings, async (client) =>
-        print(await work(client), context, call),
-      );
+      return open(context, call.settings, async (client) => print(await work(client), context, call));
     },
   };
   return command;

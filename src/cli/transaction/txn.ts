@@ -9,7 +9,7 @@ import { exitStatus } from "../exit-status.ts";
 import { inputBytesMax, plainContent, readAll } from "../input.ts";
 import { tellProblem, tellWarning } from "../output/messages.ts";
 import { jsonLine } from "../output/output.ts";
-import { withBriefClient } from "../with-client.ts";
+import { withBriefClient, withClient } from "../with-client.ts";
 import { printResults } from "./results.ts";
 import { parseText } from "./text.ts";
 
@@ -56,7 +56,8 @@ export const txnCommand: Command = {
   ],
   run: async (context, call) => {
     const transaction = await readTransaction(context, call);
-    return withBriefClient(context, call.settings, async (client) => {
+    const open = deletesRange(transaction) ? withClient : withBriefClient;
+    return open(context, call.settings, async (client) => {
       const done = await NewTransaction.run(client.transaction(), transaction);
       if (call.settings.format === "json")
         context.stdout.write(jsonLine(resultJson(transaction, done, call.settings.encoding)));
@@ -67,6 +68,14 @@ export const txnCommand: Command = {
     });
   },
 };
+
+function deletesRange({ ifTrue, ifFalse }: Transaction): boolean {
+  return [...ifTrue, ...ifFalse].some((operation) =>
+    operation.type === "transaction"
+      ? deletesRange(operation.transaction)
+      : operation.type === "delete-range" || operation.type === "clear",
+  );
+}
 
 async function readTransaction(context: Context, { positionals, settings }: Call): Promise<Transaction> {
   const path = positionals[0] === "-" ? undefined : positionals[0];

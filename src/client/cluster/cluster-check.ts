@@ -79,7 +79,7 @@ export class ClusterCheck {
 
   #greetMsFor({ deadlineAt }: PendingCall): number {
     const leftMs = Math.min(this.#client.timeoutMs, deadlineAt - this.#client.env.clock.monotonicMs());
-    return this.#endsSoon ? Math.max(1, Math.min(greetMsMax, Math.floor(leftMs / 2))) : greetMsMax;
+    return this.#endsSoon && leftMs <= greetMsMax ? Math.max(1, Math.floor(leftMs / 2)) : greetMsMax;
   }
 
   /** Also greets `first` again, because only a greeting asks for the role of a cluster. */

@@ -155,6 +155,16 @@ describe("a cluster of one and a silent address", () => {
     await world.wait(call(client));
   });
 
+  test.each([
+    [400, 300],
+    [300, 150],
+  ])("make a short command with a timeout of %d ms wait %d ms", async (timeoutMs, waitMs) => {
+    const { world, client } = await besideSilence({ timeoutMs, endsSoon: true });
+    const beganMs = world.clock.monotonicMs();
+    await world.wait(client.put("key", "1"));
+    expect(world.clock.monotonicMs() - beganMs).toBeWithin(waitMs, waitMs + 30);
+  });
+
   test("serve a short command that has lost time at the silent address", async () => {
     const options = { timeoutMs: 400, endsSoon: true };
     const { world, client } = await besideSilence(options, (machines) => machines.toReversed());

@@ -16,12 +16,32 @@ test.each([
   ["rollback a --to 2 --yes", false],
   ["undo 2 --yes", false],
   ["watch a", false],
+  ["user list", true],
+  ["role show a", true],
+  ["user delete a", false],
+  ["user grant a b", false],
+  ["role add a", false],
+  ["auth disable", false],
 ])("whether %s may shorten the search for a second cluster: %p", async (line, endsSoon) => {
-  const [world, opened] = [new World(), []];
+  expect(await openedBy(new World(), line)).toMatchObject([{ endsSoon }]);
+});
+
+test.each([
+  ["put a 1\ndelete b", true],
+  ["delete --prefix a", false],
+  ["if exists a\nthen\nget a\nelse\ntxn\ndelete --all\nend", false],
+])("whether the transaction %j may shorten that search: %p", async (text, endsSoon) => {
+  const world = new World();
+  world.files.set("file", Buffer.from(text));
+  expect(await openedBy(world, "txn file")).toMatchObject([{ endsSoon }]);
+});
+
+async function openedBy(world, line) {
+  const opened = [];
   world.openClient = async (_servers, _timeoutMs, _clusterId, options) => {
     opened.push(options);
     throw new Error("The test needs no client");
   };
   await world.run(...line.split(" "));
-  expect(opened).toMatchObject([{ endsSoon }]);
-});
+  return opened;
+}
