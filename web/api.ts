@@ -5,15 +5,20 @@ import { tabItems } from "./parts/storage.ts";
 export class ApiError extends Error {
   /** The HTTP status; 0 when no answer came. */
   readonly status: number;
+  /** The error code of kvraft's JSON API. The answer of a proxy has none. */
+  readonly code: string | undefined;
 
-  constructor(status: number, message: string) {
+  constructor(status: number, message: string, code?: string) {
     super(message);
     this.status = status;
+    this.code = code;
   }
 }
 
 export const hasStatus = (error: unknown, status: number) =>
   error instanceof ApiError && error.status === status;
+
+export const isDenial = (error: unknown) => error instanceof ApiError && error.code === "ErrPermission";
 
 export type Query = Record<string, string | number | undefined>;
 
@@ -78,6 +83,7 @@ export async function request(method: string, path: string, options: Options = {
   throw new ApiError(
     response.status,
     answer?.error?.message ?? `The server answered with status ${response.status}.`,
+    answer?.error?.code,
   );
 }
 

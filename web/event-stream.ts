@@ -78,10 +78,10 @@ async function readEvents(
     position.lastId = messages.findLast(({ id }) => id)?.id ?? position.lastId;
     const { error } = JSON.parse(messages.find(({ event }) => event === "failure")?.data ?? "{}");
     // A halted standby would accept a new stream for its history, and end it again.
-    if (error?.code === "ErrStandby") throw new ApiError(421, error.message);
+    if (error?.code === "ErrStandby") throw new ApiError(421, error.message, error.code);
     if (error?.code === "ErrPermission") {
       noteDenial();
-      throw new ApiError(403, error.message);
+      throw new ApiError(403, error.message, error.code);
     }
   }
 }

@@ -1,5 +1,5 @@
 import { useLayoutEffect, useState } from "preact/hooks";
-import { hasStatus } from "../api.ts";
+import { isDenial } from "../api.ts";
 import { useWaitingForData } from "./first-paint.ts";
 
 export interface Loaded<Data> {
@@ -51,7 +51,7 @@ export function useLoad<Data>(
         if (own !== newest) return;
         setLoaded((earlier) => ({ data: earlier?.data, ...result }));
         // Each denied read would be a line in the audit log.
-        if (every === undefined || hasStatus(result.error, 403)) return;
+        if (every === undefined || isDenial(result.error)) return;
         if (result.data !== undefined && isFinal?.(result.data)) return;
         if (every !== "change") return repeat(every);
         const pauseMs = Math.min(pauseMsMax, followEveryMs + pausePerLoad * (performance.now() - startMs));

@@ -453,6 +453,24 @@ describe.skipIf(chromiumPath === null)("the console with authentication", () => 
     expect(await page.evaluate<string[]>("asked")).toEqual([]);
   });
 
+  test("the polling outlasts a 403 of a proxy, and stops after a denial by kvraft", async () => {
+    await using tab = await open("root", "#cluster");
+    const { page } = tab;
+    await tab.see("Healthy", "header");
+    await page.route("**/v1/figures*", (route) => route.fulfill({ status: 403, body: "Forbidden" }));
+    await tab.see("status 403");
+    await page.unrouteAll();
+    await page.getByText("status 403").first().waitFor({ state: "detached" });
+
+    const json = { error: { code: "ErrPermission", message: "Permission denied" } };
+    await page.route("**/v1/figures*", (route) => route.fulfill({ status: 403, json }));
+    await tab.see("Permission denied");
+    tab.refusals.length = 0;
+    // The permissions are polled every five seconds, and the figures would be each second.
+    for (const _ of [1, 2]) await page.waitForResponse("**/v1/auth");
+    expect(tab.refusals).toEqual([]);
+  });
+
   test("the browser remembers the switch that hides the values", async () => {
     await using tab = await open("root", "#keys?folder=teams/shop/");
     const hiding = tab.page.getByLabel("Hide values");
