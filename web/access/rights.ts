@@ -37,6 +37,17 @@ function joined(grants: readonly Grant[]): HexRange[] {
   return ranges;
 }
 
+/** Returns the keys that are in both lists. Each list must be sorted, and its ranges must not overlap. */
+function intersections(a: readonly HexRange[], b: readonly HexRange[]): HexRange[] {
+  const ranges: HexRange[] = [];
+  for (let atA = 0, atB = 0; atA < a.length && atB < b.length; ) {
+    ranges.push(intersection(a[atA]!, b[atB]!));
+    if (a[atA]!.end < b[atB]!.end) atA++;
+    else atB++;
+  }
+  return ranges.filter(hasKeys);
+}
+
 export class Rights {
   readonly isAdmin: boolean;
   /** In the order of their keys. A grant comes before those that it contains. */
@@ -57,9 +68,7 @@ export class Rights {
       .sort((a, b) => order(a.range.start, b.range.start) || order(b.range.end, a.range.end));
     this.readable = joined(this.grants.filter(({ access }) => access !== "write"));
     this.#writable = joined(this.grants.filter(({ access }) => access !== "read"));
-    this.#editable = this.readable
-      .flatMap((read) => this.#writable.map((write) => intersection(read, write)))
-      .filter(hasKeys);
+    this.#editable = intersections(this.readable, this.#writable);
   }
 
   get mayWriteAny(): boolean {

@@ -6,6 +6,7 @@ import { jsonField } from "../../../src/protocols/json/records.ts";
 import { Rights } from "../../../web/access/rights.ts";
 import { covers, nameOf, rangeOf, scopeOfKey } from "../../../web/access/scope.ts";
 import { escaped, unescaped } from "../../../web/byte-text.ts";
+import { processorMs } from "../../support/processor-time.ts";
 
 // Goal: the console offers exactly what the server's rules allow.
 
@@ -62,4 +63,18 @@ test("the tree leaves out a permission that another one contains, and a new key 
     "teams/shop/own/x/",
     "teams/shop/own/",
   ]);
+});
+
+test("the work for a login grows with its grants, and not with their pairs", () => {
+  const msFor = (length) => {
+    const permissions = Array.from({ length }, (_, at) => ({ access: "readwrite", prefix: `team${at}/` }));
+    const once = () => {
+      const startMs = processorMs();
+      expect(new Rights(false, permissions).mayEdit({ prefix: `team${length - 1}/` })).toBe(true);
+      return processorMs() - startMs;
+    };
+    return Math.min(once(), once(), once());
+  };
+  // Twenty times the grants are 400 times the pairs.
+  expect(msFor(6000) / msFor(300)).toBeLessThan(100);
 });
