@@ -97,26 +97,33 @@ export class S3Bucket {
     return true;
   }
 
-  async #send({ method, key, query = {}, headers, body }: S3Request, answerMs: number): Promise<AwsResponse> {
+  async #send(
+    { method, key, query = {}, headers = {}, body }: S3Request,
+    answerMs: number,
+  ): Promise<AwsResponse> {
     const search = Object.entries(query)
       .map((pair) => pair.map(encoded).join("="))
       .join("&");
     const url =
       bucketUrlOf(this.#access, this.name) + key.split("/").map(encoded).join("/") + (search && `?${search}`);
+    const { range, ...signedHeaders } = headers;
     const signed = await new AwsV4Signer({
       ...(await this.#credentials.keys()),
       service: "s3",
       region: this.#access.region,
       method,
       url,
+      // Signature Version 4 demands that Content-Type is signed, which aws4fetch otherwise leaves out.
+      allHeaders: true,
       headers: {
-        ...headers,
+        ...signedHeaders,
         "x-amz-content-sha256": Bun.CryptoHasher.hash("sha256", body ?? "", "hex"),
         // Object Lock demands a checksum, and many stores know none of the newer ones.
         ...(body && { "content-md5": Bun.CryptoHasher.hash("md5", body, "base64") }),
       },
     }).sign();
-    // Ranges count the stored bytes. Proxies change this header, so it is not signed.
+    // Proxies change these headers, so they are not signed. Ranges count the stored bytes.
+    if (range !== undefined) signed.headers.set("range", range);
     signed.headers.set("accept-encoding", "identity");
     return this.#http.send(url, { method, headers: signed.headers, ...(body && { body }) }, answerMs);
   }

@@ -63,6 +63,21 @@ test("every request outlasts a SlowDown", async () => {
   expect((await snapshot(["restore", address, next.servers[0]!.configPath])).stdout).toContain("3 keys");
 });
 
+test("Content-Type is signed, and no header that a proxy may change", async () => {
+  expect(await save(large)).toMatchObject(done);
+  const signedOf = (headers: Headers) =>
+    /SignedHeaders=([^,]*)/.exec(headers.get("authorization")!)![1].split(";");
+  const seen = (name: string) =>
+    new Set(
+      store.requests
+        .filter(({ headers }) => headers.has(name))
+        .map(({ headers }) => signedOf(headers).includes(name)),
+    );
+  expect(seen("content-type")).toEqual(new Set([true]));
+  for (const name of ["range", "accept-encoding", "content-length", "user-agent"])
+    expect(seen(name), name).toEqual(new Set([false]));
+});
+
 test("an upload that cannot be read back stays", async () => {
   store.fault = ({ headers }) => headers.has("range") && s3Error(503, "SlowDown");
   const outcome = await save(small, { ...keys, AWS_MAX_ATTEMPTS: "2" });
