@@ -1,4 +1,4 @@
-import { useState } from "preact/hooks";
+import { useMemo, useState } from "preact/hooks";
 import { OwnPermissions } from "./access/own-permissions.tsx";
 import type { Permission } from "./access/rights.ts";
 import { useRights } from "./access/use-rights.ts";
@@ -25,11 +25,13 @@ const pathOf = (...parts: string[]) => parts.map(encodeURIComponent).join("/");
 
 export function UsersPage({ usersOn }: { usersOn: boolean }) {
   const { isAdmin } = useRights();
+  // Preact skips an element that stays the same. Each status would otherwise draw thousands of rows again.
+  const tables = useMemo(() => <UsersAndRoles usersOn={usersOn} />, [usersOn]);
   return (
     <>
       <PageHead title="Users and roles" />
       {isAdmin ? (
-        <UsersAndRoles usersOn={usersOn} />
+        tables
       ) : (
         <>
           <p class="note plain">

@@ -9,7 +9,7 @@ import { useLoad } from "../parts/use-load.ts";
 import { count, duration } from "../quantities.ts";
 import { deleteKey, getKey, undoDeletion, type Version } from "./key-calls.ts";
 import { History, historyOf } from "./key-history.tsx";
-import { ValueView } from "./value-view.tsx";
+import { KeyValue } from "./value-view.tsx";
 
 async function stateOf(key: string) {
   const version = await getKey(key);
@@ -86,7 +86,7 @@ function ReadableKey({ name, edit }: DetailsProps) {
         <Problem error={error} />
         <Answer text={error ? undefined : action.error?.message} />
         {version && <Facts of={factsOf(version)} />}
-        {value && <ValueView value={value} />}
+        {value && <KeyValue value={value} />}
         {version === null && (
           <p class="empty" role="status">
             {deletedAt ? `This key was deleted at revision ${deletedAt}.` : "This key does not exist."}

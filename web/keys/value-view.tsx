@@ -1,9 +1,12 @@
 import { useMemo, useState } from "preact/hooks";
 import { fieldTreeText } from "../../src/protocols/json/kubernetes/field-tree.ts";
 import { isKubernetesSecret, kubernetesTreeOf } from "../../src/protocols/json/kubernetes/stored-object.ts";
-import { type Bytes, hexDump, indentedJson, plainTextOf } from "../byte-text.ts";
+import { type Bytes, hexDump, indentedJson, plainTextOf, textOf } from "../byte-text.ts";
 import { Button, Choice } from "../parts/controls.tsx";
+import { CopyButton } from "../parts/copy-button.tsx";
 import { download } from "../parts/download.ts";
+import { Mask, useHidesValues } from "../parts/hidden-values.tsx";
+import type { Parent } from "../parts/layout.tsx";
 import { size } from "../quantities.ts";
 
 /** The layout of more text would make the page slow. */
@@ -32,7 +35,43 @@ function plainFormsOf(value: Bytes) {
   return { forms, best: plainTextOf(value) === undefined ? "Hex" : "Text" };
 }
 
-export function ValueView({ value, revealed }: { value: Bytes; revealed?: (showsSecrets: boolean) => void }) {
+/** The clipboard takes only text, and would end it at a zero byte. */
+function Exports({ value }: { value: Bytes }) {
+  const text = useMemo(() => (value.includes(0) ? undefined : textOf(value)), [value]);
+  return (
+    <>
+      {text !== undefined && <CopyButton text={text} />}
+      <Button class="quiet" onClick={() => download("value.bin", value)}>
+        Download
+      </Button>
+    </>
+  );
+}
+
+/** The value of an opened key. While values are hidden, it is masked until the user asks for it. */
+export function KeyValue({ value }: { value: Bytes }) {
+  return useHidesValues() ? <MaskedValue value={value} /> : <ValueView value={value} />;
+}
+
+function MaskedValue({ value }: { value: Bytes }) {
+  const [isShown, setShown] = useState(false);
+  return (
+    <ValueView value={value} isMasked={!isShown}>
+      <Button class="quiet" onClick={() => setShown(!isShown)}>
+        {isShown ? "Hide value" : "Show value"}
+      </Button>
+    </ValueView>
+  );
+}
+
+interface ValueProps extends Parent {
+  readonly value: Bytes;
+  readonly isMasked?: boolean;
+  readonly revealed?: (showsSecrets: boolean) => void;
+}
+
+/** The children are further buttons. */
+export function ValueView({ value, isMasked, revealed, children }: ValueProps) {
   // Another value is hidden again.
   const [asked, ask] = useState<Bytes>();
   const showsSecrets = asked === value;
@@ -46,23 +85,28 @@ export function ValueView({ value, revealed }: { value: Bytes; revealed?: (shows
   return (
     <div class="value">
       <div class="head">
-        <Choice label="View" options={Object.keys(forms)} chosen={form} choose={choose} />
-        <small>
-          {form !== "Kubernetes" && value.length > shownBytesMax && `first ${size(shownBytesMax)} of `}
-          {size(value.length)}
-        </small>
-        {isKubernetesSecret(value) && (
+        {isMasked ? (
+          <small>The value is hidden.</small>
+        ) : (
+          <>
+            <Choice label="View" options={Object.keys(forms)} chosen={form} choose={choose} />
+            <small>
+              {form !== "Kubernetes" && value.length > shownBytesMax && `first ${size(shownBytesMax)} of `}
+              {size(value.length)}
+            </small>
+          </>
+        )}
+        {!isMasked && isKubernetesSecret(value) && (
           <Button class="quiet" onClick={toggle}>
             {showsSecrets ? "Hide secret" : "Show secret"}
           </Button>
         )}
-        <Button class="quiet" onClick={() => download("value.bin", value)}>
-          Download
-        </Button>
+        {children}
+        <Exports value={value} />
       </div>
       {/* biome-ignore lint/a11y/noNoninteractiveTabindex: the keyboard must be able to scroll the value. */}
       <pre tabIndex={0} class={form.toLowerCase()}>
-        {forms[form]}
+        {isMasked ? <Mask /> : forms[form]}
       </pre>
     </div>
   );

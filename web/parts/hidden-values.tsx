@@ -32,9 +32,14 @@ export function HideValuesSwitch() {
   );
 }
 
-/** The mask is the same for all values, so that it does not tell their lengths. */
+export const useHidesValues = (): boolean => useContext(Hiding).isOn;
+
 export function ListedValue({ children }: Parent): ComponentChildren {
-  if (!useContext(Hiding).isOn) return children;
+  return useHidesValues() ? <Mask /> : children;
+}
+
+/** The mask is the same for all values, so that it does not tell their lengths. */
+export function Mask() {
   return (
     <span class="plain" role="img" aria-label="hidden value">
       ••••••

@@ -92,6 +92,7 @@ describe.skipIf(chromiumPath === null)("the console with authentication", () => 
       await visit("changes", "put teams/shop/port", "dialog td");
       await tab.click("Close");
       await tab.go("#keys?key=teams/shop/port");
+      await tab.click("Show value");
       await tab.see("new-s3cret", "pre");
       await visit("key", "root", "[aria-label=History] td");
       await tab.page.getByRole("button", { name: "Show revision" }).first().click();
@@ -342,6 +343,7 @@ describe.skipIf(chromiumPath === null)("the console with authentication", () => 
     await tab.check("deleted");
     expect([writes.length, await root.get(key)]).toEqual([3, undefined]);
     await tab.click("Overwrite");
+    await tab.click("Show value");
     await tab.see("option3=mine", "[aria-label=Key] pre");
 
     await tab.click("Edit");
@@ -412,7 +414,7 @@ describe.skipIf(chromiumPath === null)("the console with authentication", () => 
     await tab.go("#watch?prefix=teams/payroll/");
     await tab.see("Live");
     await page.goBack();
-    await tab.see("new-s3cret", "pre");
+    await tab.see("teams/payroll/salaries", "[aria-label=Key] h2");
     await page.goForward();
     await tab.see("Live");
     await tab.click("Log out rita");
@@ -486,6 +488,69 @@ describe.skipIf(chromiumPath === null)("the console with authentication", () => 
     await tab.see("••••••", "td[data-column=Holder]");
   });
 
+  test("an opened key masks its value until the user asks for it", async () => {
+    await using tab = await open("alice", "#keys?key=teams/shop/db/password");
+    const expectMask = async () => {
+      await tab.see("••••••", "[aria-label=Key] pre");
+      expect(await tab.page.content()).not.toContain("s3cret");
+    };
+    await expectMask();
+    await tab.check("masked");
+    expect(await flawsOf(tab.page)).toEqual([]);
+    for (const maskAgain of [
+      () => tab.click("Hide value"),
+      () => tab.go("#keys?key=teams/shop/port"),
+      async () => {
+        await tab.page.getByLabel("Hide values").uncheck();
+        await tab.see("s3cret", "td");
+        await tab.page.getByLabel("Hide values").check();
+      },
+    ]) {
+      await tab.click("Show value");
+      await tab.see("new-s3cret", "[aria-label=Key] pre");
+      await maskAgain();
+      await expectMask();
+    }
+  });
+
+  test.each(["with", "without"])(
+    "Copy takes a masked value unchanged, %s the Clipboard API",
+    async (kind) => {
+      const value = `{"s3cret":  "${kind} ö"}\r\n`;
+      await root.put("teams/shop/copied", value);
+      await using tab = await open("alice", "#keys?key=teams/shop/copied");
+      const { page } = tab;
+      await page.context().grantPermissions(["clipboard-read", "clipboard-write"]);
+      await page.evaluate("window.board = navigator.clipboard; 0");
+      // A page without TLS lacks it, except on localhost.
+      if (kind === "without") await page.evaluate("delete Navigator.prototype.clipboard");
+      await tab.click("Copy");
+      await tab.see("Copied", "button");
+      expect(await page.evaluate<string>("board.readText()")).toBe(value);
+      expect(await page.content()).not.toContain("s3cret");
+      await root.delete("teams/shop/copied");
+    },
+  );
+
+  test("the page Users does not draw its rows again for each status", async () => {
+    await using tab = await open("root", "#cluster");
+    const { page } = tab;
+    await page.evaluate(`window.reads = 0;
+      const { json } = Response.prototype;
+      Response.prototype.json = async function () {
+        const answer = await json.call(this);
+        const counted = ({ name, roles }) => ({ roles, get name() { reads++; return name; } });
+        return this.url.endsWith("/users") ? { users: answer.users.map(counted) } : answer;
+      }; 0`);
+    await tab.go("#users");
+    await tab.see("rita", "[aria-label=Users] td");
+    await tab.see("rita", "[aria-label=Roles] td");
+    const reads = await page.evaluate<number>("reads");
+    expect(reads).toBeGreaterThan(0);
+    for (const _ of [1, 2, 3]) await page.waitForResponse("**/v1/figures*");
+    expect(await page.evaluate<number>("reads")).toBe(reads);
+  });
+
   test("keys that differ by a space at either end look different", async () => {
     for (const key of ["gap/a", "gap/a ", "gap/ a"]) await root.put(key, `[${key}]`);
     await using tab = await open("root", "#keys?folder=gap/");
@@ -495,6 +560,7 @@ describe.skipIf(chromiumPath === null)("the console with authentication", () => 
       expect(await tab.page.locator(selector).allInnerTexts()).toEqual(["\\x20a", "a", "a\\x20"]);
     }
     await tab.page.locator(".tree a").last().click();
+    await tab.click("Show value");
     await tab.see("[gap/a ]", "pre");
     expect(await tab.page.innerText("[aria-label=Key] h2")).toBe("gap/a\\x20");
     await tab.check("spaces");
