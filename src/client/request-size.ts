@@ -9,7 +9,7 @@ const requestBytesMax = frameBodyBytesMax + 1024 * 1024;
 const digitsPerByte: Readonly<Record<Encoding, number>> = { bytes: 1, base64: 4 / 3, hex: 2 };
 
 /** No request has more characters in its words, even if they are hexadecimal digits. */
-const requestDigitsMax = requestBytesMax * digitsPerByte.hex;
+export const requestDigitsMax = requestBytesMax * digitsPerByte.hex;
 
 /**
  * The most values in a JSON input, as each takes far more memory than its text. The largest transaction has about 200,000.

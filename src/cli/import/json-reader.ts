@@ -1,5 +1,6 @@
 /** Reads JSON: lines of records, arrays of records, etcd's answer to a get, and objects with a member for each key. */
-import { jsonValuesMax, measureJson } from "../../client/request-size.ts";
+import { KVError } from "../../client/kv-error.ts";
+import { jsonValuesMax, measureJson, requestDigitsMax } from "../../client/request-size.ts";
 import { type Bytes, fromUtf8, fromUtf8Strict } from "../../lib/bytes.ts";
 import { messageOf } from "../../lib/error.ts";
 import { orUndefined } from "../../lib/or-undefined.ts";
@@ -8,7 +9,14 @@ import { compactJson, endOfBlanks, endOfValue, memberOf } from "../../protocols/
 import { readLines } from "../input.ts";
 import { JsonWindow } from "./json-window.ts";
 import { leafEntries, needsMapping, openJson } from "./nested.ts";
-import { damaged, type ImportEntry, MalformedLine, notUtf8, type Reading } from "./reading.ts";
+import {
+  damaged,
+  flatExportAdvice,
+  type ImportEntry,
+  MalformedLine,
+  notUtf8,
+  type Reading,
+} from "./reading.ts";
 import {
   type Fields,
   isExportedField,
@@ -179,7 +187,9 @@ function checkedJson(text: Bytes, line: number): Bytes {
     parse(text, "wanted a JSON value");
     return compactJson(text);
   } catch (error) {
-    throw new MalformedLine(line, messageOf(error));
+    const isTooLong = error instanceof KVError && error.code === "ErrTooLarge";
+    const tooLong = `a top-level member is longer than ${requestDigitsMax / 1024 ** 2}MiB; ${flatExportAdvice}`;
+    throw new MalformedLine(line, isTooLong ? tooLong : messageOf(error));
   }
 }
 
@@ -242,7 +252,9 @@ function recordEntry(text: Bytes, reading: Reading, line: number, isLine: boolea
 
 function parse(bytes: Bytes, wanted: string): unknown {
   if (bytes.length > shortBytesMax && measureJson(bytes, "The record") > jsonValuesMax)
-    throw damaged(`found more than ${jsonValuesMax} values in the JSON, ${wanted}`);
+    throw damaged(
+      `found more than ${jsonValuesMax} values in the JSON of one record or top-level member; ${flatExportAdvice}`,
+    );
   const text = fromUtf8Strict(bytes);
   if (text === undefined) throw damaged(notUtf8);
   try {

@@ -2,7 +2,7 @@ import { BoundedBuffer } from "../../lib/bounded-buffer.ts";
 import { type Bytes, emptyBytes } from "../../lib/bytes.ts";
 import { endOfBlanks, endOfValue } from "../../protocols/json/value-bytes.ts";
 import { inputBytesMax } from "../input.ts";
-import { MalformedLine } from "./reading.ts";
+import { flatExportAdvice, MalformedLine } from "./reading.ts";
 
 const lineFeed = 0x0a;
 
@@ -80,7 +80,7 @@ export class JsonWindow {
       if (!this.#buffer.add(next.value))
         throw new MalformedLine(
           this.line,
-          `the JSON value is longer than ${inputBytesMax} bytes, the most that kvraft reads`,
+          `the JSON value is longer than ${inputBytesMax} bytes, the most that kvraft reads; ${flatExportAdvice}`,
         );
     }
     this.bytes = this.#buffer.bytes;

@@ -98,6 +98,10 @@ export class Reading {
   }
 }
 
+/** The remedy for a top-level member that is too large, because the readers hold each such member in memory as a whole. */
+export const flatExportAdvice =
+  'import a flat file with one record for each key, as "kvraft export" writes it without --nested';
+
 /** A mistake in the file, with the number of its line. */
 export class MalformedLine extends KvraftError {
   readonly line: number;

@@ -7,7 +7,14 @@ import { messageOf } from "../../lib/error.ts";
 import { abridged } from "../../lib/text.ts";
 import { BoundedStringBuilder, textLengthMax } from "./bounded-string-builder.ts";
 import { leafEntries, needsMapping, type Opener } from "./nested.ts";
-import { damaged, type ImportEntry, type ImportedPut, MalformedLine, type Reading } from "./reading.ts";
+import {
+  damaged,
+  flatExportAdvice,
+  type ImportEntry,
+  type ImportedPut,
+  MalformedLine,
+  type Reading,
+} from "./reading.ts";
 import { isKeyField, isValueField, putOfAny, textBytes } from "./record.ts";
 import { textLines } from "./text-lines.ts";
 
@@ -43,7 +50,8 @@ export async function* yamlEntries(
 function tooLong(line: number): MalformedLine {
   return new MalformedLine(
     line,
-    "the YAML value is too large; write each top-level member at the start of a line, or use JSON",
+    `the YAML value is too large: a top-level member may have ${piecePartsMax} tokens and ` +
+      `${textLengthMax / 1024 ** 2}MiB; write each top-level member at the start of a line, or ${flatExportAdvice}`,
   );
 }
 
@@ -180,7 +188,7 @@ class PieceParser {
       throw new MalformedLine(line, messageOf(error));
     }
     // A few aliases of aliases can stand for gigabytes.
-    if (this.#size > 64 * 1024 * 1024) throw tooLong(line);
+    if (this.#size > textLengthMax) throw tooLong(line);
     return this.#size;
   }
 

@@ -388,3 +388,15 @@ describe.each<[string, string, (n: number) => string, string]>([
     expect(keys.size).toBe(count);
   });
 });
+
+test.each([
+  ["json", "400000 values", () => `{"app":{"list":[${"1,".repeat(400_001)}1]}}`],
+  ["json", "50MiB", () => `{"app":{"text":"${"x".repeat(51 * 1024 ** 2)}"}}`],
+  ["yaml", "1000000 tokens", () => `app:\n${"  name: value\n".repeat(126_000)}`],
+])("a top-level member in %s of more than %s is refused with a remedy", async (format, limit, text) => {
+  const { status, err } = await imported(text(), "--nested", "--format", format);
+  expect(status).toBe(2);
+  expect(err).toContain(limit);
+  expect(err).toContain('"kvraft export" writes it without --nested');
+  expect(err).not.toContain("use JSON");
+});
