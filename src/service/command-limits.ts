@@ -2,6 +2,7 @@ import type { Limits } from "../config/config.ts";
 import type { LogCommand } from "../kv/command.ts";
 import type { Status } from "../kv/result-status.ts";
 import type { Transaction, TxnOperation } from "../kv/transaction/transaction.ts";
+import { unreachable } from "../lib/assert.ts";
 import type { Bytes } from "../lib/bytes.ts";
 import { commandBytesMax } from "../replica/replica-limits.ts";
 
@@ -61,8 +62,11 @@ function problemOf(command: KeyCommand, limits: KeyLimits): Problem | undefined 
       return undefined;
     case "transaction":
       return problemOfTransaction(command.transaction, limits);
-    default:
+    case "put":
+    case "delete":
       return keyProblemOf(command.key, limits) ?? valueProblemOf(command, limits);
+    default:
+      return unreachable(command);
   }
 }
 
@@ -94,8 +98,13 @@ function problemOfOperation(operation: TxnOperation, limits: KeyLimits): Problem
     case "grant":
     case "revoke":
       return undefined;
-    default:
+    case "get":
+    case "put":
+    case "delete":
+    case "add":
       return keyProblemOf(operation.key, limits) ?? valueProblemOf(operation, limits);
+    default:
+      return unreachable(operation);
   }
 }
 

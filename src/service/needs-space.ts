@@ -1,6 +1,7 @@
 import type { LogCommand } from "../kv/command.ts";
 import { mustFail } from "../kv/lease/lease-memory.ts";
 import type { Transaction, TxnOperation } from "../kv/transaction/transaction.ts";
+import { unreachable } from "../lib/assert.ts";
 import { equalBytes, toUtf8 } from "../lib/bytes.ts";
 import type { Work } from "../replica/space/space-rules.ts";
 
@@ -17,9 +18,32 @@ const deletions: readonly TxnOperation["type"][] = ["delete", "delete-range", "c
  * put whose key expires before it only deletes.
  */
 export function workOf(command: LogCommand, wallMs = 0): Work {
-  if (command.type !== "transaction")
-    return command.type === "put" ? "data" : command.type === "delete" ? "deletion" : "upkeep";
-  const { transaction } = command;
+  switch (command.type) {
+    case "put":
+      return "data";
+    case "delete":
+      return "deletion";
+    case "transaction":
+      return workOfTransaction(command.transaction, wallMs);
+    case "clock":
+    case "boots":
+    case "level":
+    case "compact":
+    case "renew":
+    case "expire":
+    case "users":
+    case "sweep":
+    case "backups":
+    case "role":
+    case "follow":
+    case "test":
+      return "upkeep";
+    default:
+      return unreachable(command);
+  }
+}
+
+function workOfTransaction(transaction: Transaction, wallMs: number): Work {
   if (mayGrow(transaction, wallMs)) return precedesCompaction(transaction) ? "compaction" : "data";
   return operationsOf(transaction).some(({ type }) => deletions.includes(type)) ? "deletion" : "upkeep";
 }
@@ -78,8 +102,25 @@ function mayGrow(transaction: Transaction, wallMs: number): boolean {
 }
 
 function grows(operation: TxnOperation, wallMs: number): boolean {
-  if (operation.type === "transaction") return mayGrow(operation.transaction, wallMs);
-  if (operation.type !== "put") return operation.type === "add" || operation.type === "grant";
-  const { expiry } = operation;
-  return typeof expiry !== "object" || !("atMs" in expiry) || expiry.atMs > wallMs;
+  switch (operation.type) {
+    case "transaction":
+      return mayGrow(operation.transaction, wallMs);
+    case "put": {
+      const { expiry } = operation;
+      return typeof expiry !== "object" || !("atMs" in expiry) || expiry.atMs > wallMs;
+    }
+    case "add":
+    case "grant":
+      return true;
+    case "get":
+    case "range":
+    case "query":
+    case "delete":
+    case "delete-range":
+    case "clear":
+    case "revoke":
+      return false;
+    default:
+      return unreachable(operation);
+  }
 }

@@ -1,3 +1,4 @@
+import { unreachable } from "../../lib/assert.ts";
 import type { LogCommand } from "../command.ts";
 import type { Status } from "../result-status.ts";
 import { clusterLogin } from "../users/login.ts";
@@ -17,8 +18,16 @@ export function needsPrimary({ type }: LogCommand, principal: number | undefined
     case "compact":
     case "users":
       return principal !== clusterLogin.principal;
-    default:
+    case "clock":
+    case "boots":
+    case "level":
+    case "sweep":
+    case "backups":
+    case "role":
+    case "follow":
       return false;
+    default:
+      return unreachable(type);
   }
 }
 

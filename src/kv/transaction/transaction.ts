@@ -202,10 +202,26 @@ export function levelOfTransaction({ ifTrue, ifFalse }: Transaction): FeatureLev
 }
 
 function levelOfOperation(operation: TxnOperation): FeatureLevel {
-  if (operation.type === "transaction") return levelOfTransaction(operation.transaction);
-  if (operation.type === "put") return levelOfPut(operation);
-  if (operation.type === "query" || operation.type === "clear") return wideLevel;
-  return operation.type === "grant" || operation.type === "revoke" ? leaseLevel : historyLevel;
+  switch (operation.type) {
+    case "transaction":
+      return levelOfTransaction(operation.transaction);
+    case "put":
+      return levelOfPut(operation);
+    case "query":
+    case "clear":
+      return wideLevel;
+    case "grant":
+    case "revoke":
+      return leaseLevel;
+    case "get":
+    case "range":
+    case "delete":
+    case "delete-range":
+    case "add":
+      return historyLevel;
+    default:
+      return unreachable(operation);
+  }
 }
 
 /**

@@ -111,6 +111,8 @@ function changeUser(state: State, change: ChangeWith<"user">): Reason {
     case "revoke-role":
       if (!user.roles.includes(change.role)) return "roleNotGranted";
       return void users.put(withoutRole(user, change.role), revision);
+    default:
+      return unreachable(change.type);
   }
 }
 
@@ -135,6 +137,7 @@ function changeRole(state: State, change: Exclude<ChangeWith<"role">, ChangeWith
   }
   if (role === undefined) return "noRole";
   if ("range" in change) return changePermission(state, role, change);
+  if (change.type !== "delete-role") return unreachable(change.type);
   // Revoke the role from all users that have it. Otherwise, if a role with the same name were created later, they would get
   // that role.
   for (const user of holdersOf(users, name)) users.put(withoutRole(user, name), revision);

@@ -75,10 +75,30 @@ const types: readonly UserChange["type"][] = [
 
 /** Returns the feature level that a cluster needs for this change. */
 export function levelOfUserChange(change: UserChange): number {
-  if (change.type === "add-root" || change.type === "delete-root") return rootRoleLevel;
-  return change.type === "set-permission" || ("hash" in change && isBcrypt(change.hash))
-    ? wideLevel
-    : usersLevel;
+  switch (change.type) {
+    case "add-root":
+    case "delete-root":
+      return rootRoleLevel;
+    case "set-permission":
+      return wideLevel;
+    case "add-user":
+    case "set-password":
+      return isBcrypt(change.hash) ? wideLevel : usersLevel;
+    case "enable":
+    case "disable":
+    case "delete-user":
+    case "grant-role":
+    case "revoke-role":
+    case "add-role":
+    case "delete-role":
+    case "grant-permission":
+    case "revoke-permission":
+    case "add-signing-key":
+    case "reset":
+      return usersLevel;
+    default:
+      return unreachable(change);
+  }
 }
 
 /** Whether `hash` is one of etcd's. Its cost must be 4 to 14: a check of the highest takes about a second. */
