@@ -39,6 +39,11 @@ const moveAside = { ...joined(moveOther), etcd: 'move the directory "member" out
 const compact = 'delete keys and run "etcdctl compact" and "etcdctl defrag", or raise --quota-backend-bytes';
 const peerTls = "give all members https peer URLs with --peer-cert-file and --peer-key-file";
 
+/** SQLite reports a file system without locks (ENOLCK) as a busy lock, so each error about a busy lock ends with this. */
+export const mayLackLocks =
+  "If nothing else uses it, its file system may lack locks, as NFS does without its lock daemon: enable locks, " +
+  "or use a local disk";
+
 /** For a server that has formed an empty cluster, while the cluster of `member` misses it. `kvraft etcd` never yields. */
 export function returnToCluster(member: string): string {
   return (

@@ -11,7 +11,7 @@ import { recognizeCopies } from "./copies.ts";
  * - `FORMAT`           the file has a format version that this build cannot read
  * - `LEVEL`            the cluster, the data directory or the backup uses features that only a newer build supports
  * - `IDENTITY`         the data directory belongs to another node or cluster, or has lost a part of its content
- * - `LOCKED`           another process uses the data directory
+ * - `LOCKED`           another process uses the data directory, or its file system has no locks
  * - `IO_ERROR`         an operation of the disk or the network failed
  * - `NO_SPACE`         the disk is full
  * - `NO_ADDRESS`       this machine does not have the address to listen on, or cannot resolve its name

@@ -2,6 +2,7 @@ import { pemBytesMax } from "../../env/crypto/tls-files.ts";
 import { BunDisk } from "../../env/disk/bun-disk.ts";
 import { replaceFile } from "../../env/disk/replace-file.ts";
 import { nodeCrypto } from "../../env/node-modules.ts";
+import { mayLackLocks } from "../../lib/advice.ts";
 import { fromUtf8, toUtf8 } from "../../lib/bytes.ts";
 import { KvraftError } from "../../lib/error.ts";
 import { defineCommand } from "../args.ts";
@@ -38,7 +39,7 @@ export const certRevokeCommand = defineCommand({
       if (lock === undefined)
         throw new KvraftError(
           "LOCKED",
-          `Cannot write ${JSON.stringify(path)}: another command writes it; try again`,
+          `Cannot write ${JSON.stringify(path)}: another command writes it; try again. ${mayLackLocks}`,
         );
       try {
         const before = await context.readFile(path, pemBytesMax);

@@ -6,6 +6,7 @@ import { endOfFile } from "../../env/disk/end-of-file.ts";
 import { refuseEtcdDirectory } from "../../env/disk/etcd-directory.ts";
 import { replaceFile } from "../../env/disk/replace-file.ts";
 import { runtimeArguments } from "../../env/own-program.ts";
+import { mayLackLocks } from "../../lib/advice.ts";
 import { toUtf8 } from "../../lib/bytes.ts";
 import { KvraftError, messageOf } from "../../lib/error.ts";
 import { readIdentity } from "../../replica/datadir/identity.ts";
@@ -172,7 +173,7 @@ export function lockDirectory(dataDir: string): DiskLock {
   throw new KvraftError(
     "LOCKED",
     `Cannot start a cluster in ${JSON.stringify(dataDir)}: another kvraft dev runs there; ` +
-      "stop it (kvraft dev --stop) or choose another --data-dir",
+      `stop it (kvraft dev --stop) or choose another --data-dir. ${mayLackLocks}`,
   );
 }
 

@@ -5,6 +5,7 @@
 import { constants, Database, SQLiteError, type Statement } from "bun:sqlite";
 import * as fs from "node:fs";
 import { dirname } from "node:path";
+import { mayLackLocks } from "../../lib/advice.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import { type ErrorCode, KvraftError, messageOf } from "../../lib/error.ts";
 import { unpackerOf } from "../disk/compressed-file.ts";
@@ -554,7 +555,7 @@ function isGone(path: string): KvraftError {
 function inUse(path: string): KvraftError {
   return new KvraftError(
     "LOCKED",
-    `Cannot write "${path}": another process is writing it; choose another name, or wait for its end`,
+    `Cannot write "${path}": another process is writing it; choose another name, or wait for its end. ${mayLackLocks}`,
   );
 }
 

@@ -3,6 +3,7 @@ import type { Disk, DiskLock } from "../../env/disk/disk.ts";
 import { withFile } from "../../env/disk/with-file.ts";
 import type { Tables } from "../../env/tables/tables.ts";
 import type { Workers } from "../../env/workers.ts";
+import { mayLackLocks } from "../../lib/advice.ts";
 import { assert } from "../../lib/assert.ts";
 import { corruptFile } from "../../lib/corrupt-file.ts";
 import { KvraftError } from "../../lib/error.ts";
@@ -47,7 +48,8 @@ export function takeLock(env: StoreEnv, directory: string): DiskLock {
   if (lock === undefined)
     throw new KvraftError(
       "LOCKED",
-      `Cannot open "${directory}": the directory is locked by another process, or open in this one; close it there first`,
+      `Cannot open "${directory}": the directory is locked by another process, or open in this one; ` +
+        `close it there first. ${mayLackLocks}`,
     );
   return lock;
 }

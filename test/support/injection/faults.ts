@@ -86,6 +86,12 @@ const faults = {
   /** Each allocation of blocks fails with this error number. */
   KVRAFT_TEST_NO_ALLOCATION: (number) => ({ fallocate: () => -Number(number) }),
 
+  /** Each lock of a file fails with ENOLCK, as on NFS without its lock daemon. */
+  KVRAFT_TEST_NO_LOCKS() {
+    const [setLock, noLocks] = [6, -37];
+    return { fcntl: (call) => (call.args[1] === setLock ? noLocks : undefined) };
+  },
+
   /** While the file exists, no thread can be started. */
   KVRAFT_TEST_NO_THREADS(path) {
     const refuse = () => (existsSync(path) ? tryAgain : undefined);

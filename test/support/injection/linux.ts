@@ -24,6 +24,7 @@ const numbers = {
   linkat: [265, 37],
   ppoll: [271, 73],
   fallocate: [285, 47],
+  fcntl: [72, 25],
   seccomp: [317, 277],
   pidfdOpen: [434, 434],
   clone3: [435, 435],
