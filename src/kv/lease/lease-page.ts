@@ -24,7 +24,7 @@ export function writeLeasePage(
   const only = onlyLeaseIn({ start, end });
   if (only !== undefined && read.reads === "lease-keys") {
     output.varint(revision);
-    return writeKeysOfLease(output, leases.keysOf(only), read, limits);
+    return writeKeysOfLease(output, leases.keysFrom(only, start.subarray(leaseIdBytes)), read, limits);
   }
   if (
     only !== undefined &&
@@ -66,7 +66,7 @@ export function writeLeasePage(
 }
 
 /**
- * Writes one page of the keys attached to a lease. `keys` must be sorted.
+ * Writes one page of the keys attached to a lease. `keys` must be sorted, and begin at the start of the read.
  *
  * This function uses the list `keys` instead of scanning the store, because a scan could leak a key name. A scan also visits
  * the tombstones of keys that are no longer attached to the lease. If it stopped at one, the reply would name that key as
@@ -84,7 +84,6 @@ function writeKeysOfLease(
   let count = 0;
   for (const key of keys) {
     const place = concatBytes([id, key]);
-    if (compareBytes(place, start) < 0) continue;
     if (end !== undefined && compareBytes(place, end) >= 0) break;
     if (count > 0 && output.length - startLength >= bytesMax)
       return endPage(output, count, rangeReadBytes({ ...read, keys: { start: place, end } }));

@@ -19,6 +19,7 @@ import {
   noDeadlineMs,
   pinnedMark,
 } from "./lease-rows.ts";
+import { SortedNames } from "./sorted-names.ts";
 
 export interface StoredLease extends LeaseTimes {
   /** The lease's id: 16 hexadecimal digits. */
@@ -44,6 +45,8 @@ class HeldLease implements StoredLease {
    * element, `set` holds the keys that the user may access, and `outside` counts this lease's keys that are not in `set`.
    */
   checks: { readonly set: KeySet; outside: number }[] | undefined;
+  /** Exists while the keys are being listed in pages. */
+  listing: SortedNames | undefined;
 
   constructor(id: string, { ttlMs, deadlineMs }: LeaseTimes, serial: number) {
     this.serial = serial;
@@ -123,6 +126,18 @@ export class LeaseTable {
   /** Yields the keys that are attached to a lease now, sorted. */
   keysOf(id: string): Generator<Bytes> {
     return keysNamed(this.namesOf(id));
+  }
+
+  /**
+   * Yields the keys of a lease from `first` on, sorted, for one page of a list. Their order is kept for the next page, until
+   * a page reaches the last key. The table must not change meanwhile.
+   */
+  *keysFrom(id: string, first: Bytes): Generator<Bytes> {
+    const lease = this.#byId.get(id);
+    if (lease?.keys === undefined) return;
+    lease.listing ??= new SortedNames(lease.keys);
+    yield* keysNamed(lease.listing.from(keyAsMapKey(first)));
+    lease.listing = undefined;
   }
 
   /** Yields the keys of one lease, or of all. The table may change meanwhile. */
@@ -240,6 +255,7 @@ export class LeaseTable {
     this.#pinned.delete(name);
     this.#filter.count(key, -1);
     lease.keys!.delete(name);
+    if (lease.listing?.changed(name) === false) lease.listing = undefined;
     countOutside(lease, key, -1);
     lease.keyBytes -= attachedBytesOf(key);
     if (this.#large.size > 0 && !isLargeWrite(lease.keyCount, lease.keyBytes)) this.#large.delete(lease);
@@ -261,6 +277,7 @@ export class LeaseTable {
     this.#filter.count(key, 1);
     lease.keys ??= new Set();
     lease.keys.add(name);
+    if (lease.listing?.changed(name) === false) lease.listing = undefined;
     countOutside(lease, key, 1);
     lease.keyBytes += attachedBytesOf(key);
     if (isLargeWrite(lease.keyCount, lease.keyBytes)) this.#large.add(lease);
