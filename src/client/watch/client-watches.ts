@@ -61,6 +61,8 @@ export class ClientWatches implements WatchOwner, WatchConnectionOwner {
   #pause: Timer | undefined;
   /** The addresses that have failed in this round of reconnecting. In one round, the client tries each server once. */
   readonly #failed = new Map<string, { readonly text: string; readonly refusal: RefusalKind | undefined }>();
+  /** The servers that have had no room for a watch, since a server has last answered all watch commands. */
+  readonly #full = new Set<string>();
   /** The cause of the outage: its first failure, and later the failures of the last complete round. */
   #cause: DelayCause | undefined;
   #lastFailure: string | undefined;
@@ -109,7 +111,9 @@ export class ClientWatches implements WatchOwner, WatchConnectionOwner {
     this.#starting.delete(watch);
     this.#delayed.delete(watch);
     this.#tellCause(watch, undefined, true);
-    if (!this.hasWatches()) this.#cause = undefined;
+    if (this.hasWatches()) return;
+    this.#cause = undefined;
+    this.#full.clear();
   }
 
   /** Warns once, because a program may limit its many waits in this way on purpose. */
@@ -131,8 +135,14 @@ export class ClientWatches implements WatchOwner, WatchConnectionOwner {
       // The server ends a watch when the client's login expires. Treat that as a retryable failure, so that the client
       // reconnects and logs in again. If the server refuses the new login, the method `denied` ends all watches.
       const needsLogin = code === "ErrUnauthenticated" && this.#core.credentials !== undefined;
-      if (retryable || needsLogin) return this.failed(`${this.#server}: ${text}`);
-      return this.#watches.get(notice.id)?.finish(new KVError("refused", code, text, oldestRevision));
+      const watch = this.#watches.get(notice.id);
+      if (
+        retryable ||
+        needsLogin ||
+        (code === "ErrBusy" && watch !== undefined && this.#leavesFullServer(watch))
+      )
+        return this.failed(`${this.#server}: ${text}`);
+      return watch?.finish(new KVError("refused", code, text, oldestRevision));
     }
     for (const id of notice.ids) {
       const watch = this.#watches.get(id);
@@ -140,6 +150,19 @@ export class ClientWatches implements WatchOwner, WatchConnectionOwner {
       this.#starting.delete(watch);
       watch.takePage(notice.page);
     }
+  }
+
+  /**
+   * Whether all watches move, because the server has no room for `refused`. A new watch does not disturb running ones. Each
+   * server is left once, so that the watches that fit are served somewhere.
+   */
+  #leavesFullServer(refused: OpenWatch): boolean {
+    const isNew = (watch: OpenWatch): boolean => watch.from === 0 || this.#starting.has(watch);
+    if (this.#full.has(this.#server)) return false;
+    if (isNew(refused)) for (const watch of this.#watches.values()) if (!isNew(watch)) return false;
+    this.#full.add(this.#server);
+    this.#connection?.learnMembers();
+    return this.#core.search.ends.some(({ address }) => !this.#full.has(formatAddress(address)));
   }
 
   denied(failure: Failure): void {
@@ -151,8 +174,9 @@ export class ClientWatches implements WatchOwner, WatchConnectionOwner {
     for (const watch of this.#watches.values()) watch.finish(refusalError(failure));
   }
 
-  works(): void {
+  works(isSettled: boolean): void {
     this.#failed.clear();
+    if (isSettled) this.#full.clear();
     this.#lastFailure = undefined;
     for (const watch of this.#delayed) this.#tellDelay(watch, undefined);
     this.#delayed.clear();
@@ -285,7 +309,8 @@ export class ClientWatches implements WatchOwner, WatchConnectionOwner {
   /** Returns a server that has not failed in this round of reconnecting. Prefers the leader, which gets new events first. */
   #untried(): Address | undefined {
     const { current, ends } = this.#core.search;
-    return [current, ...ends].find(({ address }) => !this.#failed.has(formatAddress(address)))?.address;
+    const untried = [current, ...ends].filter(({ address }) => !this.#failed.has(formatAddress(address)));
+    return (untried.find(({ address }) => !this.#full.has(formatAddress(address))) ?? untried[0])?.address;
   }
 }
 

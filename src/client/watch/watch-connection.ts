@@ -43,8 +43,11 @@ export type RefusalKind = "cluster" | "certificate";
 export interface WatchConnectionOwner {
   hasWatches(): boolean;
   notice(notice: Notice): void;
-  /** Called after each successful health check: the server answers, and is in contact with the leader. */
-  works(): void;
+  /**
+   * Called after each successful health check: the server answers, and is in contact with the leader. `isSettled` says that
+   * it has answered all watch commands.
+   */
+  works(isSettled: boolean): void;
   /** Called when the connection has failed. The owner must then close it. */
   failed(reason: string, refusal?: RefusalKind): void;
   /** Called when the server has refused the login; the owner must close the connection. */
@@ -179,8 +182,9 @@ export class WatchConnection {
       const problem = isReady ? "has no leader, or is far behind the leader" : "does not answer";
       return this.#owner.failed(`${this.#name} ${problem}`);
     }
+    const isSettled = this.#orders.length === 0 && this.#answerCount === this.#requestCount;
     this.#request();
-    if (this.#badChecks === 0) this.#owner.works();
+    if (this.#badChecks === 0) this.#owner.works(isSettled);
   };
 }
 
