@@ -51,6 +51,11 @@ export class DriverMeter {
   readonly apply = new Histogram();
   /** Event loop lag, measured as how late the timer of each Raft tick fires. */
   readonly loopDelay = new Histogram();
+  /**
+   * The same lag, counted once for each ms since the previous wake. A starved process wakes many times while it runs, and
+   * only once after each long pause, so a mean over its wakes would hide the pauses.
+   */
+  readonly loopDelayByTime = { count: 0, sumMs: 0 };
   readonly #clock: Clock;
   readonly #raft: Pick<Raft, "isLeader" | "getState">;
   /** A ring buffer with the timestamps of recent log writes. The n-th write is at index n % `timedWritesMax`. */
@@ -65,10 +70,20 @@ export class DriverMeter {
   #unsynced: TimedWrite | undefined;
   #writeBeganMs = Number.POSITIVE_INFINITY;
   #applyBeganMs = 0;
+  #wokeMs: number;
 
   constructor(clock: Clock, raft: Pick<Raft, "isLeader" | "getState">) {
     this.#clock = clock;
     this.#raft = raft;
+    this.#wokeMs = clock.monotonicMs();
+  }
+
+  woke(lateMs: number): void {
+    const passedMs = this.#clock.monotonicMs() - this.#wokeMs;
+    this.#wokeMs += passedMs;
+    this.loopDelay.add(lateMs);
+    this.loopDelayByTime.count += passedMs;
+    this.loopDelayByTime.sumMs += passedMs * lateMs;
   }
 
   /** The start time of the log write that is in flight (monotonic clock, in ms). Infinity if none is in flight. */

@@ -166,7 +166,7 @@ export class Driver {
         !this.#raft.isLeader &&
         options.heartbeatMs <= options.restTicks * options.tickMs,
       woke: (lateMs) => {
-        this.meter.loopDelay.add(lateMs);
+        this.meter.woke(lateMs);
         if (this.isResting) this.#handler.woke();
       },
       overslept: (ticks) => this.#raft.overslept(ticks),

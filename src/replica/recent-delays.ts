@@ -16,13 +16,15 @@ const advice: Record<DelayName, string> = {
   loopDelayMs: "check whether the machine is overloaded or swaps",
 };
 
+type Totals = Pick<Histogram, "count" | "sumMs">;
+
 /** What a histogram has counted lately: the mean of each second in which it has counted something. */
 class Samples {
   #means: { readonly atMs: number; readonly ms: number }[] = [];
   #count = 0;
   #sumMs = 0;
 
-  take({ count, sumMs }: Histogram, nowMs: number): void {
+  take({ count, sumMs }: Totals, nowMs: number): void {
     if (count > this.#count)
       this.#means.push({ atMs: nowMs, ms: (sumMs - this.#sumMs) / (count - this.#count) });
     this.#means = this.#means.slice(-samplesMax).filter(({ atMs }) => nowMs - atMs < sampleAgeMsMax);
@@ -37,11 +39,11 @@ class Samples {
   }
 }
 
-/** Tells how fast this member's disk, network and event loop are at present. It only reads what the metrics count anyway. */
+/** Tells how fast this member's disk, network and event loop are at present. */
 export class RecentDelays {
   values: Delays = {};
   readonly #replica: MemberParts;
-  readonly #samples = new WeakMap<Histogram, Samples>();
+  readonly #samples = new WeakMap<Totals, Samples>();
   readonly #quietUntilMs: Record<DelayName, number> = { syncMs: 0, roundTripMs: 0, loopDelayMs: 0 };
   #sampledMs: number;
 
@@ -56,7 +58,7 @@ export class RecentDelays {
     this.#sampledMs = nowMs;
     const { driver, peers } = this.#replica;
     const syncMs = this.#sample(driver.meter.logSync);
-    const loopDelayMs = this.#sample(driver.meter.loopDelay);
+    const loopDelayMs = this.#sample(driver.meter.loopDelayByTime);
     const trips = [...peers.all.values()].flatMap(({ roundTrips }) => this.#sample(roundTrips) ?? []);
     this.values = {
       ...(syncMs !== undefined && { syncMs }),
@@ -72,7 +74,7 @@ export class RecentDelays {
     }
   }
 
-  #sample(histogram: Histogram): number | undefined {
+  #sample(histogram: Totals): number | undefined {
     const samples = this.#samples.get(histogram) ?? new Samples();
     this.#samples.set(histogram, samples);
     samples.take(histogram, this.#sampledMs);

@@ -252,3 +252,19 @@ test("the delays in the status are recent ones, and one slow sync is no finding"
       true,
     ]);
 });
+
+test("a member that is paused most of the time is named, although most of its ticks are punctual", async () => {
+  const { world, client } = await cluster(1);
+  const delayAfter = async (pauses, pauseMs, runMs) => {
+    for (let count = 0; count < pauses; count++) {
+      world.clock.standStill(pauseMs);
+      void client.put("k", "v");
+      await world.run(runMs);
+    }
+    return (await world.wait(client.status()))[0].loopDelayMs;
+  };
+  await delayAfter(1, 0, 5000);
+  expect(await delayAfter(1, 900, 1200)).toBeLessThan(10);
+  expect(await delayAfter(20, 250, 70)).toBeGreaterThan(150);
+  expect(world.leader.warnings).toContainEqual(expect.stringContaining("the event loop is late by"));
+});
