@@ -1,4 +1,5 @@
-// Load runs one workload through etcd's own client, and prints the requests per second, their number, and their p99 in ms.
+// Load runs one workload through etcd's own client, and prints the requests per second, their number, and their p99 and
+// median in ms.
 // With -prepare, it writes the data of the workload instead. test/bench/workloads.ts has the same ones for kvraft's client.
 package main
 
@@ -22,6 +23,8 @@ import (
 var (
 	ctx          = context.Background()
 	client       *clientv3.Client
+	clients      []*clientv3.Client
+	medium       = strings.Repeat("v", 16_384)
 	small, large = strings.Repeat("v", 256), strings.Repeat("v", 2048)
 	callers      = flag.Int("callers", 64, "requests at once")
 )
@@ -57,6 +60,18 @@ var workloads = map[string]workload{
 		value := strings.Repeat("v", 1_000_000)
 		return func() { must(client.Put(ctx, "large", value)) }
 	}},
+	"puts": {func() {}, func(caller int) func() {
+		own := clients[caller%len(clients)]
+		return func() { must(own.Put(ctx, keyOf(rand.Intn(50_000)), small)) }
+	}},
+	"puts-16k": {func() {}, each(func() { must(client.Put(ctx, keyOf(rand.Intn(50_000)), medium)) })},
+	"batches": {func() {}, each(func() {
+		var operations []clientv3.Op
+		for at := range 100 {
+			operations = append(operations, clientv3.OpPut(keyOf(500*at+rand.Intn(500)), small))
+		}
+		must(client.Txn(ctx).Then(operations...).Commit())
+	})},
 	"watches": {func() {}, func(caller int) func() {
 		for range 10_000 / *callers {
 			events := client.Watch(ctx, "watched")
@@ -120,8 +135,12 @@ func main() {
 	duration := flag.Duration("duration", 3*time.Second, "")
 	total := flag.Int64("count", 0, "ends after so many requests instead, and compacts the history before them")
 	rate := flag.Float64("rate", math.Inf(1), "requests per second")
+	connections := flag.Int("connections", 1, "clients that the callers of the workload puts share")
 	flag.Parse()
-	client = must(clientv3.New(clientv3.Config{Endpoints: strings.Split(*endpoints, ","), DialTimeout: 10 * time.Second}))
+	for range *connections {
+		client = must(clientv3.New(clientv3.Config{Endpoints: strings.Split(*endpoints, ","), DialTimeout: 10 * time.Second}))
+		clients = append(clients, client)
+	}
 	if *prepares {
 		workloads[*name].prepare()
 		return
@@ -155,7 +174,7 @@ func main() {
 	}
 	all := slices.Concat(times...)
 	slices.Sort(all)
-	fmt.Println(float64(count.Load())/time.Since(began).Seconds(), count.Load(), 1000*all[len(all)*99/100].Seconds())
+	fmt.Println(float64(count.Load())/time.Since(began).Seconds(), count.Load(), 1000*all[len(all)*99/100].Seconds(), 1000*all[len(all)/2].Seconds())
 }
 
 func keyOf(at int) string { return fmt.Sprintf("key/%06d", at) }
