@@ -54,6 +54,8 @@ export interface Caller extends CallerIdentity {
   readonly remainingMs: number;
   /** Whether a node that does not lead may forward the request to the leader. */
   readonly mayForward: boolean;
+  /** Whether another member has forwarded the request for one of its clients. */
+  readonly isForwarded?: boolean;
   /** Whether a transaction that cannot write may be answered from the state of this member, however old. */
   readonly isStale?: boolean;
   /** Whether the caller has stopped waiting, although its connection is open. */

@@ -84,7 +84,7 @@ export class ReadProcessor {
       this.#requests.authorizer.earlyRefusalOf(read, read) ??
       (read.type === "key" ? keyProblemOf(read.key, config.limits) : undefined);
     if (problem !== undefined) return read.refused(problem.status, problem.text);
-    this.#writes.large.noteSmall(read.source);
+    this.#writes.pacer.noteActive(read.source);
     const isReady = this.#hasStateFor(read);
     if (!isReady && !driver.isReady && !this.#mayForward(read))
       return read.refused("ErrWrongLeader", "This node does not lead");

@@ -1,4 +1,4 @@
-import { decodeCommand, type LogCommand, levelOf } from "../kv/command.ts";
+import { type LogCommand, levelOf } from "../kv/command.ts";
 import { nobody, type SessionStamp, writeHead } from "../kv/command-head.ts";
 import type { RenewCommand } from "../kv/commands/renew.ts";
 import type { TransactionCommand } from "../kv/commands/transaction.ts";
@@ -17,7 +17,6 @@ import type { Replica } from "../replica/replica.ts";
 import { bornAheadMsMax } from "../replica/replica-limits.ts";
 import type { Caller, Proposer } from "./caller.ts";
 import { type KeyCommand, type Problem, sizeProblemOf } from "./command-limits.ts";
-import { LargeWrites } from "./large-writes.ts";
 import { LeaseAdmission } from "./lease-admission.ts";
 import { workOf } from "./needs-space.ts";
 import { RenewalBatch } from "./renewal-batch.ts";
@@ -25,6 +24,7 @@ import { RenewalForecast } from "./renewal-forecast.ts";
 import { busyText, type RequestContext, roleChanged } from "./request-context.ts";
 import { SpaceAdmission } from "./space-admission.ts";
 import { type Waiter, Waiters } from "./waiters.ts";
+import { WritePacer } from "./write-pacer.ts";
 
 const leaderBusyText = "The leader transfers its leadership, or too many writes wait; try again in a moment";
 
@@ -34,7 +34,7 @@ export class WriteProcessor {
   readonly #requests: RequestContext;
   readonly #waiters = new Waiters<Proposer>();
   readonly #forecast: RenewalForecast;
-  readonly large: LargeWrites;
+  readonly pacer: WritePacer;
   readonly #leases: LeaseAdmission;
   readonly #space: SpaceAdmission;
   /** The renewals of leases that have arrived in this iteration of the event loop, and are not proposed yet. */
@@ -48,7 +48,7 @@ export class WriteProcessor {
     this.#replica = replica;
     this.#requests = requests;
     this.#forecast = new RenewalForecast(replica.machine);
-    this.large = new LargeWrites(replica.clock, replica.driver);
+    this.pacer = new WritePacer(replica.clock, replica.driver, this.#write.bind(this));
     this.#space = new SpaceAdmission(replica);
     this.#leases = new LeaseAdmission(replica);
   }
@@ -58,16 +58,8 @@ export class WriteProcessor {
   }
 
   propose(caller: Caller, command: KeyCommand, bytes: Bytes, chunk: Bytes): void {
-    if (command.type !== "renew" && this.large.mustPace(caller.source, bytes.length))
-      this.#pace(caller, command, bytes, chunk);
-    else this.#write(caller, command, bytes, chunk);
-  }
-
-  #pace(caller: Caller, command: KeyCommand, bytes: Bytes, chunk: Bytes): void {
-    // A decoded command points into its bytes, so decode it again if the bytes had to be copied.
-    const owned = ownedBytes(bytes, chunk);
-    const kept = owned === bytes ? command : (decodeCommand(owned) as KeyCommand);
-    this.large.add(caller, owned.length, (paced) => this.#write(paced, kept, owned, owned));
+    if (command.type === "renew") this.#write(caller, command, bytes, chunk);
+    else this.pacer.add(caller, command, bytes, chunk);
   }
 
   #write(caller: Caller, command: KeyCommand, bytes: Bytes, chunk: Bytes): void {
@@ -291,7 +283,7 @@ export class WriteProcessor {
   /** Proposes the pending lease renewals as one command. */
   iterationBegins(): void {
     this.#startRenewals();
-    this.large.iterationBegins();
+    this.pacer.iterationBegins();
   }
 
   iterationEnds(): void {
@@ -302,7 +294,7 @@ export class WriteProcessor {
 
   /** A proposed command may still commit, so its client gets the answer "outcome unknown". */
   lostLeadership(): void {
-    for (const caller of this.large.takeAll()) caller.refused("ErrWrongLeader", "This node does not lead");
+    for (const caller of this.pacer.takeAll()) caller.refused("ErrWrongLeader", "This node does not lead");
     this.#renewals?.refused("ErrWrongLeader", "This node does not lead any more");
     this.#renewals = undefined;
     this.#forecast.lostLeadership();
@@ -315,7 +307,7 @@ export class WriteProcessor {
   }
 
   tick(nowMs: number): void {
-    this.large.tick(nowMs);
+    this.pacer.tick(nowMs);
     for (const caller of this.#waiters.takeExpired(nowMs))
       caller.unknown("The command was proposed, and its outcome was not known in time");
   }

@@ -49,6 +49,12 @@ export interface WriteQueueOptions {
 const unnumbered: Session = { name: "", bornMs: 0, nextSequence: 0, usedAtMs: 0 };
 
 /**
+ * A server is told the time of the whole call, because the next attempt continues the same write. A busy server may hold
+ * the write for a third of that time. This limit bounds how many attempts of one write wait there.
+ */
+const toldMsMax = 4 * attemptTimeoutMs;
+
+/**
  * The writes of one client. Each write is applied at most once, however often it is sent, and the writes are applied in
  * the order of the calls.
  *
@@ -195,7 +201,9 @@ export class WriteQueue {
   #encode(body: ByteWriter, attempt: WriteAttempt): void {
     const { session, end, timeoutMs } = attempt;
     session.bornMs ??= this.#bornMs(end);
-    encodeRequestHead(body, timeoutMs, this.#options.search.isDetour ? mayForward : 0);
+    const leftMs = session === unnumbered ? 0 : attempt.asked.deadlineMs - this.#options.clock.monotonicMs();
+    const toldMs = Math.max(timeoutMs, Math.min(leftMs, toldMsMax));
+    encodeRequestHead(body, toldMs, this.#options.search.isDetour ? mayForward : 0);
     const acknowledged = this.#acknowledged(session);
     const { name, bornMs } = session;
     const { change, sequence } = attempt.asked;

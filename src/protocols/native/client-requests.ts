@@ -211,6 +211,10 @@ class ClientRequest implements Caller, ReplyTo, MeteredRequest {
     return (this.options & mayForward) !== 0;
   }
 
+  get isForwarded(): boolean {
+    return (this.options & isForwarded) !== 0;
+  }
+
   /** Whether the client's version is too old to know leases. Such a client gets records without lease and expiry fields. */
   get isFromOlderClient(): boolean {
     return (this.connection.context?.level ?? 1) < leaseLevel;
@@ -317,7 +321,7 @@ class PageRequest extends ReadRequest implements PageRead {
    * them.
    */
   get endsAtLimit(): boolean {
-    return (this.options & isForwarded) === 0;
+    return !this.isForwarded;
   }
 
   page(head: ReadHead, write: (answer: ByteWriter) => void): void {

@@ -1,0 +1,81 @@
+import { beforeEach, expect, test } from "bun:test";
+import { bytesOfCommand, sessionlessPut } from "../../../src/kv/command.ts";
+import { fromUtf8, toUtf8 } from "../../../src/lib/bytes.ts";
+import { ownSource } from "../../../src/service/caller.ts";
+import { WritePacer } from "../../../src/service/write-pacer.ts";
+import { ManualClock } from "../../support/simulated/memory-net.ts";
+
+const large = new Uint8Array(1_000_000);
+const [loud, quiet] = [{ ...ownSource }, { ...ownSource }];
+let [clock, pacer, started, refused] = [];
+
+beforeEach(() => {
+  [clock, started, refused] = [new ManualClock(), [], []];
+  pacer = new WritePacer(clock, { schedule() {} }, (caller, { key }) =>
+    started.push({ caller, name: fromUtf8(key) }),
+  );
+  pacer.noteActive(quiet);
+});
+
+function put(name, { source = loud, remainingMs = 6000, sequence = undefined, value = large } = {}) {
+  const session = sequence && { name: "session", sequence, acknowledged: 0, bornMs: 1 };
+  const command = { ...sessionlessPut(toUtf8(name), value), session };
+  const bytes = bytesOfCommand({ ...command, session: undefined });
+  const caller = { source, remainingMs, mayForward: false, done() {}, refused: () => refused.push(name) };
+  pacer.add(caller, command, bytes, bytes);
+}
+
+function namesAfter(ms) {
+  clock.run(ms);
+  pacer.iterationBegins();
+  return started.map(({ name }) => name).join(" ");
+}
+
+test("a connection with nothing in flight goes first, and the writes of one connection keep their order", () => {
+  put("a");
+  put("b");
+  put("small", { value: toUtf8("v") });
+  put("other", { source: quiet });
+  expect(namesAfter(0)).toBe("a other");
+  started[0].caller.done({});
+  expect(namesAfter(0)).toBe("a other b");
+});
+
+test("nothing is held once the other connections are idle", () => {
+  for (const nowMs of [5000, 10_000]) pacer.tick(nowMs);
+  for (const name of "abc") put(name);
+  expect(started.length).toBe(3);
+});
+
+test("a write is held for a third of its time, also behind writes that have more", () => {
+  put("a");
+  put("patient");
+  put("urgent", { remainingMs: 300 });
+  put("later");
+  expect(namesAfter(99)).toBe("a");
+  expect(namesAfter(1)).toBe("a patient urgent");
+  expect(started.at(-1).caller.remainingMs).toBe(200);
+  expect(namesAfter(1899)).toBe("a patient urgent");
+  expect(namesAfter(1)).toBe("a patient urgent later");
+});
+
+test("at most 96 MiB are held", () => {
+  for (let count = 0; count < 110; count++) put("a");
+  expect(namesAfter(0).split(" ").length).toBe(10);
+});
+
+test("a write that is sent again replaces the held attempt, and does not overtake an earlier write that is repeated", () => {
+  for (const attempt of ["", "again"])
+    for (const sequence of [1, 2, 3]) put(`${attempt}${sequence}`, { sequence });
+  expect(refused).toEqual(["2", "3"]);
+  expect(namesAfter(2000)).toBe("1 again1 again2 again3");
+  expect(pacer.takeAll()).toEqual([]);
+});
+
+test("at the loss of the leadership, each held write is handed back once", () => {
+  for (const sequence of [1, 2, 2]) put("a", { sequence });
+  expect(pacer.takeAll().length).toBe(1);
+  started[0].caller.refused("ErrWrongLeader", "");
+  put("b");
+  expect(namesAfter(0)).toBe("a b");
+});
