@@ -6,7 +6,7 @@ import { briefly, shellWord } from "../lib/text.ts";
 import { tlsFlags, tlsOfFlags } from "./cert/tls-flags.ts";
 import type { Call, Command, Encoding, Flag, FlagMap, Settings, Syntax } from "./context.ts";
 import { flagOf, type GivenFlag, tokensOf } from "./flag-tokens.ts";
-import { etcdctlFlags, foreignFlags, hintForCommand } from "./manual/suggestions.ts";
+import { etcdctlFlags, flagsForSetOptions, foreignFlags, hintForCommand } from "./manual/suggestions.ts";
 
 /** The flags that every command takes. They may come before or after the name of the command. */
 export const globalFlags = [
@@ -119,6 +119,14 @@ export function flagsIn(
 ): Map<string, string | undefined> {
   const { given } = tokenizeFor(args, commands, globalFlags);
   return new Map(given.map(({ name, value }) => [name, value]));
+}
+
+/** Whether `-h` stands before a word that names no command. redis-cli and psql take a host that way. */
+export function hasHostAfterHelp(args: readonly string[], commands: readonly Syntax[]): boolean {
+  const next = args[args.indexOf("-h") + 1] ?? "-";
+  const names = commands.flatMap(({ name, aliases = [] }) => [name, ...aliases].join(" ").split(" "));
+  const asksForHelp = args.includes("-h") && flagsIn(args, commands).has("help");
+  return asksForHelp && !next.startsWith("-") && !names.includes(next);
 }
 
 /**
@@ -380,6 +388,8 @@ function checkCount(command: Syntax, positionals: readonly string[]): void {
   let hint = "";
   if (count > max && command.takesBytes) hint = "; write quotes around a text with spaces";
   if (count > max && command.runsProgram) hint = "; write -- before the command";
+  const flags = command.name === "put" ? flagsForSetOptions(positionals.slice(max)) : undefined;
+  if (flags !== undefined) hint = `; write ${flags}`;
   throw usageError(`${command.name} takes ${wanted}, found ${count === 0 ? "none" : found}${hint}`, command);
 }
 

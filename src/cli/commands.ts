@@ -1,4 +1,4 @@
-import { flagsIn, parseCommandLine, usageError } from "./args.ts";
+import { flagsIn, hasHostAfterHelp, parseCommandLine, usageError } from "./args.ts";
 import { authResetCommand } from "./auth/reset.ts";
 import { benchCommand } from "./bench/bench.ts";
 import { certCaCommand } from "./cert/ca.ts";
@@ -111,5 +111,9 @@ export async function runCommandLine(context: Context, args: readonly string[]):
   } catch (error) {
     tellError(formatted, error);
     return exitStatusOf(error);
+  } finally {
+    // The hint comes last, because the help would scroll it out of sight.
+    if (hasHostAfterHelp(args, commands))
+      formatted.stderr.write("kvraft: -h shows the help; to name a server, write -e HOST[:PORT]\n");
   }
 }

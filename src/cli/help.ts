@@ -27,6 +27,7 @@ const dailyCommands = [
 
 export const helpCommand = defineCommand({
   name: "help",
+  foreignNames: ["\\?"],
   summary: "Show help for kvraft or for a command",
   usage: "[command]",
   argumentsMin: 0,

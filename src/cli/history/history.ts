@@ -73,7 +73,7 @@ export const historyCommand = defineCommand({
         since,
       });
       if (count > 0) return exitStatus.done;
-      if (!isPrefix && moment === undefined) return keyNotFound(context);
+      if (!isPrefix && moment === undefined) return keyNotFound(context, key);
       tellProblem(context, "ErrNoKey", "no changes");
       return exitStatus.negative;
     });

@@ -3,7 +3,7 @@ import { defineCommand, usageError } from "../args.ts";
 import type { Call, Client, Context } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
 import { withUndoHint } from "../history/undo-hint.ts";
-import { tellError } from "../output/messages.ts";
+import { hintAtSemicolon, tellError } from "../output/messages.ts";
 import { decodeArgument, printDone } from "../output/output.ts";
 import { quoteWord } from "../prompt/quoting.ts";
 import { withBriefClient, withClient } from "../with-client.ts";
@@ -63,6 +63,7 @@ async function deleteKeys(
   try {
     for (const key of keys) {
       if (await client.delete(key)) deleted++;
+      else hintAtSemicolon(context, key);
       done++;
     }
   } catch (error) {

@@ -56,7 +56,7 @@ async function setTtl(
   return withBriefClient(context, settings, async (client) => {
     const exists = await (ttlMs === undefined ? client.persist(key) : client.expire(key, ttlMs));
     if (exists) printDone(context, settings, "OK", { ok: true });
-    else keyNotFound(context);
+    else keyNotFound(context, key);
     return exists ? exitStatus.done : exitStatus.negative;
   });
 }

@@ -172,7 +172,7 @@ function printFound(
 
 function printMissing(context: Context, call: GetCall, key: Bytes, more = {}): number {
   const value = bytesFlag(call, "default");
-  if (value === undefined) return keyNotFound(context);
+  if (value === undefined) return keyNotFound(context, key);
   const { format, encoding } = call.settings;
   const fields = {
     ...jsonField("key", key, encoding),
@@ -230,7 +230,7 @@ async function printRecords(
   }
   await lines.flush();
   const missing = keys.filter((_, index) => records[index] === undefined);
-  for (const key of missing) keyNotFound(context, quoteWord(key));
+  for (const key of missing) keyNotFound(context, key, quoteWord(key));
   return missing.length > 0 ? exitStatus.negative : exitStatus.done;
 }
 

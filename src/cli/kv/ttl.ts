@@ -29,7 +29,7 @@ export const ttlCommand: Command = {
     const key = decodeArgument(positionals[0]!, settings.encoding, "key");
     return withBriefClient(context, settings, async (client) => {
       const record = await client.getRecord(key);
-      if (record === undefined) return keyNotFound(context);
+      if (record === undefined) return keyNotFound(context, key);
       let { remainingMs } = record;
       if (record.lease !== undefined)
         remainingMs = Math.min(

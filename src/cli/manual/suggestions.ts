@@ -64,6 +64,16 @@ export const etcdctlFlags: ReadonlyMap<string, ReadonlyMap<string, string>> = ne
   ),
 ]);
 
+/** Returns the flags of `put` for the options of Redis's SET, such as `EX 10`. Undefined if `words` are anything else. */
+export function flagsForSetOptions(words: readonly string[]): string | undefined {
+  const options = words.join(" ").toUpperCase();
+  if (!/^(NX |[EP]X \d+ )+$/.test(`${options} `)) return undefined;
+  return options
+    .replace("NX", "--if-absent")
+    .replace(/EX (\d+)/, "--ttl $1s")
+    .replace(/PX (\d+)/, "--ttl $1ms");
+}
+
 /** Returns the end of the message about an unknown command. `group` has the commands that begin with the first word. */
 export function hintForCommand(
   words: readonly string[],

@@ -7,7 +7,7 @@
  * Only the error of a request has an `outcome`.
  */
 
-import { fromUtf8 } from "../../lib/bytes.ts";
+import { type Bytes, fromUtf8 } from "../../lib/bytes.ts";
 import { withoutControls } from "../../lib/text.ts";
 import { UsageError } from "../args.ts";
 import type { Context, Output, Settings } from "../context.ts";
@@ -57,9 +57,16 @@ export function warnOfCompressedName(context: WithStderr, path: string): void {
 }
 
 /** Reports a missing key, and returns the exit status for it. */
-export function keyNotFound(context: WithStderr, shownKey?: string): number {
+export function keyNotFound(context: WithStderr, key: Bytes, shownKey?: string): number {
   tellProblem(context, "ErrNoKey", shownKey === undefined ? "key not found" : `key not found: ${shownKey}`);
+  hintAtSemicolon(context, key);
   return exitStatus.negative;
+}
+
+/** Users of SQL end each command with a semicolon, which here becomes a part of the key. */
+export function hintAtSemicolon({ stderr }: WithStderr, missingKey: Bytes): void {
+  if (stderr.isTerminal && missingKey.at(-1) === 0x3b)
+    stderr.write("kvraft: the semicolon counts as a part of the key; a command needs none at its end\n");
 }
 
 function bare(text: string): string {

@@ -54,6 +54,7 @@ const lineHelp = [
 const exitCommand: Command = {
   name: "exit",
   aliases: ["quit"],
+  foreignNames: ["\\q"],
   summary: "Leave the REPL, like Ctrl-D",
   usage: "",
   argumentsMin: 0,
@@ -67,6 +68,7 @@ const clearCommand: Command = {
   ...exitCommand,
   name: "clear",
   aliases: [],
+  foreignNames: [],
   summary: "Clear the screen",
   run: async ({ stdout }) => {
     if (stdout.isTerminal) stdout.write("\x1b[H\x1b[2J");

@@ -27,7 +27,7 @@ export async function printResults(
       continue;
     }
     if (operation.type === "get" && result.record === undefined)
-      keyNotFound(context, quoteWord(operation.key));
+      keyNotFound(context, operation.key, quoteWord(operation.key));
     if (operation.type === "get" && result.record !== undefined) {
       printRecord(lines, operation.key, result.record, settings);
       await lines.endLine();
