@@ -20,6 +20,7 @@ import { whyClosed } from "../error-code.ts";
 import { libc } from "../libc.ts";
 import { setImmediate } from "../real-timers.ts";
 import { isCertifiedAddress } from "./certified-address.ts";
+import { reportEnding } from "./endings.ts";
 import { keepAliveMs, type Socket, type SocketHandler } from "./net.ts";
 
 export type SocketEvents = Pick<BunSocket, "onData" | "onDrain" | "onEnd" | "onHandshake" | "onClose">;
@@ -281,14 +282,15 @@ export class BunSocket implements Socket {
   }
 
   onEnd(): void {
-    if (!this.#isTerminated) this.#handler?.ended();
+    reportEnding(() => this.#isTerminated || this.#handler?.ended());
   }
 
   onClose(error: Error | undefined): void {
     // Report the close later if the handler is not set yet, or if this event fired inside a call such as `write`
     // (`#isInside`). The handler must not run during such a call.
-    if (this.#isInside || this.#handler === undefined) setImmediate(() => this.#closed(error));
-    else this.#closed(error);
+    const report = (): void => reportEnding(() => this.#closed(error));
+    if (this.#isInside || this.#handler === undefined) setImmediate(report);
+    else report();
   }
 
   #closed(error: Error | undefined): void {

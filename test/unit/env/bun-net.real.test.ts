@@ -362,3 +362,18 @@ test.each(["data", "opened", "failed", "accept", "closed"])(
     expect(child.exitCode).toBe(1);
   },
 );
+
+test("connections that end together are reported over several iterations, each once and in its order", async () => {
+  const pairs = await Promise.all(Array.from({ length: 300 }, pair));
+  for (const { near } of pairs) near.socket.shutdown();
+  const count = (what) => pairs.filter(({ far }) => far.told.at(-1)?.startsWith(what)).length;
+  let most = 0;
+  for (let before = 0; before < pairs.length; before = count("ended")) {
+    await new Promise(setImmediate);
+    most = Math.max(most, count("ended") - before);
+  }
+  expect(most).toBeLessThanOrEqual(128);
+  for (const { far } of pairs) far.socket.shutdown();
+  await until("all are closed", () => count("closed") === pairs.length);
+  expect(pairs.filter(({ far }) => far.told.length !== 2)).toEqual([]);
+});
