@@ -104,6 +104,8 @@ export class WritePacer {
   readonly #backlogs = new Map<Lane, Backlog>();
   #runningWork = 0;
   #heldBytes = 0;
+  /** How much more held work may start in this iteration of the event loop. */
+  #batchWork = 0;
   /** The write that is being proposed. If it is answered meanwhile, it has not gone through the log. */
   #starting: RunningWrite | undefined;
   /** The last two connections that have sent a request. */
@@ -160,8 +162,15 @@ export class WritePacer {
   iterationBegins(): void {
     if (this.#backlogs.size === 0) return;
     const nowMs = this.#clock.monotonicMs();
-    for (const [lane, backlog] of this.#backlogs) this.#advance(lane, backlog, nowMs, false);
-    for (const [lane, backlog] of this.#backlogs) this.#advance(lane, backlog, nowMs, true);
+    this.#batchWork = this.#window.batchWork;
+    for (const mayUseRest of [false, true])
+      for (const [lane, backlog] of this.#backlogs) {
+        if (this.#advance(lane, backlog, nowMs, mayUseRest)) continue;
+        // The next iteration begins with the other connections.
+        this.#backlogs.delete(lane);
+        this.#backlogs.set(lane, backlog);
+        return this.#driver.schedule();
+      }
     if (this.#backlogs.size > 0) this.#window.probeIfDue(nowMs);
   }
 
@@ -205,11 +214,14 @@ export class WritePacer {
     return mayUseRest && this.#runningWork + work <= window;
   }
 
-  #advance(lane: Lane, backlog: Backlog, nowMs: number, mayUseRest: boolean): void {
+  /** Starts the held writes that may start. Returns false if the batch of this iteration is full. */
+  #advance(lane: Lane, backlog: Backlog, nowMs: number, mayUseRest: boolean): boolean {
     for (let write = backlog.first; write !== undefined; write = backlog.first) {
       const { caller, bytes, work } = write;
       const mayWait = caller !== undefined && nowMs < backlog.dueMs && this.#heldBytes <= heldBytesMax;
-      if (mayWait && !this.#mayStart(lane, work, mayUseRest)) return;
+      if (mayWait && !this.#mayStart(lane, work, mayUseRest)) return true;
+      if (this.#batchWork <= 0) return false;
+      this.#batchWork -= work;
       backlog.shift();
       this.#heldBytes -= bytes.length + writeBytes;
       if (caller === undefined) continue;
@@ -227,6 +239,7 @@ export class WritePacer {
       }
     }
     this.#endBacklog(lane);
+    return true;
   }
 
   #endBacklog(lane: Lane): void {

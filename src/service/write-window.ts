@@ -58,6 +58,14 @@ export class WriteWindow {
     return this.#drainsUpTo > 0 || this.#probeNumber > 0 ? probeWork : this.#work;
   }
 
+  /**
+   * How much held work may start in one iteration of the event loop. A whole window would travel as one batch, so that the
+   * disks and the CPU would wait for each other.
+   */
+  get batchWork(): number {
+    return this.#work / 2;
+  }
+
   get #baseMs(): number {
     return Math.min(this.#shortestMs, this.#shortestBeforeMs);
   }

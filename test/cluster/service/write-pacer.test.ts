@@ -25,9 +25,9 @@ function put(name, { source = loud, remainingMs = 6000, sequence = undefined, va
   pacer.add(caller, command, bytes, bytes);
 }
 
-function namesAfter(ms) {
+function namesAfter(ms, iterations = 20) {
   clock.run(ms);
-  pacer.iterationBegins();
+  for (let count = 0; count < iterations; count++) pacer.iterationBegins();
   return started.map(({ name }) => name).join(" ");
 }
 
@@ -78,4 +78,11 @@ test("at the loss of the leadership, each held write is handed back once", () =>
   started[0].caller.refused("ErrWrongLeader", "");
   put("b");
   expect(namesAfter(0)).toBe("a b");
+});
+
+test("writes that are due together start over several iterations, in which the connections take turns", () => {
+  for (const source of [loud, quiet])
+    for (let count = 0; count < 20; count++) put(source === loud ? "a" : "b", { source });
+  expect(namesAfter(2000, 1)).toBe("a b a");
+  expect(namesAfter(0, 2)).toBe("a b a b a");
 });
