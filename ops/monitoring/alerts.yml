@@ -173,6 +173,15 @@ groups:
           description: "Raise its memory limit, or revoke leases. kvraft_memory_bytes shows what holds the memory."
           runbook: "docs/monitoring.md#memory-grows"
 
+      - alert: KvraftWatchesNearLimit
+        expr: kvraft_condition{code="WatchesNearLimit"} == 1
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} will soon refuse new watches."
+          description: "An application may leak watches. kvraft top names the client that has the most."
+          runbook: "docs/monitoring.md#watches-end"
+
       - alert: KvraftDiskLow
         expr: kvraft_condition{code="DiskLow"} == 1
         for: 1m

@@ -45,6 +45,8 @@ export const thresholds = {
   usedMemoryPart: 0.8,
   /** Above this part of what leases may take, requests are refused. The limit itself is never quite reached. */
   fullLeasesPart: 0.99,
+  /** A member warns above this part of the watches that it may have. */
+  usedWatchesPart: 0.8,
 } as const;
 
 export const stallParts = ["loop", "log", "store", "apply"] as const;
@@ -162,6 +164,9 @@ const rules = {
   MemoryLow: warning("Give the server more memory", {
     inhibitedBy: ["LeaseMemoryFull"],
   }),
+  WatchesNearLimit: warning(
+    'Find who has the most with "kvraft top", and let that application close its unused watches',
+  ),
   MembersRefused: error(recoverQuorum),
   VotersMissing: error(recoverQuorum),
   Corrupt: error(
@@ -278,6 +283,7 @@ export interface Observations {
   readonly memory?: MemoryObservation;
   /** The memory that leases and their keys take, and may take at this member. */
   readonly leases?: { readonly bytes: number; readonly bytesMax: number } | undefined;
+  readonly watches?: { readonly count: number; readonly countMax: number } | undefined;
 }
 
 /** Returns the conditions of a member, in the order of the rules. */
@@ -294,6 +300,7 @@ export function judge(observed: Observations): HealthCondition[] {
     ...(observed.disk && judgeDisk(observed.disk)),
     LeaseMemoryFull: describeFullLeases(observed),
     MemoryLow: describeMemory(observed),
+    WatchesNearLimit: observed.watches && describeWatches(observed.watches),
     ...observed.found,
   };
   return Object.entries(rules).flatMap(([code, { severity, remedy }]) =>
@@ -451,6 +458,14 @@ function describeFullLeases({ leases }: Observations): string | false {
     leases !== undefined &&
     leases.bytes > thresholds.fullLeasesPart * leases.bytesMax &&
     `Leases have used up their ${roundedSize(leases.bytesMax)} of memory, so further keys with a lease are refused`
+  );
+}
+
+export function describeWatches({ count, countMax }: NonNullable<Observations["watches"]>): string | false {
+  if (count >= countMax) return `This server has ${count} watches, and refuses further ones`;
+  return (
+    count > thresholds.usedWatchesPart * countMax &&
+    `This server has ${count} watches, and may have ${countMax}`
   );
 }
 

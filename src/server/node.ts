@@ -225,7 +225,7 @@ export class Node implements RequestHandler {
       audit,
       meter: this.requestMeter,
       etcdTraffic: this.#etcdTraffic,
-      activity: new ClusterActivity(replica, this.requestMeter.activity),
+      activity: new ClusterActivity(replica, this.requestMeter.activity, requests.watches),
       usage: new UsagePages(replica, db, requests.authorizer, this.keySeparators),
       upgrades: new Upgrades(replica),
     };

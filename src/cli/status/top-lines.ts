@@ -1,4 +1,5 @@
-import type { Activity, LoadRates, NodeStatus, RequestSender } from "../../client/kv-client.ts";
+import type { Activity, LoadRates, NodeStatus } from "../../client/kv-client.ts";
+import { senderText } from "../../kv/reports/activity-report.ts";
 import { roundedSize, startOfBytes } from "../../lib/text.ts";
 import { printableQuote } from "../../rpc/printable.ts";
 import type { Encoding } from "../context.ts";
@@ -58,6 +59,7 @@ export function topLines({ activity, nodes, by, encoding }: TopView, rowsMax: nu
     `${members.length - missing.length} of ${members.length} members: ` +
       `${reads} reads/s, ${writes} writes/s, ${events} events/s, ${bytes}/s`,
     ...leaseLines(activity),
+    ...watchLines(activity),
     ...missing.map(({ name, address, error }) => `${name || address} is not counted: ${error}`),
     ...nodes.flatMap(({ name, address, problems = [], findings = [] }) =>
       [...problems, ...findings].map((text) => `${name || address}: ${text}`),
@@ -75,6 +77,13 @@ function leaseLines({ leases = 0, total, clients }: Activity): string[] {
   if (most === undefined) return leases === 0 ? [] : [count];
   return [
     `${count}, ${short(total.grantsPerSecond)} grants/s, of which ${short(most.grantsPerSecond)} by ${senderText(most)}`,
+  ];
+}
+
+function watchLines({ watches = 0, watchHolders: [most] = [] }: Activity): string[] {
+  if (most === undefined) return [];
+  return [
+    `${watches === 1 ? "1 watch" : `${watches} watches`}, of which ${most.watches} by ${senderText(most)}`,
   ];
 }
 
@@ -104,8 +113,4 @@ function cellsOf({
 
 function short(value: number): string {
   return value.toFixed(value > 0 && value < 10 ? 1 : 0);
-}
-
-function senderText({ user, certificate, address, protocol }: RequestSender): string {
-  return `${user ? `${user} at ` : ""}${address} (${protocol}${certificate ? `, certificate ${certificate}` : ""})`;
 }

@@ -27,7 +27,8 @@ export const topCommand = defineCommand({
     "in the server. A terminal gets a new view every 2 seconds, until Ctrl-C. A pipe and -o json get one view.",
     "",
     "Clients also rank by their share of the server's time. Granting, renewing and revoking a lease are writes, as are",
-    "taking and releasing a lock. The second line tells the number of leases, and who asks for the most.",
+    "taking and releasing a lock. One line tells the number of leases and who asks for the most, and another",
+    "the number of watches and who has the most.",
     "It needs the role admin, and works without a leader.",
   ].join("\n"),
   examples: ["kvraft top", "kvraft top --once --by client", "kvraft top -o json"],
@@ -56,11 +57,15 @@ export const topCommand = defineCommand({
 const rowsMaxOf = ({ by }: TopView): number => (by === undefined ? 10 : 100);
 
 function jsonOf({ activity, by, encoding }: TopView): object {
-  const fields = { prefix: ["prefixes", "otherPrefixes"], key: ["keys"], client: ["clients"] };
+  const fields = {
+    prefix: ["prefixes", "otherPrefixes"],
+    key: ["keys"],
+    client: ["clients", "watchHolders"],
+  };
   const entries = Object.entries(activityJson(activity, encoding));
   return Object.fromEntries(
     entries.filter(
-      ([name]) => by === undefined || ["members", "total", "leases", ...fields[by]].includes(name),
+      ([name]) => by === undefined || ["members", "total", "leases", "watches", ...fields[by]].includes(name),
     ),
   );
 }

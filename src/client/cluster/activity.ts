@@ -25,6 +25,10 @@ export interface Activity {
   readonly total: LoadRates;
   /** The number of leases. Undefined if the server is older than 0.8.0. */
   readonly leases: number | undefined;
+  /** The number of open watches. Those of servers before 0.15.0 are not counted. */
+  readonly watches?: number | undefined;
+  /** The ten clients with the most watches. */
+  readonly watchHolders?: readonly (RequestSender & { readonly watches: number })[] | undefined;
   /** A prefix ends with `/`, and includes the longer ones. The empty one stands for keys and ranges without a prefix. */
   readonly prefixes: readonly (LoadRates & { readonly prefix: Uint8Array; readonly prefixText: string })[];
   /** The load of keys without a `/`, by prefixes that end with another of the servers' `keySeparators`, as in `session:`. */
@@ -81,6 +85,8 @@ function activityOf({
   members,
   total,
   leases,
+  watches,
+  watchHolders,
   prefixes,
   otherPrefixes,
   keys,
@@ -93,6 +99,8 @@ function activityOf({
     members,
     total: ratesOf(total[0] ?? {}),
     leases,
+    watches,
+    watchHolders,
     prefixes: prefixes.map((row) => ({ ...prefixOf(row.name), ...ratesOf(row) })),
     otherPrefixes: otherPrefixes.map((row) => ({ ...prefixOf(row.name), ...ratesOf(row) })),
     keys: keys.map((row) => {

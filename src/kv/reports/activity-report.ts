@@ -69,7 +69,19 @@ export interface SlowFacts extends RequestSender {
   readonly stages: readonly { readonly name: string; readonly ms: number }[];
 }
 
+/** A client, and how many watches it has open. */
+export interface WatchHolder extends RequestSender {
+  readonly watches: number;
+}
+
+export function senderText({ user, certificate, address, protocol }: RequestSender): string {
+  return `${user ? `${user} at ` : ""}${address} (${protocol}${certificate ? `, certificate ${certificate}` : ""})`;
+}
+
+/** A member before 0.15.0 reports no watches. */
 export interface MemberLoad extends LoadTables<LoadRow[]> {
+  readonly watches?: number;
+  readonly watchHolders?: readonly WatchHolder[];
   readonly slow: (SlowFacts & { readonly prefix: string; readonly otherPrefix?: string })[];
 }
 

@@ -9,7 +9,7 @@ export function adminHandlersOf(services: MemberServices, statusJson: () => stri
   return {
     isLeader: (_, caller) => caller.answered({ isLeader: status.isLeading, leader: status.leaderAddress }),
     status(wantsLoad, caller) {
-      const load = wantsLoad && caller.login === clusterLogin && services.meter.activity.report();
+      const load = wantsLoad && caller.login === clusterLogin && services.activity.ownLoad();
       caller.answered(load ? JSON.stringify({ load }) : statusJson());
     },
     formCluster: (_, caller) => caller.answered(statusJson()),

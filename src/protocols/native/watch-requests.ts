@@ -215,6 +215,12 @@ class NativeSink implements WatchSink {
     return this.source.context?.login;
   }
 
+  /** A connection without metrics belongs to the HTTP port, whose event streams are watches of its own client. */
+  get sender(): MeteredSender {
+    const { client, login, source } = this;
+    return source.context?.series === undefined ? { protocol: "http", client, login } : this;
+  }
+
   page(page: EventPage): void {
     if (this.source.context?.series !== undefined) this.#activity.sentEvents(this, page.events);
     this.#notices.page(this.#id, page);

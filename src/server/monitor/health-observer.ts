@@ -15,6 +15,7 @@ import { inDialect } from "../../lib/error.ts";
 import { outdatedServersOf } from "../../replica/members/file-report.ts";
 import { lateVoterProblemOf } from "../../replica/members/late-voters.ts";
 import type { ForwardingReport } from "../../service/port-host.ts";
+import { watchesMax } from "../../service/watch/watch-limits.ts";
 import type { MemoryMonitor } from "../memory-monitor.ts";
 import type { Node } from "../node.ts";
 import type { ServerSecurity } from "../security/server-security.ts";
@@ -104,6 +105,7 @@ export class HealthObserver {
         bytes: leaseBytesOf(servingNode.replica.machine.leases),
         bytesMax: leaseBytesMaxFor(memory.limitBytes),
       },
+      watches: servingNode && { count: servingNode.requests.watches.count, countMax: watchesMax },
       backup: this.#parts.backups?.status,
     };
   }

@@ -9,13 +9,19 @@ import {
 } from "../../kv/reports/activity-report.ts";
 import { slashByte } from "../../kv/reports/usage-page.ts";
 import type { Transaction, TxnOperation } from "../../kv/transaction/transaction.ts";
-import type { ReadonlyUserTable } from "../../kv/users/user-table.ts";
 import { type Bytes, emptyBytes, toHex, toUtf8 } from "../../lib/bytes.ts";
 import { defaultKeySeparators, keySeparatorOf } from "../../lib/key-separators.ts";
-import { abridged } from "../../lib/text.ts";
 import { HeavyHitters, hashStart, mixHigh, mixLow, operationsIn, Tally } from "./heavy-hitters.ts";
 import { LoadHistory, type LoadStep, notableRows } from "./load-history.ts";
-import { type MeteredRequest, type MeteredSender, rangeEndOf, sharedLengthOf } from "./metered-request.ts";
+import {
+  describeSender,
+  type MeteredRequest,
+  type MeteredSender,
+  rangeEndOf,
+  sharedLengthOf,
+  type UserNames,
+  withoutPort,
+} from "./metered-request.ts";
 
 /**
  * A key counts for its first three prefixes and its longest one. The longest alone would hide a flood of `jobs/ID/state`.
@@ -39,7 +45,7 @@ interface SentEvent {
 export class ActivityCounter {
   readonly separators: Bytes;
   readonly #clock: Clock;
-  readonly #users: Pick<ReadonlyUserTable, "withPrincipal">;
+  readonly #users: UserNames;
   readonly #total = new Tally();
   readonly #prefixes = Array.from({ length: upperLevels + 1 }, () => new HeavyHitters());
   readonly #otherPrefixes = this.#prefixes.map(() => new HeavyHitters());
@@ -57,11 +63,7 @@ export class ActivityCounter {
   readonly #slow: MemberLoad["slow"] = [];
   #stepBeganMs: number;
 
-  constructor(
-    clock: Clock,
-    users: Pick<ReadonlyUserTable, "withPrincipal">,
-    keySeparators = defaultKeySeparators,
-  ) {
+  constructor(clock: Clock, users: UserNames, keySeparators = defaultKeySeparators) {
     this.separators = toUtf8(keySeparators);
     this.#clock = clock;
     this.#users = users;
@@ -137,10 +139,8 @@ export class ActivityCounter {
     if (this.#slow.unshift(request) > slowRequestsMax) this.#slow.pop();
   }
 
-  describe({ protocol, client, login }: MeteredSender): RequestSender {
-    const user = login && this.#users.withPrincipal(login.principal)?.name;
-    const certificate = client.certificate?.loginName;
-    return { protocol, address: client.remote, user, certificate: certificate && abridged(certificate, 128) };
+  describe(sender: MeteredSender): RequestSender {
+    return describeSender(sender, this.#users);
   }
 
   iterationEnded(): void {
@@ -217,13 +217,8 @@ export class ActivityCounter {
     if (key !== undefined) this.#addKey(key, sharedLengthOf(key, rangeEnd));
   }
 
-  /**
-   * Builds the name under which a client is counted. It omits the port, or a client that reconnects for each request would
-   * never stand out.
-   */
   #name(sender: MeteredSender): ClientName {
-    const described = this.describe(sender);
-    const name = toUtf8(JSON.stringify({ ...described, address: described.address.replace(/:\d+$/, "") }));
+    const name = toUtf8(JSON.stringify(withoutPort(this.describe(sender))));
     const known = {
       principal: sender.login?.principal,
       name,

@@ -11,9 +11,11 @@ import {
 import { messageOf } from "../../lib/error.ts";
 import type { NodeId } from "../../raft/types.ts";
 import type { Replica } from "../../replica/replica.ts";
+import type { Watches } from "../watch/watches.ts";
 import type { ActivityCounter } from "./activity-counter.ts";
 import { operationsIn } from "./heavy-hitters.ts";
 import { addLoad, eachLoadTable, pastLoadOf, trimmedLoad } from "./load-history.ts";
+import { largestHolders } from "./watch-holders.ts";
 
 const answerMsMax = 1_000;
 /** A prefix is left out if a longer one has this share of its load. */
@@ -23,10 +25,16 @@ const explainedShare = 0.95;
 export class ClusterActivity {
   readonly #replica: Replica;
   readonly #own: ActivityCounter;
+  readonly #watches: Pick<Watches, "count" | "holders">;
 
-  constructor(replica: Replica, own: ActivityCounter) {
+  constructor(replica: Replica, own: ActivityCounter, watches: Pick<Watches, "count" | "holders">) {
     this.#replica = replica;
     this.#own = own;
+    this.#watches = watches;
+  }
+
+  ownLoad(): MemberLoad {
+    return { ...this.#own.report(), watches: this.#watches.count, watchHolders: this.#watches.holders };
   }
 
   /** Resolves with a `ClusterLoad` as JSON. Concurrent calls share one round of requests. */
@@ -53,7 +61,7 @@ export class ClusterActivity {
   /** Resolves with the load of a member, or with why it is missing. */
   async #ask(nodeId: NodeId): Promise<MemberLoad | string> {
     const { identity, peers } = this.#replica;
-    if (nodeId === identity.nodeId) return this.#own.report();
+    if (nodeId === identity.nodeId) return this.ownLoad();
     const reply = await peers.ask(nodeId, adminCalls.status, true, answerMsMax);
     if (reply.kind === "failure") return reply.lost ? `it does not answer: ${reply.text}` : reply.text;
     const { load, role } = JSON.parse(reply.payload) as { load?: MemberLoad; role?: string };
@@ -73,7 +81,12 @@ function sumOf(loads: readonly MemberLoad[]): MemberLoad {
     return [...rows.values()];
   });
   const slow = loads.flatMap((load) => load.slow.map((each) => ({ ...each, timeMs: Number(each.timeMs) })));
-  return { ...tables, slow: slow.sort((a, b) => b.timeMs - a.timeMs).slice(0, slowRequestsMax) };
+  return {
+    ...tables,
+    slow: slow.sort((a, b) => b.timeMs - a.timeMs).slice(0, slowRequestsMax),
+    watches: loads.reduce((sum, { watches = 0 }) => sum + Number(watches), 0),
+    watchHolders: largestHolders(loads.flatMap(({ watchHolders = [] }) => watchHolders)),
+  };
 }
 
 function unexplained(rows: readonly LoadRow[]): LoadRow[] {

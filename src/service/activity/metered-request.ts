@@ -1,15 +1,30 @@
 import type { Socket } from "../../env/net/net.ts";
 import type { KeyRange } from "../../kv/key-range.ts";
-import { countedNameBytesMax } from "../../kv/reports/activity-report.ts";
+import { countedNameBytesMax, type RequestSender } from "../../kv/reports/activity-report.ts";
 import type { Login } from "../../kv/users/login.ts";
+import type { ReadonlyUserTable } from "../../kv/users/user-table.ts";
 import { type Bytes, emptyBytes } from "../../lib/bytes.ts";
 import { keySeparatorOf } from "../../lib/key-separators.ts";
+import { abridged } from "../../lib/text.ts";
 
 export interface MeteredSender {
   readonly protocol: string;
   /** The same object for all requests of a connection. */
   readonly client: Pick<Socket, "remote" | "certificate">;
   readonly login: Login | undefined;
+}
+
+export type UserNames = Pick<ReadonlyUserTable, "withPrincipal">;
+
+export function describeSender({ protocol, client, login }: MeteredSender, users: UserNames): RequestSender {
+  const user = login && users.withPrincipal(login.principal)?.name;
+  const certificate = client.certificate?.loginName;
+  return { protocol, address: client.remote, user, certificate: certificate && abridged(certificate, 128) };
+}
+
+/** A client is counted without its port, or one that reconnects for each request would never stand out. */
+export function withoutPort(sender: RequestSender): RequestSender {
+  return { ...sender, address: sender.address.replace(/:\d+$/, "") };
 }
 
 /** What is counted of a request. The ports' own request objects have these fields, so that counting allocates nothing. */

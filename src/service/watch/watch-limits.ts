@@ -2,6 +2,8 @@
 
 /** The maximum number of watches on one node. With this many, the periodic `Watches.tick` takes a few milliseconds. */
 export const watchesMax = 100_000;
+/** While a node is near that limit, it logs a warning once in this many ms. */
+export const warnEveryMs = 300_000;
 /** About how many bytes of memory a watch takes besides its keys. */
 export const watcherBytes = 800;
 /** The usual size of one page of events. */

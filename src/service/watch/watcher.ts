@@ -5,6 +5,7 @@ import type { Status } from "../../kv/result-status.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import { type Linked, LinkedList } from "../../lib/linked-list.ts";
 import type { Reservation } from "../../rpc/memory/reservation.ts";
+import type { MeteredSender } from "../activity/metered-request.ts";
 import type { CallerIdentity, RefusalFacts } from "../caller.ts";
 import { eventPageBytes, scaleMax, totalScaleMax } from "./watch-limits.ts";
 
@@ -15,6 +16,8 @@ export interface WatchPage extends EventPage {
 
 /** Receives the events of one watch, and passes them on to the client. Its methods may close watches. */
 export interface WatchSink extends CallerIdentity {
+  /** The client, for the reports of who holds watches. */
+  readonly sender?: MeteredSender;
   /** Whether the watch goes on without `Watches.resume`. Read after each page. */
   readonly wantsNextPage?: boolean;
   /** Whether a halted standby refuses the watch even if it has events for it. */

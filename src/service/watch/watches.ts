@@ -1,3 +1,4 @@
+import { describeWatches } from "../../api/conditions.ts";
 import type { Timer } from "../../env/clock.ts";
 import { shareMs, TimeShare } from "../../env/scheduler.ts";
 import { historyLevel } from "../../kv/feature-level.ts";
@@ -5,6 +6,7 @@ import type { HistoryListener } from "../../kv/history/event-log.ts";
 import type { EventKind } from "../../kv/history/event-row.ts";
 import { beginsWithJump } from "../../kv/history/restored-revision.ts";
 import { clientWatchesMax, type Selection, tooManyWatchesText } from "../../kv/history/watch-messages.ts";
+import { senderText, type WatchHolder } from "../../kv/reports/activity-report.ts";
 import type { Status } from "../../kv/result-status.ts";
 import { haltOf, roleRefusalOf } from "../../kv/standby/refusal.ts";
 import { assert } from "../../lib/assert.ts";
@@ -13,8 +15,11 @@ import { ColdRead, coldReadsMax } from "../../lib/cold-read.ts";
 import { inDialect, KvraftError } from "../../lib/error.ts";
 import { LinkedList } from "../../lib/linked-list.ts";
 import type { Replica } from "../../replica/replica.ts";
+import { printableQuote } from "../../rpc/printable.ts";
 import type { Authorizer } from "../access/authorizer.ts";
 import type { AfterBarrier } from "../access/read-barrier.ts";
+import { describeSender, withoutPort } from "../activity/metered-request.ts";
+import { largestHolders } from "../activity/watch-holders.ts";
 import type { ClientConnection, RefusalFacts } from "../caller.ts";
 import { BucketIndex } from "./bucket-index.ts";
 import { EventPages } from "./event-pages.ts";
@@ -28,6 +33,7 @@ import {
   nearRevisionsMax,
   restMs,
   sweepsPerProgress,
+  warnEveryMs,
   watcherBytes,
   watchesMax,
   watchSweepEveryMs,
@@ -97,6 +103,7 @@ export class Watches implements HistoryListener {
   #window: HistoryWindow | undefined;
   #wasWindowUsed = false;
   #count = 0;
+  #quietUntilMs = 0;
   #isServing = false;
   /** The last periodic cleanup (`tick`): its serial number, its monotonic time in ms, and the revision at that time. */
   #sweep = { number: 0, atMs: 0, revision: 0 };
@@ -135,6 +142,20 @@ export class Watches implements HistoryListener {
   /** The number of connections that have opened watches. */
   get sourceCount(): number {
     return this.#sources.size;
+  }
+
+  /** The clients with the most watches, the largest first. */
+  get holders(): WatchHolder[] {
+    const holders: WatchHolder[] = [];
+    for (const { all } of this.#sources.values()) {
+      const sender = all.values().next().value?.sink.sender;
+      if (sender !== undefined)
+        holders.push({
+          ...withoutPort(describeSender(sender, this.#replica.machine.users)),
+          watches: all.size,
+        });
+    }
+    return largestHolders(holders);
   }
 
   /** About how many bytes of memory the recent events take. */
@@ -344,6 +365,7 @@ export class Watches implements HistoryListener {
     if (isDue) {
       // Recheck the watches even if no permission has changed, because a login token may have expired.
       if (this.#access.authorizer.isEnabled) this.#checkPermissions();
+      this.#warnOfLimit(atMs);
       this.#pages.clearCaches();
       this.#recent.dropUpTo(this.#sweep.revision);
       this.#sweep = { number: this.#sweep.number + 1, atMs, revision };
@@ -358,6 +380,20 @@ export class Watches implements HistoryListener {
       } else if (watcher.revision > compactRevision) oldest = Math.min(oldest, watcher.revision - 1);
     });
     if (oldest < revision) history.inUse.note(oldest);
+  }
+
+  #warnOfLimit(nowMs: number): void {
+    const problem =
+      nowMs >= this.#quietUntilMs && describeWatches({ count: this.#count, countMax: watchesMax });
+    if (!problem) return;
+    this.#quietUntilMs = nowMs + warnEveryMs;
+    const [most] = this.holders;
+    const holder =
+      most === undefined ? "" : `; ${printableQuote(senderText(most))} has ${most.watches} of them`;
+    this.#replica.log(
+      "warn",
+      `${problem}${holder}. Let applications close the watches that they no longer read`,
+    );
   }
 
   // ---- Methods that the state machine calls ----

@@ -2,6 +2,7 @@ import { expect, test } from "bun:test";
 import { toUtf8 } from "../../../src/lib/bytes.ts";
 import { ownSource } from "../../../src/service/caller.ts";
 import { watchesMax } from "../../../src/service/watch/watch-limits.ts";
+import { isReady, metric } from "../../support/simulated/scrape.ts";
 import { errorOf, onStage } from "./stage.ts";
 
 // Goal: one application's leak of watches does not end the watches of others, and an operator can find it.
@@ -88,5 +89,32 @@ test(
     world.leader.crash();
     expect((await errorOf(watches[2][Symbol.asyncIterator]().next())).code).toBe("ErrBusy");
     await follows(client, watches[0]);
+  }, 3),
+);
+
+test(
+  "a member warns before it is full, stays ready, and names who has the most watches",
+  onStage(async ({ world, client, sleep }) => {
+    const follower = world.machines.find((machine) => machine !== world.leader);
+    const warnings = async () => (await client.status()).flatMap((node) => node.warnings ?? []);
+    await client.watch({ key: "flag" }).started;
+    const close = leak(follower, 80_000);
+    await sleep(1100);
+    expect([await warnings(), follower.warnings]).toEqual([[], []]);
+    leak(follower, 80_010);
+    await sleep(2200);
+    expect(await warnings()).toEqual(["This server has 80010 watches, and may have 100000"]);
+    expect([metric(follower, 'condition{code="WatchesNearLimit"}'), isReady(follower)]).toEqual([1, true]);
+    expect(follower.warnings).toEqual([expect.stringContaining("10.0.0.7 (etcd) has 56007 of them")]);
+    expect(await client.activity()).toMatchObject({
+      watches: 80_011,
+      watchHolders: [
+        { protocol: "etcd", address: "10.0.0.7", watches: 56_007 },
+        { protocol: "etcd", address: "10.0.0.8", watches: 24_003 },
+        { protocol: "native", watches: 1 },
+      ],
+    });
+    close();
+    expect(await warnings()).toEqual([]);
   }, 3),
 );

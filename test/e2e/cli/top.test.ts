@@ -79,6 +79,26 @@ test("calls for leases and locks count as reads or writes on every port, and top
   );
 });
 
+test("watches count on every port, and top names who has the most", async () => {
+  await using cluster = new Cluster({ nodes: 1, etcd: {} });
+  const [url] = await startWithHttp(cluster);
+  using etcd = etcd3Of(cluster);
+  const stop = new AbortController();
+  await fetch(`${url}/v1/watch?key=a`, { signal: stop.signal });
+  const client = cluster.client();
+  for (const key of "ab") await client.watch({ key }).started;
+  const watchers = await Promise.all([..."abc"].map((key) => etcd.watch().key(key).create()));
+  expect((await cluster.cli(["top"])).stdout).toContain("\n6 watches, of which 3 by 127.0.0.1 (etcd)\n");
+  const { watchHolders } = JSON.parse((await cluster.cli(["top", "-o", "json"])).stdout);
+  expect(watchHolders.map(({ protocol, watches }) => `${protocol} ${watches}`)).toEqual([
+    "etcd 3",
+    "native 2",
+    "http 1",
+  ]);
+  stop.abort();
+  await Promise.all(watchers.map((watcher) => watcher.cancel()));
+});
+
 test("the client that takes most of the server's time stands above one with nearly all reads", () => {
   const row = (address, readsPerSecond, serverMsPerSecond) => ({
     address,

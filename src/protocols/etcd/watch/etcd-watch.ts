@@ -5,6 +5,7 @@ import type { Status } from "../../../kv/result-status.ts";
 import type { Login } from "../../../kv/users/login.ts";
 import type { Bytes } from "../../../lib/bytes.ts";
 import type { Reservation } from "../../../rpc/memory/reservation.ts";
+import type { MeteredSender } from "../../../service/activity/metered-request.ts";
 import type { ClientConnection } from "../../../service/caller.ts";
 import type { Watcher, WatchPage, WatchSink } from "../../../service/watch/watcher.ts";
 import type { GrpcCall } from "../call.ts";
@@ -53,6 +54,10 @@ export class EtcdWatch implements WatchSink {
     this.source = source;
     this.login = login;
     this.#unsentMemory = source.memory.reserve();
+  }
+
+  get sender(): MeteredSender {
+    return this.#owner.call;
   }
 
   /**

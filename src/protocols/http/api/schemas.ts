@@ -143,6 +143,8 @@ export const schemas = {
     members: listOf(open({ address: text }, { name: text, error: text })),
     total: open(rates),
     leases: whole,
+    watches: Type.Optional(whole),
+    watchHolders: Type.Optional(listOf(open({ ...sender, watches: whole }))),
     prefixes: listOf(open(rates, bytes("prefix"))),
     otherPrefixes: listOf(open(rates, bytes("prefix"))),
     keys: listOf(open({ ...rates, isCut: truth }, bytes("key"))),
