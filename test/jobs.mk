@@ -37,8 +37,8 @@ bench-most: dist/kvraft
 bench-cold: dist/bytecode/kvraft
 bench-cold: export KVRAFT_BINARY = dist/bytecode/kvraft
 
-# Its clients run on Node.js.
-bench-everyday: dist/.library
+# Their clients run on Node.js.
+bench-everyday bench-transact: dist/.library
 
 # The other stores are built into this directory, outside of the project.
 export PEERS ?= ../kvraft-peers
