@@ -236,8 +236,10 @@ export class TransactCall<Result> {
     const { core, jitter } = this.#context;
     this.#lostCommitMs = undefined;
     const mostMs = backoffMs(commitMs, conflictPauseMsMax, Math.min(this.#lostCommits++, 2));
-    const pause = core.scope.sleep(mostMs * jitter.next());
-    await abandonable(core.scope, name, pause, { ...this.#rest(), timeoutMs: Number.POSITIVE_INFINITY }, "");
+    const rest = this.#rest();
+    const pause = core.scope.sleep(Math.min(mostMs * jitter.next(), rest.timeoutMs));
+    // The next step reports the deadline, together with the conflicts.
+    await abandonable(core.scope, name, pause, { ...rest, timeoutMs: Number.POSITIVE_INFINITY }, "");
   }
 
   /** Returns the options of the next step, with the call's remaining time. Throws if the call is over. */
