@@ -14,8 +14,7 @@ async function connect() {
       const [one, other] = await Promise.all([tx.get(from).number(), tx.get(to).number()]);
       await Promise.all([tx.put(from).value(`${(one ?? 0) - 1}`), tx.put(to).value(`${(other ?? 0) + 1}`)]);
     };
-    return (from, to) =>
-      client.stm(options).transact((tx) => move(tx, from, to));
+    return (from, to) => client.stm(options).transact((tx) => move(tx, from, to));
   }
   const { makeKVClient } = await import(new URL("../../dist/library/client/kv-client.js", import.meta.url));
   const client = makeKVClient(endpoints.split(","));
