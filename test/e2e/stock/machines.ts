@@ -60,6 +60,8 @@ export class Machine {
     readonly address: string,
     readonly directory: string,
     readonly pid: number,
+    /** The words that run a command on the bridge `lan`, whose port `v1` leads to db1, and so on. */
+    readonly lanLauncher: readonly string[],
   ) {}
 
   /** The words that run a command on this machine, in its directory. */
@@ -100,7 +102,7 @@ export async function makeMachines(
       hostname ${name}; ip link set lo up`,
     );
     run(enter(lan), `ip link add v${number} up master lan type veth peer name eth0 netns ${pid}`);
-    const machine = new Machine(name, address, directory, pid);
+    const machine = new Machine(name, address, directory, pid, enter(lan));
     machine.run(`ip link set eth0 up; ip address add ${address}/24 dev eth0`);
     if (profile.hasIpv6 !== false) machine.run(`ip address add fd00:9::${number}/64 dev eth0`);
     return machine;

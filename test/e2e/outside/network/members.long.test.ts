@@ -1,0 +1,28 @@
+// Goal: under each fault between members, writes resume, the probes tell the truth, no leader gives way without need, and
+// no write is lost. etcd is the control. MATCH=text chooses rows by their titles.
+import { afterAll, expect, test } from "bun:test";
+import { cleanUp } from "../../../support/processes/processes.ts";
+import { tryBetweenMembers } from "./between-members.ts";
+import { allRows, titleOf } from "./faults.ts";
+import { lanes } from "./members.ts";
+
+afterAll(cleanUp);
+
+/** The rows in which etcd 3.7 may break an invariant, and why. kvraft has no such row. */
+const heartbeatsPass = "Its leader stays while its heartbeats pass, although its entries do not.";
+const differences = {
+  "hole, out, at the leader": heartbeatsPass,
+  "hole, both, at the leader": heartbeatsPass,
+};
+
+const inLane = lanes(6);
+
+for (const row of allRows.filter((each) => titleOf(each).includes(process.env["MATCH"] ?? ""))) {
+  const title = titleOf(row);
+  for (const system of ["kvraft", "etcd"] as const)
+    test.concurrent(`${system}: ${title}`, async () => {
+      const broken = await inLane(() => tryBetweenMembers(system, row));
+      if (system === "kvraft" || !(title in differences)) expect(broken).toEqual([]);
+      else console.log(`etcd, ${title}: ${broken.join(", ") || "passes"}. ${differences[title]}`);
+    }, 1_800_000);
+}
