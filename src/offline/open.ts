@@ -2,7 +2,7 @@
 import type { Disk, DiskLock } from "../env/disk/disk.ts";
 import { refuseEtcdDirectory } from "../env/disk/etcd-directory.ts";
 import { isDirectory, namesIn } from "../env/disk/path-kind.ts";
-import { advice, joined } from "../lib/advice.ts";
+import { type Advice, advice, joined, mayLackLocks } from "../lib/advice.ts";
 import { assert, unreachable } from "../lib/assert.ts";
 import { type ErrorCode, type Explanation, KvraftError } from "../lib/error.ts";
 import { syncLogEnd } from "../raftlog/recovery.ts";
@@ -23,7 +23,7 @@ export interface OpenDirectory extends DiskLock, Disposable {
   confirm(): void;
 }
 
-const whenLocked: Record<Purpose, Omit<Explanation, "action">> = {
+const whenLocked: Record<Purpose, { problem: string; advice: string | Advice }> = {
   use: {
     problem: "the directory is locked by another process",
     advice: joined("stop it, or ", advice.otherDirectory),
@@ -94,7 +94,7 @@ export function lockDataDirectory(
   purpose: Purpose = "use",
 ): DiskLock & Disposable {
   const lock = disk.lock(`${directory}/${names.lock}`);
-  if (lock === undefined) throw lockedError(directory, purpose);
+  if (lock === undefined) throw lockedError(directory, purpose, `. ${mayLackLocks}`);
   return { release: () => lock.release(), [Symbol.dispose]: () => lock.release() };
 }
 
@@ -106,9 +106,10 @@ export function finishInterrupted(disk: Disk, directory: string): RejoinMark | u
   return mark;
 }
 
-function lockedError(directory: string, purpose: Purpose): KvraftError {
+function lockedError(directory: string, purpose: Purpose, otherCause = ""): KvraftError {
   const action = `${purpose === "use" ? "open" : purpose} "${directory}"`;
-  return new KvraftError("LOCKED", { action, ...whenLocked[purpose] });
+  const { problem, advice: remedy } = whenLocked[purpose];
+  return new KvraftError("LOCKED", { action, problem, advice: joined(remedy, otherCause) });
 }
 
 type Refusal = KvraftError | (Explanation & { readonly code: ErrorCode }) | undefined;

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "bun:test";
 import type { CheckEnv } from "../../../src/leveldb/check/check-store.ts";
 import { filesOf, readManifest, writeManifest } from "../../../src/leveldb/manifest.ts";
-import { advice } from "../../../src/lib/advice.ts";
+import { advice, mayLackLocks } from "../../../src/lib/advice.ts";
 import { concatBytes } from "../../../src/lib/bytes.ts";
 import { KvraftError } from "../../../src/lib/error.ts";
 import { type Diagnosis, examineDataDirectory } from "../../../src/offline/examination.ts";
@@ -238,7 +238,7 @@ describe("a directory that cannot be examined", () => {
     disk.lock = () => undefined;
     expect(failureOf(env, directory).code).toBe("LOCKED");
     expect(failureOf(env, directory).message).toBe(
-      'Cannot check "data": another process uses it; stop the server that has it as its dataDir, and try again',
+      `Cannot check "data": another process uses it; stop the server that has it as its dataDir, and try again. ${mayLackLocks}`,
     );
   });
 

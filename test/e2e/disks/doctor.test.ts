@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { BunDisk } from "../../../src/env/disk/bun-disk.ts";
 import { runPath } from "../../../src/leveldb/directory-names.ts";
 import { filesOf, readManifest } from "../../../src/leveldb/manifest.ts";
+import { mayLackLocks } from "../../../src/lib/advice.ts";
 import { kvraft } from "../../support/processes/binary.ts";
 import { Cluster } from "../../support/processes/cluster.ts";
 import { cleanUp, temporaryDirectory } from "../../support/processes/processes.ts";
@@ -131,7 +132,7 @@ test("doctor refuses a directory that a server uses, with status 2", async () =>
   const { code, stdout, stderr } = await kvraft(["doctor", directory]);
   expect({ code, stdout }).toEqual({ code: 2, stdout: "" });
   expect(stderr).toBe(
-    `kvraft: Cannot check "${directory}": another process uses it; stop the server that has it as its dataDir, and try again\n`,
+    `kvraft: Cannot check "${directory}": another process uses it; stop the server that has it as its dataDir, and try again. ${mayLackLocks}\n`,
   );
   expect(await cluster.stop(0)).toBe(0);
   expect((await kvraft(["doctor", directory])).code).toBe(0);

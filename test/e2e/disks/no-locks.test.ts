@@ -1,5 +1,6 @@
-import { afterAll, expect, test } from "bun:test";
+import { afterAll, beforeAll, expect, test } from "bun:test";
 import { join } from "node:path";
+import { kvraft } from "../../support/processes/binary.ts";
 import { Cluster } from "../../support/processes/cluster.ts";
 import { cleanUp, temporaryDirectory } from "../../support/processes/processes.ts";
 
@@ -8,8 +9,21 @@ import { cleanUp, temporaryDirectory } from "../../support/processes/processes.t
 const env = { KVRAFT_TEST_NO_LOCKS: "1" };
 const bothCauses = { stderr: expect.stringMatching(/(another process|a server).*file system.*NFS/) };
 const newFile = () => join(temporaryDirectory(), "backup.kvraft");
+let stopped: Cluster;
 
+beforeAll(async () => {
+  stopped = await Cluster.start({ nodes: 1 });
+  await stopped.stop(0);
+});
 afterAll(cleanUp);
+
+test.each([
+  ["server", () => [stopped.servers[0].configPath]],
+  ["doctor", () => [stopped.dataDir(0)]],
+  ["snapshot save", () => [newFile(), "--data-dir", stopped.dataDir(0)]],
+])("%s names both causes for a data directory without locks", async (command, words) => {
+  expect(await kvraft([...command.split(" "), ...words()], { env })).toMatchObject(bothCauses);
+});
 
 test("snapshot save names both causes for a destination without locks", async () => {
   await using cluster = await Cluster.start({ nodes: 1 });

@@ -17,7 +17,7 @@ import { defaultLimits, defaultTimings } from "../../../src/config/defaults.ts";
 import { BunDisk } from "../../../src/env/disk/bun-disk.ts";
 import { SqliteTables } from "../../../src/env/tables/sqlite-tables.ts";
 import { Store } from "../../../src/leveldb/store.ts";
-import { advice as pieces } from "../../../src/lib/advice.ts";
+import { mayLackLocks, advice as pieces } from "../../../src/lib/advice.ts";
 import { toUtf8 } from "../../../src/lib/bytes.ts";
 import type { NodeId } from "../../../src/raft/types.ts";
 import { Persister } from "../../../src/raftlog/persister.ts";
@@ -198,7 +198,7 @@ test("a directory that is in use, is missing, or is not a data directory is refu
   expect(locked).toEqual({
     status: 2,
     out: "",
-    err: `kvraft: Cannot check "${directory}": another process uses it; stop the server that has it as its dataDir, and try again\n`,
+    err: `kvraft: Cannot check "${directory}": another process uses it; stop the server that has it as its dataDir, and try again. ${mayLackLocks}\n`,
   });
   expect((await new World().run("doctor", directory)).status).toBe(0);
   const missing = await new World().run("doctor", join(root, "no"));
