@@ -18,7 +18,8 @@ export function libc(): Libc | undefined {
 }
 
 function load(): Libc | undefined {
-  const { dlopen, read } = require("bun:ffi") as typeof import("bun:ffi");
+  // Clients load this file, and webpack fails at a `require` of a module that it does not know.
+  const { dlopen, read } = process.getBuiltinModule("bun:ffi") as typeof import("bun:ffi");
   const musl = `libc.musl-${process.arch === "x64" ? "x86_64" : "aarch64"}.so.1`;
   for (const library of ["libc.so.6", musl])
     try {
