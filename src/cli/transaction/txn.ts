@@ -10,6 +10,7 @@ import { inputBytesMax, plainContent, readAll } from "../input.ts";
 import { tellProblem, tellWarning } from "../output/messages.ts";
 import { jsonLine } from "../output/output.ts";
 import { withBriefClient, withClient } from "../with-client.ts";
+import { warningOfCondition } from "./misleading-conditions.ts";
 import { printResults } from "./results.ts";
 import { parseText } from "./text.ts";
 
@@ -39,6 +40,10 @@ export const txnCommand: Command = {
     "conditions look at the data before the transaction. For a missing key, created, modified and count are 0, and every",
     "condition on its value is false, also with !=. Lines that begin with # are skipped. In the REPL, type txn, then",
     "the lines, then end.",
+    "",
+    "Values are compared as bytes and not as numbers, so 5 is greater than 10. To test a number, get it first, and then",
+    "write with if value KEY = THAT_VALUE. With --prefix, count is each key's number of versions, and not the",
+    "number of keys.",
     "",
     "Each operation prints what the command with its name prints, and get also prints the key. A program can give the",
     "transaction as JSON, and get the result with -o json. docs/reference/cli.md describes both.",
@@ -92,5 +97,14 @@ async function readTransaction(context: Context, { positionals, settings }: Call
     return parseText(text, settings, path, (warning) => tellWarning(context, warning));
   eraseComments(text);
   const { parseTransaction } = await import("../../protocols/json/transaction.ts");
-  return parseTransaction(text, path);
+  const transaction = parseTransaction(text, path);
+  for (const warning of new Set(warningsOf(transaction))) tellWarning(context, warning);
+  return transaction;
+}
+
+function warningsOf({ comparisons, ifTrue, ifFalse }: Transaction): string[] {
+  const inner = [...ifTrue, ...ifFalse].flatMap((operation) =>
+    operation.type === "transaction" ? warningsOf(operation.transaction) : [],
+  );
+  return [...comparisons.flatMap((comparison) => warningOfCondition(comparison) ?? []), ...inner];
 }

@@ -53,6 +53,14 @@ describe("txn", () => {
     expect(err).toMatch(warning);
   });
 
+  test("warns about such a condition in JSON, too", async () => {
+    const inner = { type: "txn", if: [{ type: "count", prefix: "b", operator: "<", operand: 3 }] };
+    const asked = { if: [{ type: "value", key: "bob", operator: ">", operand: "10" }], else: [inner] };
+    const { status, err } = await txn(await withBalances(), JSON.stringify(asked));
+    expect(status).toBe(0);
+    expect(err).toMatch(/^kvraft: warning: if value compares .*\nkvraft: warning: if count compares .*\n$/);
+  });
+
   test("takes the other names of the commands", async () => {
     const { out } = await txn(await withBalances(), "set carl 1\nincr carl\nrm alice\ndel bob\nls");
     expect(out).toBe("OK\n2\n1\n1\ncarl\t2\n");
