@@ -25,7 +25,7 @@ const situations = {
     async act([leader]) {
       await using busy = new AsyncDisposableStack();
       for (let core = 0; core < navigator.hardwareConcurrency; core++)
-        busy.use(background(["timeout", `${2 * seconds}`, "sh", "-c", "while :; do :; done"]));
+        busy.use(background(["bash", "-c", `while ((SECONDS < ${2 * seconds})); do :; done`]));
       await load(leader, "--clients", "1000");
     },
   },
