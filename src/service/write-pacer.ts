@@ -15,6 +15,8 @@ const heldBytesMax = 96 * 1024 * 1024;
 const holdMsMax = 3000;
 /** About how many bytes of memory a held write takes besides its command. */
 const writeBytes = 512;
+/** A store that is behind applies so few bytes per tick that one write of this size would hold up all others. */
+const largeBytes = 128 * 1024;
 /** After a request, a connection counts as active for between this many ms and twice as many. */
 const activeMs = 5000;
 
@@ -92,11 +94,11 @@ class Backlog {
  * - All connections together stay within the window.
  * - Holding it any longer could make it fail, or would take too much memory.
  *
- * A follower does the same with the writes that it forwards.
+ * While the store is behind, only the last reason starts a large write. A follower paces the writes that it forwards.
  */
 export class WritePacer {
   readonly #clock: Clock;
-  readonly #driver: Pick<Driver, "schedule">;
+  readonly #driver: Pick<Driver, "applier" | "schedule">;
   readonly #propose: Propose;
   readonly #window = new WriteWindow();
   /** The connections that have writes in flight or held. */
@@ -113,7 +115,7 @@ export class WritePacer {
   #activeBefore: ClientConnection | undefined;
   #agedAtMs = 0;
 
-  constructor(clock: Clock, driver: Pick<Driver, "schedule">, propose: Propose) {
+  constructor(clock: Clock, driver: Pick<Driver, "applier" | "schedule">, propose: Propose) {
     this.#clock = clock;
     this.#driver = driver;
     this.#propose = propose;
@@ -137,7 +139,7 @@ export class WritePacer {
     const arrivedMs = this.#clock.monotonicMs();
     let backlog = this.#backlogs.get(lane);
     // The connections that wait have the first claim to the rest of the window.
-    if (backlog === undefined && this.#mayStart(lane, work, this.#backlogs.size === 0))
+    if (backlog === undefined && this.#mayStart(lane, work, bytes, this.#backlogs.size === 0))
       return this.#start(new RunningWrite(this, lane, caller, work, arrivedMs, 0), command, bytes, chunk);
     if (backlog === undefined) {
       backlog = new Backlog();
@@ -206,9 +208,16 @@ export class WritePacer {
     if (lane.runningWork === 0 && !this.#backlogs.has(lane)) this.#lanes.delete(lane.source);
   }
 
-  #mayStart({ source, isOfMember, runningWork }: Lane, work: number, mayUseRest: boolean): boolean {
+  #mayStart(
+    { source, isOfMember, runningWork }: Lane,
+    work: number,
+    bytes: Bytes,
+    mayUseRest: boolean,
+  ): boolean {
     const isAlone = (this.#active ?? source) === source && (this.#activeBefore ?? source) === source;
-    if (runningWork === 0 || isAlone) return true;
+    if (isAlone) return true;
+    if (bytes.length >= largeBytes && this.#driver.applier.isUnderPressure) return false;
+    if (runningWork === 0) return true;
     const window = this.#window.work;
     if (runningWork + work <= window / (isOfMember ? 2 : this.#lanes.size)) return true;
     return mayUseRest && this.#runningWork + work <= window;
@@ -219,7 +228,7 @@ export class WritePacer {
     for (let write = backlog.first; write !== undefined; write = backlog.first) {
       const { caller, bytes, work } = write;
       const mayWait = caller !== undefined && nowMs < backlog.dueMs && this.#heldBytes <= heldBytesMax;
-      if (mayWait && !this.#mayStart(lane, work, mayUseRest)) return true;
+      if (mayWait && !this.#mayStart(lane, work, bytes, mayUseRest)) return true;
       if (this.#batchWork <= 0) return false;
       this.#batchWork -= work;
       backlog.shift();

@@ -7,11 +7,11 @@ import { ManualClock } from "../../support/simulated/memory-net.ts";
 
 const large = new Uint8Array(1_000_000);
 const [loud, quiet] = [{ ...ownSource }, { ...ownSource }];
-let [clock, pacer, started, refused] = [];
+let [applier, clock, pacer, started, refused] = [];
 
 beforeEach(() => {
-  [clock, started, refused] = [new ManualClock(), [], []];
-  pacer = new WritePacer(clock, { schedule() {} }, (caller, { key }) =>
+  [applier, clock, started, refused] = [{}, new ManualClock(), [], []];
+  pacer = new WritePacer(clock, { applier, schedule() {} }, (caller, { key }) =>
     started.push({ caller, name: fromUtf8(key) }),
   );
   pacer.noteActive(quiet);
@@ -85,4 +85,13 @@ test("writes that are due together start over several iterations, in which the c
     for (let count = 0; count < 20; count++) put(source === loud ? "a" : "b", { source });
   expect(namesAfter(2000, 1)).toBe("a b a");
   expect(namesAfter(0, 2)).toBe("a b a b a");
+});
+
+test("a large write waits while the store is behind, and a small one does not", () => {
+  applier.isUnderPressure = true;
+  put("large");
+  put("small", { source: quiet, value: toUtf8("v") });
+  expect(namesAfter(0)).toBe("small");
+  applier.isUnderPressure = false;
+  expect(namesAfter(0)).toBe("small large");
 });
