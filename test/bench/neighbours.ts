@@ -72,8 +72,9 @@ async function measureFlood(way, flood) {
     await awaitIdle(pids, 300, 20_000);
     const [, alone] = await measureQuiet(command);
     const cpuMs = totalCpuMs(pids);
-    const loud = await startLoud([...command, ...floods[flood], `-duration=${seconds + 2}s`]);
-    await Bun.sleep(1000);
+    // The flood must outlast its own ramp and the start of the quiet client.
+    const loud = await startLoud([...command, ...floods[flood], `-duration=${seconds + 6}s`]);
+    await Bun.sleep(2000);
     const [get, put] = await measureQuiet(command);
     // A flood whose calls time out has no figures.
     const { rate, count } = figuresOf(Buffer.concat(await Array.fromAsync(loud.stdout)).toString());
