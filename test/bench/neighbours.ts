@@ -56,9 +56,9 @@ function measureQuiet(command) {
   return Promise.all(["get", "put"].map(async (kind) => figuresOf(await run(kind))));
 }
 
-/** Resolves when the load has begun. It has a low priority, because a real loud client has a machine of its own. */
+/** Resolves when the load has begun. */
 async function startLoud(command) {
-  const loud = track(Bun.spawn(["nice", "-n", "19", ...command], { stdout: "pipe" }));
+  const loud = track(Bun.spawn(command, { stdout: "pipe" }));
   const reader = loud.stdout.getReader();
   await reader.read();
   reader.releaseLock();
@@ -72,7 +72,7 @@ async function measureFlood(way, flood) {
     await awaitIdle(pids, 300, 20_000);
     const [, alone] = await measureQuiet(command);
     const cpuMs = totalCpuMs(pids);
-    // The flood must outlast its own ramp and the start of the quiet client.
+    // With a low priority the flood would not saturate the servers. It must outlast the start of the quiet client.
     const loud = await startLoud([...command, ...floods[flood], `-duration=${seconds + 6}s`]);
     await Bun.sleep(2000);
     const [get, put] = await measureQuiet(command);
@@ -93,7 +93,9 @@ async function measure(way, loudness) {
   while (alone.length < rounds) {
     await awaitIdle(pids, 300, 20_000);
     alone.push(await measureQuiet(command));
-    const loud = await startLoud([...command, `-workload=${loudness}`, "-callers=64", "-duration=60s"]);
+    const flags = [`-workload=${loudness}`, "-callers=64", "-duration=60s"];
+    // A real loud client has a machine of its own.
+    const loud = await startLoud(["nice", "-n", "19", ...command, ...flags]);
     beside.push(await measureQuiet(command));
     apart.push(await measureQuiet(other.command));
     if (loud.exitCode !== null) throw new Error(`The loud client has failed: ${loudness} through ${way}`);
