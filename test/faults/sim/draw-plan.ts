@@ -105,7 +105,10 @@ export function drawPlan(seed: number, options: DrawOptions = {}): Plan {
   if (Object.keys(options).length > 0 || seed <= 1000) return whole;
   const prng = new Prng(seed ^ flawStream);
   const isFlawed = prng.chance(1, 4) && plan.losses === undefined;
-  return { ...(isFlawed ? withFlawedLinks(whole, prng) : whole), thresholds: drawThresholds(prng) };
+  return {
+    ...(isFlawed ? withFlawedLinks(whole, prng) : whole),
+    thresholds: drawThresholds(prng, plan.weather),
+  };
 }
 
 function drawFirstWorld(seed: number, options: DrawOptions): Plan {

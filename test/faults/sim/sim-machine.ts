@@ -268,6 +268,8 @@ export class SimMachine {
         readFile: () => clusterKey,
         ...(join && { join }),
       });
+      // The server may have caught the power cut of a disk operation that it can do without.
+      if (!process.isAlive) return;
       this.server = server;
       if (config.etcd) openEtcdPort(server, config, log, env);
       if (isByUrl) void updatePeerUrls(this, env.clock, this.#world.machines);

@@ -2,6 +2,7 @@ import type { Prng } from "../../../src/env/prng.ts";
 import { atOnceLimits } from "../../../src/kv/execution.ts";
 import { sessionLimits } from "../../../src/kv/session-table.ts";
 import { Store } from "../../../src/leveldb/store.ts";
+import type { Weather } from "./plan.ts";
 import { wrap } from "./wrap.ts";
 
 /** Limits of a server that 15 virtual seconds would never reach. They are the same for all machines of a world. */
@@ -13,14 +14,16 @@ export interface Thresholds {
   readonly atOnceKeys?: number;
 }
 
-export function drawThresholds(prng: Prng): Thresholds {
+export function drawThresholds(prng: Prng, { lossPerMille, delayPerMille }: Weather): Thresholds {
+  // A follower asks for several pieces at once, and relies on TCP to keep those requests in order.
+  const keepsOrder = lossPerMille + delayPerMille === 0;
   return {
     sessions: {
       ...(prng.chance(1, 4) && { count: prng.int(2, 8) }),
       ...(prng.chance(1, 4) && { lifeMs: prng.int(2000, 8000) }),
       ...(prng.chance(1, 2) && { heldBytes: prng.pick([0, 200, 1000]) }),
     },
-    ...(prng.chance(1, 2) && { snapshotPieceBytes: prng.pick([200, 2000]) }),
+    ...(prng.chance(3, 4) && keepsOrder && { snapshotPieceBytes: prng.pick([200, 2000]) }),
     ...(prng.chance(1, 2) && { atOnceKeys: prng.int(0, 3) }),
   };
 }
