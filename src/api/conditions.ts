@@ -132,10 +132,13 @@ const rules = {
     ...ofNetwork,
     reason: "The entries of this node reach no quorum",
   }),
-  ForwardingBlocked: error("Let every member open connections to the port for members of every other one", {
-    ...ofNetwork,
-    reason: "This node cannot forward requests",
-  }),
+  ForwardingBlocked: error(
+    "Check the firewalls and the MTU; each member must be able to connect to every other one",
+    {
+      ...ofNetwork,
+      reason: "This node cannot forward requests",
+    },
+  ),
   // The member stays ready, because all members would be equally unable to write.
   CommitStalled: error("Check the disks of the members, and the bandwidth between them", {
     inhibitedBy: ["ReplicationBlocked", "LogStalled", "LogHung", "DiskFull", "OverQuota"],

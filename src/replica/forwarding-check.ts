@@ -20,8 +20,9 @@ export class ForwardingCheck implements BackgroundJob {
   readonly #stallMs: number;
   readonly #backoff: Backoff;
   #leader: NodeId | undefined;
-  /** For how long this follower has had no connection to `#leader`, or this leader none from any voter. */
+  /** For how long this follower has had no connection to `#leader`, or this leader has heard on none of a voter. */
   #unconnectedMs = 0;
+  #readCount = 0;
   #transferAtMs = 0;
 
   constructor(replica: MemberParts) {
@@ -59,8 +60,11 @@ export class ForwardingCheck implements BackgroundJob {
   #isConnected(): boolean {
     const { raft, peers, accepted, boots } = this.#replica;
     if (!raft.isLeader) return peers.bulkTo(raft.leader!)?.isSilent === false;
-    const voters = this.#otherVoters;
-    return voters.length === 0 || voters.some((id) => accepted.bulkFrom(id, boots.admittedBoot(id) ?? ""));
+    // An accepted connection stays open long after it has stopped working. A working one carries a ping each second.
+    const [voters, before] = [this.#otherVoters, this.#readCount];
+    const readCountOf = (id: NodeId) => accepted.bulkFrom(id, boots.admittedBoot(id) ?? "")?.readCount ?? 0;
+    this.#readCount = voters.reduce((sum, id) => sum + readCountOf(id), 0);
+    return voters.length === 0 || this.#readCount !== before;
   }
 
   get #otherVoters(): NodeId[] {
@@ -79,7 +83,7 @@ export class ForwardingCheck implements BackgroundJob {
     const { address } = peers.all.get(successor)!;
     log(
       "warn",
-      `No voter can connect to this node, so it hands the leadership to ${address}; check the firewall`,
+      `No voter can connect to this node, so it hands the leadership to ${address}; check the firewall and the MTU`,
     );
   }
 }

@@ -12,6 +12,7 @@ import { isQuorum, isVoter } from "../raft/quorum.ts";
 import type { Index, NodeId } from "../raft/types.ts";
 import type { BackgroundJob } from "./background-jobs.ts";
 import type { MemberParts } from "./member-parts.ts";
+import type { BulkConnection } from "./peers/peer.ts";
 import { leaderlessMsMaxOf } from "./replica-limits.ts";
 import { Stopwatch } from "./stopwatch.ts";
 
@@ -19,6 +20,18 @@ import { Stopwatch } from "./stopwatch.ts";
 const pingAfterMs = 500;
 /** The wait before stepping down doubles up to this many ms, as long as no other leader takes over. */
 const patienceMsMax = 300_000;
+
+/** An entry that has been sent again from its first byte this often is not getting through, although parts of it arrive. */
+const restartsMax = 2;
+
+interface Follower {
+  match: Index;
+  /** For how long entries have been on their way without progress. */
+  stalledMs: number;
+  connection: BulkConnection | undefined;
+  /** How many connections have ended in the middle of a delivery since `match` rose. */
+  restarts: number;
+}
 
 export class ReplicationCheck implements BackgroundJob {
   /** For how long this leader has had entries to commit, and has committed none. */
@@ -30,8 +43,7 @@ export class ReplicationCheck implements BackgroundJob {
   readonly #stallMs: number;
   readonly #backoff: Backoff;
   #patienceMs: number;
-  /** For each voter, its last `match`, and for how long entries have been on their way to it without progress. */
-  readonly #followers = new Map<NodeId, { match: Index; stalledMs: number }>();
+  readonly #followers = new Map<NodeId, Follower>();
   #commit: Index = 0;
   /** The entry that this node could not commit when it stepped down. Undefined once a leader has committed that index. */
   #blockedIndex: Index | undefined;
@@ -81,11 +93,17 @@ export class ReplicationCheck implements BackgroundJob {
 
   #follow(id: NodeId, match: Index, passedMs: number): void {
     const { peers, accepted, boots } = this.#replica;
-    const follower = this.#followers.get(id) ?? { match, stalledMs: 0 };
-    this.#followers.set(id, follower);
     const connection = peers.bulkTo(id) ?? accepted.bulkFrom(id, boots.admittedBoot(id) ?? "");
-    const hasProgress = connection?.delivery.takeProgress() === true || match !== follower.match;
+    const follower = this.#followers.get(id) ?? { match, stalledMs: 0, connection, restarts: 0 };
+    this.#followers.set(id, follower);
+    if (match !== follower.match) follower.restarts = 0;
+    else if (connection !== follower.connection && follower.connection?.delivery.isPending)
+      follower.restarts++;
+    const hasPong = connection?.delivery.takeProgress() === true;
+    const isDelivering = hasPong && (follower.restarts < restartsMax || connection.delivery.hasSucceeded);
+    const hasProgress = isDelivering || match !== follower.match;
     follower.match = match;
+    follower.connection = connection;
     if (hasProgress || match > this.#commit) follower.stalledMs = 0;
     // A new connection carries only empty probes at first. That is neither progress nor a stall.
     else if (connection === undefined || connection.delivery.isPending) {

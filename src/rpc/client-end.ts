@@ -51,6 +51,12 @@ export interface ClientEndOptions {
    * `backOffMaxMs`, with random jitter from `chance`.
    */
   readonly keepConnected?: { readonly chance: { int(min: number, max: number): number } };
+  /**
+   * If set, a silent connection is replaced only by one that also passes large packets.
+   *
+   * @internal
+   */
+  readonly probesMtu?: boolean;
   readonly connectTimeoutMs?: number;
   readonly outputBytesMax?: number;
   readonly outputKeptBytesMax?: number;
@@ -399,10 +405,12 @@ export class ClientEnd {
     this.#redial?.cancel();
     this.#redial = undefined;
     this.#dialledAtMs = this.#env.clock.monotonicMs();
+    const hello =
+      this.#cluster === undefined ? this.#hello : { ...this.#hello, clusterId: this.#cluster.clusterId };
     this.#attempt = dial(
       this.#env,
       this.address,
-      this.#cluster === undefined ? this.#hello : { ...this.#hello, clusterId: this.#cluster.clusterId },
+      this.#options.probesMtu && this.#connection !== undefined ? { ...hello, isPadded: true } : hello,
       timeoutMs,
       this.#owner,
       this.#linkOptions,
@@ -425,7 +433,6 @@ export class ClientEnd {
 
   #connected(connection: Connection<undefined>, reply: HelloReply): void {
     this.#attempt = undefined;
-    this.#hasLostTransfer = this.#connection?.isTransferring === true;
     this.#retire("another one was made beside it");
     // The owner may close this end when it hears of the loss, as the connection of watches does.
     if (this.#closed !== undefined) {
@@ -465,6 +472,7 @@ export class ClientEnd {
     const old = this.#connection;
     if (old === undefined) return;
     this.#connection = undefined;
+    this.#hasLostTransfer = old.isTransferring;
     old.owner = retired;
     old.terminate({ cause: "closed", text: why });
     this.#tellLost(old, `${silentText}, and ${why}`);
@@ -563,6 +571,7 @@ export class ClientEnd {
 
   #lost(connection: Connection<undefined>, closing: Closing): void {
     this.#connection = undefined;
+    this.#hasLostTransfer &&= !connection.hasTransferred;
     if (this.#closed !== undefined) {
       this.onChange("the client has closed it");
       this.#closed.resolve();

@@ -57,6 +57,8 @@ export class Connection<Context = unknown> implements LinkOwner {
   key: ClusterKey | undefined = undefined;
 
   readonly delivery = new Delivery();
+  /** How often bytes have arrived. */
+  readCount = 0;
   /** An optional histogram in which the connection records the round-trip times of its pings. */
   roundTrips: Histogram | undefined = undefined;
   /** The oldest unanswered ping, kept to measure its round-trip time. Set only if the histogram `roundTrips` exists. */
@@ -293,6 +295,7 @@ export class Connection<Context = unknown> implements LinkOwner {
   }
 
   read(bytes: Bytes): Bytes {
+    this.readCount++;
     if (this.#frameCount === 0 && this.#parser.partialBytes === 0) this.owner.began?.(this, bytes);
     if (!this.isOpen) return emptyBytes;
     if (this.#skippedBytes > 0) return this.#skip(bytes);

@@ -20,8 +20,9 @@
  *     8    hello    the highest feature level that the sender supports, u16; absent for level 1
  *     9    hello    a nonce, if the sender has a cluster key (key-proof.ts)
  *     10   hello    the address that the sender dialled, host:port; only together with tag 9
- *     11   hello    a log index that the sender has applied, and at which it was a member, varint
+ *     11   hello    a committed log index at which the sender was a member, varint
  *     12   both     "1": a client asks whether the cluster is a primary, and the server says that it is; from 0.13.0 on
+ *     13   hello    padding, which every release skips
  *
  * A boot is one start of a server's process. Its id is random.
  *
@@ -118,6 +119,8 @@ export interface Hello {
   readonly start?: ProcessStart;
   /** A committed log index at which the sender was a member. Sent after a restart, from 0.11.0 on. */
   readonly memberAt?: number | undefined;
+  /** Whether the hello is padded to more than a full packet, so that it does not pass a link with a wrong MTU. */
+  readonly isPadded?: boolean;
   /** Random bytes that start the cluster key authentication (key-proof.ts). Absent if the sender has no cluster key. */
   readonly nonce?: Bytes;
   /**
@@ -222,6 +225,7 @@ export function encodeHello(output: ByteWriter, hello: Hello): void {
   writeStart(output, hello.start);
   writeLevel(output, hello.level);
   writeMemberAt(output, hello.memberAt);
+  if (hello.isPadded) writePadding(output);
   if (hello.nonce === undefined) return;
   output.u8(nonceTag);
   output.bytes(hello.nonce);
@@ -337,6 +341,8 @@ const nonceTag = 9;
 const toTag = 10;
 const memberAtTag = 11;
 const primaryTag = 12;
+const paddingTag = 13;
+const paddingBytes = 1500;
 
 function readMagic(input: ByteReader): void {
   if (input.u32() !== magic) throw new DecodeError("the hello does not start with KVRF");
@@ -353,6 +359,11 @@ function writeField(output: ByteWriter, tag: number, text: string): void {
   if (bytes.length === 0) return;
   output.u8(tag);
   output.bytes(bytes);
+}
+
+function writePadding(output: ByteWriter): void {
+  output.u8(paddingTag);
+  output.bytes(new Uint8Array(paddingBytes));
 }
 
 function writeStart(output: ByteWriter, start: ProcessStart | undefined): void {

@@ -17,7 +17,7 @@ import { windowBytesMax } from "../replica-limits.ts";
 import { ExitDetector } from "./exit-detector.ts";
 import { carriesEntries, encodeMessage, type PeerPurpose, purposeOf, raftMethods } from "./raft-messages.ts";
 
-export type BulkConnection = Pick<Connection, "delivery" | "isSilent" | "ping">;
+export type BulkConnection = Pick<Connection, "delivery" | "isSilent" | "ping" | "readCount">;
 
 export interface PeerOptions {
   readonly env: { readonly clock: Clock; readonly net: Net };
@@ -246,6 +246,7 @@ export class Peer {
     };
     return new ClientEnd(env, address, hello, {
       keepConnected: { chance },
+      probesMtu: purpose === "bulk",
       outputKeptBytesMax: windowBytesMax,
       onFrame: (frame) => {
         if (this.#isVerified[purpose]) this.#options.message?.(this.#nodeId, this.#boots[purpose], frame);

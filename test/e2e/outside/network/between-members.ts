@@ -53,6 +53,9 @@ export async function tryBetweenMembers(system: System, row: Row): Promise<strin
   ]);
   expect("writes resume", resumes);
   expect("a ready member serves reads", probesAreTrue);
+  // A large request that is lost on its way to the leader never reaches the log.
+  const hasPutLarge = () => every(others, (member) => member.put("large", "v".repeat(2000)));
+  if (fault === "hole") expect("large writes resume", await within(30_000, hasPutLarge));
   expect("writes continue", await within(writesMs, hasPut));
   const mayGiveWay = at === "leader" && ["hole", "refused"].includes(fault);
   expect("the leader stays", mayGiveWay || !members.some(({ log }) => givesWay.test(log)));

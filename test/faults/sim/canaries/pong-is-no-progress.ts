@@ -5,7 +5,7 @@ export const canary: Canary = {
   edits: [
     {
       file: "src/replica/replication-check.ts",
-      from: "connection?.delivery.takeProgress() === true || ",
+      from: "isDelivering || ",
       to: "",
     },
   ],

@@ -5,7 +5,7 @@ export const canary: Canary = {
   edits: [
     {
       file: "src/rpc/client-end.ts",
-      from: "    this.#hasLostTransfer = this.#connection?.isTransferring === true;",
+      from: "    this.#hasLostTransfer = old.isTransferring;",
       to: "",
     },
   ],

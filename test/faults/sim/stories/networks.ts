@@ -260,3 +260,31 @@ export const nobodyCanDialLeader: Story = {
     assert(all.every(isReady), "all members are ready");
   },
 };
+
+export const holeBeforeLeader: Story = {
+  title: "a leader that large requests do not reach hands over",
+  script(scene, [n1, n2, n3]) {
+    const [c1, c2] = scene.world.clients;
+    scene.elect(n1);
+    scene.begin(hole(n1, "in"));
+    scene.cut([c1], [n1, n3]);
+    scene.cut([c2], [n1, n2]);
+    const puts = [c1, c2].map((client) => scene.send(client, "put", 2000));
+    scene.wait(2000);
+    for (const put of puts) put();
+    scene.until("another member leads", () => n2.isLeader || n3.isLeader, 6000);
+    for (const client of [c1, c2]) scene.put(client, 2000);
+  },
+};
+
+export const entryRestartsForEver: Story = {
+  title: "a leader steps down if its connections end again and again in the middle of a large entry",
+  world: patient,
+  script(scene, [n1]) {
+    scene.elect(n1);
+    scene.begin({ kind: "throttle", bytes: 1500, everyMs: 100, ...on(n1) });
+    putOnce(scene, n1, 100_000);
+    scene.begin({ kind: "flap", target: n1.place, everyMs: 3000, forMs: forEver });
+    awaitSuccessor(scene, n1, 20_000);
+  },
+};
