@@ -14,7 +14,7 @@ import type { TransactionScan } from "./transaction-scan.ts";
 /**
  * The `tx` that the function of `transact` gets. All its reads see one revision of the database, and the writes that the
  * function has made so far. Writes return nothing, and are applied together after the function has returned. Using `tx`
- * after that is a TypeError.
+ * after the commit is a TypeError. After an attempt has failed, its reads never settle, and its writes have no effect.
  *
  * The options `timeoutMs`, `signal` and `whileHeld` belong to `transact`, and not to these methods.
  */
@@ -82,7 +82,8 @@ export class ActiveTransaction {
 
   /**
    * Reads the keys of a range with their values, in the order of the keys. If another writer inserts, changes or deletes a
-   * key in the part that was read, the function runs again. A transaction that writes can scan about 5,000 keys.
+   * key in the part that was read, the function runs again. A transaction that writes can scan about 5,000 keys, or about
+   * 3,300 if it also writes each of them.
    */
   scan(options: TransactionScanOptions = {}): TransactionScan<ScannedRecord> {
     return this.#keys.scan(options);

@@ -1,3 +1,4 @@
+import { newPromise } from "../../env/new-promise.ts";
 import { type Bytes, keyAsMapKey } from "../../lib/bytes.ts";
 import type { ClientCore } from "../client-core.ts";
 import { hasCode } from "../kv-error.ts";
@@ -7,18 +8,26 @@ import { ReadSet } from "./read-set.ts";
 import { RevisionReader } from "./revision-reader.ts";
 import { WriteBuffer } from "./write-buffer.ts";
 
+/** A read that fails with one of these codes ends its attempt, as all other reads would fail too. */
+const endingCodes = ["ErrCompacted", "Deadline", "Closed"];
+
 /** One run of the function of `transact`: what it has read, and what it wants to write. */
 export class TransactAttempt {
   readonly core: ClientCore;
   readonly readSet = new ReadSet();
   readonly buffer = new WriteBuffer();
-  /** Set if the servers no longer keep the attempt's revision. Then the function runs again. */
-  isCompacted = false;
-  /** The error of the first use after the function had ended. */
-  lateUse: TypeError | undefined;
   readonly #reader: RevisionReader;
   readonly #reads = new Set<Promise<unknown>>();
-  #isOpen = true;
+  readonly #failure = newPromise<never>();
+  /**
+   * - `open`: the function runs.
+   * - `returned`: the function has returned. A use of `tx` prevents the commit.
+   * - `sealed`: the commit has begun. A use of `tx` throws, because nothing else can report it.
+   * - `discarded`: the attempt has failed. Reads never settle and writes have no effect, because an error in code that
+   *   nobody awaits any more would end the process.
+   */
+  #state: "open" | "returned" | "sealed" | "discarded" = "open";
+  #isUsedLate = false;
 
   constructor(core: ClientCore, deadlineMs: number) {
     this.core = core;
@@ -35,13 +44,15 @@ export class TransactAttempt {
     return [...this.#reads];
   }
 
-  /** `action` follows "Cannot". */
+  /** Rejects with the error of a read that has ended the attempt. The function never gets that error. */
+  get failure(): Promise<never> {
+    return this.#failure.promise;
+  }
+
+  /** Notes a use of `tx`. `action` follows "Cannot". */
   checkOpen(action: string): void {
-    if (this.#isOpen) return;
-    this.lateUse ??= new TypeError(
-      "Cannot commit the transaction, and nothing was changed: its function has returned while it still used tx; " +
-        "await each read, and use for...of instead of forEach",
-    );
+    if (this.#state === "returned") this.#isUsedLate = true;
+    if (this.#state !== "sealed") return;
     throw new TypeError(
       `Cannot ${action}: this attempt of the transaction has ended; use tx only inside its function, and await each read`,
     );
@@ -49,21 +60,33 @@ export class TransactAttempt {
 
   /** Runs a read. Its failure is no unhandled rejection, because the attempt may end before the read is awaited. */
   read<Result>(action: string, run: () => Promise<Result>): Promise<Result> {
+    const { promise, resolve, reject } = newPromise<Result>();
     try {
       this.checkOpen(action);
     } catch (error) {
-      return Promise.reject(error);
+      reject(error);
     }
+    if (this.#state !== "open") return promise;
     const read = run();
     this.#reads.add(read);
     read.then(
-      () => this.#reads.delete(read),
+      (result) => {
+        this.#reads.delete(read);
+        if (this.#state !== "discarded") resolve(result);
+      },
       (error: unknown) => {
         this.#reads.delete(read);
-        this.isCompacted ||= hasCode(error, "ErrCompacted");
+        if (this.#state === "discarded") return;
+        if (endingCodes.some((code) => hasCode(error, code))) {
+          this.discard();
+          this.#failure.reject(error);
+        } else {
+          promise.catch(() => {});
+          reject(error);
+        }
       },
     );
-    return read;
+    return promise;
   }
 
   /** Sees the writes that were buffered before this call. */
@@ -85,14 +108,28 @@ export class TransactAttempt {
     return new MergingCursor(options, this.#reader, this.readSet, this.buffer.within(options.range));
   }
 
-  /** Refuses any further use. Reads that are under way continue. */
+  /** Notes that the function has returned. Reads that are under way continue. */
   end(): void {
-    this.#isOpen = false;
+    if (this.#state === "open") this.#state = "returned";
   }
 
-  /** Also rejects the reads that are under way. */
+  /** Throws if `tx` was used after the function had returned. */
+  seal(): void {
+    if (this.#isUsedLate)
+      throw new TypeError(
+        "Cannot commit the transaction, and nothing was changed: its function has returned while it still used tx; " +
+          "await each read, and use for...of instead of forEach",
+      );
+    this.#state = "sealed";
+  }
+
+  /** Gives up the attempt. Its requests continue until `close`. */
+  discard(): void {
+    this.#state = "discarded";
+  }
+
+  /** Aborts the requests that are under way. */
   close(): void {
-    this.end();
     this.#reader.close();
   }
 }

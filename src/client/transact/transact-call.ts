@@ -23,7 +23,8 @@ import { TransactionKeys } from "./transaction-keys.ts";
 export interface TransactOptions extends WriteOptions {
   /**
    * Called once with the revision of the commit, before the call resolves. If the function has only read, that is the
-   * revision of its reads. If it has used no key, there is no revision and no call.
+   * revision of its reads. If it has used no key, there is no revision and no call. An error that `onCommit` throws is an
+   * uncaught exception.
    */
   readonly onCommit?: (revision: number) => void;
 }
@@ -98,6 +99,9 @@ export class TransactCall<Result> {
       const { onCommit } = this.#options;
       if (onCommit !== undefined && revision > 0) notify(core.env.clock, onCommit, revision);
       return result;
+    } catch (error) {
+      attempt.discard();
+      throw error;
     } finally {
       attempt.close();
     }
@@ -106,12 +110,15 @@ export class TransactCall<Result> {
   async #resultOf(attempt: TransactAttempt): Promise<Result> {
     const rest = this.#rest();
     this.#limitHold();
-    const running = this.#runFunction(attempt);
+    const running = new Promise<Result>((resolve, reject) => {
+      attempt.failure.catch((error: unknown) => reject(hasCode(error, "ErrCompacted") ? compacted() : error));
+      this.#runFunction(attempt).then(resolve, reject);
+    });
     try {
       const late = "the time was up before its function had returned";
       return await abandonable(this.#context.core.scope, name, running, rest, late);
     } catch (error) {
-      attempt.end();
+      attempt.discard();
       if (!hasCode(error, "Deadline") || this.#nowMs < this.#deadlineMs - 1) throw error;
       // A read has the same deadline, and its error says what is wrong with the servers.
       const reads = await Promise.allSettled(attempt.reads);
@@ -121,34 +128,28 @@ export class TransactCall<Result> {
   }
 
   async #runFunction(attempt: TransactAttempt): Promise<Result> {
-    let result: Result;
-    try {
-      result = await this.#work(new ActiveTransaction(new TransactionKeys(attempt, emptyBytes)));
-      attempt.end();
-      // The code that waits for a forgotten read may belong to the transaction, which must not commit without it.
-      if (attempt.reads.length > 0) {
-        await Promise.allSettled(attempt.reads);
-        await this.#context.core.scope.sleep(0);
-      }
-    } catch (error) {
-      if (!attempt.isCompacted) throw error;
+    const result = await this.#work(new ActiveTransaction(new TransactionKeys(attempt, emptyBytes)));
+    attempt.end();
+    // The code that waits for a forgotten read may belong to the transaction, which must not commit without it.
+    if (attempt.reads.length > 0) {
+      await Promise.allSettled(attempt.reads);
+      await this.#context.core.scope.sleep(0);
     }
-    if (attempt.isCompacted)
-      throw new Repeat("not-done", "ErrCompacted", "The servers no longer keep the revision of this attempt");
-    return result!;
+    return result;
   }
 
   /** Returns the revision of the transaction. Throws `Repeat` if what the attempt has read is outdated. */
   async #commit(attempt: TransactAttempt): Promise<number> {
     const { readSet, buffer, revision } = attempt;
-    if (attempt.lateUse !== undefined) throw attempt.lateUse;
     if (buffer.isEmpty && this.#options.whileHeld === undefined) {
+      attempt.seal();
       // A read at a revision still shows a key whose time is up, until the servers have deleted it.
       const conditions = readSet.expiryConditions();
       if (conditions.length > 0) await this.#send(attempt, conditions);
       return revision;
     }
     if (this.#ticket === undefined) await this.#joinQueues(attempt);
+    attempt.seal();
     const startMs = this.#nowMs;
     const committed = await this.#send(attempt, readSet.conditions(revision));
     this.#context.queues.committed(attempt, committed);
@@ -167,13 +168,14 @@ export class TransactCall<Result> {
   async #send(attempt: TransactAttempt, conditions: readonly TxnComparison[]): Promise<number> {
     const operations = attempt.buffer.operations();
     if (conditions.length + operations.length > visitedKeysMax) throw tooMuch();
-    if (attempt.lateUse !== undefined) throw attempt.lateUse;
     const [rest, startMs] = [this.#rest(), this.#nowMs];
     // A commit that is cut off by the deadline has an unknown outcome, which is worse than none.
     if (this.#repeats > 0 && rest.timeoutMs < Math.min(lastMomentMs, this.#timeoutMs / 10))
       throw this.#late();
     const change = changeOf(transactionOf(conditions, operations));
     const revision = await this.#context.core.send(name, change, readCommit, rest).catch((error: unknown) => {
+      // The servers never see a commit that fits in no request.
+      if (hasCode(error, "ErrTooLarge") && attempt.buffer.byteCount > changedBytesMax) throw tooMuch();
       throw this.#commitError(error);
     });
     if (revision !== undefined) return revision;
@@ -262,7 +264,7 @@ export class TransactCall<Result> {
     const count = this.#repeats === 1 ? "1 attempt" : `${this.#repeats} attempts`;
     const text =
       `${error.message}. Before that, ${count} had conflicts with other writes; ` +
-      "read fewer keys, shorten the function, or raise timeoutMs";
+      "if the servers are healthy, read fewer keys, shorten the function, or raise timeoutMs";
     return new KVError(error.outcome, error.code, text);
   }
 }
@@ -272,14 +274,20 @@ function readCommit(payload: ByteReader, { revision }: AnswerHead): number | und
   return payload.u8() === 1 ? revision : undefined;
 }
 
+function compacted(): Repeat {
+  return new Repeat("not-done", "ErrCompacted", "The servers no longer keep the revision of this attempt");
+}
+
 function conflict(): Repeat {
   return new Repeat("not-done", "Conflict", "Another write has changed a key that this attempt has read");
 }
 
 function tooMuch(): KVError {
   const why =
-    `it is too large. A transaction can read and write ${visitedKeysMax} keys together, and write ` +
-    `${changedBytesMax / 1024 / 1024} MiB. Each key of a scan or a count takes two of those, so about ` +
-    `${visitedKeysMax / 2} keys can be read by range; divide the work into several transactions`;
+    `it is too large. A commit can write ${changedBytesMax / 1024 / 1024} MiB and visit ${visitedKeysMax} keys. ` +
+    "A get or a write is one visit, and each key of a scan or a count is two. So a transaction can get and write " +
+    `${visitedKeysMax / 2} keys, scan about ${visitedKeysMax / 2} keys, or scan and write about ` +
+    `${Math.floor(visitedKeysMax / 300) * 100}. One that only reads can see ${visitedKeysMax} keys with a TTL or a lease; ` +
+    "divide the work into several transactions";
   return unchanged("refused", "ErrTooMuch", name, why);
 }

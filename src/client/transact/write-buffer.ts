@@ -27,6 +27,13 @@ export class WriteBuffer {
     return this.#writes.size === 0 && this.#deletedRanges.length === 0;
   }
 
+  /** The size of the keys and values that are put or deleted one by one. */
+  get byteCount(): number {
+    let count = 0;
+    for (const { key, value } of this.#writes.values()) count += key.length + (value?.length ?? 0);
+    return count;
+  }
+
   /** The keys that are put or deleted one by one, as `keyAsMapKey` gives them. */
   get names(): Iterable<string> {
     return this.#writes.keys();

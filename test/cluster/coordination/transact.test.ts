@@ -146,16 +146,17 @@ describe("what repeats the function", () => {
   );
 
   test(
-    "a compaction does, also if the function catches its error",
+    "a compaction does, and the function cannot catch its error",
     onStage(async ({ client }) => {
       const seen = [];
+      let attempts = 0;
       const result = await client.transact(async (tx) => {
         await tx.get("a");
-        if (seen.length === 0) await client.compact(await client.put("b", "1"));
+        if (++attempts === 1) await client.compact(await client.put("b", "1"));
         seen.push(await tx.get("b").catch(({ code }) => code));
         return seen.at(-1);
       });
-      expect([seen, result]).toEqual([["ErrCompacted", "1"], "1"]);
+      expect([attempts, seen, result]).toEqual([2, ["1"], "1"]);
       const outside = client.transact(() => client.get("b", { revision: 1 }));
       expect((await errorOf(outside)).code).toBe("ErrCompacted");
     }),
@@ -236,7 +237,7 @@ describe("errors", () => {
       for (let timeoutMs = 300; timeoutMs < 320; timeoutMs += 3) {
         const { outcome, code, message } = await errorOf(client.transact(work, { timeoutMs }));
         expect([outcome, code]).toEqual(["not-done", "Deadline"]);
-        expect(message).toMatch(/\d+ attempts had conflicts with other writes/);
+        expect(message).toMatch(/\d+ attempts had conflicts with other writes; if the servers are healthy/);
       }
     }),
   );
@@ -281,7 +282,7 @@ describe("errors", () => {
   );
 
   test(
-    "a transaction that is too large names the limit, and one that only reads has none",
+    "a transaction that is too large names the limit, and one that only reads keys without a TTL has none",
     onStage(async ({ client }) => {
       await fill(client, "a/", 4990);
       await fill(client, "b/", 5100);
@@ -293,12 +294,46 @@ describe("errors", () => {
       for (const work of [counting("b/"), counting(""), (tx) => tx.deleteRange({ prefix: "" })]) {
         const { outcome, code, message } = await errorOf(client.transact(work));
         expect([outcome, code]).toEqual(["refused", "ErrTooMuch"]);
-        expect(message).toMatch(/10000 keys.*about 5000 keys can be read by range/);
+        expect(message).toMatch(/10000 keys.*scan about 5000 keys, or scan and write about 3300/);
       }
       expect(await client.transact(async (tx) => [await tx.count(), await tx.get("count")])).toEqual([
         10_091,
         "4990",
       ]);
+    }),
+  );
+
+  const putEach = (tx, records) => {
+    for (const { key } of records) tx.put(key, "2");
+  };
+  const keysUpTo = (count) => Array.from({ length: count }, (_, at) => `k/${at}`);
+  test.each([
+    ["scan and write", 3300, {}, async (tx) => putEach(tx, await tx.scan().toArray())],
+    ["get and write", 5000, {}, async (tx, count) => putEach(tx, await tx.getMany(keysUpTo(count)))],
+    ["only read, with a TTL,", 10_000, { ttlMs: 600_000 }, (tx) => tx.count()],
+  ])("a transaction can %s %i keys, as the guide says", (_, count, lifetime, work) =>
+    onStage(async ({ client }) => {
+      await fill(client, "k/", count, lifetime);
+      await client.transact((tx) => work(tx, count));
+      for (const key of keysUpTo(count + 100).slice(count)) await client.put(key, "", lifetime);
+      expect((await errorOf(client.transact((tx) => work(tx, count + 100)))).code).toBe("ErrTooMuch");
+    })(),
+  );
+
+  test(
+    "too many bytes are ErrTooMuch, also if they fit in no request, and a key that is too long is ErrTooLarge",
+    onStage(async ({ client }) => {
+      const value = new Uint8Array(1_000_000);
+      for (const count of [17, 40]) {
+        const work = (tx) => {
+          for (const key of keysUpTo(count)) tx.put(key, value);
+        };
+        expect(await errorOf(client.transact(work))).toMatchObject({
+          outcome: "refused",
+          code: "ErrTooMuch",
+        });
+      }
+      expect((await errorOf(client.transact((tx) => tx.put(value, "")))).code).toBe("ErrTooLarge");
     }),
   );
 
@@ -357,7 +392,7 @@ describe("errors", () => {
     onStage(async ({ client }) => {
       const forgetful = (tx) => {
         tx.put("order", "1");
-        void errorOf(tx.get("stock").then(() => tx.put("stock", "0")));
+        void tx.get("stock").then(() => tx.put("stock", "0"));
       };
       expect((await errorOf(client.transact(forgetful))).message).toContain("await each read");
       expect(await client.count()).toBe(0);
@@ -367,6 +402,83 @@ describe("errors", () => {
       });
       expect(await client.count()).toBe(1);
     }),
+  );
+});
+
+// An unhandled rejection fails the test in which it occurs.
+describe("an attempt that ends leaves no unhandled rejection", () => {
+  /** Starts helpers that nobody awaits: one is reading now, and the others use `tx` after 100 ms. */
+  const startHelpers = (tx, sleep) => {
+    void (async () => tx.put("late", `${await tx.get("price")}`))();
+    void sleep(100).then(() => tx.get("price"));
+    void sleep(100).then(() => tx.put("late", ""));
+    void sleep(100).then(async () => {
+      for await (const { key } of tx.namespace("n/").scan()) tx.delete(key);
+    });
+  };
+
+  test.each([
+    ["a throw", "Own", () => Promise.reject({ code: "Own" })],
+    ["the time limit", "Deadline", (tx) => tx.count()],
+    ["the signal", "Aborted", (tx, controller) => Promise.all([tx.count(), controller.abort()])],
+  ])("after %s", (_, code, rest) =>
+    onStage(async ({ client, program, sleep }) => {
+      const [other, controller] = [await program(), new AbortController()];
+      const deliver = other.holdAnswers();
+      const work = async (tx) => {
+        startHelpers(tx, sleep);
+        await sleep(1);
+        await rest(tx, controller);
+      };
+      const error = await errorOf(other.client.transact(work, { timeoutMs: 50, signal: controller.signal }));
+      deliver();
+      await sleep(200);
+      expect([error.code, await client.count()]).toEqual([code, 0]);
+    })(),
+  );
+
+  test(
+    "after a conflict",
+    onStage(async ({ client, sleep }) => {
+      let attempts = 0;
+      await client.transact(async (tx) => {
+        tx.put("b", `${await tx.get("a")}`);
+        if (++attempts > 1) return;
+        await client.put("a", "1");
+        void sleep(100).then(() => tx.put("late", ""));
+      });
+      await sleep(200);
+      expect([await client.get("b"), await client.get("late")]).toEqual(["1", undefined]);
+    }),
+  );
+
+  test(
+    "after a compaction",
+    onStage(async ({ client }) => {
+      let attempts = 0;
+      const result = await client.transact(async (tx) => {
+        await tx.get("a");
+        if (++attempts === 1) await client.compact(await client.put("b", "1"));
+        const [first, second] = ["a", "b"].map(async (key) => await tx.get(key));
+        return [await first, await second];
+      });
+      expect([attempts, result]).toEqual([2, [undefined, "1"]]);
+    }),
+  );
+
+  test.each([
+    ["writes", async (tx, key) => tx.put(key, (await tx.get(key)) ?? "1")],
+    ["reads again", async (tx, key) => tx.get((await tx.get(key)) ?? "c")],
+  ])("after an async callback of forEach that %s", (_, callback) =>
+    onStage(async ({ client, sleep }) => {
+      const work = (tx) => {
+        tx.put("order", "1");
+        for (const key of ["a", "b"]) void callback(tx, key);
+      };
+      expect((await errorOf(client.transact(work))).message).toContain("for...of");
+      await sleep(10);
+      expect(await client.count()).toBe(0);
+    })(),
   );
 });
 

@@ -163,20 +163,15 @@ export class TransactWorld {
     const onlyReads = prng.chance(1, 5);
     const work = async (tx) => {
       const attempt = { name: `${number}.${call.attempts.length}`, steps: [], floor: checker.floor };
+      // Only a compaction repeats a function that still waits for a read.
+      counts.compactedReads += Number(call.attempts.at(-1)?.steps.some((done) => !done.isAnswered) ?? false);
       counts.repeats += Number(call.attempts.push(attempt) > 1);
       const data = tx.namespace(dataPrefix);
       const run = async (step: Step) => {
         const done: Done = { step, isAnswered: false };
         attempt.steps.push(done);
-        try {
-          done.result = await runStep(data, step);
-          done.isAnswered = true;
-        } catch (error) {
-          counts.compactedReads += Number(error.code === "ErrCompacted");
-          // A careless function goes on. Its attempt must not commit.
-          if (error.code !== "ErrCompacted" || prng.chance(1, 2)) throw error;
-          attempt.hasCaught = true;
-        }
+        done.result = await runStep(data, step);
+        done.isAnswered = true;
       };
       const draw = () => (onlyReads || prng.chance(3, 5) ? drawRead(prng, this.#keys) : this.#drawWrite());
       for (let rounds = prng.int(1, 3); rounds > 0; rounds--) {
@@ -199,7 +194,8 @@ export class TransactWorld {
       const attempt = await client.transact(work, options);
       if (attempt !== call.attempts.at(-1))
         throw new Error(`The call ${number} has an earlier attempt's result`);
-      if (attempt.hasCaught) throw new Error(`The attempt ${attempt.name} has committed after a compaction`);
+      if (attempt.steps.some((done) => !done.isAnswered))
+        throw new Error(`The attempt ${attempt.name} has committed after a compaction`);
       call.outcome = "committed";
       counts[onlyReads ? "readOnly" : "commits"]++;
       checker.reported(call.revision ?? 0);
