@@ -5,8 +5,8 @@ export const canary: Canary = {
   edits: [
     {
       file: "src/rpc/client-end.ts",
-      from: "this.#cluster === undefined ? this.#hello : { ...this.#hello, clusterId: this.#cluster.clusterId },",
-      to: "this.#hello,",
+      from: "this.#cluster === undefined ? this.#hello : { ...this.#hello, clusterId: this.#cluster.clusterId };",
+      to: "this.#hello;",
     },
     {
       file: "src/rpc/client-end.ts",
