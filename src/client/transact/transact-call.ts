@@ -39,6 +39,9 @@ export interface TransactContext {
   readonly jitter: Jitter;
 }
 
+/** A call of this age tries again without a pause. */
+const starvingMs = 3500;
+
 const name = "run the transaction";
 
 /** Ends an attempt after which the function runs again. Only the diagnostics channel shows it. */
@@ -239,7 +242,9 @@ export class TransactCall<Result> {
     this.#lostCommitMs = undefined;
     const mostMs = backoffMs(commitMs, conflictPauseMsMax, Math.min(this.#lostCommits++, 2));
     const rest = this.#rest();
-    const pause = core.scope.sleep(Math.min(mostMs * jitter.next(), rest.timeoutMs));
+    // An older call pauses less, so that it wins the next race before its time is up.
+    const youth = Math.max(0, 1 - (this.#timeoutMs - rest.timeoutMs) / starvingMs);
+    const pause = core.scope.sleep(Math.min(mostMs * jitter.next() * youth, rest.timeoutMs));
     // The next step reports the deadline, together with the conflicts.
     await abandonable(core.scope, name, pause, { ...rest, timeoutMs: Number.POSITIVE_INFINITY }, "");
   }
