@@ -13,6 +13,8 @@ import { WriteWindow, workOfCommand } from "./write-window.ts";
 /** Beyond these limits of memory and time, or a third of its own time, a held write starts however full the window is. */
 const heldBytesMax = 96 * 1024 * 1024;
 const holdMsMax = 3000;
+/** Writes that are due may exceed the batch of an iteration by this much work, or a busy cluster would starve them. */
+const dueWorkMax = 16 * 1024 * 1024;
 /** About how many bytes of memory a held write takes besides its command. */
 const writeBytes = 512;
 /** A store that is behind applies so few bytes per tick that one write of this size would hold up all others. */
@@ -43,7 +45,7 @@ interface HeldWrite {
   readonly bytes: Bytes;
   readonly work: number;
   readonly arrivedMs: number;
-  readonly dueMs: number;
+  dueMs: number;
   /** The same for all attempts of a write. Undefined without a session. */
   readonly id: string | undefined;
 }
@@ -66,12 +68,14 @@ class Backlog {
 
   /** Returns the caller of an earlier attempt, which the write replaces. */
   push(write: HeldWrite): Caller | undefined {
+    const earlier = write.id === undefined ? undefined : this.#byId.get(write.id);
+    // The library repeats a write sooner than a hold may end, so a new attempt must not begin the hold anew.
+    write.dueMs = Math.min(write.dueMs, earlier?.dueMs ?? Infinity);
     this.#writes.push(write);
     while (this.#urgent.length > 0 && this.#urgent.last!.dueMs >= write.dueMs) this.#urgent.pop();
     this.#urgent.push(write);
     if (write.id === undefined) return undefined;
     // The new attempt does not take the earlier one's position, where it could overtake a write that is being repeated.
-    const earlier = this.#byId.get(write.id);
     const replaced = earlier?.caller;
     if (earlier !== undefined) earlier.caller = undefined;
     this.#byId.set(write.id, write);
@@ -229,8 +233,8 @@ export class WritePacer {
       const { caller, bytes, work } = write;
       const mayWait = caller !== undefined && nowMs < backlog.dueMs && this.#heldBytes <= heldBytesMax;
       if (mayWait && !this.#mayStart(lane, work, bytes, mayUseRest)) return true;
-      if (this.#batchWork <= 0) return false;
-      this.#batchWork -= work;
+      if (this.#batchWork <= (mayWait ? 0 : -dueWorkMax)) return false;
+      if (caller !== undefined) this.#batchWork -= work;
       backlog.shift();
       this.#heldBytes -= bytes.length + writeBytes;
       if (caller === undefined) continue;

@@ -72,6 +72,14 @@ test("a write that is sent again replaces the held attempt, and does not overtak
   expect(pacer.takeAll()).toEqual([]);
 });
 
+test("a write that is sent again keeps the end of its hold, and its replaced attempts take no turns", () => {
+  for (const attempt of ["", "again"]) {
+    for (let sequence = 1; sequence <= 20; sequence++) put(`${attempt}${sequence}`, { sequence });
+    expect(namesAfter(attempt ? 0 : 1500)).toBe("1");
+  }
+  expect(namesAfter(500, 1)).toStartWith("1 again1 again2 ");
+});
+
 test("at the loss of the leadership, each held write is handed back once", () => {
   for (const sequence of [1, 2, 2]) put("a", { sequence });
   expect(pacer.takeAll().length).toBe(1);
@@ -83,8 +91,8 @@ test("at the loss of the leadership, each held write is handed back once", () =>
 test("writes that are due together start over several iterations, in which the connections take turns", () => {
   for (const source of [loud, quiet])
     for (let count = 0; count < 20; count++) put(source === loud ? "a" : "b", { source });
-  expect(namesAfter(2000, 1)).toBe("a b a");
-  expect(namesAfter(0, 2)).toBe("a b a b a");
+  expect(namesAfter(2000, 1)).toBe(`a b${" a".repeat(18)}`);
+  expect(namesAfter(0, 1)).toBe(`a b${" a".repeat(18)}${" b".repeat(18)}`);
 });
 
 test("a large write waits while the store is behind, and a small one does not", () => {
