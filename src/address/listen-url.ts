@@ -29,6 +29,6 @@ export function tcpUrlsOf(urls: readonly ListenUrl[] = []): (ListenUrl & Address
 
 /** Keeps the first of the URLs that have the same address, such as localhost and 127.0.0.1, as `HttpListener` does. */
 export function distinctUrlsOf(urls: readonly ListenUrl[]): ListenUrl[] {
-  const groups = Map.groupBy(urls, (url) => ("path" in url ? `/${url.path}` : placeOf(url)));
-  return [...groups.values()].map((same) => same[0]!);
+  const places = urls.map((url) => ("path" in url ? `/${url.path}` : placeOf(url)));
+  return urls.filter((_, at) => places.indexOf(places[at]!) === at);
 }

@@ -84,6 +84,7 @@ test("the client and the cluster Level use only the JavaScript of Node.js 20, an
   // The compiler also checks the files of which only types are imported. Node.js never loads them.
   const { metafile } = await Bun.build({ entrypoints, target: "node", packages: "external", metafile: true });
   expect([...files].filter((file) => file in metafile!.inputs).sort(), output).toEqual([
+    "src/env/libc.ts",
     "src/env/net/bun-acceptor.ts",
     "src/env/net/bun-net.ts",
     "src/env/net/bun-socket.ts",
