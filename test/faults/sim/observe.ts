@@ -16,7 +16,6 @@ import type {
 import { Persister } from "../../../src/raftlog/persister.ts";
 import { Applier } from "../../../src/replica/applier.ts";
 import { Quota } from "../../../src/replica/space/quota.ts";
-import { isForwarded } from "../../../src/rpc/request.ts";
 import { Node } from "../../../src/server/node.ts";
 import type { IndexRead, Read } from "../../../src/service/caller.ts";
 import { ReadProcessor } from "../../../src/service/read-processor.ts";
@@ -99,8 +98,10 @@ ReadProcessor.prototype.read = function (this: ReadProcessor, read: Read): void 
 };
 
 Forwarder.prototype.propose = function (this: Forwarder, ...given: Parameters<typeof propose>): void {
-  const [caller] = given as unknown as [{ readonly mayForward: boolean; readonly options: number }];
-  if (caller.mayForward && this.knowsLeader) observer()?.forwarded((caller.options & isForwarded) !== 0);
+  const [caller] = given;
+  // A paced write wraps its caller, and its lane knows whether a member has sent it.
+  const isAgain = caller.lane?.isOfMember ?? caller.isForwarded === true;
+  if (caller.mayForward && this.knowsLeader) observer()?.forwarded(isAgain);
   propose.apply(this, given);
 };
 
