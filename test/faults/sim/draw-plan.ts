@@ -105,11 +105,10 @@ export function drawPlan(seed: number, options: DrawOptions = {}): Plan {
   if (Object.keys(options).length > 0 || seed <= 1000) return whole;
   const prng = new Prng(seed ^ flawStream);
   const isFlawed = prng.chance(1, 4) && plan.losses === undefined;
-  const flawed = isFlawed ? withFlawedLinks(whole, prng) : whole;
-  const thresholds = drawThresholds(prng, plan.weather);
-  // The time limit after a silence has no room for clients that evict each other's sessions.
-  const lastSilence = thresholds.sessions.count === undefined ? plan.lastSilence : undefined;
-  return { ...flawed, thresholds, lastSilence };
+  return {
+    ...(isFlawed ? withFlawedLinks(whole, prng) : whole),
+    thresholds: drawThresholds(prng, plan),
+  };
 }
 
 function drawFirstWorld(seed: number, options: DrawOptions): Plan {

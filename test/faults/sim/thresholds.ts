@@ -2,7 +2,7 @@ import type { Prng } from "../../../src/env/prng.ts";
 import { atOnceLimits } from "../../../src/kv/execution.ts";
 import { sessionLimits } from "../../../src/kv/session-table.ts";
 import { Store } from "../../../src/leveldb/store.ts";
-import type { Weather } from "./plan.ts";
+import type { Plan } from "./plan.ts";
 import { wrap } from "./wrap.ts";
 
 /** Limits of a server that 15 virtual seconds would never reach. They are the same for all machines of a world. */
@@ -14,12 +14,14 @@ export interface Thresholds {
   readonly atOnceKeys?: number;
 }
 
-export function drawThresholds(prng: Prng, { lossPerMille, delayPerMille }: Weather): Thresholds {
+export function drawThresholds(prng: Prng, { weather, lastSilence }: Plan): Thresholds {
   // A follower asks for several pieces at once, and relies on TCP to keep those requests in order.
-  const keepsOrder = lossPerMille + delayPerMille === 0;
+  const keepsOrder = weather.lossPerMille + weather.delayPerMille === 0;
+  const count = prng.chance(1, 4) ? prng.int(2, 8) : undefined;
   return {
     sessions: {
-      ...(prng.chance(1, 4) && { count: prng.int(2, 8) }),
+      // After a silence, all clients write at once. With too few sessions, they would evict each other past the time limit.
+      ...(count !== undefined && lastSilence === undefined && { count }),
       ...(prng.chance(1, 4) && { lifeMs: prng.int(2000, 8000) }),
       ...(prng.chance(1, 2) && { heldBytes: prng.pick([0, 200, 1000]) }),
     },
