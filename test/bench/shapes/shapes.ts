@@ -106,4 +106,8 @@ export const shapes = {
     once: [fill(500, 500, 80 * size)],
     run: [step("replay", { count: 2, back: 400 * size - 1, rows: 40_000 * size })],
   }),
+  "watch-replay-wide": (size) => ({
+    once: [puts(64, 50_000 * size, 5000, 1000)],
+    run: [step("replay", { count: 1, back: 50_000 * size - 1, rows: 50_000 * size })],
+  }),
 };
