@@ -23,6 +23,7 @@
  *     11   hello    a committed log index at which the sender was a member, varint
  *     12   both     "1": a client asks whether the cluster is a primary, and the server says that it is; from 0.13.0 on
  *     13   hello    padding, which every release skips
+ *     14   reply    "1": a write's new attempt replaces the attempt that the server holds; to clients, from 0.15.0 on
  *
  * A boot is one start of a server's process. Its id is random.
  *
@@ -198,6 +199,8 @@ export interface HelloReply {
   readonly start?: ProcessStart;
   /** Absent if the server's cluster is a standby or fenced, and unless the hello has `asksRole`. */
   readonly isPrimary?: boolean;
+  /** Whether a write's new attempt replaces an earlier one that the server still holds back. Only clients are told. */
+  readonly replacesAttempts?: boolean;
 }
 
 /** Makes a hello, the first message on a connection. It contains the protocol versions that this build supports. */
@@ -274,6 +277,7 @@ export function encodeHelloReply(output: ByteWriter, reply: HelloReply): void {
   writeField(output, serversTag, reply.servers);
   writeStart(output, reply.start);
   writeField(output, primaryTag, reply.isPrimary ? "1" : "");
+  writeField(output, replacesAttemptsTag, reply.replacesAttempts ? "1" : "");
 }
 
 /**
@@ -292,7 +296,7 @@ export function decodeHelloReply(input: ByteReader): HelloReply {
     valueBytesMax: input.u32(),
   };
   if (reply.timeMs > timeMsMax) throw new DecodeError("the hello's answer has an invalid timestamp");
-  const { text, leader, bootId, servers, start, isPrimary } = readFields(input);
+  const { text, leader, bootId, servers, start, isPrimary, replacesAttempts } = readFields(input);
   return {
     ...reply,
     text,
@@ -301,6 +305,7 @@ export function decodeHelloReply(input: ByteReader): HelloReply {
     servers,
     ...(start && { start }),
     ...(isPrimary && { isPrimary }),
+    ...(replacesAttempts && { replacesAttempts }),
   };
 }
 
@@ -342,6 +347,7 @@ const toTag = 10;
 const memberAtTag = 11;
 const primaryTag = 12;
 const paddingTag = 13;
+const replacesAttemptsTag = 14;
 const paddingBytes = 1500;
 
 function readMagic(input: ByteReader): void {
@@ -399,7 +405,8 @@ function readStart(bytes: Bytes): ProcessStart {
 }
 
 /** The optional fields of a hello (the first message on a connection) or of its answer. */
-interface Fields extends Pick<HelloReply, "text" | "leader" | "bootId" | "servers" | "isPrimary"> {
+interface Fields
+  extends Pick<HelloReply, "text" | "leader" | "bootId" | "servers" | "isPrimary" | "replacesAttempts"> {
   readonly address: string;
   readonly clientAddress: string;
   readonly start: ProcessStart | undefined;
@@ -419,6 +426,7 @@ function readFields(input: ByteReader): Fields {
     clientAddress: "",
     to: "",
     isPrimary: false,
+    replacesAttempts: false,
   };
   let nonce: Bytes | undefined;
   let start: ProcessStart | undefined;
@@ -434,6 +442,7 @@ function readFields(input: ByteReader): Fields {
     const text = printable(fromUtf8(cut(tag, bytes)));
     if (tag === textTag) fields.text = text;
     else if (tag === primaryTag) fields.isPrimary = text === "1";
+    else if (tag === replacesAttemptsTag) fields.replacesAttempts = text === "1";
     else if (tag === toTag) fields.to = text;
     else if (tag === leaderTag) fields.leader = text;
     else if (tag === addressTag) fields.address = text;

@@ -94,6 +94,12 @@ test("the example with a boot id and servers is encoded and decoded as documente
   expect(decodeHelloReply(new ByteReader(replyBytes(told)))).toEqual(told);
 });
 
+test("the answer to a hello may say that the server replaces held attempts", () => {
+  const newer = { ...reply, replacesAttempts: true };
+  expect(toHex(replyBytes(newer))).toBe(`${toHex(replyBytes(reply))}0e0131`);
+  expect(decodeHelloReply(new ByteReader(replyBytes(newer)))).toEqual(newer);
+});
+
 test("an invalid boot id is read as an empty one", () => {
   for (const bootId of ["0123456789ABCDEF", "0123456789abcde", "0123456789abcdef0", "\u001b[2J"])
     expect(decodeHelloReply(new ByteReader(replyBytes({ ...reply, bootId }))).bootId).toBe("");
