@@ -61,6 +61,7 @@ export interface ClientEndOptions {
   readonly outputBytesMax?: number;
   readonly outputKeptBytesMax?: number;
   readonly pendingCallsMax?: number;
+  /** If set, `close` drops the output that it cannot send within this many ms. */
   readonly closeGraceMs?: number;
   /** Called for each frame from the peer that is not a reply to a call. See `ConnectionOwner.frame`. */
   readonly onFrame?: (frame: Frame) => void;
@@ -127,6 +128,8 @@ export class ClientEnd {
   #use: "used" | "unused" | "resting" = "unused";
   /** Whether the previous connection was replaced in the middle of a transfer; see `patientChecks`. */
   #hasLostTransfer = false;
+  /** The `offset` of the newest request that has been answered on the current connection. */
+  #answeredOffset = -1;
   readonly #backoff = new Backoff(backOffMinMs, backOffMaxMs);
   #connectedAt = 0;
   #servers = "";
@@ -157,7 +160,11 @@ export class ClientEnd {
     };
     this.#silence = new SilenceDetector(env.clock, checkEveryMs);
     this.#pendingCallsMax = options.pendingCallsMax ?? pendingCallsMax;
-    this.#calls = new PendingCalls(env.clock, (call) => this.#expired(call));
+    this.#calls = new PendingCalls(
+      env.clock,
+      (call) => this.#expired(call),
+      (call) => this.#extend(call),
+    );
     if (options.keepConnected !== undefined) this.#dial(this.#connectTimeoutMs);
   }
 
@@ -303,7 +310,8 @@ export class ClientEnd {
    * Sends a request, dialling first if necessary. Resolves with the reply's body, or with a failure. `write` appends the
    * request's body, now or after the dial.
    *
-   * If dialling takes more than `connectMsMax` ms, the call resolves with a failure, but dialling continues.
+   * If dialling takes more than `connectMsMax` ms, the call resolves with a failure, but dialling continues. For
+   * `transferDeadlineAt`, see `PendingCall`.
    *
    * Rejects only if `write` throws, or if the body exceeds `frameBodyBytesMax` bytes (KvraftError INVALID_ARGUMENT).
    */
@@ -312,10 +320,11 @@ export class ClientEnd {
     write: (body: ByteWriter) => void,
     timeoutMs: number,
     connectMsMax = timeoutMs,
+    transferDeadlineAt?: number,
   ): Promise<CallResult> {
     return new Promise((resolve, reject) => {
       const connectMs = Math.min(connectMsMax, timeoutMs);
-      const times = { timeoutMs, connectMs, startedAt: 0, deadlineAt: 0 };
+      const times = { timeoutMs, connectMs, transferDeadlineAt, startedAt: 0, deadlineAt: 0 };
       this.request({ method, write, ...times, resolve, reject, offset: -1 });
     });
   }
@@ -392,8 +401,18 @@ export class ClientEnd {
       call.resolve(failure("closed", call.offset >= 0, `${this.#name} was closed before it answered`));
     if (this.#connection === undefined) this.#closed.resolve();
     else if (this.#connection.isSilent) this.#connection.terminate({ cause: "closed", text: silentText });
-    else this.#connection.close("the end was closed");
+    else this.#closeInTime(this.#connection, this.#closed.promise);
     return this.#closed.promise;
+  }
+
+  /** The link alone would wait as long as a slow network takes bytes, although their calls have failed. */
+  #closeInTime(connection: Connection<undefined>, closed: Promise<void>): void {
+    const text = "the end was closed";
+    connection.close(text);
+    const { closeGraceMs } = this.#options;
+    if (closeGraceMs === undefined || connection.queuedBytes === 0) return;
+    const timer = this.#env.clock.after(closeGraceMs, () => connection.terminate({ cause: "closed", text }));
+    void closed.then(() => timer.cancel());
   }
 
   get #connectTimeoutMs(): number {
@@ -441,6 +460,7 @@ export class ClientEnd {
     }
     this.#connection = connection;
     this.#reply = reply;
+    this.#answeredOffset = -1;
     if (reply.servers !== "") this.#setServers(reply.servers);
     this.#clusterId = reply.clusterId;
     this.#connectedAt = this.#env.clock.monotonicMs();
@@ -563,6 +583,7 @@ export class ClientEnd {
     // If the call has already timed out, it is no longer in `#calls`, and the reply is ignored.
     const call = this.#calls.take(frame.requestId);
     if (call === undefined) return;
+    if (call.offset > this.#answeredOffset) this.#answeredOffset = call.offset;
     const body = frame.body();
     if (this.gate?.repeats(call, body) !== true) return call.resolve({ ok: true, body });
     call.offset = -1;
@@ -649,15 +670,39 @@ export class ClientEnd {
     });
   }
 
+  /**
+   * Whether the call may be waiting for the link, and not for the server. TCP keeps the order, so the link is not to blame
+   * once a later request has been answered.
+   */
+  #isHeldUp({ transferDeadlineAt, offset, startedAt }: PendingCall): boolean {
+    if (transferDeadlineAt === undefined || offset <= this.#answeredOffset) return false;
+    return this.#connection !== undefined && this.#connection.progressAtMs > startedAt;
+  }
+
+  /** Another attempt would only queue the same bytes again behind this one, so that no attempt would ever be in time. */
+  #extend(call: PendingCall): void {
+    if (!this.#isHeldUp(call)) return;
+    call.deadlineAt = Math.min(call.transferDeadlineAt!, this.#connection!.progressAtMs + call.timeoutMs);
+  }
+
   #expired(call: PendingCall): void {
     const { timeoutMs, connectMs } = call;
     const wasSent = call.offset >= 0;
     const isConnected = wasSent || this.isReady;
     const ms = Math.round(isConnected ? timeoutMs : connectMs);
     const text =
-      (wasSent ? undefined : this.gate?.delay?.()) ??
+      (wasSent ? this.#slowLinkText(call) : this.gate?.delay?.()) ??
       `${this.#name} ${isConnected ? "did not answer" : "has no connection"} within ${ms} ms`;
     call.resolve(failure(isConnected || connectMs === timeoutMs ? "deadline" : "dialling", wasSent, text));
+  }
+
+  /** Returns undefined unless the call has run out of time in the middle of a transfer. */
+  #slowLinkText(call: PendingCall): string | undefined {
+    const connection = this.#connection;
+    if (!this.#isHeldUp(call) || connection === undefined) return undefined;
+    if (call.deadlineAt - connection.progressAtMs > silentChecks * checkEveryMs) return undefined;
+    const ms = Math.round(call.deadlineAt - call.startedAt);
+    return `${this.#name} did not answer within ${ms} ms, while data was still being transferred; allow a longer timeout`;
   }
 }
 

@@ -59,6 +59,10 @@ export class Connection<Context = unknown> implements LinkOwner {
   readonly delivery = new Delivery();
   /** How often bytes have arrived. */
   readCount = 0;
+  /** When a reply or a part of a large frame last arrived, or the peer last reported a part of a large frame. */
+  progressAtMs = Number.NEGATIVE_INFINITY;
+  /** Whether the bytes that are being read count for `progressAtMs`. */
+  #isProgress = false;
   /** An optional histogram in which the connection records the round-trip times of its pings. */
   roundTrips: Histogram | undefined = undefined;
   /** The oldest unanswered ping, kept to measure its round-trip time. Set only if the histogram `roundTrips` exists. */
@@ -251,6 +255,7 @@ export class Connection<Context = unknown> implements LinkOwner {
     }
     this.link.heard();
     this.delivery.ponged(number);
+    if (number === 0) this.#isProgress = true;
     // A peer that is marked as silent counts as alive again only when it answers the latest ping. A pong for an older ping
     // proves nothing: the peer may have sent it before it went silent.
     if (!this.#isSilent || number !== this.#pingNumber) return;
@@ -315,7 +320,9 @@ export class Connection<Context = unknown> implements LinkOwner {
       return emptyBytes;
     }
     this.#hasReceivedLarge ||= wasArriving && this.#frameCount > framesBefore;
-    if (partialBytes >= unaskedPongBytesMin) this.link.heard();
+    if (partialBytes >= unaskedPongBytesMin) this.#heardProgress();
+    if (this.#isProgress) this.progressAtMs = this.#clock.monotonicMs();
+    this.#isProgress = false;
     if (this.#owedPong !== undefined || this.#isPongDue(partialBytes)) this.#pong();
     const large = this.#parser.incomplete(largeFrameBytesMin);
     if (large !== undefined && this.owner.refuseLarge?.(this, large.method, large.requestId) === true) {
@@ -323,6 +330,11 @@ export class Connection<Context = unknown> implements LinkOwner {
       this.#parser.drop();
     }
     return this.#parser.takeUnread();
+  }
+
+  #heardProgress(): void {
+    this.link.heard();
+    this.#isProgress = true;
   }
 
   #skip(bytes: Bytes): Bytes {
@@ -352,7 +364,7 @@ export class Connection<Context = unknown> implements LinkOwner {
     const isHello = frame.kind === frameKind.hello || frame.kind === frameKind.helloReply;
     if (isHello && this.#isEstablished) throw new DecodeError("a hello arrived after the first one");
     if (frame.kind === frameKind.request) this.link.requestArrived();
-    if (frame.kind === frameKind.reply) this.link.heard();
+    if (frame.kind === frameKind.reply) this.#heardProgress();
     // A client that says goodbye reads no more replies. Close the connection, so that no work is wasted on any requests
     // that follow.
     if (frame.kind === frameKind.goodbye) return this.link.close(endedByPeer);

@@ -49,6 +49,11 @@ export interface PendingCall {
   /** For a call with a long `timeoutMs`: it waits at most this many ms more once its connection has fallen silent. */
   readonly silentMs?: number | undefined;
   /**
+   * If set, `timeoutMs` counts from the connection's last progress while a transfer holds up the reply. The call then fails
+   * at this time at the latest, in ms of the monotonic clock.
+   */
+  readonly transferDeadlineAt?: number | undefined;
+  /**
    * Called once with the result: the reply, or the reason why there is none. `ClientEnd.request` may call this before it
    * returns.
    */
@@ -75,14 +80,16 @@ export interface PendingCall {
 export class PendingCalls {
   readonly #clock: Clock;
   readonly #expired: (call: PendingCall) => void;
+  readonly #extend: (call: PendingCall) => void;
   readonly #callById = new Map<number, PendingCall>();
   #lastId = 0;
   #timer: Timer | undefined = undefined;
   #timerAt = Number.POSITIVE_INFINITY;
 
-  /** When a call's deadline passes, the call is removed and passed to `expired`. */
-  constructor(clock: Clock, expired: (call: PendingCall) => void) {
+  /** When a call's deadline passes, `extend` may move the deadline. Otherwise the call is removed and passed to `expired`. */
+  constructor(clock: Clock, expired: (call: PendingCall) => void, extend: (call: PendingCall) => void) {
     this.#clock = clock;
+    this.#extend = extend;
     this.#expired = expired;
   }
 
@@ -156,6 +163,7 @@ export class PendingCalls {
     let next = Number.POSITIVE_INFINITY;
     const due: PendingCall[] = [];
     for (const [id, call] of this.#callById) {
+      if (call.deadlineAt <= now) this.#extend(call);
       if (call.deadlineAt <= now) {
         this.#callById.delete(id);
         due.push(call);

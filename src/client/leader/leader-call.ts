@@ -93,6 +93,11 @@ export class LeaderCall<T> implements PendingCall {
     return this.#request.silentMs;
   }
 
+  /** An attempt with `silentMs` waits for an event at the server, and not for a transfer. */
+  get transferDeadlineAt(): number | undefined {
+    return this.silentMs === undefined ? this.#deadlineMs : undefined;
+  }
+
   /** Makes the next attempt, or ends the call when its time is up. */
   begin(): void {
     const { clock, search, isClosed } = this.#context;

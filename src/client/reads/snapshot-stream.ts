@@ -1,6 +1,6 @@
 import { type Address, formatAddress } from "../../address/address.ts";
 import { adminCalls } from "../../api/admin-calls.ts";
-import { type AdminCall, askOnce } from "../../api/call.ts";
+import { type AdminCall, askOnce, type CallTarget } from "../../api/call.ts";
 import { pieceScaleMax, type SnapshotHead, type SnapshotPiece } from "../../api/calls/snapshots.ts";
 import type { Clock } from "../../env/clock.ts";
 import { Scope } from "../../env/tasks/scope.ts";
@@ -171,9 +171,10 @@ async function ask<Request, T>(
   const deadlineMs = clock.monotonicMs() + timeoutMs;
   const fail = (outcome: "not-done" | "refused", code: string, text: string) =>
     new KVError(outcome, code, `Cannot read the snapshot of ${formatAddress(end.address)}: ${text}`);
+  const server: CallTarget = { call: (method, write, ms) => end.call(method, write, ms, ms, deadlineMs) };
   for (;;) {
     const attemptMs = Math.min(tryMs, deadlineMs - clock.monotonicMs());
-    const reply = await askOnce(end, call, request, attemptMs);
+    const reply = await askOnce(server, call, request, attemptMs);
     if (reply.kind === "answer") return reply.payload;
     if (reply.lost === "closed") throw fail("not-done", "Closed", "the client is closed");
     if (reply.code === "ErrSnapshot")

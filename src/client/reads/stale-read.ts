@@ -104,7 +104,8 @@ export class StaleReads {
         encodeRequestHead(body, timeoutMs, isStale);
         request.write(body);
       };
-      const reply = replyOf(await end.call(request.method, write, timeoutMs, connectPatienceMs), request);
+      const result = await end.call(request.method, write, timeoutMs, connectPatienceMs, deadlineMs);
+      const reply = replyOf(result, request);
       if (reply.kind === "failure") {
         if (isDenial(reply)) throw refusalError(reply);
         failures.set(end, reply);

@@ -95,6 +95,11 @@ export class WriteAttempt implements PendingCall {
     return methodOf(this.asked.change);
   }
 
+  /** An abandoned write has no deadline, and must arrive for the sake of the later writes. */
+  get transferDeadlineAt(): number {
+    return this.asked.isAbandoned ? Number.POSITIVE_INFINITY : this.asked.deadlineMs;
+  }
+
   /**
    * True if the connection must not send this attempt any more. There are two cases:
    * - The write has left the queue. Sending it could apply a write that was cancelled.

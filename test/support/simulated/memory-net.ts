@@ -214,6 +214,8 @@ export class MemorySocket implements Socket {
   isRead = true;
   /** True while nothing that this socket sends arrives, not even the end of the connection. */
   isSilent = false;
+  /** The most bytes that arrive in one piece. About two pieces arrive in a millisecond. */
+  pieceBytesMax = Number.POSITIVE_INFINITY;
   writeCount = 0;
 
   constructor(clock: Clock, prng: Prng, capacityBytes: number, remote: string) {
@@ -308,7 +310,7 @@ export class MemorySocket implements Socket {
   #deliver(): void {
     if (this.#isDead || !this.isRead || this.isSilent) return;
     if (this.#flightBytes > 0) {
-      const count = this.#prng.int(1, this.#flightBytes);
+      const count = Math.min(this.#prng.int(1, this.#flightBytes), this.pieceBytesMax);
       this.peer?.handler?.data(this.#takeFromFlight(count));
     }
     if (this.#isDead) return;
