@@ -31,13 +31,11 @@ export async function statusOfAll<Request>(
   const { ends } = search;
   const denials: KVError[] = [];
   const statusOf = async (end: ClientEnd): Promise<NodeStatus> => {
-    const node = statusOfReply(
-      formatAddress(end.address),
-      await (isChosen(formatAddress(end.address))
-        ? askOnce(end, call, request, timeoutMs)
-        : askOnce(end, adminCalls.status, false, timeoutMs)),
-      denials,
-    );
+    const address = formatAddress(end.address);
+    const reply = await (isChosen(address)
+      ? askOnce(end, call, request, timeoutMs)
+      : askOnce(end, adminCalls.status, false, timeoutMs));
+    const node = statusOfReply(address, withLikelyCause(reply, end), denials);
     return end.isForeign ? { ...node, isForeign: true } : node;
   };
   const nodes = await Promise.all(ends.map(statusOf));
@@ -51,6 +49,13 @@ export async function statusOfAll<Request>(
   if (denials.length > all.filter(({ reachable }) => reachable).length) throw denials[0];
   core.checkOpen(action);
   return [...withFindings(all), ...displacedOf(all)];
+}
+
+/** A handshake fits into a small packet, and a status does not. So a wrong MTU makes a running server look stopped. */
+function withLikelyCause(reply: AdminReply<string>, end: ClientEnd): AdminReply<string> {
+  if (reply.kind !== "failure" || reply.lost !== "lost" || !end.isReady) return reply;
+  const cause = "accepts connections, but its answer does not arrive; check the network's MTU";
+  return { ...reply, text: `${formatAddress(end.address)} ${cause}` };
 }
 
 /**

@@ -98,3 +98,23 @@ test("a node that answers at two addresses is reported once", async () => {
   void client.close();
   await cluster.close();
 });
+
+test("a server whose handshakes arrive, but not its status, is not reported as stopped", async () => {
+  const cluster = new FakeCluster(1);
+  const [server] = cluster.servers;
+  server!.handle = () => {
+    const near = cluster.net.dialled(server!.address.port)[0]!;
+    near.peer!.isSilent = true;
+    // The socket takes each ping at once, as a real one does. A delayed write would count as a sign of life.
+    near.write = (bytes, from = 0, to = bytes.length) => to - from;
+  };
+  const status = new Call(
+    cluster,
+    cluster.client.status().then(([node]) => node!.error),
+  );
+  await cluster.runUntil(() => status.isSettled);
+  expect(status.result).toBe(
+    "fake:5001 accepts connections, but its answer does not arrive; check the network's MTU",
+  );
+  await cluster.close();
+});
