@@ -1,3 +1,4 @@
+import { checkEveryMs, silentChecks } from "../../../src/rpc/wire-limits.ts";
 import type { EventLoop } from "./event-loop.ts";
 import type { SimClient } from "./sim-client.ts";
 import type { SimMachine } from "./sim-machine.ts";
@@ -36,6 +37,8 @@ export function checkLastSilence(world: SilentWorld, { between, forMs }: LastSil
     ...(between === "clients" ? [] : pairs(machines, machines)),
     ...(between === "machines" ? [] : [...pairs(machines, others), ...pairs(others, machines)]),
   ];
+  // A connection that was replaced during a transfer is only replaced quickly again once a ping has confirmed its entries.
+  loop.runFor(silentChecks * checkEveryMs);
   // Some writes are on their way when the silence begins, and some begin during the silence.
   const early = clients.map((client) => world.probe(client));
   loop.runFor(1);

@@ -652,13 +652,18 @@ export class Simulation implements Observer {
     if (this.plan.startsMs)
       this.#loop.until("all founders vote", this.#calmMsMax, () => this.#haveAllFoundersCome);
     const probes = [
-      ...this.clients.map((client) => this.#probe(client)),
-      ...this.#programs.map((program) => this.#probeProgram(program)),
-      ...(this.#levels.level < leaseLevel ? [] : this.#lockHolders).map((holder) => holder.probe()),
+      ...this.clients.map((client) => () => this.#probe(client)),
+      ...this.#programs.map((program) => () => this.#probeProgram(program)),
+      ...(this.#levels.level < leaseLevel ? [] : this.#lockHolders).map((holder) => () => holder.probe()),
     ];
-    this.#loop.until("every client can write and read again", this.#calmMsMax, () =>
-      probes.every((probe) => probe.isDone),
-    );
+    // With fewer sessions than clients, concurrent probes can evict each other's sessions without end.
+    const hasFewSessions = this.plan.thresholds?.sessions.count !== undefined;
+    for (const group of hasFewSessions ? probes.map((probe) => [probe]) : [probes]) {
+      const started = group.map((start) => start());
+      this.#loop.until("every client can write and read again", this.#calmMsMax, () =>
+        started.every((probe) => probe.isDone),
+      );
+    }
     this.#loop.until(`${names} are equal, or know that they were removed`, this.#calmMsMax, () =>
       this.#isConverged(core),
     );
