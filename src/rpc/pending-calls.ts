@@ -86,7 +86,7 @@ export class PendingCalls {
   #timer: Timer | undefined = undefined;
   #timerAt = Number.POSITIVE_INFINITY;
 
-  /** When a call's deadline passes, `extend` may move the deadline. Otherwise the call is removed and passed to `expired`. */
+  /** When a call's deadline passes, `extend` may move it. Otherwise the call is removed and passed to `expired`. */
   constructor(clock: Clock, expired: (call: PendingCall) => void, extend: (call: PendingCall) => void) {
     this.#clock = clock;
     this.#extend = extend;

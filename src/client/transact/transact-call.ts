@@ -290,7 +290,8 @@ function conflict(): Repeat {
 function tooMuch(): KVError {
   const why =
     `it is too large. A commit can write ${changedBytesMax / 1024 / 1024} MiB and visit ${visitedKeysMax} keys. ` +
-    "A get, a write or a key of a deleted range is one visit, and each key of a scan or a count is two. So a transaction can get and write " +
+    "A get, a write or a key of a deleted range is one visit, and each key of a scan or a count is two. " +
+    "So a transaction can get and write " +
     `${visitedKeysMax / 2} keys, scan about ${visitedKeysMax / 2} keys, or scan and write about ` +
     `${Math.floor(visitedKeysMax / 300) * 100}. One that only reads can see ${visitedKeysMax} keys with a TTL or a lease; ` +
     "divide the work into several transactions";

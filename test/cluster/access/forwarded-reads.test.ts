@@ -76,6 +76,8 @@ test("a transaction that only reads has the rights that its user has at its read
       mayForward,
     );
   const replies = await whileBehind(stage, () => [read("new"), read("secret")]);
+  // Without a heartbeat between them, the two pauses would add up to an election timeout.
+  await stage.world.run(100);
   const resume = stage.world.leader.holdTo(stage.follower);
   await stage.change({ type: "revoke-role", user: "ann", role: "ann" });
   const late = read("new");
