@@ -386,7 +386,7 @@ test("moved servers are found at their new addresses, also when a majority has m
     for (const machine of [...down, ...moved]) machine.crash("kept");
     for (const machine of moved) startMoved(machine, machine.address.port + 100);
     const isKnown = (machine: Machine) =>
-      machine.lines.some((line) => line.includes("looks for this node at")) && machine.isRunning;
+      machine.lines.some((line) => /looks for this node at \S+ now$/.test(line)) && machine.isRunning;
     await world.until(() => world.leader !== undefined && moved.every(isKnown), "they are looked for");
     const ports = world.machines.map((machine) => machine.address.port + (moved.includes(machine) ? 100 : 0));
     const there = new KVClient(
