@@ -107,6 +107,10 @@ export const shapes = {
     run: [step("replay", { count: 2, back: 400 * size - 1, rows: 40_000 * size })],
   }),
   "watch-replay-wide": (size) => ({
+    once: [fill(5000, 1000, 10 * size)],
+    run: [step("replay", { count: 2, back: 500 * size - 1, rows: 50_000 * size })],
+  }),
+  "watch-replay-long": (size) => ({
     once: [puts(64, 50_000 * size, 5000, 1000)],
     run: [step("replay", { count: 1, back: 50_000 * size - 1, rows: 50_000 * size })],
   }),
