@@ -3,6 +3,7 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"log"
 	"os"
@@ -41,6 +42,10 @@ func main() {
 			marks++
 			check(register(resident, service("resident", strconv.Itoa(marks))))
 			services, err := cached.GetService(name)
+			// The cache is filled by a serializable read, which a follower may answer before it has the first registration.
+			if first == 1 && errors.Is(err, registry.ErrNotFound) {
+				continue
+			}
 			check(err)
 			for _, node := range services[0].Nodes {
 				if mark, _ := strconv.Atoi(node.Address); mark >= first {
