@@ -50,8 +50,8 @@ export const canaries = {
     noticed: /^the history is linearizable/,
   },
   "a fenced cluster renews leases": {
-    ...edit("kv/standby/refusal", 'case "renew":', ""),
-    seed: 118,
+    ...edit("kv/standby/refusal", "switch (type) {", 'if (type === "renew") return false; switch (type) {'),
+    seed: 123,
     noticed: /^a lock has one holder/,
   },
   "a part of a revision is applied as a whole one": {
