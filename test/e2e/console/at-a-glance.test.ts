@@ -3,7 +3,7 @@ import { rmSync } from "node:fs";
 import { Cluster } from "../../support/processes/cluster.ts";
 import { cleanUp, temporaryDirectory } from "../../support/processes/processes.ts";
 import { patient, startAll, withHttp } from "../standby/sites.ts";
-import { chromiumPath, flawsOf, launchBrowser } from "./browser.ts";
+import { chromiumPath, fillLogin, flawsOf, launchBrowser } from "./browser.ts";
 
 afterAll(cleanUp);
 
@@ -147,8 +147,7 @@ browserTest(
     await client.users.grant("root", "admin");
     await client.auth.enable();
     await page.reload();
-    await page.getByLabel("User").fill("root");
-    await page.getByLabel("Password").fill("long-enough-password");
+    await fillLogin(page, "root", "long-enough-password");
     await page.getByRole("button", { name: "Log in" }).click();
     expect(await summary.innerText()).not.toContain("Authentication");
   },

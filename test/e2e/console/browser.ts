@@ -20,3 +20,14 @@ export async function flawsOf(page: Page): Promise<string[]> {
   );
   return isTooWide ? [...flaws, "the page is too wide"] : flaws;
 }
+
+/** Preact runs the effects of a component after the next frame. */
+export const awaitEffects = (page: Page): Promise<void> =>
+  page.evaluate("new Promise((done) => requestAnimationFrame(() => setTimeout(done)))");
+
+export async function fillLogin(page: Page, user: string, password: string): Promise<void> {
+  await page.getByLabel("User", { exact: true }).fill(user);
+  // The form focuses its first field in an effect, and that field would get a password that is typed at that moment.
+  await awaitEffects(page);
+  await page.getByLabel("Password", { exact: true }).fill(password);
+}

@@ -7,7 +7,7 @@ import { freePorts } from "../../support/processes/ports.ts";
 import { cleanUp } from "../../support/processes/processes.ts";
 import { until } from "../../support/wait.ts";
 import { etcd3Of } from "../etcd/clients.ts";
-import { chromiumPath, flawsOf, launchBrowser } from "./browser.ts";
+import { chromiumPath, fillLogin, flawsOf, launchBrowser } from "./browser.ts";
 
 // Goal: one command names the cause of an incident, and so does the console. Method: four incidents, one after the other,
 // on three servers under background load. With SCREENSHOTS=directory, the page is saved as pictures.
@@ -197,8 +197,7 @@ test.skipIf(chromiumPath === null)(
     }
     await client.auth.enable();
     await page.reload();
-    await page.fill("[name=user]", "ann");
-    await page.fill("[name=password]", "a long password");
+    await fillLogin(page, "ann", "a long password");
     await page.keyboard.press("Enter");
     await page.getByText("Only administrators see").waitFor();
     await page.waitForSelector(".treemap b");

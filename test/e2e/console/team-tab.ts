@@ -1,5 +1,6 @@
 import { expect } from "bun:test";
 import type { Browser, Page } from "playwright-core";
+import { fillLogin } from "./browser.ts";
 
 export const password = "a long password";
 
@@ -38,10 +39,13 @@ export class TeamTab {
   }
 
   async logIn(user: string): Promise<void> {
-    await this.page.fill("[name=user]", user);
-    await this.page.fill("[name=password]", password);
+    await fillLogin(this.page, user, password);
     await this.click("Log in");
-    await this.see(`Log out ${user}`, "header");
+    await this.see(`Log out ${user}`, "header").catch(async (cause) => {
+      throw new Error(`${user} is not logged in:\n${await this.page.locator("body").ariaSnapshot()}`, {
+        cause,
+      });
+    });
   }
 
   click(name: string): Promise<void> {

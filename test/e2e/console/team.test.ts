@@ -7,7 +7,7 @@ import { freePorts } from "../../support/processes/ports.ts";
 import { cleanUp, temporaryDirectory } from "../../support/processes/processes.ts";
 import { until } from "../../support/wait.ts";
 import { startWithHttp } from "../http-cluster.ts";
-import { chromiumPath, flawsOf, launchBrowser } from "./browser.ts";
+import { awaitEffects, chromiumPath, flawsOf, launchBrowser } from "./browser.ts";
 import { password, TeamTab } from "./team-tab.ts";
 
 // Goal: with authentication, each user finds her own keys, is offered only what her roles allow, and loses no edit.
@@ -400,8 +400,7 @@ describe.skipIf(chromiumPath === null)("the console with authentication", () => 
     const { page } = tab;
     await root.users.setPassword("tim", password);
     await tab.see("Log in as the same user", ".note");
-    // Preact runs the effects of the form after the next frame.
-    await page.evaluate("new Promise((done) => requestAnimationFrame(() => setTimeout(done)))");
+    await awaitEffects(page);
     await page.keyboard.type("s3cret?");
     expect(await page.inputValue("[name=user]")).toBe("");
     expect(await page.evaluate("document.activeElement.tagName")).toBe("BODY");
