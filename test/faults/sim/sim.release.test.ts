@@ -24,6 +24,9 @@ const rare = new Set([
   ...["reuse", "lag-handover", "claims", "claimedVoters", "forbiddenAtApply"],
 ]);
 
+/** Only seeds above 1,000 draw these faults, so they have a test of their own. */
+const linkFlaws = ["mtu-hole", "throttle", "firewall"];
+
 function mustPass(seed: number, options: DrawOptions = {}): Promise<Report> {
   return mustPassPlan(drawPlan(seed, options));
 }
@@ -57,8 +60,8 @@ test("a hundred worlds keep what is promised", async () => {
     coverage.add(report);
   }
   // A simulator with few events finds few bugs.
-  expect(incidentKinds.filter((kind) => !kinds.has(kind))).toEqual([]);
-  expect(coverage.missing.filter((name) => !rare.has(name))).toEqual([]);
+  expect(incidentKinds.filter((kind) => !kinds.has(kind))).toEqual(linkFlaws);
+  expect(coverage.missing.filter((name) => !rare.has(name))).toEqual(linkFlaws);
   expect([...sizes].sort()).toEqual([1, 2, 3, 4, 5, 6, 7, 8, 9]);
   expect(acknowledged).toBeGreaterThan(10_000);
   expect(storeWork.flushes).toBeGreaterThan(2000);
@@ -87,6 +90,15 @@ test("a hundred worlds keep what is promised", async () => {
     expect(coverage.timesOf(name)).toBeGreaterThan(20);
   expect(coverage.timesOf("pastReads")).toBeGreaterThan(50);
   expect(coverage.timesOf("compactedReads")).toBeGreaterThan(20);
+});
+
+test.each(linkFlaws)("the fault %s has an effect in worlds that keep what is promised", async (flaw) => {
+  const coverage = new CoverageSum();
+  for (let seed = 1001; seed <= 1300 && coverage.timesOf(flaw) === 0; seed++) {
+    const plan = drawPlan(seed);
+    if (plan.incidents.some(({ kind }) => kind === flaw)) coverage.add(await mustPassPlan(plan));
+  }
+  expect(coverage.timesOf(flaw)).toBeGreaterThan(0);
 });
 
 /** Runs one world after the other until this event happens. Each of them must pass. */
