@@ -123,9 +123,11 @@ export class TransactCall<Result> {
     } catch (error) {
       attempt.discard();
       if (!hasCode(error, "Deadline") || this.#nowMs < this.#deadlineMs - 1) throw error;
-      // A read has the same deadline, and its error says what is wrong with the servers.
+      // A read has the same deadline, and its error says what is wrong with the servers. A compaction is no such fault.
       const reads = await Promise.allSettled(attempt.reads);
-      const failed = reads.find((read) => read.status === "rejected");
+      const failed = reads
+        .filter((read) => read.status === "rejected")
+        .find(({ reason }) => !hasCode(reason, "ErrCompacted"));
       throw this.#withConflicts(failed?.reason ?? error);
     }
   }

@@ -22,6 +22,10 @@ test(`the histories of random transactions are strictly serializable (from SEED=
   if (count > 1) expect(Object.keys(sums).filter((name) => sums[name] === 0)).toEqual([]);
 }, 900_000);
 
+test("a read that meets a compaction after the deadline does not hide the error Deadline", () => {
+  expect(() => new TransactWorld(276024087).run()).not.toThrow();
+});
+
 test("the checker finds each deliberate fault", async () => {
   const child = Bun.spawn([process.execPath, `${import.meta.dir}/main.ts`], {
     env: { ...process.env, CANARIES: "1", SEED: "", FROM: "1", RUNS: "20" },
