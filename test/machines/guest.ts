@@ -2,7 +2,7 @@
  * An emulated machine without a network device. Tests change kernel settings and cgroups only there. QEMU is unpacked and
  * not installed, because its packages can register themselves with the kernel.
  */
-import { closeSync, openSync, readFileSync } from "node:fs";
+import { readFileSync } from "node:fs";
 import { createInterface } from "node:readline";
 import { Readable } from "node:stream";
 import { $ } from "bun";
@@ -14,13 +14,10 @@ import { installImage } from "./debian.ts";
 
 export const installQemu = () => installDebianPackages("qemu-system-x86", "qemu-user", "libc6-arm64-cross");
 
-function hasKvm(): boolean {
-  try {
-    closeSync(openSync("/dev/kvm", "r+"));
-    return true;
-  } catch {
-    return false;
-  }
+/** In some virtual machines, /dev/kvm opens but lacks features of the processor, and a guest hangs while it boots. */
+function canKvmRun(qemu: string[], processor: string, env): boolean {
+  const probe = [...qemu, "-accel", "kvm", "-cpu", `${processor},enforce`, "-S", "-monitor", "stdio"];
+  return Bun.spawnSync(probe, { env, stdin: Buffer.from("quit\n") }).success;
 }
 
 /** `/usr/bin/etcd` is kvraft. Only the disk `/dev/vdc` keeps its content from one boot to the next. */
@@ -57,17 +54,22 @@ export class Guest {
   } = {}) {
     const [{ root, environment }, image] = [await installQemu(), await installImage()];
     const disks = [`${image}/root,snapshot=on`, "programs,readonly=on", "data"];
-    const command = [
+    const env = { ...environment, QEMU_MODULE_DIR: `${root}/usr/lib/x86_64-linux-gnu/qemu` };
+    const qemu = [
       ..."setpriv --pdeathsig KILL qemu-system-x86_64 -nodefaults -nic none -display none".split(" "),
-      ...(mayUseKvm && hasKvm() ? ["-accel", "kvm"] : ["-accel", "tcg", ...emulatorFlags]),
-      ...["-m", memory, "-cpu", processor, "-device", "virtio-rng-pci"],
       ...["-L", `${root}/usr/share/qemu`, "-L", `${root}/usr/share/seabios`],
+    ];
+    const command = [
+      ...qemu,
+      ...(mayUseKvm && canKvmRun(qemu, processor, env)
+        ? ["-accel", "kvm"]
+        : ["-accel", "tcg", ...emulatorFlags]),
+      ...["-m", memory, "-cpu", processor, "-device", "virtio-rng-pci"],
       ...["-kernel", `${image}/kernel`, "-initrd", `${image}/initrd`, "-no-reboot", "-append"],
       `root=/dev/vda rw console=ttyS0 quiet fsck.mode=skip panic=-1 mitigations=off no_timer_check tsc=reliable ${kernelFlags}`,
       ...["-serial", "file:console", "-serial", "stdio", "-serial", "file:printed"],
       ...disks.flatMap((disk) => ["-drive", `file=${disk},format=raw,if=virtio,cache=unsafe`]),
     ];
-    const env = { ...environment, QEMU_MODULE_DIR: `${root}/usr/lib/x86_64-linux-gnu/qemu` };
     this.#qemu = track(Bun.spawn(command, { cwd: this.#directory, env, stdin: "pipe" }));
     this.#answers = createInterface(Readable.fromWeb(this.#qemu.stdout))[Symbol.asyncIterator]();
     await this.#answer("the boot");
