@@ -413,7 +413,11 @@ export class SimMachine {
     // A person who moves a machine tells it the addresses of the others.
     const others = this.#world.machines.filter((machine) => machine !== this && !machine.isSpare);
     const isFounder = this.joinVia === undefined;
-    const listed = isFounder ? this.#founders : [this.address, ...others.map(({ address }) => address)];
+    const hasMoved = this.moves > 0 && !this.isWiped;
+    const joined = hasMoved ? others.filter(({ place }) => place >= this.#world.plan.founders) : [];
+    const listed = isFounder
+      ? [...this.#founders, ...joined.map(({ address }) => address)]
+      : [this.address, ...others.map(({ address }) => address)];
     const { peerPort, losses, hasListsOfOne } = this.#world.plan;
     const isAlone = this.isForeign || hasListsOfOne;
     const servers = (isAlone ? [this.address] : listed).map((address, at) => ({

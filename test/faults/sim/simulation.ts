@@ -811,7 +811,7 @@ export class Simulation implements Observer {
 
   /**
    * A removed node asks the members that it knows. It cannot learn of its removal when all of them have left, too, or have
-   * moved to addresses that its configuration does not list. A founder's configuration lists only the founders.
+   * moved to addresses that its configuration does not list. A founder lists only the founders until it moves.
    */
   #canBeTold(machine: SimMachine, voters: readonly NodeId[]): boolean {
     const { incoming, outgoing } = this.#cores.get(machine)!.configuration;
