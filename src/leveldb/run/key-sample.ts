@@ -74,22 +74,26 @@ export function estimateGarbage(
   newestFirst: Iterable<FileSample>,
   historyFloor: number,
 ): { parts: number[]; samples: number } {
-  /** Maps each key hash to the file in which the loop last saw it. The loop visits the files from newest to oldest. */
-  const newer = new Map<number, FileSample>();
+  /**
+   * For each key hash, the chance (0 to 1) that the history floor has reached the version that the loop saw last. The loop
+   * visits the files from newest to oldest.
+   */
+  const newer = new Map<number, number>();
   const garbageOfFiles: number[] = [];
   let total = 0;
   for (const file of newestFirst) {
+    const passed = passedPart(file, historyFloor);
     let garbage = 0;
     for (let at = 0; at < file.hashes.length; at++) {
       const hash = file.hashes[at]!;
       const size = file.bytes[at]!;
-      const hiding = newer.get(hash);
+      const hidden = newer.get(hash) ?? 0;
       const isOldTombstone = size === 0 && file.sequenceMax <= historyFloor;
-      newer.set(hash, file);
+      // `passed` assumes that rows are spread evenly, but a range deletion gives all its tombstones one sequence number.
+      // Assuming that the floor has reached them costs at most one early merge, after which `aging.ts` counts their garbage.
+      newer.set(hash, size === 0 ? Math.ceil(passed) : passed);
       total += Math.max(size, tombstoneBytes);
-      if (isOldTombstone) garbage += tombstoneBytes;
-      else if (hiding !== undefined)
-        garbage += Math.max(size, tombstoneBytes) * passedPart(hiding, historyFloor);
+      garbage += isOldTombstone ? tombstoneBytes : Math.max(size, tombstoneBytes) * hidden;
     }
     garbageOfFiles.push(garbage);
   }

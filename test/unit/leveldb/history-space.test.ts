@@ -81,6 +81,24 @@ test("versions and deletions that are kept do not look like garbage, so they are
   expect(merges() - before).toBeLessThanOrEqual(2);
 });
 
+test.each(["low", "usual", "high"])(
+  "a range deletion frees its space although later writes share its file (tolerance %s)",
+  (tolerance) => {
+    const db = new TextStore({ versioned });
+    const keys = Array.from({ length: 20_000 }, (_, number) => `k${number}`);
+    for (const key of keys) put(db, key);
+    db.flush();
+    db.store.tolerateGarbage(tolerance);
+    const [before, deletedAt] = [fileBytes(db), db.store.sequence + 1];
+    for (const key of keys) db.delete(key, deletedAt);
+    db.store.raiseHistoryFloor(deletedAt);
+    for (let count = 0; count < 100; count++) put(db, `k-later${count}`);
+    db.flush();
+    db.workers.settle();
+    expect(fileBytes(db)).toBeLessThan(before / 20);
+  },
+);
+
 describe("rows that the owner wants to drop", () => {
   const options = { versioned, dropped: { prefix: "e".charCodeAt(0) } };
   const eventKeys = (db: TextStore) => {

@@ -63,3 +63,9 @@ test("a tombstone is garbage when the history floor has reached it", () => {
   expect(estimateGarbage([deleted, old], 1).parts).toEqual([0, 0]);
   expect(estimateGarbage([], 0)).toEqual({ parts: [], samples: 0 });
 });
+
+test("a deleted version is garbage as soon as the history floor reaches the file of its tombstone", () => {
+  const [old, deleted] = [fileOf(0, 50_000, 100, 1, 10), fileOf(0, 50_000, 0, 11, 1000)];
+  const partAt = (floor: number) => estimateGarbage([deleted, old], floor).parts[1];
+  expect([partAt(10), partAt(11)]).toEqual([0, expect.closeTo(100 / 124, 6)]);
+});

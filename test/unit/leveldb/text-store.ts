@@ -48,8 +48,8 @@ export class TextStore {
     this.store.put(toUtf8(key), toUtf8(value), sequence);
   }
 
-  delete(key: string): void {
-    this.store.delete(toUtf8(key));
+  delete(key: string, sequence?: number): void {
+    this.store.delete(toUtf8(key), sequence);
   }
 
   get(key: string, snapshot?: StoreSnapshot): string | undefined {
