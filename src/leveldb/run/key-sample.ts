@@ -90,7 +90,8 @@ export function estimateGarbage(
       const hidden = newer.get(hash) ?? 0;
       const isOldTombstone = size === 0 && file.sequenceMax <= historyFloor;
       // `passed` assumes that rows are spread evenly, but a range deletion gives all its tombstones one sequence number.
-      // Assuming that the floor has reached them costs at most one early merge, after which `aging.ts` counts their garbage.
+      // Assuming that the floor has reached them costs at most one early merge. After that merge, only `aging.ts`
+      // counts the deleted values, and it may need a higher floor to do so.
       newer.set(hash, size === 0 ? Math.ceil(passed) : passed);
       total += Math.max(size, tombstoneBytes);
       garbage += isOldTombstone ? tombstoneBytes : Math.max(size, tombstoneBytes) * hidden;
