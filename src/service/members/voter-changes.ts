@@ -103,7 +103,8 @@ export class VoterChanges {
   /**
    * A voter with a full or hung disk still answers heartbeats, but a joint configuration that needs it stops all writes.
    * So before voters are removed, each remaining one must store a new entry, and must not report that it is left behind.
-   * A report that takes longer than `reportMs` is not awaited. Learners have their own check.
+   * The report must be newer than the request, because the voter may just have found corruption (see `#begin`). A report
+   * that takes longer than `reportMs` is not awaited. Learners have their own check.
    */
   #keepingUpSinceNow({ change, isHeard }: ChangeRequest, reportMs: number): IsHeard {
     const { clock, raft, identity, members, clusterSpace, time } = this.#context.replica;
@@ -114,9 +115,10 @@ export class VoterChanges {
     const keepsUp = (id: NodeId): boolean => {
       if (id === identity.nodeId) return raft.getState().durable >= index;
       const nowMs = clock.monotonicMs();
-      clusterSpace.peers.refresh(id, reportEveryMs, nowMs);
       const { atMs = -Infinity, disk } = clusterSpace.peers.all.get(id)?.report ?? {};
-      const isAsking = atMs < beganMs - reportEveryMs && nowMs < beganMs + reportMs;
+      const isOutdated = atMs < beganMs;
+      clusterSpace.peers.refresh(id, isOutdated ? 0 : reportEveryMs, nowMs);
+      const isAsking = isOutdated && nowMs < beganMs + reportMs;
       return !isAsking && !disk?.isLeftBehind && (raft.progress.get(id)?.match ?? 0) >= index;
     };
     return (id) => (!incoming.includes(id) || keepsUp(id)) && isHeard(id);

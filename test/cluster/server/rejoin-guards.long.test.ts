@@ -60,6 +60,20 @@ test("files that are set aside while a voter is away are not marked as spare", a
   ]);
 });
 
+test("a status from just before a member found its corruption lets no removal leave it alone", async () => {
+  const [damaged, away] = await formed(3);
+  const [leaderId, awayId] = [world.leader, away].map(({ server }) => server.services.member.nodeId);
+  await away.stop();
+  await world.run(3000);
+  const client = world.client();
+  const refusalOf = (remove) => world.wait(client.changeMembers({ remove }).catch(({ message }) => message));
+  // This request makes the leader ask for the status of the member, which is still intact.
+  expect(await refusalOf([leaderId])).toContain("only 1 of the 2 voters");
+  await retire(damaged);
+  expect(await refusalOf([leaderId, awayId])).toContain("only corrupt voters would stay");
+  await world.wait(client.put("still", "works"));
+});
+
 test("a second permit waits for the end of the first repair, even if a majority would remain", async () => {
   const [first, second] = await formed(5);
   await retire(first);
