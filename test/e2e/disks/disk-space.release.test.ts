@@ -271,6 +271,13 @@ describe.if(canMount)("on small disks", () => {
       });
       const client = cluster.client({ timeoutMs: hangMs });
       const victim = await cluster.awaitLeader();
+      // Just after the formation, the leader may still wait to redial a follower, and then knows no quorum with space.
+      await until("the leader is connected to both followers", () =>
+        cluster.ports.every(
+          (_, index) =>
+            index === victim || cluster.logOf(victim).includes(`connected to ${cluster.address(index)}`),
+        ),
+      );
       take(disks[victim]!);
       // A quorum has space, so not even the first of these writes is refused.
       for (let number = 0; number < 10; number++) await client.put("first", value);
