@@ -196,6 +196,8 @@ export class VoterChanges {
     );
     const active = after.filter(isHeard).length;
     const silent = progress.find(({ nodeId }) => change.promote.includes(nodeId) && !isHeard(nodeId));
+    // A retired member votes and stores entries, but answers a status as a server without a node does.
+    const isRetired = (id: NodeId): boolean => clusterSpace.peers.all.get(id)?.report?.role === "waiting";
     if (after.length === 0)
       caller.refused(
         "ErrMembers",
@@ -219,13 +221,6 @@ export class VoterChanges {
           "cluster could decide nothing; start the others first",
         { reason: "no-quorum" },
       );
-    // A retired member votes and stores entries, but answers a status as a server without a node does.
-    else if (after.every((id) => clusterSpace.peers.all.get(id)?.report?.role === "waiting"))
-      caller.refused(
-        "ErrMembers",
-        "Cannot change the members: only corrupt voters would stay; keep an intact one until they are repaired",
-        { reason: "no-quorum" },
-      );
     else if (!this.#hasEnough(change, keepsUp)) {
       const lagging = progress.filter(({ nodeId }) => after.includes(nodeId) && !keepsUp(nodeId));
       caller.refused(
@@ -234,7 +229,13 @@ export class VoterChanges {
           'does not keep up with the log; "kvraft health" shows whether its disk is full or slow',
         { reason: "no-quorum" },
       );
-    } else return this.#configurations.propose(caller, wanted);
+    } else if (after.filter(keepsUp).every(isRetired))
+      caller.refused(
+        "ErrMembers",
+        "Cannot change the members: only corrupt voters would stay reachable; keep an intact one until they are repaired",
+        { reason: "no-quorum" },
+      );
+    else return this.#configurations.propose(caller, wanted);
     return false;
   }
 }

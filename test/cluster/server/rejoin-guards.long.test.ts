@@ -74,6 +74,20 @@ test("a status from just before a member found its corruption lets no removal le
   await world.wait(client.put("still", "works"));
 });
 
+test("a voter that has set its files aside does not count as the intact one that stays", async () => {
+  const [first, second, third, intact] = await formed(5);
+  await retire(first);
+  await says(first, setAside);
+  first.crash();
+  for (const machine of [second, third]) await retire(machine);
+  const remove = [world.leader, intact].map(({ server }) => server.services.member.nodeId);
+  const client = world.client();
+  expect(await world.rejectionOf(client.changeMembers({ remove }))).toMatchObject({
+    message: expect.stringContaining("only corrupt voters would stay"),
+  });
+  await world.wait(client.put("still", "works"));
+});
+
 test("a second permit waits for the end of the first repair, even if a majority would remain", async () => {
   const [first, second] = await formed(5);
   await retire(first);
