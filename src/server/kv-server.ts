@@ -161,7 +161,7 @@ export class KVServer {
       statusJson: () => this.monitor.statusJson(),
     });
     this.#ports = this.#router.ports;
-    this.services = new Services(this.#router);
+    this.services = new Services(this.#router, this.#scope);
     this.monitor = new Monitor({
       ...shared,
       config,

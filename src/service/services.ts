@@ -1,5 +1,6 @@
 import { ServiceError } from "../api/service-error.ts";
 import type { Socket, SocketHandler } from "../env/net/net.ts";
+import type { Scope } from "../env/tasks/scope.ts";
 import type { ChangeOrigin } from "../kv/history/origin.ts";
 import { clusterLogin, type Login } from "../kv/users/login.ts";
 import type { ReadonlyUserTable } from "../kv/users/user-table.ts";
@@ -12,7 +13,7 @@ import type { Traffic } from "../rpc/traffic.ts";
 import type { Standby } from "../standby/standby.ts";
 import type { AuditLog } from "./access/audit-log.ts";
 import type { Authorizer } from "./access/authorizer.ts";
-import type { Logins } from "./access/logins.ts";
+import { type Logins, noSigningKey } from "./access/logins.ts";
 import type { ActivityCounter } from "./activity/activity-counter.ts";
 import type { ClusterActivity } from "./activity/cluster-activity.ts";
 import type { UsagePages } from "./activity/usage-pages.ts";
@@ -24,6 +25,10 @@ import type { PeerAnswer, ReplicaStatus } from "./replica-status.ts";
 import type { RequestMeter } from "./request-meter.ts";
 import type { Snapshots } from "./snapshots.ts";
 import type { Upgrades } from "./upgrades.ts";
+
+/** A login waits at most this many ms for the cluster's first signing key. */
+const keyWaitMsMax = 2_000;
+const keyRetryMs = 50;
 
 /** The typed calls of one member, which all ports share. */
 export interface MemberServices {
@@ -65,10 +70,12 @@ export interface Router {
 /** The services of a server. A port outlives the server's member, so these also have an answer while there is none. */
 export class Services {
   readonly #router: Router;
+  readonly #scope: Scope;
   readonly #atChange: (() => void)[] = [];
 
-  constructor(router: Router) {
+  constructor(router: Router, scope: Scope) {
     this.#router = router;
+    this.#scope = scope;
   }
 
   get ledger(): Ledger {
@@ -152,12 +159,22 @@ export class Services {
   }
 
   /**
-   * Checks an HTTP client's credential, with the same throttling and audit logging as for clients of the native protocol.
+   * Checks the credential of a client of HTTP or etcd's API, with the same throttling and audit logging as for the native
+   * protocol. It waits for the first signing key, because these clients do not retry a login.
    */
   readonly logIn: Logins["login"] = (credential, origin, done) => {
-    const logins = this.member?.logins;
-    if (logins !== undefined) logins.login(credential, origin, done);
-    else done({ status: "ErrWrongLeader", text: "This server belongs to no cluster yet" });
+    const untilMs = this.#scope.clock.monotonicMs() + keyWaitMsMax;
+    const attempt = (): void => {
+      const logins = this.member?.logins;
+      if (logins === undefined)
+        return done({ status: "ErrWrongLeader", text: "This server belongs to no cluster yet" });
+      logins.login(credential, origin, (verdict) => {
+        if (verdict === noSigningKey && this.#scope.clock.monotonicMs() < untilMs)
+          this.#scope.after(keyRetryMs, attempt);
+        else done(verdict);
+      });
+    };
+    attempt();
   };
 
   /** Records in the audit log that an HTTP request was refused before it reached the service. */

@@ -49,6 +49,11 @@ const notCurrent: Problem = {
   status: "ErrWrongLeader",
   text: "This node cannot find out whether it knows the newest users",
 };
+/** The leader creates the first signing key at its next tick after the first user was added. */
+export const noSigningKey: Problem = {
+  status: "ErrBusy",
+  text: "The cluster has no key for tokens yet; try again in a moment",
+};
 
 /** Handles the requests to log in, hash a password and list users. Works on any node, with any network protocol. */
 export class Logins {
@@ -75,6 +80,8 @@ export class Logins {
       const user = name === undefined || credential.type === "token" ? undefined : users.byName.get(name);
       const settle = (verdict: Verdict) => {
         if ("login" in verdict) return done(verdict);
+        // The password was right, and the caller tries again, so the logs get no refusal.
+        if (verdict === noSigningKey && isCurrent) return done(verdict);
         if (user === undefined && !service.authorizer.isEnabled)
           return done({ ...anonymous, isUnsure: !isCurrent });
         // Log the name only if the user exists: an unknown name is often a password typed into the wrong field.
@@ -150,8 +157,7 @@ export class Logins {
     if (user === undefined || users.userOf(loginOf(user)) === undefined)
       return refusal("The name or the password is wrong");
     const [key] = users.signingKeys;
-    if (key === undefined)
-      return { status: "ErrBusy", text: "The cluster has no key for tokens yet; try again in a moment" };
+    if (key === undefined) return noSigningKey;
     const login = loginOf(user);
     const token = signToken(login, Math.floor(time.wallMs) + lifeMs, key);
     return { name: user.name, token, lifeMs, login };

@@ -9,13 +9,6 @@ import { logIn } from "../logins.ts";
 import { asServer } from "./access.ts";
 import { change, done, newestUsers, root, usersOf } from "./accounts.ts";
 
-/**
- * The leader creates the token signing key just after the first user. A login waits for it up to this many times
- * `keyWaitMs`.
- */
-const keyWaitsMax = 40;
-const keyWaitMs = 50;
-
 export const authMethods: readonly GrpcMethod[] = [
   grpcMethod({
     name: "etcdserverpb.Auth/Authenticate",
@@ -80,8 +73,6 @@ async function authenticate(
   if (!users.meta.isEnabled) throw errors.authNotEnabled;
   if (Buffer.byteLength(name) > nameBytesMax || Buffer.byteLength(password) > passwordBytesMax)
     throw errors.authFailed;
-  for (let waits = 0; users.signingKeys.length === 0 && waits < keyWaitsMax; waits++)
-    await call.pause(keyWaitMs);
   const { token } = await logIn(call.host, { type: "password", user: name, password }, call.client).catch(
     (error: unknown) => {
       if (!(error instanceof ServiceError) || error.status !== "ErrUnauthenticated") throw error;

@@ -1,7 +1,8 @@
-import { beforeAll, describe, expect, test } from "bun:test";
+import { beforeAll, describe, expect, spyOn, test } from "bun:test";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { routes } from "../../../../src/protocols/http/api/routes.ts";
+import { NodeUsers } from "../../../../src/server/node-users.ts";
 import { until } from "../../../support/wait.ts";
 import { HttpWorld } from "./http-world.ts";
 
@@ -44,13 +45,29 @@ test("a port that other machines can reach takes writes only with users or with 
       .then(() => users.grant("root", "admin"))
       .then(() => auth.enable()),
   );
-  // The leader makes the key for tokens a moment later. Until then a login gets 503.
-  await world.run(300);
   expect(await world.statusOf("PUT /v1/kv/a", as("root"))).toBe(201);
   expect(
     await (await HttpWorld.start(1, { ...everywhere, allowWrites: true })).statusOf("PUT /v1/kv/a"),
   ).toBe(201);
 });
+
+test.each(["leader", "follower"])(
+  "a login at the %s waits for the first signing key, up to a limit",
+  async (role) => {
+    const world = await HttpWorld.start(3);
+    const at = world[role];
+    const logIn = () => world.send("POST /v1/login", { at, body: '{"user": "root", "password": "secret"}' });
+    // The leader creates the key in its tick.
+    using ticks = spyOn(NodeUsers.prototype, "tick").mockImplementation(() => {});
+    await world.wait(world.client().users.add("root", "secret"));
+    expect((await logIn().end()).json.error.message).toContain("no key for tokens yet");
+    const waiting = logIn();
+    await world.run(500);
+    ticks.mockRestore();
+    expect((await waiting.end()).status).toBe(200);
+    expect(at.warnings.join("\n")).not.toContain("Refused a login");
+  },
+);
 
 test("the audit log records a request without credentials", async () => {
   const directory = mkdtempSync(`${tmpdir()}/kvraft-audit-`);
