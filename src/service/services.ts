@@ -13,7 +13,7 @@ import type { Traffic } from "../rpc/traffic.ts";
 import type { Standby } from "../standby/standby.ts";
 import type { AuditLog } from "./access/audit-log.ts";
 import type { Authorizer } from "./access/authorizer.ts";
-import { type Logins, noSigningKey } from "./access/logins.ts";
+import type { Logins } from "./access/logins.ts";
 import type { ActivityCounter } from "./activity/activity-counter.ts";
 import type { ClusterActivity } from "./activity/cluster-activity.ts";
 import type { UsagePages } from "./activity/usage-pages.ts";
@@ -169,7 +169,7 @@ export class Services {
       if (logins === undefined)
         return done({ status: "ErrWrongLeader", text: "This server belongs to no cluster yet" });
       logins.login(credential, origin, (verdict) => {
-        if (verdict === noSigningKey && this.#scope.clock.monotonicMs() < untilMs)
+        if ("lacksSigningKey" in verdict && this.#scope.clock.monotonicMs() < untilMs)
           this.#scope.after(keyRetryMs, attempt);
         else done(verdict);
       });

@@ -42,7 +42,7 @@ export interface Admitted extends Grant {
   readonly isUnsure?: boolean;
 }
 
-type Verdict = Admitted | Problem;
+type Verdict = Admitted | (Problem & { readonly lacksSigningKey?: true });
 
 const anonymous: Admitted = { name: "", token: "", lifeMs: 0, login: undefined };
 const notCurrent: Problem = {
@@ -50,7 +50,7 @@ const notCurrent: Problem = {
   text: "This node cannot find out whether it knows the newest users",
 };
 /** The leader creates the first signing key at its next tick after the first user was added. */
-export const noSigningKey: Problem = {
+const noSigningKey: Problem = {
   status: "ErrBusy",
   text: "The cluster has no key for tokens yet; try again in a moment",
 };
@@ -80,14 +80,15 @@ export class Logins {
       const user = name === undefined || credential.type === "token" ? undefined : users.byName.get(name);
       const settle = (verdict: Verdict) => {
         if ("login" in verdict) return done(verdict);
+        const problem = isCurrent ? verdict : { ...notCurrent, text: `${verdict.text}. ${notCurrent.text}` };
         // The password was right, and the caller tries again, so the logs get no refusal.
-        if (verdict === noSigningKey && isCurrent) return done(verdict);
+        if (verdict === noSigningKey) return done({ ...problem, lacksSigningKey: true });
         if (user === undefined && !service.authorizer.isEnabled)
           return done({ ...anonymous, isUnsure: !isCurrent });
         // Log the name only if the user exists: an unknown name is often a password typed into the wrong field.
         audit?.refused({ request: "login", user: user?.name, from: origin.remote, reason: verdict.text });
         if (credential.type === "password") this.#warnOfRefusal(user, origin, verdict);
-        done(isCurrent ? verdict : { ...notCurrent, text: `${verdict.text}. ${notCurrent.text}` });
+        done(problem);
       };
       if (credential.type === "token") settle(this.#byToken(credential.token));
       else if (credential.type === "certificate") settle(byCertificate(name, user));

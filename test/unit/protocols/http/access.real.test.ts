@@ -69,6 +69,23 @@ test.each(["leader", "follower"])(
   },
 );
 
+test("a login also waits for the first signing key while there is no leader", async () => {
+  const world = await HttpWorld.start(3);
+  const at = world.follower;
+  const others = world.machines.filter((machine) => machine !== at);
+  using ticks = spyOn(NodeUsers.prototype, "tick").mockImplementation(() => {});
+  await world.wait(world.client().users.add("root", "secret"));
+  await world.run(200);
+  for (const machine of others) machine.crash("kept");
+  ticks.mockRestore();
+  await world.run(2000);
+  const waiting = world.send("POST /v1/login", { at, body: '{"user": "root", "password": "secret"}' });
+  await world.run(200);
+  for (const machine of others) world.serve(machine);
+  expect((await waiting.end()).status).toBe(200);
+  expect(at.warnings.join("\n")).not.toContain("Refused a login");
+});
+
 test("the audit log records a request without credentials", async () => {
   const directory = mkdtempSync(`${tmpdir()}/kvraft-audit-`);
   const auditLog = `${directory}/audit`;
