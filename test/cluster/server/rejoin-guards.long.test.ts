@@ -88,6 +88,17 @@ test("a voter that has set its files aside does not count as the intact one that
   await world.wait(client.put("still", "works"));
 });
 
+test("a voter whose disk hangs does not count as the intact one that stays", async () => {
+  const [first, second, hung, away] = await formed(5);
+  const remove = [world.leader, away].map(({ server }) => server.services.member.nodeId);
+  await away.stop();
+  hung.isDiskHung = true;
+  for (const machine of [first, second]) await retire(machine);
+  expect(await world.rejectionOf(world.client().changeMembers({ remove }))).toMatchObject({
+    message: expect.stringContaining("only corrupt voters would stay"),
+  });
+});
+
 test("a second permit waits for the end of the first repair, even if a majority would remain", async () => {
   const [first, second] = await formed(5);
   await retire(first);
