@@ -8,7 +8,7 @@ metadata:
   labels:
     app.kubernetes.io/name: kvraft
     app.kubernetes.io/instance: kvraft
-    app.kubernetes.io/version: "0.15.0"
+    app.kubernetes.io/version: "0.16.0"
 spec:
   maxUnavailable: 1
   selector:
@@ -23,7 +23,7 @@ metadata:
   labels:
     app.kubernetes.io/name: kvraft
     app.kubernetes.io/instance: kvraft
-    app.kubernetes.io/version: "0.15.0"
+    app.kubernetes.io/version: "0.16.0"
 data:
   # All pods use this file. Each pod finds its own entry by its host name.
   kvraft.yml: |
@@ -62,7 +62,7 @@ metadata:
   labels:
     app.kubernetes.io/name: kvraft
     app.kubernetes.io/instance: kvraft
-    app.kubernetes.io/version: "0.15.0"
+    app.kubernetes.io/version: "0.16.0"
     app.kubernetes.io/component: members
 spec:
   clusterIP: None
@@ -83,7 +83,7 @@ metadata:
   labels:
     app.kubernetes.io/name: kvraft
     app.kubernetes.io/instance: kvraft
-    app.kubernetes.io/version: "0.15.0"
+    app.kubernetes.io/version: "0.16.0"
 spec:
   selector:
     app.kubernetes.io/name: kvraft
@@ -98,7 +98,7 @@ metadata:
   labels:
     app.kubernetes.io/name: kvraft
     app.kubernetes.io/instance: kvraft
-    app.kubernetes.io/version: "0.15.0"
+    app.kubernetes.io/version: "0.16.0"
 spec:
   serviceName: members
   # Before you change this number by hand, change the members with "kvraft member sync".
@@ -117,7 +117,7 @@ spec:
       labels:
         app.kubernetes.io/instance: kvraft
         app.kubernetes.io/name: kvraft
-        app.kubernetes.io/version: 0.15.0
+        app.kubernetes.io/version: 0.16.0
       annotations:
         # A change of this annotation restarts the pods, which then read the new configuration. It leaves out the list
         # of servers, because a running member gets the members from its cluster.
@@ -144,7 +144,7 @@ spec:
       containers:
         - name: kvraft
           args: [server, /etc/kvraft/kvraft.yml]
-          image: registry.example.org/kvraft:0.15.0
+          image: registry.example.org/kvraft:0.16.0
           imagePullPolicy: IfNotPresent
           env:
             - {name: KVRAFT_MEMBERSHIP_WHENREMOVED, value: "wait"}

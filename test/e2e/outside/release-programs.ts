@@ -23,6 +23,7 @@ export const released: Readonly<Record<string, { commit: string; level: number }
   "0.12.0": { commit: "afdd7599cb06842a888ba9f64e345d5dfbacc819", level: 8 },
   "0.13.0": { commit: "743e60175f9dcab2b4febe96c53bb1826dcb4040", level: 8 },
   "0.14.0": { commit: "f0a6c784b0824201966fbaac3cc99ff69af37ca7", level: 8 },
+  "0.15.0": { commit: "14a069d9f8baed37eee5af5cb25ab4d0abec1682", level: 8 },
 };
 
 /** The releases whose servers work together with today's. */
