@@ -35,7 +35,6 @@ start_server "$@"
 kill "$server"
 wait "$server" || fail 'the server has not stopped in order'
 server=''
-[ "$(uname -s)" != Darwin ] || grep -q 'not durable' "$work/log" || fail 'the server does not warn of its syncs'
 
 # dev starts the binary again, which fails below an emulator.
 if [ $# = 1 ]; then

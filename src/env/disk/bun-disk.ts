@@ -8,6 +8,7 @@ import { orUndefined } from "../../lib/or-undefined.ts";
 import { codeOf } from "../error-code.ts";
 import { allocate } from "./allocate.ts";
 import type { Disk, DiskFile, DiskLock } from "./disk.ts";
+import { beginFlushDriveCache, flushDriveCache } from "./drive-cache.ts";
 import { lockFile } from "./file-lock.ts";
 import { forgetCached } from "./page-cache.ts";
 import { rightsAdviceFor } from "./rights-advice.ts";
@@ -163,6 +164,7 @@ export class BunDisk implements Disk {
       const descriptor = fs.openSync(path, fs.constants.O_RDONLY | fs.constants.O_DIRECTORY);
       try {
         fs.fsyncSync(descriptor);
+        flushDriveCache(descriptor);
       } finally {
         fs.closeSync(descriptor);
       }
@@ -174,10 +176,13 @@ export class BunDisk implements Disk {
     const descriptor = attempt(action, path, () =>
       fs.openSync(path, fs.constants.O_RDONLY | fs.constants.O_DIRECTORY),
     );
-    fs.fsync(descriptor, (error) => {
+    const ended = (error: Error | null): void => {
       fs.closeSync(descriptor);
       done(error === null ? undefined : failure(action, path, error));
-    });
+    };
+    fs.fsync(descriptor, (error) =>
+      error === null ? beginFlushDriveCache(descriptor, ended) : ended(error),
+    );
   }
 
   lock(path: string): DiskLock | undefined {
@@ -235,7 +240,10 @@ class BunFile implements DiskFile {
 
   sync(): void {
     assert(!this.#isClosed, "a file is used before it is closed");
-    attempt("sync", this.#path, () => fs.fsyncSync(this.#descriptor));
+    attempt("sync", this.#path, () => {
+      fs.fsyncSync(this.#descriptor);
+      flushDriveCache(this.#descriptor);
+    });
   }
 
   beginSync(done: (error?: Error) => void): void {
@@ -244,10 +252,7 @@ class BunFile implements DiskFile {
     // Sync through the file's second descriptor, `#durable`, if it has one. The kernel reports a write error only once per
     // descriptor. If this call used `#descriptor` and received the error, a concurrent `sync()` would miss the error and
     // wrongly succeed.
-    fs.fdatasync(this.#durable ?? this.#descriptor, (error) => {
-      this.#writeEnded();
-      done(error ? failure("sync", this.#path, error) : undefined);
-    });
+    fs.fdatasync(this.#durable ?? this.#descriptor, (error) => this.#endDurably("sync", error, done));
   }
 
   writeDurably(offset: number, bytes: Bytes, done: (error?: Error) => void): void {
@@ -259,13 +264,21 @@ class BunFile implements DiskFile {
     const writeRest = (from: number): void => {
       fs.write(descriptor, bytes, from, bytes.length - from, offset + from, (error, count) => {
         if (error === null && from + count < bytes.length && count > 0) return writeRest(from + count);
-        this.#writeEnded();
-        if (error !== null) done(failure("write", this.#path, error));
-        else if (from + count === bytes.length) done();
-        else done(failure("write", this.#path, new Error("the system wrote nothing")));
+        const isStuck = error === null && from + count < bytes.length;
+        this.#endDurably("write", isStuck ? new Error("the system wrote nothing") : error, done);
       });
     };
     writeRest(0);
+  }
+
+  /** Ends an asynchronous write or sync, after a flush of the drive's cache unless it has failed. */
+  #endDurably(action: string, error: Error | null, done: (error?: Error) => void): void {
+    const ended = (cause: Error | null): void => {
+      this.#writeEnded();
+      done(cause ? failure(action, this.#path, cause) : undefined);
+    };
+    if (error) ended(error);
+    else beginFlushDriveCache(this.#descriptor, ended);
   }
 
   close(): void {

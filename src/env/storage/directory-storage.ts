@@ -1,8 +1,10 @@
 import { statSync } from "node:fs";
 import { open, readFile, rename, rm, stat } from "node:fs/promises";
+import { promisify } from "node:util";
 import type { Bytes } from "../../lib/bytes.ts";
 import { KvraftError, messageOf } from "../../lib/error.ts";
 import { BunDisk } from "../disk/bun-disk.ts";
+import { beginFlushDriveCache } from "../disk/drive-cache.ts";
 import { codeOf } from "../error-code.ts";
 import { publishBackup } from "../tables/sqlite-backup.ts";
 import { namesOfDirectory } from "./directory-names.ts";
@@ -10,6 +12,7 @@ import { type FileParts, type NewFileParts, partsOf } from "./file-parts.ts";
 import { type BackupStorage, checkFree, type FilePage, type FileStart, type StoredFile } from "./storage.ts";
 
 const pageFiles = 1000;
+const flushDriveCache = promisify(beginFlushDriveCache);
 const partBytes = 256 * 1024;
 /** A call that takes longer is taken to hang, as on a mount whose server is gone. */
 const callMsMax = 120_000;
@@ -71,6 +74,7 @@ export class DirectoryStorage implements BackupStorage {
       await rename(part, this.addressOf(name));
       await using directory = await open(this.directory);
       await directory.sync();
+      await flushDriveCache(directory.fd);
     };
     await attempt(`write into "${this.directory}"`, steps()).catch((error: unknown) => {
       rm(part, { force: true }).catch(() => {});
@@ -147,6 +151,7 @@ async function writeDurably(path: string, parts: NewFileParts["parts"]): Promise
   for await (const part of parts)
     for (let at = 0; at < part.length; ) at += (await file.write(part, at, part.length - at)).bytesWritten;
   await file.sync();
+  await flushDriveCache(file.fd);
 }
 
 /** Opens the file for each part, because a reader may give up without closing the iterator. */

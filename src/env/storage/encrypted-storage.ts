@@ -4,6 +4,7 @@ import { type Bytes, concatBytes, equalBytes, toUtf8 } from "../../lib/bytes.ts"
 import { KvraftError, messageOf } from "../../lib/error.ts";
 import { noteGarbage } from "../collector.ts";
 import { Sha256 } from "../crypto/sha-256.ts";
+import { flushDriveCache } from "../disk/drive-cache.ts";
 import type { BackupKeys } from "./backup-keys.ts";
 import { type FileParts, type NewFileParts, PartReader, partsOf } from "./file-parts.ts";
 import { atProcessEnd } from "./process-end.ts";
@@ -268,7 +269,9 @@ async function save(chunks: AsyncIterable<Bytes>, path: string, life?: "temporar
       fdatasyncSync(descriptor);
       unsyncedBytes = 0;
     }
-    if (life !== "temporary") fdatasyncSync(descriptor);
+    if (life === "temporary") return;
+    fdatasyncSync(descriptor);
+    flushDriveCache(descriptor);
   } catch (cause) {
     if (cause instanceof KvraftError) throw cause;
     const advice =

@@ -17,12 +17,13 @@ export class ScratchMap<Value> {
   readonly #insert: Statement;
 
   /**
-   * Without a `directory`, SQLite chooses a temporary one when its cache is full. Large values are kept apart from the keys,
-   * so that a search does not read them.
+   * Without a `directory`, and on macOS, SQLite chooses a temporary one when its cache is full. Large values are kept
+   * apart from the keys, so that a search does not read them.
    */
   constructor(directory?: string, values: "small" | "large" = "small") {
-    this.#directory = directory;
-    const path = directory === undefined ? "" : `${directory}/scratch-${crypto.randomUUID()}`;
+    // Apple's SQLite refuses to use a database that was unlinked while it is open, except for its own temporary ones.
+    this.#directory = process.platform === "darwin" ? undefined : directory;
+    const path = this.#directory === undefined ? "" : `${this.#directory}/scratch-${crypto.randomUUID()}`;
     this.#run("PRAGMA temp_store=FILE");
     this.#run("ATTACH ? AS scratch", path);
     // Bun ignores `journal_mode=OFF`. As root, SQLite calls fchown for a journal file, which a seccomp filter may punish.

@@ -9,6 +9,7 @@ import { mayLackLocks } from "../../lib/advice.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import { type ErrorCode, KvraftError, messageOf } from "../../lib/error.ts";
 import { unpackerOf } from "../disk/compressed-file.ts";
+import { flushDriveCache } from "../disk/drive-cache.ts";
 import { rightsAdviceFor } from "../disk/rights-advice.ts";
 import { codeOf } from "../error-code.ts";
 import { ScratchMap } from "./scratch-map.ts";
@@ -174,6 +175,7 @@ export class SqliteBackupWriter {
       insert.finalize();
       database.run("COMMIT");
       fs.fsyncSync(this.#descriptor!);
+      flushDriveCache(this.#descriptor!);
       if (!this.#isPartHere) throw isGone(this.#partPath);
       publishBackup(this.#partPath, this.#path);
       this.#close();
@@ -572,6 +574,7 @@ function syncFolder(path: string): void {
   const descriptor = fs.openSync(path, "r");
   try {
     fs.fsyncSync(descriptor);
+    flushDriveCache(descriptor);
   } finally {
     fs.closeSync(descriptor);
   }

@@ -27,6 +27,7 @@ import { ColdRead } from "../../lib/cold-read.ts";
 import { corruptFile, UnreadableFile } from "../../lib/corrupt-file.ts";
 import { type ErrorCode, KvraftError, messageOf } from "../../lib/error.ts";
 import { descriptorLimit } from "../descriptor-limit.ts";
+import { flushDriveCache } from "../disk/drive-cache.ts";
 import { codeOf, lacksDescriptor } from "../error-code.ts";
 import { type Closable, OpenTables, openTablesMaxOf } from "./open-tables.ts";
 import { type FileCalls, PageReads } from "./page-reads.ts";
@@ -169,6 +170,7 @@ class SqliteTableBuilder implements TableBuilder {
       this.#database.run("COMMIT");
       this.#closeDatabase();
       fsyncSync(this.#descriptor!);
+      flushDriveCache(this.#descriptor!);
       this.#closeDescriptor();
     });
     this.#builds.passingFailures = 0;

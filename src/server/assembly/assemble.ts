@@ -3,7 +3,6 @@
 import { tcpUrlsOf } from "../../address/listen-url.ts";
 import type { ServerConfig } from "../../config/config.ts";
 import { bcrypt } from "../../env/crypto/passwords.ts";
-import { durabilityWarning } from "../../env/disk/durability.ts";
 import type { Env } from "../../env/env.ts";
 import { realEnv } from "../../env/real-env.ts";
 import type { KeyFile } from "../../env/storage/backup-keys.ts";
@@ -35,7 +34,6 @@ export async function assembleServer(
   stopsPreparing?: AbortSignal,
 ): Promise<KVServer> {
   const { env = realEnv(), log = () => {} } = options;
-  if (durabilityWarning !== undefined) log("warn", durabilityWarning);
   let config = withDirectory(given, given.dataDir);
   try {
     const keys = await checkBackups(config);

@@ -1,6 +1,7 @@
 import { afterAll, expect, test } from "bun:test";
 import { writeFileSync } from "node:fs";
 import { $ } from "bun";
+import { canPoseAsMac, poseAsMac } from "../../support/pose-as-mac.ts";
 import { binary, cleanEnvironment } from "../../support/processes/binary.ts";
 import { freePorts } from "../../support/processes/ports.ts";
 import { cleanUp, temporaryDirectory } from "../../support/processes/processes.ts";
@@ -33,11 +34,8 @@ test("the smoke test passes the binary, and fails one that loses its data", asyn
   expect(await smoke([forgetful])).toMatch(/^1 .*the key is lost after a restart/s);
 });
 
-test("a server warns of its syncs only on macOS, where the smoke test demands that", async () => {
-  const uname = program("uname", "echo Darwin");
-  const PATH = `${uname.replace(/\/uname$/, "")}:${process.env["PATH"]}`;
-  expect(await smoke(["env", binary], { PATH })).toMatch(/^1 .*the server does not warn of its syncs/s);
-  const preload = `${temporaryDirectory()}/darwin.js`;
-  writeFileSync(preload, 'Object.defineProperty(process, "platform", { value: "darwin" });');
-  expect(await smoke([process.execPath, "--preload", preload, "src/main.ts"], { PATH })).toStartWith("0 ");
+test.skipIf(!canPoseAsMac)("the smoke test passes with the syncs of macOS", async () => {
+  const mac = poseAsMac(temporaryDirectory());
+  expect(await smoke([process.execPath, ...mac.flags, "src/main.ts"], mac.variables)).toStartWith("0 ");
+  expect(mac.flushed()).toContainEqual(expect.stringMatching(/\/data\/.*log/));
 });
