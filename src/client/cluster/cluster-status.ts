@@ -32,10 +32,14 @@ export async function statusOfAll<Request>(
   const denials: KVError[] = [];
   const statusOf = async (end: ClientEnd): Promise<NodeStatus> => {
     const address = formatAddress(end.address);
-    const reply = await (isChosen(address)
-      ? askOnce(end, call, request, timeoutMs)
-      : askOnce(end, adminCalls.status, false, timeoutMs));
-    const node = statusOfReply(address, withLikelyCause(reply, end), denials);
+    const deadlineMs = env.clock.monotonicMs() + core.timeoutMs;
+    const ask = (ms: number): Promise<AdminReply<string>> =>
+      isChosen(address) ? askOnce(end, call, request, ms) : askOnce(end, adminCalls.status, false, ms);
+    let reply = await ask(timeoutMs);
+    const leftMs = Math.min(timeoutMs, deadlineMs - env.clock.monotonicMs());
+    // A firewall may have forgotten only that connection.
+    if (wasReplaced(reply, end) && leftMs > 0) reply = withLikelyCause(await ask(leftMs), end);
+    const node = statusOfReply(address, reply, denials);
     return end.isForeign ? { ...node, isForeign: true } : node;
   };
   const nodes = await Promise.all(ends.map(statusOf));
@@ -51,9 +55,14 @@ export async function statusOfAll<Request>(
   return [...withFindings(all), ...displacedOf(all)];
 }
 
+/** Whether the connection was lost before the reply, and a new one works. */
+function wasReplaced(reply: AdminReply<string>, end: ClientEnd): boolean {
+  return reply.kind === "failure" && reply.lost === "lost" && end.isReady;
+}
+
 /** A handshake fits into a small packet, and a status does not. So a wrong MTU makes a running server look stopped. */
 function withLikelyCause(reply: AdminReply<string>, end: ClientEnd): AdminReply<string> {
-  if (reply.kind !== "failure" || reply.lost !== "lost" || !end.isReady) return reply;
+  if (reply.kind !== "failure" || !wasReplaced(reply, end)) return reply;
   const cause = "accepts connections, but its answer does not arrive; check the network's MTU";
   return { ...reply, text: `${formatAddress(end.address)} ${cause}` };
 }

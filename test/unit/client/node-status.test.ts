@@ -99,22 +99,24 @@ test("a node that answers at two addresses is reported once", async () => {
   await cluster.close();
 });
 
-test("a server whose handshakes arrive, but not its status, is not reported as stopped", async () => {
+test.each([
+  [1, "answers"],
+  [2, "fake:5001 accepts connections, but its answer does not arrive; check the network's MTU"],
+])("a status that is lost on %d connections gives: %s", async (losses, wanted) => {
   const cluster = new FakeCluster(1);
   const [server] = cluster.servers;
-  server!.handle = () => {
-    const near = cluster.net.dialled(server!.address.port)[0]!;
+  server!.handle = (request) => {
+    if (server!.requests.length > losses) return request.ok(toUtf8("{}"));
+    const near = cluster.net.dialled(server!.address.port).at(-1)!;
     near.peer!.isSilent = true;
     // The socket takes each ping at once, as a real one does. A delayed write would count as a sign of life.
     near.write = (bytes, from = 0, to = bytes.length) => to - from;
   };
   const status = new Call(
     cluster,
-    cluster.client.status().then(([node]) => node!.error),
+    cluster.client.status().then(([node]) => node!.error ?? "answers"),
   );
   await cluster.runUntil(() => status.isSettled);
-  expect(status.result).toBe(
-    "fake:5001 accepts connections, but its answer does not arrive; check the network's MTU",
-  );
+  expect(status.result).toBe(wanted);
   await cluster.close();
 });
