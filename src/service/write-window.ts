@@ -6,6 +6,11 @@ const keyWork = 1024;
 /** A smaller window would save a few ms of latency, and make the batches too small to be efficient. */
 const windowWorkMin = 768 * keyWork;
 /**
+ * When it first holds a write back, the window gets `windowWorkMin` for each this many ms of the base latency. From the
+ * minimum, it would take a burst on slow disks many round trips to widen it.
+ */
+const initialWindowMs = 8;
+/**
  * A write may take this many ms, plus a multiple of its time on an idle pipeline. A full pipeline needs that multiple: a
  * write waits for the previous sync of the leader, for that of a follower, and then for its own.
  */
@@ -77,6 +82,11 @@ export class WriteWindow {
 
   /** Call this while the window holds writes back. */
   probeIfDue(nowMs: number): void {
+    if (this.#probedAtMs === Number.NEGATIVE_INFINITY && this.#baseMs < Number.POSITIVE_INFINITY) {
+      // So far, the pipeline was idle enough to show the base latency.
+      this.#probedAtMs = nowMs;
+      this.#work = Math.max(this.#work, (windowWorkMin * this.#baseMs) / initialWindowMs);
+    }
     const everyMs = Math.min(probeEveryMsMax, Math.max(probeEveryMsMin, probeEveryTrips * this.#baseMs));
     if (nowMs - this.#probedAtMs < everyMs || this.#endedCount === this.#startedCount) return;
     this.#probedAtMs = nowMs;

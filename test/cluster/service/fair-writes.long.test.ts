@@ -177,6 +177,20 @@ test("the window widens when the disks become slow during a flood", async () => 
   expect(await rateOf(counts, sleep(1000))).toBeGreaterThan(60 / 240);
 });
 
+test("on slow disks, the first burst beside a quiet client takes few round trips", async () => {
+  const tookMs = [];
+  for (const hasNeighbour of [false, true]) {
+    await start({ syncMs: 200 });
+    const loud = adapter(leader());
+    await world.wait((hasNeighbour ? adapter(leader()) : loud).put());
+    const beganMs = now();
+    await world.wait(Promise.all(times(400, loud.batch)));
+    tookMs.push(now() - beganMs);
+    stop();
+  }
+  expect(tookMs[1] / tookMs[0]).toBeLessThan(2.75);
+});
+
 test("held writes meet their deadline and keep their order, although the window is far too small", async () => {
   await start({});
   const [loud, quiet] = [adapter(leader(), 1500), adapter(leader())];
