@@ -1,3 +1,4 @@
+import type { SessionStamp } from "../kv/command-head.ts";
 import type { KeyRecord } from "../kv/key-record.ts";
 import type { ChosenBranch } from "../kv/pinned/branch-choice.ts";
 import type { Pin } from "../kv/pinned/pin.ts";
@@ -63,6 +64,11 @@ export interface Caller extends CallerIdentity {
   done(result: Result): void;
   refused(status: Status, text: string, facts?: RefusalFacts): void;
   unknown(text: string): void;
+}
+
+/** Returns a text that is the same for all attempts of one write. */
+export function writeIdOf({ login }: Caller, { sequence, name }: SessionStamp): string {
+  return `${login?.principal ?? 0} ${sequence} ${name}`;
 }
 
 /**

@@ -6,7 +6,7 @@ import type { Login } from "../kv/users/login.ts";
 import { type Bytes, ownedBytes } from "../lib/bytes.ts";
 import { Queue } from "../lib/queue.ts";
 import type { Driver } from "../replica/driver.ts";
-import { type Caller, type ClientConnection, ownSource, type RefusalFacts } from "./caller.ts";
+import { type Caller, type ClientConnection, ownSource, type RefusalFacts, writeIdOf } from "./caller.ts";
 import type { KeyCommand } from "./command-limits.ts";
 import { WriteWindow, workOfCommand } from "./write-window.ts";
 
@@ -158,7 +158,7 @@ export class WritePacer {
       work,
       arrivedMs,
       dueMs: arrivedMs + Math.min(holdMsMax, caller.remainingMs / 3),
-      id: session && `${caller.login?.principal ?? 0} ${session.sequence} ${session.name}`,
+      id: session && writeIdOf(caller, session),
     });
     this.#heldBytes += owned.length + writeBytes;
     replaced?.refused("ErrBusy", "The client has sent the write again");
@@ -231,14 +231,16 @@ export class WritePacer {
   #advance(lane: Lane, backlog: Backlog, nowMs: number, mayUseRest: boolean): boolean {
     for (let write = backlog.first; write !== undefined; write = backlog.first) {
       const { caller, bytes, work } = write;
-      const mayWait = caller !== undefined && nowMs < backlog.dueMs && this.#heldBytes <= heldBytesMax;
+      // The write of a client that has died must not come after those of its successor.
+      const isWanted = caller !== undefined && caller.isGone !== true && lane.source.isOpen;
+      const mayWait = isWanted && nowMs < backlog.dueMs && this.#heldBytes <= heldBytesMax;
       if (mayWait && !this.#mayStart(lane, work, bytes, mayUseRest)) return true;
       if (this.#batchWork <= (mayWait ? 0 : -dueWorkMax)) return false;
-      if (caller !== undefined) this.#batchWork -= work;
+      if (isWanted) this.#batchWork -= work;
       backlog.shift();
       this.#heldBytes -= bytes.length + writeBytes;
       if (caller === undefined) continue;
-      if (caller.isGone) caller.refused("ErrBusy", "The client has stopped waiting");
+      if (!isWanted) caller.refused("ErrBusy", "The client has stopped waiting");
       else {
         const running = new RunningWrite(
           this,

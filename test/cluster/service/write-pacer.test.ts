@@ -41,6 +41,14 @@ test("a connection with nothing in flight goes first, and the writes of one conn
   expect(namesAfter(0)).toBe("a other b");
 });
 
+test("the held writes of a closed connection are dropped", () => {
+  const source = { ...ownSource };
+  for (const name of "abc") put(name, { source });
+  source.isOpen = false;
+  expect(namesAfter(3000)).toBe("a");
+  expect(refused).toEqual(["b", "c"]);
+});
+
 test("nothing is held once the other connections are idle", () => {
   for (const nowMs of [5000, 10_000]) pacer.tick(nowMs);
   for (const name of "abc") put(name);
