@@ -1,6 +1,6 @@
 import { networkStallMsOf } from "../api/conditions.ts";
 import { Backoff } from "../env/tasks/backoff.ts";
-import { isVoter } from "../raft/quorum.ts";
+import { isQuorum, isVoter } from "../raft/quorum.ts";
 import type { NodeId } from "../raft/types.ts";
 import type { BackgroundJob } from "./background-jobs.ts";
 import type { MemberParts } from "./member-parts.ts";
@@ -40,11 +40,20 @@ export class ForwardingCheck implements BackgroundJob {
       return undefined;
     if (raft.isLeader) return undefined;
     const address = peers.all.get(leader)?.address ?? (members.addressOf(leader) || `node ${leader}`);
-    return `This member gets heartbeats from ${address}, but cannot connect to it, so it cannot forward requests`;
+    return peers.all.get(leader)?.hasStalled
+      ? `This member's large requests do not reach ${address}, so it can forward only small ones`
+      : `This member gets heartbeats from ${address}, but cannot connect to it, so it cannot forward requests`;
+  }
+
+  /** Whether the `problem` also stops small requests. */
+  get isDisconnected(): boolean {
+    const { raft, peers } = this.#replica;
+    return this.problem !== undefined && peers.bulkTo(raft.leader!)?.isSilent !== false;
   }
 
   tick(): void {
-    const { raft } = this.#replica;
+    const { raft, peers } = this.#replica;
+    peers.probe(raft.leader);
     const passedMs = this.#stopwatch.lap();
     const isUnconnected = raft.leader !== undefined && raft.leader === this.#leader && !this.#isConnected();
     this.#leader = raft.leader;
@@ -58,13 +67,23 @@ export class ForwardingCheck implements BackgroundJob {
   }
 
   #isConnected(): boolean {
-    const { raft, peers, accepted, boots } = this.#replica;
-    if (!raft.isLeader) return peers.bulkTo(raft.leader!)?.isSilent === false;
+    const { raft, accepted, boots } = this.#replica;
+    if (!raft.isLeader) return this.#reaches(raft.leader!);
     // An accepted connection stays open long after it has stopped working. A working one carries a ping each second.
     const [voters, before] = [this.#otherVoters, this.#readCount];
-    const readCountOf = (id: NodeId) => accepted.bulkFrom(id, boots.admittedBoot(id) ?? "")?.readCount ?? 0;
+    const readCountOf = (id: NodeId): number => {
+      const connection = accepted.bulkFrom(id, boots.admittedBoot(id) ?? "");
+      return connection?.hello?.hasStalled && !connection.passesLargePackets
+        ? 0
+        : (connection?.readCount ?? 0);
+    };
     this.#readCount = voters.reduce((sum, id) => sum + readCountOf(id), 0);
     return voters.length === 0 || this.#readCount !== before;
+  }
+
+  #reaches(id: NodeId): boolean {
+    const { peers } = this.#replica;
+    return peers.bulkTo(id)?.isSilent === false && !peers.all.get(id)!.hasStalled;
   }
 
   get #otherVoters(): NodeId[] {
@@ -75,9 +94,11 @@ export class ForwardingCheck implements BackgroundJob {
   /** The successor must be one that this node can dial, so the leadership does not return for the same reason. */
   #transfer(): void {
     const { raft, peers, driver, log } = this.#replica;
+    // With a single follower, the fault may as well be that follower's.
+    if (!isQuorum(raft.configuration, (id) => raft.progress.get(id)?.isHeard === true)) return;
     this.#transferAtMs = this.#unconnectedMs + this.#backoff.next();
     const [successor] = this.#otherVoters
-      .filter((id) => peers.bulkTo(id)?.isSilent === false)
+      .filter((id) => this.#reaches(id))
       .sort((a, b) => raft.progress.get(b)!.match - raft.progress.get(a)!.match);
     if (successor === undefined || raft.isTransferring || !driver.transferLeadership(successor)) return;
     const { address } = peers.all.get(successor)!;

@@ -471,8 +471,8 @@ export class Replica extends MemberContext {
 
   #send(message: RaftMessage): boolean {
     if (message.kind === "append-entries") this.driver.meter.appends++;
-    // A forwarded request that the network loses must not hold up the acknowledgements behind it.
-    const isHeldUp = message.kind === "append-entries-reply" && this.peers.bulkTo(message.to)?.isSilent;
+    // A forwarded request that is large or lost must not hold up the acknowledgements behind it.
+    const isHeldUp = message.kind === "append-entries-reply" && this.peers.all.get(message.to)?.isCongested;
     if (isHeldUp && this.accepted.sendBack(message, this.boots.admittedBoot(message.to) ?? "")) return true;
     if (this.peers.send(message)) return true;
     const bootId = this.peers.isConnected(message) ? undefined : this.boots.admittedBoot(message.to);

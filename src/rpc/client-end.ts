@@ -51,12 +51,6 @@ export interface ClientEndOptions {
    * `backOffMaxMs`, with random jitter from `chance`.
    */
   readonly keepConnected?: { readonly chance: { int(min: number, max: number): number } };
-  /**
-   * If set, a silent connection is replaced only by one that also passes large packets.
-   *
-   * @internal
-   */
-  readonly probesMtu?: boolean;
   readonly connectTimeoutMs?: number;
   readonly outputBytesMax?: number;
   readonly outputKeptBytesMax?: number;
@@ -429,7 +423,7 @@ export class ClientEnd {
     this.#attempt = dial(
       this.#env,
       this.address,
-      this.#options.probesMtu && this.#connection !== undefined ? { ...hello, isPadded: true } : hello,
+      hello,
       timeoutMs,
       this.#owner,
       this.#linkOptions,
@@ -541,7 +535,7 @@ export class ClientEnd {
         this.#dial(this.#connectTimeoutMs);
       this.onSilent();
     } else if (isWatched) {
-      if (misses > 0) connection.ping();
+      if (misses > 0 || (this.#hello.role === "peer" && connection.requests.isPending)) connection.ping();
       const rests = this.#use !== "used" && misses === 0 && this.#calls.size === 0;
       this.#use = rests ? "resting" : "unused";
       const [{ clock }, pauseMs] = [this.#env, rests ? unusedCheckMs : checkEveryMs];
@@ -679,9 +673,12 @@ export class ClientEnd {
     return this.#connection !== undefined && this.#connection.progressAtMs > startedAt;
   }
 
-  /** Another attempt would only queue the same bytes again behind this one, so that no attempt would ever be in time. */
+  /**
+   * Another attempt on this link would only queue the same bytes again, so that no attempt would ever be in time. But a
+   * reply that will come too late is not awaited, because another server may have a faster link.
+   */
   #extend(call: PendingCall): void {
-    if (!this.#isHeldUp(call)) return;
+    if (!this.#isHeldUp(call) || this.#connection!.arrivesAfter(call.transferDeadlineAt!)) return;
     call.deadlineAt = Math.min(call.transferDeadlineAt!, this.#connection!.progressAtMs + call.timeoutMs);
   }
 

@@ -16,6 +16,8 @@ import {
   frameHeaderBytes,
   helloBytesMax,
   largeFrameBytesMin,
+  packetBytesMin,
+  rateMeasuredMs,
   unaskedPongBytesMin,
   unaskedPongEveryMs,
 } from "./wire-limits.ts";
@@ -56,7 +58,12 @@ export class Connection<Context = unknown> implements LinkOwner {
   /** The cluster key (a shared secret) with which the peer authenticated in the handshake. Undefined if it used none. */
   key: ClusterKey | undefined = undefined;
 
+  /** Follows the entries that a leader has sent; see `trackDelivery`. */
   readonly delivery = new Delivery();
+  /** Follows the requests that a wrong MTU could stop, or else the last `probe`. */
+  requests = new Delivery();
+  /** Whether a probe, or the first kilobyte of a longer frame, has arrived. */
+  passesLargePackets = false;
   /** How often bytes have arrived. */
   readCount = 0;
   /** When a reply or a part of a large frame last arrived, or the peer last reported a part of a large frame. */
@@ -72,8 +79,10 @@ export class Connection<Context = unknown> implements LinkOwner {
   #isEstablished = false;
   /** How many more incoming bytes to discard, because they belong to a frame that `refuseLarge` has rejected. */
   #skippedBytes = 0;
-  /** Whether the frame that is being written is a reply. */
-  #isReply = false;
+  /** The kind of the frame that is being written. */
+  #kind: FrameKind = frameKind.message;
+  /** The first observation of the large frame that is arriving. */
+  #arrival = { atMs: 0, bytes: 0 };
   /** How many frames have arrived. */
   #frameCount = 0;
   /**
@@ -139,7 +148,7 @@ export class Connection<Context = unknown> implements LinkOwner {
   begin(kind: FrameKind, method: number, requestId: number): ByteWriter | undefined {
     const output = this.link.begin();
     if (output === undefined) return undefined;
-    this.#isReply = kind === frameKind.reply;
+    this.#kind = kind;
     beginFrame(output, kind, method, requestId);
     return output;
   }
@@ -151,7 +160,9 @@ export class Connection<Context = unknown> implements LinkOwner {
     const length = writer.length - messageStart - frameHeaderBytes;
     assert(length <= frameBodyBytesMax, "the body of a frame is at most frameBodyBytesMax bytes long");
     endFrame(writer, messageStart);
-    this.link.end(this.#isReply);
+    this.link.end(this.#kind === frameKind.reply);
+    if (this.#kind === frameKind.request && length >= packetBytesMin)
+      this.requests.queued(this.#pingNumber + 1, length);
   }
 
   /** Lets `delivery` follow the frames that have been queued. */
@@ -169,9 +180,17 @@ export class Connection<Context = unknown> implements LinkOwner {
     return this.delivery.hasSucceeded || this.#hasReceivedLarge;
   }
 
+  /** Whether the frame that is arriving would be complete only after `atMs`, if it keeps its rate. */
+  arrivesAfter(atMs: number): boolean {
+    const missingBytes = this.#parser.incomplete(unaskedPongBytesMin)?.missingBytes;
+    const nowMs = this.#clock.monotonicMs();
+    const [ms, bytes] = [nowMs - this.#arrival.atMs, this.#parser.partialBytes - this.#arrival.bytes];
+    return missingBytes !== undefined && ms >= rateMeasuredMs && nowMs + (missingBytes * ms) / bytes > atMs;
+  }
+
   /** Queues a frame whose body is already encoded. Does nothing if the connection is closing. */
-  queue(kind: FrameKind, method: number, body: Bytes): void {
-    const output = this.begin(kind, method, 0);
+  queue(kind: FrameKind, method: number, body: Bytes, requestId = 0): void {
+    const output = this.begin(kind, method, requestId);
     if (output === undefined) return;
     output.raw(body);
     this.end();
@@ -248,6 +267,15 @@ export class Connection<Context = unknown> implements LinkOwner {
     this.#sendNow(frameKind.ping, this.#pingNumber);
   }
 
+  /** Sends a ping of this size. `requests` then follows only that ping. */
+  probe(bytes: number): void {
+    this.#pingNumber = (this.#pingNumber + 1) >>> 0;
+    this.requests = new Delivery();
+    this.requests.queued(this.#pingNumber, bytes);
+    this.queue(frameKind.ping, 0, new Uint8Array(bytes), this.#pingNumber);
+    this.flush();
+  }
+
   #ponged(number: number): void {
     if (this.#timedPing !== undefined && number >= this.#timedPing.number) {
       this.roundTrips?.add(this.#clock.monotonicMs() - this.#timedPing.atMs);
@@ -255,6 +283,7 @@ export class Connection<Context = unknown> implements LinkOwner {
     }
     this.link.heard();
     this.delivery.ponged(number);
+    this.requests.ponged(number);
     if (number === 0) this.#isProgress = true;
     // A peer that is marked as silent counts as alive again only when it answers the latest ping. A pong for an older ping
     // proves nothing: the peer may have sent it before it went silent.
@@ -320,7 +349,12 @@ export class Connection<Context = unknown> implements LinkOwner {
       return emptyBytes;
     }
     this.#hasReceivedLarge ||= wasArriving && this.#frameCount > framesBefore;
-    if (partialBytes >= unaskedPongBytesMin) this.#heardProgress();
+    if (partialBytes >= unaskedPongBytesMin) {
+      if (!wasArriving || this.#frameCount > framesBefore)
+        this.#arrival = { atMs: this.#clock.monotonicMs(), bytes: partialBytes };
+      this.passesLargePackets = true;
+      this.#heardProgress();
+    }
     if (this.#isProgress) this.progressAtMs = this.#clock.monotonicMs();
     this.#isProgress = false;
     if (this.#owedPong !== undefined || this.#isPongDue(partialBytes)) this.#pong();
@@ -369,6 +403,7 @@ export class Connection<Context = unknown> implements LinkOwner {
     // that follow.
     if (frame.kind === frameKind.goodbye) return this.link.close(endedByPeer);
     if (this.#isEstablished && (frame.kind === frameKind.ping || frame.kind === frameKind.pong)) {
+      this.passesLargePackets ||= frame.limit > frame.offset;
       if (frame.kind === frameKind.ping) this.#owedPong = frame.requestId;
       else this.#ponged(frame.requestId);
       return;

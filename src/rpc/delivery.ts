@@ -6,6 +6,8 @@
 export class Delivery {
   /** Whether any tracked frame is known to have arrived. */
   hasSucceeded = false;
+  /** The size of the largest frame that was tracked since all were last confirmed. */
+  largestBytes = 0;
   /** The numbers of the first pings behind the oldest and the newest unconfirmed frame; 0 if there is no such frame. */
   #oldestPing = 0;
   #newestPing = 0;
@@ -15,7 +17,8 @@ export class Delivery {
     return this.#oldestPing > 0;
   }
 
-  queued(nextPing: number): void {
+  queued(nextPing: number, bytes = 0): void {
+    this.largestBytes = Math.max(this.largestBytes, bytes);
     this.#oldestPing ||= nextPing;
     this.#newestPing = nextPing;
   }
@@ -27,6 +30,7 @@ export class Delivery {
     if (number === 0) return;
     this.hasSucceeded = true;
     this.#oldestPing = number >= this.#newestPing ? 0 : number + 1;
+    if (!this.isPending) this.largestBytes = 0;
   }
 
   /** Returns whether the other side has shown progress since the last call. */

@@ -7,8 +7,8 @@
  *                 and a frame of zeros is invalid
  *     kind      = request 1 | reply 2 | message 3 | hello 4 | helloReply 5 | goodbye 6 | ping 7 | pong 8
  *                 goodbye is the last frame: its sender wants no more replies. A ping asks for a pong. The receiver of a
- *                 large frame also sends pongs without a ping, to show that it is alive. goodbye, ping and pong have
- *                 no body
+ *                 large frame also sends pongs without a ping, to show that it is alive. goodbye and pong have no
+ *                 body. The body of a ping is padding, with which a member probes for a wrong MTU
  *     method    = the method of a request, reply or message (method.ts), or a step of key-proof.ts; otherwise 0
  *     group     = the Raft group, always 0 in this version
  *     requestId = in a request: a number that no other open request of the connection has

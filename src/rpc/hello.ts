@@ -22,8 +22,9 @@
  *     10   hello    the address that the sender dialled, host:port; only together with tag 9
  *     11   hello    a committed log index at which the sender was a member, varint
  *     12   both     "1": a client asks whether the cluster is a primary, and the server says that it is; from 0.13.0 on
- *     13   hello    padding, which every release skips
+ *     13   hello    padding, which 0.15.0 sends, and every release skips
  *     14   reply    "1": a write's new attempt replaces the attempt that the server holds; to clients, from 0.15.0 on
+ *     15   hello    "1": a large request of this member has stalled on an earlier connection
  *
  * A boot is one start of a server's process. Its id is random.
  *
@@ -120,8 +121,8 @@ export interface Hello {
   readonly start?: ProcessStart;
   /** A committed log index at which the sender was a member. Sent after a restart, from 0.11.0 on. */
   readonly memberAt?: number | undefined;
-  /** Whether the hello is padded to more than a full packet, so that it does not pass a link with a wrong MTU. */
-  readonly isPadded?: boolean;
+  /** Whether a large request has stalled on the sender's earlier connection, and no probe has passed since then. */
+  readonly hasStalled?: boolean;
   /** Random bytes that start the cluster key authentication (key-proof.ts). Absent if the sender has no cluster key. */
   readonly nonce?: Bytes;
   /**
@@ -228,7 +229,7 @@ export function encodeHello(output: ByteWriter, hello: Hello): void {
   writeStart(output, hello.start);
   writeLevel(output, hello.level);
   writeMemberAt(output, hello.memberAt);
-  if (hello.isPadded) writePadding(output);
+  writeField(output, stalledTag, hello.hasStalled ? "1" : "");
   if (hello.nonce === undefined) return;
   output.u8(nonceTag);
   output.bytes(hello.nonce);
@@ -249,7 +250,8 @@ export function decodeHello(input: ByteReader): Hello {
   if (role === undefined || role === "") throw new DecodeError("the hello has an unknown role");
   if (purpose === undefined || purpose === "") throw new DecodeError("the hello has an unknown purpose");
   const hello = { versionMin, versionMax, role, purpose, clusterId: input.id(), nodeId: input.id() };
-  const { address, clientAddress, start, level, memberAt, nonce, to, isPrimary } = readFields(input);
+  const { address, clientAddress, start, level, memberAt, nonce, to, isPrimary, hasStalled } =
+    readFields(input);
   return {
     ...hello,
     ...(address !== "" && { address }),
@@ -258,6 +260,7 @@ export function decodeHello(input: ByteReader): Hello {
     ...(level !== undefined && { level }),
     ...(memberAt !== undefined && { memberAt }),
     ...(isPrimary && { asksRole: true }),
+    ...(hasStalled && { hasStalled }),
     ...(nonce && { nonce, ...(to !== "" && { to }) }),
   };
 }
@@ -346,9 +349,8 @@ const nonceTag = 9;
 const toTag = 10;
 const memberAtTag = 11;
 const primaryTag = 12;
-const paddingTag = 13;
 const replacesAttemptsTag = 14;
-const paddingBytes = 1500;
+const stalledTag = 15;
 
 function readMagic(input: ByteReader): void {
   if (input.u32() !== magic) throw new DecodeError("the hello does not start with KVRF");
@@ -365,11 +367,6 @@ function writeField(output: ByteWriter, tag: number, text: string): void {
   if (bytes.length === 0) return;
   output.u8(tag);
   output.bytes(bytes);
-}
-
-function writePadding(output: ByteWriter): void {
-  output.u8(paddingTag);
-  output.bytes(new Uint8Array(paddingBytes));
 }
 
 function writeStart(output: ByteWriter, start: ProcessStart | undefined): void {
@@ -414,6 +411,7 @@ interface Fields
   readonly memberAt: number | undefined;
   readonly nonce: Bytes | undefined;
   readonly to: string;
+  readonly hasStalled: boolean;
 }
 
 function readFields(input: ByteReader): Fields {
@@ -427,6 +425,7 @@ function readFields(input: ByteReader): Fields {
     to: "",
     isPrimary: false,
     replacesAttempts: false,
+    hasStalled: false,
   };
   let nonce: Bytes | undefined;
   let start: ProcessStart | undefined;
@@ -443,6 +442,7 @@ function readFields(input: ByteReader): Fields {
     if (tag === textTag) fields.text = text;
     else if (tag === primaryTag) fields.isPrimary = text === "1";
     else if (tag === replacesAttemptsTag) fields.replacesAttempts = text === "1";
+    else if (tag === stalledTag) fields.hasStalled = text === "1";
     else if (tag === toTag) fields.to = text;
     else if (tag === leaderTag) fields.leader = text;
     else if (tag === addressTag) fields.address = text;

@@ -203,6 +203,12 @@ export const keepAliveMissesMax = 5;
  */
 export const unaskedPongBytesMin = 1024;
 export const unaskedPongEveryMs = 200;
+/** A smaller frame fits into a packet that every network carries, so a wrong MTU cannot explain its loss. */
+export const packetBytesMin = 512;
+/** A frame of this size fills a packet on every Ethernet, also with jumbo frames. */
+export const packetBytesMax = 9216;
+/** The rate at which a frame arrives counts after this many ms. */
+export const rateMeasuredMs = 500;
 /**
  * When this many bytes of an incomplete frame have arrived, the connection asks its owner whether to refuse the frame
  * (`refuseLarge`). The rest of a refused frame is skipped, so it needs no memory.

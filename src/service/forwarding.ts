@@ -1,3 +1,4 @@
+import type { SessionStamp } from "../kv/command-head.ts";
 import type { Status } from "../kv/result-status.ts";
 import type { Bytes } from "../lib/bytes.ts";
 import type { Caller, Read } from "./caller.ts";
@@ -17,7 +18,7 @@ export interface Forwarding {
    * Passes on an encoded command, which is a view into the receive buffer `chunk`. Refuses it with ErrWrongLeader if
    * `caller.mayForward` is false or no leader is known.
    */
-  propose(caller: Caller, command: Bytes, chunk: Bytes): void;
+  propose(caller: Caller, command: Bytes, chunk: Bytes, session?: SessionStamp): void;
   /** Lets the leader answer a read, because this node lags too far behind. */
   read(read: Read): void;
   readIndex(onResult: OnIndex, skipsSource: boolean): void;

@@ -131,7 +131,7 @@ export class KeyValues {
 
   /** Whether this follower has long been unable to connect to its leader. Calls then fail at once, instead of waiting. */
   get cannotForward(): boolean {
-    return this.#forwarding.problem !== undefined;
+    return this.#forwarding.isDisconnected;
   }
 
   /**

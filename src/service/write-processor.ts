@@ -68,7 +68,7 @@ export class WriteProcessor {
       const early = this.#requests.authorizer.earlyRefusalOf(caller, command);
       if (early !== undefined) return caller.refused(early.status, early.text);
       if (caller.mayForward && !this.#hasRoomFor(command)) return caller.refused("ErrBusy", busyText);
-      return this.#requests.forwarder.propose(caller, bytes, chunk);
+      return this.#requests.forwarder.propose(caller, bytes, chunk, command.session);
     }
     const deadlineMs = clock.monotonicMs() + caller.remainingMs;
     const { session } = command;

@@ -45,6 +45,8 @@ interface StaleReadsHost {
 
 /** The pause before the servers are asked again for a page, in ms. */
 const roundPauseMs = 100;
+/** A slow transfer leaves this many ms, and at most a tenth of the time, to the next server. */
+const nextServerMs = 500;
 
 /** Reads from the state of one server, which needs no leader and no majority. */
 export class StaleReads {
@@ -97,14 +99,16 @@ export class StaleReads {
     const failures = new Map<ClientEnd, Failure>();
     let found: string | undefined;
     this.#core.checkOpen(request.name);
-    for (const end of new Set(isPage && this.#pager ? [this.#pager, ...search.ends] : search.ends)) {
+    const ends = [...new Set(isPage && this.#pager ? [this.#pager, ...search.ends] : search.ends)];
+    for (const end of ends) {
       const timeoutMs = Math.min(attemptTimeoutMs, leftMs());
       if (timeoutMs <= 0) break;
       const write = (body: ByteWriter): void => {
         encodeRequestHead(body, timeoutMs, isStale);
         request.write(body);
       };
-      const result = await end.call(request.method, write, timeoutMs, connectPatienceMs, deadlineMs);
+      const transferEndMs = deadlineMs - (end === ends.at(-1) ? 0 : Math.min(nextServerMs, leftMs() / 10));
+      const result = await end.call(request.method, write, timeoutMs, connectPatienceMs, transferEndMs);
       const reply = replyOf(result, request);
       if (reply.kind === "failure") {
         if (isDenial(reply)) throw refusalError(reply);

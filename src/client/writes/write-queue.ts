@@ -51,9 +51,6 @@ const unnumbered: Session = { name: "", bornMs: 0, nextSequence: 0, usedAtMs: 0 
 /**
  * A server is told the time of the whole call, because the next attempt continues the same write. A busy server may hold
  * the write for a third of that time. This limit bounds how many attempts of one write wait there.
- *
- * A server of 0.14.0 is told only the time of the attempt. It would otherwise hold a write until the next attempt arrives,
- * and append both to its log.
  */
 const toldMsMax = 4 * attemptTimeoutMs;
 
@@ -204,8 +201,7 @@ export class WriteQueue {
   #encode(body: ByteWriter, attempt: WriteAttempt): void {
     const { session, end, timeoutMs } = attempt;
     session.bornMs ??= this.#bornMs(end);
-    const isContinued = session !== unnumbered && end.helloReply?.replacesAttempts === true;
-    const leftMs = isContinued ? attempt.asked.deadlineMs - this.#options.clock.monotonicMs() : 0;
+    const leftMs = session === unnumbered ? 0 : attempt.asked.deadlineMs - this.#options.clock.monotonicMs();
     const toldMs = Math.max(timeoutMs, Math.min(leftMs, toldMsMax));
     encodeRequestHead(body, toldMs, this.#options.search.isDetour ? mayForward : 0);
     const acknowledged = this.#acknowledged(session);

@@ -1,7 +1,9 @@
 import type { AdminCall } from "../../api/call.ts";
 import { adminReplyOf, type Failure, replyOf } from "../../api/call-reply.ts";
+import type { SessionStamp } from "../../kv/command-head.ts";
 import { decodeKeyRecord } from "../../kv/key-record.ts";
 import { encodeRangeRead } from "../../kv/range-read.ts";
+import type { Result } from "../../kv/result.ts";
 import { clusterLogin, type Login } from "../../kv/users/login.ts";
 import { AssertionError } from "../../lib/assert.ts";
 import { type Bytes, copyBytes, ownedBytes } from "../../lib/bytes.ts";
@@ -11,8 +13,15 @@ import type { NodeId } from "../../raft/types.ts";
 import { method } from "../../rpc/method.ts";
 import type { CallResult, PendingCall } from "../../rpc/pending-calls.ts";
 import { encodeRequestHead, isForwarded, withLife } from "../../rpc/request.ts";
-import { silentLeaderMs } from "../../rpc/wire-limits.ts";
-import type { Caller, KeyRead, PageRead, Read, ReadHead } from "../../service/caller.ts";
+import { largeFrameBytesMin, silentLeaderMs } from "../../rpc/wire-limits.ts";
+import {
+  type Caller,
+  type KeyRead,
+  type PageRead,
+  type Read,
+  type ReadHead,
+  writeIdOf,
+} from "../../service/caller.ts";
 import type { Forwarding, OnIndex } from "../../service/forwarding.ts";
 import type { MemberCaller, MemberLeader } from "../../service/members/member-caller.ts";
 
@@ -28,8 +37,12 @@ export interface ForwarderOptions {
  * receiver is no longer the leader, it refuses the request instead of forwarding it again.
  */
 export class Forwarder implements Forwarding, MemberLeader {
+  /** The answer to the last large write that was repeated. It may have come between two attempts of its client. */
+  lastRepeated: { readonly id: string; readonly result: Result } | undefined;
   readonly #options: ForwarderOptions;
   #count = 0;
+  /** The forwarded writes that have a session, by `writeIdOf`. */
+  readonly #writes = new Map<string, CommandCall>();
 
   constructor(options: ForwarderOptions) {
     this.#options = options;
@@ -47,11 +60,19 @@ export class Forwarder implements Forwarding, MemberLeader {
   /**
    * Forwards a command to the leader. Refuses it with ErrWrongLeader if `caller.mayForward` is false or no leader is known.
    * `command` is the encoded command, a view into the receive buffer `chunk`.
+   *
+   * A client repeats a write that takes long. On a slow link, each copy would delay the next one further, so a new attempt
+   * waits for the answer to the copy that is under way.
    */
-  propose(caller: Caller, command: Bytes, chunk: Bytes): void {
+  propose(caller: Caller, command: Bytes, chunk: Bytes, session?: SessionStamp): void {
     const leader = caller.mayForward ? this.#options.leader() : undefined;
     if (leader === undefined) return caller.refused("ErrWrongLeader", "This node does not lead");
-    const call = new CommandCall(this, caller, command);
+    const id = session && writeIdOf(caller, session);
+    if (id !== undefined && id === this.lastRepeated?.id) return caller.done(this.lastRepeated.result);
+    const earlier = id === undefined ? undefined : this.#writes.get(id);
+    if (earlier?.leader === leader) return earlier.continueFor(caller);
+    const call = new CommandCall(this, caller, command, leader, id);
+    if (id !== undefined) this.#writes.set(id, call);
     this.#send(leader, call);
     // If the call was not sent yet (`offset` is negative), it waits for a connection to the leader. `command` is a view into
     // `chunk`, so it would keep that whole buffer in memory during the wait. To avoid this, copy the command if it is much
@@ -100,9 +121,10 @@ export class Forwarder implements Forwarding, MemberLeader {
     });
   }
 
-  /** Decrements `count`. Called when a forwarded request has received its reply or has failed. */
-  ended(): void {
+  /** Called when a forwarded request has received its reply or has failed. */
+  ended(call: ForwardedCall): void {
     this.#count--;
+    if (call.id !== undefined && this.#writes.get(call.id) === call) this.#writes.delete(call.id);
   }
 
   #send(leader: NodeId, call: PendingCall): void {
@@ -114,17 +136,20 @@ export class Forwarder implements Forwarding, MemberLeader {
 /** A forwarded request that waits for its reply. */
 abstract class ForwardedCall implements PendingCall {
   abstract readonly method: number;
+  /** Only a write with a session has an id. */
+  readonly id: string | undefined;
   readonly timeoutMs: number;
   startedAt = 0;
   deadlineAt = 0;
   offset = -1;
-  readonly #forwarder: Forwarder;
+  protected readonly forwarder: Forwarder;
   /** The login of the original client. The leader checks the forwarded request against this user's permissions. */
   readonly #login: Login | undefined;
 
-  constructor(forwarder: Forwarder, timeoutMs: number, login: Login | undefined) {
+  constructor(forwarder: Forwarder, timeoutMs: number, login: Login | undefined, id?: string) {
+    this.id = id;
     this.#login = login;
-    this.#forwarder = forwarder;
+    this.forwarder = forwarder;
     this.timeoutMs = Math.max(1, timeoutMs);
   }
 
@@ -138,7 +163,7 @@ abstract class ForwardedCall implements PendingCall {
   }
 
   resolve(result: CallResult): void {
-    this.#forwarder.ended();
+    this.forwarder.ended(this);
     try {
       this.answered(result);
     } catch (error) {
@@ -181,12 +206,28 @@ function passFailure(caller: Pick<Caller, "refused" | "unknown">, failure: Failu
 class CommandCall extends ForwardedCall {
   readonly method = method.propose;
   bytes: Bytes;
-  readonly #caller: Caller;
+  readonly leader: NodeId;
+  #caller: Caller;
+  #isRepeated = false;
 
-  constructor(forwarder: Forwarder, caller: Caller, bytes: Bytes) {
-    super(forwarder, caller.remainingMs, caller.login);
+  constructor(forwarder: Forwarder, caller: Caller, bytes: Bytes, leader: NodeId, id: string | undefined) {
+    super(forwarder, caller.remainingMs, caller.login, id);
     this.#caller = caller;
     this.bytes = bytes;
+    this.leader = leader;
+  }
+
+  /** A client with a session keeps its own time, and its next attempt needs this call as long as the bytes move. */
+  get transferDeadlineAt(): number | undefined {
+    return this.id === undefined ? undefined : Number.POSITIVE_INFINITY;
+  }
+
+  /** Gives the answer to a later attempt of the same write. */
+  continueFor(caller: Caller): void {
+    const earlier = this.#caller;
+    this.#caller = caller;
+    this.#isRepeated = true;
+    earlier.unknown("The client has sent the write again");
   }
 
   protected writeArguments(body: ByteWriter): void {
@@ -197,11 +238,10 @@ class CommandCall extends ForwardedCall {
     const reply = replyOf(result, unread);
     if (reply.kind === "failure") return passFailure(this.#caller, reply);
     const { status, revision } = reply;
-    this.#caller.done({
-      status,
-      revision,
-      payload: reply.status === "OK" ? reply.payload.rest() : reply.rest,
-    });
+    const answer = { status, revision, payload: reply.status === "OK" ? reply.payload.rest() : reply.rest };
+    if (this.#isRepeated && this.bytes.length >= largeFrameBytesMin)
+      this.forwarder.lastRepeated = { id: this.id!, result: answer };
+    this.#caller.done(answer);
   }
 }
 

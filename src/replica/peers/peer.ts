@@ -12,12 +12,17 @@ import type { Frame } from "../../rpc/frame.ts";
 import { type HelloReply, makeHello, type ProcessStart } from "../../rpc/hello.ts";
 import type { CallFailure, CallResult, PendingCall } from "../../rpc/pending-calls.ts";
 import type { Traffic } from "../../rpc/traffic.ts";
+import { packetBytesMax } from "../../rpc/wire-limits.ts";
 import { titleOf } from "../members/profile.ts";
 import { windowBytesMax } from "../replica-limits.ts";
 import { ExitDetector } from "./exit-detector.ts";
+import { MtuProbe } from "./mtu-probe.ts";
 import { carriesEntries, encodeMessage, type PeerPurpose, purposeOf, raftMethods } from "./raft-messages.ts";
 
-export type BulkConnection = Pick<Connection, "delivery" | "isSilent" | "ping" | "readCount">;
+export type BulkConnection = Pick<
+  Connection,
+  "delivery" | "hello" | "isSilent" | "passesLargePackets" | "ping" | "readCount"
+>;
 
 export interface PeerOptions {
   readonly env: { readonly clock: Clock; readonly net: Net };
@@ -112,6 +117,7 @@ export class Peer {
   /** For each connection, the boot id of the peer. The peer picks a new random boot id each time its process starts. */
   readonly #boots: Record<PeerPurpose, string> = { control: "", bulk: "" };
   readonly #exitDetector: ExitDetector;
+  readonly #mtuProbe: MtuProbe;
   /** The last log line about this peer. The same line is not written twice in a row. */
   #told = "";
 
@@ -125,7 +131,9 @@ export class Peer {
     this.#name = titleOf({ address: formatAddress(parsed), name });
     this.#options = options;
     this.#exitDetector = new ExitDetector(options.env.clock, nodeId);
+    this.#mtuProbe = new MtuProbe(options.env.clock);
     this.#ends = { control: this.#dial("control", parsed), bulk: this.#dial("bulk", parsed) };
+    this.#ends.bulk.gate = this.#mtuProbe;
   }
 
   send(message: RaftMessage): boolean {
@@ -142,6 +150,22 @@ export class Peer {
   /** The connection for entries and requests, if it may be used. */
   get bulk(): BulkConnection | undefined {
     return this.#mayUse("bulk") ? this.#ends.bulk.connection : undefined;
+  }
+
+  /** Whether this node's large requests seem not to reach the peer; see `MtuProbe`. */
+  get hasStalled(): boolean {
+    return this.#mtuProbe.hasStalled;
+  }
+
+  /** Whether a message on the connection for entries and requests could wait behind a request, or be lost with one. */
+  get isCongested(): boolean {
+    const { connection } = this.#ends.bulk;
+    if (connection === undefined) return false;
+    return connection.isSilent || this.hasStalled || connection.requests.largestBytes >= packetBytesMax;
+  }
+
+  probe(isLeader: boolean): void {
+    if (this.#mayUse("bulk")) this.#mtuProbe.tick(this.#ends.bulk, isLeader);
   }
 
   isConnected(message: RaftMessage): boolean {
@@ -237,16 +261,18 @@ export class Peer {
       ...(start && { start }),
       ...(level > 1 && { level }),
     };
-    const { memberAt } = this.#options;
+    const [{ memberAt }, probe] = [this.#options, this.#mtuProbe];
     const hello = {
       ...makeHello({ clusterId, nodeId, role: "peer", purpose, ...fields }),
       get memberAt() {
         return memberAt?.();
       },
+      get hasStalled() {
+        return purpose === "bulk" && probe.hasStalled;
+      },
     };
     return new ClientEnd(env, address, hello, {
       keepConnected: { chance },
-      probesMtu: purpose === "bulk",
       outputKeptBytesMax: windowBytesMax,
       onFrame: (frame) => {
         if (this.#isVerified[purpose]) this.#options.message?.(this.#nodeId, this.#boots[purpose], frame);
@@ -259,6 +285,7 @@ export class Peer {
 
   #connected(purpose: PeerPurpose, reply: HelloReply): void {
     this.#ends[purpose].measure(this.#traffic, purpose === "control" ? this.roundTrips : undefined);
+    if (purpose === "bulk") this.#mtuProbe.connected(this.#ends.bulk.connection);
     const isGone = purpose === "control" && this.#exitDetector.hasExited({ kind: "answer", reply });
     if (reply.nodeId === this.#nodeId) {
       this.#boots[purpose] = reply.bootId;
@@ -277,13 +304,16 @@ export class Peer {
   }
 
   #lost(purpose: PeerPurpose, text: string, wasSilent: boolean): void {
+    const isProbed = wasSilent && this.hasStalled;
+    if (purpose === "bulk") this.#mtuProbe.lost();
     // Ignore the loss of a connection on which the peer's identity was not verified: such a connection was never in use.
     if (!this.#isVerified[purpose]) return;
     this.#isVerified[purpose] = false;
     // Start the exit detector: it uses the next attempts to reconnect to find out whether the peer's process has exited. Do
     // not start it if the peer only stopped answering (`wasSilent`), because the cause may be a network partition.
     if (purpose === "control" && !wasSilent) this.#exitDetector.lost();
-    this.#tell(text);
+    // Each lost probe replaces the connection.
+    if (purpose === "control" || !isProbed) this.#tell(text);
   }
 
   #failed(purpose: PeerPurpose, failure: DialFailure): void {

@@ -40,7 +40,10 @@ export class Peers {
     this.update(options.peers);
   }
 
-  get all(): ReadonlyMap<NodeId, Pick<Peer, "address" | "isReachable" | "roundTrips" | "failedSends">> {
+  get all(): ReadonlyMap<
+    NodeId,
+    Pick<Peer, "address" | "isReachable" | "hasStalled" | "isCongested" | "roundTrips" | "failedSends">
+  > {
     return this.#peers;
   }
 
@@ -149,6 +152,11 @@ export class Peers {
     const peer = this.#peers.get(nodeId);
     if (peer !== undefined) peer.request(call);
     else call.resolve(notConnected(`Node ${nodeId} is no peer`));
+  }
+
+  /** Call this periodically; see `MtuProbe`. */
+  probe(leader: NodeId | undefined): void {
+    for (const [nodeId, peer] of this.#peers) peer.probe(nodeId === leader);
   }
 
   /** Hands the encoded messages to the sockets. */

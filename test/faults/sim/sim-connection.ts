@@ -233,6 +233,8 @@ interface Item {
 export class Direction {
   /** Bytes that were written and that the other system has not acknowledged. */
   inFlightBytes = 0;
+  /** Whether all packets of this connection are dropped, for ever. */
+  isForgotten = false;
   readonly #sky: Sky;
   readonly link: Link;
   readonly #sender: SimSocket;
@@ -271,6 +273,7 @@ export class Direction {
   /** The caller must not change the bytes any more. */
   push(kind: Item["kind"], bytes: Bytes, sentMs: number): void {
     if (kind === "reset" && this.#isResetLost()) return;
+    if (this.isForgotten) return;
     const arriveMs = Math.max(this.link.arrivalMs(sentMs), this.#lastArriveMs);
     this.#lastArriveMs = arriveMs;
     this.#queue.push({ kind, bytes, sentMs, arriveMs, stamp: this.#sky.timeline.stamp() });

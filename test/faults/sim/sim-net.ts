@@ -161,6 +161,13 @@ export class SimNet {
         }
   }
 
+  /** A firewall forgets the connections that the machine has dialled, and silently drops their packets. */
+  forgetDialledBy(machine: string): void {
+    for (const socket of this.#sockets)
+      if (socket.hasDialled && socket.out.link.from.name === machine)
+        for (const side of [socket, socket.peer]) side.out.isForgotten = true;
+  }
+
   /**
    * The process is dead, and its listeners and connections are gone. With `reset`, its system tells the other sides.
    * With `silent`, its system is dead, too, and the other sides learn nothing. What they send is lost until the machine

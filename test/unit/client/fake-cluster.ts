@@ -137,7 +137,6 @@ export class FakeServer {
   /** The lease time that the server tells at the hello, in ms. */
   timeMs: () => number;
   /** False for a server of 0.14.0 or earlier. */
-  replacesAttempts = true;
   requests: Request[] = [];
   hellos = 0;
   readonly #listener: Listener<unknown>;
@@ -174,7 +173,6 @@ export class FakeServer {
   #greet(_: Hello): Greeting {
     this.hellos++;
     return {
-      replacesAttempts: this.replacesAttempts,
       clusterId: this.clusterId,
       servers: this.servers,
       nodeId: "0000000000000001",

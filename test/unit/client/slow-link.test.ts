@@ -1,6 +1,7 @@
 import { expect, test } from "bun:test";
 import { attemptTimeoutMs, clientCloseGraceMs } from "../../../src/client/client-limits.ts";
-import { toUtf8 } from "../../../src/lib/bytes.ts";
+import { encodeKeyRecord, endless } from "../../../src/kv/key-record.ts";
+import { fromUtf8, toUtf8 } from "../../../src/lib/bytes.ts";
 import { Call, FakeCluster } from "./fake-cluster.ts";
 
 /** A value that takes about 3 s on the link of `slowCluster`. */
@@ -68,5 +69,23 @@ test("the replies to later requests do not prolong an attempt", async () => {
   }
   expect(stuck.result).toBe("elsewhere");
   expect((await stuck.settledAtMs) - startedMs).toBeLessThan(attemptTimeoutMs + 100);
+  await cluster.close();
+});
+
+test.each([
+  ["get", (client) => client.get("huge")],
+  ["getStale", (client) => client.getStale("huge").then(({ value }) => fromUtf8(value.value))],
+])("a %s whose reply would come too late asks another server", async (name, start) => {
+  const { cluster, server, client } = await slowCluster(2);
+  const answerWith = (text) => (request) => {
+    const record = { value: toUtf8(text), created: 1, modified: 1, count: 1, ...endless };
+    if (name === "get") request.ok(record.value);
+    else request.answer((body) => encodeKeyRecord(body, record));
+  };
+  server.handle = answerWith(large.repeat(3));
+  cluster.servers[1]!.handle = answerWith("elsewhere");
+  const call = new Call(cluster, start(client));
+  await cluster.runUntil(() => call.isSettled);
+  expect(call.result).toBe("elsewhere");
   await cluster.close();
 });

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { attemptTimeoutMs, connectPatienceMs, sessionIdleMsMax } from "../../../src/client/client-limits.ts";
+import { connectPatienceMs, sessionIdleMsMax } from "../../../src/client/client-limits.ts";
 import { LinkedList } from "../../../src/lib/linked-list.ts";
 import { Call, FakeCluster, type Request } from "./fake-cluster.ts";
 
@@ -33,16 +33,12 @@ test("writes are sent without waiting for answers, and later requests acknowledg
   await cluster.close();
 });
 
-test.each([
-  [true, 4000],
-  [false, attemptTimeoutMs],
-])("a server that replaces held attempts (%p) is told that a write has %d ms", async (replaces, toldMs) => {
+test("a server is told the time of the whole call, because the next attempt continues the write", async () => {
   const cluster = new FakeCluster(1);
   const [server] = cluster.servers;
-  server!.replacesAttempts = replaces;
   new Call(cluster, cluster.client.put("a", "1", { timeoutMs: 4000 }));
   await cluster.runUntil(() => server!.requests.length === 1);
-  expect(server!.requests[0]!.remainingMs).toBeWithin(toldMs - 50, toldMs + 1);
+  expect(server!.requests[0]!.remainingMs).toBeWithin(3950, 4001);
   await cluster.close();
 });
 

@@ -8,11 +8,19 @@ const largeBytes = { hole: 2000, throttle: 100_000 };
 /** For how long the fault lasts at least, so that each timer of five seconds runs out. */
 const faultMsMin = 12_000;
 
+/** Whether the leader's entries cannot reach the one follower that runs. */
+function stopsWrites({ fault, direction, at, isOneDown }: Row): boolean {
+  const isFromLeader = direction !== (at === "leader" ? "in" : "out");
+  const stops = { outage: true, hole: isFromLeader, refused: direction === "both" };
+  return isOneDown === true && stops[fault] === true;
+}
+
 export async function tryBetweenMembers(system: System, row: Row): Promise<string[]> {
-  const { fault, at } = row;
+  const { fault, at, isOneDown } = row;
   await using cluster = await startCluster(system, await makeLan(3));
-  const { members } = cluster;
-  const [leader, follower, bystander] = members;
+  const [leader, follower, bystander] = cluster.members;
+  const members = isOneDown ? [leader, follower] : cluster.members;
+  if (isOneDown) await bystander.stop();
   const target = at === "leader" ? leader : follower;
   const others = members.filter((each) => each !== target);
   const [broken, acknowledged] = [[], []];
@@ -28,7 +36,7 @@ export async function tryBetweenMembers(system: System, row: Row): Promise<strin
     others.map(({ machine }) => machine),
   );
   if (fault === "refused") {
-    const restarted = at === "leader" ? bystander : target;
+    const restarted = at === "leader" && !isOneDown ? bystander : follower;
     await restarted.stop();
     await restarted.start();
   }
@@ -39,7 +47,8 @@ export async function tryBetweenMembers(system: System, row: Row): Promise<strin
   const startMs = performance.now();
   await Bun.sleep(1000);
   const leftOf = (ms: number) => ms - (performance.now() - startMs);
-  const hasPut = async () => (await Promise.all(others.map(put))).some(Boolean);
+  const hasPut = async () =>
+    stopsWrites(row) || (await Promise.all((isOneDown ? members : others).map(put))).some(Boolean);
   const writesMs = fault === "throttle" ? 60_000 : 15_000;
   const servesOrIsUnready = async (member) =>
     (await member.keys("key/")) !== undefined || !(await member.isReady());
@@ -54,10 +63,13 @@ export async function tryBetweenMembers(system: System, row: Row): Promise<strin
   expect("writes resume", resumes);
   expect("a ready member serves reads", probesAreTrue);
   // A large request that is lost on its way to the leader never reaches the log.
-  const hasPutLarge = () => every(others, (member) => member.put("large", "v".repeat(2000)));
-  if (fault === "hole") expect("large writes resume", await within(30_000, hasPutLarge));
+  const hasPutLarge = () =>
+    every(isOneDown ? [leader] : others, (member) => member.put("large", "v".repeat(2000)));
+  if (fault === "hole" && isOneDown)
+    await Promise.all([follower.put("large", "v".repeat(2000)), Bun.sleep(faultMsMin)]);
+  if (fault === "hole" && !stopsWrites(row)) expect("large writes resume", await within(30_000, hasPutLarge));
   expect("writes continue", await within(writesMs, hasPut));
-  const mayGiveWay = at === "leader" && ["hole", "refused"].includes(fault);
+  const mayGiveWay = !isOneDown && at === "leader" && ["hole", "refused"].includes(fault);
   expect("the leader stays", mayGiveWay || !members.some(({ log }) => givesWay.test(log)));
 
   await heal();

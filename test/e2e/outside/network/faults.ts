@@ -13,13 +13,16 @@ export interface Row {
   readonly fault: Fault;
   readonly direction: Direction;
   readonly at: (typeof roles)[number];
+  /** Whether the third member is down, so that the quorum needs the faulty link. */
+  readonly isOneDown?: boolean;
 }
 
 export const allRows: readonly Row[] = faults.flatMap((fault) =>
   directions.flatMap((direction) => roles.map((at) => ({ fault, direction, at }))),
 );
 
-export const titleOf = ({ fault, direction, at }: Row) => `${fault}, ${direction}, at the ${at}`;
+export const titleOf = ({ fault, direction, at, isOneDown }: Row) =>
+  `${fault}, ${direction}, at the ${at}${isOneDown ? ", one down" : ""}`;
 
 export async function makeLan(count: number): Promise<Machine[]> {
   const machines = await makeMachines(profiles["no IPv6"], count);
@@ -32,6 +35,10 @@ export const shell = (launcher: readonly string[], script: string) =>
   outputOf([...launcher, "sh", "-ec", script]);
 
 const portsOf = (machines: readonly Machine[]) => `{ ${machines.map(({ name }) => `"v${name.slice(2)}"`)} }`;
+
+/** Limits the rate at which a machine sends. */
+export const limit = (machine: Machine, rate: string) =>
+  shell(machine.launcher, `tc qdisc add dev eth0 root tbf rate ${rate} burst 16k latency 50ms`);
 
 /** Returns the rules that drop the packets of all present connections between the machines. */
 async function flowRules(machine: Machine, others: readonly Machine[]): Promise<string[]> {
@@ -46,6 +53,7 @@ async function flowRules(machine: Machine, others: readonly Machine[]): Promise<
 const rules = {
   outage: "ether type ip",
   hole: "ip length > 1450",
+  "jumbo hole": "ip length > 8900",
   refused: "tcp flags & (syn | ack) == syn",
   loss: "ether type ip numgen random mod 100 < 5",
   throttle: "ether type ip limit rate over 15 kbytes/second",
@@ -53,7 +61,7 @@ const rules = {
 
 /** Begins a fault between `machine` and the `others`. Resolves with a function that ends it. */
 export async function begin(
-  { fault, direction }: Pick<Row, "fault" | "direction">,
+  { fault, direction }: { fault: Fault | keyof typeof rules; direction: Direction },
   machine: Machine,
   others: readonly Machine[],
 ): Promise<() => Promise<unknown>> {
@@ -71,7 +79,7 @@ export async function begin(
   const lines = ways.flatMap(([from, to]) =>
     matches.map((match) => `iifname ${portsOf(from)} oifname ${portsOf(to)} ${match} drop`),
   );
-  const table = `table bridge ${machine.name}`;
+  const table = `table bridge ${machine.name}_${fault.replace(" ", "_")}`;
   const stdin = `${table} {\nchain faults {\ntype filter hook forward priority 0\n${lines.join("\n")}\n}\n}\n`;
   await outputOf([...machine.lanLauncher, "nft", "-f", "-"], { stdin });
   return () => shell(machine.lanLauncher, `nft delete ${table}`);

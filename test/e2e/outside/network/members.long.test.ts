@@ -1,5 +1,5 @@
 // Goal: under each fault between members, writes resume, the probes tell the truth, no leader gives way without need, and
-// no write is lost. etcd is the control. MATCH=text chooses rows by their titles.
+// no write is lost. etcd is the control while all members run. MATCH=text chooses rows by their titles.
 import { afterAll, expect, test } from "bun:test";
 import { cleanUp } from "../../../support/processes/processes.ts";
 import { tryBetweenMembers } from "./between-members.ts";
@@ -17,9 +17,11 @@ const differences = {
 
 const inLane = lanes(6);
 
-for (const row of allRows.filter((each) => titleOf(each).includes(process.env["MATCH"] ?? ""))) {
+const rows = [...allRows, ...allRows.map((row) => ({ ...row, isOneDown: true }))];
+
+for (const row of rows.filter((each) => titleOf(each).includes(process.env["MATCH"] ?? ""))) {
   const title = titleOf(row);
-  for (const system of ["kvraft", "etcd"] as const)
+  for (const system of row.isOneDown ? ["kvraft"] : ["kvraft", "etcd"])
     test.concurrent(`${system}: ${title}`, async () => {
       const broken = await inLane(() => tryBetweenMembers(system, row));
       if (system === "kvraft" || !(title in differences)) expect(broken).toEqual([]);

@@ -5,8 +5,8 @@ export const canary: Canary = {
   edits: [
     {
       file: "src/protocols/native/forwarder.ts",
-      from: "super(forwarder, caller.remainingMs, caller.login);",
-      to: "super(forwarder, caller.remainingMs, clusterLogin);",
+      from: "super(forwarder, caller.remainingMs, caller.login, id);",
+      to: "super(forwarder, caller.remainingMs, clusterLogin, id);",
     },
   ],
   isStatic: true,

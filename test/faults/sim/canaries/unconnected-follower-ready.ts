@@ -5,7 +5,7 @@ export const canary: Canary = {
   edits: [
     {
       file: "src/replica/forwarding-check.ts",
-      from: "    if (!raft.isLeader) return peers.bulkTo(raft.leader!)?.isSilent === false;",
+      from: "    if (!raft.isLeader) return this.#reaches(raft.leader!);",
       to: "    if (!raft.isLeader) return true;",
     },
   ],

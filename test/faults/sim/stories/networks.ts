@@ -288,3 +288,88 @@ export const entryRestartsForEver: Story = {
     awaitSuccessor(scene, n1, 20_000);
   },
 };
+
+export const holeAtOnlyFollower: Story = {
+  title: "a leader stays if its only running follower loses its large requests",
+  script(scene, [n1, n2, n3]) {
+    const [c1, c2] = scene.world.clients;
+    scene.elect(n1);
+    const assertLeads = pin(scene, n1);
+    n3.kill();
+    scene.begin(hole(n2));
+    scene.cut([c1], [n1]);
+    scene.send(c1, "put", 2000)();
+    for (let puts = 0; puts < 30; puts++) {
+      scene.wait(500);
+      scene.put(c2, 2000);
+    }
+    assertLeads();
+    assert(isReady(n1) && !isReady(n2), "only n2 is not ready");
+  },
+};
+
+export const largePutAtSlowFollower: Story = {
+  title: "a follower on a slow link forwards a large write once, however often its client repeats it",
+  world: patient,
+  script(scene, [n1, n2, n3]) {
+    const [c1, c2] = scene.world.clients;
+    scene.elect(n1);
+    n3.kill();
+    scene.cut([c1], [n1]);
+    scene.world.net.impair(n2.name, n1.name, { burst: { bytes: 2000, everyMs: 100 } });
+    const sentBytes = () => JSON.parse(n2.server.monitor.statusJson()).counters.socketBytes;
+    // The answers come at different moments of the client's attempts.
+    for (const bytes of [100_000, 110_000, 120_000, 130_000]) {
+      const before = sentBytes();
+      const put = scene.send(c1, "put", bytes);
+      scene.wait(2500);
+      const startMs = scene.world.timeline.nowMs;
+      scene.put(c2);
+      assert(scene.world.timeline.nowMs - startMs < 1000, "no acknowledgement waits behind the large put");
+      assert(put() === "ok", "the large put succeeds");
+      assert(sentBytes() - before < 1.5 * bytes, "n2 forwards one copy");
+    }
+  },
+};
+
+export const forgottenFlowsOnNarrowPath: Story = {
+  title: "small writes resume if a path that loses large packets also loses the connections",
+  script(scene, all) {
+    const [n1, n2] = all;
+    const [c1] = scene.world.clients;
+    scene.elect(n1);
+    scene.cut([c1], [n1]);
+    for (const from of all)
+      for (const to of all)
+        if (from !== to) scene.world.net.impair(from.name, to.name, { packetBytesMax: 1400 });
+    scene.put(c1);
+    for (const { name } of all) scene.world.net.forgetDialledBy(name);
+    scene.wait(3000);
+    scene.put(c1);
+    scene.wait(10_000);
+    scene.put(c1);
+    assert(isReady(n1) && isReady(n2), "the members are ready");
+  },
+};
+
+export const jumboHoleAtFollower: Story = {
+  title: "a follower that loses jumbo frames forwards small requests, and is not ready until the repair",
+  world: { limits: patient.limits },
+  script(scene, [n1, n2, n3]) {
+    const [c1] = scene.world.clients;
+    scene.elect(n1);
+    const assertLeads = pin(scene, n1);
+    scene.cut([c1], [n1, n3]);
+    scene.world.net.impair(n2.name, n1.name, { packetBytesMax: 8900 });
+    scene.send(c1, "put", 30_000)();
+    scene.wait(3000);
+    for (let puts = 0; puts < 15; puts++) {
+      assert(codesOf(n2).join() === "ForwardingBlocked" && !isReady(n2), "n2 reports the fault");
+      scene.put(c1, 2000);
+      scene.wait(900);
+    }
+    scene.world.net.healAll();
+    scene.until("n2 is ready", () => isReady(n2), 6000);
+    assertLeads();
+  },
+};
