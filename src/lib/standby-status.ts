@@ -26,6 +26,9 @@ export interface Trouble {
   readonly text: string;
 }
 
+/** After a failover, the old primary fences itself when it reaches the new one. After a drill, it keeps serving. */
+export type ForcePurpose = "failover" | "drill";
+
 /** What a promotion would do now. */
 export interface PromotionPlan {
   readonly role: ClusterRole;
@@ -39,6 +42,10 @@ export interface PromotionPlan {
   readonly obstacle?: string;
   /** Present with `obstacle` if another cluster is known to run, so that a forced promotion may make a second primary. */
   readonly isOtherRunning?: true;
+  /** Present if a forced promotion must say whether it is a failover or a drill. */
+  readonly needsPurpose?: true;
+  /** Present for a primary whose last promotion is marked as a failover. */
+  readonly isFailover?: true;
   readonly warnings: readonly string[];
 }
 

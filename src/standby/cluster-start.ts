@@ -15,8 +15,9 @@ const memberMsMax = 1_000;
 
 /**
  * Distinguishes a primary that has restarted as a whole, or regained its quorum, from a primary that has kept serving. Only
- * the former may fence itself, because a forced promotion next to a serving primary may be a drill. Each process counts as
- * starting until another member says that it is past its own start. So a rolling restart is no start of the cluster.
+ * the former yields to a forced promotion without the mark of a failover, because next to a serving primary that may be a
+ * drill. Each process counts as starting until another member says that it is past its own start. So a rolling restart is no
+ * start of the cluster.
  */
 export class ClusterStart {
   readonly #host: StandbyHost;

@@ -5,9 +5,10 @@ import type { Scope } from "../env/tasks/scope.ts";
 import { roleCommand } from "../kv/command.ts";
 import type { PageRow, RangeRead } from "../kv/range-read.ts";
 import type { Result } from "../kv/result.ts";
-import { detachmentId } from "../kv/standby/promotion-note.ts";
+import { detachmentId, failoverId } from "../kv/standby/promotion-note.ts";
 import { isDetachedPrimary, type RoleRecord, withdrawnMax } from "../kv/standby/role-record.ts";
 import type { Bytes } from "../lib/bytes.ts";
+import type { ForcePurpose } from "../lib/standby-status.ts";
 import { startOfText } from "../lib/text.ts";
 import type { Replica } from "../replica/replica.ts";
 import { assertRoleChange } from "./role-invariants.ts";
@@ -95,4 +96,24 @@ export function asPrimary(
   const [{ revision }, wallMs] = [replica.machine, Math.max(0, Math.floor(replica.time.wallMs))];
   const promotion = { isForced, predecessor: other!.clusterId, revision, wallMs };
   return { role: "primary", trouble: undefined, promotion };
+}
+
+/** Returns the fields of a forced promotion. Without a purpose, it has no mark, as under 0.15.0. */
+export function asForcedPrimary(
+  host: StandbyHost,
+  record: RoleRecord,
+  purpose: ForcePurpose | undefined,
+): Partial<RoleRecord> {
+  const promoted = {
+    ...asPrimary(host, record, true),
+    epoch: record.epoch + 1,
+    withdrawn: record.withdrawn,
+    // A fenced cluster withdraws its fence, and so overrules its successor. A standby must not withdraw its attempt,
+    // because its fence at the source must stay.
+    ...(record.role === "fenced" ? withoutAttempt(record) : { attempt: undefined }),
+  };
+  const isKvraft = record.other!.kind === "kvraft";
+  if (purpose === "drill") return { ...promoted, ...asDetached({ ...record, ...promoted }, isKvraft) };
+  if (purpose === undefined || !isKvraft) return promoted;
+  return { ...promoted, withdrawn: [...promoted.withdrawn, failoverId(promoted.epoch)].slice(-withdrawnMax) };
 }

@@ -2,7 +2,7 @@
 
 import type { StandbySettings } from "../config/config.ts";
 import { detachmentId, selfFenceId } from "../kv/standby/promotion-note.ts";
-import { isDetachedPrimary, type RoleRecord } from "../kv/standby/role-record.ts";
+import { hasFailoverMark, isDetachedPrimary, type RoleRecord } from "../kv/standby/role-record.ts";
 import type { Trouble } from "../lib/standby-status.ts";
 import { SourceError, type SourceState } from "./source.ts";
 import { replacedClusterId, wasForced } from "./split-brain.ts";
@@ -34,13 +34,18 @@ export function judgePrimary(view: PrimaryView): PrimaryVerdict {
     const other = record.other?.kind === "etcd" ? record.other : undefined;
     return { fields: { other, withdrawn, trouble: undefined } };
   }
-  const attempt = isStarting ? fenceFor(view, found) : undefined;
+  const attempt = isStarting || isFailover(found) ? fenceFor(view, found) : undefined;
   if (attempt !== undefined) {
     const other = { kind: "kvraft", clusterId: found.clusterId, address: settings.of } as const;
     return { fields: { role: "fenced", other, attempt, trouble: undefined } };
   }
   const trouble = splitBrainWith(view, found);
   return { fields: { trouble }, warning: trouble ? undefined : idleWarning(view, found) };
+}
+
+/** Whether the other site has the mark of a failover, to which a primary yields even if it has kept serving. */
+export function isFailover(found: SourceState | SourceError): boolean {
+  return !(found instanceof SourceError) && found.record !== undefined && hasFailoverMark(found.record);
 }
 
 /**
@@ -57,7 +62,7 @@ export function troubleWithoutAnswer(
 }
 
 /**
- * Returns the id of the fence with which a starting primary yields to `found`, or undefined if it stays the primary. The two
+ * Returns the id of the fence with which a primary yields to `found`, or undefined if it stays the primary. The two
  * clusters never both fence themselves: only a cluster that was promoted by force wins. If both were, the winner is the
  * cluster that has overruled the other by withdrawing its own fence.
  */
@@ -103,7 +108,7 @@ function splitBrainWith(
       : hasReplacedThis
         ? "was promoted in place of this one, and "
         : "was replaced by this one, but ";
-  const where = isDetachedPrimary(record) ? "here" : isDetachedThere && "there";
+  const where = isDetachedPrimary(record) ? "here" : isDetachedThere && "there, or a drill";
   const detach = where ? `This cluster does not fence itself, because of a detach ${where}. ` : "";
   return {
     kind: "two primaries",

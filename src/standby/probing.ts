@@ -4,7 +4,7 @@ import type { ClusterStart } from "./cluster-start.ts";
 import { type StandbyHost, withoutAttempt } from "./host.ts";
 import { isSameTrouble, LeaderTask } from "./leader-task.ts";
 import { askMembers } from "./members.ts";
-import { judgePrimary, type PrimaryVerdict } from "./primary-verdict.ts";
+import { isFailover, judgePrimary, type PrimaryVerdict } from "./primary-verdict.ts";
 import type { Reachability } from "./reachability.ts";
 import {
   forcePromotion,
@@ -93,7 +93,8 @@ export class Probing extends LeaderTask {
     });
     if (fields.role === "fenced") {
       this.#warning = undefined;
-      if (await this.#start.isWholeCluster()) await this.#commit(fields, record.version);
+      if (isFailover(found) || (await this.#start.isWholeCluster()))
+        await this.#commit(fields, record.version);
       return urgentProbeEveryMs;
     }
     // A recorded split brain rules out a fence. A leader that cannot commit has allowed this failover, and may yet yield.

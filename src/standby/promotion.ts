@@ -1,18 +1,21 @@
 import type { SourceProbe, StandbyAnswers } from "../api/calls/standby.ts";
 import { ServiceError } from "../api/service-error.ts";
 import { pollUntil } from "../env/tasks/waits.ts";
-import type { RoleRecord } from "../kv/standby/role-record.ts";
+import { hasFailoverMark, type RoleRecord } from "../kv/standby/role-record.ts";
 import { assert } from "../lib/assert.ts";
-import type { OtherCluster, PromotionPlan } from "../lib/standby-status.ts";
+import type { ForcePurpose, OtherCluster, PromotionPlan } from "../lib/standby-status.ts";
 import { newId } from "../replica/datadir/ids.ts";
 import { problemOfClocks, problemOfSource, withdrawnAt } from "./following.ts";
-import { asDetached, asPrimary, changeRole, type StandbyHost, withoutAttempt } from "./host.ts";
+import { asDetached, asForcedPrimary, changeRole, type StandbyHost, withoutAttempt } from "./host.ts";
 import { hasNoDeadline } from "./inherited-leases.ts";
 import { type MemberProbe, type Reachability, reachingVoter, toProbe } from "./reachability.ts";
 import { SourceError, type SourceState, type StandbySource, stateOrFailureOf } from "./source.ts";
 
 /** How long a request waits for the last changes of a fenced source. The promotion goes on after the request has ended. */
 const drainMsMax = 10_000;
+
+/** What a request says about its forced promotion. Clients of 0.15.0 ask for an "unmarked" one, which may be a drill. */
+type Force = ForcePurpose | "unstated" | "unmarked";
 
 export interface PromotionParts {
   readonly source: StandbySource | undefined;
@@ -63,6 +66,8 @@ export class Promotion {
       ...(role === "following" && attempt !== undefined && { isPromoting: true }),
       ...(obstacle !== undefined && { obstacle }),
       ...(isOtherRunning && { isOtherRunning }),
+      ...(isOtherRunning && mayFenceItself(other!, allProbes(found, probes)) && { needsPurpose: true }),
+      ...(hasFailoverMark(record) && { isFailover: true }),
       warnings: [
         ...(missing > 0
           ? [`${missing} of its servers have not become voters yet, so it bears fewer failures`]
@@ -77,14 +82,14 @@ export class Promotion {
     return { plan, isReached: other !== undefined && reachingVoter(probes, other.clusterId) !== undefined };
   }
 
-  async promote(epoch: number, isForced: boolean): Promise<PromotionPlan> {
+  async promote(epoch: number, force: Force | undefined): Promise<PromotionPlan> {
     using _request = this.#parts.holdAttempt();
     const { plan, isReached } = await this.#examine();
     const { role, obstacle, isPromoting, epoch: found } = plan;
     if (role === "primary" && found === epoch) throw cannotPromote("this cluster is a primary already");
     if (found === epoch && this.#record.epoch === epoch) {
-      if (isForced && isReached) throw cannotPromote(obstacle!);
-      if (isForced) await this.#force(epoch, obstacle);
+      if (force !== undefined && isReached) throw cannotPromote(obstacle!);
+      if (force !== undefined) await this.#force(plan, force);
       else if (role === "fenced")
         throw cannotPromote(
           `this cluster is fenced. With standby.of set to ${this.#record.other!.address}, ` +
@@ -270,7 +275,7 @@ export class Promotion {
     const successor = found instanceof SourceError || found?.role === "primary" ? undefined : found?.other;
     if (this.#isRunning(found, probes))
       yield successor === undefined
-        ? `a cluster still runs at ${address}. Unless you stop it first, two clusters take writes`
+        ? `a cluster still runs at ${address}. Until it is stopped or fenced, two clusters take writes`
         : `${successor.address} has replaced ${address}. If it still runs, two clusters take writes`;
     else if (unasked.length > 0)
       yield `${unasked.join(", ")} could not be asked, and may still reach ${address}; make sure that it is stopped`;
@@ -287,7 +292,7 @@ export class Promotion {
       : problemOfClocks(time.wallMs, wallMs);
   }
 
-  async #force(epoch: number, obstacle: string | undefined): Promise<void> {
+  async #force({ epoch, obstacle, needsPurpose, isPromoting }: PromotionPlan, force: Force): Promise<void> {
     const { role, other } = this.#record;
     if (obstacle === undefined)
       throw cannotPromote(
@@ -295,13 +300,21 @@ export class Promotion {
           ? `its successor ${other!.address} lives, and takes over; wait for that, or abort it there`
           : `the source ${other!.address} answers, so a promotion need lose nothing; run the command without --force`,
       );
-    const fields = (record: RoleRecord): Partial<RoleRecord> => ({
-      ...asPrimary(this.#host, record, true),
-      // A fenced cluster withdraws its fence, and so overrules its successor. A standby must not withdraw its attempt,
-      // because its fence at the source must stay.
-      ...(role === "fenced" ? withoutAttempt(record) : { attempt: undefined }),
-    });
-    await changeRole(this.#host, (record) => (record.epoch === epoch ? fields(record) : undefined), true);
+    if (force === "unstated" && needsPurpose)
+      throw cannotPromote(
+        `a cluster still runs at ${other!.address}; force the promotion as a "failover" if that cluster is to fence ` +
+          'itself, or as a "drill" if it is to keep serving',
+      );
+    if (force === "drill" && isPromoting)
+      throw cannotPromote(
+        'a switchover is under way, and a drill would leave the source fenced; run "kvraft standby promote --abort" first',
+      );
+    const purpose = force === "unmarked" ? undefined : force === "unstated" ? "failover" : force;
+    await changeRole(
+      this.#host,
+      (record) => (record.epoch === epoch ? asForcedPrimary(this.#host, record, purpose) : undefined),
+      true,
+    );
   }
 
   /**
@@ -344,6 +357,11 @@ function allProbes(
   probes: readonly MemberProbe[],
 ): SourceProbe[] {
   return [toProbe(found), ...probes.flatMap(({ answer }) => (typeof answer === "string" ? [] : answer))];
+}
+
+/** Neither etcd nor a cluster that has taken the source's address yields to a failover. */
+function mayFenceItself({ kind, clusterId }: OtherCluster, probes: readonly SourceProbe[]): boolean {
+  return kind === "kvraft" && probes.some((probe) => probe.isRefused || probe.clusterId === clusterId);
 }
 
 function cannotPromote(why: string): ServiceError {

@@ -197,7 +197,9 @@ export class Standby {
       case "plan":
         return this.#promotion.plan();
       case "promote":
-        return this.#promotion.promote(request.epoch, request.isForced);
+        return this.#promotion.promote(request.epoch, request.isForced ? "unmarked" : undefined);
+      case "force":
+        return this.#promotion.promote(request.epoch, request.purpose ?? "unstated");
       case "abort":
         return this.#promotion.abort();
       case "detach":

@@ -1,7 +1,7 @@
 /**
- * The requests of the call Standby, and their answers. Operators send `plan`, `promote`, `abort`, `detach` and `compare`
- * to the leader of a standby. Members ask each other `probe` and `start`. A cluster sends the others to any member of the
- * other one. Version 0.9.0 refuses `summary`, `probe` and `start` with NoKeyValue.
+ * The requests of the call Standby, and their answers. Operators send `plan`, `promote`, `force`, `abort`, `detach` and
+ * `compare` to the leader of a standby. Members ask each other `probe` and `start`. A cluster sends the others to any member
+ * of the other one. Version 0.9.0 refuses `summary`, `probe` and `start` with NoKeyValue, and 0.15.0 refuses `force`.
  */
 import { standbyLevel } from "../../kv/feature-level.ts";
 import { decodeKeyRecord, encodeKeyRecord, type KeyRecord } from "../../kv/key-record.ts";
@@ -14,7 +14,7 @@ import {
 } from "../../kv/standby/role-record.ts";
 import { type Bytes, emptyBytes, fromHex, toHex } from "../../lib/bytes.ts";
 import { DecodeError } from "../../lib/codec.ts";
-import type { ComparedRange, OtherCluster, PromotionPlan } from "../../lib/standby-status.ts";
+import type { ComparedRange, ForcePurpose, OtherCluster, PromotionPlan } from "../../lib/standby-status.ts";
 import { method } from "../../rpc/method.ts";
 import { declareCall } from "../call.ts";
 import { type Codec, codec } from "../codec.ts";
@@ -27,8 +27,13 @@ export type StandbyRequest =
   | { readonly type: "summary" }
   | { readonly type: "probe" }
   | { readonly type: "start" }
-  /** Promotes the standby. `epoch` comes from the answer to `plan`. Safe to repeat. */
+  /**
+   * Promotes the standby. `epoch` comes from the answer to `plan`. Safe to repeat. `isForced` is the forced promotion of
+   * 0.15.0, which is marked neither as a failover nor as a drill.
+   */
   | { readonly type: "promote"; readonly epoch: number; readonly isForced: boolean }
+  /** Promotes by force. Without a purpose, it is a failover, and is refused if the plan has `needsPurpose`. */
+  | { readonly type: "force"; readonly epoch: number; readonly purpose: ForcePurpose | undefined }
   /**
    * Compares one page of keys with the source. The first request has revision 0, and later ones the revision of the first
    * answer.
@@ -78,6 +83,7 @@ export interface RecordPage {
 export interface StandbyAnswers {
   readonly plan: PromotionPlan;
   readonly promote: PromotionPlan;
+  readonly force: PromotionPlan;
   /** `liftProblem` says why the source may still be fenced. */
   readonly abort: { readonly wasPromoting: boolean; readonly liftProblem?: string };
   /** `leases` counts the leases inherited from etcd whose TTL has now started. Version 0.9.0 does not send `detached`. */
@@ -98,12 +104,22 @@ export type StandbyAnswer = StandbyAnswers[StandbyRequest["type"]];
 const jsonBytesMax = 16 * 1024 * 1024;
 
 function changesRole({ type }: StandbyRequest): boolean {
-  return ["promote", "abort", "detach", "fence", "lift"].includes(type);
+  return ["promote", "force", "abort", "detach", "fence", "lift"].includes(type);
 }
 
 const { struct, varint, id, flag, bytes } = codec;
 export const otherClusterCodec: Codec<OtherCluster> = { write: encodeOtherCluster, read: decodeOtherCluster };
 export const roleRecordCodec: Codec<RoleRecord> = { write: encodeRoleRecord, read: decodeRoleRecord };
+
+const purposes = [undefined, "failover", "drill"] as const;
+const purpose: Codec<ForcePurpose | undefined> = {
+  write: (writer, value) => writer.u8(purposes.indexOf(value)),
+  read(reader) {
+    const index = reader.u8();
+    if (index >= purposes.length) throw new DecodeError("a forced promotion has an unknown purpose");
+    return purposes[index];
+  },
+};
 
 const request = codec.union<StandbyRequest>("a request about a standby is of an unknown kind", {
   plan: {},
@@ -118,6 +134,7 @@ const request = codec.union<StandbyRequest>("a request about a standby is of an 
   summary: {},
   probe: {},
   start: {},
+  force: { epoch: varint, purpose },
 });
 
 const described = struct<DescribedCluster>({

@@ -16,7 +16,7 @@ export const standbyDetachCommand = defineCommand({
     "longer fences itself. The check for a second primary goes on while standby.of is set, so that report comes back if",
     "the other cluster takes writes.",
     "",
-    "After a drill, run it at the primary that you keep. That cluster then does not fence itself until the other site",
+    "After a split brain, run it at the primary that you keep. That cluster then does not fence itself until the other site",
     "follows it again.",
     "",
     "Leases of etcd that nobody renews here then expire after their TTL, so their locks go to others. While",

@@ -1,5 +1,6 @@
 import type { PromotionPlan } from "../../client/kv-client.ts";
 import { KVError } from "../../client/kv-error.ts";
+import type { ForcePurpose } from "../../lib/standby-status.ts";
 import { roundedAge } from "../../lib/text.ts";
 import { defineCommand, usageError } from "../args.ts";
 import type { Call, Client, Context } from "../context.ts";
@@ -25,15 +26,19 @@ export const standbyPromoteCommand = defineCommand({
   flags: [
     { name: "yes", summary: "do not ask" },
     { name: "force", summary: "the source is gone: lose the writes that have not arrived" },
+    { name: "failover", summary: "with --force: the old primary fences itself when it reaches this cluster" },
+    { name: "drill", summary: "with --force: the old primary keeps serving, and this cluster forgets it" },
     { name: "abort", summary: "end a promotion that is under way, and lift its fence" },
   ],
   details: [
     "Run it on the standby. It says what it will do, and asks. Then the standby fences its source, takes the last writes,",
     "and becomes the primary. No acknowledged write is lost. A source that is etcd is verified first.",
     "",
-    "--force is refused while such a planned promotion is possible. It fences nothing, and locks may have two holders.",
+    "--force is refused while such a planned promotion is possible. If the source cannot be reached, --force means a",
+    "failover: an old primary that has standby.of fences itself when it reaches this cluster. Until then, locks may have",
+    "two holders. A drill must say --drill. If a kvraft source still runs, --force needs --failover or --drill.",
     "",
-    "Before --force:",
+    "Before a failover:",
     '  1  Run "kvraft status" at each site but the old primary. A site that has a leader, and shows neither',
     '     "standby of" nor "fenced", has been promoted: set standby.of to it, and do not promote another.',
     "     A site that you cannot check must stay stopped.",
@@ -52,11 +57,20 @@ export const standbyPromoteCommand = defineCommand({
     "  4  the promotion was refused",
     "  5  it may still be under way, or the source may still be fenced; repeat the command, or use --abort",
   ].join("\n"),
-  examples: ["kvraft standby promote", "kvraft standby promote --force", "kvraft standby promote --abort"],
+  examples: [
+    "kvraft standby promote",
+    "kvraft standby promote --force",
+    "kvraft standby promote --force --drill",
+    "kvraft standby promote --abort",
+  ],
   run: async (context, call): Promise<number> => {
     const { flags, settings } = call;
     if (flags.has("abort") && flags.has("force"))
       throw usageError("--abort and --force exclude each other", standbyPromoteCommand);
+    if (flags.has("failover") && flags.has("drill"))
+      throw usageError("--failover and --drill exclude each other", standbyPromoteCommand);
+    if (purposeOf(call) !== undefined && !flags.has("force"))
+      throw usageError(`--${purposeOf(call)} needs --force`, standbyPromoteCommand);
     if (!flags.has("abort") && !flags.has("yes") && !context.stdin.isTerminal)
       throw usageError("standby promote cannot ask without a terminal; add --yes", standbyPromoteCommand);
     return withClient(context, settings, (client) =>
@@ -64,6 +78,10 @@ export const standbyPromoteCommand = defineCommand({
     );
   },
 });
+
+function purposeOf({ flags }: Call<ForcePurpose>): ForcePurpose | undefined {
+  return (["failover", "drill"] as const).find((name) => flags.has(name));
+}
 
 async function abort(context: Context, { settings }: Call, client: Client): Promise<number> {
   const aborted = await client.standby.abort(limitOf(settings));
@@ -74,7 +92,11 @@ async function abort(context: Context, { settings }: Call, client: Client): Prom
   return exitStatus.done;
 }
 
-async function promote(context: Context, call: Call<"force" | "yes">, client: Client): Promise<number> {
+async function promote(
+  context: Context,
+  call: Call<"force" | "yes" | ForcePurpose>,
+  client: Client,
+): Promise<number> {
   const { flags, settings } = call;
   const [isForced, isJson] = [flags.has("force"), settings.format === "json"];
   const plan = await client.standby.plan(limitOf(settings));
@@ -84,6 +106,13 @@ async function promote(context: Context, call: Call<"force" | "yes">, client: Cl
     return exitStatus.done;
   }
   checkPossible(plan, isForced);
+  if (isForced && plan.needsPurpose && purposeOf(call) === undefined)
+    throw usageError(
+      `Cannot promote the standby: a cluster still runs at ${plan.other!.address}. Add --failover if that cluster is ` +
+        "to fence itself, or --drill if it is to keep serving",
+      standbyPromoteCommand,
+    );
+  const purpose = isForced ? (purposeOf(call) ?? "failover") : undefined;
   if (!isForced && !plan.isPromoting && plan.other?.kind === "etcd") {
     const found = await verify(context, settings, client);
     if (!isJson || found.differingCount > 0) context.stdout.write(verificationText(found, settings));
@@ -94,18 +123,18 @@ async function promote(context: Context, call: Call<"force" | "yes">, client: Cl
       return exitStatus.negative;
     }
   }
-  (isJson ? context.stderr : context.stdout).write(planText(plan, isForced));
+  (isJson ? context.stderr : context.stdout).write(planText(plan, purpose));
   if (
     !flags.has("yes") &&
     (await isDeclined(context, `Promote this cluster${isForced ? " by force" : ""}? [y/N] `))
   )
     return exitStatus.negative;
   const after = await carryOut(context, call, client, plan);
-  const forced = isForced && { lastRevision: plan.revision, lagMs: plan.lagMs };
+  const forced = isForced && { drill: purpose === "drill", lastRevision: plan.revision, lagMs: plan.lagMs };
   context.stdout.write(
     isJson
       ? jsonLine({ promoted: true, forced: isForced, revision: after.revision, ...forced })
-      : doneText(plan, after, isForced),
+      : doneText(plan, after, purpose),
   );
   return exitStatus.done;
 }
@@ -129,14 +158,14 @@ function checkPossible(
 
 async function carryOut(
   context: Context,
-  { flags, settings }: Call<"force">,
+  call: Call<"force" | ForcePurpose>,
   client: Client,
   { epoch }: PromotionPlan,
 ): Promise<PromotionPlan> {
   const [line, beganMs] = [new ProgressLine(context.stderr), performance.now()];
   const show = () => line.show(() => `promoting for ${roundedAge(performance.now() - beganMs)}`);
   using _ = setInterval(show, progressEveryMs);
-  const options = { epoch, force: flags.has("force"), ...limitOf(settings) };
+  const options = { epoch, force: purposeOf(call) ?? call.flags.has("force"), ...limitOf(call.settings) };
   try {
     return await untilInterrupted(context, (signal) => client.standby.promote({ ...options, signal }));
   } catch (error) {

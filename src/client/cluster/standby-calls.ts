@@ -7,6 +7,7 @@ import type { LeaderCalls } from "../leader/leader-calls.ts";
 const names: Record<StandbyRequest["type"], string> = {
   plan: "plan the promotion",
   promote: "promote the standby",
+  force: "promote the standby",
   abort: "abort the promotion",
   detach: "detach the old primary",
   compare: "compare the standby with its source",

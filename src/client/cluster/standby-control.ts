@@ -1,5 +1,5 @@
 import type { StandbyAnswers, StandbyRequest } from "../../api/calls/standby.ts";
-import type { ComparedRange, DifferingKey, PromotionPlan } from "../../lib/standby-status.ts";
+import type { ComparedRange, DifferingKey, ForcePurpose, PromotionPlan } from "../../lib/standby-status.ts";
 import { checkOptions, optionsOf } from "../arguments/unknown-options.ts";
 import { type CallOptions, timeoutOf } from "../call-options.ts";
 import type { ClientCore } from "../client-core.ts";
@@ -7,8 +7,12 @@ import { hasCode, KVError } from "../kv-error.ts";
 import { askStandby } from "./standby-calls.ts";
 
 export interface PromoteOptions extends CallOptions {
-  /** Promotes without the source, which loses the writes that have not arrived. Default: false. */
-  readonly force?: boolean | undefined;
+  /**
+   * Promotes without the source, which loses the writes that have not arrived. After a `"failover"`, the old primary fences
+   * itself when it reaches this cluster, and after a `"drill"` it keeps serving. `true` means a failover, and is refused
+   * while a kvraft source is known to run. Default: false.
+   */
+  readonly force?: boolean | "failover" | "drill" | undefined;
   /** The epoch from `plan`. If the cluster's role has changed since, the call is refused. Default: the current epoch. */
   readonly epoch?: number | undefined;
 }
@@ -66,10 +70,31 @@ export class StandbyControl {
   async promote(options: PromoteOptions = {}): Promise<PromotionPlan> {
     checkOptions("promote the standby", options, optionsOf.promote);
     const { force = false, epoch: given, ...call } = options;
-    if (typeof force !== "boolean" || (given !== undefined && !(Number.isSafeInteger(given) && given >= 0)))
-      throw new TypeError("Cannot promote the standby: wanted a boolean as force, and the epoch of a plan");
+    const isEpoch = given === undefined || (Number.isSafeInteger(given) && given >= 0);
+    if (![true, false, "failover", "drill"].includes(force) || !isEpoch)
+      throw new TypeError(
+        'Cannot promote the standby: wanted a boolean, "failover" or "drill" as force, and the epoch of a plan',
+      );
     const epoch = given ?? (await this.plan(call)).epoch;
-    return this.#ask({ type: "promote", epoch, isForced: force }, call, promotionMs);
+    if (force) return this.#force(epoch, force === true ? undefined : force, call);
+    return this.#ask({ type: "promote", epoch, isForced: false }, call, promotionMs);
+  }
+
+  async #force(epoch: number, purpose: ForcePurpose | undefined, call: CallOptions): Promise<PromotionPlan> {
+    try {
+      return await this.#ask({ type: "force", epoch, purpose }, call, promotionMs);
+    } catch (error) {
+      if (!hasCode(error, "ErrLevel")) throw error;
+    }
+    // An emergency must not wait for the upgrade of the standby's servers.
+    if (purpose === undefined)
+      return this.#ask({ type: "promote", epoch, isForced: true }, call, promotionMs);
+    throw new KVError(
+      "refused",
+      "ErrLevel",
+      `Cannot promote the standby as a ${purpose}: its leader runs a release before 0.16.0; upgrade it, or force the ` +
+        "promotion without a purpose. The old primary then fences itself only when it restarts",
+    );
   }
 
   /**

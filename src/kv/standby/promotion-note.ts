@@ -58,6 +58,14 @@ export function detachmentId(epoch: number): string {
   return `de7ac4ed${digest(`${epoch}`)}`;
 }
 
+/**
+ * The id by which a primary's withdrawn ids record that its forced promotion, which began `epoch`, was a failover and no
+ * drill. It is no part of the note, because 0.15.0 would not recognize a note with another checksum.
+ */
+export function failoverId(epoch: number): string {
+  return `fa110fe4${digest(`${epoch}`)}`;
+}
+
 function checksumOf(fields: readonly string[], isForced: boolean, epoch: number): string {
   return digest(`${isForced} ${epoch} ${fields}`) + digest(`${fields} ${epoch} ${isForced}`);
 }

@@ -20,6 +20,7 @@ import {
   decodeNote,
   detachmentId,
   encodeNote,
+  failoverId,
   isSelfFenceId,
   noteIds,
   type PromotionNote,
@@ -51,7 +52,7 @@ const roles: readonly ClusterRole[] = ["primary", "following", "fenced"];
 const sourceKinds: readonly SourceKind[] = ["kvraft", "etcd"];
 const troubleKinds: readonly TroubleKind[] = ["unreachable", "halted", "diverged", "two primaries"];
 
-/** Whether the cluster has fenced itself, because it came back after a forced promotion of the other one. */
+/** Whether the cluster has fenced itself, because the other one was promoted by force. */
 export function isSelfFenced({ role, attempt, other }: RoleRecord): boolean {
   return role === "fenced" && attempt !== undefined && isSelfFenceId(attempt, other!.clusterId);
 }
@@ -59,6 +60,11 @@ export function isSelfFenced({ role, attempt, other }: RoleRecord): boolean {
 /** Whether an operator has run `standby detach` at this primary since it has last seen the other site follow. */
 export function isDetachedPrimary({ withdrawn, epoch }: RoleRecord): boolean {
   return withdrawn.includes(detachmentId(epoch));
+}
+
+/** Whether this primary was promoted by a failover. A forced promotion without this mark may have been a drill. */
+export function hasFailoverMark({ withdrawn, epoch }: RoleRecord): boolean {
+  return withdrawn.includes(failoverId(epoch));
 }
 
 export function encodeRoleRecord(writer: ByteWriter, record: RoleRecord): void {

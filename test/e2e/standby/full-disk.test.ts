@@ -81,7 +81,10 @@ test.if(canMount)(
     });
     await until("the standby is promoted", async () => {
       takeAllBlocks(disk);
-      return (await sites.standby.cli(["standby", "promote", "--yes", "--force"], patient)).code === 0;
+      return (
+        (await sites.standby.cli(["standby", "promote", "--yes", "--force", "--failover"], patient)).code ===
+        0
+      );
     });
     await atStandby.put("new", "value");
     expect(await atSource.get("seeded")).toBe("1");

@@ -95,7 +95,7 @@ test("an emptied source that names its standby is told how to get its data back"
   startAll(source);
   await awaitLog(source, /If another site is the primary.*If none is.*help standby promote.*promote --force/);
   expect(await kvraft(["help", "standby", "promote"])).toMatchObject(
-    prints(0, /Before --force:.*promoted.*newer.*export\s+FILE.*Stop all servers/s),
+    prints(0, /Before a failover:.*promoted.*newer.*export\s+FILE.*Stop all servers/s),
   );
   await killAll(source);
   expect(await standby.cli(["standby", "promote", "--yes", "--force"])).toMatchObject(

@@ -16,11 +16,13 @@ import {
   nameSource,
   patient,
   prints,
+  promoteBehindCut,
   recordsOf,
   restartAll,
   Sites,
   says,
   startAll,
+  startPair,
   wipe,
   withHttp,
   writeMeanwhile,
@@ -55,7 +57,12 @@ test("it asks, loses no write, and the old primary follows and is promoted back"
   const { atSource, atStandby } = await sites.start();
   expect(await standby.cli(["standby", "promote"])).toMatchObject(says(2, "add --yes"));
   expect(await promote(standby, "--force", "--abort")).toMatchObject(says(2, "exclude each other"));
-  expect(await promote(standby, "--force")).toMatchObject(says(4, "leave out --force"));
+  expect(await promote(standby, "--drill")).toMatchObject(says(2, "--drill needs --force"));
+  expect(await promote(standby, "--force", "--drill", "--failover")).toMatchObject(
+    says(2, "exclude each other"),
+  );
+  for (const purpose of [[], ["--failover"], ["--drill"]])
+    expect(await promote(standby, "--force", ...purpose)).toMatchObject(says(4, "leave out --force"));
   await expect(atStandby.standby.promote({ force: true })).rejects.toMatchObject({ code: "ErrStandby" });
   expect(await promote(source)).toMatchObject(says(4, "is no standby"));
   expect(await promote(standby, "--abort")).toMatchObject(prints(0, "no promotion is under way"));
@@ -279,4 +286,12 @@ test("of two standbys that are promoted at once, at most one becomes a primary",
   const takers = () => Promise.all([atSource, ...standbys].map((client) => refusalOf(client.put("k", "v"))));
   const found = await until("a primary", () => takers().then((codes) => codes.includes("none") && codes));
   expect(found.filter((code) => code === "none")).toHaveLength(1);
+});
+
+test("a primary that has kept serving fences itself when the partition of a failover heals", async () => {
+  await using pair = await startPair();
+  expect(await promoteBehindCut(pair)).toMatchObject(prints(0, /This is a failover.*--drill/));
+  expect(await awaitTrouble(pair.source, "halted")).toContain("has fenced itself");
+  await expect(pair.atSource.put("k", "old")).rejects.toMatchObject({ code: "ErrFenced" });
+  await pair.atStandby.put("k", "new");
 });

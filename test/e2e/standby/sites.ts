@@ -169,6 +169,40 @@ export class Sites {
   }
 }
 
+/** Starts two sites that name each other, with a link that can be cut. The primary counts as having kept running. */
+export async function startPair(programs: { source?: string; standby?: string } = {}) {
+  const sites = new Sites();
+  const { source, standby } = sites;
+  for (const [site, program] of Object.entries(programs)) sites[site].servers[0].binary = program;
+  const links = [new Link(standby, source), new Link(source, standby)];
+  const clients = await sites.start();
+  await Promise.all([killAll(source), killAll(standby)]);
+  nameSource(source, standby);
+  startAll(source);
+  // Once the source has had an answer after its start, it counts as having kept running.
+  await source.awaitStatus("no answer", ([{ warnings }]) => /does not answer/.test(`${warnings}`));
+  startAll(standby);
+  await source.awaitStatus("an answer", ([{ reachable, warnings }]) => reachable && !warnings);
+  return {
+    ...{ source, standby, ...clients },
+    set isCut(isCut: boolean) {
+      for (const link of links) link.isCut = isCut;
+    },
+    async [Symbol.asyncDispose](): Promise<void> {
+      for (const link of links) link[Symbol.dispose]();
+      await sites[Symbol.asyncDispose]();
+    },
+  };
+}
+
+/** Runs `standby promote --force` while the link is cut. */
+export async function promoteBehindCut(pair: Awaited<ReturnType<typeof startPair>>, ...flags: string[]) {
+  pair.isCut = true;
+  const result = await pair.standby.cli(["standby", "promote", "--yes", "--force", ...flags], patient);
+  pair.isCut = false;
+  return result;
+}
+
 /** Repeats `write` in a few lanes until `stop`, which returns how many calls were acknowledged. */
 export function writeMeanwhile(write: (count: number) => Promise<unknown>, lanes = 4) {
   const load = { acknowledged: 0, isOver: false };

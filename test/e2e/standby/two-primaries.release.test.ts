@@ -10,14 +10,15 @@ import {
   awaitRole,
   awaitTrouble,
   killAll,
-  Link,
   nameSource,
   patient,
   prints,
+  promoteBehindCut,
   Sites,
   says,
   setVariables,
   startAll,
+  startPair,
   wipe,
 } from "./sites.ts";
 
@@ -53,25 +54,15 @@ test("a primary whose standby is away is not told to empty its directories, and 
   expect(await standby.cli(["health"])).toMatchObject({ code: 0 });
 });
 
-test("after --force beside a running primary both clusters raise the alarm, and a detach does not end it while both run", async () => {
-  await using sites = new Sites();
-  const { source, standby } = sites;
-  using there = new Link(standby, source);
-  using back = new Link(source, standby);
-  const { atStandby } = await sites.start();
-  await Promise.all([killAll(source), killAll(standby)]);
-  nameSource(source, standby);
-  startAll(source);
-  // Once the source has had an answer after its start, it counts as having kept running.
-  await source.awaitStatus("no answer", ([{ warnings }]) => /does not answer/.test(`${warnings}`));
-  startAll(standby);
-  await source.awaitStatus("an answer", ([{ reachable, warnings }]) => reachable && !warnings);
-  await source.client(patient).put("k", "v");
-  there.isCut = back.isCut = true;
-  await atStandby.standby.promote({ force: true });
-  there.isCut = back.isCut = false;
+test("after a drill beside a running primary both clusters raise the alarm, and a detach does not end it while both run", async () => {
+  await using pair = await startPair();
+  const { source, standby, atSource, atStandby } = pair;
+  await atSource.put("k", "v");
+  expect(await promoteBehindCut(pair, "--drill")).toMatchObject(
+    prints(0, /This is a drill.*After the drill/s),
+  );
   expect(await awaitTrouble(source, "two primaries")).toContain("was promoted in place of this one");
-  expect(await awaitTrouble(standby, "two primaries")).toContain("was replaced by this one");
+  await awaitTrouble(standby, "two primaries");
   for (const cluster of [source, standby]) {
     const stdout = (await cluster.cli(["status"])).stdout.replace(/\s+/g, " ");
     expect(stdout).toMatch(/: promoted by force at 20\S+Z, after revision \d+; no write since then/);
@@ -96,7 +87,9 @@ test("--force beside a source that refuses the login warns, and the new primary 
   writeFileSync(file, "another password");
   startAll(standby);
   await awaitTrouble(standby, "halted");
-  expect(await promote(standby, "--force")).toMatchObject(prints(0, /Warning: .* still runs/));
+  expect(await promote(standby, "--force")).toMatchObject(says(2, /still runs.*--failover.*--drill/));
+  await expect(atStandby.standby.promote({ force: true })).rejects.toMatchObject({ code: "ErrStandby" });
+  expect(await promote(standby, "--force", "--failover")).toMatchObject(prints(0, /Warning: .* still runs/));
   await atStandby.put("k", "v");
   expect(await awaitTrouble(standby, "halted")).toContain("may take writes too");
   writeFileSync(file, password);
@@ -117,7 +110,7 @@ test("--force beside a source whose certificate is not trusted warns, and the ne
   setVariables(standby, { KVRAFT_STANDBY_CA: foreign.ca });
   startAll(standby);
   await awaitRole(standby, "a trouble", ({ trouble }) => trouble !== undefined);
-  expect(await promote(standby, "--force")).toMatchObject(
+  expect(await promote(standby, "--force", "--failover")).toMatchObject(
     prints(0, /certificate.*standby\.ca.*Warning: .* still runs/s),
   );
   expect(await awaitTrouble(standby, "halted")).toMatch(/may take writes too.*certificate/);

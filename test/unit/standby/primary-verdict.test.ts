@@ -85,7 +85,11 @@ test.each([
   ],
   [promoted, cluster(forced), /west takes writes too.*detach" at the one that you keep$/],
   [detached, cluster(forced), /because of a detach here\./],
-  [{}, cluster({ ...forced, other: undefined }), /west was promoted in place.*because of a detach there\./],
+  [
+    {},
+    cluster({ ...forced, other: undefined }),
+    /west was promoted in place.*because of a detach there, or a drill\./,
+  ],
 ])("a split brain names its history and its cause (%#)", (record, found, text) => {
   expect(verdictOf(record, found)).toEqual({
     fields: { trouble: { kind: "two primaries", text: expect.stringMatching(text) } },

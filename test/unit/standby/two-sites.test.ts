@@ -36,7 +36,10 @@ function* faultsOfChange(before: Pair, after: Pair): Generator<string> {
     const { record, isChosen, isStarting } = before.sites[side];
     if (isSelfFenced(record) || !isSelfFenced(after.sites[side].record)) continue;
     if (isChosen) yield "a site that an operator has chosen fences itself";
-    if (!isStarting) yield "a site that has kept serving fences itself";
+    const { purpose } = before.sites[1 - side];
+    if (purpose === "drill") yield "a drill stops the other site";
+    if (!isStarting && purpose !== "failover")
+      yield "a site that has kept serving fences itself without a failover";
   }
 }
 
@@ -107,6 +110,17 @@ const failover = "lost quorum east, force west";
 const drill = "link, force west";
 
 test.each([
+  ["link, failover west, link", "fenced,primary"],
+  ["link, failover west, link, link, failover east, link", "primary,fenced"],
+  ["link, failover west, link, failover east, failover west", "fenced,primary"],
+  ["link, failover west, link, drill east, restart west", "primary,primary"],
+  ["link, failover west, detach west, link", "primary,primary"],
+  ["link, failover west, detach east, link", "primary,primary"],
+  ["switchover west, link, failover east, link", "primary,fenced"],
+  ["cut switchover west, failover west, failover east, link", "primary,primary"],
+  ["link, drill west, link, restart east", "primary,primary"],
+  ["lost quorum east, drill west, restart east", "primary,primary"],
+  ["link, drill west, link, seed west, link, failover west, link", "fenced,primary"],
   [`${failover}, restart east`, "fenced,primary"],
   [`${failover}, detach west, restart east`, "primary,primary"],
   [`${failover}, login east, restart east`, "primary,primary"],

@@ -7,7 +7,8 @@ import {
   type RoleRecord,
 } from "../../../src/kv/standby/role-record.ts";
 import { ByteReader, ByteWriter } from "../../../src/lib/codec.ts";
-import { asDetached, asPrimary, withoutAttempt } from "../../../src/standby/host.ts";
+import type { ForcePurpose } from "../../../src/lib/standby-status.ts";
+import { asDetached, asForcedPrimary, asPrimary, withoutAttempt } from "../../../src/standby/host.ts";
 import { judgePrimary, type PrimaryVerdict } from "../../../src/standby/primary-verdict.ts";
 import { assertRoleChange } from "../../../src/standby/role-invariants.ts";
 import { SourceError, type SourceState } from "../../../src/standby/source.ts";
@@ -23,6 +24,8 @@ export interface Site {
   readonly isRefused: boolean;
   /** Whether an operator has promoted or detached this site since the last promotion of the other one. */
   readonly isChosen: boolean;
+  /** What the operator has said at the last forced promotion of this site. */
+  readonly purpose?: ForcePurpose | undefined;
 }
 
 export interface Pair {
@@ -47,7 +50,7 @@ function withRole(pair: Pair, side: Side, fields: Partial<RoleRecord> | undefine
   const before = pair.sites[side].record;
   const after = { ...before, ...fields };
   if (Bun.deepEquals(before, after)) return pair;
-  after.epoch += Number(after.role !== before.role);
+  if (after.role !== before.role) after.epoch = before.epoch + 1;
   assertRoleChange(before, after, isForced);
   const writer = new ByteWriter();
   encodeRoleRecord(writer, after);
@@ -77,8 +80,8 @@ export function verdictAt(pair: Pair, side: Side): PrimaryVerdict {
   return judgePrimary({ ...pair.sites[side], settings, found: foundBy(pair, side), isFollowed });
 }
 
-function chosen(pair: Pair, side: Side): Pair {
-  return withSite(withSite(pair, side, { isChosen: true, isStarting: false }), otherOf(side), {
+function chosen(pair: Pair, side: Side, purpose: ForcePurpose | undefined): Pair {
+  return withSite(withSite(pair, side, { isChosen: true, isStarting: false, purpose }), otherOf(side), {
     isChosen: false,
   });
 }
@@ -95,7 +98,7 @@ export function lead(pair: Pair, side: Side, seen: Pair = pair): Pair {
   if (found instanceof SourceError || record.attempt === undefined) return pair;
   if (record.role === "following")
     return found.role === "fenced" && found.record.attempt === record.attempt
-      ? chosen(withRole(pair, side, asPrimary(host, record, false)), side)
+      ? chosen(withRole(pair, side, asPrimary(host, record, false)), side, undefined)
       : pair;
   if (isSelfFenced(record) || found.role !== "primary" || found.promotedBy !== record.attempt) return pair;
   return withRole(pair, side, { role: "following", promotion: undefined, ...withoutAttempt(record) });
@@ -127,18 +130,22 @@ function seed(pair: Pair, side: Side): Pair | undefined {
   return withSite(pair, side, { clusterId, record, hasQuorum: true, isStarting: false, isChosen: false });
 }
 
-/** What can happen at one site. A step returns undefined if it is refused or impossible. */
-const siteSteps: Record<string, (pair: Pair, side: Side, site: Site) => Pair | undefined> = {
-  force(pair, side, { record, hasQuorum }) {
-    const found = foundBy(pair, side);
-    const isFenced = record.role === "fenced";
-    const isNeedless = isFenced
+function force(pair: Pair, side: Side, purpose: ForcePurpose | undefined): Pair | undefined {
+  const [{ record, hasQuorum }, found] = [pair.sites[side], foundBy(pair, side)];
+  const isNeedless =
+    record.role === "fenced"
       ? !(found instanceof SourceError) && found.promotedBy === record.attempt
       : sourceOf(pair, side)?.role === "primary";
-    if (!hasQuorum || record.role === "primary" || isNeedless) return undefined;
-    const attempt = isFenced ? withoutAttempt(record) : { attempt: undefined };
-    return chosen(withRole(pair, side, { ...asPrimary(host, record, true), ...attempt }, true), side);
-  },
+  if (!hasQuorum || record.role === "primary" || isNeedless) return undefined;
+  return chosen(withRole(pair, side, asForcedPrimary(host, record, purpose), true), side, purpose);
+}
+
+/** What can happen at one site. A step returns undefined if it is refused or impossible. */
+const siteSteps: Record<string, (pair: Pair, side: Side, site: Site) => Pair | undefined> = {
+  // A forced promotion by 0.15.0.
+  force: (pair, side) => force(pair, side, undefined),
+  failover: (pair, side) => force(pair, side, "failover"),
+  drill: (pair, side) => force(pair, side, "drill"),
   switchover(pair, side) {
     const fenced = fenceSource(pair, side);
     return fenced && lead(fenced, side);

@@ -1,0 +1,68 @@
+// Goal: a primary that has kept serving yields to a failover, and never to a drill.
+import { expect, test } from "bun:test";
+import { expected } from "./sites.ts";
+import { withSites } from "./with-sites.ts";
+
+/** Runs `story` with two sites that name each other, long after their start. */
+function withRunningPair(size: number, story) {
+  return withSites([size, size], async (parts) => {
+    const { world, a, b } = parts;
+    a.follow(b);
+    a.crash();
+    a.start();
+    b.start();
+    await parts.caughtUp();
+    await world.sleep(70_000);
+    const force = (site, purpose) =>
+      world.ask(site, { type: "force", epoch: site.record.epoch, purpose }, 60_000);
+    await story({ ...parts, force });
+  });
+}
+
+test.each([1, 3])("a primary of %d members fences itself when the partition of a failover heals", (size) =>
+  withRunningPair(size, async ({ world, a, b, cut, force }) => {
+    cut("drop");
+    expect(await force(b, undefined)).toMatchObject({ role: "primary", isFailover: true });
+    await a.client().put("k", "old");
+    await world.sleep(120_000);
+    world.net.healAll();
+    await world.until("it is fenced", () => a.record.role === "fenced", 20_000);
+    expect((await a.client().put("k", "late").catch(expected)).code).toBe("ErrFenced");
+    await world.until("the new primary is healthy", () => b.record.trouble === undefined);
+    await b.client().put("k", "new");
+  }),
+);
+
+test("a fenced primary overrules its running successor only by a stated failover, and only that one is fenced then", () =>
+  withRunningPair(3, async ({ world, a, b, cut, force }) => {
+    cut("drop");
+    await force(b, undefined);
+    world.net.healAll();
+    await world.until("it is fenced", () => a.record.role === "fenced");
+    await world.sleep(5000);
+    expect((await force(a, undefined)).message).toMatch(/still runs.*"failover".*"drill"/);
+    expect(a.record.role).toBe("fenced");
+    await force(a, "failover");
+    await world.sleep(20_000);
+    expect([a.record.role, b.record.role]).toEqual(["primary", "fenced"]);
+  }));
+
+test("a drill stops no primary, even one that restarts before it has seen the drill", () =>
+  withRunningPair(3, async ({ world, a, b, cut, force }) => {
+    cut("drop");
+    expect(await force(b, "drill")).not.toContainAnyKeys(["other", "isFailover"]);
+    a.crash();
+    world.net.healAll();
+    a.start();
+    await world.until("it knows", () => a.record?.trouble?.kind === "two primaries");
+    await world.sleep(70_000);
+    await a.client().put("k", "v");
+  }));
+
+test("a drill is refused while a switchover may have fenced the source", () =>
+  withRunningPair(1, async ({ world, b, cut, force }) => {
+    world.lineage.changed = (_, step) => step === "fence" && cut("drop");
+    await world.promote(b);
+    expect((await force(b, "drill")).message).toContain("--abort");
+    expect(b.record.role).toBe("following");
+  }));
