@@ -81,7 +81,7 @@ function formatEntries(
   reading: Reading,
 ): AsyncIterable<ImportEntry> {
   const { options } = reading;
-  const hasTableFlag = options.hasHeader !== undefined || options.delimiter !== undefined;
+  const hasTableFlag = hasTableFlags(options);
   if (!hasTableFlag && !options.isNested && continuesInRecords(lines, options))
     return jsonLines(input.all(), reading);
   const format = options.format ?? recognised(head, lines, name, options);
@@ -90,7 +90,7 @@ function formatEntries(
   if (format !== "csv" && format !== "tsv" && hasTableFlag)
     throw new KvraftError(
       "USAGE",
-      `Cannot use --header, --no-header or --delimiter with the format ${format}; they are for tables`,
+      `Cannot use --header, --quotes, their opposites or --delimiter with the format ${format}; they are for tables`,
     );
   if (format === "csv" || format === "tsv")
     return head.trim() === "" && input.isWhole
@@ -99,7 +99,13 @@ function formatEntries(
   if (format !== "yaml" && format !== "env" && format !== "properties")
     return jsonEntries(input.all(), reading);
   reading.format = format;
-  return { yaml: yamlEntries, env: envEntries, properties: propertiesEntries }[format](input.all(), reading);
+  if (format === "env")
+    return envEntries(input.all(), reading, (options.format ?? formatOfName(name)) === "env");
+  return (format === "yaml" ? yamlEntries : propertiesEntries)(input.all(), reading);
+}
+
+function hasTableFlags({ hasHeader, hasQuotes, delimiter }: ReadingOptions): boolean {
+  return (hasHeader ?? hasQuotes ?? delimiter) !== undefined;
 }
 
 /** Reads up to the first entry. A malformed input counts as none of JSON lines, so its error is left to the next reader. */
@@ -205,14 +211,14 @@ function recognised(head: string, lines: readonly string[], name: string, option
     !(named === "yaml" && lines.some((line) => /^\s*#/.test(line)))
   )
     return "json";
-  if (options.hasHeader !== undefined || options.delimiter !== undefined) return "csv";
+  if (hasTableFlags(options)) return "csv";
   // Any text is a valid .properties file, so only the file name can select this format.
   if (named === "properties") return named;
   if (filled.length === 0) return "yaml";
   const fitting: Format[] = [];
   if (namedHeader(lines) !== undefined) fitting.push("csv");
   if (assignment.test(filled[0]!) && !/^sep=.$/i.test(filled[0]!.trim())) fitting.push("env");
-  if (isYaml(filled)) fitting.push("yaml");
+  if (isYamlMember(filled[0]!) && filled.every(isYamlLine)) fitting.push("yaml");
   if (named !== undefined && (fitting.length === 0 || fitting.includes(named))) return named;
   // The rows of a table may begin like an assignment.
   if (named === "csv" && filled.every((line) => /[,;\t|]/.test(line))) return named;
@@ -224,6 +230,8 @@ function recognised(head: string, lines: readonly string[], name: string, option
       `the file fits several formats; give ${fitting.map((each) => `--format ${each}`).join(" or ")}`,
     );
   if (/^(\{|\[\s*["\d{])/.test(start) || filled.some(isRecord)) return "json";
+  // Only the parser of YAML can tell which line is wrong.
+  if (isYamlMember(filled[0]!) && 2 * filled.filter(isYamlLine).length >= filled.length) return "yaml";
   if (filled.some((line) => /[,;\t|]/.test(line))) return "csv";
   throw new MalformedLine(
     line,
@@ -231,12 +239,14 @@ function recognised(head: string, lines: readonly string[], name: string, option
   );
 }
 
-function isYaml(lines: readonly string[]): boolean {
-  const isMember = (line: string) =>
-    /^(-(\s|$)|---|%YAML|(\[\s*)?\{\s*[\w./-]+:\s|("[^"]*"|'[^']*'|[^,;\t"[{]+?):(\s|$))/.test(
-      line.trimStart(),
-    );
-  return isMember(lines[0]!) && lines.every((line) => /^([\s\]}]|\.\.\.)/.test(line) || isMember(line));
+function isYamlMember(line: string): boolean {
+  return /^(-(\s|$)|---|%YAML|(\[\s*)?\{\s*[\w./-]+:\s|("[^"]*"|'[^']*'|[^,;\t"[{]+?):(\s|$))/.test(
+    line.trimStart(),
+  );
+}
+
+function isYamlLine(line: string): boolean {
+  return /^([\s\]}]|\.\.\.)/.test(line) || isYamlMember(line);
 }
 
 export function formatOfName(name: string): Format | undefined {

@@ -7,6 +7,7 @@
  * Text in quotes may have several lines. As in a shell, literal text goes on after '\'' (a quote) and '' (nothing).
  */
 import type { Bytes } from "../../lib/bytes.ts";
+import { exportFormats } from "../kv/export-formats.ts";
 import { BoundedStringBuilder, replaceEscapes } from "./bounded-string-builder.ts";
 import { damaged, type ImportEntry, MalformedLine, type Reading } from "./reading.ts";
 import { textBytes } from "./record.ts";
@@ -15,10 +16,14 @@ import { textLines } from "./text-lines.ts";
 export const assignment = /^\s*(?:export\s+)?([^\s="',;#]+)\s*=/;
 const escapes: Readonly<Record<string, string>> = { n: "\n", r: "\r", t: "\t" };
 
+/** `isNamed` says that a flag or the file's name has chosen this format, and not only the content. */
 export async function* envEntries(
   chunks: AsyncIterable<Bytes>,
   reading: Reading,
+  isNamed: boolean,
 ): AsyncGenerator<ImportEntry> {
+  /** An export means each value as it is written. So a doubt counts only once a line shows that the file is no export. */
+  let [mayBeExport, doubt]: [boolean, MalformedLine | undefined] = [true, undefined];
   const lines = textLines(chunks, reading);
   for await (const first of lines) {
     if (/^\s*(#|$)/.test(first)) continue;
@@ -40,26 +45,34 @@ export async function* envEntries(
       if (name === undefined) throw damaged("wanted NAME=value, or a comment that begins with #");
       if (!/^\s*(#|$)/.test(after)) throw damaged(`found more text after the closing quote ${quote}`);
       const text = written.text();
-      if (
-        quote === undefined &&
-        reading.options.format === undefined &&
-        /\\([\\:=#! ]|u[\da-f]{4}|$)/i.test(text)
-      )
-        reading.warn(
-          line,
-          "a backslash is stored as it is written; give --format properties for Java's escapes, or --format env",
-        );
-      if (quote !== "'" && /(?<!\\)\$[{(A-Z_]/.test(text))
-        reading.warn(
-          line,
-          "a variable such as $HOME is stored as it is written; single quotes say that this is meant",
-        );
       const value =
         quote === '"' ? replaceEscapes(text, /\\([nrt"\\$])/g, (mark) => escapes[mark] ?? mark) : text;
-      return { type: "put", key: textBytes(name, "key"), value: textBytes(value, "value") } as const;
+      const put = { type: "put", key: textBytes(name, "key"), value: textBytes(value, "value") } as const;
+      // Single quotes leave no doubt, and are what both formats of an export usually write.
+      if (quote === "'") return put;
+      const problem = problemOf(text, quote === undefined && !isNamed, reading);
+      if (problem !== undefined && line >= reading.options.from) doubt ??= new MalformedLine(line, problem);
+      mayBeExport &&= isExported(name, put.value, `${start}${quote ?? ""}${text}${quote ?? ""}\n`);
+      if (doubt !== undefined && !mayBeExport) throw doubt;
+      return put;
     };
     yield { line, bytes: written.length, read };
   }
+}
+
+function problemOf(text: string, mayBeJava: boolean, reading: Reading): string | undefined {
+  if (mayBeJava && /\\([\\:=#! ]|u[\da-f]{4}|$)/i.test(text))
+    return "the backslash may be an escape of Java; give --format properties if it is, or --format env to store it";
+  if (reading.allows("variables") || !/(?<!\\)\$[{(A-Z_]/.test(text)) return undefined;
+  return (
+    "a variable such as $HOME is not expanded; expand it first, or put the value in single quotes or give " +
+    "--allow variables to store it as it is written"
+  );
+}
+
+function isExported(name: string, value: Bytes, line: string): boolean {
+  const dotenv = exportFormats.get("dotenv")!;
+  return dotenv.problemOf(name, value) === undefined && dotenv.entryOf(name, value, undefined) === line;
 }
 
 /** Adds the text up to the closing quote to `written`, and returns the rest of that line. */

@@ -31,7 +31,7 @@ export class ImportJob {
   readonly #from: number;
   /** The input line at which an interrupted import can resume (--from). All earlier lines are done. */
   nextLine: number;
-  /** The number of keys imported so far. */
+  /** The number of distinct keys imported so far. */
   keys = 0;
   /**
    * The number of input keys that were skipped because they have a lease. An import does not create leases, so such a key
@@ -142,7 +142,7 @@ export class ImportJob {
     batch.isStored = true;
     while (this.#inFlight[0]?.isStored) {
       const { puts, nextLine } = this.#inFlight.shift()!;
-      this.keys += puts.length;
+      this.keys += puts.filter(({ isRepeated }) => !isRepeated).length;
       this.nextLine = nextLine;
     }
   }

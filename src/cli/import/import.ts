@@ -18,7 +18,18 @@ import { exclusionOf } from "./exclusion.ts";
 import { chosen } from "./filter.ts";
 import { ImportJob } from "./import-job.ts";
 import { type Checks, checkedFirst } from "./read-ahead.ts";
-import { formats, type ImportEntry, MalformedLine, Reading, type ReadingOptions } from "./reading.ts";
+import {
+  type Allowance,
+  allowances,
+  formats,
+  type ImportEntry,
+  MalformedLine,
+  plainName,
+  Reading,
+  type ReadingOptions,
+} from "./reading.ts";
+import { isKeyField, isValueField } from "./record.ts";
+import { rememberedKeysMax } from "./repeated-keys.ts";
 import { syncPrefix } from "./sync.ts";
 import { directorySource, fileSource, tellSkipped } from "./sync-source.ts";
 import { isTimeZone } from "./time.ts";
@@ -30,6 +41,7 @@ const directoryFlags: readonly FlagName[] = [
   "dry-run",
   "trim",
   "exclude",
+  "allow",
   "strip-prefix",
   "no-strip-prefix",
 ];
@@ -60,11 +72,30 @@ export const importCommand = defineCommand({
       isRepeatable: true,
       summary: "neither store nor delete these keys; may be repeated",
     },
+    {
+      name: "repeated",
+      value: "first|last",
+      summary: "which value to store if a key appears more than once",
+    },
+    {
+      name: "ignore-field",
+      value: "NAME",
+      isRepeatable: true,
+      summary: "leave out this field or column of each record; may be repeated",
+    },
+    {
+      name: "allow",
+      value: "WHAT",
+      isRepeatable: true,
+      summary: `${allowances.join(", ")}; may be repeated`,
+    },
     { name: "trim", summary: "remove the blanks and line breaks around each text" },
     { name: "nested", summary: "make a key such as db/host of each leaf of a JSON or YAML document" },
     { name: "from", value: "LINE", summary: "begin with this line, to continue an import that ended early" },
     { name: "header", summary: "the first row of a table of two columns is a header" },
     { name: "no-header", summary: "the first row of a table of two columns is a key and its value" },
+    { name: "quotes", summary: "a TSV file has the quotes of CSV, as a spreadsheet writes them" },
+    { name: "no-quotes", summary: "the quotes in a table are data, and each line is a row" },
     {
       name: "delimiter",
       value: "CHAR",
@@ -91,8 +122,10 @@ export const importCommand = defineCommand({
     "",
     "Numbers and objects are stored as their JSON text. Fields such as keyBase64 and valueHex hold any bytes. A key with",
     'the field ttl ("30s") or expires (a time) ends then. A key with a lease is left out, because it belongs to a running',
-    "program; stderr tells the number. Other fields are ignored. If a file can be read in two ways, the import stops and",
-    "names the flag that decides.",
+    "program; stderr tells the number.",
+    "",
+    "The import stops, and names the flag that decides, if a file can be read in two ways, if a field would be lost, or if",
+    `a key appears with two values. Each key is compared with the first ${rememberedKeysMax} keys of the input.`,
     "",
     "A file of up to 16 MiB is validated first, so a malformed one stores nothing. A larger file, and JSON lines from",
     "stdin, are stored as they are read.",
@@ -103,7 +136,7 @@ export const importCommand = defineCommand({
     "--sync writes only what differs, in one transaction, and leaves keys with a lease alone. The prefix must end with a",
     "separator, such as / or :. In a directory, each file is a key with its exact bytes. The files of git, editors and",
     "operating systems are skipped. An empty or doubtful source, an unreadable file and a link out of the directory are",
-    "refused. The present keys and the changes may be 10,000 together.",
+    "refused, and so is a file that git ignores. The present keys and the changes may be 10,000 together.",
     "",
     "Exit status:",
     "  0  all lines are stored",
@@ -200,7 +233,7 @@ async function sync(context: Context, call: ImportCall): Promise<number> {
 }
 
 /** Returns true for --NAME, false for --no-NAME, and undefined without both. */
-function eitherFlag({ flags }: ImportCall, name: "header" | "strip-prefix"): boolean | undefined {
+function eitherFlag({ flags }: ImportCall, name: "header" | "quotes" | "strip-prefix"): boolean | undefined {
   const [isOn, isOff] = [flags.has(name), flags.has(`no-${name}`)];
   if (isOn && isOff) throw usageError(`--${name} and --no-${name} contradict each other`, importCommand);
   return isOn || isOff ? isOn : undefined;
@@ -216,7 +249,16 @@ function optionsOf(call: ImportCall): ReadingOptions {
       `--exclude is ${JSON.stringify(odd)}, must be a glob such as '*.md', without ! first`,
       importCommand,
     );
+  const ignored = call.repeated?.get("ignore-field") ?? [];
+  if (ignored.some((name) => isKeyField(name) || isValueField(name)))
+    throw usageError("--ignore-field cannot leave out the key or the value", importCommand);
   return {
+    ignoredFields: ignored.length === 0 ? undefined : new Set(ignored.map(plainName)),
+    allowed: call.repeated?.get("allow")?.map(allowanceOf),
+    repeated: flag("repeated", "first or last", (text) =>
+      text === "first" || text === "last" ? text : undefined,
+    ),
+    hasQuotes: eitherFlag(call, "quotes"),
     from: numberFlag(call, "from", importCommand) ?? 1,
     prefix,
     isExcluded: globs && exclusionOf(globs, prefix === undefined ? "" : fromUtf8(prefix)),
@@ -237,6 +279,15 @@ function optionsOf(call: ImportCall): ReadingOptions {
       text === "dmy" || text === "mdy" ? text : undefined,
     ),
   };
+}
+
+function allowanceOf(text: string): Allowance {
+  const found = allowances.find((name) => name === text);
+  if (found !== undefined) return found;
+  throw usageError(
+    `--allow is ${JSON.stringify(text)}, must be one of ${allowances.join(", ")}`,
+    importCommand,
+  );
 }
 
 function encodingOf(name: string): string | undefined {
@@ -293,7 +344,8 @@ async function survey(
   const found: Survey = { count: 0, skipped: 0, firstKeys: [] };
   for await (const entry of entries) {
     if (signal.aborted) break;
-    const { key, hasLease } = entry.read();
+    const { key, hasLease, isRepeated } = entry.read();
+    if (isRepeated) continue;
     if (hasLease) found.skipped++;
     else if (++found.count <= shownKeysMax) found.firstKeys.push(key);
     else if (found.count % 1000 === 0) show(found.count);

@@ -7,6 +7,7 @@ import { orUndefined } from "../../lib/or-undefined.ts";
 import { abridged } from "../../lib/text.ts";
 import { compactJson, endOfBlanks, endOfValue, memberOf } from "../../protocols/json/value-bytes.ts";
 import { readLines } from "../input.ts";
+import { jsonText } from "../output/output.ts";
 import { JsonWindow } from "./json-window.ts";
 import { leafEntries, needsMapping, openJson } from "./nested.ts";
 import {
@@ -18,10 +19,12 @@ import {
   type Reading,
 } from "./reading.ts";
 import {
+  base64KindOf,
+  DroppedField,
   type Fields,
-  isExportedField,
   isKeyField,
   isValueField,
+  mayBeConsul,
   originOf,
   putOfAny,
   textBytes,
@@ -32,6 +35,8 @@ import {
 const shortBytesMax = 256 * 1024;
 /** How far the reader looks into a JSON object to see if it is a record. If not, each of its members becomes a key. */
 const [aheadMembersMax, aheadBytesMax] = [2_000, 32 * 1024 * 1024];
+/** How many records of an array are examined to see if it is a file of Consul. */
+const aheadRecordsMax = 1_000;
 const etcdMembers = ["header", "kvs", "more", "count"];
 
 /** Reads a record from each line. A corrupt line spoils no other, so --from can pass over it. */
@@ -64,8 +69,11 @@ export async function* jsonEntries(
   let shape: Shape | undefined;
   for (let next = await window.next(); next !== ""; next = await window.next()) {
     if (next === "[" && reading.options.isNested) throw needsMapping(window.line);
-    if (next === "[") yield* items(window, reading);
-    else if (next === "," && shape === "record") window.take(1);
+    if (next === "[") {
+      if (reading.options.format === undefined && (await isUnmarkedConsul(window)))
+        throw new MalformedLine(window.line, mayBeConsul);
+      yield* items(window, reading);
+    } else if (next === "," && shape === "record") window.take(1);
     else if (next !== "{" || shape === "keys")
       throw unexpected(window, shape ? "the end of the file" : '"{" or "["');
     else {
@@ -130,6 +138,26 @@ async function isOfEtcd(window: JsonWindow, name: string, offset: number): Promi
   return /"(cluster_id|raft_term|mod_revision)"/.test(fromUtf8(window.bytes.subarray(start, end)));
 }
 
+/**
+ * Whether the array that comes next looks like a file for `consul kv import`, which needs no `flags`: all its values are
+ * base64, and some decode to text. Takes nothing.
+ */
+async function isUnmarkedConsul(window: JsonWindow): Promise<boolean> {
+  let hasText = false;
+  let at = await window.afterBlanks(1);
+  for (let count = 0; count < aheadRecordsMax && at < aheadBytesMax && window.at(at) === "{"; count++) {
+    const end = await window.afterValue(at);
+    const fields = orUndefined(() => parse(window.bytes.subarray(at, end), wantedRecord) as Fields);
+    if (fields === undefined) break;
+    const kind = originOf(fields) === undefined ? base64KindOf(fields) : "bytes";
+    if (kind === undefined) return false;
+    hasText ||= kind === "text";
+    at = await window.afterBlanks(end);
+    if (window.at(at) === ",") at = await window.afterBlanks(at + 1);
+  }
+  return hasText;
+}
+
 async function* items(window: JsonWindow, reading: Reading): AsyncGenerator<ImportEntry> {
   window.take(1);
   while ((await window.next()) !== "]") {
@@ -169,8 +197,10 @@ async function* keys(window: JsonWindow, reading: Reading): AsyncGenerator<Impor
     // Require the comma or the closing brace before using the value, which may otherwise be truncated.
     await takeComma(window, "}");
     if (reading.options.isNested) {
-      if (line >= reading.options.from)
-        yield* leafEntries([name], checkedJson(text, line), openJson, reading, line);
+      // --from passes over a corrupt member.
+      const json =
+        line < reading.options.from ? orUndefined(() => checkedJson(text, line)) : checkedJson(text, line);
+      if (json !== undefined) yield* leafEntries([name], json, openJson, reading, line);
       continue;
     }
     const read = () => {
@@ -195,7 +225,6 @@ function checkedJson(text: Bytes, line: number): Bytes {
 
 async function* etcdAnswer(window: JsonWindow, reading: Reading): AsyncGenerator<ImportEntry> {
   reading.format ??= "etcd";
-  const first = window.line;
   let missing = 0;
   for await (const { name, line } of members(window)) {
     if (name === "kvs" && window.at(0) === "[") {
@@ -208,14 +237,14 @@ async function* etcdAnswer(window: JsonWindow, reading: Reading): AsyncGenerator
       if (name === "count") missing += Number(fromUtf8(text).replaceAll('"', ""));
     }
     await takeComma(window, "}");
-    if (!etcdMembers.includes(name))
-      reading.warn(line, "a member that is no part of etcd's answer to a get is ignored");
+    if (!etcdMembers.includes(name) && !reading.ignores(name) && line >= reading.options.from)
+      throw new MalformedLine(line, new DroppedField(name).message);
   }
   reading.isPartial ||= missing > 0;
-  if (missing > 0)
-    reading.warn(
-      first,
-      "etcd has counted more keys than the file has; export without --limit and --count-only",
+  if (missing > 0 && !reading.allows("partial") && window.line >= reading.options.from)
+    throw new MalformedLine(
+      window.line,
+      "the file lacks keys that etcd has counted; export without --limit and --count-only, or give --allow partial",
     );
 }
 
@@ -242,12 +271,32 @@ function recordEntry(text: Bytes, reading: Reading, line: number, isLine: boolea
     const fields = parse(text, wantedRecord);
     if (typeof fields !== "object" || fields === null || Array.isArray(fields))
       throw found(text, wantedRecord);
-    if (reading.format === undefined) reading.hasOtherFields = !Object.keys(fields).every(isExportedField);
-    return putOfAny(fields as Fields, reading, line, isLine, (name) =>
-      fromUtf8(memberOf(compactJson(text), name)),
-    );
+    checkNamesDiffer(text, Object.keys(fields).length);
+    const mayBeDocument = isLine && reading.format === undefined;
+    try {
+      return putOfAny(fields as Fields, reading, isLine, (name) =>
+        fromUtf8(memberOf(compactJson(text), name)),
+      );
+    } catch (error) {
+      if (mayBeDocument && error instanceof DroppedField)
+        error.message += ". If the object is no record, --format json stores each member as a key";
+      throw error;
+    }
   };
   return { line, bytes: text.length, read };
+}
+
+/** Throws if a record has a field twice, of which JSON.parse keeps the last. */
+function checkNamesDiffer(record: Bytes, nameCount: number): void {
+  // Count the colons that may follow a name, so that most records need no second pass.
+  let colons = 0;
+  for (let at = 2; at < record.length; at++)
+    if (record[at] === 0x3a && record[at - 1]! <= 0x22 && record[at - 2] !== 0x5c) colons++;
+  const members = colons > nameCount ? openJson(compactJson(record)) : [];
+  if ("stored" in members || members.length <= nameCount) return;
+  const names = new Set<string>();
+  const [twice] = members.find(([name]) => names.size === names.add(name).size)!;
+  throw damaged(`the record has the field ${jsonText(abridged(twice))} twice; remove one`);
 }
 
 function parse(bytes: Bytes, wanted: string): unknown {

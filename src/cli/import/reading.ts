@@ -15,6 +15,10 @@ export const formats = [
 ] as const;
 export type Format = (typeof formats)[number];
 
+/** The doubts that `--allow` settles. */
+export const allowances = ["empty-values", "git-ignored", "partial", "titles", "variables"] as const;
+export type Allowance = (typeof allowances)[number];
+
 /** What the flags say about the input file. Options that are not given are detected from its content. */
 export interface ReadingOptions {
   readonly format?: Format | undefined;
@@ -27,6 +31,12 @@ export interface ReadingOptions {
   readonly isExcluded?: Exclusion | undefined;
   readonly trims?: boolean | undefined;
   readonly isNested?: boolean | undefined;
+  /** Whether a table has the quotes of CSV. If not, a quote is data. */
+  readonly hasQuotes?: boolean | undefined;
+  readonly repeated?: "first" | "last" | undefined;
+  /** The names of `--ignore-field`, as `plainName` returns them. */
+  readonly ignoredFields?: ReadonlySet<string> | undefined;
+  readonly allowed?: readonly Allowance[] | undefined;
   /** The first line to import. */
   readonly from: number;
 }
@@ -39,6 +49,10 @@ export interface ImportedPut {
   readonly expires?: number | undefined;
   readonly ttlMs?: number | undefined;
   readonly hasLease?: boolean;
+  /** Set for a record of etcd or Consul without a value, which is either empty or was left out by --keys-only. */
+  readonly lacksValue?: boolean;
+  /** Set if an earlier line has the same key. */
+  readonly isRepeated?: boolean;
 }
 
 /** One key of a file. It is decoded on demand, so that --from passes over a corrupt one. */
@@ -63,10 +77,7 @@ export class Reading {
   isJsonLines = false;
   /** Whether the file itself says that it lacks keys. */
   isPartial = false;
-  /** Whether a record of JSON has had fields that no export writes. */
-  hasOtherFields = false;
   readonly #warnings = new Map<string, { line: number; count: number }>();
-  readonly #withdrawn = new Set<string>();
 
   constructor(options: ReadingOptions) {
     this.options = options;
@@ -75,6 +86,7 @@ export class Reading {
 
   /** Records a warning. Equal texts are counted and printed once, so `text` must not quote the file. */
   warn(line: number, text: string): void {
+    if (line < this.options.from) return;
     const warning = this.#warnings.get(text) ?? { line, count: 0 };
     warning.count++;
     this.#warnings.set(text, warning);
@@ -86,16 +98,24 @@ export class Reading {
     this.warn(line, isTold ? text : "further leaves will be exported with another type or shape");
   }
 
-  /** Takes a warning back, also for the lines to come. */
-  withdraw(text: string): void {
-    this.#withdrawn.add(text);
+  allows(allowance: Allowance): boolean {
+    return this.options.allowed?.includes(allowance) === true;
+  }
+
+  ignores(field: string): boolean {
+    return this.options.ignoredFields?.has(plainName(field)) === true;
   }
 
   get warnings(): string[] {
-    return [...this.#warnings]
-      .filter(([text]) => !this.#withdrawn.has(text))
-      .map(([text, { line, count }]) => `line ${line}${count > 1 ? ` and ${count - 1} more` : ""}: ${text}`);
+    return [...this.#warnings].map(
+      ([text, { line, count }]) => `line ${line}${count > 1 ? ` and ${count - 1} more` : ""}: ${text}`,
+    );
   }
+}
+
+/** The names of fields are compared without letter case, and without the blanks around them. */
+export function plainName(name: string): string {
+  return name.trim().toLowerCase();
 }
 
 /** The remedy for a top-level member that is too large, because the readers hold each such member in memory as a whole. */

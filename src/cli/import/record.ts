@@ -3,10 +3,14 @@ import { isLeaseId } from "../../client/arguments/given-lifetime.ts";
 import { RequestSize } from "../../client/request-size.ts";
 import { ttlMsMax, ttlMsMin } from "../../kv/state-limits.ts";
 import { fromBase64 } from "../../lib/base64.ts";
-import { type Bytes, emptyBytes } from "../../lib/bytes.ts";
+import { type Bytes, emptyBytes, fromUtf8Strict, toUtf8 } from "../../lib/bytes.ts";
+import { KvraftError } from "../../lib/error.ts";
+import { abridged } from "../../lib/text.ts";
 import { decodeField, type FieldForm, formOf, formsOf } from "../../protocols/json/byte-fields.ts";
 import { durationWithUnit } from "../args.ts";
-import { damaged, type ImportedPut, type Reading } from "./reading.ts";
+import { jsonText } from "../output/output.ts";
+import { quoteWord } from "../prompt/quoting.ts";
+import { damaged, type ImportedPut, plainName, type Reading } from "./reading.ts";
 import { timeOf } from "./time.ts";
 
 export type Fields = Readonly<Record<string, unknown>>;
@@ -16,19 +20,20 @@ export const wantedRecord = 'wanted one JSON object such as {"key":"a","value":"
 const keyForms = formsOf("key");
 const valueForms = formsOf("value");
 const fieldNames = new Map(
-  [...[...keyForms, ...valueForms].map(({ name }) => name), "expires", "ttl", "ttlMs", "lease"].map(
-    (name) => [name.toLowerCase(), name],
-  ),
+  [...[...keyForms, ...valueForms].map(({ name }) => name), "expires", "ttl", "lease"].map((name) => [
+    name.toLowerCase(),
+    name,
+  ]),
 );
 
 /** Returns the field that a name or a header means, in any letter case. */
 export function fieldNamed(name: string): string | undefined {
-  return fieldNames.get(name.trim().toLowerCase());
+  return fieldNames.get(name) ?? fieldNames.get(plainName(name));
 }
 
-export function isExportedField(name: string): boolean {
-  return fieldNamed(name) !== undefined || ["created", "modified", "count"].includes(name);
-}
+/** What kvraft writes about the past of a key, which no import can restore. A watch and a history write the longer list. */
+const exportedFields = ["created", "modified", "count"];
+const eventFields = [...exportedFields, "type", "revision", "previous", "time", "user"];
 
 export const isKeyField = (name: string): boolean => keyForms.some((form) => form.name === fieldNamed(name));
 export const isValueField = (name: string): boolean =>
@@ -49,86 +54,133 @@ const foreignRecords = [
   },
 ] as const;
 
-/** Returns the program whose records have these fields, and whether there are no others. */
-export function originOf(fields: Fields): { format: "etcd" | "consul"; isExact: boolean } | undefined {
-  const found = foreignRecords.find(({ needed }) => needed.every((name) => name in fields));
-  if (found === undefined) return undefined;
-  const known: readonly string[] = [...found.needed, ...found.optional];
-  return { format: found.format, isExact: Object.keys(fields).every((name) => known.includes(name)) };
+type Origin = (typeof foreignRecords)[number];
+
+/** Returns the program whose records have these fields, perhaps among others. */
+export function originOf(fields: Fields): Origin | undefined {
+  return foreignRecords.find(({ needed }) => needed.every((name) => name in fields));
+}
+
+const fieldsOf = ({ needed, optional }: Origin): readonly string[] => [...needed, ...optional];
+
+export const mayBeConsul =
+  "the values look like base64, as in a file of Consul; give --format consul to decode them, or --format kvraft to " +
+  "store them as they are written";
+
+/**
+ * Returns what the value of a record without Consul's `flags` is as base64. Short words such as "true" are valid base64
+ * too, but do not decode to text.
+ */
+export function base64KindOf(fields: Fields): "text" | "bytes" | undefined {
+  const value = fields["value"] ?? fields["Value"] ?? "";
+  const bytes = typeof value === "string" ? fromBase64(value) : undefined;
+  if (bytes === undefined) return undefined;
+  return /^(\P{Cc}|\s)+$/u.test(fromUtf8Strict(bytes.subarray(0, 1024)) ?? "") ? "text" : "bytes";
 }
 
 /**
- * Converts a JSON record of kvraft, etcd or Consul into a put. An ambiguous record counts as kvraft's only with `isLine`
- * (one record per line), where any extra fields are allowed. `textOf` gives the JSON text of a field that is no string.
+ * Converts a JSON record of kvraft, etcd or Consul into a put. `isLine` says that the input has one record per line.
+ * `textOf` gives the JSON text of a field that is no string.
  */
 export function putOfAny(
   fields: Fields,
   reading: Reading,
-  line: number,
   isLine: boolean,
   textOf: (name: string) => string,
 ): ImportedPut {
   const origin = originOf(fields);
   const named = reading.options.format;
   const isFree = named === undefined || named === "yaml";
-  const format = isFree && origin?.isExact ? origin.format : named;
+  const format = isFree ? origin?.format : named;
   if (format === "etcd" || format === "consul") {
     reading.format ??= format;
-    return foreignPut(fields, format, reading, line);
+    return foreignPut(fields, format, reading);
   }
-  if (origin !== undefined && named !== "kvraft") {
-    const warning = `the record has fields of ${origin.format}, which writes base64`;
-    if (named === undefined && !isLine && reading.format !== "yaml")
-      throw damaged(
-        `${warning}, and others; give --format ${origin.format} to decode it, or --format kvraft`,
-      );
-    reading.warn(line, `${warning}, but is stored as it is written; --format ${origin.format} decodes it`);
-  }
+  if (origin !== undefined && named !== "kvraft")
+    throw damaged(
+      `the record has the fields of ${origin.format}, which writes base64; give --format ${origin.format} to decode ` +
+        "it, or --format kvraft to store it as it is written",
+    );
+  if (reading.format === "consul" && !isLine) throw damaged(mayBeConsul);
   reading.format ??= isLine ? "kvraft" : "json";
-  return importedPutOf(fields, reading, line, textOf);
+  if (origin !== undefined) checkFlags(fields, reading);
+  const isEvent = fields["type"] === "put" && "modified" in fields && "revision" in fields;
+  return importedPutOf(
+    fields,
+    reading,
+    textOf,
+    origin ? fieldsOf(origin) : isEvent ? eventFields : exportedFields,
+  );
 }
 
+/** `needless` names the fields that the format has, and that are no part of a put. */
 export function importedPutOf(
   given: Fields,
   reading: Reading,
-  line: number,
   textOf = (name: string) => String(given[name]),
+  needless: readonly string[] = exportedFields,
 ): ImportedPut {
-  const isExact = [keyForms, valueForms].every((forms) => forms.some(({ name }) => name in given));
-  const names = new Map(isExact ? [] : Object.keys(given).map((name) => [fieldNamed(name) ?? name, name]));
-  const fields = isExact
-    ? given
-    : Object.fromEntries([...names].map(([field, name]) => [field, given[name]]));
-  const textIn = (field: string) => textOf(names.get(field) ?? field);
+  const fields: Record<string, unknown> = {};
+  const names: Record<string, string> = {};
+  let dropped: string | undefined;
+  for (const name of Object.keys(given)) {
+    if (reading.ignores(name) || exportedFields.includes(name)) continue;
+    const field = fieldNamed(name);
+    if (field === undefined) dropped ??= needless.includes(name) || isEmpty(given[name]) ? undefined : name;
+    else if (field in fields) throw damaged(`found the fields "${names[field]}" and "${name}"; remove one`);
+    else {
+      fields[field] = given[name];
+      names[field] = name;
+    }
+  }
+  const textIn = (field: string) => textOf(names[field]!);
   const [key, value] = [bytesIn(fields, keyForms, textIn), bytesIn(fields, valueForms, textIn)];
-  const { expires: time, ttl, lease } = fields;
-  const expires = timeOf(time, reading.options);
-  const ttlMs = ttlOf(ttl, expires !== undefined, reading, line);
-  if (ttlMs === undefined && expires === undefined)
-    for (const name in fields)
-      if (
-        name !== "ttl" &&
-        /^(ttl_?(ms|s|sec|seconds)?|expiry|expires?_?(at|in)?)$/i.test(name) &&
-        fields[name]
-      )
-        reading.warn(
-          line,
-          `the field "${name}" is ignored, so the key does not expire; wanted "ttl" or "expires"`,
-        );
-  return { type: "put", key, value, expires, ttlMs, hasLease: typeof lease === "string" && isLeaseId(lease) };
+  if (dropped !== undefined) throw new DroppedField(dropped);
+  const expires = timeOf(fields["expires"], reading.options);
+  return {
+    type: "put",
+    key,
+    value,
+    expires,
+    ttlMs: ttlOf(fields["ttl"], expires),
+    hasLease: hasLease(fields["lease"]),
+  };
 }
 
-function ttlOf(field: unknown, hasExpires: boolean, reading: Reading, line: number): number | undefined {
-  if (field === undefined || field === null || field === "") return undefined;
-  const ttlMs = (typeof field === "string" && durationWithUnit(field.trim())) || 0;
-  if (hasExpires) reading.warn(line, '"ttl" is ignored, because the key also has "expires"');
-  else if (ttlMs >= ttlMsMin && ttlMs <= ttlMsMax) return ttlMs;
-  else
-    reading.warn(
-      line,
-      '"ttl" is ignored, so the key does not expire; wanted 10ms to 10 years with a unit, such as "30s"',
+function isEmpty(field: unknown): boolean {
+  return field === undefined || field === null || field === "";
+}
+
+function ignoring(name: string): string {
+  return `--ignore-field ${abridged(quoteWord(toUtf8(name)), 100)}`;
+}
+
+export class DroppedField extends KvraftError {
+  constructor(name: string) {
+    super(
+      "INVALID_ARGUMENT",
+      `the field ${jsonText(abridged(name))} would be lost; give ${ignoring(name)} to leave it out. An expiry needs the ` +
+        'field "ttl", such as "30s", or "expires"',
     );
-  return undefined;
+  }
+}
+
+function ttlOf(field: unknown, expires: number | undefined): number | undefined {
+  if (isEmpty(field)) return undefined;
+  if (expires !== undefined)
+    throw damaged(`the key has both "ttl" and "expires"; give ${ignoring("ttl")} or ${ignoring("expires")}`);
+  const ttlMs = (typeof field === "string" && durationWithUnit(field.trim())) || 0;
+  if (ttlMs >= ttlMsMin && ttlMs <= ttlMsMax) return ttlMs;
+  throw damaged(
+    `"ttl" must be 10ms to 10 years with a unit, such as "30s"; correct it, or give ` +
+      `${ignoring("ttl")} for keys that never expire`,
+  );
+}
+
+function hasLease(field: unknown): boolean {
+  if (isEmpty(field) || /^0+$/.test(String(field))) return false;
+  if (typeof field === "string" && isLeaseId(field)) return true;
+  throw damaged(`"lease" is not the id of a lease; give ${ignoring("lease")} to store the key without one`);
 }
 
 function bytesIn(fields: Fields, forms: readonly FieldForm[], textOf: (name: string) => string): Bytes {
@@ -154,10 +206,21 @@ export function textBytes(
   return decodeField(text, form.encoding, what);
 }
 
-const noValues = "no record has a value, so all values are empty; export without --keys-only";
+/** Keys of kvraft have no flags, which Consul's clients use for the type of a value. */
+function checkFlags(fields: Fields, reading: Reading): void {
+  if (Number(fields["flags"] ?? fields["Flags"] ?? 0) !== 0 && !reading.ignores("flags"))
+    throw damaged(`keys of kvraft have no "flags"; give ${ignoring("flags")} to leave them out`);
+}
 
-function foreignPut(fields: Fields, format: "etcd" | "consul", reading: Reading, line: number): ImportedPut {
-  const { Key, Value, Flags, Session, key = Key, value = Value, flags = Flags, lease = Session } = fields;
+const foreignFields = Object.fromEntries(
+  Object.entries(Object.groupBy(foreignRecords, ({ format }) => format)).map(([format, origins]) => [
+    format,
+    origins.flatMap(fieldsOf),
+  ]),
+);
+
+function foreignPut(fields: Fields, format: "etcd" | "consul", reading: Reading): ImportedPut {
+  const { Key, Value, Session, key = Key, value = Value, lease = Session } = fields;
   const decode = (text: unknown, name: string) => {
     const bytes = typeof text === "string" ? fromBase64(text) : undefined;
     if (bytes !== undefined) return bytes;
@@ -165,14 +228,20 @@ function foreignPut(fields: Fields, format: "etcd" | "consul", reading: Reading,
       `"${name}" is not base64, as ${format} writes it; --format kvraft stores it as it is written`,
     );
   };
-  if (format === "etcd" && value === undefined) reading.warn(line, noValues);
-  else reading.withdraw(noValues);
-  if (Number(flags ?? 0) !== 0)
-    reading.warn(line, 'the field "flags" is ignored, because keys of kvraft have none');
+  const dropped = Object.keys(fields).find(
+    (name) => !foreignFields[format]!.includes(name) && !isEmpty(fields[name]) && !reading.ignores(name),
+  );
+  if (dropped !== undefined)
+    throw damaged(
+      `the field ${jsonText(abridged(dropped))} is no part of a record of ${format}, and would be lost; give ` +
+        `${ignoring(dropped)} to leave it out, or --format kvraft if the record is not in base64`,
+    );
+  checkFlags(fields, reading);
   return {
     type: "put",
     key: format === "etcd" ? decode(key, "key") : textBytes(key, "key"),
     value: value === undefined || value === null ? emptyBytes : decode(value, "value"),
-    hasLease: Boolean(lease) && lease !== "0",
+    hasLease: Boolean(lease) && lease !== "0" && !reading.ignores(format === "etcd" ? "lease" : "session"),
+    lacksValue: value === undefined,
   };
 }

@@ -32,7 +32,7 @@ type Present = Pick<ScannedRecord, "key" | "modified"> & {
   readonly isKept: boolean;
 };
 
-/** Reads a whole source, and puts the prefix before its keys. The last value of a repeated key wins. */
+/** Reads a whole source, and puts the prefix before its keys. With --repeated last, the last value of a key wins. */
 export async function wantedKeys(
   puts: AsyncIterable<ImportedPut> | Iterable<ImportedPut>,
   prefix: Bytes,

@@ -44,14 +44,21 @@ export async function directorySource(
     context.stderr.write(
       `left out ${notes.litter.length} of other programs' files: ${listOf(notes.litter)}\n`,
     );
-  const ignored = ignoredByGit(path, [...notes.read]);
-  if (ignored.length > 0)
-    tellWarning(
-      context,
-      `git ignores ${listOf(ignored)}, but the sync does not; --exclude leaves a file out`,
-    );
+  if (!options.allowed?.includes("git-ignored")) checkNoneIsIgnored(path, [...notes.read]);
   const isLeftOut = forPresentKeys(isExcluded, options);
   return { wanted, isExcluded: (name) => isBookkeeping(name) || isLeftOut(name) };
+}
+
+/** A file that git ignores is often a secret, such as `.env`, but it may also be generated for this sync. */
+function checkNoneIsIgnored(directory: string, paths: readonly string[]): void {
+  const ignored = ignoredByGit(directory, paths);
+  const doubtful = ignored ?? paths.filter((path) => /(^|\/)\.|\.env$/.test(path));
+  if (doubtful.length === 0) return;
+  const cause =
+    ignored === undefined
+      ? `git is missing or fails in this repository, so it cannot tell whether it ignores ${listOf(doubtful)}`
+      : `git ignores ${listOf(doubtful)}`;
+  throw cannotSync(`${cause}; give --exclude GLOB to leave a file out, or --allow git-ignored to store it`);
 }
 
 export async function fileSource(
@@ -61,12 +68,11 @@ export async function fileSource(
   options: SyncOptions,
 ): Promise<SyncSource> {
   const reading = new Reading({ ...options, prefix: undefined });
-  let [count, skipped] = [0, 0];
+  let skipped = 0;
   const leased = new Set<string>();
   async function* puts(): AsyncGenerator<ImportedPut> {
     for await (const entry of chosen(await entriesOf(chunks, path, reading), reading)) {
       const put = entry.read();
-      count++;
       if (put.hasLease) {
         skipped++;
         leased.add(fromUtf8(put.key));
@@ -79,16 +85,6 @@ export async function fileSource(
   if (reading.isPartial) throw cannotSync("the file lacks keys, which would be deleted; export all of them");
   const guessedFormat = options.format === undefined ? reading.format : undefined;
   if (guessedFormat !== undefined) checkEnding(path, guessedFormat);
-  if (
-    guessedFormat === "kvraft" &&
-    count === 1 &&
-    reading.hasOtherFields &&
-    !/\.(jsonl|ndjson)(\.gz)?$/i.test(path)
-  )
-    throw cannotSync(
-      'the object has "key" and "value" among other members; ' +
-        "give --format json to store each member as a key, or --format kvraft for one record",
-    );
   const isLeftOut: Exclusion = (name) => leased.has(name) || options.isExcluded?.(name) === true;
   return { wanted, isExcluded: forPresentKeys(isLeftOut, options), guessedFormat };
 }

@@ -8,19 +8,23 @@ export interface CsvLayout {
   /** The lines above the header, or above the first row if there is none. */
   readonly titleLines: number;
   readonly hasHeader: boolean;
-  /** The field of each column, or undefined if it is not used. */
-  readonly fields: readonly (string | undefined)[];
+  /** The field of each column, or else its header. A column without a header has its number, from 1. */
+  readonly fields: readonly string[];
 }
 
 const delimiters = [",", ";", "\t", "|"];
 const titleLinesMax = 50;
 
-export const csvOptions: Options = {
-  record_delimiter: ["\r\n", "\n", "\r"],
-  relax_column_count: true,
-  relax_quotes: true,
-  trim: true,
-};
+export function csvOptionsOf({ options }: Reading, delimiter: string): Options {
+  return {
+    delimiter,
+    quote: options.hasQuotes === false ? false : '"',
+    record_delimiter: ["\r\n", "\n", "\r"],
+    relax_column_count: true,
+    relax_quotes: true,
+    trim: true,
+  };
+}
 
 /** Returns the first row that names the columns `key` and `value`. */
 export function namedHeader(lines: readonly string[], given?: string): CsvLayout | undefined {
@@ -28,9 +32,13 @@ export function namedHeader(lines: readonly string[], given?: string): CsvLayout
     for (const delimiter of given === undefined ? delimiters : [given]) {
       const names = line.split(delimiter).map((name) => name.trim().replace(/^"(.*)"$/, "$1"));
       if (names.some(isKeyField) && names.some(isValueField))
-        return { delimiter, titleLines, hasHeader: true, fields: names.map(fieldNamed) };
+        return { delimiter, titleLines, hasHeader: true, fields: names.map(fieldOfColumn) };
     }
   return undefined;
+}
+
+function fieldOfColumn(header: string, at: number): string {
+  return fieldNamed(header) ?? (header || `${at + 1}`);
 }
 
 export async function csvLayoutOf(lines: readonly string[], reading: Reading): Promise<CsvLayout> {
@@ -42,13 +50,21 @@ export async function csvLayoutOf(lines: readonly string[], reading: Reading): P
   const layout =
     (hasHeader === false ? undefined : namedHeader(table, given)) ??
     (await twoColumns(table, given ?? (format === "tsv" ? "\t" : undefined), reading));
-  const twice = layout.fields.find((field, at) => field !== undefined && layout.fields.indexOf(field) !== at);
+  const twice = layout.fields.find(
+    (field, at) => fieldNamed(field) !== undefined && layout.fields.indexOf(field) !== at,
+  );
   if (twice !== undefined)
     throw new MalformedLine(layout.titleLines + 1, `two columns have the header "${twice}"; rename one`);
   for (const [at, line] of table.slice(0, layout.titleLines).entries()) {
     const cells = line.split(layout.delimiter).filter((cell) => cell.trim() !== "").length;
-    if (cells >= (layout.hasHeader ? 2 : 1) && !line.startsWith("#"))
-      reading.warn(at + 1, "left out as a title above the table");
+    if (line.startsWith("#") || reading.allows("titles") || at + 1 < reading.options.from) continue;
+    if (cells >= 2)
+      throw new MalformedLine(
+        at + 1,
+        `the line is above the header in line ${layout.titleLines + 1}, but may be a row; move the header to the top, or ` +
+          "give --allow titles to leave the line out",
+      );
+    if (cells === 1 && !layout.hasHeader) reading.warn(at + 1, "left out as a title above the table");
   }
   return layout;
 }
@@ -56,13 +72,14 @@ export async function csvLayoutOf(lines: readonly string[], reading: Reading): P
 async function twoColumns(
   lines: readonly string[],
   given: string | undefined,
-  { options: { hasHeader } }: Reading,
+  reading: Reading,
 ): Promise<CsvLayout> {
+  const { hasHeader } = reading.options;
   const { parse } = await import("csv-parse/sync");
   const widthOf = (row: readonly string[]) => row.findLastIndex((cell) => cell !== "") + 1;
   const tables = (given === undefined ? delimiters : [given]).flatMap((delimiter) => {
     const rowsOf = (text: string): string[][] =>
-      parse(text, { ...csvOptions, delimiter, skip_records_with_error: true });
+      parse(text, { ...csvOptionsOf(reading, delimiter), skip_records_with_error: true });
     // A spreadsheet writes delimiters after a title, too.
     const isRow = (line: string) => {
       const [row = line.split(delimiter)] = rowsOf(line);

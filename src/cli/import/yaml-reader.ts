@@ -5,6 +5,7 @@ import { plainYaml, yamlProblem } from "../../config/plain-yaml.ts";
 import { type Bytes, fromUtf8 } from "../../lib/bytes.ts";
 import { messageOf } from "../../lib/error.ts";
 import { abridged } from "../../lib/text.ts";
+import { jsonText } from "../output/output.ts";
 import { BoundedStringBuilder, textLengthMax } from "./bounded-string-builder.ts";
 import { leafEntries, needsMapping, type Opener } from "./nested.ts";
 import {
@@ -16,6 +17,7 @@ import {
   type Reading,
 } from "./reading.ts";
 import { isKeyField, isValueField, putOfAny, textBytes } from "./record.ts";
+import { repeatedAdvice } from "./repeated-keys.ts";
 import { textLines } from "./text-lines.ts";
 
 /** The parser needs about a kilobyte for each word. So it gets the file in pieces of whole top-level members. */
@@ -81,6 +83,8 @@ class PieceParser {
   readonly #taken = new Set<number>();
   /** About how many bytes the values have, with each alias counted in full. */
   #size = 0;
+  /** Returns the line of an offset in the piece that is being converted. */
+  #lineAt = (_offset?: number): number => 0;
   /** The line of the top-level member that is being converted. */
   #line = 0;
   /** Whether the file may be split at unindented lines. False for flow style (brackets), where indentation means nothing. */
@@ -97,6 +101,7 @@ class PieceParser {
       throw tooLong(first);
     const lineCounter = new LineCounter();
     const lineAt = (offset = 0) => first - 1 + lineCounter.linePos(offset).line;
+    this.#lineAt = lineAt;
     const plain = plainYaml(text);
     const options = { lineCounter, prettyErrors: false, uniqueKeys: false };
     for (const [at, { contents, errors, warnings, directives }] of parseAllDocuments(
@@ -122,7 +127,8 @@ class PieceParser {
           line,
         );
         for (const { key } of contents.items) if (isScalar(key)) this.#taken.add(hashOf(key.source));
-        for (const pair of contents.items) yield* this.#members(pair, lineAt(pair.key?.range[0]));
+        for (const pair of contents.items)
+          yield* this.#members(pair, lineAt((pair.key ?? pair.value)?.range[0]));
       } else if (contents !== null && !(isScalar(contents) && contents.source === ""))
         throw new MalformedLine(
           line,
@@ -142,7 +148,7 @@ class PieceParser {
 
   *#members(pair: Yaml.Pair, line: number): Generator<ImportEntry> {
     const members = new Map<string, unknown>();
-    const bytes = this.#measure(line, () => this.#add(pair, members));
+    const bytes = this.#measure(line, () => this.#add(pair, members, new Set(), true));
     for (const [name, value] of members) {
       if (name !== "<<" && this.#isMerge(pair.key) && this.#taken.has(hashOf(name))) continue;
       this.#taken.add(hashOf(name));
@@ -150,7 +156,6 @@ class PieceParser {
         yield* leafEntries([name], value, openYaml, this.#reading, line);
         continue;
       }
-      if (isMissing(value)) this.#reading.warn(line, `a key ${missingText("empty text")}`);
       const read = (): ImportedPut => ({
         type: "put",
         key: textBytes(name, "key"),
@@ -174,7 +179,7 @@ class PieceParser {
       const texts = Object.fromEntries(
         fields.map(([name, value]) => [name, value instanceof Uint8Array ? value : textOf(value)]),
       );
-      return putOfAny(texts, this.#reading, line, false, String);
+      return putOfAny(texts, this.#reading, false, String);
     };
     return { line, bytes, read };
   }
@@ -185,19 +190,23 @@ class PieceParser {
     try {
       convert();
     } catch (error) {
-      throw new MalformedLine(line, messageOf(error));
+      throw error instanceof MalformedLine ? error : new MalformedLine(line, messageOf(error));
     }
     // A few aliases of aliases can stand for gigabytes.
     if (this.#size > textLengthMax) throw tooLong(line);
     return this.#size;
   }
 
-  #valueOf(node: unknown): unknown {
+  /** `hasKeys` says that the members of a mapping become keys, as with --nested. */
+  #valueOf(node: unknown, hasKeys = false): unknown {
     const { isAlias, isMap, isScalar, isSeq } = this.#yaml;
     if (isAlias(node)) {
       const anchored = this.#anchored.get(node.source);
       if (anchored === undefined)
-        throw damaged(`found the alias *${abridged(node.source)} without an earlier anchor`);
+        throw new MalformedLine(
+          this.#lineOf(node),
+          `found the alias *${abridged(node.source)} without an earlier anchor`,
+        );
       this.#size += anchored.size;
       return anchored.value;
     }
@@ -205,9 +214,13 @@ class PieceParser {
     this.#size += 16;
     let value: unknown = new Plain("", null);
     if (isSeq(node)) value = node.items.map((item) => this.#valueOf(item));
-    else if (isMap(node))
-      value = node.items.reduce((members, pair) => this.#add(pair, members), new Map<string, unknown>());
-    else if (isScalar(node)) {
+    else if (isMap(node)) {
+      const own = new Set<string>();
+      value = node.items.reduce(
+        (members, pair) => this.#add(pair, members, own, hasKeys),
+        new Map<string, unknown>(),
+      );
+    } else if (isScalar(node)) {
       const { value: scalar, source = "" } = node;
       this.#size += source.length;
       if (scalar instanceof Uint8Array || typeof scalar === "string") value = scalar;
@@ -222,17 +235,68 @@ class PieceParser {
     return value;
   }
 
-  #add({ key, value }: Yaml.Pair, members: Map<string, unknown>): Map<string, unknown> {
-    const [given, member] = [this.#valueOf(key), this.#valueOf(value)];
+  /** `own` has the names that the mapping has written so far, which differ from those that `<<` has merged. */
+  #add(
+    { key, value }: Yaml.Pair,
+    members: Map<string, unknown>,
+    own: Set<string>,
+    isKey: boolean,
+  ): Map<string, unknown> {
+    const { isNested } = this.#reading.options;
+    const [given, member] = [this.#valueOf(key), this.#valueOf(value, isKey && isNested)];
     const name = given instanceof Uint8Array ? fromUtf8(given) : given instanceof Plain ? given.text : given;
-    if (typeof name !== "string") throw damaged("found a list or a mapping as a key, wanted text");
-    if (given instanceof Plain && this.#reading.options.isNested)
+    if (typeof name !== "string")
+      throw new MalformedLine(
+        this.#lineOf(key),
+        "found a list or a mapping as a key, wanted text; render a template such as {{ x }} first, or put it in quotes",
+      );
+    if (given instanceof Plain && isNested)
       this.#reading.warnOfLeaf(this.#line, `the name ${abridged(name)} will be exported as text, in quotes`);
+    if (isKey && isMissing(member) && !this.#reading.allows("empty-values"))
+      this.#doubt(
+        key,
+        `${jsonText(abridged(name))} has no value; write "" or null, or give --allow empty-values to store ` +
+          (isNested ? "null" : "empty text"),
+      );
     const merged = [member].flat();
-    if (!this.#isMerge(key) || !merged.every((each) => each instanceof Map)) return members.set(name, member);
+    if (!this.#isMerge(key) || !merged.every((each) => each instanceof Map))
+      return this.#set(members, own, key, name, member);
     for (const [name, value] of merged.flatMap((each) => [...each]))
       if (!members.has(name)) members.set(name, value);
     return members;
+  }
+
+  #set(
+    members: Map<string, unknown>,
+    own: Set<string>,
+    key: unknown,
+    name: string,
+    member: unknown,
+  ): Map<string, unknown> {
+    const { repeated } = this.#reading.options;
+    if (own.has(name) && repeated === "first") return members;
+    // Aliases may have made the values too large to compare.
+    if (
+      own.has(name) &&
+      repeated === undefined &&
+      this.#size <= textLengthMax &&
+      jsonOf(members.get(name)) !== jsonOf(member)
+    )
+      this.#doubt(
+        key,
+        `the mapping has ${jsonText(abridged(name))} twice, with different values; ${repeatedAdvice}`,
+      );
+    own.add(name);
+    return members.set(name, member);
+  }
+
+  /** Throws, unless --from passes over the top-level member. */
+  #doubt(node: unknown, problem: string): void {
+    if (this.#line >= this.#reading.options.from) throw new MalformedLine(this.#lineOf(node), problem);
+  }
+
+  #lineOf(node: unknown): number {
+    return this.#yaml.isNode(node) && node.range ? this.#lineAt(node.range[0]) : this.#line;
   }
 
   /** In quotes, `<<` is an ordinary key. */
@@ -245,7 +309,6 @@ class PieceParser {
 const openYaml: Opener<unknown> = (value) => {
   if (value instanceof Map && value.size > 0) return [...value];
   if (typeof value === "string" || value instanceof Uint8Array) return { stored: value, isText: true };
-  if (isMissing(value)) return { stored: "null", isText: false, change: missingText("null") };
   if (value instanceof Plain) return { stored: value.isOddNumber ? value.text : value.json, isText: false };
   const change = becomesText(value) ? "has an item that will be exported as text, in quotes" : undefined;
   return { stored: jsonOf(value), isText: false, change };
@@ -254,10 +317,6 @@ const openYaml: Opener<unknown> = (value) => {
 /** Whether nothing follows a key, as after a template whose variable was not set. */
 function isMissing(value: unknown): boolean {
   return value instanceof Plain && value.text === "";
-}
-
-function missingText(stored: string): string {
-  return `has no value, and is stored as ${stored}; write "" or null to say which is meant`;
 }
 
 function becomesText(value: unknown): boolean {

@@ -172,7 +172,7 @@ test(
       ["a.env", '{"c":1}', "--format json", "app/c"],
       ["a.yaml", '{"key":"c","value":"1"}', "--format kvraft", "app/c"],
       ["a.json", '{"a":"1","key":"k","value":"v"}', "--format json", "app/a app/key app/value"],
-      ["a.json", '{"a":"1","key":"k","value":"v"}', "--format kvraft", "app/k"],
+      ["a.json", '{"a":"1","key":"k","value":"v"}', "--ignore-field a", "app/k"],
     ]) {
       await reset();
       const line = sync(name);
@@ -280,24 +280,61 @@ test(
 );
 
 test(
-  "--trim removes what an editor adds to a text, and a file that git ignores gives a warning",
+  "--trim removes what an editor adds to a text",
   onStage(async (stage) => {
     const run = shellOf(stage);
     const directory = directoryWith({
-      ".gitignore": "local*\n",
       a: "\ufeff db1 \r\n",
       b: "  x:\n  y:\n\n",
       c: Uint8Array.of(0xff, 0x0a),
-      "local key": "",
     });
-    expect((await run(sync(directory))).err).not.toContain("warning");
-    Bun.spawnSync(["git", "init", "-q", directory]);
-    expect((await run(`${sync(directory)} --trim`)).err).toContain('warning: git ignores "local key"');
-    expect((await run("list")).out).toBe(
-      'app/a\tdb1\napp/b\t"  x:\\n  y:"\napp/c\t"\\xff\\n"\napp/local key\t\n',
-    );
-    expect((await run(`${sync(directory)} --exclude local*`)).err).not.toContain("warning");
+    await run(`${sync(directory)} --trim`);
+    expect((await run("list")).out).toBe('app/a\tdb1\napp/b\t"  x:\\n  y:"\napp/c\t"\\xff\\n"\n');
     await run("import - --trim", '{"d":"1\\n"}');
     expect(await stage.client.get("d")).toBe("1");
+  }),
+);
+
+test(
+  "a file that git ignores is uploaded only on request",
+  onStage(async (stage) => {
+    const run = shellOf(stage);
+    const keys = async () => (await run("list --keys")).out;
+    const directory = directoryWith({
+      ".gitignore": ".env\nbuilt/\n",
+      "own/.env": "SECRET=1",
+      "own/a": "1",
+      "built/b": "1",
+    });
+    const own = sync(`${directory}/own`);
+    expect((await run(`${own} --dry-run`)).status).toBe(0);
+    // A repository that git cannot read.
+    writeFileSync(join(directory, ".git"), "");
+    expect(await run(own)).toEqual(refusal(2, "cannot tell whether it ignores .env"));
+    rmSync(join(directory, ".git"));
+    Bun.spawnSync(["git", "init", "-q", directory]);
+    for (const dry of ["", " --dry-run"])
+      expect(await run(own + dry)).toEqual(refusal(2, "git ignores .env; give --exclude"));
+    expect(await keys()).toBe("");
+    for (const [line, stored] of [
+      [`${own} --exclude .env`, "app/a\n"],
+      [`${own} --allow git-ignored`, "app/.env\napp/a\n"],
+      [sync(`${directory}/built`), "app/b\n"],
+    ]) {
+      expect(await run(line)).toMatchObject({ status: 0, err: "" });
+      expect(await keys()).toBe(stored);
+    }
+  }),
+);
+
+test(
+  "a sync refuses a key with two values, unless --repeated chooses",
+  onStage(async (stage) => {
+    const run = shellOf(stage);
+    expect(await run(sync(), "a=1\na=2")).toEqual(refusal(2, "--repeated"));
+    for (const [which, value] of Object.entries({ first: "1", last: "2" })) {
+      await run(`${sync()} --repeated ${which}`, "a=1\na=2");
+      expect(await stage.client.get("app/a")).toBe(value);
+    }
   }),
 );

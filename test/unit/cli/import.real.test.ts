@@ -3,16 +3,8 @@ import { gzipSync } from "node:zlib";
 import { type Bytes, toUtf8 } from "../../../src/lib/bytes.ts";
 import { processorMs } from "../../support/processor-time.ts";
 import { World as ClusterWorld } from "../../support/simulated/world.ts";
-import { inPieces, savedForms, storedIn } from "./saved-forms.ts";
+import { imported, inPieces, savedForms, storedIn } from "./saved-forms.ts";
 import { World } from "./world.ts";
-
-/** Imports from stdin, in pieces that cut every token of a small file. */
-async function imported(content: string | Bytes, ...flags: string[]) {
-  const world = new World();
-  const bytes = typeof content === "string" ? toUtf8(content) : content;
-  world.input = inPieces(bytes, bytes.length < 5000 ? 3 : 9973);
-  return { ...(await world.run("import", "-", ...flags)), stored: storedIn(world) };
-}
 
 const pairs = { "zoo/bird": "große Möwe", "zoo/sign": 'Feed, "never"\nRun', "zoo/size": "1.50" };
 const each = <T>(make: (key: string, value: string) => T) =>
@@ -75,7 +67,7 @@ const files: [name: string, format: string, text: string][] = [
     each((key, value) => `- key: ${key}\n  value: ${JSON.stringify(value)}\n  ttl:\n`).join(""),
   ],
   ["CSV", "csv", table("key,value\n", ",")],
-  ["CSV with a title and semicolons", "csv", table('The 5" zoo;;\n;;\n"Key";"VALUE";Note\n', ";", ";x\n;;")],
+  ["CSV with a title and semicolons", "csv", table('The 5" zoo;;\n;;\n"Key";"VALUE";Note\n', ";", ";\n;;")],
   ["CSV for Excel", "csv", table("sep=|\nkey|value\n", "|")],
   ["CSV with spaces", "csv", table("key , value\n", " , ", " ")],
   ["TSV", "tsv", table("key\tvalue\t\n", "\t", "\t")],
@@ -87,8 +79,7 @@ const files: [name: string, format: string, text: string][] = [
 ];
 
 describe.each(files)("%s", (_, format, text) => {
-  const err = format === "tsv" ? expect.stringMatching(/^.*a cell in quotes spans several lines.*\n$/) : "";
-  const done = { status: 0, out: "imported 3 keys\n", err, stored: pairs };
+  const done = { status: 0, out: "imported 3 keys\n", err: "", stored: pairs };
 
   test("gives the same keys, however it was saved or packed", async () => {
     for (const [name, save] of savedForms) {
@@ -115,7 +106,12 @@ test.each<[string, Record<string, string>, ...string[]]>([
     { a: '{"b":[1,2]}', c: "1e3", ["__proto__"]: "null" },
   ],
   ['{"header":{"title":"x"},"kvs":[1]}', { header: '{"title":"x"}', kvs: "[1]" }],
-  ['{"key":"YQ==","value":"Yg==","version":1,"note":5}', { "YQ==": "Yg==" }],
+  [
+    '{"key":"YQ==","value":"Yg==","version":1,"note":5}',
+    { "YQ==": "Yg==" },
+    "--ignore-field=version",
+    "--ignore-field=note",
+  ],
   ['{"key":"a","flags":0,"value":"Yg=="}', { a: "Yg==" }, "--format", "kvraft"],
   ['{"key":"a","value":"b"}', { key: "a", value: "b" }, "--format", "json"],
   ['{"key":"a","value":"b"}', { "p/a": "b" }, "--prefix", "p/"],
@@ -130,14 +126,19 @@ test.each<[string, Record<string, string>, ...string[]]>([
     { a: '{"n":1.10,"t":true}', b: '{"n":1.10,"t":true,"l":["007"]}', c: "null" },
   ],
   ["A=x#y\nB=\nC='$D\\n'\nE=a=b,c\nF=\"1\\n2\"", { A: "x#y", B: "", C: "$D\\n", E: "a=b,c", F: "1\n2" }],
-  ['value,n,key\n5" disk,1,a\n,2,b\n" c ",3,c\n"x\r\ny",4,d', { a: '5" disk', b: "", c: " c ", d: "x\r\ny" }],
+  [
+    'value,n,key\n5" disk,1,a\n,2,b\n" c ",3,c\n"x\r\ny",4,d',
+    { a: '5" disk', b: "", c: " c ", d: "x\r\ny" },
+    "--ignore-field",
+    "n",
+  ],
   ["key\tn\tvalue\na\t\t1\n", { a: "1" }],
   ["- key:\u00a0a\n\tvalue:\n\t\tb:\u00a01\n", { a: '{"b":1}' }],
   ["a: |\n  b:\u00a01\n  \tc\n", { a: "b:\u00a01\n\tc\n" }],
   [linesOf([{ ...etcd[0], value: undefined }, etcd[2]!]), { "zoo/bird": "", "zoo/size": "1.50" }],
   ["d: &d {port: 80, a: 1}\nport: 9000\n<<: *d", { d: '{"port":80,"a":1}', port: "9000", a: "1" }],
   ["port: 9000\n<<: [{port: 80, a: 1}, {a: 2}]", { a: "1" }, "--from", "2"],
-  ["a: 1\nb: 1\n---\n<<: {a: 2}", { a: "2", b: "1" }],
+  ["a: 1\nb: 1\n---\n<<: {a: 2}", { a: "2", b: "1" }, "--repeated", "last"],
   ['"<<": {a: 1}\nb: {"<<": {c: 2}, <<: []}', { "<<": '{"a":1}', b: '{"<<":{"c":2}}' }],
   ['key\tvalue\na\t"""x"" y"\nb\t5"\nc\t""', { a: '"x" y', b: '5"', c: "" }],
   ["[{key: a, value: 1}]", { a: "1" }],
@@ -165,7 +166,12 @@ test.each<[string | Bytes, string, ...string[]]>([
   ['key,value\n\na,"1\nb,2\n', 'line 3: the quote " is not closed'],
   ['{\n"key":"a",\n"value":"b"}', "--format kvraft for that, or --format json"],
   ['{"key":"a","vaule":"b"}', 'found no field "value"'],
-  ['[{"key":"a","flags":0,"value":"Yg==","note":1}]', "--format consul to decode it, or --format kvraft"],
+  ['[{"key":"a","flags":0,"value":"Yg==","note":1}]', "or --format kvraft"],
+  ["A=1", "must be one of empty-values", "--allow", "all"],
+  ["A=1", "first or last", "--repeated", "any"],
+  ["key,value\na,1", "cannot leave out the key or the value", "--ignore-field", "Value"],
+  ['{"key":"a","value":"1","Value":"2"}', 'the fields "value" and "Value"'],
+  ['[{"key":"a","value":"1","key":"b","value":"2"}]', 'has the field "key" twice'],
   ['{"key":"a","flags":0,"value":"no digits"}', "--format kvraft stores it"],
   ['{\n"a": 1 2}', "line 2: not valid JSON"],
   ['{"a": "say "hi""}', "line 1: not valid JSON"],
@@ -201,22 +207,8 @@ test.each<[string | Bytes, string, ...string[]]>([
 });
 
 test.each<[string, string, Record<string, string>]>([
-  [
-    '{"key":"a","value":"1","ttl":30}\n{"key":"b","value":"2","ttl":"soon"}',
-    'line 1 and 1 more: "ttl" is ignored',
-    { a: "1", b: "2" },
-  ],
-  ['{"key":"a","value":"1","ttlMs":30}', '"ttlMs" is ignored', { a: "1" }],
-  ['{"key":"a","flags":0,"value":"Yg==","note":1}', "--format consul decodes it", { a: "Yg==" }],
-  ['{"key":"a","flags":42,"value":""}', '"flags" is ignored', { a: "" }],
-  ['{"key":"YQ==","create_revision":2,"mod_revision":2,"version":1}', "--keys-only", { a: "" }],
   [linesOf([{ header, kvs: [{ ...etcd[0], lease: 7587 }], count: 1 }]), "left out 1 key with a lease", {}],
-  [linesOf([{ header, kvs: [etcd[2]], more: true, count: 3 }]), "--limit", { "zoo/size": "1.50" }],
-  ["Author,Anna\nkey,value\na,1\n", "line 1: left out as a title", { a: "1" }],
   ["key,value\na,1\nkey,value\n", "line 3: left out, because it repeats the header", { a: "1" }],
-  ['key\tvalue\na\t"x\nb\t5"\n', "line 2: a cell in quotes spans several lines", { a: "x\nb\t5" }],
-  ["a=http\\://b\n", "--format properties", { a: "http\\://b" }],
-  ["A=$HOME/x\n", "is stored as it is written", { A: "$HOME/x" }],
 ])("%j gives a warning", async (text, warning, stored) => {
   expect(await imported(text)).toEqual({
     status: 0,
@@ -230,7 +222,7 @@ test("a merge stores no default of a key that the document has, however far away
   const filler = `f: ${"x".repeat(70_000)}\n`;
   expect((await imported(`a: 1\n${filler}<<: {a: 2}`)).stored.a).toBe("1");
   for (const end of ["---", "..."])
-    expect((await imported(`a: 1\n${filler}${end}\n<<: {a: 2}`)).stored.a).toBe("2");
+    expect((await imported(`a: 1\n${filler}${end}\n<<: {a: 2}`, "--repeated", "last")).stored.a).toBe("2");
   expect((await imported("<<: {a: 2}\na: 1")).out).toBe("imported 1 key\n");
 });
 

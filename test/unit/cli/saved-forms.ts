@@ -1,5 +1,5 @@
 import { type Bytes, fromUtf8, toUtf8 } from "../../../src/lib/bytes.ts";
-import type { World } from "./world.ts";
+import { World } from "./world.ts";
 
 const crlf = (text: string) => text.replaceAll("\n", "\r\n");
 const utf16 = (text: string) => Buffer.from(text, "utf16le");
@@ -28,4 +28,12 @@ export function storedIn(world: World): Record<string, string> {
   return Object.fromEntries(
     [...world.client.records].map(([key, { value }]) => [fromUtf8(Buffer.from(key, "hex")), fromUtf8(value)]),
   );
+}
+
+/** Imports from stdin, in pieces that cut every token of a small file. */
+export async function imported(content: string | Bytes, ...flags: string[]) {
+  const world = new World();
+  const bytes = typeof content === "string" ? toUtf8(content) : content;
+  world.input = inPieces(bytes, bytes.length < 5000 ? 3 : 9973);
+  return { ...(await world.run("import", "-", ...flags)), stored: storedIn(world) };
 }
