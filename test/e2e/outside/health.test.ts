@@ -238,7 +238,7 @@ test("fenced, and a split brain", async () => {
   ])
     await until("the probe without the check role passes", async () => (await ask()).ok);
   expect((await fetch(`${url}?exclude=roles`)).status).toBe(404);
-  await atSource.standby.promote({ force: true });
+  await atSource.standby.promote({ force: "drill" });
   await expectState("split brain", standby);
 });
 

@@ -29,15 +29,15 @@ test("a bare compact asks at a terminal, and only there", async () => {
 });
 
 test.each([
-  [[], "line 2: a key has no value, and is stored as empty text"],
-  [["--nested"], 'line 2: "password" has no value, and is stored as null'],
-])("import %j warns of a key of YAML without a value", async (flags, warning) => {
+  [[], "--allow empty-values to store empty text"],
+  [["--nested"], "--allow empty-values to store null"],
+])("import %j refuses a key of YAML without a value", async (flags, remedy) => {
   const world = new World();
   world.files.set("a.yml", Buffer.from("user: anna\npassword:\n"));
   world.files.set("b.yml", Buffer.from('user: null\npassword: ""\n'));
   expect(await world.run("import", "a.yml", ...flags)).toMatchObject({
-    status: 0,
-    err: expect.stringContaining(warning),
+    status: 2,
+    err: expect.stringContaining(remedy),
   });
   expect(await world.run("import", "b.yml", ...flags)).toMatchObject({ status: 0, err: "" });
 });
