@@ -1,4 +1,5 @@
 import { TlsFiles } from "../env/crypto/tls-files.ts";
+import { isBytes } from "../lib/bytes.ts";
 import { KvraftError } from "../lib/error.ts";
 import type { DialCredentials } from "../rpc/dial-credentials.ts";
 import type { TlsOptions } from "./client-options.ts";
@@ -29,7 +30,7 @@ function checkTls(tls: unknown): void {
   if (typeof tls !== "object" || tls === null) throw new TypeError(`Cannot use the option tls: ${wanted}`);
   for (const [name, value] of Object.entries(tls)) {
     const isPem =
-      ["ca", "cert", "key"].includes(name) && (typeof value === "string" || value instanceof Uint8Array);
+      ["ca", "cert", "key"].includes(name) && (typeof value === "string" || isBytes(value));
     if (value !== undefined && !isPem && !(name === "insecureSkipVerify" && typeof value === "boolean"))
       throw new TypeError(`Cannot use the option tls.${name}: ${wanted}`);
   }

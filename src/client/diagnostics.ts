@@ -1,6 +1,6 @@
 /** The channels `kvraft:call` and `kvraft:connection` of `node:diagnostics_channel`. */
 import { nodeDiagnostics } from "../env/node-modules.ts";
-import { fromUtf8 } from "../lib/bytes.ts";
+import { fromUtf8, isBytes } from "../lib/bytes.ts";
 import { KVError } from "./kv-error.ts";
 
 /** The context of the tracing channel `kvraft:call`. It never has a value or a password. */
@@ -56,7 +56,7 @@ export function traced<T>(name: string, key: unknown, run: () => Promise<T>): Pr
 async function trace<T>(name: string, key: unknown, run: () => Promise<T>): Promise<T> {
   const context: TracedCall = {
     name,
-    key: typeof key === "string" ? key : key instanceof Uint8Array ? fromUtf8(key) : undefined,
+    key: typeof key === "string" ? key : isBytes(key) ? fromUtf8(key) : undefined,
   };
   // `tracePromise` publishes the result and the error of its function, so the real ones go past it.
   let call!: Promise<T>;

@@ -1,3 +1,5 @@
+import { isUtf8 } from "node:buffer";
+
 /** A byte string. All keys and values inside kvraft are byte strings. Text input is encoded as UTF-8. */
 export type Bytes = Uint8Array;
 
@@ -6,9 +8,8 @@ export type Encoding = "bytes" | "hex" | "base64";
 
 export const emptyBytes: Bytes = new Uint8Array(0);
 
-const encoder = new TextEncoder();
-const lenientDecoder = new TextDecoder("utf-8", { ignoreBOM: true });
-const strictDecoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
+// Jest's jsdom has no TextEncoder, and that of Vitest's jsdom returns arrays that fail `instanceof Uint8Array`.
+const { utf8Slice, utf8Write } = Buffer.prototype;
 
 /** Most keys differ early, where a loop is fastest. For a longer common prefix, memcmp repays the views that it needs. */
 const comparedInLoopMax = 128;
@@ -47,26 +48,29 @@ export function compareRanges(
   return aEnd - aStart - (bEnd - bStart);
 }
 
+/** Unlike `instanceof`, this also accepts the arrays of another realm, such as a Buffer in the sandbox of a test runner. */
+export function isBytes(given: unknown): given is Bytes {
+  return ArrayBuffer.isView(given) && (given as Bytes)[Symbol.toStringTag] === "Uint8Array";
+}
+
 export function equalBytes(a: Bytes, b: Bytes): boolean {
   return a.length === b.length && Buffer.compare(a, b) === 0;
 }
 
 export function toUtf8(text: string): Bytes {
-  return encoder.encode(text);
+  const bytes = new Uint8Array(Buffer.byteLength(text));
+  utf8Write.call(bytes as Buffer, text, 0, bytes.length);
+  return bytes;
 }
 
 /** Decodes UTF-8. Bytes that are not UTF-8 become U+FFFD. A byte order mark is kept. */
 export function fromUtf8(bytes: Bytes): string {
-  return lenientDecoder.decode(bytes);
+  return utf8Slice.call(bytes as Buffer, 0, bytes.length);
 }
 
 /** Decodes UTF-8. Returns undefined when the bytes are not UTF-8. */
 export function fromUtf8Strict(bytes: Bytes): string | undefined {
-  try {
-    return strictDecoder.decode(bytes);
-  } catch {
-    return undefined;
-  }
+  return isUtf8(bytes) ? fromUtf8(bytes) : undefined;
 }
 
 export function toHex(bytes: Bytes): string {

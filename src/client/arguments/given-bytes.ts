@@ -23,7 +23,7 @@ export function keepBytes(what: "key" | "value", given: GivenBytes): KeptBytes {
     checkWithin(what, given);
     return copyBytes(new Uint8Array(given.buffer, given.byteOffset, given.byteLength));
   }
-  if (given instanceof ArrayBuffer || given instanceof SharedArrayBuffer) {
+  if (isArrayBuffer(given)) {
     checkAttached(what, given);
     return copyBytes(new Uint8Array(given));
   }
@@ -31,6 +31,11 @@ export function keepBytes(what: "key" | "value", given: GivenBytes): KeptBytes {
     `Cannot use ${nameOf(given)} as a ${what}: wanted a string, a Uint8Array or another view of an ArrayBuffer, or ` +
       `an ArrayBuffer${what === "value" && isPlain(given) ? "; putJson stores an object" : ""}`,
   );
+}
+
+/** Unlike `instanceof`, this also accepts the buffers of another realm. */
+export function isArrayBuffer(given: unknown): given is ArrayBufferLike {
+  return /^(Shared)?ArrayBuffer$/.test((given as ArrayBuffer | undefined)?.[Symbol.toStringTag] ?? "");
 }
 
 export function bytesOf(kept: KeptBytes): Bytes {

@@ -1,6 +1,6 @@
 import { type KeyRange, rangeOfPrefix } from "../../kv/key-range.ts";
 import { type Bytes, compareBytes, emptyBytes } from "../../lib/bytes.ts";
-import { bytesOf, type GivenBytes, keepBytes } from "./given-bytes.ts";
+import { bytesOf, type GivenBytes, isArrayBuffer, keepBytes } from "./given-bytes.ts";
 import { shown } from "./given-options.ts";
 import { checkOptions, optionsOf } from "./unknown-options.ts";
 
@@ -44,8 +44,7 @@ export function isRange(given: unknown): given is GivenRange {
     typeof given === "object" &&
     given !== null &&
     !ArrayBuffer.isView(given) &&
-    !(given instanceof ArrayBuffer) &&
-    !(given instanceof SharedArrayBuffer) &&
+    !isArrayBuffer(given) &&
     !Array.isArray(given)
   );
 }

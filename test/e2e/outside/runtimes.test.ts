@@ -52,6 +52,41 @@ test.each(packages)(
   },
 );
 
+const jsdomRunners = {
+  Jest: { file: "jsdom.test.cjs", program: "jest", flags: ["--env=jsdom", "--json"] },
+  Vitest: { file: "jsdom.spec.mjs", program: "vitest", flags: ["run", "--globals", "--environment=jsdom", "--reporter=json"] },
+};
+
+test.each(packages.flatMap((name) => Object.keys(jsdomRunners).map((runner) => [name, runner])))(
+  "%s works under %s with jsdom, also with conditions, and with bytes from outside the sandbox",
+  async (name, runner) => {
+    const { file, program, flags } = jsdomRunners[runner];
+    project.write(
+      file,
+      `test("transactions, typed values, a lock and a cache", async () => {
+      const { compare, makeKVClient, operations } = ${runner === "Jest" ? "require" : "await import"}("${name}");
+      const client = makeKVClient("${cluster.endpoints}", { timeoutMs: 60_000 });
+      const own = client.namespace("${name}/${runner}/");
+      await own.put(Buffer.alloc(1, "a").buffer, Buffer.from("1"));
+      await own.modify("a", (text) => text + "2");
+      await own.transact(async (tx) => tx.put("b", await tx.get("a")));
+      await client.transact(async (tx) => tx.put("${name}/${runner}/c", await tx.get("${name}/${runner}/b")));
+      await own.withLock("lock", (lock) =>
+        own.transaction({ whileHeld: lock }).if(compare.valueOf("c").is("12")).then(operations.add("c", 1)));
+      const typed = client.collection("${name}/${runner}/");
+      await typed.modify("c", (number) => number + 1);
+      await expect(typed.put("d", [Buffer.alloc(1).buffer])).rejects.toThrow("ArrayBuffer");
+      const signal = new AbortController().signal;
+      expect([...(await own.cache({ signal }))]).toEqual([["a", "12"], ["b", "12"], ["c", "14"]]);
+      await client.close();
+    });`,
+    );
+    const command = [runtimes.node, join(tools, ".bin", program), ...flags, "--testTimeout=120000", file];
+    const output = await run(command, project.directory, { TMPDIR: temporaryDirectory() });
+    expect(JSON.parse(output).numPassedTests).toBe(1);
+  },
+);
+
 test("on Deno, watches, leases and locks work with the permissions that the manual names", async () => {
   const program = [await project.program("coordination"), `kvraft://${cluster.endpoints}`, "deno"];
   const output = await run([...deno, ...program], project.directory, {
