@@ -60,33 +60,36 @@ export class CollectionCache<Value> implements ReadonlyMap<string, Value> {
     return this.#stored.revision;
   }
 
-  /** False while the cache is cut off, and after its end. It keeps its keys. */
+  /** False while the cache is cut off, and after its end. */
   get isCurrent(): boolean {
     return this.#stored.isCurrent;
   }
 
-  /** Resolves when the cache follows no more: with undefined if it or its client was closed, or else with the error. */
+  /** Resolves when the cache follows no more. Using it keeps the keys readable after a failure: see `KeyCache.ended`. */
   get ended(): Promise<Error | undefined> {
     return this.#stored.ended;
   }
 
   get size(): number {
+    this.#stored.checkReadable();
     return this.#entries.size;
   }
 
   has(key: string): boolean {
-    return this.#entries.has(key);
+    return this.getEntry(key) !== undefined;
   }
 
   get(key: string): Value | undefined {
-    return this.#entries.get(key)?.value;
+    return this.getEntry(key)?.value;
   }
 
   getEntry(key: string): CollectionEntry<Value> | undefined {
+    this.#stored.checkReadable();
     return this.#entries.get(key);
   }
 
   *entries(): Generator<[string, Value], undefined> {
+    this.#stored.checkReadable();
     this.#sorted ??= this.#stored.records().flatMap(({ keyText }) => this.#entries.get(keyText) ?? []);
     for (const { key, value } of this.#sorted) yield [key, value];
   }
@@ -133,7 +136,7 @@ export class CollectionCache<Value> implements ReadonlyMap<string, Value> {
   }
 
   [inspect](): object {
-    return new Map(this);
+    return this.#stored.inspected(() => new Map(this));
   }
 
   #put(record: ScannedRecord): CollectionEntry<Value> | KVError {

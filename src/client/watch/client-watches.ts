@@ -118,7 +118,7 @@ export class ClientWatches implements WatchOwner, WatchConnectionOwner {
 
   /** Warns once, because a program may limit its many waits in this way on purpose. */
   timedOut(): void {
-    if (!this.#hasWarned) warnOfTimeoutSignal("watch");
+    if (!this.#hasWarned) warnOfTimeoutSignal();
     this.#hasWarned = true;
   }
 

@@ -15,7 +15,7 @@ import { loadFromAny } from "./first-load.ts";
 import type { RangeReader } from "./follow.ts";
 import { keepFollowing } from "./keep-following.ts";
 import type { Watch } from "./open-watch.ts";
-import { isTimedOut, warnOfTimeoutSignal } from "./timeout-signal.ts";
+import { isTimedOut } from "./timeout-signal.ts";
 import { WatchEvent, type WatchUpdate } from "./watch-event.ts";
 
 export interface CacheOptions extends GivenRange {
@@ -40,6 +40,7 @@ const recordOverheadBytes = 256;
 /**
  * A read-only map of keys to their values as text, which follows the cluster. It always holds one whole revision, and
  * changes only while the application awaits something. A write shows a moment after it is acknowledged: see `waitFor`.
+ * After a failure has ended the cache, its reads throw, unless the application uses `ended`.
  */
 export class KeyCache implements ReadonlyMap<string, string> {
   readonly #context: CallContext;
@@ -54,6 +55,9 @@ export class KeyCache implements ReadonlyMap<string, string> {
   #isConnected = false;
   #isOpen = false;
   #watch: Watch | undefined;
+  /** Why the cache has ended, if the application did not mean to close it. */
+  #endReason: string | undefined;
+  #isEndHandled = false;
 
   private constructor(context: CallContext, maxBytes: number) {
     this.#context = context;
@@ -69,7 +73,9 @@ export class KeyCache implements ReadonlyMap<string, string> {
     if (typeof stale !== "boolean") throw new TypeError("Cannot cache the keys: wanted a boolean as stale");
     const cache = new KeyCache(context, checkWhole("maxBytes", maxBytes, 1));
     const close = (): void => {
-      if (cache.#isOpen && !cache.#closing.signal.aborted && isTimedOut(signal)) warnOfTimeoutSignal("cache");
+      if (!cache.#closing.signal.aborted && isTimedOut(signal))
+        cache.#endReason =
+          "the signal of a timeout has closed it; to limit only the start, use the option timeoutMs";
       cache.close();
     };
     signal?.addEventListener("abort", close);
@@ -97,25 +103,37 @@ export class KeyCache implements ReadonlyMap<string, string> {
     return this.#revision;
   }
 
-  /** False while the cache is cut off, which it notices within about 3 seconds, and after its end. It keeps its keys. */
+  /** False while the cache is cut off, which it notices within about 3 seconds, and after its end. */
   get isCurrent(): boolean {
     return this.#isConnected && !this.#closing.signal.aborted;
   }
 
   /**
    * Resolves when the cache follows no more: with undefined if it or its client was closed, and otherwise with the error,
-   * such as `ErrTooLarge` above `maxBytes`, or `ErrPermission`.
+   * such as `ErrTooLarge` above `maxBytes`, or `ErrPermission`. An application that uses this property handles the end, so
+   * it can still read the last keys afterwards. Otherwise reads then throw a KVError with the code `Closed`.
    */
   get ended(): Promise<Error | undefined> {
+    this.#isEndHandled = true;
     return this.#ended.promise;
   }
 
+  /** @internal */
+  checkReadable(): void {
+    if (this.#endReason === undefined || this.#isEndHandled) return;
+    const text =
+      `Cannot read the cache, which gets no more changes: ${this.#endReason}. ` +
+      `Open a new cache, or handle the promise "ended" to keep reading the old values`;
+    throw new KVError("not-done", "Closed", text);
+  }
+
   get size(): number {
+    this.checkReadable();
     return this.#records.size;
   }
 
   has(key: GivenBytes): boolean {
-    return this.#records.has(nameOf(key));
+    return this.getRecord(key) !== undefined;
   }
 
   /** Returns the value as text. Bytes that are not UTF-8 become U+FFFD. */
@@ -125,11 +143,13 @@ export class KeyCache implements ReadonlyMap<string, string> {
 
   /** Returns the value as bytes, with its metadata. The application must not change them. */
   getRecord(key: GivenBytes): ScannedRecord | undefined {
+    this.checkReadable();
     return this.#records.get(nameOf(key));
   }
 
   /** Returns all records in the order of their keys. Loops over the cache use this, so each sees one revision. */
   records(): ScannedRecord[] {
+    this.checkReadable();
     return [...this.#records.values()].sort((a, b) => compareBytes(a.key, b.key));
   }
 
@@ -183,8 +203,17 @@ export class KeyCache implements ReadonlyMap<string, string> {
     this.close();
   }
 
+  /**
+   * Logging a cache must not throw.
+   *
+   * @internal
+   */
+  inspected(content: () => object): object {
+    return this.#endReason === undefined || this.#isEndHandled ? content() : { ended: this.#endReason };
+  }
+
   [inspect](): object {
-    return new Map(this);
+    return this.inspected(() => new Map(this));
   }
 
   /** Resolves when the keys are loaded and watched. With `stale`, it does not wait for the watch. */
@@ -226,7 +255,10 @@ export class KeyCache implements ReadonlyMap<string, string> {
     run().catch((error: Error) => {
       follower.delayed(undefined, true);
       const isWanted = hasCode(error, "Aborted") || hasCode(error, "Closed");
-      if (!isWanted) this.#waits.end(`the cache has ended: ${error.message}`);
+      if (!isWanted) {
+        this.#waits.end(`the cache has ended: ${error.message}`);
+        this.#endReason ??= error.message;
+      }
       this.close();
       this.#ended.resolve(isWanted ? undefined : error);
       if (!this.#isOpen) return opened.reject(error);
@@ -261,11 +293,11 @@ export class KeyCache implements ReadonlyMap<string, string> {
       if (!this.#knows(record)) return false;
       count++;
     }
-    return count === this.size;
+    return count === this.#records.size;
   }
 
   #knows(record: ScannedRecord): boolean {
-    const known = this.getRecord(record.key);
+    const known = this.#records.get(nameOf(record.key));
     const fields = ["modified", "created", "count", "lease", "expires"] as const;
     return (
       known !== undefined &&
@@ -278,7 +310,7 @@ export class KeyCache implements ReadonlyMap<string, string> {
     if (this.#closing.signal.aborted) return;
     const { revision, events } = update;
     let bytes = this.#bytes;
-    for (const { key, record } of events) bytes += sizeOf(record) - sizeOf(this.getRecord(key));
+    for (const { key, record } of events) bytes += sizeOf(record) - sizeOf(this.#records.get(nameOf(key)));
     this.#checkSize(bytes);
     for (const { key, record } of events) {
       if (record === undefined) this.#records.delete(nameOf(key));

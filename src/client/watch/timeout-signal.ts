@@ -6,10 +6,10 @@ export function isTimedOut(signal: AbortSignal | undefined): boolean {
 }
 
 /** For other calls such a signal limits only the start, so a program easily takes it for the same here. */
-export function warnOfTimeoutSignal(what: "cache" | "watch"): void {
+export function warnOfTimeoutSignal(): void {
   warn(
     "KVRAFT_TIMEOUT_SIGNAL",
-    `The signal of a timeout has closed a ${what} of kvraft, which gets no more changes; to limit only the start of a ` +
-      `${what}, use the option timeoutMs`,
+    "The signal of a timeout has closed a watch of kvraft, which gets no more changes; to limit only the start of a " +
+      "watch, use the option timeoutMs",
   );
 }

@@ -133,3 +133,27 @@ test(
     expect([cache.isCurrent, seen]).toEqual([true, ["1", "2", "3"]]);
   }),
 );
+
+test(
+  "the reads of a cache that a failure has ended throw, until the program handles the end",
+  onStage(async ({ client, sleep }) => {
+    await client.put("a", "1");
+    const options = { maxBytes: 1000, onDelay() {} };
+    const [plain, typed] = [await client.cache(options), await client.collection("").cache(options)];
+    expect([...typed]).toEqual([["a", 1]]);
+    await client.put("a", "1".repeat(1000));
+    await sleep(100);
+    const reads = [
+      (cache) => cache.get("a"),
+      (cache) => cache.has("a"),
+      (cache) => cache.size,
+      (cache) => [...cache],
+    ];
+    for (const cache of [plain, typed]) {
+      for (const read of reads) expect(() => read(cache)).toThrow(/gets no more changes.*maxBytes.*"ended"/);
+      expect([cache.isCurrent, Bun.inspect(cache)]).toEqual([false, expect.stringContaining("maxBytes")]);
+      expect(await cache.ended).toMatchObject({ code: "ErrTooLarge" });
+      expect(`${cache.get("a")}`).toBe("1");
+    }
+  }),
+);

@@ -30,11 +30,9 @@ test(
     const cache = await open(timeout);
     expect(warnings()).toEqual([]);
     timeOut(timeout);
+    expect(() => cache.get("a")).toThrow(/signal of a timeout.* timeoutMs/);
     expect([await cache.ended, cache.isCurrent]).toEqual([undefined, false]);
-    expect(warnings().sort()).toEqual([
-      expect.stringMatching(/^KVRAFT_TIMEOUT_SIGNAL: .* a cache .* timeoutMs$/),
-      expect.stringMatching(/^KVRAFT_TIMEOUT_SIGNAL: .* a watch .* timeoutMs$/),
-    ]);
+    expect(warnings()).toEqual([expect.stringMatching(/^KVRAFT_TIMEOUT_SIGNAL: .* a watch .* timeoutMs$/)]);
   }),
 );
 
