@@ -2,6 +2,7 @@ import { Scope } from "../env/tasks/scope.ts";
 import type { GivenBytes } from "./arguments/given-bytes.ts";
 import type { GivenLifetime } from "./arguments/given-lifetime.ts";
 import { checkTimeout, shown } from "./arguments/given-options.ts";
+import type { ModifiedLifetime } from "./arguments/modified-lifetime.ts";
 import { KVError, unchanged, withCaller } from "./kv-error.ts";
 import type { DelayWarning } from "./watch/delay-warning.ts";
 
@@ -36,6 +37,14 @@ export interface WriteOptions extends CallOptions {
 
 /** Options of a call that sets the value of a key. */
 export interface PutOptions extends WriteOptions, GivenLifetime {}
+
+/** Options of `modify` and `update`. */
+export interface ModifyOptions extends WriteOptions, ModifiedLifetime {}
+
+/** Options of `rename`. */
+export interface RenameOptions extends Omit<ModifyOptions, "ttlMsIfNew"> {
+  readonly overwrite?: boolean;
+}
 
 /** The options of a call. `timeoutMs` is the time that the call has left. */
 export interface TimedOptions extends CallOptions {

@@ -29,8 +29,7 @@ function checkTls(tls: unknown): void {
   const wanted = "wanted {ca, cert, key}, each a path or PEM text, and {insecureSkipVerify: boolean}";
   if (typeof tls !== "object" || tls === null) throw new TypeError(`Cannot use the option tls: ${wanted}`);
   for (const [name, value] of Object.entries(tls)) {
-    const isPem =
-      ["ca", "cert", "key"].includes(name) && (typeof value === "string" || isBytes(value));
+    const isPem = ["ca", "cert", "key"].includes(name) && (typeof value === "string" || isBytes(value));
     if (value !== undefined && !isPem && !(name === "insecureSkipVerify" && typeof value === "boolean"))
       throw new TypeError(`Cannot use the option tls.${name}: ${wanted}`);
   }

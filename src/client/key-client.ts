@@ -11,7 +11,9 @@ import { checkOptions, optionsOf, refusalOf } from "./arguments/unknown-options.
 import {
   abortable,
   type CallOptions,
+  type ModifyOptions,
   type PutOptions,
+  type RenameOptions,
   timeoutOf,
   type WriteOptions,
 } from "./call-options.ts";
@@ -42,10 +44,12 @@ import { runWithLifetime } from "./writes/default-lifetime.ts";
 import { readKept, readRecord, readText } from "./writes/kept-value.ts";
 import { type DeleteRangeOptions, deleteRange } from "./writes/range-deletion.ts";
 import {
+  type BytesModifier,
   exactText,
   type Modified,
   type Modifier,
   type NextValue,
+  onText,
   ReadThenWrite,
 } from "./writes/read-then-write.ts";
 import { NewTransaction } from "./writes/transaction-builder.ts";
@@ -204,7 +208,7 @@ export class KeyClient {
 
   /** Does the same as `put` with the JSON text of `value`. Rejects with TypeError if JSON cannot hold the value. */
   async putJson(key: GivenBytes, value: unknown, options: PutOptions = {}): Promise<number> {
-    return this.put(key, jsonOf(value, "allowed"), options);
+    return this.put(key, jsonOf(value), options);
   }
 
   /** Removes a key. Resolves with true when the key existed, and with false when it did not. Rejects as `put` does. */
@@ -306,14 +310,10 @@ export class KeyClient {
 
   /**
    * Moves the value of the key `from` to the key `to`, atomically. Resolves with false, and changes nothing, when `from`
-   * does not exist, or when `to` exists and `overwrite` is not true. The TTL and the lease move with the value.
-   * If it has neither, it gets those of `options`. Rejects as `put` does.
+   * does not exist, or when `to` exists and `overwrite` is not true. The TTL and the lease move with the value,
+   * unless `options` change them as in `modify`. Rejects as `put` does.
    */
-  rename(
-    from: GivenBytes,
-    to: GivenBytes,
-    options: PutOptions & { readonly overwrite?: boolean } = {},
-  ): Promise<boolean> {
+  rename(from: GivenBytes, to: GivenBytes, options: RenameOptions = {}): Promise<boolean> {
     return refusalOf("rename", options, optionsOf.rename) ?? this.#readThenWrite.rename(from, to, options);
   }
 
@@ -323,8 +323,8 @@ export class KeyClient {
    *
    * `next` gets the value as text, or undefined for a missing key. When another client changes the key meanwhile, `next`
    * runs again, until the time limit has passed. If `next` throws, nothing is changed, and the call rejects with that error.
-   * The key keeps its TTL and its lease; if it has neither, it gets those of `options`. Rejects as `put` does, or
-   * with `NotText`.
+   * The key keeps its TTL and its lease. `ttlMsIfNew` gives a TTL to a new key, and `renewTtlMs` to any key. Rejects as
+   * `put` does, or with `NotText`.
    *
    * @example
    * await client.modify("stock", (count) => (Number(count) > 0 ? `${Number(count) - 1}` : undefined));
@@ -332,44 +332,37 @@ export class KeyClient {
   async modify(
     key: GivenBytes,
     next: Modifier<string>,
-    options: PutOptions = {},
+    options: ModifyOptions = {},
   ): Promise<CollectionEntry<string> | undefined> {
     const kept = keyOf(key);
-    const nextText: NextValue<Bytes> = (value) => next(value && exactText(value, "modify"));
-    // `modifyBytes` refuses a `next` that is no function.
-    const entry = await this.modifyBytes(kept, typeof next === "function" ? nextText : next, options);
+    const entry = await this.modifyBytes(kept, onText(next), options);
     return entry && { key: fromUtf8(kept), value: fromUtf8(entry.value), revision: entry.revision };
   }
 
   /** @internal */
-  modifyBytes(key: GivenBytes, next: NextValue<Bytes>, options: PutOptions): Promise<Modified | undefined> {
-    return refusalOf("modify", options, optionsOf.put) ?? this.#readThenWrite.modify(key, next, options);
+  modifyBytes(key: GivenBytes, next: BytesModifier, options: ModifyOptions): Promise<Modified | undefined> {
+    return refusalOf("modify", options, optionsOf.modify) ?? this.#readThenWrite.modify(key, next, options);
   }
 
   /**
-   * **Deletes the key if `next` returns undefined, also by a bare `return`. Prefer `modify`, which never deletes.**
-   *
-   * Atomically replaces a key's value with `next(value)`. Resolves with the revision of the write. `next` gets the value
-   * as text. A value that is not UTF-8 text is refused with the code `NotText`: use `updateBytes` for it. The key keeps
-   * its TTL and its lease; if it has neither, it gets those of `options`.
-   *
-   * When another client changes the key meanwhile, the client calls `next` again with the newer value, until the time
-   * limit has passed. `next` gets undefined when the key does not exist.
-   * If `next` throws, nothing is changed and `update` rejects with that error. Other failures are those of `put`.
+   * Like `modify`, but always writes: `next` returns the new value, or `deleteKey` to delete the key. Resolves with the
+   * revision of the write. Rejects with TypeError if `next` returns undefined. For a value that is not UTF-8 text, use
+   * `updateBytes`.
    *
    * @example
    * await client.update("visits", (value) => `${Number(value ?? 0) + 1}`);
    */
-  update(key: GivenBytes, next: NextValue, options: PutOptions = {}): Promise<number> {
+  update(key: GivenBytes, next: NextValue, options: ModifyOptions = {}): Promise<number> {
     return (
-      refusalOf("update", options, optionsOf.put) ?? this.#readThenWrite.update(key, exactText, next, options)
+      refusalOf("update", options, optionsOf.modify) ??
+      this.#readThenWrite.update(key, exactText, next, options)
     );
   }
 
-  /** **Deletes the key if `next` returns undefined.** Does the same as `update`, but `next` gets the value as bytes. */
-  updateBytes(key: GivenBytes, next: NextValue<Bytes>, options: PutOptions = {}): Promise<number> {
+  /** Does the same as `update`, but `next` gets the value as bytes. */
+  updateBytes(key: GivenBytes, next: NextValue<Bytes>, options: ModifyOptions = {}): Promise<number> {
     return (
-      refusalOf("update", options, optionsOf.put) ??
+      refusalOf("update", options, optionsOf.modify) ??
       this.#readThenWrite.update(key, (value) => value, next, options)
     );
   }

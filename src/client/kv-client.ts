@@ -30,7 +30,7 @@ import type { GivenLease, GivenLifetime } from "./arguments/given-lifetime.ts";
 import { checkWhole } from "./arguments/given-numbers.ts";
 import { checkAddress, type GivenServers } from "./arguments/given-options.ts";
 import { type GivenRange, isRange } from "./arguments/given-range.ts";
-import { checkPrefix } from "./arguments/open-prefix.ts";
+import { checkPrefix, type PrefixOptions } from "./arguments/open-prefix.ts";
 import { checkOptions, optionsOf } from "./arguments/unknown-options.ts";
 import type { CallOptions, HeldLock, PutOptions, WriteOptions } from "./call-options.ts";
 import { ClientCore } from "./client-core.ts";
@@ -129,6 +129,8 @@ export type {
 } from "../lib/standby-status.ts";
 export type { ConnectResult } from "../rpc/try-connect.ts";
 export type { GivenServers } from "./arguments/given-options.ts";
+export type { ModifiedLifetime } from "./arguments/modified-lifetime.ts";
+export type { ModifyOptions, RenameOptions } from "./call-options.ts";
 export type {
   DetachOptions,
   PromoteOptions,
@@ -141,6 +143,7 @@ export type {
   CollectionEvent,
   CollectionUpdate,
 } from "./collection/collection-cache.ts";
+export type { ReplaceOption } from "./collection/collection-codec.ts";
 export type { CollectionEntry } from "./collection/collection-entry.ts";
 export type { ConnectionEvent, TracedCall } from "./diagnostics.ts";
 export type { KVErrorCode, Outcome, ValueIssue } from "./kv-error.ts";
@@ -151,6 +154,7 @@ export type { TransactionScanOptions } from "./transact/transaction-keys.ts";
 export type { TransactionScan } from "./transact/transaction-scan.ts";
 export type { AuthStatus, Role, RolePermission, User } from "./users/user-list.ts";
 export type { DeleteRangeOptions } from "./writes/range-deletion.ts";
+export { deleteKey } from "./writes/read-then-write.ts";
 export type {
   Activity,
   Auth,
@@ -200,6 +204,7 @@ export type {
   NodeStatus,
   Operation,
   PermittedKeys,
+  PrefixOptions,
   Previous,
   PutOptions,
   RangeOptions,
@@ -373,19 +378,21 @@ export class KVClient extends KeyClient implements KeySpace {
   }
 
   /**
-   * Returns a view of the keys that begin with `prefix`. It shares this client's connections, and ends with it.
+   * Returns a view of the keys that begin with `prefix`. It shares this client's connections, and ends with it. Throws
+   * TypeError if the prefix ends in a letter or a digit, unless `openPrefix` allows that.
    *
    * @example
    * await client.namespace("app/").put("a", "1"); // writes app/a
    */
-  namespace(prefix: GivenBytes): Namespace {
-    checkPrefix(prefix);
+  namespace(prefix: GivenBytes, options: PrefixOptions = {}): Namespace {
+    checkPrefix(prefix, options);
     return new Namespace(this, prefix, this.#core);
   }
 
   /**
    * Returns the keys that begin with `prefix` as a collection of JSON values. `schema` is any synchronous Standard Schema,
    * as of Zod, Valibot or ArkType. It gives the type, and validates each read and write. Without it, values are only parsed.
+   * The prefix and the options are those of `namespace`. Without a schema, the options may take its place.
    *
    * @example
    * const flags = client.collection("flags/", z.object({ percent: z.number() }));
@@ -393,9 +400,10 @@ export class KVClient extends KeyClient implements KeySpace {
    */
   collection<Value = unknown, Input = Value>(
     prefix: string,
-    schema?: StandardSchema<Input, Value>,
+    schema?: StandardSchema<Input, Value> | PrefixOptions,
+    options?: PrefixOptions,
   ): Collection<Value, Input> {
-    return new Collection(this, this.#core, prefix, schema);
+    return new Collection(this, this.#core, prefix, schema, options);
   }
 
   /**

@@ -1,8 +1,15 @@
 import { type Bytes, concatBytes, fromUtf8 } from "../lib/bytes.ts";
 import type { GivenBytes } from "./arguments/given-bytes.ts";
 import { type GivenRange, keyOf, rangeOf, rangeToDelete } from "./arguments/given-range.ts";
-import { checkPrefix } from "./arguments/open-prefix.ts";
-import type { CallContext, CallOptions, PutOptions, WriteOptions } from "./call-options.ts";
+import { checkPrefix, type PrefixOptions } from "./arguments/open-prefix.ts";
+import type {
+  CallContext,
+  CallOptions,
+  ModifyOptions,
+  PutOptions,
+  RenameOptions,
+  WriteOptions,
+} from "./call-options.ts";
 import { Collection } from "./collection/collection.ts";
 import type { CollectionEntry } from "./collection/collection-entry.ts";
 import type { StandardSchema } from "./collection/schema.ts";
@@ -33,7 +40,7 @@ import { WatchEvent, type WatchUpdate } from "./watch/watch-event.ts";
 import { type FollowOptions, selectionOf, type WatchOptions } from "./watch/watch-options.ts";
 import type { BatchChange } from "./writes/compound-writes.ts";
 import type { DeleteRangeOptions } from "./writes/range-deletion.ts";
-import type { Modified, Modifier, NextValue } from "./writes/read-then-write.ts";
+import type { BytesModifier, Modified, Modifier, NextValue } from "./writes/read-then-write.ts";
 import { NewTransaction } from "./writes/transaction-builder.ts";
 
 type WholeClient = KeyClient &
@@ -70,16 +77,17 @@ export class Namespace implements Omit<KeyClient, "compact" | "revisionBefore"> 
   }
 
   /** Returns a namespace within this one. */
-  namespace(prefix: GivenBytes): Namespace {
-    checkPrefix(prefix);
+  namespace(prefix: GivenBytes, options: PrefixOptions = {}): Namespace {
+    checkPrefix(prefix, options);
     return new Namespace(this.#client, this.#key(prefix), this.#context);
   }
 
   collection<Value = unknown, Input = Value>(
     prefix: string,
-    schema?: StandardSchema<Input, Value>,
+    schema?: StandardSchema<Input, Value> | PrefixOptions,
+    options?: PrefixOptions,
   ): Collection<Value, Input> {
-    return new Collection(this, this.#context, prefix, schema, this.#prefix);
+    return new Collection(this, this.#context, prefix, schema, options, this.#prefix);
   }
 
   async get(key: GivenBytes, options: ReadOptions = {}): Promise<string | undefined> {
@@ -144,18 +152,14 @@ export class Namespace implements Omit<KeyClient, "compact" | "revisionBefore"> 
     return this.#client.increment(this.#key(key), by, options);
   }
 
-  async rename(
-    from: GivenBytes,
-    to: GivenBytes,
-    options: PutOptions & { readonly overwrite?: boolean } = {},
-  ): Promise<boolean> {
+  async rename(from: GivenBytes, to: GivenBytes, options: RenameOptions = {}): Promise<boolean> {
     return this.#client.rename(this.#key(from), this.#key(to), options);
   }
 
   async modify(
     key: GivenBytes,
     next: Modifier<string>,
-    options: PutOptions = {},
+    options: ModifyOptions = {},
   ): Promise<CollectionEntry<string> | undefined> {
     const own = keyOf(key);
     const entry = await this.#client.modify(this.#key(own), next, options);
@@ -165,18 +169,17 @@ export class Namespace implements Omit<KeyClient, "compact" | "revisionBefore"> 
   /** @internal */
   async modifyBytes(
     key: GivenBytes,
-    next: NextValue<Bytes>,
-    options: PutOptions,
+    next: BytesModifier,
+    options: ModifyOptions,
   ): Promise<Modified | undefined> {
     return this.#client.modifyBytes(this.#key(key), next, options);
   }
 
-  /** **Deletes the key if `next` returns undefined, also by a bare `return`. Prefer `modify`, which never deletes.** */
-  async update(key: GivenBytes, next: NextValue, options: PutOptions = {}): Promise<number> {
+  async update(key: GivenBytes, next: NextValue, options: ModifyOptions = {}): Promise<number> {
     return this.#client.update(this.#key(key), next, options);
   }
 
-  async updateBytes(key: GivenBytes, next: NextValue<Bytes>, options: PutOptions = {}): Promise<number> {
+  async updateBytes(key: GivenBytes, next: NextValue<Bytes>, options: ModifyOptions = {}): Promise<number> {
     return this.#client.updateBytes(this.#key(key), next, options);
   }
 
@@ -268,7 +271,7 @@ export class Namespace implements Omit<KeyClient, "compact" | "revisionBefore"> 
 
   async transact<Result>(work: TransactFunction<Result>, options: TransactOptions = {}): Promise<Result> {
     checkListener("the function of transact", work);
-    return this.#client.transact((tx) => work(tx.namespace(this.#prefix)), options);
+    return this.#client.transact((tx) => work(tx.namespace(this.#prefix, { openPrefix: true })), options);
   }
 
   transaction(options: PutOptions = {}): NewTransaction {

@@ -1,5 +1,3 @@
-import { isUtf8 } from "node:buffer";
-
 /** A byte string. All keys and values inside kvraft are byte strings. Text input is encoded as UTF-8. */
 export type Bytes = Uint8Array;
 
@@ -70,7 +68,8 @@ export function fromUtf8(bytes: Bytes): string {
 
 /** Decodes UTF-8. Returns undefined when the bytes are not UTF-8. */
 export function fromUtf8Strict(bytes: Bytes): string | undefined {
-  return isUtf8(bytes) ? fromUtf8(bytes) : undefined;
+  const text = fromUtf8(bytes);
+  return !text.includes("\ufffd") || equalBytes(toUtf8(text), bytes) ? text : undefined;
 }
 
 export function toHex(bytes: Bytes): string {

@@ -7,11 +7,12 @@ export type GivenLease = string | { readonly id: string };
 
 /**
  * Options of a put that make its key expire. By default, a put clears the key's previous TTL and lease;
- * `ttlMs: "keep"` and `lease: "keep"` preserve them. A key with both is deleted as soon as either expires.
+ * `ttlMs: "keep"` and `lease: "keep"` preserve them, and `"none"` clears them explicitly.
+ * A key with both is deleted as soon as either expires.
  */
 export interface GivenLifetime {
   /** The servers delete the key after this time, in ms: from 10 ms to 10 years. */
-  readonly ttlMs?: number | "keep" | undefined;
+  readonly ttlMs?: number | "keep" | "none" | undefined;
   /**
    * The servers delete the key at this time, in ms since 1970. A time in the past deletes the key at once. Cannot be
    * combined with `ttlMs`.
@@ -31,13 +32,20 @@ export function givesLifetime({ ttlMs, expires, lease }: GivenLifetime): boolean
   return ttlMs !== undefined || expires !== undefined || lease !== undefined;
 }
 
-/** Converts the caller's expiry options into the fields of a put operation. Throws TypeError for an invalid option. */
+/**
+ * Converts the caller's expiry options into the fields of a put operation. "none" gives a field that is undefined. Throws
+ * TypeError for an invalid option.
+ */
 export function lifetimeOf({ ttlMs, expires, lease }: GivenLifetime): PutLifetime {
   if (ttlMs !== undefined && expires !== undefined)
     throw new TypeError("Cannot use ttlMs and expires together: give only one of them");
   return {
-    ...(lease !== undefined && { lease: lease === "keep" ? lease : leaseIdOf(lease) }),
-    ...(ttlMs !== undefined && { expiry: ttlMs === "keep" ? ttlMs : { ttlMs: checkTtl(ttlMs) } }),
+    ...(lease !== undefined && {
+      lease: lease === "keep" ? lease : lease === "none" ? undefined : leaseIdOf(lease),
+    }),
+    ...(ttlMs !== undefined && {
+      expiry: ttlMs === "keep" ? ttlMs : ttlMs === "none" ? undefined : { ttlMs: checkTtl(ttlMs) },
+    }),
     ...(expires !== undefined && { expiry: { atMs: checkExpires(expires) } }),
   };
 }
@@ -47,10 +55,10 @@ export function lifetimeOr(own: GivenLifetime | undefined, fallback: PutLifetime
   return own !== undefined && givesLifetime(own) ? lifetimeOf(own) : fallback;
 }
 
-export function checkTtl(given: number): number {
+export function checkTtl(given: number, name = "ttlMs"): number {
   if (Number.isInteger(given) && given >= ttlMsMin && given <= ttlMsMax) return given;
   throw new TypeError(
-    `Cannot use ${shown(given)} as ttlMs: wanted a whole number from ${ttlMsMin} to ${ttlMsMax} (10 years)`,
+    `Cannot use ${shown(given)} as ${name}: wanted a whole number from ${ttlMsMin} to ${ttlMsMax} (10 years)`,
   );
 }
 

@@ -1,20 +1,28 @@
-import { warn } from "../../env/warn.ts";
+import { fromUtf8Strict } from "../../lib/bytes.ts";
 import type { GivenBytes } from "./given-bytes.ts";
 import { shown } from "./given-options.ts";
+import { keyOf } from "./given-range.ts";
+import { checkOptions, optionsOf } from "./unknown-options.ts";
 
-const warned = new Set<string>();
-/** A program may make a namespace for each of its many tenants. */
-const warningsMax = 10;
+export interface PrefixOptions {
+  /** Allows a prefix that ends in a letter or a digit. Then `tenant1` also covers the keys of `tenant10`. */
+  readonly openPrefix?: boolean | undefined;
+}
 
-/** Warns once about the prefix of a collection or a namespace that is the beginning of other names. */
-export function checkPrefix(prefix: GivenBytes): void {
-  if (typeof prefix !== "string" || !/[\p{L}\p{M}\p{N}]$/u.test(prefix.slice(-2))) return;
-  if (warned.has(prefix) || warned.size === warningsMax) return;
-  warned.add(prefix);
-  warn(
-    "KVRAFT_PREFIX_WITHOUT_SEPARATOR",
-    `The prefix ${shown(prefix)} of a collection or a namespace ends in a letter or a digit, so its scans, caches and ` +
-      `deleteRange also cover keys such as ${shown(`${prefix}2/a`)}; ` +
-      `for new data, use a prefix such as ${shown(`${prefix}/`)}`,
+/** Throws TypeError if the prefix of a collection, a namespace or a Level database is the beginning of other names. */
+export function checkPrefix(prefix: GivenBytes, options: PrefixOptions | undefined): void {
+  checkOptions("use the prefix", options, optionsOf.prefix);
+  const text = typeof prefix === "string" ? prefix : textOf(prefix);
+  if (options?.openPrefix === true || text === undefined || !/[\p{L}\p{M}\p{N}]$/u.test(text.slice(-2)))
+    return;
+  throw new TypeError(
+    `Cannot use the prefix ${shown(text)}: it ends in a letter or a digit, so it also covers keys such as ` +
+      `${shown(`${text}0/a`)}; for new data, use ${shown(`${text}/`)}, or give {openPrefix: true} to keep this prefix`,
   );
+}
+
+/** Binary prefixes have a fixed length, and need no separator. */
+function textOf(prefix: GivenBytes): string | undefined {
+  const text = fromUtf8Strict(keyOf(prefix));
+  return text === undefined || /\p{Cc}/u.test(text) ? undefined : text;
 }

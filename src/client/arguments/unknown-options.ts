@@ -38,6 +38,14 @@ const lifetime = [
   trap(ttlNames, ["ttlMs", "expires"], "use ttlMs, in milliseconds, or expires, in milliseconds since 1970"),
   trap(/^(leaseid|ignorelease)$/, ["lease"], "use lease"),
 ];
+const modifiedLifetime = [
+  trap(
+    /^(renew|refresh|touch)|ifnew$/,
+    ["ttlMsIfNew", "renewTtlMs"],
+    "use ttlMsIfNew or renewTtlMs, in milliseconds",
+  ),
+  ...lifetime,
+];
 const conditionAdvice = "use putIfAbsent, compareAndSet, putIfRevision, or a transaction with if";
 const conditions = [
   trap(
@@ -85,6 +93,7 @@ const call = ["timeoutMs", "signal"];
 const read = [...call, "revision"];
 const write = [...call, "whileHeld"];
 const lives = ["ttlMs", "expires", "lease"];
+const modifiedLives = [...lives, "ttlMsIfNew", "renewTtlMs"];
 const bounds = ["prefix", "start", "end"];
 const scan = [...read, ...bounds, "reverse", "limit", "keysOnly"];
 const stale = ["stale", "maxAgeMs"];
@@ -153,9 +162,12 @@ export const optionsOf = {
     range,
   ),
   put,
+  collectionPut: { ...put, names: new Set([...put.names, "replace"]) },
+  modify: knows([...write, ...modifiedLives], ...modifiedLifetime, ...conditions, ifRevision),
+  prefix: knows(["openPrefix"]),
   transaction: { ...put, functionHint: "to run a function as a transaction, use client.transact" },
   rename: knows(
-    [...write, ...lives, "overwrite"],
+    [...write, ...lives, "renewTtlMs", "overwrite"],
     trap(/^(force|replace)$/, ["overwrite"], "use overwrite"),
     ...lifetime,
     ...conditions,
@@ -217,6 +229,8 @@ export const optionsOf = {
     trap(orderNames, ["reverse"], "use reverse"),
   ),
   transactPut: knows(lives, ...lifetime, ...inTransaction),
+  transactJsonPut: knows([...lives, "replace"], ...lifetime, ...inTransaction),
+  transactModify: knows(modifiedLives, ...modifiedLifetime, ...inTransaction),
   transactDelete: knows([], ...inTransaction, oneKey),
   transactDeleteRange: knows([], ...inTransaction, noLimit, rangeComesFirst),
   batchPut: { ...knows(["type", "key", "value", ...lives], ...lifetime, ...conditions), isData: true },

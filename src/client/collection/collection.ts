@@ -1,8 +1,19 @@
 import { type Bytes, concatBytes, emptyBytes, fromUtf8, toUtf8 } from "../../lib/bytes.ts";
+import { lifetimeOf } from "../arguments/given-lifetime.ts";
+import { shown } from "../arguments/given-options.ts";
 import { type GivenRange, rangeOf } from "../arguments/given-range.ts";
+import { checkStatesLifetime } from "../arguments/modified-lifetime.ts";
+import type { PrefixOptions } from "../arguments/open-prefix.ts";
 import { checkOptions, optionsOf } from "../arguments/unknown-options.ts";
-import type { CallContext, PutOptions, WriteOptions } from "../call-options.ts";
-import { parseJson } from "../json-values.ts";
+import {
+  type CallContext,
+  type ModifyOptions,
+  type PutOptions,
+  timeoutOf,
+  type WriteOptions,
+} from "../call-options.ts";
+import { mayHaveLongNumber } from "../json-digits.ts";
+import { jsonOf, storedJsonOf } from "../json-values.ts";
 import type { KeyClient } from "../key-client.ts";
 import { withCaller } from "../kv-error.ts";
 import { checkListener } from "../notify.ts";
@@ -11,15 +22,21 @@ import { Scan } from "../reads/scan.ts";
 import type { RegisterOptions, Registration } from "../registration/registration.ts";
 import type { CacheOptions, KeyCache } from "../watch/key-cache.ts";
 import type { DeleteRangeOptions } from "../writes/range-deletion.ts";
-import type { Modifier, NextValue } from "../writes/read-then-write.ts";
+import type { deleteKey, Modifier, NextValue } from "../writes/read-then-write.ts";
 import { CollectionCache, type CollectionCacheOptions } from "./collection-cache.ts";
-import { CollectionCodec, checkReadsValues, checkString } from "./collection-codec.ts";
+import {
+  CollectionCodec,
+  checkReadsValues,
+  checkString,
+  type PriorRead,
+  type ReplaceOption,
+} from "./collection-codec.ts";
 import type { CollectionEntry } from "./collection-entry.ts";
 import { checkSchema, type StandardSchema } from "./schema.ts";
 
 /** The client or the namespace that has made a collection. */
 interface Parent extends Omit<KeyClient, "compact" | "revisionBefore"> {
-  namespace(prefix: string): Parent;
+  namespace(prefix: string, options?: PrefixOptions): Parent;
   cache(options: CacheOptions): Promise<KeyCache>;
   register(key: string, value: string, options: RegisterOptions): Promise<Registration>;
 }
@@ -34,8 +51,9 @@ interface CollectionParts<Value, Input> {
 
 /**
  * The keys with one prefix, whose values are JSON of one type. Keys are strings, without the prefix. A write stores the
- * JSON of its `Input`, and a read returns the schema's output, the `Value`. Each method is that of `KVClient`, and also
- * rejects with `NotValid` for a value that fails the schema, and with `NotJson` for a stored value that is no JSON.
+ * JSON of its `Input` without the fields that the schema strips, and a read returns the schema's output, the `Value`. Each
+ * method is that of `KVClient`, and also rejects with `NotValid` for a value that fails the schema, and with `NotJson` for
+ * a stored value that is no JSON.
  */
 export class Collection<Value = unknown, Input = Value> {
   /** Calls for one key go here, because joining two strings is cheaper than the bytes of a namespace. */
@@ -50,13 +68,16 @@ export class Collection<Value = unknown, Input = Value> {
     parent: Parent,
     context: CallContext,
     prefix: string,
-    schema: StandardSchema<Input, Value> | undefined,
+    schemaOrOptions: StandardSchema<Input, Value> | PrefixOptions | undefined,
+    options: PrefixOptions | undefined,
     parentPrefix = emptyBytes,
   ) {
+    const hasOnlyOptions = options === undefined && Object.hasOwn(schemaOrOptions ?? {}, "openPrefix");
+    const schema = hasOnlyOptions ? undefined : (schemaOrOptions as StandardSchema<Input, Value> | undefined);
     checkSchema(schema);
     this.#prefix = checkString("the prefix", prefix);
     this.#parent = parent;
-    this.#ranges = parent.namespace(prefix);
+    this.#ranges = parent.namespace(prefix, hasOnlyOptions ? (schemaOrOptions as PrefixOptions) : options);
     this.#codec = new CollectionCodec(schema, fromUtf8(parentPrefix) + prefix);
     this.#parts = { context, prefix: concatBytes([parentPrefix, toUtf8(prefix)]), codec: this.#codec };
   }
@@ -91,22 +112,50 @@ export class Collection<Value = unknown, Input = Value> {
   }
 
   /** Sets the value of a key, and resolves with the revision of the write. */
-  put(key: string, value: Input, options: PutOptions = {}): Promise<number> {
-    return awaited(() => this.#parent.put(this.#key(key), this.#codec.encode("put", key, value), options));
+  put(key: string, value: Input, options: PutOptions & ReplaceOption = {}): Promise<number> {
+    return awaited(() =>
+      this.#parent.put(
+        this.#key(key),
+        this.#codec.encode("put", key, jsonOf(value)),
+        withoutReplace(options),
+      ),
+    );
   }
 
   /** Creates a key only if it does not exist yet, and resolves with whether it did so. */
   putIfAbsent(key: string, value: Input, options: PutOptions = {}): Promise<boolean> {
     return awaited(() =>
-      this.#parent.putIfAbsent(this.#key(key), this.#codec.encode("put", key, value), options),
+      this.#parent.putIfAbsent(this.#key(key), this.#codec.encode("put", key, jsonOf(value)), options),
     );
   }
 
-  /** Sets the value only if the key was last changed at `revision`, and resolves with whether it did so. */
-  putIfRevision(key: string, value: Input, revision: number, options: PutOptions = {}): Promise<boolean> {
-    return awaited(() =>
-      this.#parent.putIfRevision(this.#key(key), this.#codec.encode("put", key, value), revision, options),
-    );
+  /**
+   * Sets the value only if the key was last changed at `revision`, and resolves with whether it did so. With a schema, it
+   * reads the key first, and rejects with TypeError where a put of a transaction would throw. Prefer `modify`.
+   */
+  putIfRevision(
+    key: string,
+    value: Input,
+    revision: number,
+    options: PutOptions & ReplaceOption = {},
+  ): Promise<boolean> {
+    return awaited(async () => {
+      checkOptions("put", options, optionsOf.collectionPut);
+      const { scope, timeoutMs } = this.#parts.context;
+      const json = jsonOf(value);
+      let [read, rest]: [PriorRead | undefined, PutOptions] = [undefined, withoutReplace(options)];
+      if (revision > 0 && (this.#codec.hasSchema || mayHaveLongNumber(json))) {
+        const deadlineMs = scope.clock.monotonicMs() + timeoutOf(options, timeoutMs);
+        read = await this.#priorRead(key, revision, options);
+        rest = { ...rest, timeoutMs: Math.max(1, deadlineMs - scope.clock.monotonicMs()) };
+      }
+      return this.#parent.putIfRevision(
+        this.#key(key),
+        this.#codec.encode("put", key, json, read),
+        revision,
+        rest,
+      );
+    });
   }
 
   /**
@@ -123,12 +172,12 @@ export class Collection<Value = unknown, Input = Value> {
   modify(
     key: string,
     next: Modifier<Input>,
-    options: PutOptions = {},
+    options: ModifyOptions = {},
   ): Promise<CollectionEntry<Value> | undefined> {
     return awaited(async () => {
       const entry = await this.#parent.modifyBytes(
         this.#key(key),
-        this.#onJson("modify", key, next),
+        this.#codec.onJson<undefined>("modify", key, next),
         options,
       );
       return (
@@ -138,17 +187,16 @@ export class Collection<Value = unknown, Input = Value> {
   }
 
   /**
-   * **Deletes the key if `next` returns undefined, also by a bare `return`. Prefer `modify`, which never deletes.**
-   *
-   * Otherwise it does what `modify` does, and resolves with the revision of the write.
+   * Like `modify`, but always writes: `next` returns the new value, or `deleteKey` to delete the key. Resolves with the
+   * revision of the write. Rejects with TypeError if `next` returns undefined.
    */
-  update(
-    key: string,
-    next: (value: Input | undefined) => Input | undefined | Promise<Input | undefined>,
-    options: PutOptions = {},
-  ): Promise<number> {
+  update(key: string, next: NextValue<Input, Input>, options: ModifyOptions = {}): Promise<number> {
     return awaited(() =>
-      this.#parent.updateBytes(this.#key(key), this.#onJson("update", key, next), options),
+      this.#parent.updateBytes(
+        this.#key(key),
+        this.#codec.onJson<typeof deleteKey>("update", key, next),
+        options,
+      ),
     );
   }
 
@@ -193,7 +241,7 @@ export class Collection<Value = unknown, Input = Value> {
 
   /** Writes a key that exists for as long as this process runs. See `KVClient.register`. */
   register(key: string, value: Input, options: RegisterOptions = {}): Promise<Registration<Input>> {
-    const encode = (given: Input): string => this.#codec.encode("register", key, given);
+    const encode = (given: Input): string => this.#codec.encode("register", key, jsonOf(given));
     return awaited(async () =>
       (await this.#parent.register(this.#key(key), encode(value), options)).encodedBy(encode),
     );
@@ -203,19 +251,25 @@ export class Collection<Value = unknown, Input = Value> {
     return this.#prefix + checkString("a key", key);
   }
 
-  /** Turns a function of values into one of their JSON. */
-  #onJson(action: string, key: string, next: Modifier<Input>): NextValue<Bytes> {
-    // The client refuses a `next` that is no function.
-    if (typeof next !== "function") return next;
-    return async (bytes) => {
-      // A schema may change its input, so `next` gets a copy of its own.
-      if (bytes !== undefined) this.#codec.decode(action, key, bytes);
-      const given = bytes && (parseJson(bytes) as Input);
-      const value = await next(given);
-      if (action === "modify" && !this.#codec.hasSchema) checkModified(key, given, value);
-      return value === undefined ? undefined : this.#codec.encode(action, key, value);
-    };
+  /** The key may have changed since `revision`. Then nothing is checked, because the write will fail. */
+  async #priorRead(
+    key: string,
+    revision: number,
+    options: PutOptions & ReplaceOption,
+  ): Promise<PriorRead | undefined> {
+    const { timeoutMs, signal, replace } = options;
+    const record = await this.#parent.getRecord(this.#key(key), {
+      ...(timeoutMs !== undefined && { timeoutMs }),
+      ...(signal && { signal }),
+    });
+    if (record?.modified !== revision) return undefined;
+    if (this.#codec.hasSchema) checkStatesLifetime(() => shown(key), lifetimeOf(record), options);
+    return { stored: storedJsonOf(record.value), hasSeenOutput: true, replace };
   }
+}
+
+function withoutReplace(options: PutOptions & ReplaceOption): PutOptions {
+  return options?.replace === undefined ? options : ({ ...options, replace: undefined } as PutOptions);
 }
 
 /** Turns an exception into a rejection. Bun finds the caller of a failed call only from the function that it awaits. */
@@ -225,15 +279,4 @@ async function awaited<Result>(call: () => Promise<Result>): Promise<Result> {
   } catch (error) {
     throw withCaller(error);
   }
-}
-
-/** Without a schema, nothing else notices a function that returns the value of an expression such as `a && b`. */
-function checkModified(key: string, given: unknown, result: unknown): void {
-  const isObject = (value: unknown): boolean => typeof value === "object" && value !== null;
-  if (result === undefined || !isObject(given) || isObject(result)) return;
-  const found = result === null ? "null" : `a ${typeof result}`;
-  throw new TypeError(
-    `Cannot modify ${JSON.stringify(key)}: the function has returned ${found} for an object; return the new object, or ` +
-      "undefined to write nothing. To store another kind of value, use put",
-  );
 }

@@ -63,7 +63,10 @@ export function validated<Output>(
 }
 
 /** A transform may throw for a value that somebody has stored, so that counts as an issue of the value. */
-function resultOf<Output>(schema: StandardSchema<unknown, Output>, value: unknown): SchemaResult<Output> {
+export function resultOf<Output>(
+  schema: StandardSchema<unknown, Output>,
+  value: unknown,
+): SchemaResult<Output> {
   try {
     const result = schema["~standard"].validate(value);
     if (!("then" in result)) return result;

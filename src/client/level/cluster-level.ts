@@ -14,6 +14,7 @@ import type { Clock } from "../../env/clock.ts";
 import { type Bytes, copyBytes } from "../../lib/bytes.ts";
 import { checkServers, shown } from "../arguments/given-options.ts";
 import { keyOf } from "../arguments/given-range.ts";
+import { checkPrefix, type PrefixOptions } from "../arguments/open-prefix.ts";
 import { keysPerSliceMax } from "../client-limits.ts";
 import {
   type BatchChange,
@@ -40,8 +41,12 @@ export type { ClusterSnapshot };
  */
 export interface ClusterLevelOptions<Key = string, Value = string>
   extends AbstractDatabaseOptions<Key, Value>,
-    KVClientOptions {
-  /** A prefix added to every key in the cluster. This database sees only the keys under the prefix. Default: none. */
+    KVClientOptions,
+    PrefixOptions {
+  /**
+   * A prefix added to every key in the cluster. This database sees only the keys under the prefix. Default: none, and then
+   * `clear()` needs a range. With `""`, it deletes all keys of the cluster.
+   */
   readonly prefix?: GivenBytes;
 }
 
@@ -96,6 +101,7 @@ export class KvraftClusterLevel<Key = string, Value = string> extends AbstractLe
   readonly #options: KVClientOptions;
   readonly #clock: Clock;
   readonly #space: LevelKeys;
+  readonly #hasPrefix: boolean;
   readonly #order = new CallOrder();
   /** The cluster client. `_open` sets it before the base class (abstract-level) calls any other method. */
   #client!: KVClient;
@@ -112,7 +118,8 @@ export class KvraftClusterLevel<Key = string, Value = string> extends AbstractLe
       throw new TypeError(
         `Cannot use ${shown(cluster)} as a cluster: wanted a URL such as kvraft://db1:5001, or a client`,
       );
-    const { prefix = "", ...others } = options;
+    const { prefix = "", openPrefix, ...others } = options;
+    checkPrefix(prefix, { openPrefix });
     const space = new LevelKeys(keyOf(prefix));
     super(manifest, others);
     this.#cluster = cluster;
@@ -120,6 +127,7 @@ export class KvraftClusterLevel<Key = string, Value = string> extends AbstractLe
     this.#options = ofClient;
     this.#clock = (options.env ?? realClientEnv()).clock;
     this.#space = space;
+    this.#hasPrefix = options.prefix !== undefined;
   }
 
   override snapshot(options?: object): ClusterSnapshot {
@@ -187,6 +195,14 @@ export class KvraftClusterLevel<Key = string, Value = string> extends AbstractLe
 
   protected _clear(options: LevelRange): Promise<void> {
     const range = this.#space.range(options);
+    // The empty key is the only one that `gt: ""` spares.
+    const isAll =
+      options.limit < 0 && range.end === undefined && (options.gte ?? options.gt ?? range.start).length === 0;
+    if (isAll && !this.#hasPrefix)
+      throw new TypeError(
+        "Cannot clear the database: it has no prefix, so this would delete all keys of the cluster; clear a range or a " +
+          'sublevel, or open the database with a prefix. With {prefix: ""}, clear() deletes all keys',
+      );
     if (options.limit < 0 && !options.snapshot) return this.#write(() => this.#client.deleteRange(range));
     return this.#order.other(this.#deleteEach(this.#openCursor({ ...options, values: false })));
   }

@@ -1,12 +1,16 @@
-import { type Bytes, copyBytes } from "../../lib/bytes.ts";
+import { type Bytes, copyBytes, fromUtf8 } from "../../lib/bytes.ts";
 import type { GivenBytes } from "../arguments/given-bytes.ts";
 import type { GivenLifetime } from "../arguments/given-lifetime.ts";
 import { shown } from "../arguments/given-options.ts";
-import type { GivenRange } from "../arguments/given-range.ts";
-import { checkPrefix } from "../arguments/open-prefix.ts";
+import { type GivenRange, keyOf } from "../arguments/given-range.ts";
+import type { ModifiedLifetime } from "../arguments/modified-lifetime.ts";
+import { checkPrefix, type PrefixOptions } from "../arguments/open-prefix.ts";
 import { Collection } from "../collection/collection.ts";
+import type { CollectionEntry } from "../collection/collection-entry.ts";
+import { withStoredDigits } from "../json-digits.ts";
 import { jsonOf, parseJsonOf } from "../json-values.ts";
 import { type FoundRecord, RecordOfKey, type ScannedRecord } from "../reads/scanned-record.ts";
+import { type Modifier, onText } from "../writes/read-then-write.ts";
 import { TransactionCollection } from "./transaction-collection.ts";
 import { TransactionKeys, type TransactionScanOptions } from "./transaction-keys.ts";
 import type { TransactionScan } from "./transaction-scan.ts";
@@ -42,10 +46,10 @@ export class ActiveTransaction {
   }
 
   /** Returns the keys that begin with `prefix`, as a part of this transaction. */
-  namespace(prefix: GivenBytes): ActiveTransaction {
+  namespace(prefix: GivenBytes, options: PrefixOptions = {}): ActiveTransaction {
     const { attempt } = this.#keys;
     attempt.checkOpen("use the namespace");
-    checkPrefix(prefix);
+    checkPrefix(prefix, options);
     return new ActiveTransaction(new TransactionKeys(attempt, this.#keys.wholeKey(prefix)));
   }
 
@@ -94,15 +98,33 @@ export class ActiveTransaction {
     return this.#keys.count(range);
   }
 
-  /** Sets the value of a key. A TTL counts from the commit. Without options, the key loses its TTL and its lease. */
+  /**
+   * Replaces a key's value with `next(value)`, as `modify` of the client does. The key keeps its TTL and its lease. Await
+   * the result, whose revision is 0 if this transaction has written the key.
+   */
+  async modify(
+    key: GivenBytes,
+    next: Modifier<string>,
+    options: ModifiedLifetime = {},
+  ): Promise<CollectionEntry<string> | undefined> {
+    const record = await this.#keys.modify(key, onText(next), options);
+    return record && { key: record.keyText, value: record.valueText, revision: record.modified };
+  }
+
+  /**
+   * Sets the value of a key. A TTL counts from the commit. Throws TypeError if the transaction has read the key with a TTL
+   * or a lease, and `options` do not say what becomes of it, for example with "keep" or "none".
+   */
   put(key: GivenBytes, value: GivenBytes, options: GivenLifetime = {}): void {
     this.#keys.put(key, value, options);
   }
 
   /** Does the same as `put` with the JSON text of `value`. Throws TypeError if JSON cannot hold the value. */
   putJson(key: GivenBytes, value: unknown, options: GivenLifetime = {}): void {
-    // A promise in the value is a read whose `await` was forgotten.
-    this.#keys.put(key, jsonOf(value, "refused"), options);
+    const json = jsonOf(value);
+    this.#keys.putJson(key, json, options, ({ stored, roundedNumbers }) =>
+      withStoredDigits(typeof key === "string" ? key : fromUtf8(keyOf(key)), json, stored, roundedNumbers),
+    );
   }
 
   /** Removes a key if it exists. */

@@ -1,12 +1,14 @@
 import { newPromise } from "../../env/new-promise.ts";
 import { type Bytes, keyAsMapKey } from "../../lib/bytes.ts";
+import type { PutLifetime } from "../arguments/given-lifetime.ts";
 import type { ClientCore } from "../client-core.ts";
 import { hasCode } from "../kv-error.ts";
 import type { ScannedRecord } from "../reads/scanned-record.ts";
 import { bufferedRecord, MergingCursor, type MergingCursorOptions } from "./merging-cursor.ts";
 import { ReadSet } from "./read-set.ts";
 import { RevisionReader } from "./revision-reader.ts";
-import { WriteBuffer } from "./write-buffer.ts";
+import { SeenKeys } from "./seen-keys.ts";
+import { lifetimeAfter, WriteBuffer } from "./write-buffer.ts";
 
 /** A read that fails with one of these codes ends its attempt, as all other reads would fail too. */
 const endingCodes = ["ErrCompacted", "Deadline", "Closed"];
@@ -16,6 +18,9 @@ export class TransactAttempt {
   readonly core: ClientCore;
   readonly readSet = new ReadSet();
   readonly buffer = new WriteBuffer();
+  readonly seen = new SeenKeys();
+  /** The last call of `modify` that is under way for each key, by `keyAsMapKey`. */
+  readonly #modifications = new Map<string, Promise<unknown>>();
   readonly #reader: RevisionReader;
   readonly #reads = new Set<Promise<unknown>>();
   readonly #failure = newPromise<never>();
@@ -108,8 +113,28 @@ export class TransactAttempt {
     return new MergingCursor(options, this.#reader, this.readSet, this.buffer.within(options.range));
   }
 
+  /** Returns the lifetime of a key that the function has read, after its writes so far. Undefined if the key is missing. */
+  lifetimeOf(key: Bytes): PutLifetime | undefined {
+    const [write, stored] = [this.buffer.find(key), this.seen.find(key)?.storedLifetime];
+    if (write === undefined) return stored;
+    return stored && write.lifetime ? lifetimeAfter(stored, write.lifetime) : write.lifetime;
+  }
+
+  /** Runs the modifications of one key one after the other, so that each sees the result of the previous one. */
+  async modify<Result>(key: Bytes, run: () => Promise<Result>): Promise<Result> {
+    const name = keyAsMapKey(key);
+    const result = this.#modifications.get(name)?.then(run, run) ?? run();
+    this.#modifications.set(name, result);
+    try {
+      return await result;
+    } finally {
+      if (this.#modifications.get(name) === result) this.#modifications.delete(name);
+    }
+  }
+
   /** Notes that the function has returned. Reads that are under way continue. */
   end(): void {
+    if (this.#modifications.size > 0) this.#isUsedLate = true;
     if (this.#state === "open") this.#state = "returned";
   }
 
@@ -118,7 +143,7 @@ export class TransactAttempt {
     if (this.#isUsedLate)
       throw new TypeError(
         "Cannot commit the transaction, and nothing was changed: its function has returned while it still used tx; " +
-          "await each read, and use for...of instead of forEach",
+          "await each read and each modify, and use for...of instead of forEach",
       );
     this.#state = "sealed";
   }

@@ -1,8 +1,16 @@
 import type { Bytes } from "../../lib/bytes.ts";
 import type { GivenLifetime } from "../arguments/given-lifetime.ts";
 import { type GivenRange, keyOf } from "../arguments/given-range.ts";
-import { type CollectionCodec, checkReadsValues, checkString } from "../collection/collection-codec.ts";
+import type { ModifiedLifetime } from "../arguments/modified-lifetime.ts";
+import {
+  type CollectionCodec,
+  checkReadsValues,
+  checkString,
+  type ReplaceOption,
+} from "../collection/collection-codec.ts";
 import type { CollectionEntry } from "../collection/collection-entry.ts";
+import { jsonOf } from "../json-values.ts";
+import type { Modifier } from "../writes/read-then-write.ts";
 import type { TransactAttempt } from "./transact-attempt.ts";
 import { TransactionKeys, type TransactionScanOptions } from "./transaction-keys.ts";
 import { TransactionScan } from "./transaction-scan.ts";
@@ -17,7 +25,12 @@ export class TransactionCollection<Value = unknown, Input = Value> {
 
   /** @internal */
   constructor(attempt: TransactAttempt, prefix: Bytes, codec: CollectionCodec<Value, Input>) {
-    this.#keys = new TransactionKeys(attempt, prefix, (key) => keyOf(checkString("a key", key as string)));
+    this.#keys = new TransactionKeys(
+      attempt,
+      prefix,
+      (key) => keyOf(checkString("a key", key as string)),
+      codec.hasSchema ? "output" : "value",
+    );
     this.#codec = codec;
   }
 
@@ -42,9 +55,29 @@ export class TransactionCollection<Value = unknown, Input = Value> {
     return this.#keys.count(range);
   }
 
-  /** Sets the value of a key. */
-  put(key: string, value: Input, options: GivenLifetime = {}): void {
-    this.#keys.put(key, this.#codec.encode("put", key, value), options);
+  /**
+   * Replaces a value with `next(value)`, as `modify` of the collection does: `next` gets the value as it is stored, and the
+   * key keeps its TTL and its lease. Await the result.
+   */
+  async modify(
+    key: string,
+    next: Modifier<Input>,
+    options: ModifiedLifetime = {},
+  ): Promise<CollectionEntry<Value> | undefined> {
+    const nextJson = this.#codec.onJson<undefined>("modify", key, next, (json) =>
+      this.#keys.roundedNumbersFor(json),
+    );
+    const record = await this.#keys.modify(key, nextJson, options);
+    return record && this.#codec.entry("modify", record);
+  }
+
+  /**
+   * Sets the value of a key. To change a value that exists, prefer `modify`. After a read of the key, this throws TypeError
+   * if writing back what was read would apply a transform twice, or drop a stored field, a TTL or a lease.
+   */
+  put(key: string, value: Input, options: GivenLifetime & ReplaceOption = {}): void {
+    const json = jsonOf(value);
+    this.#keys.putJson(key, json, options, (read) => this.#codec.encode("put", key, json, read));
   }
 
   /** Removes a key, also one with an invalid value. */

@@ -1,14 +1,26 @@
 import type { KeyRange } from "../../kv/key-range.ts";
-import { type Bytes, concatBytes, copyBytes, emptyBytes } from "../../lib/bytes.ts";
+import { type Bytes, concatBytes, copyBytes, emptyBytes, fromUtf8 } from "../../lib/bytes.ts";
 import type { GivenBytes } from "../arguments/given-bytes.ts";
 import { type GivenLifetime, lifetimeOf } from "../arguments/given-lifetime.ts";
 import { checkLimit } from "../arguments/given-numbers.ts";
+import { shown } from "../arguments/given-options.ts";
 import { type GivenRange, keyOf, rangeOf, rangeToDelete } from "../arguments/given-range.ts";
+import {
+  checkStatesLifetime,
+  type ModifiedLifetime,
+  nextLifetimeOf,
+} from "../arguments/modified-lifetime.ts";
 import { checkOptions, optionsOf } from "../arguments/unknown-options.ts";
+import type { PriorRead, ReplaceOption } from "../collection/collection-codec.ts";
+import { mayHaveLongNumber } from "../json-digits.ts";
+import { storedJsonOf } from "../json-values.ts";
 import type { ScanOptions } from "../reads/range-reads.ts";
 import { ScannedRecord } from "../reads/scanned-record.ts";
 import { valueBytes } from "../writes/compound-writes.ts";
 import { prefixedRange } from "../writes/prefixed-transaction.ts";
+import type { BytesModifier } from "../writes/read-then-write.ts";
+import { bufferedRecord } from "./merging-cursor.ts";
+import type { SeenPart } from "./seen-keys.ts";
 import type { TransactAttempt } from "./transact-attempt.ts";
 import { TransactionScan } from "./transaction-scan.ts";
 
@@ -20,8 +32,10 @@ export class TransactionKeys {
   readonly attempt: TransactAttempt;
   readonly #prefix: Bytes;
   readonly #keyOf: (key: GivenBytes) => Bytes;
+  readonly #seenPart: SeenPart;
 
-  constructor(attempt: TransactAttempt, prefix: Bytes, checkedKey = keyOf) {
+  constructor(attempt: TransactAttempt, prefix: Bytes, checkedKey = keyOf, seenPart: SeenPart = "value") {
+    this.#seenPart = seenPart;
     this.attempt = attempt;
     this.#prefix = prefix;
     this.#keyOf = checkedKey;
@@ -41,7 +55,7 @@ export class TransactionKeys {
     return this.attempt.read("get", async () => {
       checkOptions("get", options, optionsOf.transactGet);
       const [record] = await this.attempt.records([this.wholeKey(key)]);
-      return record && decode(record);
+      return record && decode(this.#see(record));
     });
   }
 
@@ -51,7 +65,7 @@ export class TransactionKeys {
       if (typeof keys === "string" || ArrayBuffer.isView(keys))
         throw new TypeError("Cannot get several keys: found a single key, wanted a list");
       const records = await this.attempt.records(Array.from(keys, (key) => this.wholeKey(key)));
-      return records.map((record) => record && this.copyOf(record));
+      return records.map((record) => record && this.copyOf(this.#see(record)));
     });
   }
 
@@ -63,7 +77,12 @@ export class TransactionKeys {
     return new TransactionScan(
       this.attempt,
       { name: "read", range, isReverse, limit: checkLimit(options.limit), needsValues },
-      (record) => this.copyOf(needsValues ? record : new ScannedRecord(record.key, emptyBytes, 0, 0, 0)),
+      (record) =>
+        this.copyOf(
+          needsValues
+            ? this.#see(record)
+            : new ScannedRecord(this.#see(record, "key").key, emptyBytes, 0, 0, 0),
+        ),
     );
   }
 
@@ -89,7 +108,51 @@ export class TransactionKeys {
   put(key: GivenBytes, value: GivenBytes, options: GivenLifetime): void {
     this.attempt.checkOpen("put");
     checkOptions("put", options, optionsOf.transactPut);
-    this.attempt.buffer.put(this.wholeKey(key), valueBytes(value), lifetimeOf(options));
+    this.#put(this.wholeKey(key), value, options);
+  }
+
+  /** `encode` returns the text to store for `json`. */
+  putJson(
+    key: GivenBytes,
+    json: string,
+    options: GivenLifetime & ReplaceOption,
+    encode: (read: PriorRead) => string,
+  ): void {
+    this.attempt.checkOpen("put");
+    checkOptions("put", options, optionsOf.transactJsonPut);
+    const whole = this.wholeKey(key);
+    const { value, hasSeenOutput } = this.attempt.seen.find(whole) ?? {};
+    if (value === "forgotten")
+      throw new TypeError(
+        `Cannot put ${shown(fromUtf8(whole))}: the transaction has read too much since it read this key; use modify`,
+      );
+    const [stored, roundedNumbers] = [storedJsonOf(value), this.roundedNumbersFor(json)];
+    this.#put(whole, encode({ stored, hasSeenOutput, replace: options.replace, roundedNumbers }), options);
+  }
+
+  /** Returns the numbers that this attempt has read without all their digits, if `json` may have one of them. */
+  roundedNumbersFor(json: string): ReadonlySet<number> | undefined {
+    return mayHaveLongNumber(json) ? this.attempt.seen.roundedNumbers() : undefined;
+  }
+
+  /** Resolves with the key's record as it is afterwards. */
+  modify(
+    key: GivenBytes,
+    next: BytesModifier,
+    options: ModifiedLifetime,
+  ): Promise<ScannedRecord | undefined> {
+    const { attempt } = this;
+    checkOptions("modify", options, optionsOf.transactModify);
+    const [whole, nextLifetime] = [this.wholeKey(key), nextLifetimeOf("modify", options)];
+    return attempt.modify(whole, async () => {
+      const [record] = await attempt.read("modify", () => attempt.records([whole]));
+      const given = await next(record && this.#see(record).value);
+      if (given === undefined) return record && this.copyOf(record);
+      attempt.checkOpen("modify");
+      const value = valueBytes(given);
+      attempt.buffer.put(whole, value, nextLifetime(attempt.lifetimeOf(whole)));
+      return this.copyOf(this.#see(bufferedRecord({ key: whole, value })!));
+    });
   }
 
   delete(key: GivenBytes, options: unknown): void {
@@ -110,6 +173,18 @@ export class TransactionKeys {
     const own = copyBytes(key.subarray(this.#prefix.length));
     const copy = new ScannedRecord(own, copyBytes(value), created, modified, count, record);
     return remainingMs === undefined ? copy : Object.assign(copy, { remainingMs });
+  }
+
+  #see(record: ScannedRecord, seenPart = this.#seenPart): ScannedRecord {
+    this.attempt.seen.add(record, seenPart);
+    return record;
+  }
+
+  #put(key: Bytes, value: GivenBytes, options: GivenLifetime): void {
+    const { attempt } = this;
+    if (attempt.seen.find(key) !== undefined)
+      checkStatesLifetime(() => shown(fromUtf8(key)), attempt.lifetimeOf(key), options);
+    attempt.buffer.put(key, valueBytes(value), lifetimeOf(options));
   }
 
   #wholeRange(range: KeyRange): KeyRange {

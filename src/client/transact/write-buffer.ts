@@ -40,9 +40,13 @@ export class WriteBuffer {
   }
 
   put(key: Bytes, value: Bytes, lifetime: PutLifetime): void {
-    const name = keyAsMapKey(key);
-    const earlier = this.#writes.get(name);
-    this.#writes.set(name, { key, value, lifetime: earlier ? lifetimeAfter(earlier, lifetime) : lifetime });
+    // The servers never see an earlier write, so "keep" is resolved here.
+    const earlier = this.find(key);
+    this.#writes.set(keyAsMapKey(key), {
+      key,
+      value,
+      lifetime: earlier ? lifetimeAfter(earlier.lifetime, lifetime) : lifetime,
+    });
   }
 
   delete(key: Bytes): void {
@@ -87,8 +91,8 @@ export class WriteBuffer {
   }
 }
 
-/** The servers never see the earlier write, so "keep" is resolved here. */
-function lifetimeAfter({ lifetime: kept }: BufferedWrite, { lease, expiry }: PutLifetime): PutLifetime {
+/** Replaces "keep" by what the key had before. */
+export function lifetimeAfter(kept: PutLifetime | undefined, { lease, expiry }: PutLifetime): PutLifetime {
   return { lease: lease === "keep" ? kept?.lease : lease, expiry: expiry === "keep" ? kept?.expiry : expiry };
 }
 

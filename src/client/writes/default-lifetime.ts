@@ -60,10 +60,14 @@ function withLifetime(transaction: Transaction, lifetime: PutLifetime): Transact
     return operations.map((operation): TxnOperation => {
       if (operation.type === "transaction")
         return { ...operation, transaction: withLifetime(operation.transaction, lifetime) };
-      if (operation.type === "put" && operation.lease === undefined && operation.expiry === undefined)
+      if (operation.type === "put" && !("lease" in operation) && !("expiry" in operation))
         return { ...operation, ...lifetime };
       // Only an `add` needs wrapping, unless the transaction also puts its key: that put sets the TTL and the lease.
       if (operation.type !== "add" || putKeys.has(keyAsMapKey(operation.key))) return operation;
+      if (Object.values(lifetime).includes(undefined))
+        throw new TypeError(
+          'Cannot add to a key with the lifetime "none": a counter keeps its lifetime; use persist to remove its TTL',
+        );
       const { key } = operation;
       const ifNew = ifCreated(key, 0, [operation, putOf(key, undefined, lifetime)]);
       return { type: "transaction", transaction: { ...ifNew, ifFalse: [operation, { type: "get", key }] } };

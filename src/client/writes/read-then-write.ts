@@ -7,12 +7,14 @@ import { type Bytes, equalBytes, fromUtf8Strict } from "../../lib/bytes.ts";
 import type { ByteReader } from "../../lib/codec.ts";
 import type { AnswerHead } from "../../rpc/reply.ts";
 import type { GivenBytes } from "../arguments/given-bytes.ts";
-import { lifetimeOf, lifetimeOr } from "../arguments/given-lifetime.ts";
+import { lifetimeOf } from "../arguments/given-lifetime.ts";
 import { keyOf } from "../arguments/given-range.ts";
+import { nextLifetimeOf } from "../arguments/modified-lifetime.ts";
 import {
   abandonable,
   type CallOptions,
-  type PutOptions,
+  type ModifyOptions,
+  type RenameOptions,
   type TimedOptions,
   timeoutOf,
 } from "../call-options.ts";
@@ -23,12 +25,17 @@ import { deleteOf, putOf, transactionOf, valueBytes } from "./compound-writes.ts
 import { Jitter } from "./jitter.ts";
 import { KeyMutex } from "./key-mutex.ts";
 
-/**
- * The callback of `update`. It gets the key's current value (undefined if the key does not exist), and returns the new
- * value, or undefined to delete the key.
- */
-export type NextValue<Value extends string | Bytes = string> = (
+/** The function of `update` returns this value to delete the key. */
+export const deleteKey: unique symbol = Symbol.for("kvraft.deleteKey");
+
+/** The function of `update`. It gets undefined for a missing key, and returns the new value or `deleteKey`. */
+export type NextValue<Value = string, Next = GivenBytes> = (
   value: Value | undefined,
+) => Next | typeof deleteKey | Promise<Next | typeof deleteKey>;
+
+/** The function of `modify`, for bytes. */
+export type BytesModifier = (
+  value: Bytes | undefined,
 ) => GivenBytes | undefined | Promise<GivenBytes | undefined>;
 
 /** The function of `modify`. It gets undefined for a missing key, and returns undefined to write nothing. */
@@ -75,46 +82,44 @@ export class ReadThenWrite {
     key: GivenBytes,
     read: (value: Bytes) => Value,
     next: NextValue<Value>,
-    options: PutOptions,
+    options: ModifyOptions,
   ): Promise<number> {
-    const [kept, lifetime] = [keyOf(key), lifetimeOf(options)];
-    if (typeof next !== "function")
-      throw new TypeError("Cannot update: wanted a function that returns the new value of the key");
+    const [kept, nextLifetime] = [keyOf(key), nextLifetimeOf("update", options)];
+    checkNext("update", next);
     const written = await this.#write("update", kept, options, async (record) => {
       const value = await next(record && read(record.value));
-      return [
-        value === undefined ? deleteOf(kept) : putOf(kept, valueBytes(value), lifetimeOr(record, lifetime)),
-      ];
+      if (value === deleteKey) return [deleteOf(kept)];
+      if (value === undefined)
+        throw new TypeError(
+          "Cannot update: the function has returned undefined; return the new value, or the exported deleteKey to " +
+            "delete the key. To write nothing, use modify",
+        );
+      return [putOf(kept, valueBytes(value), nextLifetime(record && lifetimeOf(record)))];
     });
     return written!.revision;
   }
 
-  async modify(key: GivenBytes, next: NextValue<Bytes>, options: PutOptions): Promise<Modified | undefined> {
-    const [kept, lifetime] = [keyOf(key), lifetimeOf(options)];
-    if (typeof next !== "function")
-      throw new TypeError("Cannot modify: wanted a function that returns the new value of the key");
+  async modify(key: GivenBytes, next: BytesModifier, options: ModifyOptions): Promise<Modified | undefined> {
+    const [kept, nextLifetime] = [keyOf(key), nextLifetimeOf("modify", options)];
+    checkNext("modify", next);
     let last: Modified | undefined;
     const written = await this.#write("modify", kept, options, async (record) => {
       const given = await next(record?.value);
       const value = given === undefined ? undefined : valueBytes(given);
       last = value ? { value, revision: 0 } : record && { value: record.value, revision: record.modified };
-      return value && [putOf(kept, value, lifetimeOr(record, lifetime))];
+      return value && [putOf(kept, value, nextLifetime(record && lifetimeOf(record)))];
     });
     return written === undefined ? last : { value: last!.value, revision: written.revision };
   }
 
-  async rename(
-    from: GivenBytes,
-    to: GivenBytes,
-    options: PutOptions & { readonly overwrite?: boolean },
-  ): Promise<boolean> {
-    const [source, target, lifetime] = [keyOf(from), keyOf(to), lifetimeOf(options)];
+  async rename(from: GivenBytes, to: GivenBytes, options: RenameOptions): Promise<boolean> {
+    const [source, target, nextLifetime] = [keyOf(from), keyOf(to), nextLifetimeOf("rename", options)];
     const isFree = { subject: "created", relation: "equal", keys: target, operand: 0 } as const;
     const written = await this.#write("rename", source, options, async (record) => {
       if (record === undefined) return undefined;
       const move = equalBytes(source, target)
         ? []
-        : [deleteOf(source), putOf(target, record.value, lifetimeOr(record, lifetime))];
+        : [deleteOf(source), putOf(target, record.value, nextLifetime(lifetimeOf(record)))];
       const transaction = transactionOf(options.overwrite === true ? [] : [isFree], move);
       return [{ type: "transaction", transaction }];
     });
@@ -198,6 +203,17 @@ export class ReadThenWrite {
     const { scope } = this.#options;
     return abandonable(scope, name, scope.sleep(mostMs * this.#jitter.next()), rest, "the time was up");
   }
+}
+
+export function checkNext(action: string, next: unknown): void {
+  if (typeof next !== "function")
+    throw new TypeError(`Cannot ${action}: wanted a function that returns the new value of the key`);
+}
+
+/** Turns the function of `modify` into one of bytes. */
+export function onText(next: Modifier<string>): BytesModifier {
+  checkNext("modify", next);
+  return (value) => next(value && exactText(value, "modify"));
 }
 
 /**

@@ -73,6 +73,8 @@ const ofKeys = {
       const [value, count] = [tx.get("small"), tx.count(wholeRange)];
       for await (const _ of tx.scan(wholeRange)) tx.put(key, `${await value} ${await count}`);
     }, options),
+  "transact with a slow modify": (kv, given, options) =>
+    kv.transact((tx) => tx.modify(given.key, () => slowly(given, "1")), options),
   transaction: (kv, { key }, options) => kv.transaction(options).then(put(key)).run(),
   watch: { isEndless: true, run: (kv, _, options) => kv.watch({ key: "tick", ...options }) },
   "watch from a revision": {
@@ -163,6 +165,8 @@ const classes = {
       put: ofKeys.put,
       putIfAbsent: ofKeys.putIfAbsent,
       putIfRevision: ofKeys.putIfRevision,
+      "putIfRevision that reads first": (numbers, { key }, options) =>
+        numbers.putIfRevision(key, 2 ** 60, 1, options),
       update: ofKeys.update,
       modify: ofKeys.modify,
       delete: ofKeys.delete,

@@ -1,5 +1,6 @@
 import { expect, spyOn, test } from "bun:test";
 import { z } from "zod";
+import { deleteKey } from "../../../src/client/kv-client.ts";
 import { errorOf, onStage } from "./stage.ts";
 
 const Flag = z.object({ percent: z.number() });
@@ -22,7 +23,7 @@ test(
     ]);
     expect(await flags.putIfAbsent("a", { percent: 2 })).toBe(false);
     for (const isWritten of [true, false])
-      expect(await flags.putIfRevision("a", { percent: 3 }, revision)).toBe(isWritten);
+      expect(await flags.putIfRevision("a", { percent: 3 }, revision, { ttlMs: "none" })).toBe(isWritten);
     expect(await flags.get("a", { revision })).toEqual({ percent: 1 });
     await flags.putIfAbsent("b", { percent: 2 });
     expect([
@@ -39,14 +40,14 @@ test(
 );
 
 test(
-  "concurrent updates all count, and undefined deletes the key",
+  "concurrent updates all count, and deleteKey deletes the key",
   onStage(async ({ client, program }) => {
     const both = [client, (await program()).client].map((each) => each.collection("flags/", Flag));
     await Promise.all(
       [...both, ...both].map((flags) => flags.update("a", (flag) => ({ percent: (flag?.percent ?? 0) + 1 }))),
     );
     expect(await both[0].get("a")).toEqual({ percent: 4 });
-    await both[0].update("a", () => undefined);
+    await both[0].update("a", () => deleteKey);
     expect(await client.count()).toBe(0);
   }),
 );
@@ -93,8 +94,6 @@ test(
     expect(() => client.collection("a/", { percent: z.number() })).toThrow("Standard Schema");
     expect(() => dates.scan({ keysOnly: true })).toThrow("keysOnly");
     expect(await client.count()).toBe(0);
-    await client.putJson("a", { name: "ada", ready: Promise.resolve() });
-    expect(await client.getJson("a")).toEqual({ name: "ada", ready: {} });
   }),
 );
 

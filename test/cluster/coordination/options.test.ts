@@ -102,7 +102,7 @@ test(
       expect([await client.count(page), await client.get("a", page)]).toEqual([1, "1"]);
       await client.put("c", "3", (await client.getMany(["b"]))[0]);
       await client.batch([{ type: "delete", key: "a", revision: 5 }]);
-      expect(await minutesOf(client.namespace("c"))).toEqual({ "": 1 });
+      expect(await minutesOf(client.namespace("c", { openPrefix: true }))).toEqual({ "": 1 });
     } finally {
       warnings.mockRestore();
     }
@@ -110,27 +110,15 @@ test(
 );
 
 test(
-  "increment, update and rename give ttlMs to a key without a lifetime, and leave the lifetime of another",
+  "increment gives ttlMs to a key without a lifetime, and leaves the lifetime of another",
   onStage(async ({ client, sleep }) => {
-    const options = { ttlMs: minute };
-    const calls = {
-      increment: (key) => client.increment(key, 2, options),
-      update: (key) => client.update(key, (value = "0") => `${Number(value) + 2}`, options),
-    };
-    const lease = await client.lease({ ttlMs: 10 * minute });
-    for (const [name, call] of Object.entries(calls)) {
-      const keys = client.namespace(name);
-      await keys.put("endless", "1");
-      await keys.put("own", "1", { ttlMs: 5 * minute });
-      await keys.put("leased", "1", { lease });
-      for (const key of ["new", "endless", "own", "leased"]) await call(name + key);
-      expect(await minutesOf(keys)).toEqual({ new: 1, endless: 1, own: 5, leased: undefined });
-      expect((await keys.scan().toArray()).map(({ valueText }) => valueText)).toEqual(["3", "3", "2", "3"]);
-    }
-    await client.put("from", "1");
-    await client.rename("from", "to/endless", options);
-    await client.rename("updateown", "to/own", options);
-    expect(await minutesOf(client.namespace("to/"))).toEqual({ endless: 1, own: 5 });
+    const keys = client.namespace("counters/");
+    await keys.put("endless", "1");
+    await keys.put("own", "1", { ttlMs: 5 * minute });
+    await keys.put("leased", "1", { lease: await client.lease({ ttlMs: 10 * minute }) });
+    for (const key of ["new", "endless", "own", "leased"]) await keys.increment(key, 2, { ttlMs: minute });
+    expect(await minutesOf(keys)).toEqual({ new: 1, endless: 1, own: 5, leased: undefined });
+    expect((await keys.scan().toArray()).map(({ valueText }) => valueText)).toEqual(["3", "3", "2", "3"]);
     // A rate limit: further increments do not move the end of its window.
     const sums = [];
     for (let round = 0; round < 4; round++) {

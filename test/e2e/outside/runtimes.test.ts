@@ -54,7 +54,11 @@ test.each(packages)(
 
 const jsdomRunners = {
   Jest: { file: "jsdom.test.cjs", program: "jest", flags: ["--env=jsdom", "--json"] },
-  Vitest: { file: "jsdom.spec.mjs", program: "vitest", flags: ["run", "--globals", "--environment=jsdom", "--reporter=json"] },
+  Vitest: {
+    file: "jsdom.spec.mjs",
+    program: "vitest",
+    flags: ["run", "--globals", "--environment=jsdom", "--reporter=json"],
+  },
 };
 
 test.each(packages.flatMap((name) => Object.keys(jsdomRunners).map((runner) => [name, runner])))(

@@ -82,26 +82,22 @@ test("two copies of the package accept each other's errors, transactions and cli
     );
 });
 
-test("a prefix that ends in a letter or a digit gets one warning, and so does a timeout that closes a cache", async () => {
+test("a prefix that ends in a letter or a digit is refused, and so is a read of a cache that a timeout has closed", async () => {
   const source = `import { once } from "node:events";
     import { makeKVClientFromEnv } from "kvraft-client";
     const client = makeKVClientFromEnv({ timeoutMs: 60_000 });
-    process.on("warning", ({ code, message }) => console.log(code, /"(.*?)"|timeoutMs/.exec(message)[0]));
-    for (const prefix of ["orders", "orders", "orders/", "orders:", "", "订单"]) client.collection(prefix);
-    client.namespace("v2").namespace("/").collection("users");
-    client.namespace(Uint8Array.of(0x61));
+    const attempt = (call) => { try { call(); } catch ({ message }) { console.log(/"(.*?)"|timeoutMs/.exec(message)[0]); } };
+    for (const prefix of ["orders", "orders/", "orders:", "", "订单"]) attempt(() => client.collection(prefix));
     const late = new AbortController();
-    await client.cache({ prefix: "none/", signal: late.signal });
+    const cache = await client.cache({ prefix: "none/", signal: late.signal });
     const timeout = AbortSignal.timeout(1);
     await once(timeout, "abort");
     late.abort(timeout.reason);
+    attempt(() => cache.size);
     await client.close();`;
-  const lines = ["orders", "订单", "v2", "users"].map(
-    (prefix) => `KVRAFT_PREFIX_WITHOUT_SEPARATOR "${prefix}"\n`,
-  );
   for (const runtime of [node, bun])
-    expect(await runWith({}, runtime, project.write("warnings.js", source))).toBe(
-      `${lines.join("")}KVRAFT_TIMEOUT_SIGNAL timeoutMs\n`,
+    expect(await runWith({}, runtime, project.write("refusals.js", source))).toBe(
+      '"orders"\n"订单"\ntimeoutMs\n',
     );
 });
 

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import type { BatchChange, KVError } from "kvraft";
+import { type BatchChange, deleteKey, type KVError } from "kvraft";
 import { toUtf8 } from "../../../src/lib/bytes.ts";
 import { inCluster } from "./served-state.ts";
 
@@ -79,9 +79,9 @@ test("updates of one key by one client run one after the other, so that none has
     };
     await Promise.all(Array.from({ length: 20 }, () => client.update("n", next)));
     expect([await client.get("n"), calls]).toEqual(["20", 20]);
-    await client.update("n", async () => undefined);
+    await client.update("n", async () => deleteKey);
     expect(await client.getRecord("n")).toBeUndefined();
-    await client.update("n", () => undefined);
+    await client.update("n", () => deleteKey);
   }));
 
 test("update gives its function text, and updateBytes gives bytes", () =>

@@ -1,7 +1,7 @@
 // Compiled by strict TypeScript against the packed package, and then run: the types and errors of three schema libraries.
 import assert from "node:assert/strict";
 import { type } from "arktype";
-import { type Collection, type KeySpace, makeKVClientFromEnv } from "kvraft-client";
+import { type Collection, deleteKey, type KeySpace, makeKVClientFromEnv } from "kvraft-client";
 import * as v from "valibot";
 import { z } from "zod";
 
@@ -49,6 +49,18 @@ for (const [name, collection] of Object.entries({ zod, valibot, ark })) {
     onInvalid: ({ key }) => invalid.push(key),
   });
   assert.deepEqual([[...live.keys()], invalid], [["a"], [`schemas/${name}/c`]]);
+
+  await client.transact(async (tx) => {
+    const entry = await tx
+      .collection(collection)
+      .modify("a", (value) => value && { ...value, sizes: ["zzz"] });
+    true satisfies Same<NonNullable<typeof entry>["value"], Output>;
+  });
+  assert.deepEqual(await space.getJson(`${name}/a`), { sizes: ["zzz"], newer: true });
+  await collection.put("e", { sizes: ["x"], password: "secret" } as Input);
+  // ArkType keeps unknown fields in its output.
+  assert.equal((await space.get(`${name}/e`))?.includes("secret"), name === "ark");
+  await collection.update("e", () => deleteKey);
 
   await using me = await collection.register("d", { sizes: [] });
   // @ts-expect-error: so does a registration.

@@ -1,0 +1,70 @@
+import { checkTtl, type GivenLifetime, lifetimeOf, type PutLifetime } from "./given-lifetime.ts";
+
+/**
+ * The lifetime in `modify` and `update`. Without these options, the key keeps its TTL and its lease. `ttlMs` and `expires`
+ * are refused for a key that has a TTL, because they could mean either of the two options below. `lease` applies to a
+ * key that has neither a TTL nor a lease.
+ */
+export interface ModifiedLifetime extends GivenLifetime {
+  /** The TTL of the key if this call creates it, in ms. */
+  readonly ttlMsIfNew?: number | undefined;
+  /** The TTL of the key after this call, in ms, whatever it was before. */
+  readonly renewTtlMs?: number | undefined;
+}
+
+/** Gets the present lifetime of a key, or undefined for a missing key, and returns that for the put. */
+export type NextLifetime = (present: PutLifetime | undefined) => PutLifetime;
+
+/** Throws TypeError for an invalid option, and so does the result for an ambiguous one. `action` follows "Cannot". */
+export function nextLifetimeOf(action: string, given: ModifiedLifetime): NextLifetime {
+  const names = (["ttlMs", "expires", "ttlMsIfNew", "renewTtlMs"] as const).filter(
+    (name) => given[name] !== undefined,
+  );
+  if (names.length > 1)
+    throw new TypeError(`Cannot use ${names.join(" and ")} together: give only one of them`);
+  const asked = lifetimeOf(given);
+  const { ttlMs, expires, ttlMsIfNew, renewTtlMs } = given;
+  if (ttlMsIfNew !== undefined) checkTtl(ttlMsIfNew, "ttlMsIfNew");
+  if (renewTtlMs !== undefined) checkTtl(renewTtlMs, "renewTtlMs");
+
+  const expiryOf = (present: PutLifetime | undefined): PutLifetime["expiry"] => {
+    const own = present?.expiry;
+    if (renewTtlMs !== undefined) return { ttlMs: renewTtlMs };
+    if (ttlMsIfNew !== undefined && present === undefined) return { ttlMs: ttlMsIfNew };
+    if (ttlMs === "none") return undefined;
+    if (typeof asked.expiry !== "object") return own;
+    if (own === undefined || (typeof own === "object" && "atMs" in own && own.atMs === expires))
+      return asked.expiry;
+    const toKeep = action === "rename" ? `leave out ${names[0]}` : "use ttlMsIfNew";
+    throw new TypeError(
+      `Cannot ${action} with ${names[0]}: the key has a TTL already; ` +
+        `${toKeep} to keep that TTL, or use renewTtlMs to replace it`,
+    );
+  };
+  return (present) => {
+    const takesLease =
+      given.lease === "none" || (present?.lease === undefined && present?.expiry === undefined);
+    return {
+      lease: takesLease && asked.lease !== "keep" ? asked.lease : present?.lease,
+      expiry: expiryOf(present),
+    };
+  };
+}
+
+/** Throws TypeError if a put of a key that was read would drop its TTL or its lease without saying so. */
+export function checkStatesLifetime(
+  key: () => string,
+  present: PutLifetime | undefined,
+  given: GivenLifetime,
+): void {
+  const dropsTtl = present?.expiry !== undefined && given.ttlMs === undefined && given.expires === undefined;
+  const dropsLease = present?.lease !== undefined && given.lease === undefined;
+  if (!dropsTtl && !dropsLease) return;
+  const options = (value: string): string =>
+    [dropsTtl && `ttlMs: "${value}"`, dropsLease && `lease: "${value}"`].filter(Boolean).join(", ");
+  const what = [dropsTtl && "TTL", dropsLease && "lease"].filter(Boolean).join(" and ");
+  throw new TypeError(
+    `Cannot put ${key()}: the put would remove the key's ${what}; use modify, or give {${options("keep")}} to keep ` +
+      `the ${what}, or {${options("none")}} to remove the ${what}`,
+  );
+}

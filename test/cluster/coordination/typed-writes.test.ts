@@ -1,0 +1,332 @@
+// Goal: a write of a collection or of JSON stores what the program meant, or is refused.
+import { expect, test } from "bun:test";
+import { z } from "zod";
+import { errorOf, onStage } from "./stage.ts";
+
+const Cents = z.number().transform((cents) => cents / 100);
+const Item = z.object({ price: Cents, stock: z.number() });
+const sell = (item) => ({ ...item, stock: item.stock - 1 });
+
+/** The ways to write back what a collection has returned. */
+const writeBacks = {
+  get: (client, items, next, options) =>
+    client.transact(async (tx) =>
+      tx.collection(items).put("a", next(await tx.collection(items).get("a")), options),
+    ),
+  scan: (client, items, next, options) =>
+    client.transact(async (tx) => {
+      for await (const { key, value } of tx.collection(items).scan())
+        tx.collection(items).put(key, next(value), options);
+    }),
+  putIfRevision: async (_, items, next, options) => {
+    const { value, revision } = await items.getEntry("a");
+    expect(await items.putIfRevision("a", next(value), revision, options)).toBe(true);
+  },
+};
+
+for (const [name, writeBack] of Object.entries(writeBacks)) {
+  test(
+    `after ${name}, a put that would apply a transform again or drop a field needs replace`,
+    onStage(async ({ client }) => {
+      const items = client.collection("items/", Item);
+      for (const [stored, cause] of [
+        ['{"price":2500,"stock":9}', "transforms a second time"],
+        ['{"price":0,"stock":9,"supplier":"north"}', 'the stored field "supplier"'],
+      ]) {
+        await client.put("items/a", stored);
+        const error = await errorOf(writeBack(client, items, sell));
+        expect([error.name, await client.get("items/a")]).toEqual(["TypeError", stored]);
+        expect(error.message).toMatch(new RegExp(`"items/a".*${cause}.*modify.*{replace: true}`));
+        await writeBack(client, items, () => ({ price: 1, stock: 2, supplier: "south" }), { replace: true });
+        expect(await client.get("items/a")).toBe('{"price":1,"stock":2}');
+      }
+    }),
+  );
+
+  test(
+    `after ${name}, a put passes if the schema only adds defaults, normalizes, or changes the shape`,
+    onStage(async ({ client }) => {
+      const cases = [
+        [{ tag: z.string().default("new") }, {}, sell, { tag: "new" }],
+        [{ id: z.string().default(() => crypto.randomUUID()) }, {}, sell, { id: expect.any(String) }],
+        [
+          { at: z.coerce.date() },
+          { at: "2027-01-01T00:00:00.000Z" },
+          sell,
+          { at: "2027-01-01T00:00:00.000Z" },
+        ],
+        [{ name: z.string().trim() }, { name: " ada " }, sell, { name: "ada" }],
+        [
+          { tags: z.string().transform((text) => text.split(",")) },
+          { tags: "a,b" },
+          (item) => ({ ...sell(item), tags: item.tags.join() }),
+          { tags: "a,b" },
+        ],
+      ];
+      for (const [shape, stored, next, expected] of cases) {
+        await client.putJson("items/a", { stock: 9, ...stored });
+        await writeBack(client, client.collection("items/", z.object({ stock: z.number(), ...shape })), next);
+        expect(await client.getJson("items/a")).toEqual({ stock: 8, ...expected });
+      }
+    }),
+  );
+}
+
+test(
+  "a put is not checked against an invalid value, a stale revision, or a value that was read as it is stored",
+  onStage(async ({ client }) => {
+    const items = client.collection("items/", Item);
+    for (const invalid of ["no JSON", '{"price":"1"}']) {
+      const revision = await client.put("items/a", invalid);
+      expect(await items.putIfRevision("a", { price: 100, stock: 1 }, revision)).toBe(true);
+      expect(await items.putIfRevision("a", { price: 100, stock: 1 }, revision)).toBe(false);
+      await client.put("items/a", invalid);
+      await client.transact(async (tx) => {
+        await errorOf(tx.collection(items).get("a"));
+        tx.collection(items).put("a", { price: 100, stock: 1 });
+      });
+    }
+    await client.put("items/a", '{"price":2500,"stock":9,"supplier":"north"}');
+    await client.transact(async (tx) => tx.collection(items).put("a", sell(await tx.getJson("items/a"))));
+    expect(await client.get("items/a")).toBe('{"price":2500,"stock":8,"supplier":"north"}');
+  }),
+);
+
+test(
+  "a transaction that reads its own put cannot write that output back either",
+  onStage(async ({ client }) => {
+    const items = client.collection("items/", Item);
+    const twice = client.transact(async (tx) => {
+      tx.collection(items).put("a", { price: 2500, stock: 9 });
+      tx.collection(items).put("a", sell(await tx.collection(items).get("a")));
+    });
+    expect((await errorOf(twice)).message).toContain("transforms a second time");
+  }),
+);
+
+test(
+  "modify of a transaction passes the stored value, sees earlier writes, and runs in order for one key",
+  onStage(async ({ client, sleep }) => {
+    const items = client.collection("items/", Item);
+    const revision = await client.put("items/a", '{"price":2500,"stock":9,"supplier":"north"}');
+    const results = await client.transact(async (tx) => {
+      const view = tx.collection(items);
+      const unchanged = await view.modify("a", () => {});
+      await Promise.all([
+        view.modify("a", (item) => sleep(5).then(() => sell(item))),
+        view.modify("a", sell),
+      ]);
+      tx.put("app/log", "a");
+      return [
+        unchanged,
+        await view.modify("a", sell),
+        await view.modify("missing", (item) => item),
+        await tx.namespace("app/").modify("log", (text) => `${text}b`),
+      ];
+    });
+    expect(results).toEqual([
+      { key: "a", value: { price: 25, stock: 9 }, revision },
+      { key: "a", value: { price: 25, stock: 6 }, revision: 0 },
+      undefined,
+      { key: "log", value: "ab", revision: 0 },
+    ]);
+    expect(await client.get("items/a")).toBe('{"price":2500,"stock":6,"supplier":"north"}');
+  }),
+);
+
+test(
+  "a transaction whose modify is not awaited writes nothing",
+  onStage(async ({ client, sleep }) => {
+    for (const waitMs of [0, 100]) {
+      const forgetful = client.transact(async (tx) => {
+        tx.put("b", "1");
+        void tx.modify("a", () => sleep(1000).then(() => "1"));
+        await sleep(waitMs);
+      });
+      expect((await errorOf(forgetful)).message).toContain("await each read and each modify");
+    }
+    await sleep(2000);
+    expect(await client.count()).toBe(0);
+  }),
+);
+
+test(
+  "a put of a key that the transaction has read 64 MiB ago is refused, because it can no longer be checked",
+  onStage(async ({ client }) => {
+    await client.putJson("a", 1);
+    const reading = client.transact(async (tx) => {
+      await tx.get("a");
+      tx.put("large", new Uint8Array(1024 * 1024));
+      for (let count = 0; count < 66; count++) await tx.getBytes("large");
+      tx.putJson("a", 2);
+    });
+    expect((await errorOf(reading)).message).toContain("has read too much");
+  }),
+);
+
+test(
+  "no write stores a new field that the schema strips",
+  onStage(async ({ client }) => {
+    const schema = z.object({ email: z.string(), homes: z.array(z.object({ city: z.string() })) });
+    const accounts = client.collection("accounts/", schema);
+    const body = JSON.parse('{"email":"a","password":"p","__proto__":{},"homes":[{"city":"x","code":1}]}');
+    await accounts.put("put", body);
+    await accounts.putIfAbsent("putIfAbsent", body);
+    await accounts.putIfRevision("putIfRevision", body, 0);
+    await accounts.modify("modify", () => body);
+    await accounts.update("update", () => body);
+    await accounts.register("register", body);
+    await (await accounts.register("registration", body)).update(body);
+    await client.transact(async (tx) => {
+      tx.collection(accounts).put("tx.put", body);
+      await tx.collection(accounts).modify("tx.modify", () => body);
+    });
+    const stored = (await client.scan().toArray()).map(({ valueText }) => valueText);
+    expect(stored).toEqual(Array(9).fill('{"email":"a","homes":[{"city":"x"}]}'));
+  }),
+);
+
+test(
+  "modify keeps the fields of a newer schema, also when they move, and adds no stripped field",
+  onStage(async ({ client }) => {
+    const Home = z.object({ city: z.string() });
+    const accounts = client.collection("a/", z.object({ homes: z.array(Home), main: Home.optional() }));
+    const home = { city: "x", newer: { floor: 1 } };
+    await client.putJson("a/1", { homes: [home] });
+    await accounts.modify("1", ({ homes }) => ({
+      homes: [{ city: "y" }, ...homes],
+      main: homes[0],
+      floor: 2,
+    }));
+    expect(await client.getJson("a/1")).toEqual({ homes: [{ city: "y" }, home], main: home });
+  }),
+);
+
+class Hidden {
+  readonly #nick;
+  constructor(nick) {
+    this.#nick = nick;
+  }
+  get nick() {
+    return this.#nick;
+  }
+}
+let ticks = 0;
+const optional = z.object({ nick: z.string().optional() });
+
+test.each([
+  ["renames it", optional.transform(({ nick }) => ({ alias: nick }))],
+  [
+    "renames it, with a default of the same value",
+    optional.transform(({ nick }) => ({ alias: nick ?? "ada" })),
+  ],
+  ["renames it, beside a clock", optional.transform(({ nick }) => ({ alias: nick, at: ticks++ >> 2 }))],
+  ["salts it", optional.transform(({ nick }) => ({ hash: nick && nick + ticks++ }))],
+  ["keeps it in a private field", optional.transform(({ nick }) => new Hidden(nick))],
+  ["keeps it in a function", optional.transform(({ nick }) => ({ greet: () => nick }))],
+  ["keeps it in a Map", optional.transform(({ nick }) => new Map([[1n, nick]]))],
+  ["returns only it", optional.transform(({ nick }) => nick)],
+  [
+    "strips its input in place",
+    { "~standard": { version: 1, validate: (value) => delete value.password && { value } } },
+  ],
+])("a put keeps a field and drops the password if the schema %s", (_, schema) =>
+  onStage(async ({ client }) => {
+    for (let round = 0; round < 4; round++) {
+      await client.collection("a/", schema).put("1", { password: "p", nick: "ada" });
+      expect(await client.get("a/1")).toBe('{"nick":"ada"}');
+    }
+  })(),
+);
+
+test(
+  "a put of many renamed fields validates a bounded number of times",
+  onStage(async ({ client }) => {
+    let count = 0;
+    const names = z.record(z.string(), z.number()).transform((all) => {
+      count++;
+      return Object.keys(all);
+    });
+    const value = { names: Object.fromEntries(Array.from({ length: 5000 }, (_, at) => [`name ${at}`, at])) };
+    await client.collection("a/", z.object({ names })).put("1", { password: "p", ...value });
+    expect(await client.getJson("a/1")).toEqual(value);
+    expect(count).toBeLessThan(200);
+  }),
+);
+
+const [id, neighbour] = ["1234567890123456789", "1234567890123456790"];
+
+test(
+  "a number that has lost digits cannot move to another path or key, and other numbers can",
+  onStage(async ({ client }) => {
+    const users = client.collection("u/");
+    const refused = [
+      [`{"id":${id}}`, (user) => ({ ...user, owner: user.id })],
+      [`[1,${id}]`, (list) => list.slice(1)],
+      [`[${id},${neighbour}]`, (list) => list.slice(1)],
+      [`[{"id":${id},"n":1},{"id":${neighbour},"n":2}]`, (list) => list.reverse()],
+    ];
+    for (const [stored, next] of refused) {
+      await client.put("u/a", stored);
+      expect((await errorOf(users.modify("a", next))).message).toContain(
+        "more digits than JavaScript can hold",
+      );
+      expect(await client.get("u/a")).toBe(stored);
+    }
+    await client.put("u/a", `{"id":${id}}`);
+    for (const copy of [
+      (tx, value) => tx.putJson("b", value),
+      (tx, value) => tx.collection(users).modify("b", () => value),
+    ])
+      expect((await errorOf(client.transact(async (tx) => copy(tx, await tx.getJson("u/a"))))).name).toBe(
+        "TypeError",
+      );
+
+    await client.put(
+      "u/a",
+      `\ufeff{"ids":[${id},${neighbour}], "x":0.30000000000000004, "s":"\\"${id}\\\\", "old":${id}1}`,
+    );
+    await users.modify("a", ({ ids, x, s }) => ({ ids: [...ids, 1], y: x, s, old: 2 }));
+    expect(await client.get("u/a")).toBe(
+      `{"ids":[${id},${neighbour},1],"y":0.30000000000000004,"s":"\\"${id}\\\\","old":2}`,
+    );
+  }),
+);
+
+test(
+  "a value that JSON would turn into null or empty is refused by every write",
+  onStage(async ({ client }) => {
+    const any = client.collection("a/");
+    const writes = [
+      (value) => client.putJson("a", value),
+      (value) => any.put("a", value),
+      (value) => any.modify("a", () => value),
+      (value) => client.transact((tx) => tx.putJson("a", value)),
+    ];
+    const wrong = [
+      ...[Number.NaN, Number.POSITIVE_INFINITY, Number.NEGATIVE_INFINITY, Object(Number.NaN), new Date("x")],
+      ...[
+        new Error("boom"),
+        Object.assign(new RangeError("boom"), { code: 1 }),
+        /a/,
+        [Promise.resolve()],
+        new WeakMap(),
+      ],
+      ...[new ArrayBuffer(4), new Uint8Array(4), new Map(), [() => {}]],
+    ];
+    for (const write of writes)
+      for (const value of wrong.flatMap((each) => [each, { field: each }]))
+        expect((await errorOf(write(value))).message).toMatch(/^Cannot put .* as JSON/);
+    expect(await client.count()).toBe(0);
+    const tagged = Object.assign(Object.create({ [Symbol.toStringTag]: "Money" }), { cents: 1 });
+    await client.putJson("a", [
+      new Date(0),
+      undefined,
+      { gone: undefined },
+      { toJSON: () => null },
+      tagged,
+      Object.create(null),
+    ]);
+    expect(await client.get("a")).toBe('["1970-01-01T00:00:00.000Z",null,{},null,{"cents":1},{}]');
+  }),
+);
