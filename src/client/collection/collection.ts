@@ -22,7 +22,7 @@ import { Scan } from "../reads/scan.ts";
 import type { RegisterOptions, Registration } from "../registration/registration.ts";
 import type { CacheOptions, KeyCache } from "../watch/key-cache.ts";
 import type { DeleteRangeOptions } from "../writes/range-deletion.ts";
-import type { deleteKey, Modifier, NextValue } from "../writes/read-then-write.ts";
+import type { deleteKey, Modifier } from "../writes/read-then-write.ts";
 import { CollectionCache, type CollectionCacheOptions } from "./collection-cache.ts";
 import {
   CollectionCodec,
@@ -190,7 +190,11 @@ export class Collection<Value = unknown, Input = Value> {
    * Like `modify`, but always writes: `next` returns the new value, or `deleteKey` to delete the key. Resolves with the
    * revision of the write. Rejects with TypeError if `next` returns undefined.
    */
-  update(key: string, next: NextValue<Input, Input>, options: ModifyOptions = {}): Promise<number> {
+  update(
+    key: string,
+    next: (value: Input | undefined) => Input | typeof deleteKey | Promise<Input | typeof deleteKey>,
+    options: ModifyOptions = {},
+  ): Promise<number> {
     return awaited(() =>
       this.#parent.updateBytes(
         this.#key(key),

@@ -29,9 +29,9 @@ import { KeyMutex } from "./key-mutex.ts";
 export const deleteKey: unique symbol = Symbol.for("kvraft.deleteKey");
 
 /** The function of `update`. It gets undefined for a missing key, and returns the new value or `deleteKey`. */
-export type NextValue<Value = string, Next = GivenBytes> = (
+export type NextValue<Value extends string | Bytes = string> = (
   value: Value | undefined,
-) => Next | typeof deleteKey | Promise<Next | typeof deleteKey>;
+) => GivenBytes | typeof deleteKey | Promise<GivenBytes | typeof deleteKey>;
 
 /** The function of `modify`, for bytes. */
 export type BytesModifier = (

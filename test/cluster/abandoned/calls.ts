@@ -297,7 +297,7 @@ const map = "get has entries keys values forEach Symbol.iterator onChange close 
 export const otherMethods = {
   KVClient: "namespace collection duplicate announcedMembers tlsProblems isClusterReplaced",
   Namespace: "namespace collection",
-  KeyCache: `${map} getRecord records`,
+  KeyCache: `${map} getRecord records checkReadable inspected`,
   CollectionCache: `${map} getEntry toJSON`,
   Scan: "Symbol.asyncIterator",
   SnapshotStream: "Symbol.asyncIterator close",

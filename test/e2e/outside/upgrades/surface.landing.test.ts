@@ -38,9 +38,16 @@ describe(`the binary keeps from ${previousRelease}`, () => {
   });
 });
 
+/** The changelog has an upgrade step for each of these. */
+const intendedBreaks = [
+  "kvraft: makeKVClient().namespace().collection().update(next)() is no longer undefined",
+  "kvraft: makeKVClient().namespace().update(next)() is no longer undefined",
+  "kvraft: type NextValue() is no longer undefined",
+];
+
 test(`the library keeps the exports of ${previousRelease}, and their types`, async () => {
   const { breaks, exportCount } = comparePackages(await packageOf(previousRelease), root);
-  expect(breaks).toEqual([]);
+  expect(breaks.sort()).toEqual(intendedBreaks);
   expect(exportCount).toBeGreaterThan(100);
 });
 
