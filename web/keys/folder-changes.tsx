@@ -1,5 +1,5 @@
 import { useState } from "preact/hooks";
-import { phraseOf, queryOf, type Scope, scopeOfKey } from "../access/scope.ts";
+import { allKeys, phraseOf, queryOf, type Scope, scopeOfKey } from "../access/scope.ts";
 import { useRights } from "../access/use-rights.ts";
 import { type Query, request, unreadable } from "../api.ts";
 import { keyIn } from "../byte-text.ts";
@@ -115,37 +115,67 @@ function summaryOf({ counts, keys }: Changes) {
   );
 }
 
-/** Shows the preview, and then what was done. */
+/**
+ * Shows the preview, and then what was done. A transaction may also have keys outside of the list's scope, so the default is
+ * the whole revision, if the user may read all keys. A partial undo has only the unchanged keys of the scope.
+ */
 function Undo({ scope, revision, close }: { scope: Scope; revision: number; close: () => void }) {
+  const seesAll = useRights().mayRead(allKeys);
+  const queries = { whole: queryOf(seesAll ? allKeys : scope), part: { ...queryOf(scope), partial: 1 } };
   const send = async (query: Query): Promise<Rollback> => {
-    const response = await request("POST", "undo", {
-      query: { ...queryOf(scope), revision, ...query },
-      signal: null,
-    });
+    const response = await request("POST", "undo", { query: { ...query, revision }, signal: null });
     return response.json().catch(unreadable);
   };
-  const { data: preview, error } = useLoad(() => send({ dryRun: 1 }), []);
+  const previews = {
+    whole: useLoad(() => send({ ...queries.whole, dryRun: 1 }), []),
+    part: useLoad(() => send({ ...queries.part, dryRun: 1 }), []),
+  };
+  const [extent, setExtent] = useState<"whole" | "part">("whole");
   const [done, setDone] = useState<Rollback>();
+  const { data: preview, error } = previews[extent];
   const shown = done ?? preview;
-  const isOver = done !== undefined || preview === undefined || changesIn(preview) === 0;
-  const confirm = async () => (isOver ? close() : setDone(await send({ previewed: preview.revision })));
+  const [keys, partKeys] = [preview, previews.part.data].map((each) => (each ? changesIn(each) : 0)) as [
+    number,
+    number,
+  ];
+  const isOver = done !== undefined || keys === 0;
+  const offersPart =
+    done === undefined && (preview ?? error) !== undefined && partKeys > 0 && partKeys !== keys;
+  const confirm = async () =>
+    isOver ? close() : setDone(await send({ ...queries[extent], previewed: preview!.revision }));
   return (
     <Form
-      verb={isOver ? "Close" : `Undo ${keysText(changesIn(preview))}`}
+      verb={isOver ? "Close" : `Undo ${keysText(keys)}`}
       {...(!isOver && { cancel: close })}
       submit={confirm}
     >
       <Problem error={done ? undefined : error} />
       {shown && (
         <>
-          <p role="status">
-            {done ? "Undid" : "This takes back"} {keysText(changesIn(shown))}.
-            {shown.counts.conflict > 0 &&
-              ` Left alone: ${keysText(shown.counts.conflict)} that changed since.`}
-          </p>
+          <p role="status">{statusOf(shown, extent === "part")}</p>
           <EffectTable keys={shown.keys} />
         </>
       )}
+      {!seesAll && !isOver && (
+        <p>
+          You may not read all keys, so this covers only {phraseOf(scope)}. The revision may have changed
+          others.
+        </p>
+      )}
+      {offersPart && (
+        <p>
+          A partial undo takes back only the unchanged keys of this list, which can leave half of a
+          transaction. <Button onClick={() => setExtent("part")}>Preview a partial undo</Button>
+        </p>
+      )}
     </Form>
   );
+}
+
+function statusOf(undo: Rollback, isPartial: boolean): string {
+  const { conflict } = undo.counts;
+  if (conflict > 0 && !isPartial)
+    return `The revision cannot be undone, because ${keysText(conflict)} changed since.`;
+  const left = conflict === 0 ? "" : ` Left alone: ${keysText(conflict)} that changed since.`;
+  return `${undo.dryRun ? "This takes back" : "Undid"} ${keysText(changesIn(undo))}.${left}`;
 }

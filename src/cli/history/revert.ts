@@ -1,14 +1,8 @@
 /** What `rollback` and `undo` share: the preview, the question, and the report. */
-import {
-  applySteps,
-  changesIn,
-  previewSteps,
-  type RollbackStep,
-  type RollbackSummary,
-} from "../../client/writes/rollback.ts";
+import { changesIn, type RollbackStep, type RollbackSummary } from "../../client/writes/rollback.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import { usageError } from "../args.ts";
-import type { Call, Client, Context, Flag, Syntax } from "../context.ts";
+import type { Call, Context, Flag, Syntax } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
 import { isDeclined } from "../kv/delete.ts";
 import { encodeText, jsonLine, keysText } from "../output/output.ts";
@@ -25,13 +19,13 @@ export interface TakeBack {
   readonly verbs: { readonly question: string; readonly would: string; readonly did: string };
   /** The text after the number of keys in the question and in the report, such as "from revision 9 to 7". */
   readonly way: string;
-  /** Ends the message "left 2 keys that changed ...". Example: "after the preview". */
-  readonly since: string;
-  /** The advice in an error message on how to finish the work after a partial failure. */
-  readonly again: string;
   readonly prefix: Bytes | undefined;
   /** Yields the change for each key. Every call yields the same steps. */
   steps(nowMs: number): AsyncIterable<RollbackStep>;
+  preview(steps: AsyncIterable<RollbackStep>): Promise<RollbackSummary>;
+  apply(steps: AsyncIterable<RollbackStep>, onRevision: (revision: number) => void): Promise<RollbackSummary>;
+  /** Ends the report if there are conflicts. `keys` is their number, such as "2 keys". */
+  conflictText(keys: string): string;
   json(summary: RollbackSummary, isDryRun: boolean): object;
 }
 
@@ -49,14 +43,13 @@ export function checkCanConfirm(
 export async function takeBack(
   context: Context,
   call: Call<"yes" | "dry-run">,
-  client: Client,
   work: TakeBack,
 ): Promise<number> {
   const { flags, settings } = call;
   const { verbs, way } = work;
   const nowMs = Date.now();
   const [isJson, isDryRun] = [settings.format === "json", flags.has("dry-run")];
-  const preview = await previewSteps(withProgress(context, "comparing", work.steps(nowMs)));
+  const preview = await work.preview(withProgress(context, "comparing", work.steps(nowMs)));
   const count = changesIn(preview);
   const asks = count > 0 && !isDryRun && !flags.has("yes");
   if (!isJson || asks)
@@ -69,14 +62,9 @@ export async function takeBack(
     const result =
       isDryRun || count === 0
         ? preview
-        : await applySteps(
-            client,
-            withProgress(context, "writing", work.steps(nowMs), signal),
-            work.again,
-            onRevision,
-          );
+        : await work.apply(withProgress(context, "writing", work.steps(nowMs), signal), onRevision);
     const { conflict } = result.counts;
-    const left = conflict === 0 ? "" : `; left ${keysText(conflict)} that changed ${work.since}`;
+    const left = conflict === 0 ? "" : work.conflictText(keysText(conflict));
     const sum = `${isDryRun ? verbs.would : verbs.did} ${keysText(changesIn(result))} ${way}${left}\n`;
     const late = linesOf(call, result, conflict > preview.counts.conflict ? ["conflict"] : []);
     context.stdout.write(isJson ? jsonLine(work.json(result, isDryRun)) : late + sum);

@@ -1,6 +1,8 @@
 import { presentRevisionOf } from "../../client/reads/present-revision.ts";
 import {
+  applySteps,
   planRollback,
+  previewSteps,
   type RollbackStep,
   rollbackSteps,
   stepsBetween,
@@ -134,16 +136,18 @@ async function fromBackup(rolling: Rolling, wanted: WantedBackup): Promise<numbe
 
 function rollBack(
   { context, call, client, key }: Rolling,
-  work: Pick<TakeBack, "way" | "again" | "steps" | "json">,
+  { again, ...work }: Pick<TakeBack, "way" | "steps" | "json"> & { readonly again: string },
 ): Promise<number> {
   async function* ofDeletedKeys(nowMs: number): AsyncGenerator<RollbackStep> {
     for await (const step of work.steps(nowMs)) if (step.modified === 0) yield step;
   }
-  return takeBack(context, call, client, {
+  return takeBack(context, call, {
     ...work,
     ...(call.flags.has("only-deleted") && { steps: ofDeletedKeys }),
     verbs: { question: "Roll back", would: "would roll back", did: "rolled back" },
-    since: "after the preview",
+    preview: previewSteps,
+    apply: (steps, onRevision) => applySteps(client, steps, { again, onRevision }),
+    conflictText: (keys) => `; left ${keys} that changed after the preview`,
     prefix: key,
   });
 }

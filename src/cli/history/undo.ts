@@ -1,5 +1,5 @@
 import { hasCode } from "../../client/kv-error.ts";
-import { planUndo, undoSteps } from "../../client/writes/undo.ts";
+import { applyUndo, planUndo, previewUndo, undoSteps } from "../../client/writes/undo.ts";
 import { rangeWithin } from "../../kv/key-range.ts";
 import { abridged } from "../../lib/text.ts";
 import { undoJson } from "../../protocols/json/rollback.ts";
@@ -16,10 +16,15 @@ export const undoCommand = defineCommand({
   usage: "<revision>...",
   argumentsMin: 1,
   argumentsMax: Number.POSITIVE_INFINITY,
-  flags: [{ ...prefixFlag, summary: "only the keys that begin with P" }, ...confirmationFlags],
+  flags: [
+    { ...prefixFlag, summary: "only the keys that begin with P" },
+    { name: "partial", summary: "if some keys have changed since, take back the others" },
+    ...confirmationFlags,
+  ],
   details: [
-    "Each key that the revisions have changed gets the state that it had before. Later writes stay: a key that has changed",
-    "since is named as a conflict, and left alone. kvraft history --prefix P lists the revisions.",
+    "Each key that the revisions have changed gets the state that it had before. If one of these keys has changed",
+    "since, it is named as a conflict, and nothing is undone, because half of a transaction may be inconsistent. With",
+    "--partial, only the conflicts are left alone. kvraft history --prefix P lists the revisions.",
     "",
     "Like rollback, the command shows the keys and asks, needs --yes without a terminal, and skips keys with a lease.",
     "A user who may not read all keys needs --prefix.",
@@ -42,10 +47,11 @@ export const undoCommand = defineCommand({
       );
     });
     const prefix = bytesFlag(call, "prefix");
+    const isPartial = call.flags.has("partial");
     checkCanConfirm(context, call, undoCommand);
     return withClient(context, call.settings, async (client) => {
       const plan = await namingBackups(
-        planUndo(client, { range: rangeOptions(rangeWithin(prefix)), revisions }),
+        planUndo(client, { range: rangeOptions(rangeWithin(prefix)), revisions, isPartial }),
       ).catch((error: unknown) => {
         if (prefix === undefined && hasCode(error, "ErrPermission"))
           (error as Error).message += "; give --prefix with your own keys";
@@ -54,11 +60,15 @@ export const undoCommand = defineCommand({
       const named = `revision${plan.revisions.length > 1 ? "s" : ""} ${abridged(plan.revisions.join(", "), 200)}`;
       if (plan.keys.length === 0)
         context.stderr.write(`kvraft: no key${prefix ? " of the prefix" : ""} was changed by ${named}\n`);
-      return takeBack(context, call, client, {
+      return takeBack(context, call, {
         verbs: { question: "Undo", would: "would undo", did: "undid" },
         way: `of ${named}`,
-        since: "since",
-        again: "undo again",
+        preview: (steps) => previewUndo(plan, steps),
+        apply: (steps, onRevision) => applyUndo(client, plan, steps, onRevision),
+        conflictText: (keys) =>
+          isPartial
+            ? `; left ${keys} that changed since`
+            : `, because ${keys} changed since; --partial takes back the others`,
         prefix,
         steps: (nowMs) => undoSteps(client, plan, nowMs),
         json: (summary, isDryRun) => undoJson(plan, summary, isDryRun, call.settings.encoding),

@@ -10,7 +10,7 @@ import type { ScannedRecord } from "../reads/scanned-record.ts";
 import { compare } from "./comparisons.ts";
 import { operations } from "./operations.ts";
 
-type RollbackClient = Pick<KVClient, "scan" | "getMany" | "transaction" | "revisionBefore">;
+export type RollbackClient = Pick<KVClient, "scan" | "getMany" | "transaction" | "revisionBefore">;
 type Range = { readonly start: Bytes; readonly end?: Bytes };
 
 export type RollbackTarget = { readonly revision: number } | { readonly ageMs: number };
@@ -39,7 +39,8 @@ export type RollbackAction = "restore" | "revert" | "delete" | "skip";
 export type OldRecord = Pick<ScannedRecord, "key" | "value" | "remainingMs"> & Lifetime;
 
 export interface RollbackStep {
-  readonly action: RollbackAction | "conflict";
+  /** With `keep`, the key needs no write, and the transaction only checks that it has not changed. */
+  readonly action: RollbackAction | "conflict" | "keep";
   readonly key: Bytes;
   readonly old: OldRecord | undefined;
   /** The last change of the key at the preview, or 0 if it did not exist. */
@@ -149,17 +150,24 @@ export async function previewSteps(steps: AsyncIterable<RollbackStep>): Promise<
   return summary;
 }
 
-/** If it fails after a change, the KVError has the outcome `unknown`, and `again` says what does the rest. */
+export interface ApplyOptions {
+  /** The advice on how to do the rest after a failure. */
+  readonly again: string;
+  readonly onRevision?: ((revision: number) => void) | undefined;
+  /** Whether a key that has changed after the preview prevents its transaction and all later ones. */
+  readonly stopsAtConflict?: boolean;
+}
+
+/** If it fails after a change, the KVError has the outcome `unknown`. */
 export async function applySteps(
   client: RollbackClient,
   steps: AsyncIterable<RollbackStep>,
-  again: string,
-  onRevision?: (revision: number) => void,
+  { again, onRevision, stopsAtConflict = false }: ApplyOptions,
 ): Promise<RollbackSummary> {
   const summary = emptySummary();
   let [batch, bytes] = [[] as RollbackStep[], 0];
   const write = async (): Promise<void> => {
-    const revision = await applyBatch(client, batch, summary);
+    const revision = await applyBatch(client, batch, summary, stopsAtConflict);
     if (revision !== undefined) onRevision?.(revision);
   };
   try {
@@ -170,6 +178,7 @@ export async function applySteps(
       }
       if (batch.length === batchKeysMax || bytes + step.bytes > batchBytesMax) {
         await write();
+        if (stopsAtConflict && summary.counts.conflict > 0) return summary;
         [batch, bytes] = [[], 0];
       }
       batch.push(step);
@@ -189,13 +198,17 @@ export function changesIn({ counts }: RollbackSummary): number {
   return counts.restore + counts.revert + counts.delete;
 }
 
-/** Writes the steps in one transaction, and returns its revision. It tries again without keys that have changed. */
+/**
+ * Writes the steps in one transaction, and returns its revision. Unless it `stopsAtConflict`, it tries again without keys
+ * that have changed.
+ */
 async function applyBatch(
   client: RollbackClient,
   batch: readonly RollbackStep[],
   summary: RollbackSummary,
+  stopsAtConflict: boolean,
 ): Promise<number | undefined> {
-  for (let steps = batch; steps.length > 0; ) {
+  for (let steps = batch; steps.some(isWrite); ) {
     const revision = await tryToWrite(client, steps);
     if (revision !== undefined) {
       for (const { action, key } of steps) note(summary, action, key);
@@ -207,8 +220,13 @@ async function applyBatch(
       if (!isUnchanged) note(summary, "conflict", key);
       return isUnchanged;
     });
+    if (stopsAtConflict && steps.length < batch.length) break;
   }
   return undefined;
+}
+
+function isWrite({ action }: RollbackStep): boolean {
+  return action !== "keep";
 }
 
 async function tryToWrite(
@@ -216,9 +234,11 @@ async function tryToWrite(
   steps: readonly RollbackStep[],
 ): Promise<number | undefined> {
   const conditions = steps.map(({ key, modified }) => compare.modifiedOf(key).is(modified));
-  const writes = steps.map(({ key, old }) =>
-    old === undefined ? operations.delete(key) : operations.put(key, old.value, { expires: old.expires }),
-  );
+  const writes = steps
+    .filter(isWrite)
+    .map(({ key, old }) =>
+      old === undefined ? operations.delete(key) : operations.put(key, old.value, { expires: old.expires }),
+    );
   try {
     const { isTrue, revision } = await client
       .transaction()
@@ -233,14 +253,10 @@ async function tryToWrite(
   }
 }
 
-function emptySummary(): RollbackSummary {
+export function emptySummary(): RollbackSummary {
   return { counts: { restore: 0, revert: 0, delete: 0, skip: 0, conflict: 0 }, samples: [] };
 }
 
-function note(
-  { counts, samples }: RollbackSummary,
-  action: keyof RollbackSummary["counts"],
-  key: Bytes,
-): void {
-  if (++counts[action] <= samplesMax) samples.push({ action, key });
+export function note({ counts, samples }: RollbackSummary, action: RollbackStep["action"], key: Bytes): void {
+  if (action !== "keep" && ++counts[action] <= samplesMax) samples.push({ action, key });
 }

@@ -1,14 +1,28 @@
-/** Takes back single revisions. It only finds the steps: rollback.ts shows and writes them. */
+/** Takes back single revisions. Unless it is partial, an undo writes nothing if one of their keys has changed since. */
 import { type Bytes, compareBytes, keyAsMapKey, successorOf } from "../../lib/bytes.ts";
 import type { KVClient } from "../kv-client.ts";
 import { KVError } from "../kv-error.ts";
 import { presentRevisionOf } from "../reads/present-revision.ts";
-import { type RollbackPlan, type RollbackStep, stepFor } from "./rollback.ts";
+import {
+  type ApplyOptions,
+  applySteps,
+  changesIn,
+  emptySummary,
+  note,
+  previewSteps,
+  type RollbackClient,
+  type RollbackPlan,
+  type RollbackStep,
+  type RollbackSummary,
+  stepFor,
+} from "./rollback.ts";
 
-type UndoClient = Pick<KVClient, "scan" | "getMany" | "changes">;
+type UndoClient = RollbackClient & Pick<KVClient, "changes">;
 
 export interface UndoRequest extends Pick<RollbackPlan, "range" | "signal"> {
   readonly revisions: readonly number[];
+  /** Whether the other keys are taken back although some have changed since. */
+  readonly isPartial: boolean;
   /** The revision of an earlier preview. Default: the present one. */
   readonly revision?: number | undefined;
   /** Is told about how much memory the plan takes, and may throw. */
@@ -24,6 +38,7 @@ interface UndoneKey {
 }
 
 export interface UndoPlan extends Pick<RollbackPlan, "revision" | "signal"> {
+  readonly isPartial: boolean;
   /** In ascending order. */
   readonly revisions: readonly number[];
   /** By `to`, and then by key. */
@@ -57,8 +72,8 @@ export async function planUndo(client: UndoClient, request: UndoRequest): Promis
   const since = Math.max(1, revisions[0]! - 1);
   if (keys.length > 0) {
     // Find later changes in the history. Comparing records would miss a key that was put and then deleted again.
-    const [start, end, own] = [keys[0]!.key, successorOf(keys.at(-1)!.key), new Set(revisions)];
-    for await (const later of client.changes({ ...call, start, end, revision, since }))
+    const own = new Set(revisions);
+    for await (const later of client.changes({ ...call, ...rangeAround(keys), revision, since }))
       for (const { key } of own.has(later.revision) ? [] : later.keys) {
         const found = byName.get(keyAsMapKey(key));
         if (found !== undefined && later.revision > found.to) found.isChanged = true;
@@ -66,12 +81,18 @@ export async function planUndo(client: UndoClient, request: UndoRequest): Promis
   }
   // Fail if `since` is compacted, because `changes` silently omits compacted revisions.
   await presentRevisionOf(client, { ...range, revision: since });
-  return { revisions, revision, keys: keys.sort((a, b) => a.to - b.to), ...call };
+  return {
+    revisions,
+    revision,
+    isPartial: request.isPartial,
+    keys: keys.sort((a, b) => a.to - b.to),
+    ...call,
+  };
 }
 
 export async function* undoSteps(
   client: UndoClient,
-  { keys, revision, signal }: UndoPlan,
+  { keys, revision, isPartial, signal }: UndoPlan,
   nowMs: number,
 ): AsyncGenerator<RollbackStep> {
   for (let at = 0; at < keys.length; ) {
@@ -84,9 +105,86 @@ export async function* undoSteps(
         { revision, ...(signal && { signal }) },
       );
     const [olds, news] = await Promise.all([read(to), read(revision)]);
-    for (const [place, { isChanged }] of some.entries()) {
+    for (const [place, { key, isChanged }] of some.entries()) {
       const step = stepFor(olds[place], news[place], nowMs);
       if (step !== undefined) yield isChanged ? { ...step, action: "conflict" } : step;
+      else if (!isPartial) yield keeping(key, news[place]);
     }
   }
+}
+
+function keeping(
+  key: Bytes,
+  present: { readonly modified: number; readonly value: Bytes } | undefined,
+): RollbackStep {
+  const bytes = 2 * key.length + (present?.value.length ?? 0);
+  return { action: "keep", key, old: undefined, modified: present?.modified ?? 0, bytes };
+}
+
+/** Returns what the undo would do. If a conflict prevents it, that has only the conflicts. */
+export async function previewUndo(
+  { isPartial }: UndoPlan,
+  steps: AsyncIterable<RollbackStep>,
+): Promise<RollbackSummary> {
+  const summary = await previewSteps(steps);
+  return isPartial ? summary : (conflictsIn(summary) ?? summary);
+}
+
+/**
+ * Writes the steps of a plan. Unless the plan is partial, its preview must have had no conflict, and the result has either
+ * only changes or only conflicts.
+ */
+export async function applyUndo(
+  client: UndoClient,
+  plan: UndoPlan,
+  steps: AsyncIterable<RollbackStep>,
+  onRevision?: ApplyOptions["onRevision"],
+): Promise<RollbackSummary> {
+  const options = { again: "undo again", onRevision };
+  if (plan.isPartial) return applySteps(client, steps, options);
+  // A large undo takes several transactions, and each of them checks only its own keys.
+  const late = conflictsIn(await changedAfterPreview(client, plan));
+  if (late !== undefined) return late;
+  const summary = await applySteps(client, steps, { ...options, stopsAtConflict: true });
+  const [conflicts, done] = [conflictsIn(summary), changesIn(summary)];
+  if (conflicts === undefined || done === 0) return conflicts ?? summary;
+  throw new KVError(
+    "unknown",
+    "Conflict",
+    `Cannot finish the undo: it takes several transactions, and a key has changed between two of them; ${done} keys are ` +
+      "done, and a partial undo does the rest",
+  );
+}
+
+function conflictsIn({ counts: { conflict }, samples }: RollbackSummary): RollbackSummary | undefined {
+  if (conflict === 0) return undefined;
+  return {
+    counts: { ...emptySummary().counts, conflict },
+    samples: samples.filter(({ action }) => action === "conflict"),
+  };
+}
+
+async function changedAfterPreview(
+  client: UndoClient,
+  { keys, revision, signal }: UndoPlan,
+): Promise<RollbackSummary> {
+  const summary = emptySummary();
+  const unchanged = new Set(keys.map(({ key }) => keyAsMapKey(key)));
+  for await (const later of client.changes({
+    ...rangeAround(keys),
+    since: revision,
+    ...(signal && { signal }),
+  }))
+    for (const { key } of later.keys) if (unchanged.delete(keyAsMapKey(key))) note(summary, "conflict", key);
+  return summary;
+}
+
+/** Returns the smallest range that has all of the keys. There must be at least one. */
+function rangeAround(keys: readonly UndoneKey[]): { start: Bytes; end: Bytes } {
+  let [first, last] = [keys[0]!.key, keys[0]!.key];
+  for (const { key } of keys) {
+    if (compareBytes(key, first) < 0) first = key;
+    if (compareBytes(key, last) > 0) last = key;
+  }
+  return { start: first, end: successorOf(last) };
 }

@@ -83,6 +83,12 @@ test(
     await client.delete("b");
     expect(await run(`undo ${revisions} --yes`)).toEqual({
       status: 1,
+      out: `conflict b\nundid 0 keys of revision ${first + 1}, because 1 key changed since; --partial takes back the others\n`,
+      err: "",
+    });
+    expect(await client.count()).toBe(0);
+    expect(await run(`undo ${revisions} --yes --partial`)).toEqual({
+      status: 1,
       out: `restore  a\nconflict b\nundid 1 key of revision ${first + 1}; left 1 key that changed since\n`,
       err: "",
     });

@@ -52,7 +52,7 @@ test.each(seeds)("history --prefix and undo agree with the model; seed %d", (see
       write(admin, "root", ["shop/a/", "bank/"]),
     ];
     const run = shellOf(stage, () => stage.as(alice));
-    const seen = { undone: 0, conflicts: 0, summaries: 0 };
+    const seen = { undone: 0, conflicts: 0, summaries: 0, prevented: 0 };
 
     for (let round = 0; round < 25 || Object.values(seen).includes(0); round++) {
       await sleep(prng.int(10, 100));
@@ -93,7 +93,9 @@ test.each(seeds)("history --prefix and undo agree with the model; seed %d", (see
       const undone = [
         ...new Set(Array.from({ length: prng.int(1, 3) }, () => prng.pick(listed.slice(0, 8)))),
       ];
-      const { status, out: json } = await run(`undo ${undone.join(" ")} --prefix ${prefix} --yes -o json`);
+      const isPartial = round % 2 === 0;
+      const flags = `--prefix ${prefix} --yes -o json${isPartial ? " --partial" : ""}`;
+      const { status, out: json } = await run(`undo ${undone.join(" ")} ${flags}`);
       const { revision: planned, counts } = JSON.parse(json);
       const end = await admin.put("end", "");
       authors.set(end, "root");
@@ -102,6 +104,7 @@ test.each(seeds)("history --prefix and undo agree with the model; seed %d", (see
       const own = [...log.keys()].filter((at) => at > planned && at < end && !authors.has(at));
       const until = own[0] ?? end;
       const wanted = new Map();
+      let [mustConflict, mayConflict] = [false, false];
       for (const key of new Set(undone.flatMap((at) => within(at).map(([key]) => key)))) {
         const first = Math.min(...undone.filter((at) => log.get(at).has(key)));
         const isChanged = [...log].some(
@@ -110,14 +113,21 @@ test.each(seeds)("history --prefix and undo agree with the model; seed %d", (see
         const isRaced = [...log].some(([at, keys]) => at > planned && at < until && keys.has(key));
         const old = valueAt(key, first - 1);
         if (old !== valueAt(key, planned) && !isChanged) wanted.set(key, { old, isRaced });
+        mustConflict ||= old !== valueAt(key, planned) && isChanged;
+        mayConflict ||= mustConflict || isRaced;
       }
       const written = own.flatMap((at) => [...log.get(at)]);
       for (const [key, value] of written) {
         expect([wanted.has(key), value]).toEqual([true, wanted.get(key)?.old]);
         expect(valueAt(key, until - 1)).toBe(valueAt(key, planned));
       }
-      for (const [key, { isRaced }] of wanted)
-        if (!isRaced) expect(written.map(([key]) => key)).toContain(key);
+      expect(counts.conflict > 0 ? mayConflict : !mustConflict).toBe(true);
+      const isPrevented = !isPartial && counts.conflict > 0;
+      if (isPrevented) expect(written).toEqual([]);
+      else
+        for (const [key, { isRaced }] of wanted)
+          if (!isRaced || !isPartial) expect(written.map(([key]) => key)).toContain(key);
+      seen.prevented += Number(isPrevented && wanted.size > 0);
       expect([counts.restore + counts.revert + counts.delete, status]).toEqual([
         written.length,
         Number(counts.conflict > 0),

@@ -227,6 +227,10 @@ describe.skipIf(chromiumPath === null)("the web console", () => {
     await see("2 deleted, such as slip/<b>", "dialog");
     await expectAccessible();
     await click(`Undo revision ${slip}`);
+    await see("cannot be undone, because 1 key changed since", "dialog");
+    await expectAccessible();
+    expect(await page.getByRole("button", { name: "Undo 1 key" }).count()).toBe(0);
+    await click("Preview a partial undo");
     await see("Left alone: 1 key", "dialog");
     await expectAccessible();
     await click("Undo 1 key");
@@ -236,6 +240,35 @@ describe.skipIf(chromiumPath === null)("the web console", () => {
     await click("Close");
     expect([await client.get("slip/a"), await client.get("slip/<b>")]).toEqual(["old", "late"]);
     await client.deleteRange({ prefix: "slip/" });
+  });
+
+  test("an undo takes back a whole transaction, also outside of the listed prefix, or nothing of it", async () => {
+    const keys = ["accounts/1", "emails/a"];
+    const values = () => Promise.all(keys.map((key) => client.get(key)));
+    const write = (value) => client.batch(keys.map((key) => ({ type: "put", key, value })));
+    const preview = async (revision) => {
+      await click("Changes of the keys that start with accounts/");
+      await click(`Undo revision ${revision}`);
+      await see("emails/a", "dialog");
+    };
+    await write("old");
+    const slip = await write("wrong");
+    await page.getByRole("searchbox").fill("accounts/");
+    await preview(slip);
+    await click("Undo 2 keys");
+    await see("Undid 2 keys", "dialog");
+    await click("Close");
+    await click("Close");
+    expect(await values()).toEqual(["old", "old"]);
+
+    await preview(await write("wrong"));
+    await client.put("emails/a", "late");
+    await click("Undo 2 keys");
+    await see("Nothing was undone", "dialog");
+    await click("Cancel");
+    await click("Close");
+    expect(await values()).toEqual(["wrong", "late"]);
+    for (const key of keys) await client.delete(key);
   });
 
   test("the search finds a part of a key in any letter case, and goes on when asked", async () => {

@@ -1,8 +1,8 @@
 import type { RevisionChanges } from "../../../client/kv-client.ts";
 import { presentRevisionOf } from "../../../client/reads/present-revision.ts";
-import { applySteps, previewSteps } from "../../../client/writes/rollback.ts";
-import { planUndo, undoSteps } from "../../../client/writes/undo.ts";
-import { badRequest } from "../../http1/http-error.ts";
+import { changesIn, type RollbackSummary } from "../../../client/writes/rollback.ts";
+import { applyUndo, planUndo, previewUndo, undoSteps } from "../../../client/writes/undo.ts";
+import { badRequest, HttpError, quoted } from "../../http1/http-error.ts";
 import { jsonResponse } from "../../http1/response.ts";
 import { jsonField, originJson } from "../../json/records.ts";
 import { undoJson } from "../../json/rollback.ts";
@@ -55,8 +55,8 @@ export const changeRoutes: readonly Route[] = [
     path: "/v1/undo",
     name: "undo",
     kind: "transaction",
-    summary: "Take back the changes of one revision, or show what that would change",
-    query: ["revision", "prefix", "start", "end", "previewed", "dryRun", "encoding"],
+    summary: "Take back all changes of one revision, or none if one of its keys has changed since",
+    query: ["revision", "prefix", "start", "end", "previewed", "dryRun", "partial", "encoding"],
     required: {
       revision: {
         description: "The revision that is taken back.",
@@ -65,20 +65,34 @@ export const changeRoutes: readonly Route[] = [
     },
     responses: { 200: "Undo" },
     async answer({ client, host, exchange, given }) {
-      const { revision, previewed, dryRun = false } = given;
+      const { revision, previewed, dryRun = false, partial = false } = given;
       if (revision === undefined)
         throw badRequest("revision is missing; GET /v1/changes lists the revisions");
       const range = wantedRange(given);
       const plan = await planUndo(client, {
         range,
         revisions: [revision],
+        isPartial: partial,
         revision: await presentRevisionOf(client, { ...range, ...atRevision(previewed) }),
         signal: exchange.signal,
         onGrowth: (bytes) => exchange.hold(bytes),
       });
-      const steps = undoSteps(client, plan, host.env.clock.wallMs());
-      const summary = await (dryRun ? previewSteps(steps) : applySteps(client, steps, "undo again"));
+      const nowMs = host.env.clock.wallMs();
+      const steps = () => undoSteps(client, plan, nowMs);
+      const preview = await previewUndo(plan, steps());
+      const summary = dryRun || changesIn(preview) === 0 ? preview : await applyUndo(client, plan, steps());
+      if (!dryRun && !partial && summary.counts.conflict > 0) throw nothingUndone(summary);
       return jsonResponse(undoJson(plan, summary, dryRun));
     },
   },
 ];
+
+function nothingUndone({ counts: { conflict }, samples: [first] }: RollbackSummary): HttpError {
+  const key = quoted(Buffer.from(first!.key).toString("latin1"));
+  const keys = conflict === 1 ? `${key} has` : `${conflict} keys, such as ${key}, have`;
+  return new HttpError(
+    409,
+    "Conflict",
+    `Nothing was undone: ${keys} changed since; a partial undo (partial=1) takes back the other keys`,
+  );
+}

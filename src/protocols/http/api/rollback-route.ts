@@ -33,7 +33,7 @@ export const rollbackRoute: Route = {
     const steps = rollbackSteps(client, plan, host.env.clock.wallMs());
     const summary = await (dryRun
       ? previewSteps(steps)
-      : applySteps(client, steps, `roll back to revision ${plan.to} again`));
+      : applySteps(client, steps, { again: `roll back to revision ${plan.to} again` }));
     return jsonResponse(rollbackJson(plan, summary, dryRun));
   },
 };

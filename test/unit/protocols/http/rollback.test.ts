@@ -1,4 +1,6 @@
 import { expect, test } from "bun:test";
+import { applyUndo, planUndo, undoSteps } from "../../../../src/client/writes/undo.ts";
+import { emptyBytes } from "../../../../src/lib/bytes.ts";
 import { HttpWorld } from "./http-world.ts";
 
 // Goal: a rollback brings back what was there, and destroys nothing that its preview did not show.
@@ -95,7 +97,7 @@ test("more keys than one transaction takes come back", async () => {
   expect(records.map(({ valueText }) => valueText)).toEqual(keys.toSorted());
 });
 
-test("changes are listed in pages, and an undo leaves what has changed since the revision or the preview", async () => {
+test("changes are listed in pages, and a partial undo leaves what has changed since the revision or the preview", async () => {
   const { world, client, put, all } = await start(3);
   const keys = Array.from({ length: 30 }, (_, at) => `p/${at}`);
   const first = await world.wait(
@@ -117,10 +119,60 @@ test("changes are listed in pages, and an undo leaves what has changed since the
   const { changes: older, more } = await changes(`revision=${last - 1}`);
   expect([older[0].counts.put, older[0].keys.length, more]).toEqual([30, 20, false]);
   expect((await changes(`since=${last}`)).changes).toEqual([]);
-  const undo = async (query) => (await world.ask(`POST /v1/undo?revision=${first}&prefix=p/&${query}`)).json;
+  const undo = async (query) =>
+    (await world.ask(`POST /v1/undo?revision=${first}&prefix=p/&partial=1&${query}`)).json;
   expect(await undo("dryRun=1")).toMatchObject({ revision: last, counts: { delete: 29, conflict: 1 } });
   await put("p/1", "late");
   expect((await undo(`previewed=${last}`)).counts).toMatchObject({ delete: 28, conflict: 2 });
   expect(await all()).toEqual({ "p/0": "since", "p/1": "late", q: "1" });
   expect(await world.statusOf("POST /v1/undo")).toBe(400);
+});
+
+test.each([
+  ["one transaction", 3],
+  ["several transactions", 9_000],
+])(
+  "an undo of %s writes nothing if a key has changed since the revision or the preview",
+  async (_, length) => {
+    const { world, client, put } = await start();
+    const keys = Array.from({ length }, (_, at) => `k/${at}`).sort();
+    const last = keys.at(-1)!;
+    const slip = await world.wait(client.batch(keys.map((key) => ({ type: "put", key, value: "1" }))));
+    const undo = (query) => world.ask(`POST /v1/undo?revision=${slip}&${query}`);
+    await put(last, "late");
+    for (const query of [`previewed=${slip}`, "partial=0"]) {
+      const { status, json } = await undo(query);
+      expect([status, json.error]).toMatchObject([409, { code: "Conflict", outcome: "refused" }]);
+      expect(json.error.message).toContain(`"${last}" has changed since`);
+    }
+    expect((await undo("dryRun=1")).json).toMatchObject({
+      counts: { delete: 0, conflict: 1 },
+      keys: [{ action: "conflict", key: last }],
+    });
+    expect(await world.wait(client.count())).toBe(length);
+    await world.wait(client.delete(last));
+    expect((await undo("partial=0")).json.counts).toMatchObject({ delete: length - 1, conflict: 0 });
+  },
+);
+
+test.each([
+  ["that it writes", 3, "k/1", 0],
+  ["that is as it was", 3, "gone", 0],
+  ["of its second transaction", 9_000, "k/5", 3_999],
+])("an undo stops if a key %s changes just before the first write", async (_, length, key, undone) => {
+  const { world, client } = await start();
+  const keys = ["gone", ...Array.from({ length }, (_, at) => `k/${at}`)];
+  const slip = await world.wait(client.batch(keys.map((key) => ({ type: "put", key, value: "1" }))));
+  await world.wait(client.delete("gone"));
+  const plan = await world.wait(
+    planUndo(client, { range: { start: emptyBytes }, revisions: [slip], isPartial: false }),
+  );
+  async function* steps() {
+    await client.put(key, "late");
+    yield* undoSteps(client, plan, 0);
+  }
+  expect(await world.wait(applyUndo(client, plan, steps()).catch((error) => error))).toMatchObject(
+    undone === 0 ? { counts: { delete: 0, conflict: 1 } } : { outcome: "unknown", code: "Conflict" },
+  );
+  expect(await world.wait(client.count({ prefix: "k/" }))).toBe(length - undone);
 });
