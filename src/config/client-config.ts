@@ -37,6 +37,8 @@ export function parseClientConfig(
   const timeoutMs = readDuration(file, "timeout", timeoutRangeMs, defaultTimeoutMs);
   const clusterId = readClusterId(file, "clusterId");
   const tls = readClientTls(file);
+  file.refuseEmpty("tls", "no TLS");
+  file.refuseEmpty("clusterId", "that any cluster is accepted");
   problems.throwIfAny();
   assert(servers !== undefined && timeoutMs !== undefined, "a configuration without problems lacks nothing");
   return { servers: servers.map(addressOf), clusterId, timeoutMs, ...(tls && { tls }) };

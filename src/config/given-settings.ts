@@ -55,6 +55,7 @@ export class GivenSettings {
   /** The values of the flags. The key is the path of the setting, such as `me` for the flag `--me`. */
   readonly #flags: ReadonlyMap<string, string>;
   readonly #variables = new Map<string, string>();
+  readonly #emptyVariables = new Set<string>();
   /** The names of all environment variables that `find()` has looked up, set or not. These are the valid variable names. */
   readonly #known = new Set<string>();
   readonly #used = new Map<string, UsedSetting>();
@@ -75,7 +76,13 @@ export class GivenSettings {
     );
     // An empty variable counts as absent, because `VARIABLE= command` is how people clear one in a shell.
     for (const [name, text] of Object.entries(environment))
-      if (name.startsWith(prefix) && text !== undefined && text !== "") this.#variables.set(name, text);
+      if (text === "") this.#emptyVariables.add(name);
+      else if (name.startsWith(prefix) && text !== undefined) this.#variables.set(name, text);
+  }
+
+  /** Whether the variable of a setting is set to the empty text. */
+  isEmpty(path: string): boolean {
+    return this.#emptyVariables.has(variableOf(path));
   }
 
   /** Whether KVRAFT_SERVERS is set, which lets a server start without a configuration file. */

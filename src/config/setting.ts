@@ -32,6 +32,8 @@ export interface Setting {
   readonly preset?: unknown;
   /** The default in words, if it is no fixed value. */
   readonly unset?: string;
+  /** Marks a setting that protects data, and says what it means to lack it. An empty value is then refused. */
+  readonly without?: string;
   /** Whether SIGHUP applies a change. Any other change is logged, and waits for a restart. */
   readonly isLive?: true;
   /** The first release that knows the setting, from 0.9.0 on. An earlier one refuses it, which matters for a rollback. */

@@ -44,7 +44,7 @@ const etcd = {
   httpListen: { is: listenUrls("127.0.0.1:2382"), unset: "none",
     about: "Further URLs, which serve only the gateway, the probes and the metrics." },
   hosts: { is: list("a list of host names", (text) => text.toLowerCase() || undefined), unset: "any host",
-    about: "An HTTP request without TLS must name one of these hosts." },
+    without: "that any host is accepted", about: "An HTTP request without TLS must name one of these hosts." },
   advertise: { is: serverUrl, unset: "this server's ip with the port of listen",
     about: "The client URL in the list of members, such as https://db1:2379." },
   progressInterval: { is: duration(100, day), preset: 10 * minute,
@@ -73,18 +73,20 @@ const etcd = {
 } satisfies SettingRows;
 
 const certificate = {
-  cert: { is: path, unset: "no TLS", about: "The PEM file with this server's certificate." },
+  cert: { is: path, unset: "no TLS", without: "no TLS", about: "The PEM file with this server's certificate." },
   key: { is: path, unset: "no TLS", about: "The PEM file with the key of that certificate." },
 } satisfies SettingRows;
 
 const tlsRules = {
-  allowedNames: { is: names, unset: "any name", about: "The other side's certificate needs one of these common names." },
-  allowedHosts: { is: names, unset: "any host", about: "The other side's certificate needs one of these hosts." },
-  minVersion: { is: word(["1.2", "1.3"]), default: defaultTlsRules.minVersion,
+  allowedNames: { is: names, unset: "any name", without: "that any name is accepted",
+    about: "The other side's certificate needs one of these common names." },
+  allowedHosts: { is: names, unset: "any host", without: "that any host is accepted",
+    about: "The other side's certificate needs one of these hosts." },
+  minVersion: { is: word(["1.2", "1.3"]), default: defaultTlsRules.minVersion, without: "that TLS 1.2 is accepted",
     about: "The oldest version of TLS: 1.2 or 1.3." },
   maxVersion: { is: word(["1.2", "1.3"]), default: defaultTlsRules.maxVersion,
     about: "The newest version of TLS: 1.2 or 1.3." },
-  ciphers: { is: cipherList, unset: "all supported suites",
+  ciphers: { is: cipherList, unset: "all supported suites", without: "that all suites are accepted",
     about: "The cipher suites for TLS 1.2, such as [TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384]." },
   selfSigned: { is: duration(0, 1000 * 366 * day), default: 0,
     about: "If cert is missing or has expired, a start makes cert and key, valid for this long. 0 disables that." },
@@ -94,10 +96,12 @@ const tlsRules = {
 
 const tls = {
   ...certificate,
-  clientCa: { is: path, mistakes: ["ca"], unset: "none", about: "The PEM file with the CAs of the clients." },
+  clientCa: { is: path, mistakes: ["ca"], unset: "none", without: "that clients need no certificate",
+    about: "The PEM file with the CAs of the clients." },
   clientAuth: { is: word(["none", "optional", "required"]), unset: "required with clientCa, and none without",
     about: "Whether a client needs a certificate: none, optional or required." },
-  crl: { is: path, unset: "none", about: "The PEM file with a revocation list for each CA." },
+  crl: { is: path, unset: "none", without: "that revoked certificates are accepted",
+    about: "The PEM file with a revocation list for each CA." },
   certificateLogin: { is: flag, default: defaultTlsRules.certificateLogin,
     about: "The name in a client's certificate counts as a login." },
   ...tlsRules,
@@ -116,18 +120,18 @@ const peerTls = {
 } satisfies SettingRows;
 
 const backup = {
-  to: { is: by(readBackupTarget), mistakes: ["path", "dir", "folder", "bucket"], unset: "no backups",
+  to: { is: by(readBackupTarget), mistakes: ["path", "dir", "folder", "bucket"], unset: "no backups", without: "no backups",
     about: "A directory, or s3://bucket/prefix. Credentials come from AWS_ACCESS_KEY_ID and so on, or ~/.aws/credentials." },
   every: { is: duration(1000, 31 * day), preset: hour, mistakes: ["interval"], about: "The time between full backups." },
   keep: { is: whole(1, 100_000), preset: 48, mistakes: ["retain"],
     about: "At least this many backups stay, covering at least (keep - 1) times every." },
-  continuous: { is: duration(100, hour), unset: "only full backups",
+  continuous: { is: duration(100, hour), unset: "only full backups", without: "only full backups",
     about: "Also saves the changes, after at most this long, such as 5s." },
   testEvery: { is: inMs(readTestInterval), default: day, since: "0.9.0",
     about: "How often the cluster tests its own restore. 0 disables that." },
-  keyFile: { is: by(readKeyPath), mistakes: ["key"], since: "0.9.0", unset: "no encryption",
+  keyFile: { is: by(readKeyPath), mistakes: ["key"], since: "0.9.0", unset: "no encryption", without: "unencrypted backups",
     about: "The file from kvraft snapshot keygen. Its first key encrypts the backups, and all its keys decrypt." },
-  kmsKey: { is: ofS3(wantedKmsKey, isKmsKey), since: "0.9.0", unset: "none",
+  kmsKey: { is: ofS3(wantedKmsKey, isKmsKey), since: "0.9.0", unset: "none", without: "no SSE-KMS",
     about: "Asks S3 to encrypt with this key (SSE-KMS), such as alias/backups." },
   endpoint: { is: ofS3(wantedEndpoint, isEndpoint), unset: "from the environment, or AWS", about: "The S3 server's URL." },
   region: { is: ofS3(wantedRegion, isRegion), unset: "from the environment", about: "The region of the bucket." },
@@ -135,12 +139,15 @@ const backup = {
 } satisfies SettingRows;
 
 const standby = {
-  of: { mistakes: ["source", "primary", "endpoints"], unset: "no standby",
+  of: { mistakes: ["source", "primary", "endpoints"], unset: "no standby", without: "a primary that accepts writes",
     about: "The source, such as kvraft://db1:5001,db2:5001, or the URLs of etcd with http:// or https://." },
   forward: { is: flag, default: false, about: "Passes the writes of etcd's API on to a source that is etcd." },
-  tls: { unset: "true with https://, ca or cert", about: "Whether a source that is kvraft is reached with TLS." },
-  ca: { is: by(readSecretPath), mistakes: ["cacert"], unset: "the public CAs", about: "The PEM file with the source's CA." },
-  cert: { is: by(readSecretPath), unset: "none", about: "The PEM file with the standby's certificate at the source." },
+  tls: { unset: "true with https://, ca or cert", without: "no TLS",
+    about: "Whether a source that is kvraft is reached with TLS." },
+  ca: { is: by(readSecretPath), mistakes: ["cacert"], unset: "the public CAs", without: "no TLS, or the public CAs",
+    about: "The PEM file with the source's CA." },
+  cert: { is: by(readSecretPath), unset: "none", without: "no certificate",
+    about: "The PEM file with the standby's certificate at the source." },
   key: { is: by(readSecretPath), unset: "none", about: "The PEM file with the key of that certificate." },
   user: { is: by(readSourceUser), mistakes: ["username"], unset: "no login",
     about: "A user of the source with the role admin, or root in etcd." },
@@ -257,22 +264,23 @@ export const serverSettings = {
   etcd: { keys: etcd, example: "2379",
     about: "The port for etcd's API (docs/etcd.md). It uses the setting tls. The short form etcd: 2379 listens on " +
       "loopback, and etcd: HOST:PORT on that address." },
-  tls: { keys: tls, example: "{cert: server.crt, key: server.key}", isLive: true,
+  tls: { keys: tls, example: "{cert: server.crt, key: server.key}", isLive: true, without: "no TLS",
     about: "TLS for clients (docs/reference/tls.md). Changed files are read again. Turning it on or off needs a restart." },
   peerTls: { keys: peerTls, example: "{cert: server.crt, key: server.key, ca: ca.crt}", isLive: true,
+    without: "no TLS between the members",
     about: "Mutual TLS between the members, each of which needs a peerPort. Turning it or clientCert on or off, and a " +
       "change of verify or selfSigned, need a restart." },
-  clusterKey: { isLive: true, unset: "none",
+  clusterKey: { isLive: true, unset: "none", without: "that members need no key",
     about: "The file with a key that authenticates members, or a list: the first is used, and all are accepted. Turning " +
       "it on or off needs a restart." },
   dataDir: { is: path, mistakes: ["dir", "path"], unset: "data/server1 for me 0, and so on",
     about: "The data directory, relative to the working directory." },
-  auditLog: { is: by(readPathOrNone), default: "none",
+  auditLog: { is: by(readPathOrNone), default: "none", without: "no audit log",
     about: "A file with one line of JSON for each change of users or members, and each refusal " +
       "(docs/reference/permissions.md)." },
-  backup: { keys: backup, example: "{to: backups}",
+  backup: { keys: backup, example: "{to: backups}", without: "no backups",
     about: "Automatic backups (docs/backup.md). Give all servers the same." },
-  standby: { keys: standby, example: "{of: kvraft://db1:5001}", since: "0.9.0",
+  standby: { keys: standby, example: "{of: kvraft://db1:5001}", since: "0.9.0", without: "a primary that accepts writes",
     about: "Makes empty servers a standby (docs/standby.md), but never a primary. Give all servers the same." },
   timings: { keys: timings, example: "{heartbeat: 100ms}",
     about: "tick <= heartbeat < electionMin < electionMax, best the same on all servers. If one of the last three is " +

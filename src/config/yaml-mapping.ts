@@ -208,14 +208,35 @@ export class Mapping {
   get(key: string): Located | undefined {
     const located = this.#find(key);
     if (located !== undefined) return this.#recorded(located);
-    const empty = this.#values.get(key);
-    if (empty !== undefined && !this.problems.allowsEmpty && isScalar(empty.node) && empty.node.source === "")
+    const empty = this.#withoutValue(key);
+    if (empty !== undefined && !this.problems.allowsEmpty)
       this.problems.warn(
         empty.line,
         `${empty.key} has no value, so the default is used; give one, or remove the line`,
       );
     this.#source.given.record(this.pathOf(key), null);
     return undefined;
+  }
+
+  /**
+   * Records a problem if `key` has no value, although its line or its variable is there, as a template leaves them. An
+   * explicit `null` is a decision. `effect` says what the missing value would mean.
+   */
+  refuseEmpty(key: string, effect: string): void {
+    if (this.#find(key) !== undefined) return;
+    const [path, line] = [this.pathOf(key), this.#withoutValue(key)?.line];
+    const found = `no value, which would mean ${effect}`;
+    if (line !== undefined)
+      this.problems.add(line, path, found, "a value, or remove the line if you mean that");
+    if (this.#source.given.isEmpty(path))
+      this.problems.add(variableOf(path), path, found, "a value, or unset the variable if you mean that");
+  }
+
+  #withoutValue(key: string): Located | undefined {
+    const located = this.#values.get(key);
+    return located?.scalar === null && isScalar(located.node) && located.node.source === ""
+      ? located
+      : undefined;
   }
 
   /** Records the default value (`shown`) of a `key` that is not set, so that `kvraft config show` can print it. */

@@ -101,6 +101,8 @@ export const snapshotSaveCommand = defineCommand({
       ...accessOf(context, call, path, snapshotSaveCommand),
       kmsKey: kmsKeyOf(context, call, path),
     };
+    if (access.keyFile === undefined) refuseEmpty(context, "KVRAFT_BACKUP_KEYFILE");
+    if (access.kmsKey === undefined && hasScheme(path)) refuseEmpty(context, "KVRAFT_BACKUP_KMSKEY");
     const saveLocal =
       access.keyFile === undefined
         ? save
@@ -130,6 +132,14 @@ async function upload(
       snapshotSaveCommand,
     );
   return saveInto(context, place, name, access, save);
+}
+
+function refuseEmpty({ environment }: Context, name: `KVRAFT_${string}`): void {
+  if (environment[name] === "")
+    throw usageError(
+      `${name} is empty; name the key, or unset the variable to save a backup without it`,
+      snapshotSaveCommand,
+    );
 }
 
 function kmsKeyOf({ environment }: Context, { flags }: Call<"s3-kms-key">, path: string): string | undefined {

@@ -43,7 +43,7 @@ test("a cluster is named by 16 hexadecimal digits, in quotes or not, also when t
   ])
     for (const text of [id, `"${id}"`])
       expect(parseClientConfig(`${servers}clusterId: ${text}\n`, "c.yml").clusterId).toBe(id.toLowerCase());
-  expect(parseClientConfig(`${servers}clusterId:\n`, "c.yml").clusterId).toBeUndefined();
+  expect(parseClientConfig(`${servers}clusterId: null\n`, "c.yml").clusterId).toBeUndefined();
   for (const wrong of ["a1b2", "a1b2c3d4e5f60718a", "xyz", "true", "[a1b2c3d4e5f60718]"])
     expect(() => parseClientConfig(`${servers}clusterId: ${wrong}\n`, "c.yml")).toThrow(
       /c\.yml:2: clusterId: found .*; wanted 16 hexadecimal digits/,

@@ -39,8 +39,8 @@ test("the file of every option shows each key at its default", () => {
   const text = read("every-option.yml");
   const defaults = new GivenSettings({});
   const asShipped = parseServerConfig(text, "every-option.yml", defaults).config;
-  // These sections are off unless they are given.
-  const usual = text.replaceAll(/^# (http|etcd|tls|peerTls|backup|standby):\n(#.*\n)*/gm, "");
+  // These settings are off unless they are given.
+  const usual = text.replaceAll(/^# (http|etcd|tls|peerTls|backup|standby|clusterKey):\n(#.*\n)*/gm, "");
   const uncommented = usual.replaceAll(/^# ( *[a-zA-Z]+:( |$))/gm, "$1");
   const given = new GivenSettings({});
   const { config } = parseServerConfig(uncommented, "every-option.yml", given);

@@ -1,0 +1,23 @@
+/** A template with a missing input leaves a line or a variable without a value. That must not switch a protection off. */
+import type { Setting } from "./setting.ts";
+import { serverSettings } from "./settings.ts";
+import type { Mapping } from "./yaml-mapping.ts";
+
+/** The settings that turn their section on. Each other setting protects nothing while its section is off. */
+const switches: readonly string[] = ["cert", "to", "of"];
+
+/** Records a problem for each empty setting whose row has `without`. */
+export function refuseEmptyProtections(file: Mapping): void {
+  for (const [name, { keys, without }] of Object.entries<Setting>(serverSettings)) {
+    if (keys === undefined) {
+      if (without !== undefined) file.refuseEmpty(name, without);
+      continue;
+    }
+    const section = file.mapping(name);
+    const isOn = Object.keys(keys).some((key) => section.has(key));
+    if (!isOn && without !== undefined) file.refuseEmpty(name, without);
+    const ownSwitch = Object.keys(keys).find((key) => switches.includes(key));
+    for (const [key, row] of Object.entries(keys))
+      if (row.without !== undefined && (isOn || key === ownSwitch)) section.refuseEmpty(key, row.without);
+  }
+}
