@@ -68,23 +68,32 @@ export async function listBackups(storage: BackupStorage, downloads: boolean): P
   return { backups: found, chains: chainsOf([...files, ...found], abridged) };
 }
 
+/** Throws a KvraftError if a file outside of cold storage cannot be read, because it may be the newest backup. */
+export function checkOrigins(storage: BackupStorage, backups: readonly ListedBackup[]): void {
+  const unknown = backups.find(({ origin, isArchived }) => origin === undefined && !isArchived);
+  if (unknown?.keyMissing !== undefined) throw unknown.keyMissing;
+  if (unknown !== undefined)
+    throw new KvraftError(
+      "INVALID_ARGUMENT",
+      `Cannot ${choosingIn(storage)}: ${JSON.stringify(unknown.name)} cannot be read, and may be the newest; ` +
+        "move it away, or name a file",
+    );
+}
+
+function choosingIn(storage: BackupStorage): string {
+  return `choose a backup in "${storage.addressOf("")}"`;
+}
+
 /** Returns the name of the newest backup. Rejects with a KvraftError unless all are known to be of one history. */
 export async function newestBackup(
   storage: BackupStorage,
   { backups, chains }: BackupListing,
   choice: ChainChoice,
 ): Promise<string> {
-  const action = `choose a backup in "${storage.addressOf("")}"`;
+  const action = choosingIn(storage);
   const all = backups.filter(({ isArchived }) => !isArchived);
   if (all.length === 0) throw new KvraftError("NOT_FOUND", `Cannot ${action}: there is no file *.kvraft`);
-  const unknown = all.find(({ origin }) => origin === undefined);
-  if (unknown?.keyMissing !== undefined) throw unknown.keyMissing;
-  if (unknown !== undefined)
-    throw new KvraftError(
-      "INVALID_ARGUMENT",
-      `Cannot ${action}: ${JSON.stringify(unknown.name)} cannot be read, and may be the newest; ` +
-        "move it away, or name a file",
-    );
+  checkOrigins(storage, all);
   const alone = ({ name, origin }: ListedBackup) => chainsOf([{ name, bytes: 0, origin }]);
   const clusters = [...Map.groupBy(all, ({ origin }) => clusterKeyOf(origin!)).values()].map((each) =>
     each.flatMap(alone),

@@ -51,7 +51,8 @@ export const rollbackCommand = defineCommand({
     "moment, and more in several steps. A rollback is a write like any other, so kvraft undo takes it back.",
     "",
     "With --backup, the old keys come from a backup, so the history need not have them. --to then chooses a point of a",
-    "continuous backup, as for snapshot restore, and may be latest. Without --to, they come from the full backup.",
+    "continuous backup, as for snapshot restore, and may be latest. A directory or a prefix needs --to if keys have",
+    "changed after its last full backup. A file without --to means the state in that file.",
     "",
     "Exit status:",
     "  0  the keys are back, or there was nothing to do",
@@ -109,7 +110,7 @@ async function fromBackup(rolling: Rolling, wanted: WantedBackup): Promise<numbe
   const ownId = (await client.members()).clusterId;
   return withBackupKeys(
     context,
-    wanted,
+    { ...wanted, isForRollback: true },
     rolling.range,
     async ({ clusterId, revision: to, version, createdAt }, records) => {
       const isOtherCluster = clusterId !== ownId;

@@ -27,7 +27,8 @@ export const snapshotConvertCommand = defineCommand({
     ...storageFlags,
   ],
   details: [
-    "With --to, the new file has that point in time of a continuous backup. See kvraft snapshot restore --help.",
+    "With --to, the new file has that point in time of a continuous backup. Without it, a directory or a prefix means its",
+    "latest state. See kvraft snapshot restore --help.",
     "The new file is never encrypted: --backup-key only opens the old ones.",
     "",
     "etcdutl snapshot restore takes etcd's format, for etcd 3.5 or later. It has the keys with their revisions, versions",
@@ -35,7 +36,7 @@ export const snapshotConvertCommand = defineCommand({
     "",
     "Exit status:",
     "  0  the snapshot is complete",
-    "  1  the backup is corrupt, or --to lies after a gap or a corrupt incremental backup",
+    "  1  the backup is corrupt, or the point in time lies after a gap or a corrupt incremental backup",
     "  2  the new file already exists, or the conversion needs --force",
   ].join("\n"),
   examples: [
@@ -59,7 +60,7 @@ export const snapshotConvertCommand = defineCommand({
     return withBackup(
       context,
       { place, access, point, room: dirname(path), keepsLastEvents: true },
-      async ({ reader, checked, path: from }) => {
+      async ({ reader, checked, path: from, replayed }) => {
         const { checksum: _checksum, ...backup } = checked;
         if (backup.version === "etcd")
           throw new KvraftError(
@@ -67,7 +68,7 @@ export const snapshotConvertCommand = defineCommand({
             `Cannot convert "${place}": it is a snapshot of etcd already; use it as it is`,
           );
         // etcdutl, which restores the new file, says nothing of the users.
-        if (isForEtcd && point !== undefined) tellRestoredAccess(context, reader.accounts());
+        if (isForEtcd && replayed !== undefined) tellRestoredAccess(context, reader.accounts());
         if (!isForEtcd) publishBackup(from, path);
         tellSaved(
           context,

@@ -16,19 +16,19 @@ export const snapshotInspectCommand = defineCommand({
   flags: [pointFlag, ...storageFlags],
   details: [
     "Reads the whole file, and compares the checksum of all keys and values. Changes nothing.",
-    "Of a directory or a prefix in S3 it takes the newest backup, as kvraft snapshot restore does.",
+    "Of a directory or a prefix in S3 it checks the latest state, as kvraft snapshot restore does.",
     "With -, it reads a backup from stdin. An encrypted one needs --backup-key.",
     "With --to it also checks the incremental backups up to that point in time, and shows the state then.",
     "",
     "Exit status:",
     "  0  the backup is intact",
-    "  1  the file is corrupt, or is not a backup; or --to lies after a gap or a corrupt incremental backup",
+    "  1  the file is corrupt, or is not a backup; or the point in time lies after a gap or a corrupt incremental backup",
     "  2  the file does not exist, has the format of another version, or its key is missing",
   ].join("\n"),
   examples: [
     "kvraft snapshot inspect monday.kvraft",
     "kvraft snapshot inspect -o json monday.kvraft",
-    "kvraft snapshot inspect backups --to latest",
+    "kvraft snapshot inspect backups --to 10m",
   ],
   run: (context, call): Promise<number> => {
     const [path] = call.positionals as [string];

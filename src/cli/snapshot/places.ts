@@ -130,7 +130,7 @@ export async function locate(
 
 /**
  * Calls `use` with the local path of a backup, and with the name under which the user knows it. For a directory or a prefix,
- * that is its newest backup.
+ * that is its newest full backup.
  */
 export async function withBackupFile<T>(
   context: Context,
@@ -163,7 +163,6 @@ export async function withBackupFile<T>(
     );
     const newest = await newestBackup(storage, listing, new ChainChoice(storage, access.commandFor));
     context.stderr.write(`the newest backup is ${JSON.stringify(storage.addressOf(newest))}\n`);
-    tellLaterChanges(context, listing.chains, newest);
     return storage.withFile(newest, (path) => use(path, storage.addressOf(newest)));
   });
 }

@@ -1,4 +1,4 @@
-/** What `--to` does: it makes an ordinary backup of one moment of a continuous backup. */
+/** Makes an ordinary backup of one moment of a continuous backup. */
 import type { Backup } from "../../backup/backup.ts";
 import { BackupReader } from "../../backup/backup-reader.ts";
 import { ChainReplay } from "../../backup/chain/chain-replay.ts";

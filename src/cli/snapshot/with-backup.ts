@@ -16,7 +16,10 @@ export interface WantedBackup {
   /** A file, a directory, an `s3://` address, or `-` for stdin. */
   readonly place: string;
   readonly access: StorageAccess;
+  /** Without a point, a file means itself, and a directory or a prefix means its latest state. */
   readonly point: RestorePoint | undefined;
+  /** Whether a directory or a prefix needs a point if keys have changed after its last full backup. */
+  readonly isForRollback?: boolean;
   /** Where the backup of `point` is made. The default is the temporary directory of the system. */
   readonly room?: string;
   /** Whether the backup of `point` needs its `lastEvents`. */
@@ -34,7 +37,16 @@ interface FoundBackup {
 type Use = (found: FoundBackup) => Promise<number>;
 
 /** Verifies the whole backup, and calls `use`. If it is corrupt, prints the problem and returns exit status 1. */
-export function withBackup(
+export async function withBackup(context: Context, wanted: WantedBackup, use: Use): Promise<number> {
+  if (wanted.point !== undefined || wanted.place === "-") return withChosenBackup(context, wanted, use);
+  const { withDefaultPoint } = await import("./default-point.ts");
+  return withDefaultPoint(context, wanted).then(
+    (chosen) => withChosenBackup(context, chosen, use),
+    (error: unknown) => tellCorruption(context, error, (message) => message),
+  );
+}
+
+function withChosenBackup(
   context: Context,
   { place, access, point, room, keepsLastEvents = false }: WantedBackup,
   use: Use,

@@ -40,9 +40,7 @@ test("three servers come back at the moment before a mistake, after their saver 
   expect((await snapshot("list", backup.to)).stdout).toMatch(
     /^MADE.*\n.*kvraft\n\nCHANGES.*\nspan .* to 4 .*\n$/,
   );
-  expect(await snapshot("inspect", backup.to)).toMatchObject(
-    says(0, "later changes exist, up to revision 4"),
-  );
+  expect(await snapshot("inspect", backup.to)).toMatchObject(says(0, "chose revision 4"));
   const { point } = JSON.parse((await snapshot("inspect", backup.to, "--to", good, "-o", "json")).stdout);
   await using next = new Cluster({ backup });
   const restore = (index, to) => snapshot("restore", backup.to, next.servers[index].configPath, "--to", to);
@@ -63,6 +61,44 @@ test("three servers come back at the moment before a mistake, after their saver 
   expect(asked).toMatchObject(says(2, "the backups are of 2 clusters; name a file"));
   const [file] = /\S+-i\w+\.kvraft/.exec(asked.stderr);
   expect((await snapshot("inspect", file, "--to", "latest")).stdout).toContain(`revision ${revision},`);
+  expect(await snapshot("inspect", backup.to)).toMatchObject(
+    says(2, /kvraft snapshot inspect \S+ --to latest\n/),
+  );
+});
+
+test("without --to, a directory means its latest state, a file means itself, and a rollback asks", async () => {
+  const [to, out] = [temporaryDirectory(), temporaryDirectory()];
+  await using cluster = await Cluster.start({ nodes: 1, backup: { to, continuous: "100ms" } });
+  const client = cluster.client({ timeoutMs: 60_000 });
+  const rollBack = (...words) => cluster.cli(["rollback", "late", "--yes", "--backup", ...words]);
+  await awaitSaved(client, 1);
+  await until("the first incremental backup", () => incrementsIn(to).length > 0);
+  const full = `${to}/${readdirSync(to).find((name) => name.endsWith(".kvraft"))}`;
+  expect((await rollBack(to)).code).toBe(0);
+  await awaitSaved(client, await client.put("late", "acknowledged"));
+
+  expect((await kvraft(["export", "--backup", to])).stdout).toContain("acknowledged");
+  expect(await kvraft(["export", "--backup", full])).toMatchObject({
+    ...says(0, "later changes exist"),
+    stdout: "",
+  });
+  expect((await snapshot("convert", to, `${out}/etcd.db`, "--format", "etcd")).code).toBe(0);
+  expect((await kvraft(["export", "--backup", `${out}/etcd.db`])).stdout).toContain("acknowledged");
+  await using next = new Cluster({ nodes: 1 });
+  expect((await snapshot("restore", to, next.servers[0].configPath)).code).toBe(0);
+  next.servers[0].start();
+  expect(await next.client({ timeoutMs: 60_000 }).get("late")).toBe("acknowledged");
+
+  expect(await rollBack(to)).toMatchObject(
+    says(2, /later changes exist, up to revision 2 .*--to 1 for the full backup/),
+  );
+  expect(await client.get("late")).toBe("acknowledged");
+  for (const words of [[to, "--to", "1"], [full]]) {
+    await client.put("late", "again");
+    expect([(await rollBack(...words)).code, await client.get("late")]).toEqual([0, undefined]);
+  }
+  writeFileSync(`${to}/unreadable.kvraft`, "x");
+  expect(await kvraft(["export", "--backup", to])).toMatchObject(says(2, "may be the newest"));
 });
 
 test("the lag is shown, a moment becomes a file, and a broken chain changes nothing", async () => {
