@@ -83,6 +83,7 @@ export const initCommand = defineCommand({
     "",
     "The file is kvraft.yml by default, and - is stdout. An existing file is never overwritten.",
     "The default data directory is /var/lib/kvraft/data for a file below /etc, and data/serverN for any other file.",
+    "The file gets its absolute path, so the server finds its data from any working directory.",
     "",
     "With --me hostname all machines can use the same file: each server finds its own entry by its host name.",
   ].join("\n"),
@@ -109,7 +110,7 @@ export const initCommand = defineCommand({
           "there with --cluster-key.\n",
       );
     }
-    if (path !== "-") await writeNewFile(path, text);
+    if (path !== "-") await writeNewFile(path, text, 0o666);
     if (call.settings.format === "json") context.stdout.write(jsonLine({ file: path, text }));
     else context.stdout.write(path === "-" ? text : nextSteps(path, answers));
     return exitStatus.done;
@@ -129,7 +130,8 @@ async function answersOf(context: Context, call: InitCall, path: string): Promis
   const place = typeof me === "number" ? me : 0;
   // For a configuration in /etc, propose a data directory in /var/lib/kvraft: the systemd unit may write only there.
   const directory = resolve(path).startsWith("/etc/") ? "/var/lib/kvraft/data" : defaultDataDir(place);
-  const dataDir = await answerTo(dataDirQuestion(directory), context, call);
+  // With a relative path, a start from another working directory would not find the data.
+  const dataDir = resolve(await answerTo(dataDirQuestion(directory), context, call));
   const earlier = servers.slice(0, place).filter(({ host }) => host === servers[place]!.host);
   const http = await answerTo(httpQuestion(servers, earlier.length), context, call);
   const named = await Promise.all(servers.map(addressesOfName));
@@ -196,7 +198,7 @@ async function answerTo<Answer>(
   }
 }
 
-async function writeNewFile(path: string, text: string, mode?: number): Promise<void> {
+async function writeNewFile(path: string, text: string, mode: number): Promise<void> {
   const file = new NewFile(path, mode);
   try {
     await file.send(toUtf8(text));

@@ -23,7 +23,8 @@ import {
   type ServerSource,
 } from "./server-file.ts";
 import { ServerReload } from "./server-reload.ts";
-import { announceReady, directoryWarnings } from "./start-messages.ts";
+import { announceReady } from "./start-messages.ts";
+import { checkWorkingDirectory } from "./working-directory.ts";
 
 /**
  * When the server has stopped, the process ends after at most this many milliseconds, even if a connection or a timer
@@ -116,7 +117,7 @@ export const serverCommand = defineCommand({
       return runWithLog(context, source, { join, endsWithStdin: call.flags.has("exit-with-stdin") });
     const formatted = { ...context, stderr: stderrFor(call.settings.format, context.stderr) };
     const config = await readServerConfig(formatted, source);
-    for (const text of await directoryWarnings(source, config)) tellWarning(formatted, text);
+    for (const text of await checkWorkingDirectory(source, config)) tellWarning(formatted, text);
     const { checkServer } = await import("../../server/assembly/assemble.ts");
     await checkServer(config, (_, line) => formatted.stderr.write(`kvraft: warning: ${line}\n`));
     printDone(context, call.settings, "OK", { valid: true });
@@ -163,7 +164,7 @@ export async function runWithLog(
     serverLog.logLevel = config.logLevel;
     serverLog.logFormat = config.logFormat ?? defaultLogFormat;
     serverLog.hasEtcdFields = config.etcd?.dialect === true;
-    for (const text of [...warnings, ...(await directoryWarnings(source, config))])
+    for (const text of [...warnings, ...(await checkWorkingDirectory(source, config))])
       serverLog.log("warn", text);
     return await runServer(context, source, config, serverLog, options);
   } catch (error) {

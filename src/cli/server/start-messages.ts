@@ -1,40 +1,14 @@
 /** What a starting server tells the person who has started it. */
-import { existsSync, realpathSync } from "node:fs";
-import { dirname, join, resolve } from "node:path";
+import { resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Address, formatAddress, isAnyHost, isLoopbackHost } from "../../address/address.ts";
 import { tcpUrlsOf } from "../../address/listen-url.ts";
 import type { Logger, ServerConfig } from "../../config/config.ts";
 import { shellWord } from "../../lib/text.ts";
 import type { KVServer } from "../../server/kv-server.ts";
-import type { ServerSource } from "./server-file.ts";
 
 const pauseStepMs = 10;
 const pauseMsMax = 1_000;
-
-/**
- * Warns if the same file was probably started from its own directory, so that data lies there. It warns at each start,
- * because one start in the wrong directory is enough to create a second database.
- */
-export async function directoryWarnings(
-  { path, generate }: ServerSource,
-  { dataDir }: ServerConfig,
-): Promise<string[]> {
-  if (path === undefined || generate !== undefined) return [];
-  const [used, beside] = [resolve(dataDir), resolve(dirname(path), dataDir)];
-  if (used === beside) return [];
-  const { names } = await import("../../offline/layout.ts");
-  const identityIn = (directory: string): string => join(directory, names.identity);
-  if (!existsSync(identityIn(beside))) return [];
-  const isNew = !existsSync(identityIn(used));
-  if (!isNew && realpathSync(used) === realpathSync(beside)) return [];
-  return [
-    `The data directory ${JSON.stringify(used)} is ${isNew ? "new" : "in use"}, but another one exists beside the ` +
-      "configuration. A relative dataDir depends on the working directory. " +
-      `To use the other data, restart with dataDir: ${JSON.stringify(beside)}. ` +
-      `To keep this directory, set dataDir: ${JSON.stringify(used)}`,
-  ];
-}
 
 /** Logs one line when the server first answers requests. The timer does not keep a stopped server's process alive. */
 export async function announceReady(server: KVServer, config: ServerConfig, log: Logger): Promise<void> {

@@ -94,7 +94,7 @@ test("each dead end names init, and keeps its exit status", async () => {
   );
 });
 
-test("short forms start a server, which warns when it is started from another directory", async () => {
+test("short forms start a server, which refuses a start from another directory", async () => {
   await using user = newcomer();
   await user.run("printf 'servers: [localhost]\\nhttp: 8001\\n' > cfg.yml");
   expect(await user.start("kvraft server cfg.yml")).not.toMatch(/beside| error /);
@@ -103,8 +103,8 @@ test("short forms start a server, which warns when it is started from another di
     expect(report).toContain(`write the long form ${form} before a rollback`);
   await user.stop();
   await user.run("mkdir other; cd other");
-  expect(await user.start("kvraft server ../cfg.yml")).toContain(
-    `restart with dataDir: "${user.directory}/data/server1"`,
+  expect(await user.run("kvraft server ../cfg.yml 2>&1 || true")).toContain(
+    `To use the other data, set dataDir: "${user.directory}/data/server1"`,
   );
 });
 

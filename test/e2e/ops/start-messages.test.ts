@@ -1,9 +1,9 @@
 // Goal: a starting server warns of what is probably a mistake, and of nothing else.
 import { afterAll, expect, test } from "bun:test";
-import { mkdirSync, symlinkSync, writeFileSync } from "node:fs";
+import { mkdirSync, readdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { makeKVClient } from "../../../src/client/kv-client.ts";
-import { binary, cleanEnvironment } from "../../support/processes/binary.ts";
+import { binary, cleanEnvironment, kvraft } from "../../support/processes/binary.ts";
 import { freePorts } from "../../support/processes/ports.ts";
 import { cleanUp, temporaryDirectory } from "../../support/processes/processes.ts";
 import { until } from "../../support/wait.ts";
@@ -46,20 +46,30 @@ test("the log of a lone server has no warning, no election and no level", async 
   }
 });
 
-test("each start warns of data beside the configuration, also after a failed one", async () => {
-  const { directory, path, port } = configured();
+test("a start from another working directory is refused if the data lies beside the configuration", async () => {
+  const { directory, path } = configured();
   const [elsewhere, link] = [join(directory, "elsewhere"), join(temporaryDirectory(), "link")];
   mkdirSync(elsewhere);
   symlinkSync(directory, link);
-  const warning = "another one exists beside the configuration";
-  await logOfStart(path, directory, async () => {
-    const failed = await logOfStart(path, elsewhere);
-    expect(failed).toContain(`${port}`);
-    expect(failed).not.toContain("ready:");
-    expect(failed).toContain(warning);
-  });
-  for (const _ of ["first start", "restart"]) expect(await logOfStart(path, elsewhere)).toContain(warning);
-  expect(await logOfStart(join(link, "kvraft.yml"), directory)).not.toContain(warning);
+  const problem = "another one exists beside the configuration";
+  await logOfStart(path, directory);
+  for (const flags of [["--check-config"], []]) {
+    const { code, stderr } = await kvraft(["server", path, ...flags], { cwd: elsewhere });
+    expect([code, stderr]).toEqual([2, expect.stringContaining(problem)]);
+    expect(stderr).toContain(`dataDir: "${directory}/data/server1"`);
+  }
+  expect(readdirSync(elsewhere)).toEqual([]);
+  expect(await logOfStart(join(link, "kvraft.yml"), directory)).not.toContain(problem);
+});
+
+test("a server keeps the data of its working directory, and warns if other data appears beside the configuration", async () => {
+  const { directory, path } = configured();
+  const [elsewhere, warning] = [temporaryDirectory(), "another one exists beside the configuration"];
+  for (const _ of ["first start", "restart"])
+    expect(await logOfStart(path, elsewhere)).not.toContain(warning);
+  await logOfStart(path, directory);
+  const log = await logOfStart(path, elsewhere);
+  for (const text of [warning, "ready:"]) expect(log).toContain(text);
 });
 
 test("a server that other machines can reach warns until authentication is enabled", async () => {

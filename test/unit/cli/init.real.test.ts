@@ -51,7 +51,7 @@ test("init finds this machine in the list, and gives servers on one machine thei
   const { servers: _, ...second } = await written("--servers", "[::1]:1,[::1]:2,[::1]:3", "--me", "[::1]:2");
   expect(second).toEqual({
     me: 1,
-    dataDir: "data/server2",
+    dataDir: `${process.cwd()}/data/server2`,
     history: { age: "7d" },
     http: { listen: "127.0.0.1:8002" },
   });
