@@ -1,5 +1,6 @@
 import type { Logger, ServerConfig } from "../config/config.ts";
 import type { DiskLock } from "../env/disk/disk.ts";
+import { namesIn } from "../env/disk/path-kind.ts";
 import type { Env } from "../env/env.ts";
 import type { FeatureLevel } from "../kv/feature-level.ts";
 import { advice } from "../lib/advice.ts";
@@ -9,6 +10,7 @@ import { type DataDirectory, openDataDirectory } from "../replica/datadir/data-d
 import { type DirectoryIdentity, readIdentity } from "../replica/datadir/identity.ts";
 import { releaseReserves } from "../replica/space/reserve-file.ts";
 import { setForceSpent } from "./forced-swap.ts";
+import { names, roleOf } from "./layout.ts";
 import { finishInterrupted, openDirectory } from "./open.ts";
 import { deleteSpareDirectories, type RejoinMark, writeMark } from "./set-aside.ts";
 
@@ -34,6 +36,22 @@ export class LockedDirectory {
   lock(): void {
     this.unlock();
     this.#lock = openDirectory(this.#env.disk, this.#config.dataDir, "use");
+    this.#makePrivate();
+  }
+
+  /** The files of an earlier release, or of a copy, may be readable for all users. */
+  #makePrivate(): void {
+    const [{ disk }, { dataDir }] = [this.#env, this.#config];
+    const [exposed] = namesIn(disk, dataDir)
+      .filter(
+        (name) => name === names.scratch || ["part", "node", "swap", "old node"].includes(roleOf(name) ?? ""),
+      )
+      .flatMap((name) => disk.makePrivate?.(`${dataDir}/${name}`) ?? []);
+    if (exposed !== undefined)
+      this.#log(
+        "warn",
+        `Cannot change the mode of "${exposed}", which all users may read; give the data directory to this user (chown -R)`,
+      );
   }
 
   unlock(): void {

@@ -31,11 +31,13 @@ export interface ResetMark {
  */
 export function writeResetMark(env: Env, root: string): void {
   using opened = openDirectory(env.disk, root, "mark");
+  // The server's user must read the mark, also if root has written it.
   replaceFile(
     env.disk,
     opened.state.directory,
     names.authReset,
     toUtf8(`${newId(env)} ${env.clock.wallMs()}\n`),
+    "public",
   );
 }
 

@@ -4,8 +4,7 @@ import { passwordIn, usablePassword } from "../../client/connection-rules.ts";
 import { nameBytesMax } from "../../kv/users/user-change.ts";
 import { toUtf8 } from "../../lib/bytes.ts";
 import { KvraftError } from "../../lib/error.ts";
-import { askForHint } from "../ask-for-hint.ts";
-import type { Client, Context, Settings } from "../context.ts";
+import type { Context, Settings } from "../context.ts";
 import { hasClientCertificate } from "../endpoints.ts";
 
 /**
@@ -25,13 +24,6 @@ export function givenUser({ environment }: Context, settings: Settings): string 
 /** Whether the command has a user name or a client certificate. */
 export async function isGivenLogin(context: Context, settings: Settings): Promise<boolean> {
   return givenUser(context, settings) !== undefined || hasClientCertificate(context, settings);
-}
-
-/** Whether the command has a user name, or a client certificate that names a user. */
-export async function isLoggedIn(context: Context, settings: Settings, client: Client): Promise<boolean> {
-  if (givenUser(context, settings) !== undefined) return true;
-  if (!(await hasClientCertificate(context, settings))) return false;
-  return (await askForHint(settings, (options) => client.auth.status(options)))?.user !== undefined;
 }
 
 async function passwordOf(context: Context, user: string): Promise<Secret> {

@@ -1,9 +1,7 @@
 import type { KeyRecord } from "../../client/kv-client.ts";
 import { nodeZlib } from "../../env/node-modules.ts";
 import { type Bytes, emptyBytes } from "../../lib/bytes.ts";
-import { shellPath, withoutControls } from "../../lib/text.ts";
 import { defineCommand, usageError } from "../args.ts";
-import { isLoggedIn } from "../auth/login-options.ts";
 import type { CallOf, Client, Context, Output, Settings } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
 import { backupFlags, wantedBackupOf, withBackupKeys } from "../history/backup-keys.ts";
@@ -67,8 +65,10 @@ export const exportCommand = defineCommand({
     "",
     ...staleDetails,
     "",
-    "With --backup, the keys come from a backup, and no server is needed. --to chooses a point in time of a continuous one.",
+    "With --backup, the keys come from a backup, and no server is needed. A directory or a prefix means its latest state,",
+    "and --to chooses another point in time of a continuous backup.",
     "",
+    "Only its owner may read the new file (mode 0600).",
     "An existing file is not overwritten, and the new file gets its name when it is complete. Ctrl-C leaves no file. An",
     "export has no old values, and import gives the keys new revisions. For a complete backup use kvraft snapshot save.",
   ].join("\n"),
@@ -98,11 +98,7 @@ export const exportCommand = defineCommand({
     if (backup !== undefined && call.flags.has("stale"))
       throw usageError("--stale cannot be used with --backup", exportCommand);
     const layout = layoutOf(context, call);
-    const exportAll = async (
-      records: Records,
-      file: NewFile | undefined,
-      client?: Client,
-    ): Promise<number> => {
+    const exportAll = async (records: Records, file: NewFile | undefined): Promise<number> => {
       const output = file === undefined ? context.stdout : await outputTo(file, path!);
       const run = () => write(context, call, records, layout, output);
       const exported = await (file === undefined ? run() : untilInterrupted(context, run));
@@ -116,16 +112,6 @@ export const exportCommand = defineCommand({
       }
       if (file === undefined) return exitStatus.done;
       file.finish();
-      if (
-        client !== undefined &&
-        file.isReadableByOthers &&
-        (await isLoggedIn(context, call.settings, client))
-      )
-        tellWarning(
-          context,
-          `these keys were read with a login, but the file's mode ${file.mode.toString(8)} lets other users of this ` +
-            `machine read them; run: chmod 600 ${withoutControls(shellPath(path!))}`,
-        );
       context.stdout.write(
         call.settings.format === "json"
           ? jsonLine({ file: path, exported })
@@ -134,11 +120,11 @@ export const exportCommand = defineCommand({
       return exitStatus.done;
     };
     const options = { ...rangeOptions(range), ...(revision && { revision }) };
-    const use = async (records: Records, client?: Client): Promise<number> => {
+    const use = async (records: Records): Promise<number> => {
       const file = path === undefined || path === "-" ? undefined : new NewFile(path);
-      return exportAll(records, file, client).finally(() => file?.close());
+      return exportAll(records, file).finally(() => file?.close());
     };
-    const scan = (client: Client, wanted: typeof options) => use(client.scan(wanted), client);
+    const scan = (client: Client, wanted: typeof options) => use(client.scan(wanted));
     return backup === undefined
       ? withRange(context, call, exportCommand, options, scan, withClient)
       : withBackupKeys(context, backup, range, (_, records) => use(records));

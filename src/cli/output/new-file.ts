@@ -19,31 +19,12 @@ export class NewFile implements Pick<Output, "send"> {
   #isClosed = false;
 
   /** Creates the temporary file. Throws a KvraftError if that fails, or with `advice` if `path` already exists. */
-  constructor(path: string, mode = 0o666, advice = "choose another name") {
+  constructor(path: string, mode = 0o600, advice = "choose another name") {
     this.#advice = advice;
     this.#path = path;
     this.#partPath = `${path}.part${process.pid}`;
     if (fs.lstatSync(path, { throwIfNoEntry: false }) !== undefined) throw this.#exists();
     this.#descriptor = this.#attempt(() => fs.openSync(this.#partPath, "wx", mode));
-  }
-
-  /** The permission bits that the umask has left. */
-  get mode(): number {
-    return fs.fstatSync(this.#descriptor).mode & 0o777;
-  }
-
-  /** Whether the file's mode lets other users read it, and no directory above it keeps them out. */
-  get isReadableByOthers(): boolean {
-    if ((this.mode & 0o044) === 0) return false;
-    try {
-      for (let path = fs.realpathSync(dirname(this.#path)); ; path = dirname(path)) {
-        if ((fs.statSync(path).mode & 0o011) === 0) return false;
-        if (path === dirname(path)) return true;
-      }
-    } catch {
-      // A directory that cannot be examined is not known to protect the file.
-      return true;
-    }
   }
 
   async send(data: Bytes): Promise<boolean> {

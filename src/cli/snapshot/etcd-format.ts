@@ -1,4 +1,3 @@
-import { chmodSync } from "node:fs";
 import { dirname } from "node:path";
 import type { Backup } from "../../backup/backup.ts";
 import { runInSlices } from "../../env/in-slices.ts";
@@ -51,7 +50,6 @@ export async function writeEtcdFormat(
       signal.throwIfAborted();
       line.show(() => `converting: ${percentOf(progress)}`);
     }).finally(() => line.clear());
-    chmodSync(to, 0o600);
     publishBackup(to, path);
     for (const warning of warnings) context.stderr.write(`kvraft: warning: ${warning}\n`);
     return { ...backup, ...counts };

@@ -10,7 +10,7 @@ const blockBytes = 512;
 export function allocate(path: string, bytes: number): number | undefined {
   if (bytes > 0) {
     const system = libc();
-    const descriptor = openSync(path, "a", 0o644);
+    const descriptor = openSync(path, "a", 0o600);
     const isDone = system?.fallocate(descriptor, keepSize, 0, bytes) === 0;
     const error = isDone ? 0 : (system?.errno() ?? constants.errno.ENOSYS);
     closeSync(descriptor);

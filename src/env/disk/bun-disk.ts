@@ -10,6 +10,7 @@ import { allocate } from "./allocate.ts";
 import type { Disk, DiskFile, DiskLock } from "./disk.ts";
 import { beginFlushDriveCache, flushDriveCache } from "./drive-cache.ts";
 import { lockFile } from "./file-lock.ts";
+import { makePrivate } from "./make-private.ts";
 import { forgetCached } from "./page-cache.ts";
 import { rightsAdviceFor } from "./rights-advice.ts";
 
@@ -34,6 +35,10 @@ export class BunDisk implements Disk {
       this.syncFolder(directory);
       if (directory === highest) return;
     }
+  }
+
+  makePrivate(path: string): string[] {
+    return makePrivate(path);
   }
 
   list(path: string): string[] {
@@ -94,9 +99,11 @@ export class BunDisk implements Disk {
     });
   }
 
-  open(path: string, mode: "create" | "write" | "read"): DiskFile {
+  open(path: string, mode: "create" | "write" | "read", access?: "public"): DiskFile {
     const action = mode === "create" ? "create" : "open";
-    const descriptor = attempt(action, path, () => fs.openSync(path, openFlags[mode], 0o644));
+    const descriptor = attempt(action, path, () =>
+      fs.openSync(path, openFlags[mode], access === "public" ? 0o644 : 0o600),
+    );
     if (mode === "read") return new BunFile(path, descriptor, undefined);
     try {
       // Open a second descriptor, with O_DSYNC, for durable writes. Do it now instead of on first use, because the file may

@@ -36,11 +36,17 @@ export interface Disk {
   /**
    * Opens a file. The modes:
    *
-   * - "create": makes a new file for reading and writing. Fails when the file exists.
+   * - "create": makes a new file for reading and writing, with mode 0600 unless `access` is "public". Fails when the file
+   *   exists.
    * - "write": opens an existing file for reading and writing.
    * - "read": opens an existing file for reading only.
    */
-  open(path: string, mode: "create" | "write" | "read"): DiskFile;
+  open(path: string, mode: "create" | "write" | "read", access?: "public"): DiskFile;
+  /**
+   * Takes the permissions of the group and of other users from a file, or from all files below a directory. Returns the
+   * paths of the files that stay readable for all users, such as those of another owner. Only the real disk has this.
+   */
+  makePrivate?(path: string): string[];
   /** Renames a file or a directory. The new name is durable only after `syncFolder`. */
   rename(from: string, to: string): void;
   /**

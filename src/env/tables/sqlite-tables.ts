@@ -99,13 +99,16 @@ function withRoom<Made>(open: OpenTables, make: () => Made): Made {
 }
 
 function createDatabase(path: string): Database {
-  const create = () => new Database(path, { create: true, readwrite: true, strict: true });
+  const create = (): Database => {
+    // SQLite would create the file readable for all users.
+    closeSync(openSync(path, "a", 0o600));
+    return new Database(path, { create: true, readwrite: true, strict: true });
+  };
   try {
     return create();
   } catch (error) {
     if (!(error instanceof SQLiteError && (error.errno & 0xff) === sqliteCannotOpen)) throw error;
     // SQLite does not say why it cannot open a file. The system does, unless the cause has passed.
-    closeSync(openSync(path, "a", 0o644));
     return create();
   }
 }

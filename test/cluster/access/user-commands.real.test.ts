@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { chmodSync, mkdirSync, mkdtempSync, rmSync, statSync, symlinkSync } from "node:fs";
+import { mkdtempSync, rmSync, statSync } from "node:fs";
 import type { Context, Environment } from "../../../src/cli/context.ts";
 import { toUtf8 } from "../../../src/lib/bytes.ts";
 import { World as Shell } from "../../unit/cli/world.ts";
@@ -242,26 +242,18 @@ test(
 );
 
 test(
-  "an export under a login warns if others can read its file",
+  "only its owner can read an export, with or without a login",
   withUsers(async (stage) => {
-    // TMPDIR may be a directory that others cannot enter.
     const directory = mkdtempSync("/tmp/kvraft-export-");
     using _ = { [Symbol.dispose]: () => rmSync(directory, { recursive: true }) };
-    chmodSync(directory, 0o755);
-    const exported = (name: string, umask: number, environment: Environment) => {
-      const before = process.umask(umask);
-      return shellOf(stage, environment)(`export ${directory}/${name}`).finally(() => process.umask(before));
+    const modeOfExport = async (name: string, environment: Environment) => {
+      const [before, path] = [process.umask(0o022), `${directory}/${name}`];
+      const result = await shellOf(stage, environment)(`export ${path}`).finally(() => process.umask(before));
+      expect(result).toEqual({ ...ok, out: "exported 0 keys\n" });
+      return statSync(path).mode & 0o777;
     };
-    const out = "exported 0 keys\n";
-    expect(await exported("open", 0o022, asRoot)).toEqual({ ...warned(`chmod 600 ${directory}/open`), out });
-    expect(statSync(`${directory}/open`).mode & 0o777).toBe(0o644);
-    expect(await exported("private", 0o077, asRoot)).toEqual({ ...ok, out });
-    mkdirSync(`${directory}/closed`, 0o700);
-    mkdirSync(`${directory}/closed/inner`, 0o755);
-    symlinkSync("closed/inner", `${directory}/link`);
-    for (const name of ["closed/a", "closed/inner/a", "link/b"])
-      expect(await exported(name, 0o022, asRoot), name).toEqual({ ...ok, out });
+    expect(await modeOfExport("private", asRoot)).toBe(0o600);
     await stage.admin.auth.disable();
-    expect(await exported("public", 0o022, {})).toEqual({ ...ok, out });
+    expect(await modeOfExport("public", {})).toBe(0o600);
   }),
 );
