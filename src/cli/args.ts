@@ -105,7 +105,11 @@ export function parseCommandLine<Command extends Syntax>(
       .filter(({ name, isRepeatable }) => isRepeatable && flags.has(name))
       .map(({ name }) => [name, given.filter((flag) => flag.name === name).map(({ value }) => value!)]),
   );
-  const extras = { ...(program && { program }), ...(repeated.size > 0 && { repeated }) };
+  const extras = {
+    ...(program && { program }),
+    ...(beforeDashes < positionals.length && { isLastAfterDashes: true as const }),
+    ...(repeated.size > 0 && { repeated }),
+  };
   return { kind: "call", command, call: { settings, positionals: rest, flags, ...extras } };
 }
 
@@ -267,7 +271,8 @@ function tokenizeFor(
   commands: readonly Syntax[],
   general: readonly Flag[],
 ): ReturnType<typeof tokenize> {
-  const all = [...general, ...commands.flatMap(({ flags }) => flags)];
+  // For the commands without that flag, -0 is a number.
+  const all = [...general, ...commands.flatMap(({ flags }) => flags).filter(({ short }) => short !== "0")];
   const first = tokenize(args, all);
   const own = commands.find((command) => wordsOf(command, first.positionals) > 0)?.flags ?? [];
   return own.length === 0 ? first : tokenize(args, [...all, ...own]);

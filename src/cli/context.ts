@@ -201,6 +201,8 @@ export interface CommandGroup {
 export interface Call<Name extends string = never> {
   readonly settings: Settings;
   readonly positionals: readonly string[];
+  /** Set if the last positional stands after `--`, where scripts put text that must have no special meaning. */
+  readonly isLastAfterDashes?: true;
   /** The program to run as a child process, and its arguments: the words after `lock NAME --` or `watch --exec`. */
   readonly program?: readonly string[];
   /**

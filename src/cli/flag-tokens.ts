@@ -17,7 +17,8 @@ type Token =
 const groupLettersMax = 7;
 
 /**
- * Splits arguments as `parseArgs` of node:util does, except that a negative number is a positional. Loading that module
+ * Splits arguments as `parseArgs` of node:util does, except that a negative number is a positional, unless it is
+ * one of `flags`. Loading that module
  * would slow down each short command with a flag. Of two flags with the same name, the later one counts.
  */
 export function tokensOf(args: readonly string[], flags: readonly Flag[]): Token[] {
@@ -32,7 +33,8 @@ export function tokensOf(args: readonly string[], flags: readonly Flag[]): Token
       const value = inline ?? (takesValue(name) ? args[next++] : undefined);
       tokens.push({ kind: "flag", index, name, raw, value, isInline: inline !== undefined });
     };
-    if (isAfterDashes || !text.startsWith("-") || /^-($|\.?\d)/.test(text))
+    const isNumber = /^-\.?\d/.test(text) && flagOf(text, flags) === undefined;
+    if (isAfterDashes || !text.startsWith("-") || text === "-" || isNumber)
       tokens.push({ kind: "positional", index });
     else if (text === "--") {
       isAfterDashes = true;

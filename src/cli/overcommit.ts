@@ -2,8 +2,9 @@
  * With `vm.overcommit_memory=2`, Linux counts memory that is only reserved. The runtime reserves up to 4 GiB for the shapes
  * of objects, which other programs then lack. It takes another size only from its environment, when it starts.
  */
-import { readdirSync, readFileSync, readlinkSync, realpathSync } from "node:fs";
+import { readFileSync, realpathSync } from "node:fs";
 import { shapesVariable } from "../env/shapes.ts";
+import { openDescriptors } from "./inherited-files.ts";
 
 /** The environment entry that limits the runtime's memory for object shapes to 64 MiB, enough for the largest JSON body. */
 export const smallReservation = `${shapesVariable}=65536\0`;
@@ -42,18 +43,8 @@ function executeAgain(): void {
   const args = vectorOf(readFileSync("/proc/self/cmdline", "latin1"));
   const variables = vectorOf(smallReservation + readFileSync("/proc/self/environ", "latin1"));
   // Clear the close-on-exec flag that Bun sets. An inherited descriptor may be the configuration, or a lock of flock(1).
-  for (const name of readdirSync("/proc/self/fd").filter(mayBeInherited))
-    fcntl(Number(name), setDescriptorFlags, 0);
+  for (const descriptor of openDescriptors()) fcntl(descriptor, setDescriptorFlags, 0);
   execve(Buffer.from(`${calledPath()}\0`), args, variables);
-}
-
-function mayBeInherited(descriptor: string): boolean {
-  try {
-    return !readlinkSync(`/proc/self/fd/${descriptor}`).startsWith("anon_inode:");
-  } catch {
-    // The descriptor is closed already: it was the one used to list /proc/self/fd.
-    return false;
-  }
 }
 
 /** The process is named after this path, and `pgrep etcd` must still find it. */

@@ -1,5 +1,6 @@
 import { readdirSync, readFileSync, readlinkSync } from "node:fs";
 import { withCallersEnvironment, withCallersFileLimit } from "./inheritance.ts";
+import { inheritedStdio } from "./inherited-files.ts";
 
 /** While processes end, `stop` looks for them at this interval, in ms. */
 const lookEveryMs = 10;
@@ -38,7 +39,11 @@ export class ProcessTree {
     this.#hasSession = session === "own";
     const program = withCallersEnvironment(command, { ...variables, ...(this.mark && { [this.mark]: "1" }) });
     this.child = withCallersFileLimit(() =>
-      Bun.spawn({ ...program, stdio: [stdin, "inherit", "inherit"], detached: this.#hasSession }),
+      Bun.spawn({
+        ...program,
+        stdio: [stdin, "inherit", "inherit", ...inheritedStdio()],
+        detached: this.#hasSession,
+      }),
     );
   }
 

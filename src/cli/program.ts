@@ -15,6 +15,8 @@ const lastOutputMs = 1_000;
  * others exit soon, and `import` may need the whole reservation for its JSON.
  */
 const lastingCommands = ["server", "etcd", "dev", "watch", "lock", "elect", "top"];
+/** The commands that can run a user's program, which gets the caller's open files. */
+const commandsWithPrograms = ["lock", "elect", "watch", "repl", "dev"];
 
 /** Runs the command line, and ends the process with its exit status. */
 export async function runProgram(): Promise<void> {
@@ -24,6 +26,8 @@ export async function runProgram(): Promise<void> {
   if (shortCall !== undefined) return run(shortCall, true);
   if (lastingCommands.some((name) => args.includes(name)))
     (await import("./overcommit.ts")).fitStrictOvercommit();
+  if (commandsWithPrograms.some((name) => args.includes(name)))
+    (await import("./inherited-files.ts")).noteInheritedFiles();
   const { runCommandLine } = await import("./commands.ts");
   return run((context) => runCommandLine(context, args), false);
 }

@@ -12,7 +12,7 @@ import { directoryFlag } from "../directory-flag.ts";
 import { exitStatus } from "../exit-status.ts";
 import { jsonLine } from "../output/output.ts";
 import { ProgressLine } from "../output/progress-line.ts";
-import { runRepl } from "../prompt/repl.ts";
+import { keepGoingFlag, runRepl } from "../prompt/repl.ts";
 import { verdictOn } from "../status/health.ts";
 import { detach, isDetached, stopCluster, stopOnRequest } from "./background.ts";
 import { clusterOf, DevCluster, lockDirectory } from "./dev-cluster.ts";
@@ -50,6 +50,7 @@ export const devCommand = defineCommand({
       value: "DIR",
       summary: `the directory that keeps data and logs between runs (default: ${dataDirDefault})`,
     },
+    keepGoingFlag,
     { name: "etcd", summary: "also serve etcd's API, on the ports 2379, 22379 and 32379" },
     {
       name: "port",
@@ -139,7 +140,14 @@ async function runCluster(
         context.stderr.write(
           "There is no terminal and no input, so the servers stop; use --detach to keep them\n",
         );
-      if (!stays) return await runRepl(context, client, { ...call.settings, endpoints }, groups);
+      if (!stays)
+        return await runRepl(
+          context,
+          client,
+          { ...call.settings, endpoints },
+          groups,
+          call.flags.has("keep-going"),
+        );
       context.stdout.write(call.settings.format === "json" ? jsonLine(addressesOf(plan)) : `${endpoints}\n`);
     } finally {
       await client.close();

@@ -1,6 +1,6 @@
 import { PrefixScan } from "../../client/reads/prefix-scan.ts";
 import type { ScannedRecord } from "../../client/reads/scanned-record.ts";
-import { type Bytes, toUtf8 } from "../../lib/bytes.ts";
+import { type Bytes, emptyBytes, toUtf8 } from "../../lib/bytes.ts";
 import { prefixAtDepth } from "../../lib/key-separators.ts";
 import { defineCommand, usageError } from "../args.ts";
 import type { CallOf } from "../context.ts";
@@ -16,7 +16,7 @@ import {
   rangeOptions,
   revisionFlag,
 } from "./range-flags.ts";
-import { printRecord, writeKey } from "./record-lines.ts";
+import { printRecord, writeKey, writeUnquoted } from "./record-lines.ts";
 import { staleDetails, staleFlag, withRange } from "./stale-flag.ts";
 
 export const listCommand = defineCommand({
@@ -32,6 +32,7 @@ export const listCommand = defineCommand({
   flags: [
     ...rangeFlags,
     { name: "keys", summary: "print only the keys" },
+    { name: "null", short: "0", summary: "end each key and value with a zero byte, and quote nothing" },
     { name: "count", summary: "print only how many keys there are" },
     { name: "depth", value: "N", summary: "print N levels, and only the prefixes of the keys below them" },
     {
@@ -52,6 +53,8 @@ export const listCommand = defineCommand({
     "A key or a value is printed in quotes, with escapes such as \\n and \\xff, if it is not UTF-8 text, has control",
     "characters, or begins with a quote. With -o json, each line is one object, as kvraft get -o json prints it.",
     "",
+    "For xargs -0 and read -d '', use -0. It ends with status 2 at a key or a value that has a zero byte; use --hex then.",
+    "",
     'With --depth, a longer prefix is a line without a value, or {"prefix":"user/"}. The keys below it are not read.',
     "",
     ...staleDetails,
@@ -62,6 +65,7 @@ export const listCommand = defineCommand({
     "kvraft list --start 2026-01 --end 2026-02 --reverse",
     "kvraft list user/ --count",
     "kvraft list --depth 1",
+    "kvraft list user/ --keys -0 | xargs -0 -r kvraft delete --",
     "kvraft list --stale user/",
     "kvraft list -o json > all.jsonl",
   ],
@@ -71,18 +75,29 @@ export const listCommand = defineCommand({
     if (!call.flags.has("count"))
       return withRange(context, call, listCommand, wanted, async (client, options) => {
         const { settings } = call;
-        const print = (lines: LineWriter, record: ScannedRecord): void =>
-          options.keysOnly
-            ? writeKey(lines, record.key, settings)
-            : printRecord(lines, record.key, record, settings);
+        const ending = call.flags.has("null") ? "zero" : "line";
+        const print = (lines: LineWriter, key: Bytes, record?: ScannedRecord): void => {
+          // With -0, a prefix gets an empty value, so that the fields stay in pairs.
+          if (ending === "zero")
+            writeUnquoted(lines, options.keysOnly ? [key] : [key, record?.value ?? emptyBytes], settings);
+          else if (record === undefined) writeKey(lines, key, settings, "prefix");
+          else if (options.keysOnly) writeKey(lines, key, settings);
+          else printRecord(lines, key, record, settings);
+        };
         const count =
           prefixRule === undefined
-            ? await writeLines(context.stdout, client.scan(options), print)
+            ? await writeLines(
+                context.stdout,
+                client.scan(options),
+                (lines, record) => print(lines, record.key, record),
+                ending,
+              )
             : await writeLines(
                 context.stdout,
                 new PrefixScan(client, options, prefixRule),
                 (lines, { record, prefix }) =>
-                  prefix === undefined ? print(lines, record) : writeKey(lines, prefix, settings, "prefix"),
+                  prefix === undefined ? print(lines, record.key, record) : print(lines, prefix),
+                ending,
               );
         if (count === 0 && context.stderr.isTerminal && prefixOf(call)?.at(-1) === "*".charCodeAt(0))
           context.stderr.write("no keys: list takes a prefix, not a pattern; leave out the *\n");
@@ -120,9 +135,11 @@ function prefixRuleOf(call: ListCall): ((key: Bytes) => Bytes | undefined) | und
 function optionsOf(call: ListCall) {
   const { flags } = call;
   const prefix = prefixOf(call);
-  const useless = (["keys", "reverse", "limit", "depth"] as const).find((name) => flags.has(name));
+  const useless = (["keys", "reverse", "limit", "depth", "null"] as const).find((name) => flags.has(name));
   if (flags.has("count") && useless !== undefined)
     throw usageError(`--count prints only a number; leave out --${useless}`, listCommand);
+  if (flags.has("null") && call.settings.format === "json")
+    throw usageError("-0 and -o json cannot be used together", listCommand);
   const limit = numberFlag(call, "limit", listCommand);
   const revision = numberFlag(call, "revision", listCommand);
   return {

@@ -4,7 +4,7 @@ import { operations } from "../../client/writes/operations.ts";
 import { defaultTimeoutMs } from "../../config/config.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import { KvraftError } from "../../lib/error.ts";
-import { shellWord } from "../../lib/text.ts";
+import { abridged, shellWord } from "../../lib/text.ts";
 import { checkText, defineCommand, usageError } from "../args.ts";
 import type { Call, Client, Context } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
@@ -47,7 +47,7 @@ export const putKeyCommand = defineCommand({
     "  put KEY @FILE    only in a shell: the content of a file",
     "  put KEY -        only in a shell: everything from stdin; - may be left out when stdin is a pipe or a file",
     "",
-    `-- does not change that. So a script writes --value="$text" for a text that may be - or begin with @.`,
+    `After --, a value that is - or begins with @ is refused. A script writes --value="$text", which is always the text.`,
     "",
     "Every byte is stored, also a newline at the end. Prints OK when the value is stored. Keys and values may be any",
     "bytes on Linux. On other systems, use --hex or --base64 for bytes that are not UTF-8 text. In the REPL, the",
@@ -129,6 +129,15 @@ async function readValue(context: Context, call: Call<"value">): Promise<Bytes> 
   const word = literal ?? (context.prompt && text);
   if (typeof word === "string") return decodeArgument(word, encoding, "value");
   if (context.prompt !== undefined) throw usageError("put needs a value", putKeyCommand);
+  if (call.isLastAfterDashes && (text === "-" || text?.startsWith("@")))
+    throw usageError(
+      `put found the value ${JSON.stringify(abridged(text.toWellFormed()))} after --, which could be text or ` +
+        (text === "-"
+          ? "stdin; leave it out to read stdin"
+          : "a file; write put -- KEY < FILE to store a file") +
+        ", or write --value=TEXT before -- to store the text",
+      putKeyCommand,
+    );
   if (text === undefined && !context.stdin.hasContent)
     throw usageError("put needs a value: as an argument, on stdin, or as @file", putKeyCommand);
   if (text === undefined || text === "-")

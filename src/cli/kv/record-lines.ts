@@ -1,10 +1,13 @@
 import type { KeyRecord } from "../../client/kv-client.ts";
 import type { ChangeOrigin } from "../../kv/history/origin.ts";
 import { type Bytes, toUtf8 } from "../../lib/bytes.ts";
+import { KvraftError } from "../../lib/error.ts";
+import { abridged } from "../../lib/text.ts";
 import { recordJson } from "../../protocols/json/records.ts";
 import type { Settings } from "../context.ts";
 import type { LineWriter } from "../output/line-writer.ts";
 import { encodeText, jsonField, jsonText } from "../output/output.ts";
+import { quoteWord } from "../prompt/quoting.ts";
 
 export const longFlag = { name: "long", summary: "also print the time and the user of each change" } as const;
 
@@ -31,6 +34,17 @@ export function writeKey(lines: LineWriter, key: Bytes, settings: Settings, fiel
 export function writeField(lines: LineWriter, bytes: Bytes, { encoding }: Settings): void {
   if (encoding === "bytes") lines.field(bytes);
   else lines.text(encodeText(bytes, encoding));
+}
+
+/** Adds a key and perhaps its value for `list -0`. Throws a KvraftError for a zero byte, which would split a field. */
+export function writeUnquoted(lines: LineWriter, fields: readonly Bytes[], { encoding }: Settings): void {
+  if (encoding === "bytes" && fields.some((field) => field.includes(0)))
+    throw new KvraftError("INVALID_ARGUMENT", {
+      action: `list ${abridged(quoteWord(fields[0]!))} with -0`,
+      problem: `${fields[0]!.includes(0) ? "the key" : "its value"} has a zero byte`,
+      advice: "use --hex, --base64 or -o json",
+    });
+  for (const field of fields) lines.raw(encoding === "bytes" ? field : toUtf8(encodeText(field, encoding)));
 }
 
 /** Returns the JSON object for a key, its value and its metadata. All commands print this format, and `import` reads it. */

@@ -6,7 +6,7 @@ const passedSignals = ["SIGINT", "SIGTERM", "SIGHUP", "SIGQUIT", "SIGUSR2", "SIG
 
 /**
  * The child process of `kvraft lock` or `elect`, and its descendants. They run in their own Unix session and process
- * group, get kvraft's signals, and do not outlive kvraft. They inherit kvraft's stdout and stderr.
+ * group, get kvraft's signals, and do not outlive kvraft. They inherit kvraft's stdout, stderr and other open files.
  */
 export class ProcessGroup {
   /** Resolves with the child's exit status. If a signal killed it, that is 128 plus the signal's number, as in a shell. */

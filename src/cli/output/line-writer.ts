@@ -9,6 +9,9 @@ const lineFeed = 0x0a;
 const tab = 0x09;
 const doubleQuote = 0x22;
 
+/** With `zero`, a zero byte takes the place of each tab and line feed. */
+type Ending = "line" | "zero";
+
 /**
  * A buffered writer for lines of tab-separated fields. It waits when the output is slow, so memory use stays bounded.
  *
@@ -17,6 +20,8 @@ const doubleQuote = 0x22;
  */
 export class LineWriter {
   readonly #output: Pick<Output, "send">;
+  readonly #fieldEnd: number;
+  readonly #lineEnd: number;
   /** Double buffering: new lines go into `#piece` while `#otherPiece` is being written to the output. */
   #piece: Bytes = new Uint8Array(pieceBytes);
   #otherPiece: Bytes = new Uint8Array(pieceBytes);
@@ -26,8 +31,9 @@ export class LineWriter {
   #isNewLine = true;
   #sent = Promise.resolve(true);
 
-  constructor(output: Pick<Output, "send">) {
+  constructor(output: Pick<Output, "send">, ending: Ending = "line") {
     this.#output = output;
+    [this.#fieldEnd, this.#lineEnd] = ending === "zero" ? [0, 0] : [tab, lineFeed];
   }
 
   /** Adds a key or a value to the current line. Quotes and escapes it where necessary, like `showBytes`. */
@@ -52,8 +58,13 @@ export class LineWriter {
 
   /** Adds `text` to the current line as one field, without escaping. It must not contain tabs or line feeds. */
   text(text: string): void {
+    this.raw(toUtf8(text));
+  }
+
+  /** Like `text`, for bytes. */
+  raw(bytes: Bytes): void {
     this.#beginField();
-    this.#append(toUtf8(text));
+    this.#append(bytes);
   }
 
   /**
@@ -61,7 +72,7 @@ export class LineWriter {
    * promise that the caller must await. The promise resolves with false if the output has failed.
    */
   endLine(): Promise<boolean> | undefined {
-    this.#byte(lineFeed);
+    this.#byte(this.#lineEnd);
     this.#isNewLine = true;
     return this.#length < pieceBytes ? undefined : this.#send();
   }
@@ -82,7 +93,7 @@ export class LineWriter {
   }
 
   #beginField(): void {
-    if (!this.#isNewLine) this.#byte(tab);
+    if (!this.#isNewLine) this.#byte(this.#fieldEnd);
     this.#isNewLine = false;
   }
 
@@ -119,8 +130,9 @@ export async function writeLines<Row>(
   output: Pick<Output, "send">,
   rows: AsyncIterable<Row>,
   writeRow: (lines: LineWriter, row: Row) => void,
+  ending?: Ending,
 ): Promise<number> {
-  const lines = new LineWriter(output);
+  const lines = new LineWriter(output, ending);
   let count = 0;
   try {
     for await (const row of rows) {

@@ -107,6 +107,7 @@ export class ReplSession {
   /** The number of the line on which the latest words began. A quote may have several lines. */
   #wordsLine = 0;
   #commandLine = 0;
+  #commandName = "";
   #isStopped = false;
   /** The running command's own handler for Ctrl-C, if it has one. */
   #interrupt: ((status: InterruptStatus) => void) | undefined;
@@ -139,6 +140,11 @@ export class ReplSession {
   /** The number of the line on which the latest command began, or an open quote. */
   get line(): number {
     return this.#quote === undefined ? this.#commandLine : this.#wordsLine;
+  }
+
+  /** The name of the latest command that has run. */
+  get commandName(): string {
+    return this.#commandName;
   }
 
   /** Forgets the lines of an unfinished quote or transaction. */
@@ -275,6 +281,7 @@ export class ReplSession {
     input: Input,
   ): Promise<number> {
     this.#isStopped = false;
+    this.#commandName = command.name;
     const context: Context = {
       ...this.#context,
       prompt: {

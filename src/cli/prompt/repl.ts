@@ -3,8 +3,8 @@ import { KvraftError } from "../../lib/error.ts";
 import { fenceAtStart } from "../../lib/saved-text.ts";
 import { shellWord } from "../../lib/text.ts";
 import { LineError } from "../../protocols/json/transaction-source.ts";
-import { usageError } from "../args.ts";
-import type { Call, Client, Command, CommandGroup, Context, Settings } from "../context.ts";
+import { defineCommand, usageError } from "../args.ts";
+import type { Call, Client, CommandGroup, Context, Flag, Settings } from "../context.ts";
 import { exitStatus, reportedCodeOf } from "../exit-status.ts";
 import { decoded, plainContent, readLines } from "../input.ts";
 import { stderrFor } from "../output/messages.ts";
@@ -12,14 +12,33 @@ import { withClient } from "../with-client.ts";
 import { runPrompt } from "./prompt.ts";
 import { ReplSession } from "./repl-session.ts";
 
-export const replCommand: Command = {
+export const keepGoingFlag = {
+  name: "keep-going",
+  summary: "continue a script after a false condition",
+} as const satisfies Flag;
+
+/** These commands only ask, or have nothing to do for a missing key or lease. So their status 1 does not stop a script. */
+const harmlessCommands: ReadonlySet<string> = new Set([
+  "get",
+  "ttl",
+  "history",
+  "expire",
+  "persist",
+  "lease show",
+  "lease revoke",
+  "status",
+  "health",
+  "upgrade status",
+]);
+
+export const replCommand = defineCommand({
   name: "repl",
   foreignNames: ["shell", "prompt", "cli", "console", "connect"],
   summary: "Open a REPL for the commands on keys and on the cluster",
   usage: "[CONFIG]",
   argumentsMin: 0,
   argumentsMax: 1,
-  flags: [],
+  flags: [keepGoingFlag],
   isShellOnly: true,
   details: [
     "CONFIG is the configuration file of a client or a server, as with --config.",
@@ -32,8 +51,8 @@ export const replCommand: Command = {
     "begins with a space is not kept.",
     "",
     "If stdin is a pipe or a file, kvraft runs its lines without a prompt. Only values go to stdout. The first error",
-    "ends the command, with its line number and exit status. A missing key or a false condition, as of cas or txn, is no",
-    "error, so the next line runs. Put the writes that depend on a condition into one txn.",
+    "ends the command, with its line number and exit status. A false condition, as of cas, put --if-absent or a txn",
+    "without a write after else, ends it with status 1, unless it has --keep-going. A missing key does not end it.",
   ].join("\n"),
   examples: [
     "kvraft repl",
@@ -41,10 +60,16 @@ export const replCommand: Command = {
     "kvraft repl < script.txt",
     "printf 'put a 1\\nget a\\n' | kvraft repl",
   ],
-  run: (context, call, groups) => {
+  run: (context, call, groups): Promise<number> => {
     const settings = settingsOf(call);
     return withClient(context, settings, (client, timeoutMs) =>
-      runRepl(context, client, { ...settings, clientTimeoutMs: timeoutMs }, groups),
+      runRepl(
+        context,
+        client,
+        { ...settings, clientTimeoutMs: timeoutMs },
+        groups,
+        call.flags.has("keep-going"),
+      ),
     ).catch(async (error: unknown) => {
       const [path] = call.positionals;
       if (path === undefined || !(error instanceof KvraftError) || !(await isScript(context, path, groups)))
@@ -53,7 +78,7 @@ export const replCommand: Command = {
       throw new KvraftError("CONFIG", `${problem}; run it with: kvraft repl < ${shellWord(path)}`);
     });
   },
-};
+});
 
 /** Whether the file looks like a REPL script: a line near its start begins with a command, and none with `servers:`. */
 async function isScript(context: Context, path: string, groups: readonly CommandGroup[]): Promise<boolean> {
@@ -77,23 +102,36 @@ export async function runRepl(
   client: Client,
   settings: Settings,
   groups: readonly CommandGroup[],
+  keepsGoing: boolean,
 ): Promise<number> {
   const session = new ReplSession(context, client, settings, context.stdin.isTerminal, groups);
   // After Ctrl-C, `session.client` may be a new client. The caller closes only the original, so close the new one here.
   if (context.stdin.isTerminal) return runPrompt(context, session).finally(() => session.client.close());
-  return runScript(context, session, settings);
+  return runScript(context, session, settings, keepsGoing);
 }
 
-async function runScript(context: Context, session: ReplSession, { format }: Settings): Promise<number> {
+async function runScript(
+  context: Context,
+  session: ReplSession,
+  { format }: Settings,
+  keepsGoing: boolean,
+): Promise<number> {
   for await (const line of readLines(decoded(context.stdin.chunks()))) {
     const isFence = line[0] === 0x60 && !session.isUnfinished && fenceAtStart.test(fromUtf8(line));
     const status = await session.run(isFence ? emptyBytes : line).catch((error: unknown) => {
       throw withLine(error, session.line, line);
     });
     if (status === "leave") return exitStatus.done;
-    // A negative answer, such as a missing key, is not an error.
-    if (status <= exitStatus.negative) continue;
-    stderrFor(format, context.stderr).write(`kvraft: the script has stopped at line ${session.line}\n`);
+    const isNegative = status === exitStatus.negative;
+    if (
+      status === exitStatus.done ||
+      (isNegative && (keepsGoing || harmlessCommands.has(session.commandName)))
+    )
+      continue;
+    const hint = isNegative ? "; with --keep-going, it continues after such a line" : "";
+    stderrFor(format, context.stderr).write(
+      `kvraft: the script has stopped at line ${session.line}${hint}\n`,
+    );
     return status;
   }
   try {

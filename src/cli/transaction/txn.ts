@@ -1,5 +1,5 @@
 import { NewTransaction } from "../../client/writes/transaction-builder.ts";
-import type { Transaction } from "../../kv/transaction/transaction.ts";
+import { isReadOnly, type Transaction } from "../../kv/transaction/transaction.ts";
 import { KvraftError } from "../../lib/error.ts";
 import { resultJson } from "../../protocols/json/transaction-result.ts";
 import { endOfBlanks, eraseComments } from "../../protocols/json/value-bytes.ts";
@@ -69,7 +69,9 @@ export const txnCommand: Command = {
       else await printResults(context, call.settings, transaction, done);
       if (done.isTrue) return exitStatus.done;
       tellProblem(context, "ConditionFalse", "a condition is false");
-      return exitStatus.negative;
+      // A script that writes in both branches expects either of them, so it must not stop here.
+      const isExpected = context.prompt?.isForPeople === false && !isReadOnly({ ...transaction, ifTrue: [] });
+      return isExpected ? exitStatus.done : exitStatus.negative;
     });
   },
 };

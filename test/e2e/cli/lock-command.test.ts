@@ -329,3 +329,17 @@ test("the script of the npm package overwrites no variable of the caller", async
   );
   expect(await child.stdout.text()).toBe("1\n2\n3\n");
 });
+
+test.each([
+  ["lock", `$kvraft lock files -- sh -c "$script" sh <(echo piped)`],
+  ["elect", `$kvraft elect files me -- sh -c "$script" sh <(echo piped)`],
+])("the command of %s gets the caller's open files, and none of kvraft's own", async (_, line) => {
+  const list = `find /proc/$$/fd -mindepth 1 -printf "%f %l\\n" | grep -v "^[012] " | sed "s/\\[.*//" | sort`;
+  const run = async (line: string) => {
+    const shell = `script='cat "$1" - <&3; echo written >&9; (${list})'; ${line} 3<<<text 9>&1`;
+    return (await startUnder(["bash", "-c", shell]).ended).stdout;
+  };
+  const direct = await run(`sh -c "$script" sh <(echo piped)`);
+  expect(direct).toStartWith("piped\ntext\nwritten\n");
+  expect(await run(line)).toBe(direct);
+});

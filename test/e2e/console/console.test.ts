@@ -265,7 +265,8 @@ describe.skipIf(chromiumPath === null)("the web console", () => {
     await client.put("emails/a", "late");
     await click("Undo 2 keys");
     await see("Nothing was undone", "dialog");
-    await click("Cancel");
+    await see("cannot be undone", "dialog");
+    await click("Close");
     await click("Close");
     expect(await values()).toEqual(["wrong", "late"]);
     for (const key of keys) await client.delete(key);

@@ -149,13 +149,15 @@ describe("commands from a pipe", () => {
       "list --keys --limit 1",
       "increment a -5",
       "get a b",
-      "cas a 1 2",
       "history b",
+      "cas a 1 2",
     ];
     expect(await pipe(new World(), script.join("\n"))).toEqual({
-      status: 0,
+      status: 1,
       out: "a\n-4\na\t-4\nb\t2\n2\tput\t2\n",
-      err: "not stored: the key does not have the expected value\n",
+      err:
+        "not stored: the key does not have the expected value\n" +
+        "kvraft: the script has stopped at line 7; with --keep-going, it continues after such a line\n",
     });
   });
 
