@@ -63,7 +63,7 @@ restore:
   # s3://BUCKET/PREFIX, or one backup in it. Each pod restores it into its empty volume before the server starts. A pod with
   # data does not start while this is set, so remove it when the cluster is ready.
   from: ""
-  # latest, a revision, or a time with its zone. "" restores the full backup alone.
+  # latest, a revision, or a time with its zone. With "", a named full backup is restored without later changes.
   to: latest
 
 # etcd's API, on port 2379 of both Services.
