@@ -15,6 +15,7 @@ import { memoryLimit } from "../env/memory-limit.ts";
 import { realEnv } from "../env/real-env.ts";
 import { warn } from "../env/warn.ts";
 import { envOf } from "../leveldb/embedded/open-options.ts";
+import { KvraftError } from "../lib/error.ts";
 import { assembleServer } from "./assembly/assemble.ts";
 import type { KVServer, KVServerOptions } from "./kv-server.ts";
 
@@ -26,8 +27,8 @@ const optionalParts = ["http", "etcd", "backup"] as const;
  * Starts a server with the configuration file that `kvraft server` takes. Environment variables do not change the
  * configuration. Resolves when the server listens, and rejects with a KvraftError when it cannot start.
  *
- * The settings `http`, `etcd` and `backup` count only if the option of the same name is true. Without the option, each
- * causes a warning.
+ * The settings `http`, `etcd` and `backup` count only if the option of the same name is true. Without the option, `http`
+ * and `etcd` cause a warning, and `backup` is refused.
  *
  * The server shares the event loop with the program. While the program blocks the loop, the server does not answer.
  */
@@ -45,6 +46,13 @@ export async function startKVServer(
       warnings.push(`${path}: {${part}: true} starts nothing, because the file has no setting ${part}`);
     if (options[part] === true || config[part] === undefined) continue;
     delete obeyed[part];
+    // A port that is not opened is noticed at once, and missing backups only when they are needed.
+    if (options[part] === undefined && part === "backup")
+      throw new KvraftError(
+        "CONFIG",
+        `Cannot start the server: ${path} has the setting backup; pass {backup: true} to startKVServer to make the ` +
+          "backups, or {backup: false} to make none",
+      );
     if (options[part] === undefined)
       warnings.push(`${path}: ${part} is ignored; pass {${part}: true} to startKVServer to use it`);
   }

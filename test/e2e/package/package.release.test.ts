@@ -199,11 +199,14 @@ describe("a server in a program, with the settings http, etcd and backup", () =>
     return project.run(bun, project.write(`${name}.js`, source));
   }
 
-  test("warns about each, and opens no port", async () => {
+  test("refuses to leave the backups out unless it is told to", async () => {
+    await expect(runServer("undecided", "{}", "")).rejects.toThrow("pass {backup: true}");
+  });
+
+  test("warns about each port, and opens none", async () => {
     const body = `for (const url of [http, etcd]) console.log(await fetch(url).catch(() => "closed"));`;
-    const output = await runServer("unasked", "{}", body);
-    for (const part of ["http", "etcd", "backup"])
-      expect(output).toContain(`${part} is ignored; pass {${part}: true}`);
+    const output = await runServer("unasked", "{backup: false}", body);
+    for (const part of ["http", "etcd"]) expect(output).toContain(`${part} is ignored; pass {${part}: true}`);
     expect(output).toEndWith("closed\nclosed\n");
   });
 
