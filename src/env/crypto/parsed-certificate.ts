@@ -48,12 +48,9 @@ export class ParsedCertificate implements Certificate {
   }
 
   covers(host: string): boolean {
+    if (!isIp(host)) return this.#coversName(withoutFinalDot(host).toLowerCase());
     try {
-      if (isIp(host)) return this.x509.checkIP(certifiedIp(host)) !== undefined;
-      return (
-        this.x509.checkHost(withoutFinalDot(host), { subject: "never", partialWildcards: false }) !==
-        undefined
-      );
+      return this.x509.checkIP(certifiedIp(host)) !== undefined;
     } catch {
       return false; // The runtime throws for a malformed name, and a peer chooses the name.
     }
@@ -82,10 +79,27 @@ export class ParsedCertificate implements Certificate {
     return issuer === undefined ? [] : [issuer, ...issuer.issuersAmong(others)];
   }
 
+  /**
+   * Deno's `checkHost` accepts a common name, and no wildcard. As in OpenSSL, a wildcard is the whole first label, and at
+   * least two labels follow it.
+   */
+  #coversName(name: string): boolean {
+    const wildcard = name.replace(/^[a-z\d-]+(?=(\.[^.]+){2,}$)/, "*");
+    return this.hosts.some(
+      // Deno does not escape a comma in the list of names, so look for the name's own encoding too.
+      (each) => [name, wildcard].includes(each.toLowerCase()) && this.x509.raw.includes(dnsNameOf(each)),
+    );
+  }
+
   /** The extended key usages. Undefined if the certificate lacks that extension: TLS then permits every usage. */
   get #usages(): readonly string[] | undefined {
     return this.x509.keyUsage;
   }
+}
+
+/** Returns the DER encoding of a dNSName (RFC 5280, section 4.2.1.6). */
+function dnsNameOf(name: string): Buffer {
+  return Buffer.from([0x82, ...(name.length < 0x80 ? [] : [0x81]), name.length, ...Buffer.from(name)]);
 }
 
 /** Returns an IP address as a certificate can hold it: without a zone, and IPv6 only in hexadecimal groups. */

@@ -1,5 +1,5 @@
-import type { DetailedPeerCertificate } from "node:tls";
-import { nodeCrypto } from "../node-modules.ts";
+import type { DetailedPeerCertificate, PeerCertificate } from "node:tls";
+import { nodeCrypto, nodeTls } from "../node-modules.ts";
 import { ParsedCertificate } from "./parsed-certificate.ts";
 import { isRevoked, type RevocationList } from "./revocation-list.ts";
 import type { TlsContext } from "./tls.ts";
@@ -17,23 +17,71 @@ export function revocationProblemOf(
   context: TlsContext,
 ): string | undefined {
   if (context.rules.crlCheck !== "entries") return undefined;
-  const presented: ParsedCertificate[] = [];
   // Bun takes an argument that its types lack: whether to leave the issuers out.
-  let each: DetailedPeerCertificate | undefined = Reflect.apply(socket.getPeerCertificate, socket, [false]);
-  for (; each?.raw !== undefined && presented.length < presentedMax; each = each.issuerCertificate)
-    presented.push(new ParsedCertificate(new (nodeCrypto().X509Certificate)(each.raw)));
+  const presented = presentedFrom(Reflect.apply(socket.getPeerCertificate, socket, [false]));
   const authorities = context.authorities as readonly ParsedCertificate[];
   const chain = presented
     .slice(0, 1)
     .flatMap((leaf) => [leaf, ...leaf.issuersAmong([...authorities, ...presented])]);
   // Require a chain to a trusted CA. Otherwise the peer could hide a revoked CA by sending additional certificates.
-  if (
-    !chain.some((link) => authorities.some((ca) => link.isIssuedBy(ca) || link.x509.raw.equals(ca.x509.raw)))
-  )
+  if (!chain.some((link) => isVouchedFor(link, authorities)))
     return certificateProblemOf({ code: "UNABLE_TO_GET_ISSUER_CERT_LOCALLY" });
   const lists = context.revocationLists as readonly RevocationList[];
   const named = [...chain, ...presented].filter((link, at) => at === 0 || !link.isRoot);
   return named.some((link) => isRevoked(link, lists))
     ? certificateProblemOf({ code: "CERT_REVOKED" })
     : undefined;
+}
+
+/**
+ * Checks a server's certificate after the runtime has verified its chain. Returns an error with the code that Node.js would
+ * give it. Node.js's own check of the host accepts a common name.
+ */
+export function identityErrorOf(peer: PeerCertificate, host: string, context: TlsContext): Error | undefined {
+  const presented = presentedFrom(peer as DetailedPeerCertificate);
+  const code =
+    ("Deno" in globalThis ? chainFaultOf(presented, context) : undefined) ??
+    (presented[0]?.covers(host) ? undefined : "ERR_TLS_CERT_ALTNAME_INVALID");
+  return code === undefined ? undefined : Object.assign(new Error(code), { code });
+}
+
+/** If a server presents any certificate of X.509 version 1, Deno only compares the names of the issuers. */
+function chainFaultOf(presented: readonly ParsedCertificate[], context: TlsContext): string | undefined {
+  const authorities =
+    context.authorities.length > 0
+      ? (context.authorities as readonly ParsedCertificate[])
+      : defaultAuthorities();
+  const issuers = presented.slice(1).filter(({ x509 }) => x509.ca);
+  const chain = presented.slice(0, 1).flatMap((leaf) => [leaf, ...leaf.issuersAmong(issuers)]);
+  const end = chain.findIndex((link) => isVouchedFor(link, authorities));
+  if (end < 0) return "UNABLE_TO_GET_ISSUER_CERT_LOCALLY";
+  const [links, nowMs] = [chain.slice(0, end + 1), Date.now()];
+  if (links.some(({ notAfterMs }) => notAfterMs < nowMs)) return "CERT_HAS_EXPIRED";
+  if (links.some(({ notBeforeMs }) => notBeforeMs > nowMs)) return "CERT_NOT_YET_VALID";
+  return links.every((link) => link.permits("serverAuth")) ? undefined : "INVALID_PURPOSE";
+}
+
+let defaults: readonly ParsedCertificate[] | undefined;
+
+function defaultAuthorities(): readonly ParsedCertificate[] {
+  defaults ??= nodeTls().getCACertificates("default").map(parsed);
+  return defaults;
+}
+
+function isVouchedFor(link: ParsedCertificate, authorities: readonly ParsedCertificate[]): boolean {
+  return authorities.some((ca) => link.isIssuedBy(ca) || link.x509.raw.equals(ca.x509.raw));
+}
+
+/** A root names itself as its issuer. */
+function presentedFrom(first: DetailedPeerCertificate | undefined): ParsedCertificate[] {
+  const presented: ParsedCertificate[] = [];
+  for (let each = first; each?.raw !== undefined && presented.length < presentedMax; ) {
+    presented.push(parsed(each.raw));
+    each = each.issuerCertificate === each ? undefined : each.issuerCertificate;
+  }
+  return presented;
+}
+
+function parsed(certificate: string | Buffer): ParsedCertificate {
+  return new ParsedCertificate(new (nodeCrypto().X509Certificate)(certificate));
 }

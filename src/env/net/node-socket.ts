@@ -1,11 +1,11 @@
 import type { Socket as RawSocket } from "node:net";
 import { formatAddress, isIp, withoutFinalDot } from "../../address/address.ts";
 import type { Bytes } from "../../lib/bytes.ts";
-import { ParsedCertificate } from "../crypto/parsed-certificate.ts";
+import { identityErrorOf } from "../crypto/presented-chain.ts";
 import type { HandshakeFailure, TlsContext } from "../crypto/tls.ts";
 import { handshakeFailureOf } from "../crypto/tls-problems.ts";
 import { whyClosed } from "../error-code.ts";
-import { nodeCrypto, nodeTls } from "../node-modules.ts";
+import { nodeTls } from "../node-modules.ts";
 import { keepAliveMs, type Socket, type SocketHandler } from "./net.ts";
 
 /**
@@ -62,11 +62,7 @@ export class NodeSocket implements Socket {
       socket: this.#tcp,
       ...names,
       secureContext,
-      // Node.js's own check of the host accepts a common name.
-      checkServerIdentity: (_, { raw }) =>
-        new ParsedCertificate(new (nodeCrypto().X509Certificate)(raw)).covers(host)
-          ? undefined
-          : Object.assign(new Error("another host"), { code: "ERR_TLS_CERT_ALTNAME_INVALID" }),
+      checkServerIdentity: (_, peer) => identityErrorOf(peer, host, context),
       rejectUnauthorized: !insecureSkipVerify,
     });
     const failed = (error: Error) => done(handshakeFailureOf(error, host));
