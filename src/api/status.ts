@@ -321,6 +321,8 @@ const statusFields = {
   scrubBytes: numberField,
   /** Present if the last check has found corruption. `problems` names it. */
   isDamaged: flagField,
+  /** Why the member should not lead, such as `disk-full`. Absent if nothing speaks against it. */
+  leadershipFaults: list(textField),
   counters: record<NodeCounters>(counterFields),
   /** All that is wrong with the member, as it judges itself. For a server before 0.10.0, the client derives them. */
   conditions: list(record<HealthCondition>(conditionFields)),

@@ -221,16 +221,17 @@ export class Applier {
 
   /**
    * Tells Raft whether the store is stuck, because then this node must not lead. "Stuck" means that since the last check,
-   * the applier had to wait for the store, and the store's background work made no progress.
+   * the applier had to wait for the store, and the store's background work made no progress. A store that
+   * `isExcused` is not expected to make any.
    */
-  checkStore(): void {
+  checkStore(isExcused: boolean): void {
     // The applier notices a stalled store only when it tries to apply entries. If it has not tried since the last tick, it
     // has nothing to report.
-    if (!this.#hasTried) return;
+    if (!this.#hasTried && !isExcused) return;
     this.#hasTried = false;
     const { store, machine, tickMs } = this.#options;
     const storeSteps = store.workerSlices + machine.waits.count;
-    const isHeldUp = this.#hasWaited && storeSteps === this.#storeSteps;
+    const isHeldUp = !isExcused && this.#hasWaited && storeSteps === this.#storeSteps;
     this.#storeSteps = storeSteps;
     this.#hasWaited = false;
     this.#options.raft.reportStore(isHeldUp);

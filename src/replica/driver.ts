@@ -38,14 +38,10 @@ import { Ticker } from "./ticker.ts";
 export interface DriverOwner {
   /** Sends a message now. Returns false when that is not possible. */
   send(message: RaftMessage): boolean;
-  /** Called after the state machine has applied the command in the log entry `id`. */
-  applied(id: EntryId, result: Result): void;
+  /** Called after each log entry is applied. Only a command has a result. */
+  applied(entry: Entry, result: Result | undefined): void;
   /** Called when Raft has switched to a new membership configuration, which may not be committed yet. */
   configured(): void;
-  /** Called after a committed configuration entry (a change of the members) was applied. */
-  configurationApplied(): void;
-  /** Called after each log entry is applied, with the index of that entry. */
-  reached(index: Index): void;
   /** Called when the leader `from` no longer has the log entries that this node needs. This node must fetch a snapshot. */
   snapshotOffered(from: NodeId): void;
   /** Called when this node has lost the leadership. Its pending proposals and reads may never get a result. */
@@ -68,7 +64,9 @@ export interface DriverOwner {
 }
 
 /** Gets the result of each applied command. That is the key-value service, in which the proposers wait. */
-export type Results = Pick<DriverOwner, "applied">;
+export interface Results {
+  applied(id: EntryId, result: Result): void;
+}
 
 /**
  * The service that answers requests. Its `iterationBegins` is called before that of `DriverOwner`, and its `iterationEnds`
@@ -90,8 +88,8 @@ export interface DriverOptions extends ApplierOptions {
   /** An idle node wakes only once for this many ticks; see `Ticker`. */
   readonly restTicks: number;
   readonly heartbeatMs: number;
-  /** A node that avoids leading campaigns only after it has known no leader for this many ms. */
-  readonly leaderlessMsMax: number;
+  /** Whether the cluster can go on without this node's full disk. A store that waits for space is then no stall. */
+  readonly avoidsLeading?: () => boolean;
   /** Whether the log lacks the space for further commands. A leader that proposes none can go on serving reads. */
   readonly cannotAppend: () => boolean;
 }
@@ -109,8 +107,6 @@ const loneEntries = 32;
 export class Driver {
   readonly meter: DriverMeter;
   readonly applier: Applier;
-  /** While this is true, the node hands its leadership over, and campaigns only if nobody else leads. */
-  avoidsLeading = false;
   readonly #options: DriverOptions;
   readonly #owner: DriverOwner;
   readonly #raft: Raft;
@@ -126,8 +122,6 @@ export class Driver {
   #isStopped = false;
   #mustEndSegment = false;
   #isRetired = false;
-  /** For how long a node that avoids leading has known no leader. */
-  #leaderlessMs = 0;
   /** The term in which this node was the leader at the last `#checkRole`, or 0 if it was not the leader. */
   #ledTerm = 0;
   /**
@@ -261,7 +255,7 @@ export class Driver {
 
   /**
    * Retires the node: it stops using its corrupt store. The node still keeps its log and votes, so that the cluster keeps
-   * its quorum. It leads only if nobody else does, because its log may be the longest, and then transfers the leadership.
+   * its quorum.
    */
   retire(): void {
     this.#isRetired = true;
@@ -341,8 +335,7 @@ export class Driver {
     this.applier.renewBudget();
     this.#guard(() => {
       for (let done = 0; done < count; done++) {
-        if (this.#isRetired || this.avoidsLeading) this.#avoidLeading();
-        else this.applier.checkStore();
+        this.applier.checkStore(this.#isRetired || this.#options.avoidsLeading?.() === true);
         this.#raft.reportFullDisk(this.#options.persister.waitsForSpace);
         this.#raft.tick();
         this.applier.checkWriteRate();
@@ -353,17 +346,6 @@ export class Driver {
       this.#evictEntries();
     });
     this.schedule();
-  }
-
-  #avoidLeading(): void {
-    const { raft, tickMs, leaderlessMsMax } = this.#options;
-    this.meter.storeHeldUpMs = 0;
-    // Retired members must take turns, because only one's log may reach back to a lagging voter. A leader that steps down
-    // knows so before the others do, and without a further delay it would win every election.
-    const delayMs = this.#isRetired && raft.isLeader ? leaderlessMsMax / 2 : 0;
-    this.#leaderlessMs = raft.leader === undefined ? this.#leaderlessMs + tickMs : -delayMs;
-    raft.reportStore(this.#leaderlessMs < leaderlessMsMax);
-    if (raft.isLeader && !raft.isTransferring) raft.transferLeadership();
   }
 
   /**
@@ -448,12 +430,10 @@ export class Driver {
   }
 
   #applied(entry: Entry, result: Result | undefined): void {
-    if (result !== undefined) {
-      this.#owner.applied(entry, result);
-      this.#results.applied(entry, result);
-    } else if (entry.kind === "config") this.#owner.configurationApplied();
-    else if (this.#raft.isLeader && entry.term === this.#raft.term) this.#readyTerm = entry.term;
-    this.#owner.reached(entry.index);
+    if (entry.kind === "noop" && this.#raft.isLeader && entry.term === this.#raft.term)
+      this.#readyTerm = entry.term;
+    this.#owner.applied(entry, result);
+    if (result !== undefined) this.#results.applied(entry, result);
   }
 
   #answerReads(): void {

@@ -9,7 +9,6 @@ import type { MemberParts } from "./member-parts.ts";
 import type { Member } from "./members/members.ts";
 import { isJoint } from "./members/membership.ts";
 import { titleOf } from "./members/profile.ts";
-import { askStatus } from "./peers/ask-status.ts";
 import type { UpgradeWait } from "./upgrade-wait.ts";
 
 /** The leader asks the other members how long they have waited to finalize an upgrade at most once in this many ms. */
@@ -30,11 +29,8 @@ export class FeatureLevelRaiser {
   /** The cluster's feature level at the last check, or at startup. Used to log a message only when the level has changed. */
   #told: number;
   #hasToldWait = false;
-  /** When the leader may next ask the members how long they have waited to finalize. Infinity while it is asking. */
-  #askAtMs = 0;
   /** Whether, by the last answers, some member has not yet waited long enough to finalize the upgrade. */
   #isAwaitingOthers = false;
-  #isStopped = false;
 
   constructor(replica: MemberParts, wait: UpgradeWait) {
     this.#replica = replica;
@@ -62,11 +58,10 @@ export class FeatureLevelRaiser {
     const level = this.#replica.machine.featureLevel + 1;
     if (!this.#mayPropose(level)) return;
     if (level <= lastImmediateLevel) this.#propose(level);
-    else if (this.#hasWaited) void this.#proposeIfAllHaveWaited(level);
+    else if (this.#hasWaited) this.#proposeIfAllHaveWaited(level);
   }
 
   stop(): void {
-    this.#isStopped = true;
     this.#wait.close();
   }
 
@@ -148,20 +143,18 @@ export class FeatureLevelRaiser {
     );
   }
 
-  async #proposeIfAllHaveWaited(level: FeatureLevel): Promise<void> {
-    const { clock, members, identity, peers, config } = this.#replica;
-    const finalizeAfterMs = finalizeAfterMsOf(config);
-    const askWait = async (id: NodeId) => (await askStatus(peers, id))?.upgrade;
-    if (clock.monotonicMs() < this.#askAtMs) return;
-    this.#askAtMs = Infinity;
-    const asked = members.inForce.list.map((member) => member.nodeId);
-    const answers = await Promise.all(asked.filter((id) => id !== identity.nodeId).map(askWait));
-    if (this.#isStopped) return;
-    this.#askAtMs = clock.monotonicMs() + askEveryMs;
+  #proposeIfAllHaveWaited(level: FeatureLevel): void {
+    const { clock, members, reports, config } = this.#replica;
+    const nowMs = clock.monotonicMs();
+    const answers = members.others.map(({ nodeId }) => {
+      reports.refresh(nodeId, askEveryMs, nowMs);
+      const { report } = reports.rowOf(nodeId);
+      return report !== undefined && nowMs - report.atMs < 2 * askEveryMs ? report.upgrade : undefined;
+    });
     if (!answers.every((answer) => answer !== undefined)) return;
-    this.#isAwaitingOthers = remainingWaitMs([{ waitedMs: this.waitedMs, finalizeAfterMs }, ...answers]) > 0;
-    const areAllAsked = members.inForce.list.every((member) => asked.includes(member.nodeId));
-    if (!this.#isAwaitingOthers && areAllAsked && this.#mayPropose(level)) this.#propose(level);
+    const own = { waitedMs: this.waitedMs, finalizeAfterMs: finalizeAfterMsOf(config) };
+    this.#isAwaitingOthers = remainingWaitMs([own, ...answers]) > 0;
+    if (!this.#isAwaitingOthers) this.#propose(level);
   }
 
   /** Returns why the cluster's feature level cannot be raised to `level` now, or undefined if it can. */

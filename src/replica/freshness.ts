@@ -10,7 +10,8 @@ import { Stopwatch } from "./stopwatch.ts";
  */
 export type Age = number | "unknown";
 
-interface Neighbours extends MemberParts {
+interface Neighbours extends Pick<MemberParts, "clock" | "config" | "raft" | "driver"> {
+  readonly clusterSpace: { readonly avoidsLeading: boolean };
   readonly time: ClusterTime;
 }
 
@@ -56,7 +57,7 @@ export class Freshness {
   }
 
   tick(): void {
-    const { config, driver, raft } = this.#replica;
+    const { config, driver, raft, clusterSpace } = this.#replica;
     const { electionMaxMs } = config.timings;
     const shouldApply =
       raft.leader !== undefined && !raft.isLeader && driver.meter.commandBeganMs === Infinity;
@@ -64,7 +65,7 @@ export class Freshness {
     const isIdle = shouldApply && index === seen.index && this.#freshAtMs === seen.freshAtMs;
     const idleMs = isIdle ? seen.idleMs + passedMs : 0;
     this.#seen = { index, freshAtMs: this.#freshAtMs, idleMs };
-    this.isStranded = (driver.avoidsLeading || idleMs >= idleMsMax) && isBehind({ ms, electionMaxMs });
+    this.isStranded = (clusterSpace.avoidsLeading || idleMs >= idleMsMax) && isBehind({ ms, electionMaxMs });
   }
 
   /** Called when this node stops leading. The age of its data then counts from the last time that a quorum replied. */

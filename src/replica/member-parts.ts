@@ -6,6 +6,7 @@ import type { MemberBoots } from "./boots/member-boots.ts";
 import type { Driver } from "./driver.ts";
 import type { MemberContext } from "./member-context.ts";
 import type { KnownMembers } from "./members/known-members.ts";
+import type { PeerReports } from "./peers/peer-reports.ts";
 import type { Peers } from "./peers/peers.ts";
 
 /**
@@ -27,6 +28,7 @@ export interface ConsensusParts extends StorageParts {
 
 /** The peers begin to dial at once, so they follow all parts whose construction can fail. */
 export interface MemberParts extends ConsensusParts {
+  readonly reports: PeerReports;
   readonly peers: Peers;
 }
 

@@ -1,5 +1,4 @@
 /** Fixed limits of a replica that several files share. */
-import type { Timings } from "../config/config.ts";
 import { defaultLimits } from "../config/defaults.ts";
 import { frameBodyBytesMax } from "../rpc/wire-limits.ts";
 
@@ -34,9 +33,4 @@ export function firstMemtableBytes(bytesMax: number): number {
   // The limit is normally 8 MiB. An operator who raises the setting above its default wants fewer flushes, so in that case
   // use `bytesMax` even for a small store.
   return bytesMax > defaultLimits.memtableBytes ? bytesMax : 8 * 1024 * 1024;
-}
-
-/** A node that should not lead campaigns only after it has known no leader for this many ms. */
-export function leaderlessMsMaxOf({ electionMaxMs }: Timings): number {
-  return 4 * electionMaxMs;
 }

@@ -32,10 +32,12 @@ import { checkEntries } from "./entry-check.ts";
 import { Expiry } from "./expiry.ts";
 import { ExpirySweep } from "./expiry-sweep.ts";
 import { FeatureLevelRaiser } from "./feature-level-raiser.ts";
-import { ForwardingCheck } from "./forwarding-check.ts";
 import { Freshness } from "./freshness.ts";
 import { HistoryCompaction } from "./history/history-compaction.ts";
 import { KeyCount } from "./key-count.ts";
+import { ForwardingCheck } from "./leadership/forwarding-check.ts";
+import { LeadershipJob } from "./leadership/leadership-job.ts";
+import { ReplicationCheck } from "./leadership/replication-check.ts";
 import { LogCompaction } from "./log-compaction.ts";
 import { makeRaft } from "./make-raft.ts";
 import { MemberContext } from "./member-context.ts";
@@ -44,11 +46,11 @@ import type { ConsensusParts, StorageParts } from "./member-parts.ts";
 import { KnownMembers } from "./members/known-members.ts";
 import { MemberAddresses } from "./members/member-addresses.ts";
 import { ownProfile, peerAddressIn } from "./members/profile.ts";
+import { PeerReports } from "./peers/peer-reports.ts";
 import { Peers } from "./peers/peers.ts";
 import { decodeMessage } from "./peers/raft-messages.ts";
 import { RecentDelays } from "./recent-delays.ts";
-import { firstMemtableBytes, leaderlessMsMaxOf } from "./replica-limits.ts";
-import { ReplicationCheck } from "./replication-check.ts";
+import { firstMemtableBytes } from "./replica-limits.ts";
 import { Scrub } from "./scrub.ts";
 import { SnapshotFetch } from "./snapshot-fetch.ts";
 import { ClusterSpace } from "./space/cluster-space.ts";
@@ -72,10 +74,7 @@ const transferMsMax = 1_000;
 const transferWrites = 8;
 /** A node that learns of its removal keeps running for this many milliseconds, so that it can send its last replies. */
 const removedLingerMs = 500;
-/**
- * A node that keeps running with a corrupt file logs that, and gives up the leadership, at most once in this many ms. The
- * other members may be corrupt too.
- */
+/** A node that keeps running with a corrupt file logs that at most once in this many ms. */
 const corruptionEveryMs = 60_000;
 
 export interface ReplicaOptions extends Omit<MemberContext, "clock" | "scope"> {
@@ -116,6 +115,8 @@ export class Replica extends MemberContext {
   readonly freshness: Freshness;
   readonly replication: ReplicationCheck;
   readonly forwarding: ForwardingCheck;
+  readonly leadership: LeadershipJob;
+  readonly reports: PeerReports;
   readonly quota: Quota;
   readonly space: DiskSpace;
   readonly clusterSpace: ClusterSpace;
@@ -149,16 +150,7 @@ export class Replica extends MemberContext {
     // - The store takes its own lock. No other process can then write here, even if the data directory's lock file was
     //   deleted.
     // - The store deletes its leftover files. On a full disk, that makes room for the log.
-    this.store = Store.open(env, directory.storeDirectory, {
-      ...stateRetention,
-      createIfMissing: true,
-      waitsOnFullDisk: true,
-      memtableBytesMax: config.limits.memtableBytes,
-      memtableBytesMin: firstMemtableBytes(config.limits.memtableBytes),
-      report: (line, isRoutine) => options.log(isRoutine ? "debug" : "info", line),
-      damaged: (error) => inStore.damaged(error),
-      failed: (error) => inStore.failed(error),
-    });
+    this.store = this.#openStore(inStore);
     try {
       this.persister = directory.openLog(identity, this.store.applied);
       this.#crashMarker = scope.add(new CrashMarker(env.disk, config.dataDir));
@@ -184,17 +176,19 @@ export class Replica extends MemberContext {
 
       const time = new ClusterTime({ ...consensus, writeMs: () => this.writeMs, late });
       const upgradeWait = new UpgradeWait(context);
-      const clusterSpace = new ClusterSpace({ ...consensus, late });
+      const reports = new PeerReports({ ...consensus, late });
+      const clusterSpace = new ClusterSpace({ ...consensus, reports, late });
       const space = new DiskSpace({ ...consensus, clusterSpace, late }, options.becameFull);
       const quota = new Quota({ ...consensus, clusterSpace, space });
       const history = new HistoryCompaction({ ...consensus, time, quota });
       const scrub = new Scrub({ ...consensus, handleCorruption: (error) => this.handleCorruption(error) });
       this.addresses = new MemberAddresses({ ...consensus, late });
       this.peers = this.#makePeers(consensus);
-      const parts = { ...consensus, peers: this.peers, time, space, quota };
+      const parts = { ...consensus, peers: this.peers, reports, time, space, clusterSpace, quota, scrub };
 
       // The background jobs are ticked and stopped in this order.
       this.time = scope.add(time);
+      this.reports = scope.add(reports);
       this.expiry = scope.add(new Expiry(parts));
       this.levelRaiser = scope.add(new FeatureLevelRaiser(parts, upgradeWait));
       this.space = scope.add(space);
@@ -208,6 +202,8 @@ export class Replica extends MemberContext {
       this.freshness = scope.add(new Freshness(parts));
       this.replication = scope.add(new ReplicationCheck(parts));
       this.forwarding = scope.add(new ForwardingCheck(parts));
+      const { replication, forwarding } = this;
+      this.leadership = scope.add(new LeadershipJob({ ...parts, replication, forwarding }));
       const snapshotInstalled = (): void => this.#snapshotInstalled();
       this.#snapshotFetch = scope.add(new SnapshotFetch({ ...parts, snapshotInstalled }));
       this.#corruptionCheck = new CorruptionCheck(parts);
@@ -343,11 +339,12 @@ export class Replica extends MemberContext {
       voters(this.raft.configuration).length >= 3 && this.machine.featureLevel >= approvalLevel;
     if (config.rejoin !== undefined && hasApprovals) {
       this.driver.retire();
+      // A campaign could begin before the next tick.
+      this.raft.abstain(true);
       env.clock.soon(() => retired(error));
     } else if (env.clock.monotonicMs() - this.#toldCorruptionAtMs >= corruptionEveryMs) {
       this.#toldCorruptionAtMs = env.clock.monotonicMs();
       log("error", inDialect(error, config.dialect).message);
-      this.driver.transferLeadership();
     }
     return this.driver.isRetired;
   }
@@ -389,6 +386,20 @@ export class Replica extends MemberContext {
     return this.peers.close();
   }
 
+  #openStore(inStore: Pick<Replica, "failed"> & { damaged(error: KvraftError): KvraftError }): Store {
+    const { env, config, directory, log } = this;
+    return Store.open(env, directory.storeDirectory, {
+      ...stateRetention,
+      createIfMissing: true,
+      waitsOnFullDisk: true,
+      memtableBytesMax: config.limits.memtableBytes,
+      memtableBytesMin: firstMemtableBytes(config.limits.memtableBytes),
+      report: (line, isRoutine) => log(isRoutine ? "debug" : "info", line),
+      damaged: (error) => inStore.damaged(error),
+      failed: (error) => inStore.failed(error),
+    });
+  }
+
   #makeDriver(storage: StorageParts, raft: Raft): Driver {
     const [{ clock, persister, machine, store }, { limits }] = [storage, this.config];
     const memtableBytesOnDisk = (): number => this.space.memtableBytesMax;
@@ -403,7 +414,7 @@ export class Replica extends MemberContext {
         tickMs: this.config.timings.tickMs,
         restTicks: restTicksOf(this.config.timings),
         heartbeatMs: this.config.timings.heartbeatMs,
-        leaderlessMsMax: leaderlessMsMaxOf(this.config.timings),
+        avoidsLeading: () => this.clusterSpace.avoidsLeading,
         cannotAppend: () => this.space.cannotAppend,
         get unsealedBytesMax() {
           return Math.min(unsealedMemtables * limits.memtableBytes, memtableBytesOnDisk());
@@ -451,10 +462,12 @@ export class Replica extends MemberContext {
         if (!this.boots.maySend(message, this.#sendLater)) return true;
         return this.#send(message);
       },
-      applied: (id, result) => this.expiry.applied(id.index, result),
+      applied: ({ kind, index }, result) => {
+        if (result !== undefined) this.expiry.applied(index, result);
+        else if (kind === "config") this.#configurationApplied();
+        this.#corruptionCheck.applied(index, this.machine.hash);
+      },
       configured: () => this.peers.update(this.members.others),
-      configurationApplied: () => this.#configurationApplied(),
-      reached: (index) => this.#corruptionCheck.applied(index, this.machine.hash),
       snapshotOffered: (from) => this.#snapshotOffered(from),
       lostLeadership: () => this.scope.lostLeadership(),
       iterationBegins: () => this.expiry.iterationBegins(),

@@ -72,6 +72,7 @@ function reportMember(node: Node): StatusReport {
   } = node.replica;
   const { role, term, commit, last, firstIndex } = raft.getState();
   const { turns, logWrites, logEntries, appends } = driver.meter;
+  const { faults } = node.replica.leadership;
   const rejoinedAt = node.rejoins.at(-1);
   return {
     clusterId: identity.clusterId,
@@ -100,6 +101,7 @@ function reportMember(node: Node): StatusReport {
     scrubbedBytes: scrub.progress?.done,
     scrubBytes: scrub.progress?.total,
     isDamaged: scrub.damage && true,
+    leadershipFaults: faults.length > 0 ? faults : undefined,
     watches: node.requests.watches.count,
     standby: node.services.standby.status(),
     reserved: node.services.members.reserved,

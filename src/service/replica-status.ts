@@ -1,4 +1,3 @@
-import { adminCalls } from "../api/admin-calls.ts";
 import type { AdminReply } from "../api/call-reply.ts";
 import { ServiceError } from "../api/service-error.ts";
 import type { ChangeOrigin } from "../kv/history/origin.ts";
@@ -7,8 +6,6 @@ import type { NodeId } from "../raft/types.ts";
 import type { Age } from "../replica/freshness.ts";
 import type { Member } from "../replica/members/members.ts";
 import type { Replica } from "../replica/replica.ts";
-
-const peerStatusMs = 1_000;
 
 export interface PeerAnswer {
   readonly member: Member;
@@ -19,7 +16,6 @@ export interface PeerAnswer {
 /** What a port may know of its replica. No answer here needs a leader. */
 export class ReplicaStatus {
   readonly #replica: Replica;
-  #answers: Promise<PeerAnswer[]> | undefined;
 
   constructor(replica: Replica) {
     this.#replica = replica;
@@ -103,26 +99,12 @@ export class ReplicaStatus {
     }
   }
 
-  /**
-   * Asks the other members for their status. Concurrent calls share one round of requests, so they cannot flood a peer.
-   * With `isFresh`, a round that began before the call does not count.
-   */
-  async askPeers(isFresh = false): Promise<PeerAnswer[]> {
-    if (isFresh) await this.#answers;
-    this.#answers ??= this.#askAll().finally(() => {
-      this.#answers = undefined;
-    });
-    return this.#answers;
-  }
-
-  async #askAll(): Promise<PeerAnswer[]> {
-    const replica = this.#replica;
-    const others = replica.members.inForce.list.filter(({ nodeId }) => nodeId !== replica.identity.nodeId);
+  /** Asks the other members for their status; see `PeerReports.ask`. */
+  askPeers(isFresh = false): Promise<PeerAnswer[]> {
+    const { identity, reports } = this.#replica;
+    const others = this.members.filter(({ nodeId }) => nodeId !== identity.nodeId);
     return Promise.all(
-      others.map(async (member) => ({
-        member,
-        result: await replica.peers.ask(member.nodeId, adminCalls.status, false, peerStatusMs),
-      })),
+      others.map(async (member) => ({ member, result: await reports.ask(member.nodeId, isFresh) })),
     );
   }
 }

@@ -1,31 +1,24 @@
 import type { SourceProbe } from "../api/calls/standby.ts";
-import { Backoff } from "../env/tasks/backoff.ts";
 import type { Scope } from "../env/tasks/scope.ts";
 import { singleFlight } from "../env/tasks/single-flight.ts";
 import { pollUntil } from "../env/tasks/waits.ts";
+import { evidenceMs } from "../replica/leadership/leadership-job.ts";
 import type { StandbyHost } from "./host.ts";
 import { askMembers, type MemberAnswer } from "./members.ts";
 import { SourceError, type SourceState, type StandbySource, stateOrFailureOf } from "./source.ts";
 
 /** A member needs up to this long to find that the other cluster is silent. */
 const probeMsMax = 8_000;
-const transferMsMax = 2_000;
-/**
- * The pause between two leadership transfers by one member doubles up to the maximum, until the member reaches the other
- * cluster itself. The chosen voter may be unfit to lead, and each transfer interrupts the writes.
- */
-const [pauseMsMin, pauseMsMax] = [2_000, 300_000];
 
 export type MemberProbe = MemberAnswer<"probe">;
 
 /**
- * Finds out which members reach the other cluster, and moves the leadership to such a member. A firewall, a route or a
+ * Finds out which members reach the other cluster, so that one of them can take over. A firewall, a route or a
  * certificate may be wrong on one machine only.
  */
 export class Reachability {
   readonly #host: StandbyHost;
   readonly #source: StandbySource | undefined;
-  readonly #backoff = new Backoff(pauseMsMin, pauseMsMax);
 
   constructor(host: StandbyHost, source: StandbySource | undefined) {
     this.#host = host;
@@ -42,7 +35,7 @@ export class Reachability {
 
   /** Called when this member has reached the other cluster. */
   reached(): void {
-    this.#backoff.reset();
+    this.#host.replica.leadership.reachedSource();
   }
 
   /** Resolves with the other members' probes, or at once with the probe of the first voter that reaches `clusterId`. */
@@ -55,15 +48,13 @@ export class Reachability {
     return promise;
   }
 
-  /** Transfers the leadership to the probe's member, and resolves with true if this member has stopped leading. */
-  async transferTo({ nodeId, address }: MemberProbe): Promise<boolean> {
-    const { replica, env, log, scope } = this.#host;
-    if (replica.driver.transferLeadership(nodeId))
-      log(
-        "warn",
-        `this node cannot reach the cluster of standby.of, so it hands the leadership to ${address}`,
-      );
-    await pollUntil(env.clock, () => !replica.raft.isTransferring || scope.isClosed, 5, transferMsMax);
+  /** Offers the probe's member as a successor, and resolves with true if this member has stopped leading. */
+  async transferTo({ nodeId }: MemberProbe): Promise<boolean> {
+    const { replica, env, scope } = this.#host;
+    const { leadership, raft } = replica;
+    if (!scope.isClosed) leadership.missedSource(nodeId);
+    const isOver = (): boolean => !raft.isLeader || (leadership.isBackingOff && !raft.isTransferring);
+    await pollUntil(env.clock, () => isOver() || scope.isClosed, 5, 2 * evidenceMs);
     return !replica.raft.isLeader;
   }
 
@@ -72,12 +63,11 @@ export class Reachability {
    * All members use the same probe, so the leadership does not circle when all of them fail alike.
    */
   readonly transferIfCutOff = singleFlight(async (clusterId: string, leadership: Scope) => {
-    const { replica, env } = this.#host;
-    if (replica.members.others.length === 0 || env.clock.monotonicMs() < this.#backoff.untilMs) return false;
+    const { members, leadership: policy } = this.#host.replica;
+    if (members.others.length === 0 || policy.isBackingOff) return false;
     if ((await this.probe()).clusterId === clusterId || leadership.isClosed) return false;
     const voter = reachingVoter(await this.probeFromMembers(clusterId), clusterId);
     if (voter === undefined || leadership.isClosed) return false;
-    this.#backoff.pause(env.clock.monotonicMs());
     return this.transferTo(voter);
   });
 }

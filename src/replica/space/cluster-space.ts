@@ -4,9 +4,10 @@ import { roundedSize } from "../../lib/text.ts";
 import { isQuorum, isVoter } from "../../raft/quorum.ts";
 import type { NodeId } from "../../raft/types.ts";
 import { method } from "../../rpc/method.ts";
+import type { MemberParts } from "../member-parts.ts";
 import { idleMeasureMs } from "./disk-space.ts";
 import { LogRetention, type LogRetentionParts } from "./log-retention.ts";
-import { logFullLevel, PeerDisks } from "./peer-disks.ts";
+import { PeerDisks } from "./peer-disks.ts";
 import { SmallerVoters } from "./smaller-voters.ts";
 import type { SpaceVerdict, Work } from "./space-rules.ts";
 import { hasClearlyMore } from "./standing.ts";
@@ -14,6 +15,10 @@ import { hasClearlyMore } from "./standing.ts";
 const tellEveryMs = 100;
 /** A leader's offer of a snapshot counts for this many ms. The leader repeats the offer far more often. */
 const offerValidMs = 2_000;
+/** A command that did not fit counts for this many ms. Its client repeats it far more often. */
+const misfitValidMs = 1_000;
+
+type Neighbours = LogRetentionParts & Pick<MemberParts, "reports">;
 
 /**
  * Decides what one member's full disk means for the cluster. A follower that is left behind may never catch up, because the
@@ -27,19 +32,22 @@ export class ClusterSpace {
   retiredRefusal = "";
   /** Whether the cluster goes on without this member, which is full. */
   isLeftBehind = false;
+  /** Whether this member is short of space, and a quorum could go on without it. */
+  avoidsLeading = false;
   readonly peers: PeerDisks;
   readonly retention: LogRetention;
   readonly smallerVoters: SmallerVoters;
-  readonly #replica: LogRetentionParts;
+  readonly #replica: Neighbours;
   #toldAtMs = Number.NEGATIVE_INFINITY;
   #offeredAtMs = Number.NEGATIVE_INFINITY;
+  #misfitAtMs = Number.NEGATIVE_INFINITY;
   #logged: "refusing" | "left behind" | undefined;
 
-  constructor(replica: LogRetentionParts) {
+  constructor(replica: Neighbours) {
     this.#replica = replica;
     this.peers = new PeerDisks(replica);
-    this.retention = new LogRetention(replica, this.peers);
-    this.smallerVoters = new SmallerVoters(replica, this.peers);
+    this.retention = new LogRetention(replica, replica.reports);
+    this.smallerVoters = new SmallerVoters(replica, replica.reports);
   }
 
   get status(): DiskStatus {
@@ -55,9 +63,12 @@ export class ClusterSpace {
 
   /** Returns why this leader refuses work that does not fit, or undefined if the client should try again. */
   refusalOf(work: Work, verdict: SpaceVerdict): string | undefined {
-    const [{ driver }, { space, quota }] = [this.#replica, this.#replica.late()];
-    // A member that is short of space hands over in `tick`. Any other leader just cannot take this one command.
-    if (this.#mayBeLeftBehind()) return void (space.isShort || driver.transferLeadership());
+    const { space, quota } = this.#replica.late();
+    if (this.#mayBeLeftBehind()) {
+      // A member that is short of space avoids leading. Any other leader just cannot take this one command.
+      if (!space.isShort) this.#misfitAtMs = this.#replica.clock.monotonicMs();
+      return undefined;
+    }
     if (verdict === "soon" || (work !== "data" && quota.isReclaiming)) return undefined;
     if (work !== "deletion") return `The leader's disk has no space for this write; ${this.#remedy}`;
     const { missingBytes, deletableBytes = 1 } = space.status;
@@ -67,6 +78,17 @@ export class ClusterSpace {
       ? this.#remedy
       : `delete fewer keys at a time, and compact in between${lacking}`;
     return `A full disk has no space to record this deletion; ${remedy}`;
+  }
+
+  /** Whether this leader has just put off a command for which a quorum has clearly more space. */
+  get hasMisfit(): boolean {
+    return this.#replica.clock.monotonicMs() - this.#misfitAtMs < misfitValidMs;
+  }
+
+  /** Whether a peer's last report shows clearly more space than this member has. */
+  hasMoreSpace(id: NodeId): boolean {
+    const disk = this.#replica.reports.all.get(id)?.report?.disk;
+    return disk !== undefined && hasClearlyMore(disk, this.#replica.late().space.status);
   }
 
   snapshotOffered(): void {
@@ -83,8 +105,8 @@ export class ClusterSpace {
     }
     const isOut = space.isShort && !driver.isRetired && this.#mayBeLeftBehind();
     // If all disks fill at once, an election may fail for good. So wait until the others have measured theirs again.
-    driver.avoidsLeading = isOut && this.#mayBeLeftBehind(space.shortSinceMs! + idleMeasureMs);
-    this.isLeftBehind = space.isFull && driver.avoidsLeading;
+    this.avoidsLeading = isOut && this.#mayBeLeftBehind(space.shortSinceMs! + idleMeasureMs);
+    this.isLeftBehind = space.isFull && this.avoidsLeading;
     const holdsUp = driver.isRetired ? this.#isRetiredLogFull : space.isFull && !isOut;
     if (holdsUp) this.#tell();
     this.#explain(holdsUp && space.isFull);
@@ -96,17 +118,14 @@ export class ClusterSpace {
 
   /** Counts only the reports that were asked for at `sinceMs` or later. */
   #mayBeLeftBehind(sinceMs = -Infinity): boolean {
-    const [{ raft, identity, clock }, { space, peers }] = [this.#replica, this.#replica.late()];
+    const [{ raft, identity, clock, reports }, { space, peers }] = [this.#replica, this.#replica.late()];
     if (!isVoter(raft.configuration, identity.nodeId) || this.#needsSnapshot) return true;
-    const own = space.status;
     // Just after a start, a member that has not reported yet may well have space. Clients try again meanwhile.
     const awaitsReports = clock.monotonicMs() - (space.shortSinceMs ?? -Infinity) < idleMeasureMs;
     return isQuorum(raft.configuration, (id) => {
-      const { disk, applied, version, atMs = 0 } = this.peers.all.get(id)?.report ?? {};
+      const { applied, atMs = 0 } = reports.all.get(id)?.report ?? {};
       if (id === identity.nodeId || atMs < sinceMs || !peers.isMet(id)) return false;
-      if (applied === undefined) return awaitsReports;
-      // A release that reports no version reports no disk either, and knows no other way than to go on.
-      return disk === undefined ? version === undefined : hasClearlyMore(disk, own);
+      return applied === undefined ? awaitsReports : this.hasMoreSpace(id);
     });
   }
 
@@ -129,9 +148,9 @@ export class ClusterSpace {
   }
 
   #tell(): void {
-    const { clock, machine, accepted } = this.#replica;
+    const { clock, accepted } = this.#replica;
     const nowMs = clock.monotonicMs();
-    if (machine.featureLevel < logFullLevel || nowMs - this.#toldAtMs < tellEveryMs) return;
+    if (nowMs - this.#toldAtMs < tellEveryMs) return;
     this.#toldAtMs = nowMs;
     accepted.tellBack(method.logFull, () => {});
   }
@@ -141,9 +160,9 @@ export class ClusterSpace {
     const fullText = (id: NodeId): string => `The disk of the member ${members.addressOf(id)} is full`;
     this.refusal = isOwn ? `${fullText(identity.nodeId)} (${this.#ownFigures}); ${this.#remedy}` : "";
     this.retiredRefusal = "";
-    for (const [id, { full, report }] of this.peers.all) {
+    for (const [id, { full, report }] of this.#replica.reports.all) {
       if (full === undefined) continue;
-      if (report !== undefined && report.atMs >= full.sinceMs && report.disk === undefined)
+      if (report !== undefined && report.atMs >= full.sinceMs && report.faults.includes("retired"))
         this.retiredRefusal =
           `The corrupt member ${members.addressOf(id)} has no space for more log while it waits for its repair; bring all ` +
           "other members back, or give it more disk space or quota";

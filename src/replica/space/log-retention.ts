@@ -1,9 +1,9 @@
 import { isVoter } from "../../raft/quorum.ts";
 import type { Index, NodeId } from "../../raft/types.ts";
 import type { ConsensusParts } from "../member-parts.ts";
+import type { PeerReports } from "../peers/peer-reports.ts";
 import type { Peers } from "../peers/peers.ts";
 import type { DiskSpace } from "./disk-space.ts";
-import type { PeerDisks } from "./peer-disks.ts";
 import { hasClearlyMore } from "./standing.ts";
 
 export interface LogRetentionParts extends ConsensusParts {
@@ -42,7 +42,7 @@ const keptBytesMax = 4 * 1024 ** 3;
  */
 export class LogRetention {
   readonly #replica: LogRetentionParts;
-  readonly #peers: PeerDisks;
+  readonly #peers: PeerReports;
   readonly #voters = new Map<NodeId, VoterProgress>();
   #heldIndex = Number.POSITIVE_INFINITY;
   /**
@@ -51,7 +51,7 @@ export class LogRetention {
    */
   #heldIndexIfTight = Number.POSITIVE_INFINITY;
 
-  constructor(replica: LogRetentionParts, peers: PeerDisks) {
+  constructor(replica: LogRetentionParts, peers: PeerReports) {
     this.#replica = replica;
     this.#peers = peers;
   }

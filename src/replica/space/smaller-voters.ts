@@ -1,8 +1,8 @@
 import { isQuorum, voters } from "../../raft/quorum.ts";
 import type { Index, NodeId } from "../../raft/types.ts";
+import type { PeerReports } from "../peers/peer-reports.ts";
 import { isEqualTo, plentyBytes, unitBytesOn } from "./budget.ts";
 import type { LogRetentionParts } from "./log-retention.ts";
-import type { PeerDisks } from "./peer-disks.ts";
 import type { SpaceVerdict } from "./space-rules.ts";
 import { offerBeside } from "./standing.ts";
 
@@ -30,14 +30,14 @@ const totalsMax = 1024;
  */
 export class SmallerVoters {
   readonly #replica: LogRetentionParts;
-  readonly #peers: PeerDisks;
+  readonly #peers: PeerReports;
   #window = unlimited;
   #admittedBytes = 0;
   #term = 0;
   /** `#admittedBytes` at each tick, with the end of the log then. */
   #totals: { readonly bytes: number; readonly index: Index }[] = [{ bytes: 0, index: 0 }];
 
-  constructor(replica: LogRetentionParts, peers: PeerDisks) {
+  constructor(replica: LogRetentionParts, peers: PeerReports) {
     this.#replica = replica;
     this.#peers = peers;
   }

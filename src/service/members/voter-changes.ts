@@ -107,7 +107,7 @@ export class VoterChanges {
    * that takes longer than `reportMs` is not awaited. Learners have their own check.
    */
   #keepingUpSinceNow({ change, isHeard }: ChangeRequest, reportMs: number): IsHeard {
-    const { clock, raft, identity, members, clusterSpace, time } = this.#context.replica;
+    const { clock, raft, identity, members, reports, time } = this.#context.replica;
     const [plan, { incoming }] = [planChange(members.inForce, change), members.inForce];
     if (plan.kind !== "change" || !plan.remove.some((id) => incoming.includes(id))) return isHeard;
     time.probe();
@@ -115,9 +115,9 @@ export class VoterChanges {
     const keepsUp = (id: NodeId): boolean => {
       if (id === identity.nodeId) return raft.getState().durable >= index;
       const nowMs = clock.monotonicMs();
-      const { atMs = -Infinity, disk } = clusterSpace.peers.all.get(id)?.report ?? {};
+      const { atMs = -Infinity, disk } = reports.all.get(id)?.report ?? {};
       const isOutdated = atMs < beganMs;
-      clusterSpace.peers.refresh(id, isOutdated ? 0 : reportEveryMs, nowMs);
+      reports.refresh(id, isOutdated ? 0 : reportEveryMs, nowMs);
       const isAsking = isOutdated && nowMs < beganMs + reportMs;
       return !isAsking && !disk?.isLeftBehind && (raft.progress.get(id)?.match ?? 0) >= index;
     };
@@ -187,7 +187,7 @@ export class VoterChanges {
    * Proposes the joint configuration for `change` if it is safe. Otherwise sends a refusal to `caller` and returns false.
    */
   #begin(caller: MemberCaller, change: VoterChange, isHeard: IsHeard, keepsUp: IsHeard): boolean {
-    const { members, clusterSpace } = this.#context.replica;
+    const { members, reports } = this.#context.replica;
     const wanted = withVoters(members.inForce, change);
     const after = afterJoint(wanted).incoming;
     const progress = progressOfMembers(this.#context);
@@ -196,8 +196,9 @@ export class VoterChanges {
     );
     const active = after.filter(isHeard).length;
     const silent = progress.find(({ nodeId }) => change.promote.includes(nodeId) && !isHeard(nodeId));
-    // A retired member votes and stores entries, but answers a status as a server without a node does.
-    const isRetired = (id: NodeId): boolean => clusterSpace.peers.all.get(id)?.report?.role === "waiting";
+    // A retired member votes and stores entries, but cannot serve.
+    const isRetired = (id: NodeId): boolean =>
+      reports.all.get(id)?.report?.faults.includes("retired") === true;
     if (after.length === 0)
       caller.refused(
         "ErrMembers",

@@ -109,8 +109,6 @@ export class Bench {
         applied: () => {},
         lostLeadership: () => this.events.push("lost"),
         configured: () => {},
-        configurationApplied: () => {},
-        reached: () => {},
         snapshotOffered: () => {},
         iterationBegins: () => {},
         isDueWithin: () => false,

@@ -29,8 +29,8 @@ class Node {
       applied: () => ({ index: this.applied }),
       workedAtMs: () => this.workedAtMs ?? this.nowMs,
       meter: () => ({ commandBeganMs: this.shouldApply ? Infinity : 0 }),
-      avoidsLeading: () => this.isLeftBehind,
     }),
+    clusterSpace: live({ avoidsLeading: () => this.isLeftBehind }),
   });
   shouldApply = true;
   isLeftBehind = false;

@@ -144,7 +144,7 @@ export async function startCluster(
 }
 
 /** The log lines of a leader that gives way because of its network. */
-export const givesWay = /have reached no quorum|No voter can connect/;
+export const givesWay = /gives up the leadership.*(have reached no quorum|no voter can connect)/;
 
 /** Returns a function that runs at most `count` tasks at a time. */
 export function lanes(count: number) {

@@ -4,9 +4,9 @@ export const canary: Canary = {
   fault: "A leader steps down although the other voters form no quorum.",
   edits: [
     {
-      file: "src/replica/replication-check.ts",
-      from: "hasSuccessor && isBlocked",
-      to: "isBlocked",
+      file: "src/replica/leadership/policy.ts",
+      from: "    isFreeOf: () => true,\n    needsQuorum: true,",
+      to: "    isFreeOf: () => true,",
     },
   ],
   story: "holeWithoutSuccessor",

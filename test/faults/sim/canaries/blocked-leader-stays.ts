@@ -4,9 +4,9 @@ export const canary: Canary = {
   fault: "A leader stays although its entries reach no quorum.",
   edits: [
     {
-      file: "src/replica/replication-check.ts",
-      from: "    if (hasSuccessor && isBlocked(this.#patienceMs)) this.#stepDown();",
-      to: "",
+      file: "src/replica/leadership/leadership-job.ts",
+      from: "replication.isBlocked,",
+      to: "false,",
     },
   ],
   story: "holeAtLeader",

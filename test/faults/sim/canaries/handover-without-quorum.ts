@@ -4,9 +4,9 @@ export const canary: Canary = {
   fault: "A leader hands over to its only running follower, whose own link is at fault.",
   edits: [
     {
-      file: "src/replica/forwarding-check.ts",
-      from: "    if (!isQuorum(raft.configuration, (id) => raft.progress.get(id)?.isHeard === true)) return;",
-      to: "",
+      file: "src/replica/leadership/policy.ts",
+      from: 'report !== "stale" && isDialled,\n    needsQuorum: true,',
+      to: 'report !== "stale" && isDialled,',
     },
   ],
   story: "holeAtOnlyFollower",

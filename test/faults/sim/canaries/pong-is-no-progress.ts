@@ -4,7 +4,7 @@ export const canary: Canary = {
   fault: "Only acknowledgements count as progress, so a slow link unseats the leader.",
   edits: [
     {
-      file: "src/replica/replication-check.ts",
+      file: "src/replica/leadership/replication-check.ts",
       from: "isDelivering || ",
       to: "",
     },

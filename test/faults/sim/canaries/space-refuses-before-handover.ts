@@ -5,8 +5,8 @@ export const canary: Canary = {
   edits: [
     {
       file: "src/replica/space/cluster-space.ts",
-      from: "if (this.#mayBeLeftBehind()) return void",
-      to: "if (false) return void",
+      from: "if (this.#mayBeLeftBehind()) {",
+      to: "if (false) {",
     },
   ],
   hasSpace: true,

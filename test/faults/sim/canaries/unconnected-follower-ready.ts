@@ -4,9 +4,9 @@ export const canary: Canary = {
   fault: "A follower that cannot dial its leader is ready.",
   edits: [
     {
-      file: "src/replica/forwarding-check.ts",
-      from: "    if (!raft.isLeader) return this.#reaches(raft.leader!);",
-      to: "    if (!raft.isLeader) return true;",
+      file: "src/replica/leadership/forwarding-check.ts",
+      from: " && !this.reaches(leader);",
+      to: " && raft.isLeader;",
     },
   ],
   story: "followerCannotDial",

@@ -4,9 +4,9 @@ export const canary: Canary = {
   fault: "A leader stays although no follower can dial it.",
   edits: [
     {
-      file: "src/replica/forwarding-check.ts",
-      from: "    if (raft.isLeader && this.#unconnectedMs >= this.#transferAtMs) this.#transfer();",
-      to: "",
+      file: "src/replica/leadership/leadership-job.ts",
+      from: "forwarding.isUndialled,",
+      to: "false,",
     },
   ],
   story: "nobodyCanDialLeader",

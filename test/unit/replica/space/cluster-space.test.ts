@@ -8,6 +8,7 @@ test.each([
 ])("a full leader whose peers have not reported their disks %s", (_, shortMs, areMet, refuses) => {
   const clusterSpace = new ClusterSpace({
     identity: { nodeId: "a" },
+    reports: { all: new Map() },
     raft: { configuration: { incoming: ["a", "b", "c"], outgoing: [], learners: [] } },
     clock: { monotonicMs: () => 5000 + shortMs },
     late: () => ({

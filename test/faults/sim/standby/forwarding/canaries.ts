@@ -67,7 +67,7 @@ export const canaries = {
     ...inStory(9, /^no right outlives its revocation/, 9),
   },
   "a leader that cannot reach etcd keeps leading": {
-    ...edit("standby/reachability", "replica.driver.transferLeadership(nodeId)", "false"),
+    ...edit("standby/reachability", "leadership.missedSource(nodeId)", "void 0"),
     ...inStory(21, /^one member's network does not stop the standby/),
   },
   "the leadership circles while no member reaches etcd": {

@@ -1,28 +1,25 @@
 /**
  * Heartbeats have a connection of their own, so they may reach the followers while entries do not, as with a wrong MTU.
- * `checkQuorum` then keeps a leader that can commit nothing. This job lets such a leader step down.
+ * `checkQuorum` then keeps a leader that can commit nothing. This job finds that fault, for `LeadershipJob`.
  *
  * It judges only the network, by the pongs on the connection for entries. Those do not wait for a follower's disk, and also
  * arrive in the middle of a large entry. So a slow link or a slow disk unseats no leader, where a timeout for commits would
  * unseat one after the other.
  */
-import { networkStallMsOf } from "../api/conditions.ts";
-import { Backoff } from "../env/tasks/backoff.ts";
-import { isQuorum, isVoter } from "../raft/quorum.ts";
-import type { Index, NodeId } from "../raft/types.ts";
-import type { BackgroundJob } from "./background-jobs.ts";
-import type { MemberParts } from "./member-parts.ts";
-import type { BulkConnection } from "./peers/peer.ts";
-import { leaderlessMsMaxOf } from "./replica-limits.ts";
-import { Stopwatch } from "./stopwatch.ts";
+import { networkStallMsOf } from "../../api/conditions.ts";
+import { isQuorum, isVoter } from "../../raft/quorum.ts";
+import type { Index, NodeId } from "../../raft/types.ts";
+import type { BackgroundJob } from "../background-jobs.ts";
+import type { MemberParts } from "../member-parts.ts";
+import type { BulkConnection } from "../peers/peer.ts";
+import { Stopwatch } from "../stopwatch.ts";
 
 /** The leader asks for a pong when a follower has shown no progress for this many ms. */
 const pingAfterMs = 500;
-/** The wait before stepping down doubles up to this many ms, as long as no other leader takes over. */
-const patienceMsMax = 300_000;
-
 /** An entry that has been sent again from its first byte this often is not getting through, although parts of it arrive. */
 const restartsMax = 2;
+
+type Neighbours = Pick<MemberParts, "clock" | "config" | "raft" | "peers" | "accepted" | "boots">;
 
 interface Follower {
   match: Index;
@@ -38,23 +35,23 @@ export class ReplicationCheck implements BackgroundJob {
   uncommittedMs = 0;
   /** The voters that this leader's entries do not reach, if the others are no quorum. */
   blockedVoters: readonly NodeId[] = [];
-  readonly #replica: MemberParts;
+  readonly #replica: Neighbours;
   readonly #stopwatch: Stopwatch;
   readonly #stallMs: number;
-  readonly #backoff: Backoff;
-  #patienceMs: number;
   readonly #followers = new Map<NodeId, Follower>();
   #commit: Index = 0;
-  /** The entry that this node could not commit when it stepped down. Undefined once a leader has committed that index. */
-  #blockedIndex: Index | undefined;
-  #leaderlessMs = 0;
+  /** The entry that this node last could not get to a quorum. */
+  #blockedIndex: Index = 0;
 
-  constructor(replica: MemberParts) {
+  constructor(replica: Neighbours) {
     this.#replica = replica;
     this.#stopwatch = new Stopwatch(replica.clock);
     this.#stallMs = networkStallMsOf(replica.config.timings);
-    this.#backoff = new Backoff(this.#stallMs, Math.max(this.#stallMs, patienceMsMax));
-    this.#patienceMs = this.#backoff.next();
+  }
+
+  /** A former leader keeps the fault until another one has committed that index, because its longer log would win again. */
+  get isBlocked(): boolean {
+    return this.#replica.raft.isLeader ? this.blockedVoters.length > 0 : this.#commit < this.#blockedIndex;
   }
 
   tick(): void {
@@ -63,18 +60,14 @@ export class ReplicationCheck implements BackgroundJob {
     const { commit, last } = raft.getState();
     const isWaiting = raft.isLeader && commit === this.#commit && commit < last.index;
     this.#commit = commit;
-    this.#abstain(passedMs);
     if (!isWaiting) return this.#forget();
     this.uncommittedMs += passedMs;
     for (const [id, { match }] of raft.progress)
       if (isVoter(raft.configuration, id)) this.#follow(id, match, passedMs);
-    const isBlocked = (msMax: number): boolean =>
-      !isQuorum(raft.configuration, (id) => this.#stalledMsOf(id) < msMax);
-    this.blockedVoters = isBlocked(this.#stallMs)
-      ? [...this.#followers.keys()].filter((id) => this.#stalledMsOf(id) >= this.#stallMs)
-      : [];
-    const hasSuccessor = isQuorum(raft.configuration, (id) => raft.progress.get(id)?.isHeard === true);
-    if (hasSuccessor && isBlocked(this.#patienceMs)) this.#stepDown();
+    const isStalled = (id: NodeId): boolean => (this.#followers.get(id)?.stalledMs ?? 0) >= this.#stallMs;
+    const isBlocked = !isQuorum(raft.configuration, (id) => !isStalled(id));
+    this.blockedVoters = isBlocked ? [...this.#followers.keys()].filter(isStalled) : [];
+    if (isBlocked) this.#blockedIndex = commit + 1;
   }
 
   lostLeadership(): void {
@@ -85,10 +78,6 @@ export class ReplicationCheck implements BackgroundJob {
     this.uncommittedMs = 0;
     this.blockedVoters = [];
     this.#followers.clear();
-  }
-
-  #stalledMsOf(id: NodeId): number {
-    return this.#followers.get(id)?.stalledMs ?? 0;
   }
 
   #follow(id: NodeId, match: Index, passedMs: number): void {
@@ -111,31 +100,5 @@ export class ReplicationCheck implements BackgroundJob {
       follower.stalledMs += passedMs;
       if (Math.floor(follower.stalledMs / pingAfterMs) > Math.floor(before / pingAfterMs)) connection?.ping();
     }
-  }
-
-  #stepDown(): void {
-    const { raft, driver } = this.#replica;
-    const ms = Math.round(this.uncommittedMs);
-    const why = `its entries have reached no quorum for ${ms} ms; check the MTU and the firewall`;
-    this.#blockedIndex = this.#commit + 1;
-    this.#leaderlessMs = 0;
-    this.#patienceMs = this.#backoff.next();
-    this.#forget();
-    raft.abstain(true);
-    raft.stepDown(why);
-    driver.schedule();
-  }
-
-  /** A leader that has stepped down has the longest log, and would win again. So it campaigns only if nobody else wins. */
-  #abstain(passedMs: number): void {
-    if (this.#blockedIndex === undefined) return;
-    const { raft, config } = this.#replica;
-    this.#leaderlessMs = raft.leader === undefined ? this.#leaderlessMs + passedMs : 0;
-    if (this.#commit >= this.#blockedIndex) {
-      this.#blockedIndex = undefined;
-      this.#backoff.reset();
-      this.#patienceMs = this.#backoff.next();
-    }
-    raft.abstain(this.#blockedIndex !== undefined && this.#leaderlessMs < leaderlessMsMaxOf(config.timings));
   }
 }
