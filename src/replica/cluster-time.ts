@@ -5,7 +5,7 @@ import { ByteWriter } from "../lib/codec.ts";
 import { isQuorum, quorumIndex } from "../raft/quorum.ts";
 import type { NodeId, RaftMessage, Term } from "../raft/types.ts";
 import { medianOffset } from "./median-offset.ts";
-import type { ConsensusParts } from "./member-parts.ts";
+import type { UsedParts } from "./member-parts.ts";
 import type { DiskSpace } from "./space/disk-space.ts";
 import { VoterClocks } from "./voter-clocks.ts";
 
@@ -33,8 +33,8 @@ const wallOffMsMax = 100;
  */
 const applyWrites = 3;
 
-interface Neighbours extends ConsensusParts {
-  readonly late: () => { readonly space: Pick<DiskSpace, "cannotAppend"> };
+interface Neighbours extends UsedParts<"clock" | "config" | "identity" | "machine" | "raft" | "driver"> {
+  readonly space: Pick<DiskSpace, "cannotAppend">;
   readonly writeMs: () => number;
 }
 
@@ -271,7 +271,7 @@ export class ClusterTime {
     if (leaseMs !== this.#advanced.leaseMs) this.#advanced = { leaseMs, atMs: nowMs };
     if (this.#servedTerm === 0) return;
     const { applied, last } = this.#replica.raft.getState();
-    if (this.#replica.late().space.cannotAppend) this.#runsUntilMs = Number.NEGATIVE_INFINITY;
+    if (this.#replica.space.cannotAppend) this.#runsUntilMs = Number.NEGATIVE_INFINITY;
     else if (applied > this.#applied || applied === last.index) this.#progressAtMs = nowMs;
     this.#applied = applied;
     this.#transferAtMs = this.#replica.raft.isTransferring
@@ -349,9 +349,9 @@ export class ClusterTime {
    * - the last time that the leader applied an entry, or had none to apply. Slow disks get more time for this.
    */
   #stopsAtMs(nowMs: number): number {
-    const { config, writeMs, late } = this.#replica;
+    const { config, writeMs, space } = this.#replica;
     const electionMs = config.timings.electionMaxMs;
-    if (late().space.cannotAppend) return Number.NEGATIVE_INFINITY;
+    if (space.cannotAppend) return Number.NEGATIVE_INFINITY;
     const applyMs = Math.max(electionMs, applyWrites * writeMs());
     return Math.min(
       this.quorumAtMs(nowMs) + electionMs,

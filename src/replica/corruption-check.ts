@@ -16,7 +16,9 @@ import { KvraftError } from "../lib/error.ts";
 import { isQuorum, isVoter } from "../raft/quorum.ts";
 import type { Index, NodeId } from "../raft/types.ts";
 import { method } from "../rpc/method.ts";
-import type { MemberParts } from "./member-parts.ts";
+import type { UsedParts } from "./member-parts.ts";
+
+type Neighbours = UsedParts<"config" | "identity" | "directory" | "accepted" | "failed" | "raft">;
 
 /**
  * The maximum number of log indexes for which a node keeps state hashes (its own and its peers'). Above this limit, it drops
@@ -26,13 +28,13 @@ import type { MemberParts } from "./member-parts.ts";
 const checkpointsMax = 64;
 
 export class CorruptionCheck {
-  readonly #replica: MemberParts;
+  readonly #replica: Neighbours;
   /** For each log index, the hash of each node's state after the node had applied that entry. This node is included. */
   readonly #hashes = new Map<Index, Map<NodeId, number>>();
   /** The highest log index at which this node had the same state hash as a majority. Used only in the error message. */
   #agreedIndex = 0;
 
-  constructor(replica: MemberParts) {
+  constructor(replica: Neighbours) {
     this.#replica = replica;
   }
 

@@ -5,10 +5,10 @@ import type { Bytes } from "../lib/bytes.ts";
 import { ColdRead } from "../lib/cold-read.ts";
 import { KvraftError } from "../lib/error.ts";
 import type { ClusterTime } from "./cluster-time.ts";
-import type { MemberParts } from "./member-parts.ts";
+import type { UsedParts } from "./member-parts.ts";
 import type { Quota } from "./space/quota.ts";
 
-interface Neighbours extends MemberParts {
+interface Neighbours extends UsedParts<"clock" | "machine" | "driver"> {
   readonly time: ClusterTime;
   readonly quota: Quota;
 }

@@ -3,7 +3,7 @@ import { leaseLevel } from "../kv/feature-level.ts";
 import type { Result } from "../kv/result.ts";
 import { expireCountMax } from "../kv/state-limits.ts";
 import type { ClusterTime } from "./cluster-time.ts";
-import type { MemberParts } from "./member-parts.ts";
+import type { UsedParts } from "./member-parts.ts";
 
 /**
  * One `expire` command normally deletes at most this many expired leases and keys, which takes about 1 ms. If more have
@@ -36,7 +36,7 @@ const urgentCommandsMax = 16;
 /** While commands take longer than this to be applied, the leader proposes an `expire` command this often. */
 const slowApplyMs = 1_000;
 
-interface Neighbours extends MemberParts {
+interface Neighbours extends UsedParts<"machine" | "driver"> {
   readonly time: ClusterTime;
 }
 

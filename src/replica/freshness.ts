@@ -1,7 +1,7 @@
 import { isBehind } from "../api/conditions.ts";
 import type { Index, RaftMessage } from "../raft/types.ts";
 import type { ClusterTime } from "./cluster-time.ts";
-import type { MemberParts } from "./member-parts.ts";
+import type { UsedParts } from "./member-parts.ts";
 import { Stopwatch } from "./stopwatch.ts";
 
 /**
@@ -10,7 +10,7 @@ import { Stopwatch } from "./stopwatch.ts";
  */
 export type Age = number | "unknown";
 
-interface Neighbours extends Pick<MemberParts, "clock" | "config" | "raft" | "driver"> {
+interface Neighbours extends UsedParts<"clock" | "config" | "raft" | "driver"> {
   readonly clusterSpace: { readonly avoidsLeading: boolean };
   readonly time: ClusterTime;
 }

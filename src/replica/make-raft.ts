@@ -2,7 +2,7 @@ import type { Prng } from "../env/prng.ts";
 import { isVoter } from "../raft/quorum.ts";
 import { Raft } from "../raft/raft.ts";
 import { decodeLogMembers } from "./datadir/data-directory.ts";
-import type { ConsensusParts, StorageParts, WithLate } from "./member-parts.ts";
+import type { StorageParts, UsedParts } from "./member-parts.ts";
 import { storedMembers } from "./members/known-members.ts";
 import { windowBytesMax } from "./replica-limits.ts";
 
@@ -10,7 +10,11 @@ import { windowBytesMax } from "./replica-limits.ts";
 const appendBytesMax = 256 * 1024;
 
 /** Creates the Raft core of a node from the settings of its server and from its log. */
-export function makeRaft(replica: StorageParts & WithLate<ConsensusParts>, prng: Prng): Raft {
+export function makeRaft(
+  replica: StorageParts,
+  prng: Prng,
+  late: () => UsedParts<"raft" | "driver" | "members">,
+): Raft {
   const { config, identity, persister: log, machine, store } = replica;
   const { tickMs, heartbeatMs, electionMinMs, electionMaxMs, diskStallMs } = config.timings;
   const ticks = (ms: number) => Math.max(1, Math.round(ms / tickMs));
@@ -33,7 +37,7 @@ export function makeRaft(replica: StorageParts & WithLate<ConsensusParts>, prng:
     decodeConfiguration: (data) => decodeLogMembers(data, config.dataDir),
     applied: store.applied.index,
     trace: (line, role, term) => {
-      const { raft, driver, members } = replica.late();
+      const { raft, driver, members } = late();
       if (role === "candidate") driver.meter.elections++;
       // Warn if a leader gives way although it is still a voter and has seen no newer term. That happens only after a
       // fault: it has lost its quorum, or has stalled.

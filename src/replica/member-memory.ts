@@ -1,12 +1,9 @@
 import { leaseBytesMaxFor, leaseBytesOf } from "../kv/lease/lease-memory.ts";
-import type { MemberParts } from "./member-parts.ts";
+import type { UsedParts } from "./member-parts.ts";
 
 const askEveryMs = 2_000;
 
-type Neighbours = Pick<
-  MemberParts,
-  "env" | "clock" | "identity" | "raft" | "machine" | "members" | "reports"
->;
+type Neighbours = UsedParts<"env" | "clock" | "identity" | "raft" | "machine" | "members" | "reports">;
 
 /** Tells a leader the memory limits of the members. It asks them only while the leases are large enough to matter. */
 export class MemberMemory {

@@ -10,8 +10,8 @@ import type { PeerReports } from "./peers/peer-reports.ts";
 import type { Peers } from "./peers/peers.ts";
 
 /**
- * The stages in which `Replica` builds a member. A part gets the last finished stage, so it cannot name a part that does not
- * exist yet. If it needs a later one, its type has a `late` reference, which it must not use in its constructor.
+ * The stages in which `Replica` builds a member. A part names what it uses of the finished stages. If it needs a
+ * later part, its type has a `late` reference, which it must not use in its constructor.
  */
 export interface StorageParts extends MemberContext {
   readonly store: Store;
@@ -19,21 +19,14 @@ export interface StorageParts extends MemberContext {
   readonly machine: StateMachine;
 }
 
-export interface ConsensusParts extends StorageParts {
+export interface MemberParts extends StorageParts {
   readonly raft: Raft;
   readonly driver: Driver;
   readonly members: KnownMembers;
   readonly boots: MemberBoots;
-}
-
-/** The peers begin to dial at once, so they follow all parts whose construction can fail. */
-export interface MemberParts extends ConsensusParts {
-  readonly reports: PeerReports;
   readonly peers: Peers;
+  readonly reports: PeerReports;
 }
 
-export interface WithLate<Parts> {
-  readonly late: () => Parts;
-}
-
-export type BeforePeers = ConsensusParts & WithLate<Pick<MemberParts, "peers">>;
+/** The parts that one class uses. */
+export type UsedParts<Names extends keyof MemberParts> = Pick<MemberParts, Names>;

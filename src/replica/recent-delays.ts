@@ -1,6 +1,8 @@
 import { type DelayName, type Delays, delaySentence, longDelaysOf } from "../api/delays.ts";
 import type { Histogram } from "../lib/histogram.ts";
-import type { MemberParts } from "./member-parts.ts";
+import type { UsedParts } from "./member-parts.ts";
+
+type Neighbours = UsedParts<"clock" | "log" | "driver" | "peers">;
 
 const sampleEveryMs = 1_000;
 /** A delay is the median of the last samples, so one hiccup does not move it. */
@@ -42,12 +44,12 @@ class Samples {
 /** Tells how fast this member's disk, network and event loop are at present. */
 export class RecentDelays {
   values: Delays = {};
-  readonly #replica: MemberParts;
+  readonly #replica: Neighbours;
   readonly #samples = new WeakMap<Totals, Samples>();
   readonly #quietUntilMs: Record<DelayName, number> = { syncMs: 0, roundTripMs: 0, loopDelayMs: 0 };
   #sampledMs: number;
 
-  constructor(replica: MemberParts) {
+  constructor(replica: Neighbours) {
     this.#replica = replica;
     this.#sampledMs = replica.clock.monotonicMs();
   }

@@ -42,7 +42,7 @@ import { LogCompaction } from "./log-compaction.ts";
 import { makeRaft } from "./make-raft.ts";
 import { MemberContext } from "./member-context.ts";
 import { MemberMemory } from "./member-memory.ts";
-import type { ConsensusParts, StorageParts } from "./member-parts.ts";
+import type { StorageParts } from "./member-parts.ts";
 import { KnownMembers } from "./members/known-members.ts";
 import { MemberAddresses } from "./members/member-addresses.ts";
 import { ownProfile, peerAddressIn } from "./members/profile.ts";
@@ -55,7 +55,9 @@ import { Scrub } from "./scrub.ts";
 import { SnapshotFetch } from "./snapshot-fetch.ts";
 import { ClusterSpace } from "./space/cluster-space.ts";
 import { DiskSpace } from "./space/disk-space.ts";
+import { PeerDisks } from "./space/peer-disks.ts";
 import { Quota } from "./space/quota.ts";
+import { SmallerVoters } from "./space/smaller-voters.ts";
 import { restTicksOf } from "./ticker.ts";
 import { UpgradeWait } from "./upgrade-wait.ts";
 
@@ -162,29 +164,28 @@ export class Replica extends MemberContext {
 
       // The parts that need a later one get it only through this reference; see member-parts.ts.
       const late = (): Replica => this;
-      this.raft = makeRaft({ ...storage, late }, options.prng);
+      this.raft = makeRaft(storage, options.prng, late);
       this.members = new KnownMembers({ ...storage, raft: this.raft, late });
       this.driver = scope.add(this.#makeDriver(storage, this.raft));
       this.boots = scope.add(this.#makeBoots(storage, this.raft));
-      const consensus = {
-        ...storage,
-        raft: this.raft,
-        members: this.members,
-        driver: this.driver,
-        boots: this.boots,
-      };
+      this.peers = this.#makePeers();
+      const { raft, members, driver, boots, peers } = this;
+      const reports = new PeerReports({ ...context, members, boots, peers });
+      const consensus = { ...storage, raft, members, driver, boots, peers, reports };
 
-      const time = new ClusterTime({ ...consensus, writeMs: () => this.writeMs, late });
       const upgradeWait = new UpgradeWait(context);
-      const reports = new PeerReports({ ...consensus, late });
-      const clusterSpace = new ClusterSpace({ ...consensus, reports, late });
-      const space = new DiskSpace({ ...consensus, clusterSpace, late }, options.becameFull);
+      const peerDisks = new PeerDisks(consensus);
+      const smallerVoters = new SmallerVoters({ ...consensus, late }, reports);
+      const space = new DiskSpace({ ...consensus, peerDisks, smallerVoters, late }, options.becameFull);
+      const clusterSpace = new ClusterSpace({ ...consensus, peerDisks, smallerVoters, space, late });
+      const time = new ClusterTime({ ...consensus, space, writeMs: () => this.writeMs });
       const quota = new Quota({ ...consensus, clusterSpace, space });
       const history = new HistoryCompaction({ ...consensus, time, quota });
       const scrub = new Scrub({ ...consensus, handleCorruption: (error) => this.handleCorruption(error) });
-      this.addresses = new MemberAddresses({ ...consensus, late });
-      this.peers = this.#makePeers(consensus);
-      const parts = { ...consensus, peers: this.peers, reports, time, space, clusterSpace, quota, scrub };
+      this.addresses = new MemberAddresses(consensus);
+      // The peers dial at once, so this follows all parts whose construction can fail.
+      peers.update(members.others);
+      const parts = { ...consensus, time, space, clusterSpace, quota, scrub };
 
       // The background jobs are ticked and stopped in this order.
       this.time = scope.add(time);
@@ -557,7 +558,7 @@ export class Replica extends MemberContext {
     });
   }
 
-  #makePeers({ members, boots }: ConsensusParts): Peers {
+  #makePeers(): Peers {
     const { env, config, identity, prng, log, level, failed } = this.#options;
     const profile = ownProfile(config, level);
     return new Peers({
@@ -568,8 +569,7 @@ export class Replica extends MemberContext {
       clientAddress: profile.address,
       level,
       chance: prng.fork(),
-      peers: members.others,
-      start: boots.start,
+      start: this.boots.start,
       memberAt: () => {
         const hasBeenDown = this.boots.start.boot.number > 1;
         // The log answers this at once. The applied state would not before the replay, and a hello is not repeated.

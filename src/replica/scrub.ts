@@ -5,9 +5,12 @@ import { UnreadableFile } from "../lib/corrupt-file.ts";
 import { explanationOf, KvraftError, withoutAdvice } from "../lib/error.ts";
 import type { ExaminationProgress } from "../lib/examination.ts";
 import type { FileScrub } from "../lib/file-scrub.ts";
-import type { ConsensusParts } from "./member-parts.ts";
+import type { UsedParts } from "./member-parts.ts";
 
-interface Neighbours extends ConsensusParts {
+interface Neighbours
+  extends UsedParts<
+    "env" | "clock" | "config" | "log" | "scope" | "identity" | "directory" | "store" | "persister"
+  > {
   readonly handleCorruption: (error: KvraftError) => void;
 }
 

@@ -10,11 +10,12 @@ import type { Install } from "../leveldb/install/install.ts";
 import { crc32 } from "../lib/checksum.ts";
 import { KvraftError } from "../lib/error.ts";
 import type { NodeId } from "../raft/types.ts";
-import type { MemberParts } from "./member-parts.ts";
+import type { UsedParts } from "./member-parts.ts";
 import { snapshotPieceBytes, snapshotPiecesAheadMax } from "./replica-limits.ts";
 import type { DiskSpace } from "./space/disk-space.ts";
 
-interface Neighbours extends MemberParts {
+interface Neighbours
+  extends UsedParts<"config" | "log" | "scope" | "level" | "failed" | "store" | "driver" | "peers"> {
   readonly space: DiskSpace;
   /** Called when the fetched snapshot has replaced the store's data, and is durable. */
   readonly snapshotInstalled: () => void;

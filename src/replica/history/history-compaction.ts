@@ -6,11 +6,11 @@ import { patiently } from "../../lib/cold-read.ts";
 import { inDialect, KvraftError } from "../../lib/error.ts";
 import type { NodeId, RaftMessage } from "../../raft/types.ts";
 import type { ClusterTime } from "../cluster-time.ts";
-import type { ConsensusParts } from "../member-parts.ts";
+import type { UsedParts } from "../member-parts.ts";
 import type { Quota } from "../space/quota.ts";
 import { RevisionsInUse } from "./revisions-in-use.ts";
 
-interface Neighbours extends ConsensusParts {
+interface Neighbours extends UsedParts<"clock" | "config" | "log" | "machine" | "raft" | "driver"> {
   readonly time: ClusterTime;
   readonly quota: Quota;
 }

@@ -2,10 +2,10 @@ import { networkStallMsOf } from "../../api/conditions.ts";
 import { voters } from "../../raft/quorum.ts";
 import type { NodeId } from "../../raft/types.ts";
 import type { BackgroundJob } from "../background-jobs.ts";
-import type { MemberParts } from "../member-parts.ts";
+import type { UsedParts } from "../member-parts.ts";
 import { Stopwatch } from "../stopwatch.ts";
 
-type Neighbours = Pick<MemberParts, "clock" | "config" | "raft" | "members" | "peers" | "accepted" | "boots">;
+type Neighbours = UsedParts<"clock" | "config" | "raft" | "members" | "peers" | "accepted" | "boots">;
 
 /**
  * Raft's messages travel on any connection between two members, but a follower forwards requests only on one that it has

@@ -4,7 +4,7 @@ import { assert } from "../../lib/assert.ts";
 import { isQuorum, isVoter } from "../../raft/quorum.ts";
 import type { NodeId } from "../../raft/types.ts";
 import type { BackgroundJob } from "../background-jobs.ts";
-import type { MemberParts } from "../member-parts.ts";
+import type { UsedParts } from "../member-parts.ts";
 import type { Scrub } from "../scrub.ts";
 import type { ClusterSpace } from "../space/cluster-space.ts";
 import { Stopwatch } from "../stopwatch.ts";
@@ -13,7 +13,7 @@ import { allFaults, type Decision, decide, type Fault, isDisabling, ruleOf, type
 import type { ReplicationCheck } from "./replication-check.ts";
 
 interface Neighbours
-  extends Pick<MemberParts, "clock" | "config" | "log" | "raft" | "driver" | "members" | "reports"> {
+  extends UsedParts<"clock" | "config" | "log" | "raft" | "driver" | "members" | "reports"> {
   readonly scrub: Pick<Scrub, "damage">;
   readonly clusterSpace: Pick<ClusterSpace, "avoidsLeading" | "hasMisfit" | "hasMoreSpace">;
   readonly replication: Pick<ReplicationCheck, "isBlocked">;

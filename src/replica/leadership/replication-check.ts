@@ -10,7 +10,7 @@ import { networkStallMsOf } from "../../api/conditions.ts";
 import { isQuorum, isVoter } from "../../raft/quorum.ts";
 import type { Index, NodeId } from "../../raft/types.ts";
 import type { BackgroundJob } from "../background-jobs.ts";
-import type { MemberParts } from "../member-parts.ts";
+import type { UsedParts } from "../member-parts.ts";
 import type { BulkConnection } from "../peers/peer.ts";
 import { Stopwatch } from "../stopwatch.ts";
 
@@ -19,7 +19,7 @@ const pingAfterMs = 500;
 /** An entry that has been sent again from its first byte this often is not getting through, although parts of it arrive. */
 const restartsMax = 2;
 
-type Neighbours = Pick<MemberParts, "clock" | "config" | "raft" | "peers" | "accepted" | "boots">;
+type Neighbours = UsedParts<"clock" | "config" | "raft" | "peers" | "accepted" | "boots">;
 
 interface Follower {
   match: Index;

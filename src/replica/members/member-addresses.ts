@@ -2,11 +2,15 @@ import { type Address, formatAddress, parseAddress, parseFindableAddress } from 
 import { parsePeerUrl } from "../../address/member-url.ts";
 import { type ListedServer, peerAddressOf } from "../../config/config.ts";
 import type { NodeId } from "../../raft/types.ts";
-import type { BeforePeers } from "../member-parts.ts";
+import type { UsedParts } from "../member-parts.ts";
 import { AddressBook } from "./address-book.ts";
 import { searchMembers } from "./member-search.ts";
 import type { Member } from "./members.ts";
 import { joinAddressOf, ownServer, peerAddressIn } from "./profile.ts";
+
+type Neighbours = UsedParts<
+  "env" | "clock" | "config" | "scope" | "identity" | "accepted" | "members" | "boots" | "peers"
+>;
 
 /**
  * Chooses the address at which this node dials each member. Normally this is the address in the list of members. If the
@@ -17,11 +21,11 @@ import { joinAddressOf, ownServer, peerAddressIn } from "./profile.ts";
  * address of a dead one.
  */
 export class MemberAddresses {
-  readonly #replica: BeforePeers;
+  readonly #replica: Neighbours;
   readonly #own: string;
   readonly #book: AddressBook;
 
-  constructor(replica: BeforePeers) {
+  constructor(replica: Neighbours) {
     this.#replica = replica;
     this.#own = formatAddress(peerAddressOf(ownServer(replica.config)));
     this.#book = new AddressBook(replica.clock);
@@ -74,7 +78,7 @@ export class MemberAddresses {
   met(nodeId: NodeId, address: string | undefined): void {
     const member = this.#find(nodeId);
     if (member === undefined || address === undefined || address === this.#own) return;
-    if (this.#replica.late().peers.isMet(nodeId)) return;
+    if (this.#replica.peers.isMet(nodeId)) return;
     const isAddress = parseFindableAddress(address) !== undefined;
     if (isAddress && this.#book.found(member, address)) this.#changed();
   }
@@ -114,9 +118,9 @@ export class MemberAddresses {
    * now.
    */
   #places(): readonly Address[] {
-    const { members, config, identity, late } = this.#replica;
+    const { members, config, identity, peers } = this.#replica;
     const others = members.inForce.list.filter((member) => member.nodeId !== identity.nodeId);
-    if (others.every((member) => late().peers.isMet(member.nodeId))) return [];
+    if (others.every((member) => peers.isMet(member.nodeId))) return [];
     const dialled = new Set(others.map((member) => this.addressOf(member)));
     const names = new Set([
       ...config.servers.map((server) => formatAddress(peerAddressOf(server))),
@@ -136,7 +140,7 @@ export class MemberAddresses {
 
   /** The update is deferred, because it may close the very `Peer` whose callback is running now. */
   #changed(): void {
-    const { clock, late, members } = this.#replica;
-    clock.soon(() => late().peers.update(members.others));
+    const { clock, peers, members } = this.#replica;
+    clock.soon(() => peers.update(members.others));
   }
 }

@@ -20,7 +20,7 @@ const everyMs = 500;
  * try, and `met` is called when a node of this cluster has answered at one.
  */
 export function searchMembers(
-  { scope, env, identity: { clusterId } }: MemberContext,
+  { scope, env, identity: { clusterId } }: Pick<MemberContext, "scope" | "env" | "identity">,
   places: () => readonly Address[],
   met: (nodeId: NodeId, address: string) => void,
 ): void {

@@ -41,7 +41,7 @@ interface Neighbours {
   readonly clock: Clock;
   readonly members: { isMember(id: NodeId): boolean };
   readonly boots: { admittedBoot(id: NodeId): string | undefined };
-  readonly late: () => { readonly peers: Pick<Peers, "all" | "ask" | "isMet"> };
+  readonly peers: Pick<Peers, "all" | "ask" | "isMet">;
 }
 
 /**
@@ -78,7 +78,7 @@ export class PeerReports {
 
   /** Resolves with a peer's status as JSON. With `isFresh`, a request that began before the call does not count. */
   async ask(id: NodeId, isFresh = false): Promise<AdminReply<string>> {
-    const [{ clock }, { peers }] = [this.#replica, this.#replica.late()];
+    const { clock, peers } = this.#replica;
     if (!this.#canAsk(id)) return peers.ask(id, adminCalls.status, false, statusMsMax);
     const row = this.rowOf(id);
     if (isFresh) await row.asking;
@@ -117,7 +117,7 @@ export class PeerReports {
   }
 
   #canAsk(id: NodeId): boolean {
-    return this.#replica.late().peers.isMet(id) && this.#replica.boots.admittedBoot(id) !== undefined;
+    return this.#replica.peers.isMet(id) && this.#replica.boots.admittedBoot(id) !== undefined;
   }
 }
 

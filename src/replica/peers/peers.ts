@@ -6,11 +6,6 @@ import type { CallResult, PendingCall } from "../../rpc/pending-calls.ts";
 import { Traffic } from "../../rpc/traffic.ts";
 import { type BulkConnection, notConnected, Peer, type PeerOptions } from "./peer.ts";
 
-/** The options shared by all peers, and the initial list of peers. `Peers.update` replaces that list. */
-export interface PeersOptions extends PeerOptions {
-  readonly peers: readonly PeerAddress[];
-}
-
 export interface PeerAddress {
   readonly nodeId: NodeId;
   /** `host:port` where the other members find the peer. */
@@ -29,15 +24,14 @@ export class Peers {
   /** Counts the bytes sent to and received from all peers, for metrics. */
   readonly traffic = new Traffic();
   readonly #traffics = new Map<NodeId, Traffic>();
-  readonly #options: PeersOptions;
+  readonly #options: PeerOptions;
   readonly #peers = new Map<NodeId, Peer>();
   /** One promise for each former peer whose connections are still being closed. */
   readonly #closing = new Set<Promise<void>>();
   #isClosed = false;
 
-  constructor(options: PeersOptions) {
+  constructor(options: PeerOptions) {
     this.#options = options;
-    this.update(options.peers);
   }
 
   get all(): ReadonlyMap<

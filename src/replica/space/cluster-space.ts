@@ -4,11 +4,11 @@ import { roundedSize } from "../../lib/text.ts";
 import { isQuorum, isVoter } from "../../raft/quorum.ts";
 import type { NodeId } from "../../raft/types.ts";
 import { method } from "../../rpc/method.ts";
-import type { MemberParts } from "../member-parts.ts";
+import type { UsedParts } from "../member-parts.ts";
 import { idleMeasureMs } from "./disk-space.ts";
 import { LogRetention, type LogRetentionParts } from "./log-retention.ts";
-import { PeerDisks } from "./peer-disks.ts";
-import { SmallerVoters } from "./smaller-voters.ts";
+import type { PeerDisks } from "./peer-disks.ts";
+import type { SmallerVoters } from "./smaller-voters.ts";
 import type { SpaceVerdict, Work } from "./space-rules.ts";
 import { hasClearlyMore } from "./standing.ts";
 
@@ -18,7 +18,25 @@ const offerValidMs = 2_000;
 /** A command that did not fit counts for this many ms. Its client repeats it far more often. */
 const misfitValidMs = 1_000;
 
-type Neighbours = LogRetentionParts & Pick<MemberParts, "reports">;
+interface Neighbours
+  extends LogRetentionParts,
+    UsedParts<
+      | "clock"
+      | "config"
+      | "log"
+      | "identity"
+      | "accepted"
+      | "store"
+      | "persister"
+      | "raft"
+      | "driver"
+      | "members"
+      | "peers"
+      | "reports"
+    > {
+  readonly peerDisks: PeerDisks;
+  readonly smallerVoters: SmallerVoters;
+}
 
 /**
  * Decides what one member's full disk means for the cluster. A follower that is left behind may never catch up, because the
@@ -45,14 +63,14 @@ export class ClusterSpace {
 
   constructor(replica: Neighbours) {
     this.#replica = replica;
-    this.peers = new PeerDisks(replica);
+    this.peers = replica.peerDisks;
     this.retention = new LogRetention(replica, replica.reports);
-    this.smallerVoters = new SmallerVoters(replica, replica.reports);
+    this.smallerVoters = replica.smallerVoters;
   }
 
   get status(): DiskStatus {
     const { refusal, isLeftBehind } = this;
-    const { status, lackedSnapshot } = this.#replica.late().space;
+    const { status, lackedSnapshot } = this.#replica.space;
     return {
       ...status,
       ...(isLeftBehind && { isLeftBehind }),
@@ -63,7 +81,7 @@ export class ClusterSpace {
 
   /** Returns why this leader refuses work that does not fit, or undefined if the client should try again. */
   refusalOf(work: Work, verdict: SpaceVerdict): string | undefined {
-    const { space, quota } = this.#replica.late();
+    const [{ space }, { quota }] = [this.#replica, this.#replica.late()];
     if (this.#mayBeLeftBehind()) {
       // A member that is short of space avoids leading. Any other leader just cannot take this one command.
       if (!space.isShort) this.#misfitAtMs = this.#replica.clock.monotonicMs();
@@ -88,15 +106,15 @@ export class ClusterSpace {
   /** Whether a peer's last report shows clearly more space than this member has. */
   hasMoreSpace(id: NodeId): boolean {
     const disk = this.#replica.reports.all.get(id)?.report?.disk;
-    return disk !== undefined && hasClearlyMore(disk, this.#replica.late().space.status);
+    return disk !== undefined && hasClearlyMore(disk, this.#replica.space.status);
   }
 
   snapshotOffered(): void {
-    if (this.#replica.late().space.isMeasured) this.#offeredAtMs = this.#replica.clock.monotonicMs();
+    if (this.#replica.space.isMeasured) this.#offeredAtMs = this.#replica.clock.monotonicMs();
   }
 
   tick(): void {
-    const [{ driver }, { space }] = [this.#replica, this.#replica.late()];
+    const { driver, space } = this.#replica;
     this.peers.tick();
     if (space.isMeasured) {
       const nowMs = this.#replica.clock.monotonicMs();
@@ -118,7 +136,7 @@ export class ClusterSpace {
 
   /** Counts only the reports that were asked for at `sinceMs` or later. */
   #mayBeLeftBehind(sinceMs = -Infinity): boolean {
-    const [{ raft, identity, clock, reports }, { space, peers }] = [this.#replica, this.#replica.late()];
+    const { raft, identity, clock, reports, space, peers } = this.#replica;
     if (!isVoter(raft.configuration, identity.nodeId) || this.#needsSnapshot) return true;
     // Just after a start, a member that has not reported yet may well have space. Clients try again meanwhile.
     const awaitsReports = clock.monotonicMs() - (space.shortSinceMs ?? -Infinity) < idleMeasureMs;
@@ -130,7 +148,7 @@ export class ClusterSpace {
   }
 
   get #remedy(): string {
-    const { missingBytes } = this.#replica.late().space.status;
+    const { missingBytes } = this.#replica.space.status;
     return missingBytes === undefined
       ? worded(advice.freeDisk, this.#replica.config.dialect)
       : `another program or release has taken the reserve, so free ${roundedSize(missingBytes)} on that disk, or enlarge it`;
@@ -142,7 +160,7 @@ export class ClusterSpace {
    * member may need its acknowledgements.
    */
   get #isRetiredLogFull(): boolean {
-    const [{ persister, store }, { space, quota }] = [this.#replica, this.#replica.late()];
+    const [{ persister, store, space }, { quota }] = [this.#replica, this.#replica.late()];
     const isOverQuota = quota.bytesMax > 0 && quota.usedBytes > quota.bytesMax;
     return isOverQuota || persister.bytesAfter(store.applied.index) > space.logFreeBytes;
   }
@@ -182,7 +200,7 @@ export class ClusterSpace {
   }
 
   get #ownFigures(): string {
-    const { scarcest: own, isWaiting } = this.#replica.late().space;
+    const { scarcest: own, isWaiting } = this.#replica.space;
     if (own === undefined) return "a write has found no space";
     if (own.lacksInodes) return "it has no free inodes";
     const free = roundedSize(own.freeBytes);

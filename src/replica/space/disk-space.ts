@@ -5,7 +5,7 @@ import { changesKeys } from "../../kv/command.ts";
 import { tombstoneBytesMaxOf } from "../../leveldb/space-needs.ts";
 import type { Entry } from "../../raft/types.ts";
 import { defaultLogOptions } from "../../raftlog/log-options.ts";
-import type { ConsensusParts } from "../member-parts.ts";
+import type { UsedParts } from "../member-parts.ts";
 import * as sizes from "./budget.ts";
 import type { PeerDisks } from "./peer-disks.ts";
 import { PendingWrites } from "./pending-writes.ts";
@@ -14,11 +14,12 @@ import { type Measurement, SpaceLedger, type SpaceVerdict, shortMsMax, type Work
 import { heldBytesOn, shareOf } from "./standing.ts";
 import { edgeCopies, UsageGauge } from "./usage-gauge.ts";
 
-interface Neighbours extends ConsensusParts {
-  readonly clusterSpace: {
-    readonly peers: PeerDisks;
-    readonly smallerVoters: { readonly areNeeded: boolean };
-  };
+interface Neighbours
+  extends UsedParts<
+    "env" | "clock" | "config" | "scope" | "store" | "persister" | "machine" | "raft" | "driver" | "peers"
+  > {
+  readonly peerDisks: PeerDisks;
+  readonly smallerVoters: { readonly areNeeded: boolean };
   readonly late: () => { readonly quota: { readonly hasGarbage: boolean } };
 }
 
@@ -136,12 +137,12 @@ export class DiskSpace {
 
   /** Whether `admit` needs `StoredBytes`, which take reads to find. */
   get needsStoredBytes(): boolean {
-    return !this.#hasPlenty || this.#replica.clusterSpace.smallerVoters.areNeeded;
+    return !this.#hasPlenty || this.#replica.smallerVoters.areNeeded;
   }
 
   /** Whether a deletion of all keys would leave space for the writes that follow it. */
   get fitsAnyDeletion(): boolean {
-    const { smallerVoters, peers } = this.#replica.clusterSpace;
+    const { smallerVoters, peerDisks: peers } = this.#replica;
     // The space of other voters is known only from their reports.
     if (smallerVoters.areNeeded || peers.leastOfFull.deletableBytes < Infinity) return false;
     return this.#budgets.every(
@@ -264,7 +265,7 @@ export class DiskSpace {
 
   #measurement(hasGarbage: boolean): Measurement {
     const { clock, persister, store, driver, raft } = this.#replica;
-    const { peers } = this.#replica.clusterSpace;
+    const { peerDisks: peers } = this.#replica;
     const usage = this.#gauge.usageAt(this.#fileSystems[0]?.space.freeBytes ?? Infinity);
     let appendableBytes = Infinity;
     this.#budgets = this.#fileSystems.map((system) => {

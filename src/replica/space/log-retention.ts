@@ -1,15 +1,13 @@
 import { isVoter } from "../../raft/quorum.ts";
 import type { Index, NodeId } from "../../raft/types.ts";
-import type { ConsensusParts } from "../member-parts.ts";
+import type { UsedParts } from "../member-parts.ts";
 import type { PeerReports } from "../peers/peer-reports.ts";
-import type { Peers } from "../peers/peers.ts";
 import type { DiskSpace } from "./disk-space.ts";
 import { hasClearlyMore } from "./standing.ts";
 
-export interface LogRetentionParts extends ConsensusParts {
+export interface LogRetentionParts extends UsedParts<"store" | "persister" | "raft" | "driver" | "members"> {
+  readonly space: DiskSpace;
   readonly late: () => {
-    readonly peers: Peers;
-    readonly space: DiskSpace;
     readonly quota: Readonly<
       Record<"bytesMax" | "usedBytes", number> & Record<"isReclaiming" | "isNear", boolean>
     >;
@@ -58,11 +56,11 @@ export class LogRetention {
 
   /** The entries after this index stay in the log. */
   get heldIndex(): Index {
-    return this.#replica.late().space.isTight ? this.#heldIndexIfTight : this.#heldIndex;
+    return this.#replica.space.isTight ? this.#heldIndexIfTight : this.#heldIndex;
   }
 
   tick(nowMs: number): void {
-    const [{ raft, store, persister, members }, { space, quota }] = [this.#replica, this.#replica.late()];
+    const [{ raft, store, persister, members, space }, { quota }] = [this.#replica, this.#replica.late()];
     this.#heldIndex = this.#heldIndexIfTight = Number.POSITIVE_INFINITY;
     for (const id of this.#voters.keys()) if (!members.isMember(id)) this.#voters.delete(id);
     for (const { nodeId: id } of members.others) {

@@ -1,7 +1,7 @@
 import type { DiskStatus, FileSystemStatus } from "../../api/status.ts";
 import { isVoter } from "../../raft/quorum.ts";
 import type { NodeId } from "../../raft/types.ts";
-import type { BeforePeers, MemberParts } from "../member-parts.ts";
+import type { UsedParts } from "../member-parts.ts";
 import { cannotFreeSpace, heldBytesOn, offerBeside, type Sharer } from "./standing.ts";
 
 /** A peer's LogFull message expires after this many ms, so a member that has left need not withdraw it. */
@@ -9,7 +9,7 @@ const validMs = 2_000;
 /** How often a member asks for the status of one that sends LogFull. */
 const pauseMsMax = 300;
 
-type Neighbours = Pick<BeforePeers & MemberParts, "clock" | "raft" | "driver" | "reports" | "late">;
+type Neighbours = UsedParts<"clock" | "raft" | "driver" | "reports" | "peers">;
 
 /** Reads the table of reports for the disks of the other members. One that wants new data refused repeats LogFull. */
 export class PeerDisks {
@@ -30,9 +30,9 @@ export class PeerDisks {
 
   /** Returns what the other voters' disks offer, as far as those members run and can stay in step. */
   offersBeside(own: Pick<FileSystemStatus, "holds" | "id">): number[] {
-    const { raft, late } = this.#replica;
+    const { raft, peers } = this.#replica;
     return [...this.#replica.reports.all].flatMap(([id, { report: { disk } = {} }]) =>
-      disk && !cannotFreeSpace(disk) && isVoter(raft.configuration, id) && late().peers.isMet(id)
+      disk && !cannotFreeSpace(disk) && isVoter(raft.configuration, id) && peers.isMet(id)
         ? (offerBeside(own, disk) ?? [])
         : [],
     );

@@ -1,10 +1,15 @@
 import { isQuorum, voters } from "../../raft/quorum.ts";
 import type { Index, NodeId } from "../../raft/types.ts";
+import type { UsedParts } from "../member-parts.ts";
 import type { PeerReports } from "../peers/peer-reports.ts";
 import { isEqualTo, plentyBytes, unitBytesOn } from "./budget.ts";
-import type { LogRetentionParts } from "./log-retention.ts";
+import type { DiskSpace } from "./disk-space.ts";
 import type { SpaceVerdict } from "./space-rules.ts";
 import { offerBeside } from "./standing.ts";
+
+interface Neighbours extends UsedParts<"identity" | "raft" | "driver" | "peers"> {
+  readonly late: () => { readonly space: Pick<DiskSpace, "status"> };
+}
 
 /** What a voter, or a quorum, can take on the disk of its store, in bytes. */
 interface Window {
@@ -29,7 +34,7 @@ const totalsMax = 1024;
  * than the followers' reports allow.
  */
 export class SmallerVoters {
-  readonly #replica: LogRetentionParts;
+  readonly #replica: Neighbours;
   readonly #peers: PeerReports;
   #window = unlimited;
   #admittedBytes = 0;
@@ -37,7 +42,7 @@ export class SmallerVoters {
   /** `#admittedBytes` at each tick, with the end of the log then. */
   #totals: { readonly bytes: number; readonly index: Index }[] = [{ bytes: 0, index: 0 }];
 
-  constructor(replica: LogRetentionParts, peers: PeerReports) {
+  constructor(replica: Neighbours, peers: PeerReports) {
     this.#replica = replica;
     this.#peers = peers;
   }
@@ -59,7 +64,7 @@ export class SmallerVoters {
   }
 
   tick(nowMs: number): void {
-    const { raft, late, identity } = this.#replica;
+    const { raft, peers, identity } = this.#replica;
     this.#window = unlimited;
     if (!raft.isLeader) return;
     // Another leader may have discarded the entries of an earlier term, and then no voter ever reports them.
@@ -68,7 +73,7 @@ export class SmallerVoters {
     if (this.#admittedBytes > this.#totals.at(-1)!.bytes)
       this.#totals.push({ bytes: this.#admittedBytes, index: raft.getState().last.index });
     if (this.#totals.length > totalsMax) this.#totals.shift();
-    const met = voters(raft.configuration).filter((id) => id === identity.nodeId || late().peers.isMet(id));
+    const met = voters(raft.configuration).filter((id) => id === identity.nodeId || peers.isMet(id));
     const windows = new Map(met.map((id) => [id, this.#windowOf(id, nowMs)]));
     const ofQuorum = (field: keyof Window): number =>
       Array.from(windows.values(), (window) => window[field])

@@ -1,9 +1,10 @@
 import { fileBytesOf } from "../../leveldb/properties.ts";
-import type { ConsensusParts } from "../member-parts.ts";
+import type { UsedParts } from "../member-parts.ts";
 import type { DiskSpace } from "./disk-space.ts";
 import { GarbageLimit } from "./garbage-limit.ts";
 
-export interface ReclaimerParts extends ConsensusParts {
+export interface ReclaimerParts
+  extends UsedParts<"env" | "clock" | "config" | "log" | "store" | "persister" | "machine" | "driver"> {
   readonly space: DiskSpace;
 }
 

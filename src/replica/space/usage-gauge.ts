@@ -3,8 +3,10 @@ import { approximateSize } from "../../leveldb/properties.ts";
 import type { Run } from "../../leveldb/run/run.ts";
 import { deletionBytesOf, manifestBytesOf, mergeBytesOf } from "../../leveldb/space-needs.ts";
 import { ignoringDiskErrors } from "../datadir/scratch.ts";
-import type { ConsensusParts } from "../member-parts.ts";
+import type { UsedParts } from "../member-parts.ts";
 import type { SpaceUsage } from "./budget.ts";
+
+type Neighbours = UsedParts<"config" | "store" | "persister" | "machine" | "raft" | "driver">;
 
 /** The expiry of a key writes the key's name this many times: in a tombstone, in an event, and in the expiry index. */
 const namesPerExpiry = 3;
@@ -19,12 +21,12 @@ export class UsageGauge {
   /** What the names of admitted commands will take as edges of files. It counts until `index` is flushed. */
   newEdgeBytes = 0;
   #edges: { readonly bytes: number; readonly index: number }[] = [];
-  readonly #replica: ConsensusParts;
+  readonly #replica: Neighbours;
   #runs: readonly Run[] | undefined;
   #needs = { mergeBytes: 0, unbegunMergeBytes: 0, deletionBytes: 0 };
   #indexBytes: number | undefined;
 
-  constructor(replica: ConsensusParts) {
+  constructor(replica: Neighbours) {
     this.#replica = replica;
   }
 

@@ -52,7 +52,7 @@ class Scene {
     raft: this.raft,
     machine: this.machine,
     driver: live({ isReady: () => this.isReady }, { propose: (command) => this.#propose(command) }),
-    late: () => ({ space: { cannotAppend: this.cannotAppend } }),
+    space: live({ cannotAppend: () => this.cannotAppend }),
   });
 
   #propose(command: Bytes): StartResult {

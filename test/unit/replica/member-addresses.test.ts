@@ -38,7 +38,7 @@ class World {
     identity: { clusterId: "c".repeat(16), nodeId: own },
     config: { me: 0, servers: [9, 2, 7].map((port) => ({ host: "a", port })) },
     members: { inForce: live({ list: () => this.members }) },
-    late: () => ({ peers: { isMet: (nodeId) => this.isMet.has(nodeId), update: () => this.changes++ } }),
+    peers: { isMet: (nodeId) => this.isMet.has(nodeId), update: () => this.changes++ },
     boots: { admittedBoot() {} },
     accepted: { addressOf: (nodeId) => this.said.get(nodeId), clientAddressOf() {} },
   });

@@ -88,11 +88,14 @@ export class PeerWorld {
     clusterId,
     nodeId: own,
     chance: new Prng(2),
-    peers: [{ nodeId: peer, address: `sim:${firstPort}` }],
     log: (line) => this.lines.push(line),
     gone: (nodeId) => this.#note(`gone ${nodeId}`),
     removed: (text) => this.#note(`removed: ${text}`),
   });
+
+  constructor() {
+    this.peers.update([{ nodeId: peer, address: `sim:${firstPort}` }]);
+  }
 
   /** Starts a process with a boot id of its own. */
   start(nodeId: string = peer, port = firstPort): PeerProcess {

@@ -44,10 +44,10 @@ function peersOf(port: number) {
     clusterId,
     nodeId: own,
     chance: new Prng(3),
-    peers: [{ nodeId: peer, address: `127.0.0.1:${port}` }],
     log: () => {},
     gone: (nodeId) => told.push({ text: `gone ${nodeId}` }),
   });
+  peers.update([{ nodeId: peer, address: `127.0.0.1:${port}` }]);
   allPeers.push(peers);
   return { told, clock, isConnected: () => peers.send(heartbeatTo(peer)) };
 }

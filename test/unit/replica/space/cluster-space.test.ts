@@ -11,10 +11,9 @@ test.each([
     reports: { all: new Map() },
     raft: { configuration: { incoming: ["a", "b", "c"], outgoing: [], learners: [] } },
     clock: { monotonicMs: () => 5000 + shortMs },
-    late: () => ({
-      peers: { isMet: () => areMet },
-      space: { isShort: true, shortSinceMs: 5000, status: { missingBytes: 1 } },
-    }),
+    peers: { isMet: () => areMet },
+    space: { isShort: true, shortSinceMs: 5000, status: { missingBytes: 1 } },
+    late: () => ({}),
   });
   expect(clusterSpace.refusalOf("data", "never") !== undefined).toBe(refuses);
 });
