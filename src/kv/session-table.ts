@@ -316,6 +316,7 @@ export class SessionTable {
   #count(session: Session, bytes: number): void {
     session.heldBytes += bytes;
     this.#heldBytes += bytes;
+    assert(session.heldBytes >= 0, "a session frees only the bytes that it holds");
   }
 
   #listOf({ results }: Session): LinkedList<SessionLink> {
@@ -474,6 +475,7 @@ function encodeSession(session: Session, results: readonly KeptResult[]): Bytes 
       writer.raw(payload);
     }
   }
+  assert(payloadsBefore === (session.payloads?.length ?? 0), "a session lists the payloads of its results");
   return writer.take();
 }
 

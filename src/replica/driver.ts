@@ -10,6 +10,7 @@
 
 import type { Timer } from "../env/clock.ts";
 import type { Result } from "../kv/result.ts";
+import { assert } from "../lib/assert.ts";
 import type { Bytes } from "../lib/bytes.ts";
 import { KvraftError, messageOf } from "../lib/error.ts";
 import type { InvalidMessage } from "../raft/message-check.ts";
@@ -437,7 +438,13 @@ export class Driver {
   }
 
   #answerReads(): void {
-    for (const read of this.#raft.takeReads()) this.#unreadable.push(read);
+    for (const read of this.#raft.takeReads()) {
+      assert(
+        read.index >= (this.#unreadable.at(-1)?.index ?? 0),
+        "the indexes of confirmed reads never fall",
+      );
+      this.#unreadable.push(read);
+    }
     while (this.#unreadable.length > 0 && this.#unreadable[0]!.index <= this.applier.appliedIndex)
       this.#handler.readable(this.#unreadable.shift()!.context);
   }

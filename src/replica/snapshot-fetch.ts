@@ -7,6 +7,7 @@ import type { Scope } from "../env/tasks/scope.ts";
 import { Wakeup } from "../env/tasks/wakeup.ts";
 import { allowFilesOf, askAheadLevel, problemOfFeatureLevel } from "../kv/feature-level.ts";
 import type { Install } from "../leveldb/install/install.ts";
+import { assert } from "../lib/assert.ts";
 import { crc32 } from "../lib/checksum.ts";
 import { KvraftError } from "../lib/error.ts";
 import type { NodeId } from "../raft/types.ts";
@@ -82,6 +83,7 @@ export class SnapshotFetch {
   }
 
   async #run(transfer: Transfer, from: NodeId): Promise<void> {
+    assert(this.#transfer === undefined, "one snapshot is fetched at a time");
     this.#transfer = transfer;
     try {
       const why = await transfer.run();
@@ -308,6 +310,7 @@ class Transfer {
 
   #consumed(bytes: number): void {
     this.#waitingBytes -= bytes;
+    assert(this.#waitingBytes >= 0, "the store consumes only the rows that it was given");
     this.#wakeup.wake();
   }
 

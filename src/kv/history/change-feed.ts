@@ -1,3 +1,4 @@
+import { assert } from "../../lib/assert.ts";
 import { KvraftError } from "../../lib/error.ts";
 import type { Steps } from "../execution.ts";
 import type { State } from "../state.ts";
@@ -118,6 +119,7 @@ export class ChangeFeed {
     yield* this.#keysOf(present);
     yield* leases === undefined ? present.allLeases() : present.leases(leases);
     if (users === "last") yield* present.users();
+    assert(this.#views[0] === present, "a feed releases its views in their order");
     this.#views.shift()!.release();
   }
 

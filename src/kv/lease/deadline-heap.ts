@@ -1,3 +1,5 @@
+import { assert } from "../../lib/assert.ts";
+
 /** An item of a DeadlineHeap. */
 export interface LeaseDeadline {
   readonly id: string;
@@ -23,6 +25,7 @@ export class DeadlineHeap<Item extends LeaseDeadline> {
   }
 
   remove(item: Item): void {
+    assert(this.#items[item.place] === item, "only an item of the heap is removed");
     const last = this.#items.pop()!;
     if (last === item) return;
     this.#set(item.place, last);
@@ -33,6 +36,7 @@ export class DeadlineHeap<Item extends LeaseDeadline> {
   moved(item: Item): void {
     const items = this.#items;
     let at = item.place;
+    assert(items[at] === item, "an item knows its place in the heap");
     for (let parent = (at - 1) >> 1; at > 0 && isBefore(item, items[parent]!); parent = (at - 1) >> 1) {
       this.#set(at, items[parent]!);
       at = parent;

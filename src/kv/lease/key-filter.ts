@@ -1,4 +1,5 @@
 import { hashKey } from "../../leveldb/key-hash.ts";
+import { assert } from "../../lib/assert.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 
 /**
@@ -25,6 +26,7 @@ export class KeyFilter {
   count(key: Bytes, change: 1 | -1): void {
     this.#counts ??= new Uint8Array(counters);
     const at = placeOf(key);
+    assert(this.#counts[at]! + change >= 0, "only a key that was added is removed");
     if (this.#counts[at] !== countMax) this.#counts[at]! += change;
   }
 }

@@ -224,6 +224,7 @@ export class LeaseTable {
     const lease = this.#byId.get(id);
     if (lease === undefined) return;
     assert(lease.keyCount === 0, "no key outlives its lease");
+    assert(lease.keyBytes === 0, "a lease without keys counts nothing against the limit of memory");
     this.counts.ended++;
     for (const listener of this.listeners) listener(id);
     this.#byId.delete(id);
@@ -238,7 +239,9 @@ export class LeaseTable {
   attach(key: Bytes, id: string, revision: number, isPinned = false): void {
     if (this.leaseOf(key) === id && isPinned === (this.pinnedLeaseOf(key) !== undefined)) return;
     this.detach(key, revision);
-    this.#link(this.#byId.get(id)!, key, isPinned);
+    const lease = this.#byId.get(id);
+    assert(lease !== undefined, "a key is attached only to a lease that exists");
+    this.#link(lease, key, isPinned);
     this.#store.put(attachedRowKey(id, key), isPinned ? pinnedMark : emptyBytes, revision);
   }
 

@@ -1,3 +1,4 @@
+import { assert } from "../../lib/assert.ts";
 import { isQuorum, voters } from "../../raft/quorum.ts";
 import type { Index, NodeId } from "../../raft/types.ts";
 import type { UsedParts } from "../member-parts.ts";
@@ -107,6 +108,7 @@ export class SmallerVoters {
     const reported = (this.#totals.findLast(({ index }) => index <= applied) ?? this.#totals[0]!).bytes;
     const [unitBytes, settled] = [unitBytesOn(offeredBytes), Math.max(0, writableBytes)];
     const unreported = this.#admittedBytes - reported;
+    assert(unreported >= 0, "a voter reports only what was admitted");
     this.#peers.refresh(id, refreshEveryMs[unreported > 0 ? "limiting" : "scarce"], nowMs);
     return {
       open: Math.max(0, Math.min(settled, freeBytes + rootBytes - reservedBytes)) + unitBytes - unreported,
