@@ -203,6 +203,9 @@ for (const [name, fault] of Object.entries(faults)) {
       await world.run(200);
       await gives(client.get("key20"), valueFor("key20"));
       expect(leader.warnings.filter((line) => line.includes("Cannot read")).length).toBe(1);
+      expect(leader.warnings.join()).toMatch(
+        /gives up the leadership in favour of \S+, because it has a corrupt file/,
+      );
       expect(world.machines.filter((machine) => metric(machine, "damaged") === 1)).toEqual([leader]);
     });
 }

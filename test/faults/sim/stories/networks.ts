@@ -116,7 +116,7 @@ export const holeWithoutElection: Story = {
     const ledMs = [0, 1, 2].map(() => {
       scene.until("n1 leads", () => scene.world.coreOf(n1).isLeader, 5000);
       const startMs = scene.world.timeline.nowMs;
-      scene.see(/n1 warn: .* have reached no quorum/);
+      scene.see(/n1 warn: This node gives up the leadership, because its entries have reached no quorum/);
       return scene.world.timeline.nowMs - startMs;
     });
     assert(ledMs[1] > 10_000 && ledMs[2] > 20_000, `n1 waits longer each time: ${ledMs}`);
@@ -250,7 +250,9 @@ export const nobodyCanDialLeader: Story = {
     const [n1] = all;
     scene.elect(n1);
     scene.begin(firewall(n1, "in"));
-    awaitSuccessor(scene, n1, 8000);
+    const startMs = scene.world.timeline.nowMs;
+    scene.see(/n1 warn: This node gives up the leadership in favour of \S+, because no voter can connect/);
+    awaitSuccessor(scene, n1, 8000 - (scene.world.timeline.nowMs - startMs));
     const assertLeads = pin(
       scene,
       all.find(({ isLeader }) => isLeader),
