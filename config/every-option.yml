@@ -170,12 +170,12 @@ servers: ["127.0.0.1:5001"]
 #   keep: 48
 ##   Also saves the changes, after at most this long, such as 5s. Default: only full backups.
 #   continuous:
-##   How often the cluster tests its own restore. 0 disables that. Since 0.9.0.
+##   How often the cluster tests its own restore. 0 disables that.
 #   testEvery: 1d
 ##   The file from kvraft snapshot keygen. Its first key encrypts the backups, and all its keys decrypt. Default: no
-##   encryption. Since 0.9.0.
+##   encryption.
 #   keyFile:
-##   Asks S3 to encrypt with this key (SSE-KMS), such as alias/backups. Default: none. Since 0.9.0.
+##   Asks S3 to encrypt with this key (SSE-KMS), such as alias/backups. Default: none.
 #   kmsKey:
 ##   The S3 server's URL. Default: from the environment, or AWS.
 #   endpoint:
@@ -184,7 +184,7 @@ servers: ["127.0.0.1:5001"]
 ##   A private CA of the S3 server. Default: the public CAs.
 #   ca:
 
-## Makes empty servers a standby (docs/standby.md), but never a primary. Give all servers the same. Since 0.9.0.
+## Makes empty servers a standby (docs/standby.md), but never a primary. Give all servers the same.
 # standby:
 ##   The source, such as kvraft://db1:5001,db2:5001, or the URLs of etcd with http:// or https://. Default: no standby.
 #   of:
@@ -276,7 +276,7 @@ servers: ["127.0.0.1:5001"]
 ## As the leader, this server raises the feature level no further. For a rollback, use upgrade.finalizeAfter instead.
 # levelMax: 65535
 
-## When an upgrade to a new feature level becomes final. Since 0.10.0.
+## When an upgrade to a new feature level becomes final.
 # upgrade:
 ##   After the last member was upgraded, the cluster waits this long before it raises its feature level, which ends the
 ##   possibility of a rollback. The longest wait of all members counts. With never, only kvraft upgrade finalize does
@@ -318,8 +318,7 @@ servers: ["127.0.0.1:5001"]
 #   healthyFor: 0ms
 ##   etcdctl member add --learner adds no learner beyond this number.
 #   learnersMax: 1000
-##   With wait, a removed server keeps running, and sets its data aside when its address is reserved again. Since
-##   0.11.0.
+##   With wait, a removed server keeps running, and sets its data aside when its address is reserved again.
 #   whenRemoved: stop
 
 ## A listener with only /metrics, /health, /livez and /readyz, which need no login there.
@@ -345,7 +344,7 @@ servers: ["127.0.0.1:5001"]
 ## it contains, so /roles/system:node has only the prefix /roles/. Give all servers the same. Default: "/:".
 # keySeparators:
 
-## OpenTelemetry spans for the calls on the etcd and HTTP ports (docs/monitoring.md). Since 0.11.0.
+## OpenTelemetry spans for the calls on the etcd and HTTP ports (docs/monitoring.md).
 # tracing:
 ##   A receiver of OTLP over gRPC, with http:// or https://, such as http://localhost:4317. Default: no tracing.
 #   endpoint:

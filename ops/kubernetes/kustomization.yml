@@ -4,8 +4,7 @@ apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources: [kvraft.yml]
 patches:
-  # The setting is not in the ConfigMap: during an upgrade pods of 0.5.0 still read that, and they refuse unknown settings.
-  # It comes last, as in the chart, so that a takeover by Helm restarts no pod.
+  # The variable comes last, as in the chart, so that a takeover by Helm restarts no pod.
   - target: {kind: StatefulSet, name: kvraft}
     patch: |
       - op: add

@@ -1,6 +1,5 @@
 # Alert rules for Prometheus. Give each cluster its own job, with "kvraft" in its name. See docs/monitoring.md.
 # A threshold that "kvraft health" or "kvraft status" shares is the server's, and its rule reads kvraft_condition.
-# Its part with "unless" is for clusters before 0.10.0, which lack that metric.
 # The window of a rate is shorter than its "for". Otherwise one short burst would fire the alert long after its end.
 groups:
   - name: kvraft
@@ -264,7 +263,6 @@ groups:
       - alert: KvraftBackupOld
         expr: >-
           max by (job) (kvraft_backup_age_seconds and on (job, instance) kvraft_condition{code="BackupOverdue"} == 1)
-          or (max by (job) (kvraft_backup_age_seconds > 2 * kvraft_backup_interval_seconds) unless on (job) kvraft_condition)
         for: 10m
         labels: {severity: warning}
         annotations:
@@ -276,7 +274,6 @@ groups:
         expr: >-
           min by (job) (kvraft_backup_lag_seconds)
           and on (job) min by (job) (kvraft_condition{code="BackupLagging"} and on (job, instance) kvraft_backup_lag_seconds) == 1
-          or (min by (job) (kvraft_backup_lag_seconds) > 3 * max by (job) (kvraft_backup_continuous_seconds) unless on (job) kvraft_condition)
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -287,7 +284,6 @@ groups:
       - alert: KvraftBackupGap
         expr: >-
           min by (job) (kvraft_backup_gap_age_seconds and on (job, instance) kvraft_condition{code="BackupGap"} == 1)
-          or (min by (job) (kvraft_backup_gap_age_seconds) < 86400 unless on (job) kvraft_condition)
         for: 1m
         labels: {severity: warning}
         annotations:
@@ -344,7 +340,6 @@ groups:
         expr: >-
           min by (job) (kvraft_standby_lag_seconds)
           and on (job) min by (job) (kvraft_condition{code="StandbyLagging"} and on (job, instance) kvraft_standby_lag_seconds) == 1
-          or (min by (job) (kvraft_standby_lag_seconds) > 10 unless on (job) kvraft_condition)
         for: 2m
         labels: {severity: warning}
         annotations:

@@ -74,7 +74,7 @@ export function replyOf<Payload>(
       leader: parseAddress(leader),
       isLate: false,
       text,
-      reason: reason ?? reasonOfOlderLeader(text),
+      reason,
       ...(timeMs === undefined ? {} : { timeMs }),
       ...(oldestRevision === undefined ? {} : { oldestRevision }),
     };
@@ -110,13 +110,6 @@ export function adminReplyOf<Payload>(
  */
 export function isDenial({ code, lost }: Failure): boolean {
   return code === "ErrUnauthenticated" || code === "ErrPermission" || lost === "two clusters";
-}
-
-/** Derives the reason for a refusal from its text, for leaders up to 0.6.0, which send no reason. Their texts are fixed. */
-function reasonOfOlderLeader(text: string): RefusalReason | undefined {
-  if (text.endsWith("was removed from the cluster; start with an empty folder")) return "removed";
-  if (text.startsWith("Cannot remove all voters")) return "no-voter-left";
-  return text.startsWith("Cannot change the members: only ") ? "no-quorum" : undefined;
 }
 
 function unreachable(mayBeProposed: boolean, text: string, isLate: boolean): Failure {

@@ -1,6 +1,6 @@
 /** Judges a cluster's health from the conditions of its members, and from comparing their reports. */
 import { placeOfText } from "../address/address.ts";
-import { conditionsOf, ruleFor, twoClustersRemedy, withoutInhibited } from "./conditions.ts";
+import { judgeVersion, ruleFor, twoClustersRemedy, withoutInhibited } from "./conditions.ts";
 import type { HealthCondition, NodeStatus } from "./status.ts";
 
 export interface MemberHealth {
@@ -113,7 +113,7 @@ export function isError({ severity }: HealthCondition): boolean {
 }
 
 function shownConditions(node: NodeStatus): HealthCondition[] {
-  if (node.reachable) return withoutInhibited(conditionsOf(node));
+  if (node.reachable) return [...judgeVersion(node), ...withoutInhibited(node.conditions ?? [])];
   const cause = node.isForeign ? { code: "TwoClusters", remedy: twoClustersRemedy } : {};
   return [{ ...unreachable, ...cause, message: node.error ?? "no answer" }];
 }

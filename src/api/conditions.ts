@@ -2,8 +2,10 @@
  * The single place that judges a member's health. It holds every threshold, and decides which conditions fail which probe.
  * `health`, `status`, the probes, the metrics and the console only render its result.
  */
+import { minSupportedRelease } from "../kv/feature-level.ts";
 import type { TroubleKind } from "../lib/standby-status.ts";
 import { lagText, roundedAge, roundedSize } from "../lib/text.ts";
+import { compareVersions } from "../lib/version.ts";
 import type {
   BackupStatus,
   DiskStatus,
@@ -75,7 +77,7 @@ interface Rule {
   readonly topic?: "standby" | "backup";
   /** Conditions that explain this one, and are shown in its place. */
   readonly inhibitedBy?: readonly string[];
-  /** Set if `problems` and `warnings` leave the message out, because clients before 0.10.0 read it from other fields. */
+  /** Set if `problems` and `warnings` leave the message out, because other fields of the status imply it. */
   readonly isImplied?: true;
 }
 
@@ -237,15 +239,12 @@ const rules = {
   BackupForked: warning("Stop the copy of the cluster, or give it another backup.to", ofAllBackups),
   RestoreTestFailed: warning("Check the backup storage", ofAllBackups),
   RestoreTestSkipped: warning("Remove the cause, and the next test runs by itself", ofAllBackups),
-  /** A server before 0.10.0 reports some causes only as a text. */
-  OtherError: error("See the log of the server"),
-  OtherWarning: warning("See the log of the server"),
 } satisfies Record<string, Rule>;
 
 export type ConditionCode = keyof typeof rules;
 
 /** The codes that a server reports of itself. */
-export const conditionCodes = Object.keys(rules).filter((code) => !code.startsWith("Other"));
+export const conditionCodes = Object.keys(rules);
 
 /** A code of a newer server has no rule here. */
 export function ruleFor(code: string): Partial<Rule> {
@@ -314,25 +313,17 @@ export function judge(observed: Observations): HealthCondition[] {
   );
 }
 
-/** Returns the conditions of a node that has answered. Those of a server before 0.10.0 are derived from its other fields. */
-export function conditionsOf(node: NodeStatus): readonly HealthCondition[] {
-  if (node.conditions !== undefined) return node.conditions;
-  const { standby, reserved, backup } = node;
-  const isWaiting = node.role === "waiting";
-  // A server before 0.10.0 reports only texts, in the order: stalls, quota, corrupt files, role. So match them to its flags
-  // from the end. A rarer problem in the list may swap two messages.
-  const problems = (node.problems ?? []).filter((text) => text !== standby?.trouble?.text);
-  const isFenced = standby?.role === "fenced";
-  const found: Messages = {
-    Fenced: isFenced && ((standby.trouble === undefined && problems.pop()) || rules.Fenced.reason),
-    Corrupt: node.isDamaged && problems.pop(),
-    OverQuota: node.isOverQuota && problems.pop(),
-    Forming: isWaiting && problems.length === 0 && formingMessage,
-    Behind: node.behind,
-    OtherError: problems,
-    OtherWarning: node.warnings,
-  };
-  return judge({ found, knowsLeader: !isWaiting && node.leader !== "", standby, reserved, backup });
+/**
+ * Names a server below `minSupportedRelease`. Its hello may be that of a supported one, and it does not know that it is too
+ * old, so whoever reads its status judges it. A server that is so old that it reports no version still reports a level.
+ */
+export function judgeVersion({ version, supportedLevel }: NodeStatus): HealthCondition[] {
+  const isOld =
+    version === undefined ? supportedLevel !== undefined : compareVersions(version, minSupportedRelease) < 0;
+  if (!isOld) return [];
+  const release = version ?? "an early release";
+  const message = `This server runs ${release}, and only ${minSupportedRelease} and later are supported`;
+  return [{ code: "VersionUnsupported", severity: "error", message, remedy: "Upgrade this server" }];
 }
 
 /** Leaves out the conditions that another one explains. A warning hides no error. */

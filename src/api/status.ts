@@ -93,7 +93,7 @@ const backupFields = {
   lacksKey: flagField,
   /** Why this server cannot remove old backups. */
   rotationProblem: textField,
-  /** How often a chain has ended before the next one began, or has lost a file. Servers before 0.9.0 do not tell it. */
+  /** How often a chain has ended before the next one began, or has lost a file. */
   gaps: numberField,
   /** The cause of the last gap, and its age. */
   gap: textField,
@@ -217,10 +217,8 @@ const upgradeFields = {
   finalizeAfterMs: numberField,
   /** The setting `levelMax`, if it is given. */
   levelMax: numberField,
-  /** The member's settings that `oldestVersion` would refuse after a rollback. Only settings newer than 0.9.0 are listed. */
+  /** The member's settings that `oldestVersion` would refuse after a rollback. */
   newSettings: withDefault(list(textField), []),
-  /** What that release needs in place of the short forms in the configuration. Absent if there are none. */
-  longForms: list(textField),
 };
 /** What a member reports about upgrades and rollbacks. */
 export interface MemberUpgradeStatus extends Shape<typeof upgradeFields> {}
@@ -253,7 +251,7 @@ const statusFields = {
   name: textField,
   /** The address (`host:port`) at which this node's peers connect to it. Undefined if they use the same one as clients. */
   peerAddress: textField,
-  /** The version of kvraft that the server runs. Servers before 0.10.0 do not report it. */
+  /** The version of kvraft that the server runs. */
   version: textField,
   nodeId: textField,
   clusterId: textField,
@@ -283,7 +281,7 @@ const statusFields = {
    */
   level: numberField,
   supportedLevel: numberField,
-  /** The member's state concerning upgrades and rollbacks. Servers before 0.10.0 do not report it. */
+  /** The member's state concerning upgrades and rollbacks. */
   upgrade: record<MemberUpgradeStatus>(upgradeFields),
   /**
    * The readings of the cluster's lease clock (ms) and wall clock (ms since 1970). Absent when the node does not know
@@ -301,16 +299,16 @@ const statusFields = {
   reserved: list(record<ReservedMember>(reservedFields)),
   /** The size of the Raft log on the node's disk, in bytes. */
   logBytes: numberField,
-  /** The member's disk space. Servers before 0.10.0 do not report it. */
+  /** The member's disk space. */
   disk: record<DiskStatus>(diskFields),
-  /** The memory of the machine or container, in bytes. Servers before 0.11.0 do not report it. */
+  /** The memory of the machine or container, in bytes. */
   memoryLimitBytes: numberField,
   /** The number of open watches on this node. */
   watches: numberField,
-  /** The number of leases in the cluster. Servers before 0.8.0 tell neither this nor their setting `keySeparators`. */
+  /** The number of leases in the cluster. */
   leases: numberField,
   keySeparators: textField,
-  /** Absent before 0.13.0, and if Helm or the tools of etcd manage the members. */
+  /** Absent if Helm or the tools of etcd manage the members. */
   configuration: record<ConfigurationStatus>(configurationFields),
   /** When the server last replaced a lost data directory, in ms since 1970. Absent if that is more than a day ago. */
   rejoinedAtMs: numberField,
@@ -324,7 +322,7 @@ const statusFields = {
   /** Why the member should not lead, such as `disk-full`. Absent if nothing speaks against it. */
   leadershipFaults: list(textField),
   counters: record<NodeCounters>(counterFields),
-  /** All that is wrong with the member, as it judges itself. For a server before 0.10.0, the client derives them. */
+  /** All that is wrong with the member, as it judges itself. */
   conditions: list(record<HealthCondition>(conditionFields)),
   /** The messages of the errors in `conditions`, except those that other fields imply. Absent if there are none. */
   problems: list(textField),
@@ -367,9 +365,4 @@ export interface NodeStatus extends ServerStatus {
 /** Decodes the status that the node at `address` has sent. Throws SyntaxError when `json` is not JSON. */
 export function nodeStatusOf(address: string, json: string): NodeStatus {
   return { ...record<ServerStatus>(statusFields)(JSON.parse(json)), address, reachable: true };
-}
-
-/** Returns the version as people see it. Undefined if the node has not answered. */
-export function versionOf({ reachable, version = "<0.10.0" }: NodeStatus): string | undefined {
-  return reachable ? version : undefined;
 }

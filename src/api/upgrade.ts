@@ -1,5 +1,6 @@
 /** The single place that judges an upgrade's progress. The leader finalizes by it, and `kvraft upgrade status` shows it. */
-import { firstReleaseOf, lastImmediateLevel } from "../kv/feature-level.ts";
+import { firstReleaseOf } from "../kv/feature-level.ts";
+import { compareVersions } from "../lib/version.ts";
 import { leaderOf } from "./cluster-health.ts";
 import type { MemberUpgradeStatus, NodeStatus } from "./status.ts";
 
@@ -12,10 +13,6 @@ export interface UpgradeMember {
   readonly supportedLevel?: number | undefined;
   /** The settings that must be removed before this member is rolled back. */
   readonly newSettings: readonly string[];
-  /** What must replace the short forms in its configuration before that, such as `me: 0`. Absent if there are none. */
-  readonly longForms?: readonly string[];
-  /** Present if its disk is full. An earlier release may use up the reserve that freeing the space needs. */
-  readonly isDiskFull?: true;
 }
 
 /** How far the upgrade of a cluster has got, and whether it can be rolled back. */
@@ -69,7 +66,7 @@ export function judgeUpgrade(nodes: readonly NodeStatus[]): UpgradeStatus | unde
     .filter((version) => version !== undefined)
     .sort(compareVersions)
     .at(-1);
-  const waitMs = level < lastImmediateLevel ? 0 : remainingWaitMs(answering.map(({ upgrade }) => upgrade));
+  const waitMs = remainingWaitMs(answering.map(({ upgrade }) => upgrade));
   // The member that does not answer may be the only one that was upgraded.
   const mayBeNewer = ({ version }: UpgradeMember): boolean =>
     version === undefined || compareVersions(version, oldest ?? "") > 0;
@@ -83,16 +80,6 @@ export function judgeUpgrade(nodes: readonly NodeStatus[]): UpgradeStatus | unde
     pending: reports.map(({ pending }) => pending).sort((a, b) => b.length - a.length)[0] ?? [],
     members,
   };
-}
-
-/** Compares two versions by their numbers. */
-export function compareVersions(a: string, b: string): number {
-  const [first, second] = [a, b].map((version) =>
-    version.split(".").map((part) => Number.parseInt(part, 10) || 0),
-  );
-  return (
-    [0, 1, 2].map((at) => (first![at] ?? 0) - (second![at] ?? 0)).find((difference) => difference !== 0) ?? 0
-  );
 }
 
 function stateOf(level: number, supported: readonly number[]): UpgradeStatus["state"] {
@@ -109,23 +96,6 @@ function membersOf(leader: NodeStatus, nodes: readonly NodeStatus[]): NodeStatus
   return [leader, ...followers].sort((a, b) => (a.address < b.address ? -1 : 1));
 }
 
-function upgradeMemberOf({
-  address,
-  name,
-  version,
-  supportedLevel,
-  upgrade,
-  disk,
-}: NodeStatus): UpgradeMember {
-  // If a server reports no version, derive it from its feature level: each such release has a level of its own.
-  const known = version ?? firstReleaseOf(supportedLevel ?? 0);
-  return {
-    address,
-    name,
-    version: known,
-    supportedLevel,
-    newSettings: upgrade?.newSettings ?? [],
-    ...(upgrade?.longForms && { longForms: upgrade.longForms }),
-    ...(disk?.isFull && { isDiskFull: true }),
-  };
+function upgradeMemberOf({ address, name, version, supportedLevel, upgrade }: NodeStatus): UpgradeMember {
+  return { address, name, version, supportedLevel, newSettings: upgrade?.newSettings ?? [] };
 }

@@ -15,7 +15,7 @@ import { checkClusterId, checkEnds, checkTimeout } from "./arguments/given-optio
 import { checkOptions, optionsOf } from "./arguments/unknown-options.ts";
 import { abortable, type CallOptions, timeoutOf } from "./call-options.ts";
 import { configuredTimeoutOf, newClientEnd } from "./client-ends.ts";
-import { attemptTimeoutMs, olderClusterMs } from "./client-limits.ts";
+import { attemptTimeoutMs } from "./client-limits.ts";
 import type { ClientEnv, KVClientOptions } from "./client-options.ts";
 import { credentialsOf } from "./client-tls.ts";
 import { ClusterCheck } from "./cluster/cluster-check.ts";
@@ -60,7 +60,6 @@ export class ClientCore {
   readonly #writes: WriteQueue;
   /** The connections that `endOf` has made, also those that are still closing. */
   readonly #ends = new Set<ClientEnd>();
-  #olderUntilMs = Number.NEGATIVE_INFINITY;
 
   constructor(given: readonly ClientEnd[], options: KVClientOptions) {
     checkOptions("make a client", options, optionsOf.client);
@@ -150,23 +149,6 @@ export class ClientCore {
       closing.cancel();
       calls.close();
       await Promise.all(search.ends.map((end) => end.close()));
-    }
-  }
-
-  /**
-   * Calls `send` with true, so that it uses the commands of feature level 5. If the cluster has not reached that level,
-   * calls it again with false, and does so at once for a while.
-   */
-  async withNewest<T>(send: (isNewest: boolean) => Promise<T>): Promise<T> {
-    const { clock } = this.env;
-    if (clock.monotonicMs() < this.#olderUntilMs) return send(false);
-    try {
-      return await send(true);
-    } catch (error) {
-      if (!(error instanceof KVError) || error.code !== "ErrLevel" || error.outcome !== "refused")
-        throw error;
-      this.#olderUntilMs = clock.monotonicMs() + olderClusterMs;
-      return send(false);
     }
   }
 

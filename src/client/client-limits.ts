@@ -92,5 +92,3 @@ export const contestedSliceMs = 50;
  * holder does not block others for long.
  */
 export const defaultLockTtlMs = 10_000;
-/** After a cluster has refused a command of the newest feature level, the client avoids such commands for this many ms. */
-export const olderClusterMs = 10_000;

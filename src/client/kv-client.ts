@@ -57,7 +57,7 @@ import type { StandardSchema } from "./collection/schema.ts";
 import { getClientEnds } from "./configured-ends.ts";
 import { traceMethods } from "./diagnostics.ts";
 import { KeyClient } from "./key-client.ts";
-import { hasCode, KVError } from "./kv-error.ts";
+import { KVError } from "./kv-error.ts";
 import { Lease } from "./lease/lease.ts";
 import { type GrantOptions, type LeaseOptions, Leases } from "./lease/leases.ts";
 import { OwnLeases } from "./lease/own-leases.ts";
@@ -808,18 +808,13 @@ export class KVClient extends KeyClient implements KeySpace {
    * If the client cannot reach the leader, returns the address of the member that forwards the client's requests.
    */
   async #freshAddress(): Promise<Address> {
-    const ask = (skipsSource: boolean) =>
-      this.#core.calls.call({
-        name: snapshotAction,
-        method: method.readIndex,
-        write: (body) => skipsSource && body.u8(1),
-        read: (payload) => payload.varint(),
-        attemptMs: attemptTimeoutMs,
-      });
-    // Ask a standby not to contact its source, which may be down. Servers before 0.9.0 refuse that, so retry without it.
-    const { end } = await ask(true).catch((error: unknown) => {
-      if (!hasCode(error, "NoKeyValue")) throw error;
-      return ask(false);
+    const { end } = await this.#core.calls.call({
+      name: snapshotAction,
+      method: method.readIndex,
+      // Ask a standby not to contact its source, which may be down.
+      write: (body) => body.u8(1),
+      read: (payload) => payload.varint(),
+      attemptMs: attemptTimeoutMs,
     });
     return end.address;
   }

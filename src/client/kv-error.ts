@@ -1,6 +1,6 @@
 import type { Failure } from "../api/call-reply.ts";
 import type { DecidedStatus, Status } from "../kv/result-status.ts";
-import { leaseKeysMax, leasesMax, visitedKeysMax, wideLeaseKeysMax } from "../kv/state-limits.ts";
+import { leasesMax, visitedKeysMax, wideLeaseKeysMax } from "../kv/state-limits.ts";
 import { type Bytes, fromUtf8 } from "../lib/bytes.ts";
 import { recognizeCopies } from "../lib/copies.ts";
 
@@ -70,7 +70,7 @@ export class KVError extends Error {
   declare readonly oldestRevision?: number;
   /** Only with the code `ErrResultGone`: the revision of the database after the call. */
   declare readonly revision?: number;
-  /** Only with the code `ErrResultGone`: whether the conditions were true. Servers below feature level 5 do not know it. */
+  /** Only with the code `ErrResultGone`: whether the conditions were true. */
   declare readonly isTrue?: boolean;
 
   static {
@@ -157,9 +157,8 @@ const reasons: Record<Exclude<DecidedStatus, "OK" | "ErrResultGone">, string> = 
   ErrNoLease: "the lease has expired, was revoked, or never existed; grant a new one",
   ErrLeaseExists: "a lease with this id exists already; choose another id",
   ErrLeaseLimit:
-    `there would be more than ${leasesMax} leases, more than ${wideLeaseKeysMax} keys with one lease ` +
-    `(${leaseKeysMax} below level 5), or too many bytes of keys with leases; revoke leases, or give the keys a time to ` +
-    "live instead",
+    `there would be more than ${leasesMax} leases, more than ${wideLeaseKeysMax} keys with one lease, ` +
+    "or too many bytes of keys with leases; revoke leases, or give the keys a time to live instead",
   ErrPermissionLost: "the user has lost the permission while the call was under way",
   ErrUsers: "users or roles cannot be changed like this",
   ErrTooMuch:

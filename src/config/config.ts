@@ -109,8 +109,6 @@ export interface ServerConfig
     Omit<SettingValues<Rows>, "peerListen" | "rejoin" | "rejoinsPerDay" | "insecurePeers"> {
   /** @internal No setting: a start derives it from `etcd.dialect` and the layout of the data directory. */
   readonly dialect?: Dialect;
-  /** @internal No setting: what releases before 0.12.0 need in place of the short forms that were given. */
-  readonly longForms?: readonly string[];
   readonly me: number;
   /** A server that joins an existing cluster may list only itself. */
   readonly servers: readonly ListedServer[];

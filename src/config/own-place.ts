@@ -25,7 +25,6 @@ export function readOwnPlace(
         `this server's index in servers, from 0 to ${count - 1}, as in me: 0 or --me 0`,
       );
     file.recordDefault("me", "0");
-    file.problems.longForms.add("me: 0");
     return 0;
   }
   if (file.get("me")?.scalar !== byHostName)

@@ -12,10 +12,7 @@ export function spellOutSections(file: Mapping): void {
     const wanted = `${isPort ? "a port, HOST:PORT or " : ""}a mapping, as in ${key}: ${example}`;
     file.spellOut(key, wanted, (text) => {
       const address = isPort && parseListenAddress(/^\d+$/.test(text) ? `127.0.0.1:${text}` : text);
-      if (!address) return undefined;
-      const listen = formatAddress(address);
-      file.problems.longForms.add(`${key}: {listen: ${JSON.stringify(listen)}}`);
-      return { listen };
+      return address ? { listen: formatAddress(address) } : undefined;
     });
   }
 }

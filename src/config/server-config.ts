@@ -58,7 +58,7 @@ export function parseServerConfig(
   const membership = readOptional(file, "membership");
   const sections = {
     backup: readBackup(file.mapping("backup")),
-    standby: readStandby(file, { ...ownAddresses(servers, me, ports), levelMax: values.levelMax }),
+    standby: readStandby(file, ownAddresses(servers, me, ports)),
     timings: readTimings(file.mapping("timings")),
     limits: readLimits(file.mapping("limits"), ports.etcd?.requestBytes ?? 0, given.memoryBytes),
     history: { ...defaultHistory, ...readSection(file.mapping("history"), serverSettings.history.keys) },
@@ -67,9 +67,8 @@ export function parseServerConfig(
     scrubEveryMs: readOptional(file, "scrub")?.everyMs,
     tracing: readOptional(file, "tracing"),
     membership,
-    longForms: problems.longForms.size > 0 ? [...problems.longForms] : undefined,
   };
-  if (areForPeers) checkNativeClients(file, servers, values.levelMax);
+  if (areForPeers) checkNativeClients(file, servers);
   if (servers && membership) checkPeerless(file, { servers, ...ports, membership });
   if (rejoin && servers?.every(isLoopbackAddress) === false && !authenticatesPeers(security)) {
     const wanted =
@@ -146,14 +145,13 @@ function checkPeerless(
 }
 
 /** Records the settings that contradict `etcd.nativeClients`. */
-function checkNativeClients(file: Mapping, servers: readonly ListedServer[] = [], levelMax = Infinity): void {
+function checkNativeClients(file: Mapping, servers: readonly ListedServer[] = []): void {
   const refuse = (key: string, found: string, wanted: string): void =>
     file.refuse(key, found, `${wanted}, because of etcd.nativeClients`);
   if (file.has("listen")) refuse("listen", "it", "only etcd.listen and peerListen");
   if (servers.some(({ peerPort }) => peerPort))
     refuse("servers", "a peerPort", "the port for members as port");
   if (!file.mapping("membership").has("peerUrls")) refuse("membership", "no peerUrls", "them");
-  if (levelMax < 6) refuse("levelMax", String(levelMax), "at least 6");
 }
 
 /**

@@ -97,6 +97,5 @@ function readServer(entry: Mapping, nameOf: typeof readName): ListedServer | und
     return undefined;
   }
   if (host === undefined || port === undefined) return undefined;
-  if (!entry.has("port")) entry.problems.longForms.add(`${formatAddress({ host, port })} in servers`);
   return { host, port, ...(peerPort !== undefined && { peerPort }), ...(name !== undefined && { name }) };
 }

@@ -36,7 +36,7 @@ export interface Setting {
   readonly without?: string;
   /** Whether SIGHUP applies a change. Any other change is logged, and waits for a restart. */
   readonly isLive?: true;
-  /** The first release that knows the setting, from 0.9.0 on. An earlier one refuses it, which matters for a rollback. */
+  /** The first release that knows the setting, unless all supported ones do. An earlier one refuses it after a rollback. */
   readonly since?: string;
   /** Wrong names for which an error suggests this one. */
   readonly mistakes?: readonly string[];

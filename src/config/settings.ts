@@ -127,11 +127,11 @@ const backup = {
     about: "At least this many backups stay, covering at least (keep - 1) times every." },
   continuous: { is: duration(100, hour), unset: "only full backups", without: "only full backups",
     about: "Also saves the changes, after at most this long, such as 5s." },
-  testEvery: { is: inMs(readTestInterval), default: day, since: "0.9.0",
+  testEvery: { is: inMs(readTestInterval), default: day,
     about: "How often the cluster tests its own restore. 0 disables that." },
-  keyFile: { is: by(readKeyPath), mistakes: ["key"], since: "0.9.0", unset: "no encryption", without: "unencrypted backups",
+  keyFile: { is: by(readKeyPath), mistakes: ["key"], unset: "no encryption", without: "unencrypted backups",
     about: "The file from kvraft snapshot keygen. Its first key encrypts the backups, and all its keys decrypt." },
-  kmsKey: { is: ofS3(wantedKmsKey, isKmsKey), since: "0.9.0", unset: "none", without: "no SSE-KMS",
+  kmsKey: { is: ofS3(wantedKmsKey, isKmsKey), unset: "none", without: "no SSE-KMS",
     about: "Asks S3 to encrypt with this key (SSE-KMS), such as alias/backups." },
   endpoint: { is: ofS3(wantedEndpoint, isEndpoint), unset: "from the environment, or AWS", about: "The S3 server's URL." },
   region: { is: ofS3(wantedRegion, isRegion), unset: "from the environment", about: "The region of the bucket." },
@@ -228,7 +228,7 @@ const membership = {
     about: "Adding and removing members counts only the voters that have been connected for so long." },
   learnersMax: { is: whole(0, 1000), default: 1000,
     about: "etcdctl member add --learner adds no learner beyond this number." },
-  whenRemoved: { is: word(["stop", "wait"]), default: "stop", since: "0.11.0",
+  whenRemoved: { is: word(["stop", "wait"]), default: "stop",
     about: "With wait, a removed server keeps running, and sets its data aside when its address is reserved again." },
 } satisfies SettingRows;
 
@@ -280,7 +280,7 @@ export const serverSettings = {
       "(docs/reference/permissions.md)." },
   backup: { keys: backup, example: "{to: backups}", without: "no backups",
     about: "Automatic backups (docs/backup.md). Give all servers the same." },
-  standby: { keys: standby, example: "{of: kvraft://db1:5001}", since: "0.9.0", without: "a primary that accepts writes",
+  standby: { keys: standby, example: "{of: kvraft://db1:5001}", without: "a primary that accepts writes",
     about: "Makes empty servers a standby (docs/standby.md), but never a primary. Give all servers the same." },
   timings: { keys: timings, example: "{heartbeat: 100ms}",
     about: "tick <= heartbeat < electionMin < electionMax, best the same on all servers. If one of the last three is " +
@@ -295,10 +295,10 @@ export const serverSettings = {
     about: "error, warn, info or debug." },
   logFormat: { is: word(["text", "json"]), default: "text", about: "text, or json for one object on each line." },
   slowRequest: { is: duration(0, hour), default: 500, about: "A request that takes this long is logged. 0 logs none." },
-  levelMax: { is: whole(1, 65_535), default: 65_535,
+  levelMax: { is: whole(8, 65_535), default: 65_535,
     about: "As the leader, this server raises the feature level no further. For a rollback, use upgrade.finalizeAfter " +
       "instead." },
-  upgrade: { keys: upgrade, example: "{finalizeAfter: 7d}", since: "0.10.0",
+  upgrade: { keys: upgrade, example: "{finalizeAfter: 7d}",
     about: "When an upgrade to a new feature level becomes final." },
   rejoin: { is: flag, default: false,
     about: "A server whose data directory is empty, corrupt or reverted replaces its own member " +
@@ -327,6 +327,6 @@ export const serverSettings = {
   keySeparators: { is: by(readPunctuation), unset: JSON.stringify(defaultKeySeparators),
     about: "What ends a prefix in top, du, the console and completion. A key is divided at the first of these " +
       "characters that it contains, so /roles/system:node has only the prefix /roles/. Give all servers the same." },
-  tracing: { keys: tracing, example: "{endpoint: http://localhost:4317}", since: "0.11.0",
+  tracing: { keys: tracing, example: "{endpoint: http://localhost:4317}",
     about: "OpenTelemetry spans for the calls on the etcd and HTTP ports (docs/monitoring.md)." },
 } satisfies SettingRows;

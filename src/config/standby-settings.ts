@@ -18,7 +18,6 @@ interface Beside {
   readonly addresses: readonly Address[];
   readonly ownHost: string | undefined;
   readonly listens: readonly Address[];
-  readonly levelMax: number | undefined;
 }
 
 interface Source {
@@ -27,7 +26,6 @@ interface Source {
 }
 
 const wantedSource = "kvraft://HOST:PORT,HOST:PORT, or the URLs of etcd with http:// or https://";
-const standbyLevel = 8;
 
 /** Reads the section `standby`. Returns undefined if there is none. */
 export function readStandby(file: Mapping, beside: Beside): StandbySettings | undefined {
@@ -55,8 +53,6 @@ export function readStandby(file: Mapping, beside: Beside): StandbySettings | un
       `${formatAddress(address)}, an address of this cluster`,
       "the servers of another cluster",
     );
-  if ((beside.levelMax ?? standbyLevel) < standbyLevel)
-    file.refuse("levelMax", String(beside.levelMax), `at least ${standbyLevel}, because of standby.of`);
   const of = `${scheme}://${servers.map(formatAddress).join(kind === "kvraft" ? "," : `,${scheme}://`)}`;
   return { of, kind, servers, ...(tls && { tls }), ...values };
 }

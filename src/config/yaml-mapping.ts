@@ -45,8 +45,6 @@ export class Problems {
   readonly allowsEmpty: boolean;
   /** What is valid, but probably a mistake. */
   readonly warnings = new Set<string>();
-  /** The long form of each short form that was read. A rollback needs them. */
-  readonly longForms = new Set<string>();
   readonly #found = new Map<string, { line: SettingSource; text: string }>();
 
   constructor(fileName: string, { lastKeyCounts = false, allowsEmpty = false } = {}) {

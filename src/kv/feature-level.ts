@@ -4,7 +4,14 @@ import { KvraftError } from "../lib/error.ts";
 export type FeatureLevel = number;
 
 /** The highest feature level that this build supports. */
-export const supportedLevel: FeatureLevel = 8;
+export const supportedLevel: FeatureLevel = 9;
+
+/**
+ * The floor: this build works with the members and clients of `minSupportedRelease` and later, and serves only from
+ * `minSupportedLevel` on. Stored data of a lower level still opens, so each level below keeps its meaning in the log.
+ */
+export const minSupportedLevel: FeatureLevel = 8;
+export const minSupportedRelease = "0.15.0";
 
 /** From this feature level on, the state machine keeps a history: the events and the old values of the keys. */
 export const historyLevel = 2;
@@ -24,9 +31,6 @@ export const wideLevel = 5;
 /** From this level on, the files of the store may have heads, which older builds cannot read. */
 const headsLevel = 5;
 
-/** From this level on, every member that may lead knows the approvals to set a data directory aside. */
-export const approvalLevel = 5;
-
 /** From this feature level on, a session keeps the branches of a transaction whose result it has dropped. */
 export const branchesLevel = 5;
 
@@ -41,15 +45,6 @@ export const effortLevel = 6;
 
 /** From this feature level on, the state knows whether a client of etcd has added the role `root`. */
 export const rootRoleLevel = 6;
-
-/** From this level on, every member keeps enough pieces of a snapshot for a peer that asks ahead. */
-export const askAheadLevel = 6;
-
-/** From this feature level on, the list of members may hold reservations. */
-export const reservationLevel = 6;
-
-/** A client of this level or a later one gets the events of the last revision with a snapshot. */
-export const lastEventsLevel = 7;
 
 /** From this feature level on, disabling authentication invalidates all tokens. */
 export const tokensEndLevel = 7;
@@ -72,34 +67,26 @@ export const backupRecordLevel = 8;
 /** From this feature level on, a cluster has a role, and can be a standby or its source. */
 export const standbyLevel = 8;
 
-/** A cluster rises to this level as soon as all its members support it. Each later level waits for the finalization. */
-export const lastImmediateLevel = 8;
-
 /** The feature level that a cluster needs for the command `test`. Only tests start servers that support this level. */
 export const testLevel: FeatureLevel = supportedLevel + 1;
 
-/** The first release of each level, from level 1 on, and what the level adds for users. */
-const releases: readonly { readonly version: string; readonly adds: string }[] = [
-  { version: "0.2.0", adds: "put, get and delete" },
-  { version: "0.3.0", adds: "transactions and history" },
-  { version: "0.4.0", adds: "TTLs, leases and locks" },
-  { version: "0.5.0", adds: "users and roles" },
-  { version: "0.6.0", adds: "etcd's API" },
-  { version: "0.7.0", adds: "reserved members and peer URLs" },
-  { version: "0.8.0", adds: "continuous backups" },
-  { version: "0.9.0", adds: "standbys and encrypted backups" },
-];
+/** The first supported release of each level, from `minSupportedLevel` on, and what each later level adds for users. */
+const releases: Readonly<Record<FeatureLevel, { readonly version: string; readonly adds?: string }>> = {
+  [minSupportedLevel]: { version: minSupportedRelease },
+  9: { version: "0.16.0", adds: "the replicated features of 0.16.0" },
+};
 
 /** Returns the oldest release that can be a member at this level. Undefined if this build knows none. */
 export function firstReleaseOf(level: FeatureLevel): string | undefined {
-  return releases[level - 1]?.version;
+  return releases[Math.max(level, minSupportedLevel)]?.version;
 }
 
 /** Describes what the levels above `level` add, up to `highest`. */
 export function featuresAbove(level: FeatureLevel, highest: FeatureLevel): string[] {
+  const first = Math.max(level, minSupportedLevel) + 1;
   return Array.from(
-    { length: Math.max(0, highest - level) },
-    (_, at) => releases[level + at]?.adds ?? "a command for tests",
+    { length: Math.max(0, highest - first + 1) },
+    (_, at) => releases[first + at]?.adds ?? "a command for tests",
   );
 }
 

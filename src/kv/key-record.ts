@@ -10,8 +10,7 @@
  */
 
 import { type Lifetime, type StoreRecord, withLifetime } from "../leveldb/record.ts";
-import { type Bytes, concatBytes } from "../lib/bytes.ts";
-import { ByteReader, type ByteWriter, DecodeError } from "../lib/codec.ts";
+import { type ByteReader, type ByteWriter, DecodeError } from "../lib/codec.ts";
 import { checkTime } from "./command-head.ts";
 
 export { type Lifetime, type StoreRecord as KeyRecord, withLifetime };
@@ -56,51 +55,12 @@ export function decodeKeyRecord(reader: ByteReader, value = reader.bytes()): Sto
 /** Decodes the optional lease and expiry time of a key's record. Returns `endless` if it has neither. Throws DecodeError. */
 export function decodeLifetime(reader: ByteReader): Lifetime {
   if (reader.source[reader.offset] !== lifetimeMark) return endless;
-  const start = reader.pass(1);
+  reader.pass(1);
   const flags = reader.u8();
   if (flags === 0 || flags > (leaseFlag | expiresFlag))
     throw new DecodeError(`a record has the unknown flags ${flags}`);
-  const lifetime = {
+  return {
     lease: (flags & leaseFlag) === 0 ? undefined : reader.id(),
     expires: (flags & expiresFlag) === 0 ? undefined : checkTime(reader.varint()),
   };
-  if (reader instanceof LifetimeCutter) reader.cutFrom(start);
-  return lifetime;
-}
-
-/**
- * Removes the lease and expiry fields from all key records in `message`, for a client that is too old to decode them.
- * `decode` is called to find the records, so it must parse the whole message. If `decode` throws DecodeError, the message is
- * returned unchanged.
- */
-export function withoutLifetimes(message: Bytes, decode: (reader: ByteReader) => unknown): Bytes {
-  const cutter = new LifetimeCutter(message);
-  try {
-    decode(cutter);
-  } catch (error) {
-    if (!(error instanceof DecodeError)) throw error;
-    return message;
-  }
-  return cutter.kept();
-}
-
-/**
- * Removes the lease and expiry fields from a message, because old clients cannot decode them. First decode the whole message
- * with this reader, so that it learns where those fields are. Then `kept()` returns the message without them.
- */
-class LifetimeCutter extends ByteReader {
-  readonly #parts: Bytes[] = [];
-  #partStart = 0;
-
-  /** Marks the bytes from `start` to the read position for removal. `kept()` later returns all the other bytes. */
-  cutFrom(start: number): void {
-    this.#parts.push(this.source.subarray(this.#partStart, start));
-    this.#partStart = this.offset;
-  }
-
-  kept(): Bytes {
-    return this.#parts.length === 0
-      ? this.source
-      : concatBytes([...this.#parts, this.source.subarray(this.#partStart)]);
-  }
 }

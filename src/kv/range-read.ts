@@ -124,7 +124,6 @@ export function decodeRangeRead(reader: ByteReader): RangeRead {
   if (reader.remaining > rangeReadBytesMax)
     throw new DecodeError(`a read has ${reader.remaining} bytes, at most ${rangeReadBytesMax} are allowed`);
   const reads = kinds[reader.u8()];
-  // Released clients recognise a server that is too old by this text.
   if (reads === undefined) throw new DecodeError("a range is read in an unknown way");
   const flags = reader.u8();
   if ((flags & ~(reverseFlag | listFlag | (reads === "versions" ? originsFlag : 0))) !== 0)

@@ -77,8 +77,7 @@ export const advice = {
       directory === undefined ? moveOther : moveAside,
       `, ${addAgain}`,
     ),
-  /** Members of earlier releases match this text (`api/call-reply.ts`). */
-  startEmpty: either("start with an empty folder", `${moveOther}, ${addAgain}`),
+  startEmpty: either("start with an empty data directory", `${moveOther}, ${addAgain}`),
   joinAnew: either("move its data directory aside and start it with --join", `${moveOther}, ${addAgain}`),
   joinNew: either('start it with --join and run "kvraft member add"', 'run "etcdctl member add"'),
   /** A member that has moved can lose its data before the leader has stored its new address. */

@@ -23,8 +23,6 @@ import { immovablePartOf, moveNodeFiles, removeDurably } from "./node-files.ts";
 import { finishInterrupted, lockDataDirectory } from "./open.ts";
 import { StoppedNode } from "./stopped-node.ts";
 
-/** The first feature level whose builds know the layout. */
-export const layoutLevel = 7;
 const noteText =
   "This file holds no data: kvraft keeps the data of this member beside it. etcd needs a directory of this name, so the\n" +
   "file keeps it from starting here.\n";
@@ -55,13 +53,12 @@ export function moveFlatDirectory(env: Env, config: ServerConfig, log: Logger, r
     rehearse();
   }
   move(disk, dataDir);
-  log("info", `moved the data of this member to "${db}"; kvraft 0.7.0 cannot use this directory any more`);
+  log("info", `moved the data of this member to "${db}"`);
   return db;
 }
 
 function reasonNotToMove(disk: Disk, config: ServerConfig): string | undefined {
-  const { dataDir, levelMax = layoutLevel } = config;
-  if (levelMax < layoutLevel) return `levelMax is below ${layoutLevel}`;
+  const { dataDir } = config;
   const part = immovablePartOf(disk, dataDir);
   if (part !== undefined) return `"${part}" is a mount or a link`;
   try {

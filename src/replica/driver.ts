@@ -9,6 +9,7 @@
  */
 
 import type { Timer } from "../env/clock.ts";
+import { minSupportedLevel } from "../kv/feature-level.ts";
 import type { Result } from "../kv/result.ts";
 import { assert } from "../lib/assert.ts";
 import type { Bytes } from "../lib/bytes.ts";
@@ -188,8 +189,13 @@ export class Driver {
   }
 
   /** Whether this node leads and has applied every entry that earlier leaders may have committed. */
-  get isReady(): boolean {
+  get hasTakenOver(): boolean {
     return this.#raft.isLeader && this.#readyTerm === this.#raft.term && !this.#isRetired;
+  }
+
+  /** Whether this node serves as the leader. The data of an old release must first be raised to `minSupportedLevel`. */
+  get isReady(): boolean {
+    return this.hasTakenOver && this.#options.machine.featureLevel >= minSupportedLevel;
   }
 
   /** Passes a received message to Raft. Returns an error if the message violates the protocol. */

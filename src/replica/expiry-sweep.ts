@@ -1,6 +1,5 @@
 import { shareMs, TimeShare } from "../env/scheduler.ts";
 import { sweepCommand } from "../kv/command.ts";
-import { overdueLevel } from "../kv/feature-level.ts";
 import type { Bytes } from "../lib/bytes.ts";
 import { ColdRead } from "../lib/cold-read.ts";
 import { KvraftError } from "../lib/error.ts";
@@ -40,7 +39,7 @@ export class ExpirySweep {
   /** Called several times a second. */
   tick(): void {
     const { clock, machine, driver, time, quota } = this.#replica;
-    if (machine.firstExpiryMs === Number.POSITIVE_INFINITY || machine.featureLevel < overdueLevel) return;
+    if (machine.firstExpiryMs === Number.POSITIVE_INFINITY) return;
     if (!time.isRunning || machine.isWriting || driver.applied.index < this.#proposedIndex) return;
     if (this.#next === undefined) {
       const pauseMs = restMs + (quota.isNear ? 0 : this.#keptCount * restMsPerRow);

@@ -1,5 +1,4 @@
 import { expireCommand } from "../kv/command.ts";
-import { leaseLevel } from "../kv/feature-level.ts";
 import type { Result } from "../kv/result.ts";
 import { expireCountMax } from "../kv/state-limits.ts";
 import type { ClusterTime } from "./cluster-time.ts";
@@ -96,7 +95,7 @@ export class Expiry {
     const { machine, time } = this.#replica;
     const isUnsure =
       machine.clockMs < this.#lastCommandMs || (this.#pending.length > 0 && this.#delayMs >= 0);
-    if (!isUnsure || this.#hasBacklog || machine.featureLevel < leaseLevel) return;
+    if (!isUnsure || this.#hasBacklog) return;
     if (machine.role.role !== "primary") return;
     const sinceMs = Math.max(machine.clockMs, this.#busySinceMs, this.#proposedMs);
     if (time.preparedMs - sinceMs >= slowApplyMs && time.isRunning && time.prepare())

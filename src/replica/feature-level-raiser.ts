@@ -1,7 +1,7 @@
 import { remainingWaitMs } from "../api/upgrade.ts";
 import { finalizeAfterMsOf } from "../config/defaults.ts";
 import { featureLevelCommand } from "../kv/command.ts";
-import { type FeatureLevel, lastImmediateLevel } from "../kv/feature-level.ts";
+import { type FeatureLevel, minSupportedLevel } from "../kv/feature-level.ts";
 import type { Status } from "../kv/result-status.ts";
 import type { NodeId } from "../raft/types.ts";
 import { foundingLevel } from "./datadir/data-directory.ts";
@@ -18,8 +18,11 @@ const finalizeCommand = '"kvraft upgrade finalize"';
 /**
  * Tracks the cluster's feature level, which decides what commands the log may contain (kv/DESIGN.md). The leader raises the
  * level by one when every member, learners included, is connected and supports the next level. It does not raise the level
- * above the setting `levelMax`. A level above `lastImmediateLevel` also waits for the finalization: until an operator calls
- * `finalize`, or every member has waited as long as the strictest one demands.
+ * above the setting `levelMax`. It also waits for the finalization: until an operator calls `finalize`, or every member has
+ * waited as long as the strictest one demands.
+ *
+ * Stored data below `minSupportedLevel` is the exception: the leader raises it to that level at once, and serves nothing
+ * before. It waits for no absent member, because one that supports less is refused anyway.
  */
 export class FeatureLevelRaiser {
   readonly #replica: MemberParts;
@@ -54,11 +57,14 @@ export class FeatureLevelRaiser {
    */
   tick(): void {
     this.#noticeRise();
+    const { machine, driver } = this.#replica;
+    if (machine.featureLevel < minSupportedLevel) {
+      if (driver.hasTakenOver && this.inLog < minSupportedLevel) this.#propose(minSupportedLevel);
+      return;
+    }
     this.#countWait();
-    const level = this.#replica.machine.featureLevel + 1;
-    if (!this.#mayPropose(level)) return;
-    if (level <= lastImmediateLevel) this.#propose(level);
-    else if (this.#hasWaited) this.#proposeIfAllHaveWaited(level);
+    const level = machine.featureLevel + 1;
+    if (this.#mayPropose(level) && this.#hasWaited) this.#proposeIfAllHaveWaited(level);
   }
 
   stop(): void {
@@ -98,7 +104,7 @@ export class FeatureLevelRaiser {
     const reason = this.#reasonAgainst(level);
     const steps = reason === undefined ? [] : [reason.text];
     const isWaiting =
-      level > Math.max(lastImmediateLevel, this.inLog) && (!this.#hasWaited || this.#isAwaitingOthers);
+      level > Math.max(minSupportedLevel, this.inLog) && (!this.#hasWaited || this.#isAwaitingOthers);
     if (isWaiting) steps.push(`run ${finalizeCommand}, after which the members cannot be rolled back`);
     const why = steps.join(", and then ") || "the level rises in a moment: try again";
     const text = `The request needs level ${level}, and the cluster has level ${this.#replica.machine.featureLevel}: ${why}`;
@@ -115,7 +121,9 @@ export class FeatureLevelRaiser {
 
   #propose(level: FeatureLevel): boolean {
     const { driver, raft } = this.#replica;
-    const { ok } = driver.propose(featureLevelCommand(level));
+    // Below the floor, nobody can free space before this entry is applied.
+    const mayUseReserve = level === minSupportedLevel;
+    const { ok } = driver.propose(featureLevelCommand(level), mayUseReserve);
     if (ok) this.#proposed = { term: raft.term, level };
     return ok;
   }
@@ -128,7 +136,6 @@ export class FeatureLevelRaiser {
     const { machine, members, config, log } = this.#replica;
     const finalizeAfterMs = finalizeAfterMsOf(config);
     const level = machine.featureLevel;
-    if (level < lastImmediateLevel) return;
     if (this.#replica.level <= level) return this.#wait.reset();
     const levels = members.inForce.list.map((member) => this.supportedBy(member.nodeId));
     if (levels.some((supported) => supported !== undefined && supported <= level)) this.#wait.reset();

@@ -1,6 +1,4 @@
-import { authorsLevel, type FeatureLevel } from "../kv/feature-level.ts";
-import { withoutAuthors } from "../kv/history/event-reader.ts";
-import { eventRowPlace } from "../kv/history/event-row.ts";
+import type { FeatureLevel } from "../kv/feature-level.ts";
 import { metaKey } from "../kv/keys.ts";
 import { encodeMeta, readMeta } from "../kv/meta.ts";
 import { decodeRows, writeRow } from "../leveldb/install/row-chunk.ts";
@@ -9,23 +7,15 @@ import { type Bytes, equalBytes } from "../lib/bytes.ts";
 import { ByteWriter } from "../lib/codec.ts";
 
 /**
- * Returns a chunk of a snapshot for a client of an earlier release, which refuses a meta row above its own `level`, and
- * may know no authors of events.
+ * Returns a chunk of a snapshot for a client of the previous release, which refuses a meta row above its own `level`.
  *
  * The other rows stay as they are. A client copies those that it knows byte for byte, and stops at any other, so its
  * backup is either whole or not made.
  */
 export function rowsAtLevel(chunk: Bytes, level: FeatureLevel): Bytes {
   const writer = new ByteWriter(chunk.length);
-  for (const row of decodeRows(chunk)) {
-    const place = level < authorsLevel ? eventRowPlace(row.key) : undefined;
-    if (place !== undefined) {
-      const stored = decodeRecord(row.record);
-      const value = withoutAuthors({ place, row: stored.value });
-      writeRow(writer, { ...row, record: encodeRecord({ ...stored, value }) });
-    } else
-      writeRow(writer, equalBytes(row.key, metaKey) ? { ...row, record: metaAt(row.record, level) } : row);
-  }
+  for (const row of decodeRows(chunk))
+    writeRow(writer, equalBytes(row.key, metaKey) ? { ...row, record: metaAt(row.record, level) } : row);
   return writer.take();
 }
 

@@ -1,7 +1,6 @@
 import { parseFindableAddress } from "../address/address.ts";
 import type { Prng } from "../env/prng.ts";
 import { pollUntil } from "../env/tasks/waits.ts";
-import { approvalLevel } from "../kv/feature-level.ts";
 import { stateRetention } from "../kv/history/state-retention.ts";
 import type { RoleRecord } from "../kv/standby/role-record.ts";
 import { StateMachine } from "../kv/state-machine.ts";
@@ -336,8 +335,7 @@ export class Replica extends MemberContext {
     const { config, env, retired, log } = this.#options;
     if (this.driver.isRetired) return true;
     this.scrub.damage ??= error;
-    const hasApprovals =
-      voters(this.raft.configuration).length >= 3 && this.machine.featureLevel >= approvalLevel;
+    const hasApprovals = voters(this.raft.configuration).length >= 3;
     if (config.rejoin !== undefined && hasApprovals) {
       this.driver.retire();
       // A campaign could begin before the next tick.
@@ -523,7 +521,6 @@ export class Replica extends MemberContext {
       driver: () => this.driver,
       problemChanged: (problem) => writeRefusalNote(env.disk, config.dataDir, problem),
       links: new ProcessLinks(() => this.peers, accepted),
-      levelOf: (nodeId, bootId) => accepted.levelOf(nodeId, bootId),
       silenceMs: 2 * config.timings.electionMaxMs,
       isMember: (nodeId) => this.members.isMember(nodeId),
       nameOf: (nodeId) => this.members.addressOf(nodeId) || `node ${nodeId}`,

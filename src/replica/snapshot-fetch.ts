@@ -5,7 +5,7 @@ import { type SnapshotHead, type SnapshotPiece, snapshotIdleMsMax } from "../api
 import { Backoff } from "../env/tasks/backoff.ts";
 import type { Scope } from "../env/tasks/scope.ts";
 import { Wakeup } from "../env/tasks/wakeup.ts";
-import { allowFilesOf, askAheadLevel, problemOfFeatureLevel } from "../kv/feature-level.ts";
+import { allowFilesOf, problemOfFeatureLevel } from "../kv/feature-level.ts";
 import type { Install } from "../leveldb/install/install.ts";
 import { assert } from "../lib/assert.ts";
 import { crc32 } from "../lib/checksum.ts";
@@ -230,7 +230,7 @@ class Transfer {
       if (piece.end !== undefined)
         return piece.end.crc === this.#crc ? undefined : "the checksum of the received rows is wrong";
       const isQuick = clock.monotonicMs() - startMs < quickPieceMs && piece.rows.length <= snapshotPieceBytes;
-      window = head.level >= askAheadLevel && isQuick ? snapshotPiecesAheadMax : 1;
+      window = isQuick ? snapshotPiecesAheadMax : 1;
       this.#logProgress(head);
       await this.#waitUntil(() => this.#waitingBytes < snapshotPiecesAheadMax * snapshotPieceBytes);
       const why = this.#whyEnded();

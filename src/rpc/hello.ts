@@ -109,8 +109,8 @@ export interface Hello {
    */
   readonly clientAddress?: string;
   /**
-   * The highest feature level that the sender supports. Old builds omit this field. A server that omits it supports only
-   * level 1. A client that omits it supports at most level 2.
+   * The highest feature level that the sender supports. A server that joins or forms a cluster omits it, and so do the
+   * oldest builds.
    */
   readonly level?: number;
   /**

@@ -64,9 +64,6 @@ export function decodeRequestHead(reader: ByteReader): RequestHead {
   const remainingMs = Math.min(reader.varint(), remainingMsMax);
   const options = reader.u8();
   if ((options & ~knownOptions) !== 0) throw new DecodeError(`a request has the unknown options ${options}`);
-  // Recognize a client of kvraft 0.1 by its shorter request header. Its handshake is the same as that of 0.2.0.
-  if (reader.offset === end && options === 1)
-    throw new DecodeError("it comes from a client of kvraft 0.1; upgrade the client");
   const principal = reader.varint();
   // Read the optional field `userGeneration`: a tag, the length 4, and a u32. Only the first optional field needs to be
   // checked, because the fields are sorted by tag, and `userGeneration` has the lowest tag.

@@ -1,4 +1,5 @@
 import { parseFindableAddress } from "../address/address.ts";
+import { minSupportedLevel, minSupportedRelease } from "../kv/feature-level.ts";
 import type { NodeId } from "../raft/types.ts";
 import type { Replica } from "../replica/replica.ts";
 import { type Hello, noId } from "../rpc/hello.ts";
@@ -7,6 +8,7 @@ import type { Greeting } from "../rpc/listener.ts";
 /**
  * Checks a hello (a connection's handshake). Returns why this server refuses it, or undefined. The main rules are:
  *
+ * - A hello must not name a feature level below `minSupportedLevel`. Those for joining and forming name none.
  * - A client must not name a cluster other than this server's.
  * - A peer must name this cluster, support the cluster's feature level, and not be a removed node.
  * - A hello for forming a cluster (purpose `form`) may name any cluster. Only the number of such connections is limited.
@@ -16,6 +18,7 @@ export function helloRefusalOf(hello: Hello, replica: Replica | undefined): Gree
   const isForeign = hello.clusterId !== noId && hello.clusterId !== own;
   if ((hello.role === "client") !== (hello.purpose === "client"))
     return { code: "role", text: `A ${hello.role} does not connect for ${hello.purpose}` };
+  if (hello.role === "client" && (hello.level ?? Infinity) < minSupportedLevel) return tooOld(hello);
   if (hello.purpose === "form") return undefined;
   if (own !== noId && isForeign)
     return { code: "cluster", text: `This is cluster ${own}, not ${hello.clusterId}; check the addresses` };
@@ -39,12 +42,16 @@ export function helloRefusalOf(hello: Hello, replica: Replica | undefined): Gree
     return { code: "removed", text: `Node ${hello.nodeId} was removed from cluster ${own}` };
   if (hello.clusterId !== own || !replica.acceptsPeer(hello.nodeId))
     return { code: "node", text: `Node ${hello.nodeId} is not a member of cluster ${own}` };
-  if (hello.start === undefined)
-    return { code: "version", text: "A member says when its process was started; upgrade it" };
   const level = replica.machine.featureLevel;
   if ((hello.level ?? 1) < level) {
     const text = `Cluster ${own} has level ${level}, and node ${hello.nodeId} supports less; upgrade that server`;
     return { code: "level", text };
   }
+  // The code "level" would end the peer, and with it a cluster in which only this member has been upgraded.
+  if ((hello.level ?? 1) < minSupportedLevel || hello.start === undefined) return tooOld(hello);
   return replica.boots.refusalOf(hello.nodeId as NodeId, hello.start.boot.id);
+}
+
+function tooOld({ role }: Hello): Greeting["refusal"] {
+  return { code: "version", text: `This ${role} is too old; upgrade it to ${minSupportedRelease} or later` };
 }

@@ -196,11 +196,6 @@ export class KVServer {
     log("info", `kvraft ${packageJson.version}${level}: ${node}; ${describeLimits(env, config)}`);
   }
 
-  /** @internal Another name of `services`, which programs for earlier releases may use. */
-  get gateway(): Services {
-    return this.services;
-  }
-
   /** The entry of this server in the list of servers. */
   get address(): OwnServer {
     return ownServer(this.#config);

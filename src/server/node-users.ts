@@ -135,8 +135,6 @@ export class NodeUsers {
         );
       else if (status === "ErrUsers")
         this.#dropMark('The authentication reset was done before; see "kvraft auth status"');
-      else if (status === "ErrLevel")
-        this.#dropMark("The authentication reset is ignored: the cluster has no users");
     });
   }
 

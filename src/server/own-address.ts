@@ -2,7 +2,6 @@ import { type Address, formatAddress } from "../address/address.ts";
 import { adminCalls } from "../api/admin-calls.ts";
 import type { JoinAnswer } from "../api/calls/members.ts";
 import { Backoff } from "../env/tasks/backoff.ts";
-import { wideLevel } from "../kv/feature-level.ts";
 import { advice, worded } from "../lib/advice.ts";
 import { KvraftError } from "../lib/error.ts";
 import type { Member } from "../replica/members/members.ts";
@@ -72,14 +71,14 @@ export class OwnAddress {
    * times a second.
    */
   tick(): void {
-    const { members, raft, machine, peers, env, level } = this.#replica;
+    const { members, raft, peers, env, level } = this.#replica;
     const { nodeId } = this.#replica.identity;
     if (members.inForce.list.length === 0 && raft.leader === undefined) return this.#joinAgain();
     const known = members.inForce.list.find((member) => member.nodeId === nodeId);
     if (known === undefined || known === this.#checked) return;
     if (isSameProfile({ ...known, level }, { ...this.#own, level })) this.#checked = known;
     if (known === this.#checked || this.#hasMoved(known)) return;
-    if (raft.leader === undefined || raft.leader === nodeId || machine.featureLevel < wideLevel) return;
+    if (raft.leader === undefined || raft.leader === nodeId) return;
     if (env.clock.monotonicMs() < this.#backoff.untilMs) return;
     this.#backoff.pause(env.clock.monotonicMs());
     void peers.ask(raft.leader, adminCalls.join, { nodeId, ...this.#own }, publishMsMax).then((reply) => {

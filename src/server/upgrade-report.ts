@@ -1,14 +1,10 @@
 import type { MemberUpgradeStatus } from "../api/status.ts";
-import { compareVersions } from "../api/upgrade.ts";
 import { finalizeAfterMsOf } from "../config/defaults.ts";
 import { fieldOfSetting, type SettingRows } from "../config/setting.ts";
 import { serverSettings } from "../config/settings.ts";
 import { featuresAbove, firstReleaseOf } from "../kv/feature-level.ts";
-import { layoutLevel } from "../offline/flat-move.ts";
-import { isFlat } from "../offline/layout.ts";
+import { compareVersions } from "../lib/version.ts";
 import type { Replica } from "../replica/replica.ts";
-
-const shortFormsSince = "0.12.0";
 
 /** What a member's status says about upgrades and rollbacks. */
 export function upgradeReportOf({
@@ -18,8 +14,7 @@ export function upgradeReportOf({
   machine,
   levelRaiser,
 }: Replica): MemberUpgradeStatus {
-  const neededLevel = Math.max(machine.featureLevel, isFlat(config.dataDir) ? 1 : layoutLevel);
-  const oldestVersion = firstReleaseOf(neededLevel) ?? version;
+  const oldestVersion = firstReleaseOf(machine.featureLevel) ?? version;
   const finalizeAfterMs = finalizeAfterMsOf(config);
   return {
     oldestVersion,
@@ -28,8 +23,6 @@ export function upgradeReportOf({
     ...(finalizeAfterMs < Infinity && { finalizeAfterMs }),
     ...(config.levelMax !== undefined && { levelMax: config.levelMax }),
     newSettings: settingsAfter(oldestVersion, serverSettings, config),
-    ...(config.longForms &&
-      compareVersions(shortFormsSince, oldestVersion) > 0 && { longForms: config.longForms }),
   };
 }
 

@@ -1,5 +1,4 @@
 import { transactionCommand } from "../kv/command.ts";
-import { overdueLevel } from "../kv/feature-level.ts";
 import type { Status } from "../kv/result-status.ts";
 import { haltOf, roleRefusalOf } from "../kv/standby/refusal.ts";
 import { clusterLogin } from "../kv/users/login.ts";
@@ -200,7 +199,7 @@ export class ReadProcessor {
     const { machine, time, driver } = this.#replica;
     assert(driver.isReady, "only a leader that has applied its first entry gives a read its time");
     const hasTtls = machine.firstExpiryMs !== Number.POSITIVE_INFINITY;
-    if (machine.featureLevel < overdueLevel || (!hasTtls && machine.leases.size === 0)) return 0;
+    if (!hasTtls && machine.leases.size === 0) return 0;
     if (hasTtls && !time.prepare()) return undefined;
     const { leaseMs } = time;
     for (const read of reads) read.leaseMs = leaseMs;

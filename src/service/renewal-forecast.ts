@@ -1,6 +1,5 @@
 import type { LogCommand } from "../kv/command.ts";
 import { renewerRights } from "../kv/commands/renew.ts";
-import { overdueLevel } from "../kv/feature-level.ts";
 import type { StateMachine } from "../kv/state-machine.ts";
 import type { TxnOperation } from "../kv/transaction/transaction.ts";
 import type { UserChange } from "../kv/users/user-change.ts";
@@ -148,8 +147,7 @@ export class RenewalForecast {
     const lease = machine.leases.get(id);
     if (lease === undefined) return 0;
     const { deadlineMs } = outlook.renewalIndex > this.#appliedIndex ? outlook : lease;
-    if (deadlineMs <= stampMs)
-      return machine.featureLevel >= overdueLevel && outlook.doubtIndex <= this.#appliedIndex ? 0 : undefined;
+    if (deadlineMs <= stampMs) return outlook.doubtIndex <= this.#appliedIndex ? 0 : undefined;
     return this.#staysPermitted(id, outlook, principal) ? lease.ttlMs : undefined;
   }
 

@@ -1,7 +1,7 @@
 import { type SnapshotHead, type SnapshotPiece, snapshotIdleMsMax } from "../api/calls/snapshots.ts";
 import type { Limits } from "../config/config.ts";
 import type { Clock, Timer } from "../env/clock.ts";
-import { type FeatureLevel, historyLevel, lastEventsLevel } from "../kv/feature-level.ts";
+import type { FeatureLevel } from "../kv/feature-level.ts";
 import { localPrefix, signingKeysKey } from "../kv/keys.ts";
 import type { Status } from "../kv/result-status.ts";
 import { emptyBytes } from "../lib/bytes.ts";
@@ -228,11 +228,10 @@ export class Snapshots {
       return true;
     }
     // Include the history only for a member, which must serve reads at past revisions. A backup does not need it.
-    const withHistory = peer !== undefined && machine.featureLevel >= historyLevel;
+    const withHistory = peer !== undefined;
     // The secrets that sign tokens would let a client log in as any user.
     const limit = peer === undefined ? signingKeysKey : localPrefix;
-    const withLastDropped = peer === undefined && level >= lastEventsLevel;
-    const scan = store.scanDurable({ limit, withHistory, withLastDropped });
+    const scan = store.scanDurable({ limit, withHistory, withLastDropped: peer === undefined });
     const olderLevel = peer === undefined && level < machine.featureLevel ? level : undefined;
     const token = ++this.#tokens;
     const progress = { sentBytes: 0, next: 0, kept: [], isFinished: false, crc: 0 };

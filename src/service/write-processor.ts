@@ -2,7 +2,6 @@ import { type LogCommand, levelOf } from "../kv/command.ts";
 import { nobody, type SessionStamp, writeHead } from "../kv/command-head.ts";
 import type { RenewCommand } from "../kv/commands/renew.ts";
 import type { TransactionCommand } from "../kv/commands/transaction.ts";
-import { wideLevel } from "../kv/feature-level.ts";
 import type { Result } from "../kv/result.ts";
 import type { SessionVerdict } from "../kv/session-table.ts";
 import { needsPrimary, roleRefusalOf } from "../kv/standby/refusal.ts";
@@ -257,14 +256,7 @@ export class WriteProcessor {
   #problemOf(command: KeyCommand, bytes: number): Problem | undefined {
     const { machine, levelRaiser, config, quota } = this.#replica;
     const wanted = levelOf(command);
-    if (wanted > machine.featureLevel) {
-      const problem = levelRaiser.refusalOf(wanted);
-      // For a transaction that needs `wideLevel`, answer ErrLevel at once. The client then falls back to an older form,
-      // instead of waiting for an absent member.
-      return command.type === "transaction" && wanted === wideLevel
-        ? { ...problem, status: "ErrLevel" }
-        : problem;
-    }
+    if (wanted > machine.featureLevel) return levelRaiser.refusalOf(wanted);
     if (quota.isExceeded && workOf(command, this.#replica.time.wallMs) === "data")
       return { status: "ErrQuota", text: quota.problem };
     return sizeProblemOf(command, bytes, config.limits);

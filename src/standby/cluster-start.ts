@@ -1,5 +1,4 @@
 import { singleFlight } from "../env/tasks/single-flight.ts";
-import { standbyLevel } from "../kv/feature-level.ts";
 import { isVoter, voters } from "../raft/quorum.ts";
 import type { StandbyHost } from "./host.ts";
 import { askMembers } from "./members.ts";
@@ -92,8 +91,8 @@ export class ClusterStart {
 
   /** Whether a standby may have replaced this cluster. A cluster without any write is new, and has had no standby. */
   get #mayBeReplaced(): boolean {
-    const { role, featureLevel, revision } = this.#host.replica.machine;
-    return role.role === "primary" && featureLevel >= standbyLevel && revision > 1;
+    const { role, revision } = this.#host.replica.machine;
+    return role.role === "primary" && revision > 1;
   }
 
   async #askMembers(): Promise<boolean> {
@@ -102,7 +101,7 @@ export class ClusterStart {
     let starting = Number(isVoter(configuration, replica.identity.nodeId));
     for (const { nodeId, answer } of await Promise.all(askMembers(replica, "start", memberMsMax))) {
       if (answer === "silent") continue;
-      if (answer === "too old" || !answer.isStarting) this.isStarting = false;
+      if (!answer.isStarting) this.isStarting = false;
       else starting += Number(isVoter(configuration, nodeId));
     }
     return this.isStarting && 2 * starting > voters(configuration).length;

@@ -72,17 +72,12 @@ export class KvraftSource implements StandbySource {
     return this.describe();
   }
 
-  summarize(): Promise<SideSummary | undefined> {
-    return this.#control.use(({ calls }) =>
-      askStandby(calls, { type: "summary" }).catch((error: unknown) => {
-        if (!hasCode(error, "ErrLevel")) throw error;
-        return undefined;
-      }),
-    );
+  summarize(): Promise<SideSummary> {
+    return this.#control.use(({ calls }) => askStandby(calls, { type: "summary" }));
   }
 
   async compactRevision(): Promise<number> {
-    return (await this.summarize())?.compactRevision ?? 0;
+    return (await this.summarize()).compactRevision;
   }
 
   openFeed(from: FeedStart | undefined, reader: FeedReader): SourceFeed {
@@ -313,7 +308,7 @@ function asSourceError(error: unknown, { of }: StandbySettings): unknown {
   if (code === "ErrLevel" || code === "NoKeyValue")
     return new SourceError(
       "halted",
-      `The source ${of} needs level ${standbyLevel}; upgrade all its servers to 0.9.0 or later (${message})`,
+      `The source ${of} needs level ${standbyLevel}; upgrade all its servers (${message})`,
     );
   if (code === "ErrStandby" || code === "ErrCompacted" || code === "ErrFutureRevision")
     return new SourceError("halted", message, code === "ErrCompacted");

@@ -9,8 +9,7 @@ export interface MemberAnswer<Type extends Question> {
   readonly nodeId: NodeId;
   readonly address: string;
   readonly isVoter: boolean;
-  /** "too old" means that the member runs version 0.9.0, which does not know the question. */
-  readonly answer: StandbyAnswers[Type] | "silent" | "too old";
+  readonly answer: StandbyAnswers[Type] | "silent";
 }
 
 /** Sends the question to each other member of this cluster. The returned promises never reject. */
@@ -25,6 +24,6 @@ export function askMembers<Type extends Question>(
       const reply = await peers.ask(nodeId, adminCalls.standby, { type }, timeoutMs);
       const member = { nodeId, address, isVoter: role === "voter" };
       if (reply.kind === "answer") return { ...member, answer: reply.payload as StandbyAnswers[Type] };
-      return { ...member, answer: reply.code === "NoKeyValue" ? "too old" : "silent" };
+      return { ...member, answer: "silent" };
     });
 }

@@ -129,10 +129,7 @@ export class Probing extends LeaderTask {
   /** Any member may serve the feed, and the standby needs some seconds to move on when that member stops. */
   async #isFollowed(): Promise<boolean> {
     const answers = await Promise.all(askMembers(this.host.replica, "start", memberMsMax));
-    // A member of an older release does not tell, and may be the one that serves the feed.
-    const mayServe = answers.some(
-      ({ answer }) => answer === "too old" || (answer !== "silent" && answer.isFollowed !== false),
-    );
+    const mayServe = answers.some(({ answer }) => answer !== "silent" && answer.isFollowed);
     const nowMs = this.scope.clock.monotonicMs();
     if (mayServe || this.#sourceSide.isFollowed) this.#followedAtMs = nowMs;
     return nowMs - this.#followedAtMs < thresholds.standbyLagMs;
@@ -178,9 +175,9 @@ export class Probing extends LeaderTask {
   }
 
   async #compareSides({ record }: SourceState): Promise<void> {
-    if (record === undefined) return;
+    if (record === undefined || this.#source.summarize === undefined) return;
     try {
-      const summary = await this.#source.summarize?.();
+      const summary = await this.#source.summarize();
       this.#sides = [
         describeSide("this cluster", this.record, summarize(this.host.replica.machine)),
         describeSide(`the cluster ${this.#address}`, record, summary),

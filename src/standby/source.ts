@@ -48,8 +48,8 @@ export interface StandbySource {
   fence(attempt: string, successor: OtherCluster, clusterId: string, isWanted?: () => boolean): Promise<void>;
   /** Lifts the fence of `attempt`, if the source has that fence. Other fences stay. */
   lift(attempt: string): Promise<void>;
-  /** Describes the last write of a kvraft source. Resolves with undefined if the source runs version 0.9.0. */
-  summarize?(): Promise<SideSummary | undefined>;
+  /** Describes the last write of a kvraft source. */
+  summarize?(): Promise<SideSummary>;
   /** Fails all calls and feeds. */
   close(): void;
 }

@@ -29,8 +29,8 @@ export function summarize(machine: StateMachine): SideSummary {
   }
 }
 
-/** Describes one side of a split brain in one line for the operator. A cluster of version 0.9.0 gives no summary. */
-export function describeSide(name: string, record: RoleRecord, summary: SideSummary | undefined): string {
+/** Describes one side of a split brain in one line for the operator. */
+export function describeSide(name: string, record: RoleRecord, summary: SideSummary): string {
   return `${name}: ${promotionText(record)}; ${lastWriteText(record, summary)}`;
 }
 
@@ -43,8 +43,7 @@ function promotionText(record: RoleRecord): string {
     : `${kind} at ${timeText(promotion.wallMs)}, after revision ${promotion.revision}`;
 }
 
-function lastWriteText({ promotion }: RoleRecord, summary: SideSummary | undefined): string {
-  if (summary === undefined) return "its last write is unknown, because it runs version 0.9.0";
+function lastWriteText({ promotion }: RoleRecord, summary: SideSummary): string {
   const { revision, wallMs } = summary;
   if (
     promotion !== undefined &&

@@ -13,7 +13,7 @@ import { binaryOf, imageStore, packImages } from "./images.ts";
 
 afterAll(cleanUp);
 
-const previous = "0.9.0";
+const previous = "0.15.0";
 const pods = ["kvraft-0", "kvraft-1", "kvraft-2"];
 const chart = `kvraft-${version}-chart.tgz`;
 let guest: Guest;

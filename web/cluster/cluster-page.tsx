@@ -1,5 +1,5 @@
 import { isError, judgeCluster, judgeMember, leaderOf } from "../../src/api/cluster-health.ts";
-import { type NodeStatus, versionOf } from "../../src/api/status.ts";
+import type { NodeStatus } from "../../src/api/status.ts";
 import { useRights } from "../access/use-rights.ts";
 import { request } from "../api.ts";
 import { Button, useAction } from "../parts/controls.tsx";
@@ -152,7 +152,7 @@ function Members({ status }: { status: Status }) {
           Sync: (node) => delay(node.syncMs),
           "Round trip": (node) => delay(node.roundTripMs),
           "Loop delay": (node) => delay(node.loopDelayMs),
-          Version: (node) => versionOf(node) ?? "–",
+          Version: (node) => node.version ?? "–",
         }}
       />
       <MemberNotes nodes={nodes} />

@@ -20,8 +20,8 @@ image:
 
 # The number of pods, and of members. With TLS, the certificate needs the names of new pods first.
 replicas: 3
-# true: before each upgrade and rollback, a Job removes or reserves members to match replicas. It needs an image of 0.11.0 or
-# later, and with authentication auth.rootPasswordSecret. false: there is no Job, and an upgrade cannot lower replicas.
+# true: before each upgrade and rollback, a Job removes or reserves members to match replicas. With authentication, it needs
+# auth.rootPasswordSecret. false: there is no Job, and an upgrade cannot lower replicas.
 memberSync: true
 
 # true: a pod replaces its lost or corrupt volume by itself, and empty volumes wait for "kvraft form".

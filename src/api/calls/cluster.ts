@@ -1,5 +1,5 @@
 /** The calls that ask one server about itself or its copy of the data, and the finalization of an upgrade. */
-import { lastImmediateLevel } from "../../kv/feature-level.ts";
+import { minSupportedLevel } from "../../kv/feature-level.ts";
 import {
   type NamedSize,
   spaceOf,
@@ -14,10 +14,7 @@ import { type Codec, codec } from "../codec.ts";
 
 const { struct, checked, trailing, list, varint, bytes, text } = codec;
 
-/**
- * An extra byte in the status request, by which a member asks for load statistics. A separate call would make a release
- * before 0.7.0 disconnect.
- */
+/** An extra byte in the status request, by which a member asks for load statistics. */
 const wantsLoad: Codec<boolean> = {
   write: (writer, wants) => wants && writer.u8(1),
   read: (reader) => reader.rest().length > 0,
@@ -69,7 +66,6 @@ export const clusterCalls = {
     response: varint,
     permission: "revision-before",
     route: "local",
-    since: "0.6.0",
   }),
   /**
    * Asks for the cluster's load by prefix, key and client, as `kvraft top` shows it. The answer is a `ClusterLoad` as JSON.
@@ -80,7 +76,6 @@ export const clusterCalls = {
     response: text(),
     permission: "activity",
     route: "local",
-    since: "0.7.0",
     needsUsers: true,
   }),
   /** Measures the space that keys take. Each page says where the next begins, so a server keeps nothing between them. */
@@ -91,7 +86,6 @@ export const clusterCalls = {
     permission: "usage",
     isCheckedLater: true,
     route: "local",
-    since: "0.7.0",
   }),
   /**
    * Finalizes an upgrade: raises the cluster to this feature level without waiting for `upgrade.finalizeAfter`. Safe to
@@ -104,8 +98,7 @@ export const clusterCalls = {
     permission: "finalize-upgrade",
     route: "leader",
     servers: ["member"],
-    leaderLevel: lastImmediateLevel + 1,
-    since: "0.10.0",
+    leaderLevel: minSupportedLevel + 1,
     needsUsers: true,
     isChange: () => true,
     audit: (level) => ({ level }),

@@ -77,7 +77,6 @@ export const feedCall = declareCall({
   permission: "snapshot",
   route: "local",
   level: standbyLevel,
-  since: "0.9.0",
   needsUsers: true,
 });
 

@@ -104,7 +104,7 @@ export interface JoinAnswer {
   readonly clusterId: string;
   /**
    * Whether the joining server will replace an earlier member. Absent unless it has asked to rejoin or has claimed a
-   * reserved member, and from a leader before 0.6.0.
+   * reserved member.
    */
   readonly hasPredecessor: boolean | undefined;
   /** The id of the reserved member that the server has claimed. */
@@ -181,7 +181,6 @@ export const memberCalls = {
     permission: "join",
     route: "local",
     servers: ["joiner"],
-    since: "0.6.0",
   }),
 };
 

@@ -1,7 +1,7 @@
 /**
  * The requests of the call Standby, and their answers. Operators send `plan`, `promote`, `force`, `abort`, `detach` and
  * `compare` to the leader of a standby. Members ask each other `probe` and `start`. A cluster sends the others to any member
- * of the other one. Version 0.9.0 refuses `summary`, `probe` and `start` with NoKeyValue, and 0.15.0 refuses `force`.
+ * of the other one. Version 0.15.0 refuses `force` with NoKeyValue.
  */
 import { standbyLevel } from "../../kv/feature-level.ts";
 import { decodeKeyRecord, encodeKeyRecord, type KeyRecord } from "../../kv/key-record.ts";
@@ -60,8 +60,7 @@ export interface SideSummary {
   readonly revision: number;
   /** The wall time of the last write. Absent if the history no longer has that revision. */
   readonly wallMs?: number | undefined;
-  /** Versions before 0.11.0 send neither this nor `isStalled`. */
-  readonly compactRevision?: number;
+  readonly compactRevision: number;
   /** Whether the cluster answers reads but cannot commit, as on full disks. */
   readonly isStalled?: boolean;
 }
@@ -86,8 +85,8 @@ export interface StandbyAnswers {
   readonly force: PromotionPlan;
   /** `liftProblem` says why the source may still be fenced. */
   readonly abort: { readonly wasPromoting: boolean; readonly liftProblem?: string };
-  /** `leases` counts the leases inherited from etcd whose TTL has now started. Version 0.9.0 does not send `detached`. */
-  readonly detach: { readonly leases: number; readonly detached?: boolean };
+  /** `leases` counts the leases inherited from etcd whose TTL has now started. */
+  readonly detach: { readonly leases: number; readonly detached: boolean };
   readonly compare: ComparedRange;
   readonly describe: DescribedCluster;
   readonly fence: DescribedCluster;
@@ -95,8 +94,8 @@ export interface StandbyAnswers {
   readonly page: RecordPage;
   readonly summary: SideSummary;
   readonly probe: SourceProbe;
-  /** See `ClusterStart`, and `SourceSide.isFollowed`, which versions before 0.11.0 do not send. */
-  readonly start: { readonly isStarting: boolean; readonly isFollowed?: boolean };
+  /** See `ClusterStart` and `SourceSide.isFollowed`. */
+  readonly start: { readonly isStarting: boolean; readonly isFollowed: boolean };
 }
 
 export type StandbyAnswer = StandbyAnswers[StandbyRequest["type"]];
@@ -183,7 +182,7 @@ export const standbyCall = declareCall<StandbyRequest, StandbyAnswer>({
   route: "prefers-leader",
   servers: ["member"],
   level: standbyLevel,
-  since: "0.9.0",
+  since: "0.16.0",
   needsUsers: true,
   isChange: changesRole,
   audit: (standby) => (changesRole(standby) ? { standby } : undefined),

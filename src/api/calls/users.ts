@@ -60,7 +60,7 @@ export const tokenBytesMax = 1024;
 const { text } = codec;
 const [name, password, token] = [text(nameBytesMax), text(passwordBytesMax), text(tokenBytesMax)];
 export const grantCodec = codec.struct<Grant>({ name, token, lifeMs: codec.varint });
-const rules = { route: "local", since: "0.5.0" } as const;
+const rules = { route: "local" } as const;
 
 export const userCalls = {
   /** An answered login applies to all later requests on its connection. A refused one leaves the earlier login in place. */

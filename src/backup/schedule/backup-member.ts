@@ -260,15 +260,14 @@ export class BackupMember {
 
   /** Decides which of several backup members continues: the member that has committed its writer id last. */
   async #look(): Promise<void> {
-    const { clock, shift, record } = this.#parts;
+    const { clock, shift } = this.#parts;
     const ownership = this.#ownership;
     this.#jobs.look.notBeforeMs =
       clock.monotonicMs() + Math.min(shift.checkMs, shift.continuousMs ?? Infinity);
     const wasSuperseded = ownership.isSuperseded;
     const others = await shift.otherBackupMembers();
     await this.#countGap(others.length > 0);
-    // Below feature level 8 there are no writer ids. Both backup members then stop, and a member claims the role again.
-    if (others.includes("saving") && (wasSuperseded || !record.isReplicated)) {
+    if (others.includes("saving") && wasSuperseded) {
       this.#isRelieved = true;
       await this.#changes.read(undefined);
       this.#changes.close();
@@ -280,7 +279,7 @@ export class BackupMember {
     const isWorking = hasChain && !hasWaiting && this.#jobs.store.problem === undefined;
     this.#isRelieved =
       wasSuperseded && others.some((role) => role !== "relieved" && !(role === "failing" && isWorking));
-    const needsWriter = wasSuperseded || (ownership.writer === undefined && record.isReplicated);
+    const needsWriter = wasSuperseded || ownership.writer === undefined;
     if (needsWriter && !this.#isRelieved && !this.isBackingUp) await ownership.commitWriter();
   }
 

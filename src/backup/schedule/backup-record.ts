@@ -1,4 +1,3 @@
-import { backupRecordLevel } from "../../kv/feature-level.ts";
 import { assert } from "../../lib/assert.ts";
 import { emptyBytes, fromUtf8, toUtf8 } from "../../lib/bytes.ts";
 import type { ChangeSource } from "../../replica/history/change-source.ts";
@@ -58,25 +57,19 @@ export interface RecordParts {
 const emptyRecord: BackupRecord = { writers: [], writerCount: 0, parents: [], damaged: [], gaps: 0 };
 const damagedMax = 32;
 
-/** Reads and updates the cluster's BackupRecord. Below feature level 8, each process has a private record in memory. */
+/** Reads and updates the cluster's BackupRecord. */
 export class SharedRecord {
   readonly #parts: RecordParts;
   #read = { bytes: emptyBytes, record: emptyRecord };
-  #local = emptyRecord;
   #turn: Promise<unknown> = Promise.resolve();
 
   constructor(parts: RecordParts) {
     this.#parts = parts;
   }
 
-  get isReplicated(): boolean {
-    return (this.#parts.source()?.mark.level ?? 0) >= backupRecordLevel;
-  }
-
   /** The record, as this member has applied it. */
   get value(): BackupRecord {
-    if (!this.isReplicated) return this.#local;
-    const bytes = this.#parts.source()!.backups.record;
+    const bytes = this.#parts.source()?.backups.record ?? emptyBytes;
     if (bytes !== this.#read.bytes)
       this.#read = { bytes, record: bytes.length === 0 ? emptyRecord : JSON.parse(fromUtf8(bytes)) };
     return this.#read.record;
@@ -106,10 +99,6 @@ export class SharedRecord {
       const next = isDone ? undefined : change(this.value);
       if (next === undefined) return;
       assert(next.writerCount >= this.value.writerCount, "the number of a writer is never used again");
-      if (!this.isReplicated) {
-        this.#local = next;
-        return;
-      }
       const { version } = this.#parts.source()!.backups;
       isDone = await this.#parts.commit(version, toUtf8(JSON.stringify(next)), incarnation);
     }

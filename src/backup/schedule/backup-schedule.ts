@@ -6,7 +6,6 @@ import type { Clock } from "../../env/clock.ts";
 import type { KeyFile } from "../../env/storage/backup-keys.ts";
 import { Backoff } from "../../env/tasks/backoff.ts";
 import { Scope, Task } from "../../env/tasks/scope.ts";
-import { type FeatureLevel, incarnationLevel } from "../../kv/feature-level.ts";
 import { messageOf } from "../../lib/error.ts";
 import { type ClusterName, lastBackupOf } from "../backup-name.ts";
 import {
@@ -33,13 +32,11 @@ type ShownBackupMember = Pick<
 /** This member's claim to be the backup member. The claim lasts until the end of the shift. */
 interface Claim {
   backupMember?: ShownBackupMember;
-  readonly continuousMs: number | undefined;
 }
 
 interface ScheduledMember extends ClusterName {
   readonly isLeader: boolean;
   readonly isVoter: boolean;
-  readonly level: FeatureLevel;
   readonly revision: number;
 }
 
@@ -77,7 +74,6 @@ const leaderPatience = 6;
 const silentVoterChecks = 3;
 const defaultCheckMsMax = 20_000;
 const retryMsMin = 2_000;
-const levelProblem = `backup.continuous needs level ${incarnationLevel}; upgrade all members, and check levelMax`;
 
 /** Decides when this member is the backup member, and reports on the backups. DESIGN.md has the rules. */
 export class BackupSchedule {
@@ -123,8 +119,7 @@ export class BackupSchedule {
     const problem =
       backupMember?.problem ??
       (backupMember?.role === "saving" ? undefined : this.#trouble?.problem) ??
-      (member() && keyErrorOf(keys, this.#voters, record)) ??
-      (continuousMs === this.#continuousMs ? undefined : levelProblem);
+      (member() && keyErrorOf(keys, this.#voters, record));
     const role = this.#shift && (backupMember?.role ?? "starting");
     return {
       to: settings.to,
@@ -134,7 +129,7 @@ export class BackupSchedule {
       isRunning:
         role !== undefined &&
         role !== "relieved" &&
-        (this.#shift?.continuousMs !== undefined || backupMember?.isBackingUp !== false),
+        (continuousMs !== undefined || backupMember?.isBackingUp !== false),
       failures: this.#failures,
       ...(problem !== undefined && { problem }),
       ...(continuousMs !== undefined && { continuousMs, lagMs }),
@@ -186,7 +181,8 @@ export class BackupSchedule {
 
   async #look(): Promise<void> {
     const { clock, member, catchUp, runShift, tryStorage, record } = this.#options;
-    if (member() === undefined || !(await this.#hasItsIncarnation())) return;
+    if (member() === undefined) return;
+    await this.#beginIncarnation();
     const peers = await this.#askPeers();
     if (!this.#isLeftToMe()) return;
     const hasHelp = peers.some(({ problem }) => problem === undefined);
@@ -199,7 +195,7 @@ export class BackupSchedule {
     }
     // Claim first, then ask. If two members claim at the same time, at least one of them sees the other's claim.
     const hadFailing = this.#others.includes("failing");
-    const claim: Claim = { continuousMs: this.#continuousMs };
+    const claim: Claim = {};
     this.#shift = claim;
     await this.#askPeers();
     if (!this.#isLeftToMe() || this.#scope.isClosed || (!hadFailing && this.#others.includes("failing")))
@@ -211,24 +207,22 @@ export class BackupSchedule {
     });
   }
 
-  async #hasItsIncarnation(): Promise<boolean> {
+  async #beginIncarnation(): Promise<void> {
     const { record, log } = this.#options;
     const incarnation = this.#newIncarnation;
-    if (incarnation === undefined) return true;
-    if (!record.isReplicated) return false;
+    if (incarnation === undefined) return;
     await record.update(begunAnew, incarnation);
     this.#newIncarnation = undefined;
     log(
       "info",
       `after --force-new-cluster, the backups go on as incarnation ${incarnation}; no earlier one is removed`,
     );
-    return true;
   }
 
   #shiftOf(claim: Claim): Shift {
-    const { keys, record } = this.#options;
+    const { keys, record, settings } = this.#options;
     return {
-      continuousMs: claim.continuousMs,
+      continuousMs: settings.continuousMs,
       checkMs: this.#checkMs,
       found: (name) => this.#learn([name]),
       saved: (revision, atMs) => this.#noteSaved(revision, atMs),
@@ -236,24 +230,14 @@ export class BackupSchedule {
       otherBackupMembers: async () => {
         await this.#askPeers();
         if (claim.backupMember?.role === "saving") this.#trouble = undefined;
-        if (claim.continuousMs !== this.#continuousMs || keyErrorOf(keys, this.#voters, record) !== undefined)
-          claim.backupMember?.finish();
+        if (keyErrorOf(keys, this.#voters, record) !== undefined) claim.backupMember?.finish();
         return this.#others;
       },
     };
   }
 
-  /**
-   * The interval of incremental backups. Undefined without the setting, and at a feature level whose members would remove a
-   * full backup without its incremental backups.
-   */
-  get #continuousMs(): number | undefined {
-    const { settings, member } = this.#options;
-    return (member()?.level ?? incarnationLevel) < incarnationLevel ? undefined : settings.continuousMs;
-  }
-
   get #roundMs(): number {
-    return Math.min(this.#checkMs, this.#continuousMs ?? Infinity);
+    return Math.min(this.#checkMs, this.#options.settings.continuousMs ?? Infinity);
   }
 
   async #askPeers(): Promise<BackupStatus[]> {
@@ -266,10 +250,7 @@ export class BackupSchedule {
       if (savedRevision !== undefined && lagMs !== undefined)
         this.#noteSaved(savedRevision, askedAtMs - lagMs);
     this.#learn(peers.map(({ last }) => last));
-    // A server before 0.9.0 reports only whether it is making a backup.
-    this.#others = peers.flatMap(
-      ({ saver, isRunning }) => (saver as BackupMemberRole | undefined) ?? (isRunning ? "saving" : []),
-    );
+    this.#others = peers.flatMap(({ saver }) => (saver as BackupMemberRole | undefined) ?? []);
     if (this.#others.includes("saving")) this.#trouble = undefined;
     await this.#agreeOnKey(answers).catch(() => {});
     return peers;

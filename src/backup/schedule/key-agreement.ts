@@ -2,7 +2,6 @@
 
 import type { BackupStatus } from "../../api/status.ts";
 import type { KeyFile } from "../../env/storage/backup-keys.ts";
-import { backupRecordLevel } from "../../kv/feature-level.ts";
 import type { SharedRecord } from "./backup-record.ts";
 
 /**
@@ -35,9 +34,7 @@ export function keyErrorOf(
       : `the backups are encrypted with ${publicKey}, which this server's backup.keyFile lacks`;
   if (lacksKey(own, voters, record)) return `${lacked}, so this server does not save`;
   if (publicKey !== undefined || own.publicKey === undefined) return undefined;
-  return record.isReplicated
-    ? "this server waits until the cluster has adopted the key of backup.keyFile, which takes seconds after a start"
-    : `backup.keyFile needs level ${backupRecordLevel}; upgrade all members, and check levelMax`;
+  return "this server waits until the cluster has adopted the key of backup.keyFile, which takes seconds after a start";
 }
 
 /**
@@ -56,7 +53,7 @@ export async function agreeOnKey(
     voter !== "silent" && (voter ?? own).publicKey === own.publicKey;
   const offered = (member()?.isVoter ? own.publicKey : undefined) ?? keyOfVoters(voters);
   const publicKey = voters.every(agrees) ? own.publicKey : (seen ?? offered);
-  if (!record.isReplicated || publicKey === seen) return false;
+  if (publicKey === seen) return false;
   let isChanged = false;
   await record.update((old) => {
     isChanged = old.publicKey === seen;

@@ -42,7 +42,7 @@ const [earlierMax, atForkMax, parentsMax] = [96, 16, 16];
  * `changes` must drop each chain that may not be continued.
  */
 export class StorageOwnership {
-  /** The writer that this process names in its files. Undefined below feature level 8. */
+  /** The writer that this process names in its files. Undefined until it has committed one. */
   writer: Writer | undefined;
   readonly #parts: StorageOwnershipParts;
   readonly #changes: Pick<ContinuousBackup, "drop" | "settled">;
@@ -72,12 +72,11 @@ export class StorageOwnership {
   }
 
   /** Commits a new writer id for the files that follow, and returns the id with the lineage that a full backup records. */
-  async commitWriter(): Promise<Writer | undefined> {
+  async commitWriter(): Promise<Writer> {
     const { clock, record, source, host, newId } = this.#parts;
     const id = newId();
-    let writer: Writer | undefined;
+    let writer!: Writer;
     await record.update((old) => {
-      if (!record.isReplicated) return undefined;
       const { parents, atFork, writers, writerCount, sinceIndex = source.mark.index } = old;
       const { incarnation } = this.cluster;
       writer = {
@@ -91,7 +90,7 @@ export class StorageOwnership {
       };
       return { ...old, sinceIndex, writers: [...writers, id].slice(-writersMax), writerCount: writer.number };
     });
-    this.writer = writer && { id, number: writer.number, host };
+    this.writer = { id, number: writer.number, host };
     this.#leaseOffsetMs = source.mark.clockMs - clock.monotonicMs();
     return writer;
   }
@@ -193,7 +192,7 @@ export class StorageOwnership {
       const isOwn = (await this.#judge()) && clusterKeyOf(this.cluster) === clusterKeyOf(cluster);
       if (findings.damage !== undefined) await this.noteCorruption(findings.damage);
       // Report a fork only while the storage has backups of another incarnation, because only then must a restore choose.
-      if (isOwn && findings.hasRelatives === false && record.isReplicated && record.value.fork !== undefined)
+      if (isOwn && findings.hasRelatives === false && record.value.fork !== undefined)
         await record.update((old) => ({ ...old, fork: undefined }));
       return isOwn;
     });
@@ -223,15 +222,10 @@ export class StorageOwnership {
   async #fork(cluster: ClusterName, problem: string): Promise<void> {
     const { clock, record, log, newId, settings } = this.#parts;
     const [key, fork, incarnation] = [clusterKeyOf(cluster), { problem, timeMs: clock.wallMs() }, newId()];
-    let wayOut: string | undefined;
+    let hasForked = false;
     await record.update((old) => {
-      wayOut = undefined;
-      if (clusterKeyOf(this.cluster) !== key || (!record.isReplicated && old.fork !== undefined))
-        return undefined;
-      wayOut = record.isReplicated
-        ? `This cluster goes on as incarnation ${incarnation}, and removes no earlier file`
-        : "This cluster removes no old backup any more";
-      if (!record.isReplicated) return { ...old, fork };
+      hasForked = clusterKeyOf(this.cluster) === key;
+      if (!hasForked) return undefined;
       return {
         ...begunAnew(old),
         fork,
@@ -239,8 +233,9 @@ export class StorageOwnership {
         atFork: writersOf(old, atForkMax),
       };
     }, incarnation);
-    if (wayOut !== undefined)
-      log("error", `the backups in ${settings.to} have forked: ${problem}. ${forkCause}. ${wayOut}`);
+    const remedy = `This cluster goes on as incarnation ${incarnation}, and removes no earlier file`;
+    if (hasForked)
+      log("error", `the backups in ${settings.to} have forked: ${problem}. ${forkCause}. ${remedy}`);
   }
 }
 

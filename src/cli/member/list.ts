@@ -1,4 +1,3 @@
-import { type NodeStatus, versionOf } from "../../api/status.ts";
 import type { MemberList, MemberStatus } from "../../client/cluster/member-list.ts";
 import { memberListJson } from "../../protocols/json/records.ts";
 import type { Command } from "../context.ts";
@@ -37,20 +36,14 @@ export const memberListCommand: Command = {
       const list = await client.members();
       // Only a member itself knows its version.
       const nodes = await client.status();
-      const withVersions = (tell: (node: NodeStatus) => string | undefined) =>
-        list.members.map((member) => {
-          const node = nodes.find(({ nodeId }) => nodeId === member.nodeId);
-          return { ...member, version: node && tell(node) };
-        });
+      const members = list.members.map((member) => ({
+        ...member,
+        version: nodes.find(({ nodeId }) => nodeId === member.nodeId)?.version,
+      }));
       context.stdout.write(
         call.settings.format === "json"
-          ? jsonLine(memberListJson({ ...list, members: withVersions(({ version }) => version) }))
-          : narrowTable(
-              columns,
-              rowsOf({ ...list, members: withVersions(versionOf) }),
-              notesOf(list),
-              context.stdout.isTerminal,
-            ),
+          ? jsonLine(memberListJson({ ...list, members }))
+          : narrowTable(columns, rowsOf({ ...list, members }), notesOf(list), context.stdout.isTerminal),
       );
       return exitStatus.done;
     }),

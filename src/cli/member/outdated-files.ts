@@ -27,11 +27,10 @@ function outdatedFiles({ members, removed }: MemberList, nodes: readonly NodeSta
   const present = listOrderOf(members);
   const gone = removed.map(({ address }) => placeOfText(address)).filter((each) => !present.includes(each));
   const files = members.map(({ nodeId, address }) => {
-    const { configuration: file, reachable } = nodes.find((node) => node.nodeId === nodeId) ?? {};
+    const file = nodes.find((node) => node.nodeId === nodeId)?.configuration;
     return {
       ...file,
       address,
-      isOlder: reachable && file === undefined,
       listed: file?.servers.split(" ").map(placeOfText) ?? [],
     };
   });
@@ -44,9 +43,7 @@ function outdatedFiles({ members, removed }: MemberList, nodes: readonly NodeSta
   );
   const spellings = new Map(members.map(({ address }) => [placeOfText(address), address]));
   const wanted = present.map((each) => spellings.get(each)).join(" ");
-  const blocks = files.flatMap(({ address, servers, dataDir, history, isOlder }) => {
-    // A founder that runs a release before 0.13.0 refuses to start with another index.
-    if (isOlder) return [`  ${address}: upgrade it first, and then list the same servers`];
+  const blocks = files.flatMap(({ address, servers, dataDir, history }) => {
     const isCurrent = areCurrent || servers === wanted;
     const lines = [
       ...(isCurrent ? [] : configLinesOf(members, address, dataDir)),

@@ -1,7 +1,7 @@
 import { judgeCluster, judgeMember, leaderOf } from "../../api/cluster-health.ts";
 import { clusterRoleOf } from "../../api/cluster-role.ts";
 import { ruleFor } from "../../api/conditions.ts";
-import { type HealthCondition, versionOf } from "../../api/status.ts";
+import type { HealthCondition } from "../../api/status.ts";
 import type { NodeStatus } from "../../client/kv-client.ts";
 import { toUtf8 } from "../../lib/bytes.ts";
 import { roundedSize } from "../../lib/text.ts";
@@ -152,7 +152,7 @@ export function statusTable(nodes: readonly NodeStatus[], hasLegend: boolean): s
     },
     { title: "NAME", isOptional: true, isLong: true, cell: (node) => node.name ?? atLeader(node)?.name },
     ...(nodes.some((node) => delayColumns.some(({ cell }) => cell(node) !== undefined)) ? delayColumns : []),
-    { title: "VERSION", mayOverhang: true, cell: versionOf },
+    { title: "VERSION", mayOverhang: true, cell: ({ version }) => version },
   ];
   const cluster = judgeCluster(nodes);
   const members = nodes.map((node) => judgeMember(node, cluster));

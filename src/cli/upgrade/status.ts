@@ -1,5 +1,4 @@
-import { compareVersions, type UpgradeMember, type UpgradeStatus } from "../../api/upgrade.ts";
-import { lastImmediateLevel } from "../../kv/feature-level.ts";
+import type { UpgradeMember, UpgradeStatus } from "../../api/upgrade.ts";
 import { roundedAge } from "../../lib/text.ts";
 import type { Command } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
@@ -44,16 +43,9 @@ const columns: readonly Column<UpgradeMember>[] = [
 
 function upgradeText(status: UpgradeStatus, nowMs: number): string {
   const { level, pending, members, rollbackTo } = status;
-  const settings = members.flatMap(({ address, newSettings, longForms = [] }) =>
-    [
-      ...newSettings.map((name) => `remove the setting ${name}`),
-      ...longForms.map((form) => `write the long form ${form}`),
-    ].map((step) => `${address}: ${step} before a rollback to ${rollbackTo}`),
+  const settings = members.flatMap(({ address, newSettings }) =>
+    newSettings.map((name) => `${address}: remove the setting ${name} before a rollback to ${rollbackTo}`),
   );
-  if (compareVersions(rollbackTo ?? "", "0.8.0") < 0)
-    settings.push(
-      `settings from before 0.9.0 are not listed: check each configuration file with ${rollbackTo}`,
-    );
   return narrowTable(
     columns,
     members,
@@ -61,11 +53,6 @@ function upgradeText(status: UpgradeStatus, nowMs: number): string {
       `feature level: ${level}; ${progressOf(status)}`,
       `rollback: ${rollbackOf(status, nowMs)}`,
       ...(rollbackTo === undefined ? [] : settings),
-      ...members.flatMap(({ address, isDiskFull }) =>
-        isDiskFull && rollbackTo !== undefined
-          ? `${address}: the disk is full; free space before a rollback, or an earlier release may use up the reserve`
-          : [],
-      ),
       ...pending.map((feature, at) => `waiting for level ${level + at + 1}: ${feature}`),
     ],
     false,
@@ -101,6 +88,5 @@ function rollbackOf(
   }
   if (state === "current" || (state === "waiting" && targetLevel === level))
     return `${possible}, with no deadline`;
-  if (level < lastImmediateLevel) return `${possible}, until all members are upgraded`;
   return `${possible}, until the upgrade is finalized`;
 }

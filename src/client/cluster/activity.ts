@@ -12,7 +12,6 @@ import {
   loadSteps,
   type RequestSender,
   type SlowFacts,
-  withOtherPrefixes,
 } from "../../kv/reports/activity-report.ts";
 import { emptyBytes, fromHex, fromUtf8 } from "../../lib/bytes.ts";
 import { orUndefined } from "../../lib/or-undefined.ts";
@@ -23,9 +22,9 @@ import { KVError } from "../kv-error.ts";
 export interface Activity {
   readonly members: readonly CountedMember[];
   readonly total: LoadRates;
-  /** The number of leases. Undefined if the server is older than 0.8.0. */
+  /** The number of leases. */
   readonly leases: number | undefined;
-  /** The number of open watches. Those of servers before 0.15.0 are not counted. */
+  /** The number of open watches. */
   readonly watches?: number | undefined;
   /** The ten clients with the most watches. */
   readonly watchHolders?: readonly (RequestSender & { readonly watches: number })[] | undefined;
@@ -66,11 +65,9 @@ export async function askActivity(core: ClientCore, nodes: readonly NodeStatus[]
     core.checkOpen(action);
     const activity = reply.kind === "answer" ? parse(reply.payload) : undefined;
     if (activity !== undefined) return activity;
-    const tooOld = `${node.address} is older than version ${adminCalls.activity.since}; upgrade it`;
     if (reply.kind === "answer")
       error = fail("not-done", "Unreachable", `the answer of ${node.address} has a wrong form`);
     else if (isDenial(reply)) throw fail("refused", reply.code, reply.text);
-    else if (reply.code === "NoKeyValue") error = fail("refused", "ErrLevel", tooOld);
     else error = fail("not-done", reply.code, reply.text);
   }
   throw error;
@@ -78,7 +75,7 @@ export async function askActivity(core: ClientCore, nodes: readonly NodeStatus[]
 
 /** Returns undefined if the answer has a wrong form. */
 function parse(json: string): Activity | undefined {
-  return orUndefined(() => activityOf(withOtherPrefixes(JSON.parse(json))));
+  return orUndefined(() => activityOf(JSON.parse(json)));
 }
 
 function activityOf({

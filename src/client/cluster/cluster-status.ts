@@ -2,7 +2,6 @@ import { formatAddress, placeOfText } from "../../address/address.ts";
 import { adminCalls } from "../../api/admin-calls.ts";
 import { type AdminCall, askOnce } from "../../api/call.ts";
 import { type AdminReply, isDenial } from "../../api/call-reply.ts";
-import { conditionsOf } from "../../api/conditions.ts";
 import { withFindings } from "../../api/delays.ts";
 import { type NodeStatus, nodeStatusOf } from "../../api/status.ts";
 import { messageOf } from "../../lib/error.ts";
@@ -80,8 +79,7 @@ export function statusOfReply(
     denials.push(new KVError("refused", reply.code, reply.text));
   if (reply.kind === "failure") return { address, reachable: false, error: reply.text };
   try {
-    const node = nodeStatusOf(address, reply.payload);
-    return { ...node, conditions: conditionsOf(node) };
+    return nodeStatusOf(address, reply.payload);
   } catch (error) {
     if (!(error instanceof SyntaxError)) throw error;
     const text = `The status of the node cannot be read: ${printable(messageOf(error))}`;

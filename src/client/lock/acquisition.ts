@@ -125,12 +125,10 @@ export class Acquisition {
         isAlone = payload.u8() === 1;
         return revision;
       };
-      const fence = await this.#core.withNewest((isNewest) => {
-        const put = { type: "put", key, value, returnsPrevious: false, lease, isPinned: isNewest } as const;
-        const join = [{ type: "grant", lease, ttlMs } as const, put];
-        const change = changeOf({ ...transactionOf([isEmpty], join), ifFalse: join }, true);
-        return this.#core.send(this.#name, change, read, rest);
-      });
+      const put = { type: "put", key, value, returnsPrevious: false, lease, isPinned: true } as const;
+      const join = [{ type: "grant", lease, ttlMs } as const, put];
+      const change = changeOf({ ...transactionOf([isEmpty], join), ifFalse: join }, true);
+      const fence = await this.#core.send(this.#name, change, read, rest);
       return { key, fence, isAlone };
     });
     let isSpare = false;

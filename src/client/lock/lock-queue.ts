@@ -88,17 +88,18 @@ export class LockQueue {
   }
 
   /**
-   * Finds the key that was created at the revision `fence`, and the key directly ahead of it. From level 5 on the servers
-   * search, so the answer does not grow with the queue.
+   * Finds the key that was created at the revision `fence`, and the key directly ahead of it. The servers search,
+   * so the answer does not grow with the queue.
    */
   async placeOf(fence: number, core: ClientCore, options: CallOptions): Promise<QueuePlace> {
-    const { rows, revision } = await core.withNewest(async (isNewest) => {
-      const found = isNewest ? await this.#newestUpTo(fence, core, options) : undefined;
-      if (found !== undefined) return found;
-      const { records, revision } = await this.read(options);
-      return { revision, rows: records.filter(({ created }) => created <= fence).reverse() };
-    });
+    const { rows, revision } =
+      (await this.#newestUpTo(fence, core, options)) ?? (await this.#allUpTo(fence, options));
     return { revision, isQueued: rows[0]?.created === fence, ahead: rows[1]?.key };
+  }
+
+  async #allUpTo(fence: number, options: CallOptions): Promise<QueueRows> {
+    const { records, revision } = await this.read(options);
+    return { revision, rows: records.filter(({ created }) => created <= fence).reverse() };
   }
 
   /** Returns at least two keys of the queue if there are so many. Undefined if the servers have not kept their answer. */

@@ -1,7 +1,6 @@
 import { type RangeRead, rangeReadBytes } from "../../kv/range-read.ts";
 import { type Bytes, keyAsMapKey } from "../../lib/bytes.ts";
 import type { ByteReader } from "../../lib/codec.ts";
-import { method } from "../../rpc/method.ts";
 import type { AnswerHead } from "../../rpc/reply.ts";
 import type { GivenBytes } from "../arguments/given-bytes.ts";
 import { checkLimit, checkRevision } from "../arguments/given-numbers.ts";
@@ -10,7 +9,6 @@ import { abortable, type CallOptions, timeoutOf } from "../call-options.ts";
 import type { ClientCore } from "../client-core.ts";
 import { keyBytesPerRequestMax, keysPerRequestMax, pageBytes } from "../client-limits.ts";
 import { traced } from "../diagnostics.ts";
-import { KVError } from "../kv-error.ts";
 import { Scan } from "./scan.ts";
 import {
   type KeyVersion,
@@ -91,11 +89,7 @@ export class RangeReads {
     let limit = stale;
     return async (page, signal) => {
       const asked = { ...limit, timeoutMs, ...(signal && { signal }) };
-      const { value, ageMs } = await this.#core.staleReads
-        .page(read.name, page, read.decode, asked)
-        .catch((error: unknown) => {
-          throw isFromOldServer(error) ? tooOld(read.name) : error;
-        });
+      const { value, ageMs } = await this.#core.staleReads.page(read.name, page, read.decode, asked);
       // Only the first page needs `maxAgeMs`: it fixes the revision, and so the age, of all later pages.
       limit = {};
       return { ...value!, ageMs };
@@ -108,14 +102,13 @@ export class RangeReads {
       // The cast is safe: a page is never undefined. `ReadWindow` passes undefined only when a `get` finds no key.
       const found = resolve as (page: RowPage<Row> | undefined | Promise<never>) => void;
       const timeoutMs = timeoutOf(options, this.#core.timeoutMs);
-      const failed = (error: unknown) => reject(isFromOldServer(error) ? tooOld(name) : error);
       const read = this.#core.reads.readPage({
         name,
         page,
         decode,
         timeoutMs,
         resolve: found,
-        reject: failed,
+        reject,
       });
       return () => this.#core.reads.abort(read);
     });
@@ -229,25 +222,6 @@ function staleOptionsIn({ stale = false, maxAgeMs, revision }: CountOptions): St
   if (revision) throw new TypeError("Cannot read: a revision has any age; leave out maxAgeMs");
   if (typeof maxAgeMs === "number" && maxAgeMs >= 0) return { maxAgeMs };
   throw new TypeError(`Cannot read: maxAgeMs is ${maxAgeMs}, must be a number from 0 on`);
-}
-
-/**
- * These error texts show that a server is too old for a range read. Version 0.2 sends the first text for any range read.
- * Version 0.3 sends the second text for a read that lists leases, and 0.8 for one of changes. The third is for authors.
- */
-const oldRefusals = [
-  `method ${method.range} is no request`,
-  "a range is read in an unknown way",
-  "a read of a range has the unknown flags",
-];
-
-function isFromOldServer(error: unknown): boolean {
-  return error instanceof KVError && oldRefusals.some((text) => error.message.includes(text));
-}
-
-function tooOld(name: string): KVError {
-  const text = `Cannot ${name}: the server is too old for this request; upgrade all servers of the cluster`;
-  return new KVError("refused", "ErrLevel", text);
 }
 
 /** Builds a request that reads all of `keys`, forward and without a row limit. */

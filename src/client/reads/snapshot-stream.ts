@@ -27,7 +27,7 @@ export interface SnapshotStreamOptions {
   readonly end: ClientEnd;
   /** The time limit for opening the snapshot, and for fetching each chunk, in ms. */
   readonly timeoutMs: number;
-  /** Whether to ask for larger pieces, so that a long round trip does not limit the rate. The node must have level 8. */
+  /** Whether to ask for larger pieces, so that a long round trip does not limit the rate. */
   readonly isFar?: boolean;
   /** The stream calls this once, when it has closed its connection. */
   readonly closed?: (stream: SnapshotStream) => void;

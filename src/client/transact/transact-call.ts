@@ -181,24 +181,12 @@ export class TransactCall<Result> {
     const revision = await this.#context.core.send(name, change, readCommit, rest).catch((error: unknown) => {
       // The servers never see a commit that fits in no request.
       if (hasCode(error, "ErrTooLarge") && attempt.buffer.byteCount > changedBytesMax) throw tooMuch();
-      throw this.#commitError(error);
+      throw hasCode(error, "ErrTooMuch") ? tooMuch() : this.#withConflicts(error);
     });
     if (revision !== undefined) return revision;
     this.#lostCommitMs = this.#nowMs - startMs;
     if (this.#ticket !== undefined) this.#context.queues.lost(this.#ticket, this.#nowMs);
     throw conflict();
-  }
-
-  #commitError(error: unknown): unknown {
-    if (hasCode(error, "ErrTooMuch")) return tooMuch();
-    if (!hasCode(error, "ErrResultGone")) return this.#withConflicts(error);
-    // Only a cluster below feature level 5 forgets the branch together with the result.
-    const why = "its reply was lost, and the servers no longer know whether its conditions were true";
-    return new KVError(
-      "unknown",
-      "ErrResultGone",
-      `The outcome of the attempt to ${name} is unknown: ${why}`,
-    );
   }
 
   /** Waits for the earlier transactions of this client that use the same keys. The call keeps its position until it ends. */

@@ -101,8 +101,7 @@ export class ConnectionLogin implements CallGate {
     const code = reply.kind === "answer" ? reply.status : reply.code;
     const grant = reply.kind === "answer" && reply.status === "OK" ? reply.payload : undefined;
     if (grant !== undefined) this.#credentials.granted(grant, nowMs);
-    // A server older than 0.5.0 has no authentication, and answers a login with `NoKeyValue`. Treat that as success.
-    if (code === "OK" || code === "NoKeyValue") {
+    if (code === "OK") {
       this.#loggedIn = connection;
       this.#anonymousAtMs = grant?.name === "" ? nowMs : Number.POSITIVE_INFINITY;
       return undefined;

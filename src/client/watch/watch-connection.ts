@@ -161,8 +161,7 @@ export class WatchConnection {
     });
     if (reply.kind === "failure") {
       if (isDenial(reply)) return this.#owner.denied(reply);
-      const tooOld = `${this.#name} is older than version 0.4.0, or than 0.9.0 for authors; upgrade the servers`;
-      return this.#owner.failed(reply.code === "NoKeyValue" ? tooOld : reply.text);
+      return this.#owner.failed(reply.text);
     }
     if (reply.status !== "OK" || number !== ++this.#answerCount) return this.#missed();
     if (reply.payload.requests !== number || reply.payload.notices > this.#noticeCount) return this.#missed();

@@ -43,7 +43,7 @@ export interface WatchOptions extends FollowOptions {
   readonly from?: number;
   /** Only events of these types. Default: `put`, `delete` and `expired`. */
   readonly types?: readonly EventKind[];
-  /** If true, each event has `timeMs` and `user`. All servers must have version 0.9.0 or later. */
+  /** If true, each event has `timeMs` and `user`. */
   readonly authors?: boolean;
 }
 

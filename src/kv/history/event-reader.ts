@@ -1,6 +1,6 @@
 import { advice } from "../../lib/advice.ts";
 import { type Bytes, compareBytes } from "../../lib/bytes.ts";
-import { ByteReader, ByteWriter, DecodeError } from "../../lib/codec.ts";
+import { ByteReader, DecodeError } from "../../lib/codec.ts";
 import { KvraftError } from "../../lib/error.ts";
 import type { StateStore, StoreIterator } from "../state-store.ts";
 import {
@@ -13,7 +13,6 @@ import {
   type RowHead,
   type RowPlace,
   readRowHead,
-  rowHeadBytes,
 } from "./event-row.ts";
 
 /** A change of a key. */
@@ -161,17 +160,6 @@ export function storedRowOf(store: StateStore, revision: number): EventRow | und
 
 export function rowHeadOf({ row }: EventRow): RowHead {
   return readRowHead(new ByteReader(row));
-}
-
-/** Returns the row as the levels before authors have it. */
-export function withoutAuthors(found: EventRow): Bytes {
-  const writer = new ByteWriter(found.row.length);
-  writer.raw(found.row.subarray(0, rowHeadBytes));
-  for (const { kind, key, isLast } of eventsIn(found)) {
-    writer.u8(eventKinds.indexOf(kind) | (isLast ? lastFlag : 0));
-    writer.bytes(key);
-  }
-  return writer.take();
 }
 
 /** Turns the DecodeError of a row into a KvraftError. Returns any other error as it is. */

@@ -47,8 +47,6 @@ export interface RowPlace {
 export const unknownWallMs = 0;
 
 const format = 1;
-/** The size of the header that precedes the events in a stored row, in bytes. */
-export const rowHeadBytes = 25;
 /** This bit in an event's kind byte marks the last event of a revision. */
 export const lastFlag = 0x80;
 export const authorFlag = 0x40;

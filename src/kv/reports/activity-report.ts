@@ -78,7 +78,6 @@ export function senderText({ user, certificate, address, protocol }: RequestSend
   return `${user ? `${user} at ` : ""}${address} (${protocol}${certificate ? `, certificate ${certificate}` : ""})`;
 }
 
-/** A member before 0.15.0 reports no watches. */
 export interface MemberLoad extends LoadTables<LoadRow[]> {
   readonly watches?: number;
   readonly watchHolders?: readonly WatchHolder[];
@@ -96,9 +95,4 @@ export interface CountedMember {
 export interface ClusterLoad extends MemberLoad {
   readonly members: CountedMember[];
   readonly leases?: number;
-}
-
-/** Before 0.8.0 a member divided keys only at slashes, so all others had no prefix. */
-export function withOtherPrefixes<Load extends MemberLoad>(load: Load): Load {
-  return { ...load, otherPrefixes: load.otherPrefixes ?? load.prefixes.filter(({ name }) => name === "") };
 }

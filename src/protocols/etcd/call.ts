@@ -66,7 +66,7 @@ interface Described<Input, Output> {
   readonly output: Output;
   /** The row of the metrics in which its calls are timed. */
   readonly kind?: RequestKind;
-  /** Whether the method ignores the caller's token, and is also answered below feature level 5. */
+  /** Whether the method ignores the caller's token, and is also answered before the member has applied its log. */
   readonly isPublic?: boolean;
   /** Whether a public method still checks a token, if the caller sends one. */
   readonly checksToken?: boolean;

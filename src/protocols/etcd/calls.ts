@@ -1,12 +1,11 @@
 import { Scope, Task } from "../../env/tasks/scope.ts";
 import { code, type EtcdError, errors, ownError } from "../../etcd-format/errors.ts";
-import { wideLevel } from "../../kv/feature-level.ts";
+import { minSupportedLevel } from "../../kv/feature-level.ts";
 import { clusterLogin, type Login } from "../../kv/users/login.ts";
 import { RateLimitedLog } from "../../rpc/rate-limited-log.ts";
 import { Traffic } from "../../rpc/traffic.ts";
 import { CallCounts } from "../../service/call-counts.ts";
 import { ownSource } from "../../service/caller.ts";
-import type { KeyValues } from "../../service/key-values.ts";
 import type { CallSpan, EtcdHost } from "../../service/port-host.ts";
 import { IterationBudget } from "../http1/iteration-budget.ts";
 import { type GrpcMethod, isLongLived } from "./call.ts";
@@ -97,8 +96,11 @@ export class Calls implements CallOwner {
     }: RunningCall,
   ): Login | undefined | Promise<Login | undefined> {
     if (method.isPublic === true && (token === undefined || method.checksToken !== true)) return undefined;
-    if (db.featureLevel >= wideLevel) return this.#logins.loginOf(token, client);
-    return this.#awaitLevel(db).then(() => this.#logins.loginOf(token, client));
+    if (db.featureLevel >= minSupportedLevel) return this.#logins.loginOf(token, client);
+    // A member that has just started has not applied its log yet, and may know no users.
+    return db
+      .catchUp({ source: ownSource, login: clusterLogin, timeoutMs: levelMsMax, isGone: false })
+      .then(() => this.#logins.loginOf(token, client));
   }
 
   bug(error: unknown): EtcdError {
@@ -123,17 +125,6 @@ export class Calls implements CallOwner {
 
   endLongLived(): void {
     for (const call of this.#open) if (isLongLived(call.method)) call.fail(errors.stopped);
-  }
-
-  /**
-   * Catches up, since a member that has just started may not know the cluster's feature level. Throws if that is too low for
-   * etcd's API.
-   */
-  async #awaitLevel(db: KeyValues): Promise<void> {
-    await db.catchUp({ source: ownSource, login: clusterLogin, timeoutMs: levelMsMax, isGone: false });
-    if (db.featureLevel >= wideLevel) return;
-    const text = `etcd's API needs feature level ${wideLevel}, and the cluster has ${db.featureLevel}`;
-    throw ownError(code.unavailable, `${text}; upgrade all members, and check the setting levelMax`);
   }
 
   #count(method: GrpcMethod, status: number, ms: number): void {

@@ -1,12 +1,11 @@
+import { adminCallsById } from "../../api/admin-calls.ts";
 import { decodeCommand, type LogCommand, levelOfType } from "../../kv/command.ts";
 import type { FeatureLevel } from "../../kv/feature-level.ts";
-import { leaseLevel } from "../../kv/feature-level.ts";
-import { encodeKeyRecord, endless, type KeyRecord, withoutLifetimes } from "../../kv/key-record.ts";
-import { decodePage, decodeRangeRead, isList, type RangeRead } from "../../kv/range-read.ts";
+import { minSupportedLevel, minSupportedRelease } from "../../kv/feature-level.ts";
+import { encodeKeyRecord, type KeyRecord } from "../../kv/key-record.ts";
+import { decodeRangeRead, isList, type RangeRead } from "../../kv/range-read.ts";
 import type { Result } from "../../kv/result.ts";
 import { isDecided, type Status } from "../../kv/result-status.ts";
-import type { Transaction } from "../../kv/transaction/transaction.ts";
-import { decodeTransactionResult } from "../../kv/transaction/transaction-result.ts";
 import type { Login } from "../../kv/users/login.ts";
 import { type Bytes, emptyBytes, ownedBytes } from "../../lib/bytes.ts";
 import { ByteReader, type ByteWriter, DecodeError } from "../../lib/codec.ts";
@@ -60,6 +59,9 @@ export class ClientRequests {
       const isFromMember = (head.options & isForwarded) !== 0;
       if (isFromMember && connection.context?.peer === undefined)
         throw new DecodeError("only a member forwards requests");
+      // A server that joins connects as a client, and its hello has no level. So only requests for keys are refused.
+      if (connection.context!.level < minSupportedLevel && !adminCallsById.has(number))
+        throw new DecodeError(`the client is too old; upgrade it to ${minSupportedRelease} or later`);
       this.#dispatch(connection, number, requestId, head, reader);
     } catch (error) {
       if (!(error instanceof DecodeError)) throw error;
@@ -100,8 +102,6 @@ export class ClientRequests {
         // leader accepts a type of command only if all members support it.
         if (levelOfType(bytes) > this.#options.level) return request.refused("ErrLevel", tooNewText);
         const command = commandOf(number, bytes);
-        if (command.type === "transaction" && request.isFromOlderClient)
-          request.olderTransaction = command.transaction;
         request.movedBytes = bytes.length;
         this.#noteCommand(request, command, reader.source);
         this.#options.service.propose(request, command, bytes, reader.source);
@@ -166,11 +166,6 @@ class ClientRequest implements Caller, ReplyTo, MeteredRequest {
   isWrite = false;
   movedBytes = 0;
   otherBytes = 0;
-  /**
-   * The request's transaction, kept only if the client is too old to know leases. The server needs it to parse the result,
-   * and to remove the lease and expiry fields that such a client cannot decode.
-   */
-  olderTransaction: Transaction | undefined;
   protected readonly options: number;
   protected readonly replies: Replies;
 
@@ -215,21 +210,10 @@ class ClientRequest implements Caller, ReplyTo, MeteredRequest {
     return (this.options & isForwarded) !== 0;
   }
 
-  /** Whether the client's version is too old to know leases. Such a client gets records without lease and expiry fields. */
-  get isFromOlderClient(): boolean {
-    return (this.connection.context?.level ?? 1) < leaseLevel;
-  }
-
   done({ status, revision, payload }: Result): void {
     if (!isDecided(status)) this.replies.refuse(this, status, textOf(status));
     else if (payload.length === 0) this.replies.answerAt(this, status, revision);
-    else this.replies.answerAt(this, status, revision, (body) => body.raw(this.#readable(payload)));
-  }
-
-  #readable(payload: Bytes): Bytes {
-    const transaction = this.olderTransaction;
-    if (transaction === undefined) return payload;
-    return withoutLifetimes(payload, (reader) => decodeTransactionResult(reader, transaction));
+    else this.replies.answerAt(this, status, revision, (body) => body.raw(payload));
   }
 
   refused(status: Status, text: string, facts?: RefusalFacts): void {
@@ -285,8 +269,7 @@ class KeyRequest extends ReadRequest implements KeyRead {
   record(record: KeyRecord | undefined, head: ReadHead): void {
     const body = this.replies.beginRead(this, record === undefined ? "ErrNoKey" : "OK", head, true);
     if (body === undefined) return;
-    if (record !== undefined)
-      encodeKeyRecord(body, this.isFromOlderClient ? { ...record, ...endless } : record);
+    if (record !== undefined) encodeKeyRecord(body, record);
     this.replies.end(this);
   }
 }
@@ -327,15 +310,8 @@ class PageRequest extends ReadRequest implements PageRead {
   page(head: ReadHead, write: (answer: ByteWriter) => void): void {
     const body = this.replies.beginRead(this, "OK", head, true);
     if (body === undefined) return;
-    const { reads } = this.range;
-    const start = body.length;
     try {
       write(body);
-      if (this.isFromOlderClient && (reads === "records" || reads === "versions")) {
-        const page = withoutLifetimes(body.viewFrom(start), (reader) => decodePage(reader, reads));
-        body.shorten(start);
-        body.raw(page);
-      }
     } catch (error) {
       this.replies.cancel(this);
       throw error;

@@ -1,4 +1,3 @@
-import { standbyLevel, usersLevel } from "../../kv/feature-level.ts";
 import { type DecidedStatus, isRetryable, type Status, statusNumber } from "../../kv/result-status.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import type { ByteWriter } from "../../lib/codec.ts";
@@ -19,25 +18,6 @@ export interface ReplyTo {
   readonly requestId: number;
   /** Set only for reads and writes. */
   readonly metered?: MeteredRequest;
-}
-
-/**
- * For each newer status: the feature level from which receivers know it, and the non-retryable status that older ones get.
- */
-const olderStatuses: Partial<Record<Status, readonly [number, Status]>> = {
-  ErrQuota: [usersLevel, "ErrTooLarge"],
-  ErrUnauthenticated: [usersLevel, "NoKeyValue"],
-  ErrPermission: [usersLevel, "NoKeyValue"],
-  ErrStandby: [standbyLevel, "NoKeyValue"],
-  ErrFenced: [standbyLevel, "NoKeyValue"],
-};
-
-/**
- * Returns the status to send to a receiver of this feature level. An unknown status would look like a corrupt reply to it.
- */
-export function statusAtLevel(status: Status, level = 1): Status {
-  const older = olderStatuses[status];
-  return older !== undefined && level < older[0] ? older[1] : status;
 }
 
 /** Encodes the replies to requests. A reply to a closed connection is dropped. */
@@ -109,13 +89,13 @@ export class Replies {
   refuse(replyTo: ReplyTo, status: Status, text: string, facts: RefusalFacts = {}): void {
     const body = this.#begin(replyTo);
     if (body === undefined) return;
-    const { series, level = 1 } = replyTo.connection.context ?? {};
+    const series = replyTo.connection.context?.series;
     const leader = facts.leader ?? this.#status.leaderAddress;
     // Do not count these two refusals as failed reads or writes. The client resends the request at once, and the outcome of
     // that attempt is counted instead.
     const isRedirect = status === "ErrOutOfOrder" || (status === "ErrWrongLeader" && leader !== "");
     if (series !== undefined) this.meter.refused(isRedirect ? undefined : series[replyTo.method], status);
-    encodeRefusal(body, statusNumber(statusAtLevel(status, level)), {
+    encodeRefusal(body, statusNumber(status), {
       retryable: isRetryable(status),
       wasProposed: status === "CommitTimeout",
       leader,

@@ -23,7 +23,6 @@ import type { Watcher, WatchSink } from "../../service/watch/watcher.ts";
 import type { Watches } from "../../service/watch/watches.ts";
 import type { ConnectionInfo } from "./connection-info.ts";
 import type { Replies, ReplyTo } from "./replies.ts";
-import { statusAtLevel } from "./replies.ts";
 
 export interface WatchRequestsOptions {
   readonly watches: Watches;
@@ -178,7 +177,7 @@ class Notices {
     const refusal = { retryable: ofThisNode.has(status), wasProposed: false, leader: "", text };
     encodeRefusal(
       body,
-      statusNumber(statusAtLevel(status, this.connection.context?.level)),
+      statusNumber(status),
       oldestRevision === undefined ? refusal : { ...refusal, oldestRevision },
     );
     this.connection.end();

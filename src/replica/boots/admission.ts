@@ -21,12 +21,6 @@ import {
 export interface AdmissionOptions extends LivenessProbeOptions {
   readonly boots: BootList;
   readonly memory: BootStore;
-  /**
-   * Whether the member `nodeId`, running as process `bootId`, is new enough to understand the message `ask-release`. That
-   * message asks the member to stop accepting the old process of a restarted peer. A member with an older kvraft version
-   * gets `ask-member` instead, which only asks what the member remembers about that peer.
-   */
-  readonly mayAskRelease: (nodeId: NodeId, bootId: string) => boolean;
   /** Returns a node's latest boot (process start) as recorded in the replicated state. */
   readonly replicated: (nodeId: NodeId) => Boot | undefined;
   readonly isMember: (nodeId: NodeId) => boolean;
@@ -143,9 +137,8 @@ export class Admission {
         // original directory does not list that boot, so `from` could wrongly refuse the process on the original directory.
         //
         // Exception: report the newest boot if `from` has promised to ignore all other processes of `nodeId` (in its answer
-        // to `ask-release`), or if `from` does not understand `ask-release`.
-        const isOpen =
-          this.#options.mayAskRelease(from, bootId) && !this.#nodes.get(nodeId)?.releasedBy.has(from);
+        // to `ask-release`).
+        const isOpen = !this.#nodes.get(nodeId)?.releasedBy.has(from);
         const remembered = isOpen ? this.#rememberedBefore(nodeId) : this.#remembered(nodeId);
         send(from, bootId, { kind: "member-answer", nodeId, remembered });
         return;
@@ -289,7 +282,7 @@ export class Admission {
    * (`ask-release`).
    */
   #isHeld(nodeId: NodeId, applicant: Applicant): boolean {
-    const { clock, send, mayAskRelease, silenceMs } = this.#options;
+    const { clock, send, silenceMs } = this.#options;
     const { heldBy, start } = applicant;
     if (heldBy === undefined) return false;
     const nowMs = clock.monotonicMs();
@@ -299,12 +292,7 @@ export class Admission {
     if (nowMs - heldBy.askedAtMs > silenceMs) heldBy.heardAtMs = nowMs;
     heldBy.askedAtMs = nowMs;
     const bootId = this.admittedBoot(heldBy.member)?.id;
-    if (
-      bootId === undefined ||
-      !mayAskRelease(heldBy.member, bootId) ||
-      nowMs - heldBy.heardAtMs >= silenceMs
-    )
-      return false;
+    if (bootId === undefined || nowMs - heldBy.heardAtMs >= silenceMs) return false;
     return send(heldBy.member, bootId, { kind: "ask-release", nodeId, bootId: start.boot.id });
   }
 
@@ -673,16 +661,15 @@ export class Admission {
    * answer to check the data directory of `about`. Returns false if the request cannot be sent.
    */
   #ask(member: NodeId, about: NodeId): boolean {
-    const { send, mayAskRelease } = this.#options;
+    const { send } = this.#options;
     const boot = this.#nodes.get(member)?.admitted?.boot;
     const { unanswered, applicant, admitted, releasedBy } = this.#nodes.get(about) ?? noProcesses();
     if (this.#options.isMember(member)) unanswered.set(member, this.#answerDueMs);
     else unanswered.delete(member);
     if (boot === undefined) return false;
-    if (admitted !== undefined && !releasedBy.has(member) && mayAskRelease(member, boot.id))
+    if (admitted !== undefined && !releasedBy.has(member))
       return send(member, boot.id, { kind: "ask-release", nodeId: about, bootId: admitted.boot.id });
-    if (applicant?.phase !== "members" || !mayAskRelease(member, boot.id))
-      return send(member, boot.id, { kind: "ask-member", nodeId: about });
+    if (applicant?.phase !== "members") return send(member, boot.id, { kind: "ask-member", nodeId: about });
     applicant.askedToRelease.add(member);
     return send(member, boot.id, { kind: "ask-release", nodeId: about, bootId: applicant.start.boot.id });
   }

@@ -3,7 +3,6 @@ import type { Scope } from "../../env/tasks/scope.ts";
 import type { BootRow } from "../../kv/admitted-boots.ts";
 import { encodeCommand } from "../../kv/command.ts";
 import { nobody } from "../../kv/command-head.ts";
-import type { FeatureLevel } from "../../kv/feature-level.ts";
 import type { StateMachine } from "../../kv/state-machine.ts";
 import type { Dialect } from "../../lib/advice.ts";
 import { assert } from "../../lib/assert.ts";
@@ -35,11 +34,6 @@ export interface MemberBootsOptions {
   readonly isMember: (nodeId: NodeId) => boolean;
   /** Returns a node's name for messages: its `host:port` if it is a member, otherwise its node id. */
   readonly nameOf: (nodeId: NodeId) => string;
-  /**
-   * Returns the highest feature level that the peer's process `bootId` supports. Undefined if that process has no incoming
-   * connection to this node.
-   */
-  readonly levelOf: (nodeId: NodeId, bootId: string) => FeatureLevel | undefined;
   readonly links: ProcessLinks;
   /**
    * Called when a peer has passed the check for a copied or rolled-back data directory. Its Raft messages are now accepted.
@@ -64,11 +58,6 @@ const hangUpAfterMs = 100;
  * node notice if a peer later loses entries. Saving more often would slow down the syncs of the Raft log.
  */
 const indexPauseMs = 70;
-/**
- * The lowest feature level at which members understand `ask-release`. That message asks a member to ignore all processes of
- * a node except one.
- */
-const releaseLevel = 4;
 
 /**
  * Protects Raft from members that run on a copy or an older version of their data directory. Such a member may have
@@ -129,8 +118,6 @@ export class MemberBoots {
       send: (nodeId, bootId, message) => links.send(nodeId, bootId, message),
       isConnected: (nodeId, bootId) => links.isConnected(nodeId, bootId),
       hangUp: (nodeId, bootId) => links.hangUp(nodeId, (id) => id === bootId, "the node has started again"),
-      mayAskRelease: (nodeId, bootId) =>
-        Math.max(options.machine.featureLevel, options.levelOf(nodeId, bootId) ?? 0) >= releaseLevel,
       replicated: (nodeId) => this.#replicated(nodeId),
       ended: (nodeId) => this.#ended(nodeId),
       admitted: (nodeId, boot) => this.#admitted(nodeId, boot),

@@ -46,10 +46,7 @@ export interface Applicant {
   undo: Undo | undefined;
   /** Checks with pings whether this process still runs. Used when another process claims the same node id. */
   readonly life: LivenessProbe;
-  /**
-   * The members that this node has asked to stop accepting the peer's other processes, by sending them `ask-release`. A
-   * member that is too old to know that message gets `ask-member` instead, and is not in this set.
-   */
+  /** The members that this node has asked to stop accepting the peer's other processes, by sending them `ask-release`. */
   readonly askedToRelease: Set<NodeId>;
   heldBy: Hold | undefined;
   isToldToWait: boolean;

@@ -5,7 +5,7 @@ import { replaceFile } from "../../env/disk/replace-file.ts";
 import type { Env } from "../../env/env.ts";
 import { featureLevelCommand } from "../../kv/command.ts";
 import type { FeatureLevel } from "../../kv/feature-level.ts";
-import { checkFeatureLevel, lastImmediateLevel, supportedLevel } from "../../kv/feature-level.ts";
+import { checkFeatureLevel, minSupportedLevel, supportedLevel } from "../../kv/feature-level.ts";
 import { manifestPath } from "../../leveldb/directory-names.ts";
 import { type Applied, readManifest } from "../../leveldb/manifest.ts";
 import { removeStoreLeftovers } from "../../leveldb/run/run-directory.ts";
@@ -348,7 +348,7 @@ export const restoredEntry: Applied = { index: 1, term: 1 };
  * recovery or a standby's first copy must not finalize an upgrade, so it adds no level that needs finalization.
  */
 export function foundingLevel({ members: { list }, origin }: Identity): FeatureLevel {
-  const levelMax = origin === undefined ? Infinity : Math.max(origin.level, lastImmediateLevel);
+  const levelMax = origin === undefined ? Infinity : Math.max(origin.level, minSupportedLevel);
   return list.length === 0 ? 1 : Math.min(levelMax, ...list.map(({ level = 1 }) => level));
 }
 

@@ -1,6 +1,5 @@
 import { compactCommand } from "../../kv/command.ts";
 import type { Steps } from "../../kv/execution.ts";
-import { historyLevel } from "../../kv/feature-level.ts";
 import { DecodeError } from "../../lib/codec.ts";
 import { patiently } from "../../lib/cold-read.ts";
 import { inDialect, KvraftError } from "../../lib/error.ts";
@@ -68,11 +67,10 @@ export class HistoryCompaction {
 
   /**
    * If `message` is a follower's heartbeat reply, sets its `revisionInUse` to the oldest revision that the follower's
-   * clients still read. This asks the leader to keep that revision. Does nothing at feature level 1, where the reply has no
-   * such field.
+   * clients still read. This asks the leader to keep that revision.
    */
   stamp(message: RaftMessage): void {
-    if (message.kind !== "heartbeat-reply" || this.#replica.machine.featureLevel < historyLevel) return;
+    if (message.kind !== "heartbeat-reply") return;
     const { oldest } = this.inUse;
     if (oldest !== Number.POSITIVE_INFINITY) message.revisionInUse = oldest;
   }
@@ -95,7 +93,6 @@ export class HistoryCompaction {
    */
   tick(): void {
     const { clock, config, machine, raft, driver, time } = this.#replica;
-    if (machine.featureLevel < historyLevel) return;
     const nowMs = clock.monotonicMs();
     this.#freeSpace(nowMs);
     const waiting = this.#leading.term === raft.term ? this.#search : undefined;

@@ -19,7 +19,7 @@ import { nodeOs } from "../../env/node-modules.ts";
 import { programVersion } from "../../env/program-version.ts";
 import { type KeyFile, noKeys, readKeyFile } from "../../env/storage/backup-keys.ts";
 import { withTimeout } from "../../env/tasks/waits.ts";
-import { backupRecordLevel } from "../../kv/feature-level.ts";
+import { minSupportedLevel } from "../../kv/feature-level.ts";
 import { clusterLogin } from "../../kv/users/login.ts";
 import { KvraftError } from "../../lib/error.ts";
 import { abridged } from "../../lib/text.ts";
@@ -30,7 +30,7 @@ import type { MemberServices } from "../../service/services.ts";
 import type { KVServer } from "../kv-server.ts";
 
 export interface BackupOptions {
-  readonly config: Pick<ServerConfig, "servers" | "me" | "levelMax">;
+  readonly config: Pick<ServerConfig, "servers" | "me">;
   readonly settings: BackupSettings;
   readonly keys: KeyFile;
   /** Whether `--force-new-cluster` has found this server to be the only member, so that the cluster has kept its id. */
@@ -79,18 +79,17 @@ export async function checkBackupSettings(
 
 /** Lets a running server take part in the automatic backups, until it stops. */
 export function startBackups(server: KVServer, options: BackupOptions): void {
-  const [{ services }, { config, settings, keys, log, env }] = [server, options];
+  const [{ services }, { settings, keys, log, env }] = [server, options];
   const work = new BackupWork(server, options);
-  const isForced = options.isForced === true && (config.levelMax ?? Infinity) >= backupRecordLevel;
+  const isForced = options.isForced === true;
   const schedule = new BackupSchedule({
     ...{ settings, keys, log, record: work.record, clock: env.clock },
     random: () => env.random32() / 2 ** 32,
     member() {
       const { changes, status, nodeId } = services.member ?? {};
-      if (changes?.cluster === undefined) return undefined;
+      if (changes?.cluster === undefined || changes.mark.level < minSupportedLevel) return undefined;
       return {
         ...changes.cluster,
-        level: changes.mark.level,
         revision: changes.revision,
         isLeader: server.isLeader,
         isVoter: status!.members.some((member) => member.nodeId === nodeId && member.role !== "learner"),

@@ -81,8 +81,6 @@ const explainAfterMs = 5000;
 const explainEveryMs = 60_000;
 /** A proposal that some voter has not stored after this many ms is withdrawn. */
 const withdrawAfterMs = 3000;
-/** From this feature level on, a server drops a proposed cluster that its proposer has withdrawn. */
-const withdrawalLevel = 7;
 const sameSetting = "give all servers the setting standby.of, or none";
 
 /**
@@ -368,9 +366,7 @@ export class Formation {
     const holders = [...replies.values()].filter((reply) => reply.accepted && reply.clusterId === clusterId);
     const holds = (voter: NodeId): boolean => holders.some(({ nodeId }) => nodeId === voter);
     if (members.incoming.slice(1).every(holds)) return this.#finish();
-    const allLetGo = isPart || members.list.every(({ level = 1 }) => level >= withdrawalLevel);
-    if (majority !== undefined && allLetGo && env.clock.monotonicMs() - this.#sinceMs >= withdrawAfterMs)
-      this.#letGo();
+    if (majority !== undefined && env.clock.monotonicMs() - this.#sinceMs >= withdrawAfterMs) this.#letGo();
   }
 
   /**
@@ -595,11 +591,10 @@ export class Formation {
       return majority.objectors(replies).map((place) => {
         const why = majority.placesWithData.has(place)
           ? "had data when it last answered (a restart of this server forgets that)"
-          : "has or knows of data, is older than 0.8.0, or has other membership settings";
+          : "has or knows of data, or has other membership settings";
         return `a majority is not enough, because ${formatServer(servers[place]!)} ${why}`;
       });
-    if (membership.formation === "majority")
-      return ["with rejoin, or a levelMax below 6, a majority is not enough"];
+    if (membership.formation === "majority") return ["with rejoin, a majority is not enough"];
     return rejoins ? [] : ['to begin with a majority, set membership.formation to "majority"'];
   }
 }

@@ -115,8 +115,7 @@ export class Joining<Joined> {
   }
 
   #refused({ code, leader, retryable, text, reason }: Failure): void {
-    // A leader that is too old for the call may be upgraded.
-    if (!retryable && !(this.#call.since !== undefined && code === "NoKeyValue")) {
+    if (!retryable) {
       const message = `Cannot join the cluster: ${text}`;
       this.stop();
       if (reason === "removed")

@@ -7,7 +7,7 @@ import { peerAddressOf, type ServerConfig } from "../../config/config.ts";
 import { membershipSettingsOf } from "../../config/defaults.ts";
 import type { Timer } from "../../env/clock.ts";
 import type { Env } from "../../env/env.ts";
-import { type FeatureLevel, reservationLevel } from "../../kv/feature-level.ts";
+import type { FeatureLevel } from "../../kv/feature-level.ts";
 import { advice } from "../../lib/advice.ts";
 import { assert } from "../../lib/assert.ts";
 import { isCorruption, isLoss } from "../../lib/corrupt-file.ts";
@@ -394,7 +394,7 @@ export class NodeLifecycle {
     const rejoins = config.rejoin !== undefined;
     // Each server reports the highest feature level that it may use. The new cluster starts at the lowest of these.
     const levelMax = Math.min(level, config.levelMax ?? level);
-    const mayReserve = !rejoins && directory.identity.origin === undefined && levelMax >= reservationLevel;
+    const mayReserve = !rejoins && directory.identity.origin === undefined;
     const isStandby = config.standby !== undefined && directory.identity.origin === undefined;
     const formation = new Formation({
       env,
@@ -462,7 +462,7 @@ export class NodeLifecycle {
         });
       directory.joined(answer.clusterId, claimedId);
       const isRepair = rejoin !== undefined && claimedId === undefined;
-      log(isRepair ? "warn" : "info", joinedLine(answer, nodeId, isRepair));
+      log(isRepair ? "warn" : "info", joinedLine(answer));
       this.#startNode();
     });
   }

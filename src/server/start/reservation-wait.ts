@@ -27,7 +27,7 @@ const askTimeoutMs = 1000;
 
 /**
  * Polls the servers until a member of the removed node's cluster lists a reservation for this server. It sends the request
- * of a formation, which proposes nothing, and which members of earlier releases answer too.
+ * of a formation, which proposes nothing.
  */
 export class ReservationWait {
   readonly #options: ReservationWaitOptions;

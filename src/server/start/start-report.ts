@@ -4,8 +4,7 @@ import { type ConditionDetails, formingMessage, type Messages } from "../../api/
 import type { Logger, ServerConfig } from "../../config/config.ts";
 import type { NodeId } from "../../raft/types.ts";
 import type { Members } from "../../replica/members/members.ts";
-import { nameOf, placesOf, predecessorOf } from "../../replica/members/succession.ts";
-import { noId } from "../../rpc/hello.ts";
+import { nameOf, predecessorOf } from "../../replica/members/succession.ts";
 
 export interface StartState {
   readonly rejoins: boolean;
@@ -87,15 +86,13 @@ export function warnOfShortList({ rejoin, servers }: ServerConfig, log: Logger):
 }
 
 /** The log line of a server that the leader has admitted. */
-export function joinedLine(answer: JoinAnswer, nodeId: NodeId, rejoins: boolean): string {
+export function joinedLine(answer: JoinAnswer): string {
   const { clusterId, hasPredecessor, claimedId } = answer;
   if (claimedId !== undefined)
     return `this server has claimed the reserved member ${claimedId} of cluster ${clusterId}`;
   const next = hasPredecessor
     ? "it replaces its earlier member when it has caught up"
-    : rejoins && hasPredecessor === undefined
-      ? `the leader is too old to replace its earlier member, so run "kvraft member replace OLD=${nodeId}"`
-      : 'make it a voter with "member add" or "member replace"';
+    : 'make it a voter with "member add" or "member replace"';
   return `this server is a learner of cluster ${clusterId} now; ${next}`;
 }
 
@@ -103,11 +100,6 @@ function stageOfLearner(members: Members, nodeId: NodeId): string | undefined {
   const own = members.list.find((member) => member.nodeId === nodeId);
   if (own?.role !== "learner" || own.claimant !== undefined) return undefined;
   const predecessor = predecessorOf(members, own);
-  if (predecessor !== undefined)
-    return `This server has rejoined, and replaces ${nameOf(predecessor)} when it has caught up and that member is silent`;
-  // Find the voter that this learner should replace. A leader of 0.5.0 adds a rejoining server as an ordinary learner.
-  const earlier = placesOf(members, noId, own).find(({ role }) => role === "voter");
-  if (earlier === undefined) return undefined;
-  const command = `kvraft member replace ${earlier.nodeId}=${nodeId}`;
-  return `This server has rejoined, but cannot replace ${nameOf(earlier)} by itself; run "${command}"`;
+  if (predecessor === undefined) return undefined;
+  return `This server has rejoined, and replaces ${nameOf(predecessor)} when it has caught up and that member is silent`;
 }

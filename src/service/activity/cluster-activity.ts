@@ -6,7 +6,6 @@ import {
   type LoadRow,
   type MemberLoad,
   slowRequestsMax,
-  withOtherPrefixes,
 } from "../../kv/reports/activity-report.ts";
 import { messageOf } from "../../lib/error.ts";
 import type { NodeId } from "../../raft/types.ts";
@@ -64,10 +63,10 @@ export class ClusterActivity {
     if (nodeId === identity.nodeId) return this.ownLoad();
     const reply = await peers.ask(nodeId, adminCalls.status, true, answerMsMax);
     if (reply.kind === "failure") return reply.lost ? `it does not answer: ${reply.text}` : reply.text;
-    const { load, role } = JSON.parse(reply.payload) as { load?: MemberLoad; role?: string };
+    const { load } = JSON.parse(reply.payload) as { load?: MemberLoad };
     // `sumOf` throws at a malformed report. Call it here, so that such a report cannot fail the sum of the valid ones.
-    if (load !== undefined) return sumOf([withOtherPrefixes(load)]);
-    return role === "waiting" ? "it waits to join the cluster" : "it is older than version 0.7.0; upgrade it";
+    if (load !== undefined) return sumOf([load]);
+    return "it waits to join the cluster";
   }
 }
 

@@ -63,8 +63,7 @@ export function trimmedLoad(tables: LoadTables<LoadRow[]>): LoadTables<LoadRow[]
 export function addLoad(rows: Map<string, LoadRow>, name: string, counts: LoadCounts, factor = 1): LoadRow {
   const row = rows.get(name) ?? { name, ...new Tally(), history: new Array<number>(loadSteps).fill(0) };
   rows.set(name, row);
-  // An older member lacks the newer measures.
-  for (const measure of loadMeasures) row[measure] += factor * (counts[measure] ?? 0);
+  for (const measure of loadMeasures) row[measure] += factor * counts[measure];
   return row;
 }
 

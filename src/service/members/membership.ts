@@ -4,7 +4,6 @@ import type { ChangeMembers, PeerUrlChange } from "../../api/calls/members.ts";
 import { ServiceError } from "../../api/service-error.ts";
 import { membershipSettingsOf } from "../../config/defaults.ts";
 import { sleep } from "../../env/tasks/waits.ts";
-import { reservationLevel } from "../../kv/feature-level.ts";
 import type { NodeId } from "../../raft/types.ts";
 import { newId } from "../../replica/datadir/ids.ts";
 import type { Member } from "../../replica/members/members.ts";
@@ -46,23 +45,12 @@ export class Membership {
       nodeId: newId(this.#context.env),
       peerUrls,
     };
-    await this.#changePeer(caller, peer);
+    await this.change(caller, { peer });
     return reservationOf(peer);
   }
 
-  update(caller: AsyncCaller, nodeId: string, peerUrls: readonly string[]): Promise<void> {
-    return this.#changePeer(caller, { kind: "update", nodeId, peerUrls });
-  }
-
-  /**
-   * Reserves a member or changes its peer URLs. Needs `reservationLevel`, because an older leader cannot decode the request.
-   */
-  async #changePeer(caller: AsyncCaller, peer: PeerUrlChange): Promise<void> {
-    const { machine, levelRaiser } = this.#context.replica;
-    const problem =
-      machine.featureLevel < reservationLevel ? levelRaiser.refusalOf(reservationLevel) : undefined;
-    if (problem?.status === "ErrLevel") throw new ServiceError(problem.status, problem.text);
-    await this.change(caller, { peer });
+  async update(caller: AsyncCaller, nodeId: string, peerUrls: readonly string[]): Promise<void> {
+    await this.change(caller, { peer: { kind: "update", nodeId, peerUrls } });
   }
 
   /** Notes since when each voter is connected. Called several times a second. */

@@ -1,7 +1,6 @@
 import { isPeerless } from "../../address/member-url.ts";
 import type { PeerUrlChange } from "../../api/calls/members.ts";
 import { membershipSettingsOf } from "../../config/defaults.ts";
-import { reservationLevel } from "../../kv/feature-level.ts";
 import type { NodeId } from "../../raft/types.ts";
 import { type Member, recordsOf, wasRemoved } from "../../replica/members/members.ts";
 import { sharesPeerUrl } from "../../replica/members/profile.ts";
@@ -29,11 +28,7 @@ export class Reservations {
 
   /** Reserves a member or changes its peer URLs, and answers when that is committed. */
   change(caller: MemberCaller, change: PeerUrlChange, deadlineMs: number): void {
-    const { members, machine, levelRaiser, raft } = this.#context.replica;
-    if (machine.featureLevel < reservationLevel) {
-      const { status, text } = levelRaiser.refusalOf(reservationLevel);
-      return caller.refused(status, text);
-    }
+    const { members, raft } = this.#context.replica;
     if (this.#configurations.isChanging) return this.#configurations.refuseAsChanging(caller);
     const isListed = recordsOf(members.inForce).some(({ nodeId }) => nodeId === change.nodeId);
     if (change.kind !== "update" && (isListed || wasRemoved(members.inForce, change.nodeId)))

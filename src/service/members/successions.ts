@@ -1,5 +1,4 @@
 import type { ApprovalAnswer, Rejoin } from "../../api/calls/members.ts";
-import { approvalLevel } from "../../kv/feature-level.ts";
 import { advice, worded } from "../../lib/advice.ts";
 import type { NodeId } from "../../raft/types.ts";
 import { encodeMembers, type Member, type Members } from "../../replica/members/members.ts";
@@ -203,12 +202,7 @@ export class Successions {
   }
 
   #whyNoApproval(place: Member): string | undefined {
-    const { members, machine } = this.#context.replica;
-    if (machine.featureLevel < approvalLevel)
-      return (
-        `the cluster has level ${machine.featureLevel}, and approvals need level ${approvalLevel}; stop this ` +
-        "server, move its data directory away, and start it again"
-      );
+    const { members } = this.#context.replica;
     const holder = members.inForce.list.find(({ mayLeave }) => mayLeave);
     if (holder !== undefined && holder !== place)
       return `${nameOf(holder)} is being repaired, and only one member is at a time`;

@@ -1,7 +1,7 @@
 import { describeWatches } from "../../api/conditions.ts";
 import type { Timer } from "../../env/clock.ts";
 import { shareMs, TimeShare } from "../../env/scheduler.ts";
-import { historyLevel } from "../../kv/feature-level.ts";
+import { minSupportedLevel } from "../../kv/feature-level.ts";
 import type { HistoryListener } from "../../kv/history/event-log.ts";
 import type { EventKind } from "../../kv/history/event-row.ts";
 import { beginsWithJump } from "../../kv/history/restored-revision.ts";
@@ -583,11 +583,8 @@ export class Watches implements HistoryListener {
   ): Ending | undefined {
     const { start, end } = selection.range;
     const { machine, config } = this.#replica;
-    if (machine.featureLevel < historyLevel) {
-      const { featureLevel } = machine;
-      const text = `A watch needs level ${historyLevel}, and this node has level ${featureLevel}; upgrade all servers`;
-      return { status: "ErrLevel", text };
-    }
+    if (machine.featureLevel < minSupportedLevel)
+      return { status: "ErrLevel", text: "This node has not applied its log yet; try again" };
     if (this.#replica.servedRole.role === "fenced") return roleRefusalOf(this.#replica.servedRole);
     if (this.isStranded) return stranded;
     if ((isRefusedAfterHalt || from > machine.revision) && this.#halt !== undefined) return this.#halt;

@@ -10,7 +10,6 @@ import { isStale, mayForward } from "../../../src/rpc/request.ts";
 import { tokenLifeMs } from "../../../src/service/access/access-limits.ts";
 import { quickHash } from "../../support/simulated/quick-passwords.ts";
 import { cleanUp, temporaryDirectory } from "../../support/state/directories.ts";
-import { RawClient } from "../service/raw-client.ts";
 import { commandOf, passwordOf, prefix, put, UsersStage } from "./users-stage.ts";
 
 // Goal: only a present user gets in, and a revocation holds at once, wherever a request is at that moment.
@@ -51,11 +50,6 @@ test("a wrong password, an unknown name and a user without a password get the sa
   expect((await stage.answered(stage.login({ type: "certificate" }))).text).toContain(
     "no verified client certificate",
   );
-});
-
-test("a client of an older version gets a refusal that it can read", async () => {
-  const { status, text } = await stage.answered(new RawClient(world, world.leader!, 3).put("a", ""));
-  expect([status, text]).toEqual(["NoKeyValue", expect.stringContaining("serves only its users")]);
 });
 
 test("a forged token is refused, whichever character is changed", async () => {

@@ -39,13 +39,3 @@ test("a mark on one follower switches users off on all nodes, once, and only whi
   await stage.as(await stage.tokenOf("root"), follower);
   await world.stop();
 });
-
-test("a cluster below level 4 takes no users", async () => {
-  const stage = new UsersStage(1);
-  stage.world.machines[0]!.start({ levelMax: 3 });
-  await stage.elected();
-  expect(await stage.status(stage.stranger().propose(usersCommand({ type: "add-role", role: "a" })))).toBe(
-    "ErrLevel",
-  );
-  await stage.world.stop();
-});

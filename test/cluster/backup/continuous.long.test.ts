@@ -215,13 +215,6 @@ test("rotation removes whole chains, and none of another incarnation", async () 
   expect(await revisionAt(site)).toBe(4);
 });
 
-test("below level 7 there are only full backups, and the status says why", async () => {
-  const site = new Site(1, {}, { levelMax: 6 });
-  await site.world.until(() => site.statuses[0].last !== undefined, "a backup");
-  expect(readdirSync(site.settings.to)).toHaveLength(1);
-  expect(site.statuses[0].problem).toContain("needs level 7");
-});
-
 test.each(["with", "without"])(
   "while only increments are refused, %s a chain, full backups keep their pace and their number",
   async (chain) => {

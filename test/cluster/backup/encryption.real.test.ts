@@ -157,12 +157,6 @@ test("a new cluster in which one voter lacks the key saves nothing in plain text
   expect(store.has("the secret")).toBe(false);
 });
 
-test("below level 8, a member without a key saves nothing while another voter has one", async () => {
-  const { site, store } = await withOneKeyLost({ levelMax: 7 });
-  await store.run(6_000);
-  expect([store.names, site.statuses[2].lacksKey]).toEqual([[], true]);
-});
-
 test("the first backup of a cluster waits a while for a silent voter, which may have a key", async () => {
   const site = new Site(1, {}, {}, { isStopped: true });
   const [{ store }, { machines }] = [site, site.world];
@@ -187,14 +181,5 @@ test("a voter that is away has not agreed", async () => {
     false,
     undefined,
     first.publicKey,
-  ]);
-});
-
-test("below level 8, a member with a key saves nothing rather than plain files", async () => {
-  const { site, store } = await begun(await keysOf(first), {}, { levelMax: 7 });
-  await store.run(6_000);
-  expect([store.names, site.status.problem]).toEqual([
-    [],
-    expect.stringContaining("backup.keyFile needs level 8"),
   ]);
 });

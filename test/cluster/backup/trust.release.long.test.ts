@@ -80,12 +80,12 @@ test.each([
   for (const name of own) expect(await who(store.restore({}, name))).toBe("production");
 });
 
-test.each([7, 8])("at level %d, the branches of a copy are told apart by their changes", async (levelMax) => {
-  const site = new Site(1, {}, { levelMax }, { count: 1 });
+test("the branches of a copy are told apart by their changes", async () => {
+  const site = new Site(1, {}, {}, { count: 1 });
   const { store } = site;
   await site.settle();
   const copy = site.copy(2, { isStopped: true });
-  copy.start(copy.world.machines[0], { levelMax });
+  copy.start(copy.world.machines[0]);
   await copy.settle();
   // Both save before either looks at the store again.
   await Promise.all([site, copy].map((each) => each.put("who", each === site ? "production" : "copy")));
@@ -99,11 +99,11 @@ test.each([7, 8])("at level %d, the branches of a copy are told apart by their c
 });
 
 test("a restore asks although production's branch has ended several chains ago, and its copy has run on", async () => {
-  const site = new Site(1, { everyMs: 3_000 }, { levelMax: 7 }, { count: 1 });
+  const site = new Site(1, { everyMs: 3_000 }, {}, { count: 1 });
   const { store } = site;
   await site.settle();
   const copy = site.copy(2, { isStopped: true });
-  copy.start(copy.world.machines[0], { levelMax: 7 });
+  copy.start(copy.world.machines[0]);
   await copy.settle();
   await Promise.all([site.put("who", "production"), copy.put("who", "copy")]);
   await site.settle();
@@ -166,19 +166,6 @@ test("a saver whose successor fails takes the work back", async () => {
   site.faultyMachine = second;
   await store.run(9_000);
   expect([site.statuses[first.place].saver, site.count("made the backup")]).toEqual(["saving", 2]);
-});
-
-test("below level 8, a fork is reported, and stops rotation", async () => {
-  const { site, store } = await begun({ everyMs: 2_000, keep: 1 }, { levelMax: 7 });
-  const copy = site.copy(2, { isStopped: true });
-  copy.start(copy.world.machines[0], { levelMax: 7 });
-  for (const value of "abc") await copy.put("who", value);
-  await site.until(() => site.status.fork, "the fork is seen");
-  copy.destroy();
-  const removed = [];
-  store.onRemove = (_, name) => removed.push(name);
-  await store.run(8_000);
-  expect([removed, site.count("have forked")]).toEqual([[], 1]);
 });
 
 test("a cluster that was set back to copies of its directories leaves the chain of its lost future alone", async () => {
@@ -420,15 +407,10 @@ test("a clock that leaps ahead again and again does not shorten the window", asy
   expect(await who(store.restore({ revision: 2 }))).toBe("production");
 });
 
-test.each(
-  [7, 8].flatMap((level) => [
-    [level, 2],
-    [level, -2],
-  ]),
-)(
-  "at level %d, a clock that was off by %d hours for a moment blocks neither the latest state nor a time",
-  async (levelMax, hours) => {
-    const { site, store, world } = await begun({}, { levelMax });
+test.each([2, -2])(
+  "a clock that was off by %d hours for a moment blocks neither the latest state nor a time",
+  async (hours) => {
+    const { site, store, world } = await begun();
     const [{ clock }] = world.machines;
     const timeOf = async (value) => {
       await site.put("who", value);

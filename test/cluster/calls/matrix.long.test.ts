@@ -1,5 +1,5 @@
 import { afterAll, expect, spyOn, test } from "bun:test";
-import { supportedLevel } from "../../../src/kv/feature-level.ts";
+import { minSupportedLevel, supportedLevel } from "../../../src/kv/feature-level.ts";
 import { fromHex } from "../../../src/lib/bytes.ts";
 import { ClientEnd } from "../../../src/rpc/client-end.ts";
 import { makeHello, noId } from "../../../src/rpc/hello.ts";
@@ -69,7 +69,7 @@ const senders = {
   "user>": { hello: asClient, user: "ann", options: mayForward },
   admin: { hello: asClient, user: "root" },
   "admin>": { hello: asClient, user: "root", options: mayForward },
-  "0.2.0": { hello: { ...asClient, level: 1 } },
+  noLevel: { hello: { ...asClient, level: undefined } },
   member: {},
   forAnon: { options: isForwarded },
   forUser: { options: isForwarded, forwarded: "ann" },
@@ -204,9 +204,9 @@ test("each call has the recorded outcome, for each sender and each state of the 
   await matrix.add("a server that waits for its cluster", unformed.machines[0]!);
   await unformed.stop();
 
-  const older = await withUsers(7);
-  await matrix.add("the leader at level 7", older.world.leader!);
-  await matrix.add("a follower at level 7", older.follower);
+  const older = await withUsers(minSupportedLevel);
+  await matrix.add(`the leader at level ${minSupportedLevel}`, older.world.leader!);
+  await matrix.add(`a follower at level ${minSupportedLevel}`, older.follower);
   await older.world.stop();
 
   const stage = await withUsers(supportedLevel);

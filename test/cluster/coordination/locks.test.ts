@@ -332,41 +332,22 @@ test(
   }),
 );
 
-test("in a cluster of level 4, too, each waiter waits for the one ahead of it", async () => {
+test("data with a short hex name under a lock's name does not hold the lock", async () => {
   const world = new World(1);
-  world.machines[0]!.start({ levelMax: 4 });
+  world.machines[0]!.start();
   const client = world.client();
-  let holder = await world.wait(client.lock("a"));
-  const waiters = [client.lock("a"), client.lock("a"), client.lock("a")];
-  while (waiters.length > 0) {
-    await world.run(200);
-    expect(waiters.every(isPending)).toBe(true);
-    await world.wait(holder.release());
-    const { fence } = holder;
-    holder = await world.wait(waiters.shift()!);
-    expect(holder.fence).toBe(fence + 1);
-  }
+  const lease = await world.wait(client.leases.grant({ ttlMs: 60_000, id: "00000000000000ab" }));
+  const leaders = client.observe("jobs")[Symbol.asyncIterator]();
+  await world.wait(leaders.next());
+  await world.wait(client.put("jobs/1", "data"));
+  await world.wait(client.put("jobs/face", "data", { lease }));
+  const lock = await world.wait(client.elect("jobs", "me", { waitMs: 0 }));
+  expect((await world.wait(leaders.next())).value.valueText).toBe("me");
+  await world.wait(lock.release());
+  // As etcd's clients write it: the key's own lease, without leading zeros.
+  await world.wait(client.put("jobs/ab", "", { lease }));
+  expect(await world.rejectionOf(client.lock("jobs", { waitMs: 0 }))).toMatchObject({ code: "Locked" });
 });
-
-test.each([4, 5])(
-  "at level %d, data with a short hex name under a lock's name does not hold the lock",
-  async (levelMax) => {
-    const world = new World(1);
-    world.machines[0]!.start({ levelMax });
-    const client = world.client();
-    const lease = await world.wait(client.leases.grant({ ttlMs: 60_000, id: "00000000000000ab" }));
-    const leaders = client.observe("jobs")[Symbol.asyncIterator]();
-    await world.wait(leaders.next());
-    await world.wait(client.put("jobs/1", "data"));
-    await world.wait(client.put("jobs/face", "data", { lease }));
-    const lock = await world.wait(client.elect("jobs", "me", { waitMs: 0 }));
-    expect((await world.wait(leaders.next())).value.valueText).toBe("me");
-    await world.wait(lock.release());
-    // As etcd's clients write it: the key's own lease, without leading zeros.
-    await world.wait(client.put("jobs/ab", "", { lease }));
-    expect(await world.rejectionOf(client.lock("jobs", { waitMs: 0 }))).toMatchObject({ code: "Locked" });
-  },
-);
 
 test(
   "a lock that cannot read its queue in time is not done",
@@ -391,12 +372,3 @@ test(
     expect((await client.lock("a", { waitMs: 0 })).fence).toBeGreaterThan(lost.fence);
   }),
 );
-
-test("in a cluster of level 4, a holder keeps its lock after a put has taken its key out of the lease", async () => {
-  const world = new World(1);
-  world.machines[0]!.start({ levelMax: 4 });
-  const client = world.client();
-  const lock = await world.wait(client.lock("a"));
-  await world.wait(client.put(lock.key, "note"));
-  expect(await world.rejectionOf(client.lock("a", { waitMs: 0 }))).toMatchObject({ code: "Locked" });
-});

@@ -144,15 +144,6 @@ test(
   }),
 );
 
-test("locks work in a cluster of level 4, also while a member is away", async () => {
-  const world = new World(3);
-  for (const machine of world.machines) machine.start({ levelMax: 4 });
-  await world.wait(world.client().put("a", "1"));
-  world.machines.find((machine) => machine !== world.leader)!.crash();
-  await world.run(500);
-  expect((await world.wait(world.client().lock("L", { waitMs: 0 }))).fence).toBeGreaterThan(0);
-});
-
 /** Runs a call whose first reply is lost. */
 async function withLostReply<T>(world: World, program: Program, call: () => PromiseLike<T>): Promise<T> {
   program.holdAnswers();

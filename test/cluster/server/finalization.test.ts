@@ -2,7 +2,12 @@
 import { expect, test } from "bun:test";
 import { clientEndsOf, KVClient } from "../../../src/client/kv-client.ts";
 import type { ServerConfig } from "../../../src/config/config.ts";
-import { firstReleaseOf, supportedLevel, testLevel } from "../../../src/kv/feature-level.ts";
+import {
+  firstReleaseOf,
+  minSupportedLevel,
+  supportedLevel,
+  testLevel,
+} from "../../../src/kv/feature-level.ts";
 import { clusterLogin } from "../../../src/kv/users/login.ts";
 import { method } from "../../../src/rpc/method.ts";
 import { mayForward } from "../../../src/rpc/request.ts";
@@ -227,6 +232,6 @@ test("a restored cluster rises at once to the last level that does not wait, and
   stage.start();
   await stage.until(() => stage.leader !== undefined, "a leader");
   await stage.run(300);
-  expect(await stage.status()).toMatchObject({ state: "waiting", level: supportedLevel });
+  expect(await stage.status()).toMatchObject({ state: "waiting", level: minSupportedLevel });
   await stage.expectFinalizedAfter(waitMs - 1_000);
 });

@@ -117,24 +117,10 @@ test("a proposer that was wiped frees nobody, because its cluster may have been 
   expect(waitingLineOf(b)).toContain("must tell the outcome");
 });
 
-test("a proposal is not withdrawn if a voter is too old to let go of it", async () => {
-  const [world, a, b, c] = started([0, 2]);
-  b.level = 6;
-  b.start();
-  await world.until(() => stateOf(a) === "forming", "it proposes");
-  const { clusterId } = identityOf(a);
-  c.crash();
-  await world.run(patienceMs);
-  start(c);
-  await voters(world, 3);
-  expect(identityOf(c).clusterId).toBe(clusterId);
-});
-
 test.each([
   ["the default", { formation: "all" }, {}],
   ["the state existing", { state: "existing" }, {}],
   ["rejoin", {}, { rejoin: { perDay: 5 } }],
-  ["a level without reservations", {}, { levelMax: 5 }],
 ])("one server with %s keeps a majority from forming", async (_, membership, more) => {
   const [world, a, , , d] = started([0, 1, 2], {}, 5);
   start(d, membership, more);

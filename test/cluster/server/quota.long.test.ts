@@ -6,7 +6,6 @@ import type { TxnOperation } from "../../../src/kv/transaction/transaction.ts";
 import { workOf } from "../../../src/service/needs-space.ts";
 import { isReady, metric } from "../../support/simulated/scrape.ts";
 import { World } from "../../support/simulated/world.ts";
-import { RawClient } from "../service/raw-client.ts";
 
 const limits = { quotaBytes: 256 * 1024, segmentBytes: 32 * 1024 };
 const history = { ...defaultHistory, leastMs: 600 };
@@ -55,10 +54,6 @@ test("beyond the quota writes are refused, reads and deletes pass, and all membe
   expect(leader.warnings).toEqual([expect.stringMatching(text)]);
   expect((await world.wait(client.status()))[0]!.problems).toEqual([expect.stringMatching(text)]);
   expect(isReady(leader)).toBe(true);
-
-  const older = new RawClient(world, leader, 3).put("new", "v");
-  await world.until(() => older.status !== undefined, "the older client has its reply");
-  expect(older.status).toBe("ErrTooLarge");
 
   // A delete also passes behind a refused write of the same session.
   const [refused] = await world.wait(Promise.allSettled([client.put("new", "v"), client.delete("k0")]));

@@ -281,25 +281,6 @@ test("without rejoin, --join with the server's own address finds the others", as
   await world.until(() => said(machine, "is a learner"), "it has joined");
 });
 
-test("a learner whose claim the leader has not recorded, as one of 0.5.0 does not, is unready and names the command", async () => {
-  await formed();
-  const machine = follower();
-  const oldId = idOf(machine);
-  machine.crash();
-  machine.disk = new CrashDisk();
-  machine.start({}, world.leader.address);
-  await world.until(() => isReady(machine), "it is an ordinary learner");
-  await machine.stop();
-  machine.start(settings);
-  await world.run(1000);
-  const failed = machine.server.monitor.checks("ready").filter(({ isOk }) => !isOk);
-  expect(failed.map(({ reason }) => reason)).toEqual([
-    expect.stringContaining(`"kvraft member replace ${oldId}=${idOf(machine)}"`),
-  ]);
-  await world.wait(client.changeMembers({ remove: [oldId], promote: [idOf(machine)] }));
-  await healthy();
-});
-
 for (const pattern of [/identity$/, /MANIFEST$/, /store\/\d+/, /\.log$/])
   test(`the scrub finds corruption in ${pattern} of a running leader, which hands over and repairs itself`, async () => {
     await formed({ ...settings, scrubEveryMs: 1000 });

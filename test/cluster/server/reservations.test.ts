@@ -1,6 +1,8 @@
 /** Goal: a reserved member is claimed once, by the server at its peer URL, and never costs the quorum. */
+
 import { expect, test } from "bun:test";
 import type { ServerConfig } from "../../../src/config/config.ts";
+import { testLevel } from "../../../src/kv/feature-level.ts";
 import { KvraftError } from "../../../src/lib/error.ts";
 import { ownSource } from "../../../src/service/caller.ts";
 import { CrashDisk } from "../../support/simulated/crash-disk.ts";
@@ -157,20 +159,13 @@ test("an updated peer URL outlives the member's own setting, and the others look
   expect(follower.lines.join("\n")).toContain("is ignored; at its next start, change membership.peerUrls");
 });
 
-test("a reservation needs level 6, outlives a restart, and does not hold the next level back", async () => {
-  const { world, leader, members, start, add, recordOf } = await formed(1, { levelMax: 5 });
-  expect(await world.rejectionOf(members.add(asker, ["http://sim:1"], false))).toMatchObject({
-    status: "ErrLevel",
-  });
-  const raise = async (level: number) => {
-    await leader.stop();
-    leader.level = level;
-    start(leader, { levelMax: level });
-    await world.until(() => leader.server!.services.member?.db.featureLevel === level, `level ${level}`);
-  };
-  await raise(6);
+test("a reservation outlives a restart, and does not hold the next level back", async () => {
+  const { world, leader, start, add, recordOf } = await formed(1);
   const id = await add(world.add());
-  await raise(7);
+  await leader.stop();
+  leader.level = testLevel;
+  start(leader, { upgrade: { finalizeAfterMs: 0 } });
+  await world.until(() => leader.server!.services.member?.db.featureLevel === testLevel, "the next level");
   expect(recordOf(id)?.isUnclaimed).toBe(true);
 });
 

@@ -2,6 +2,7 @@ import { expect, test } from "bun:test";
 import { Prng } from "../../../src/env/prng.ts";
 import { encodeCommand } from "../../../src/kv/command.ts";
 import { nobody } from "../../../src/kv/command-head.ts";
+import { supportedLevel } from "../../../src/kv/feature-level.ts";
 import { plainResult } from "../../../src/kv/result.ts";
 import { type Status, statusOf } from "../../../src/kv/result-status.ts";
 import { StateMachine } from "../../../src/kv/state-machine.ts";
@@ -91,7 +92,7 @@ class Scene {
   readonly requests = new ClientRequests({
     service: this.service,
     replies: this.replies,
-    level: 1,
+    level: supportedLevel,
     isReady: () => this.driver.isReady,
     others: () => {},
   });
@@ -103,7 +104,13 @@ class Scene {
       { host: "sim", port: 0, roles: ["client"] },
       {
         greet: (_, connection) => {
-          connection.context = { purpose: "client", peer: undefined, bootId: "", level: 1, isDirty: false };
+          connection.context = {
+            purpose: "client",
+            peer: undefined,
+            bootId: "",
+            level: supportedLevel,
+            isDirty: false,
+          };
           return { clusterId: noId, nodeId: noId, keyBytesMax: 0, valueBytesMax: 0, leader: "" };
         },
         frame: (connection, frame) => this.requests.handle(connection, frame),

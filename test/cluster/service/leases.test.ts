@@ -1,6 +1,5 @@
 import { afterEach, expect, test } from "bun:test";
 import { expireCommand, joinedRenewCommand, renewCommand } from "../../../src/kv/command.ts";
-import { decodeKeyRecord } from "../../../src/kv/key-record.ts";
 import { decodeLeasePage, leasesRead } from "../../../src/kv/lease/lease-read.ts";
 import { decodePage } from "../../../src/kv/range-read.ts";
 import { renewalsMax, ttlMsMax } from "../../../src/kv/state-limits.ts";
@@ -9,7 +8,7 @@ import { decodeTransactionResult } from "../../../src/kv/transaction/transaction
 import { toUtf8 } from "../../../src/lib/bytes.ts";
 import { ByteReader } from "../../../src/lib/codec.ts";
 import { method } from "../../../src/rpc/method.ts";
-import { mayForward, withLife } from "../../../src/rpc/request.ts";
+import { mayForward } from "../../../src/rpc/request.ts";
 import { type Machine, World } from "../../support/simulated/world.ts";
 import {
   bytesOf,
@@ -257,55 +256,4 @@ test("a repeated grant or revocation gets its first result, and a new one fails"
   expect(statuses).toEqual(["OK", "OK", "ErrLeaseExists", "OK", "OK", "ErrNoLease"]);
   expect(await run(client, put("b"), put("a", { lease }))).toBe("ErrNoLease");
   expect((await answer(client.get("b"))).status).toBe("ErrNoKey");
-});
-
-test("a cluster with a member of level 2 refuses leases and times to live on every member", async () => {
-  const client = await start(3, (machine) => {
-    if (machine.place === 2) machine.level = 2;
-  });
-  const before = await lastIndex(client);
-  for (const machine of world.machines)
-    for (const command of [
-      commandOf([grant(lease, 10)]),
-      commandOf([put("a", { expiry: "keep" })]),
-      renewCommand([lease]),
-    ])
-      expect((await answer(new RawClient(world, machine).propose(command, mayForward))).status).toBe(
-        "ErrLevel",
-      );
-  expect(await lastIndex(client)).toBe(before);
-});
-
-test("an older client gets records without lease and expiry, which it could not read", async () => {
-  const expires = 4_000_000_000_000;
-  await run(await start(), grant(lease, 10_000), put("a", { lease, expiry: { atMs: expires } }));
-  const transaction = transactionOf([
-    { type: "get", key },
-    { type: "get", key },
-  ]);
-  const readerOf = async (reply: RawReply) => new ByteReader((await answer(reply)).payload);
-  for (const [level, lifetime] of [
-    [1, {}],
-    [3, { lease, expires }],
-  ] as const) {
-    const client = new RawClient(world, follower(), level);
-    const get = client.call(
-      method.get,
-      1000,
-      (body) => body.raw(Uint8Array.of(withLife, 1, ...key)),
-      mayForward,
-    );
-    const rows = [
-      { record: decodeKeyRecord(await readerOf(get)) },
-      ...decodePage(await readerOf(client.range({}, mayForward)), "records").rows,
-      ...decodePage(await readerOf(client.range({ reads: "versions", keys: [key] }, mayForward)), "versions")
-        .rows,
-      ...decodeTransactionResult(
-        await readerOf(client.propose(commandOf(transaction.ifTrue), mayForward)),
-        transaction,
-      ).results,
-    ];
-    const wanted = { value: toUtf8("v"), created: 2, modified: 2, count: 1, ...lifetime };
-    expect(rows.map(({ record }) => record)).toEqual(new Array(5).fill(wanted));
-  }
 });

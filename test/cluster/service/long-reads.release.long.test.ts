@@ -53,13 +53,10 @@ async function started(role, config) {
   return { client, fill, machine, db: machine.server.services.member.db };
 }
 
-test.each([
-  ["leader", 6],
-  ["follower", 5],
-])(
-  "a long transaction on a %s of level %d enters no log, and shows one revision beside writes",
-  async (role, levelMax) => {
-    const { client, db } = await started(role, { levelMax });
+test.each(["leader", "follower"])(
+  "a long transaction on a %s enters no log, and shows one revision beside writes",
+  async (role) => {
+    const { client, db } = await started(role);
     using proposed = spyOn(Driver.prototype, "propose");
     const read = db.transact(
       me,

@@ -31,7 +31,7 @@ export interface RawReply {
 export class RawClient {
   readonly #end: ClientEnd;
 
-  constructor(world: World, machine: Machine, level = supportedLevel) {
+  constructor(world: World, machine: Machine, { level }: { level?: number } = { level: supportedLevel }) {
     const hello = makeHello({ clusterId: noId, nodeId: noId, role: "client", purpose: "client", level });
     this.#end = new ClientEnd(world, machine.address, hello);
   }

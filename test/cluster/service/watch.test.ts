@@ -258,10 +258,9 @@ test("of 100,000 watches of one client, 20,000 work and the others are refused w
 }, 60_000);
 
 test("a watch that cannot start says why", async () => {
-  await start(1, {}, { levelMax: 1 });
+  await start(1);
   const reasonOf = async (options: object) =>
     (await new Lines(client.watch({ timeoutMs: 200, ...options })).failure()).message;
-  expect(await reasonOf({})).toContain("A watch needs level 2, and this node has level 1");
   await world.stop();
   for (const options of [{}, { from: 2 }])
     expect(await reasonOf(options)).toMatch(/^Cannot watch: .*sim:7001/);

@@ -1,4 +1,5 @@
 /** Servers in this process, on real ports, and the dials that tests try on them. */
+
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import type { TlsOptions } from "../../../src/client/client-options.ts";
@@ -7,6 +8,7 @@ import { type KVClient, makeKVClient } from "../../../src/client/kv-client.ts";
 import type { ServerConfig } from "../../../src/config/config.ts";
 import { parseServerConfig } from "../../../src/config/server-config.ts";
 import { realClientEnv } from "../../../src/env/client-env.ts";
+import { supportedLevel } from "../../../src/kv/feature-level.ts";
 import { ClientEnd } from "../../../src/rpc/client-end.ts";
 import { withCredentials } from "../../../src/rpc/dial-credentials.ts";
 import { type Hello, makeHello, noId } from "../../../src/rpc/hello.ts";
@@ -69,7 +71,14 @@ export class Stage {
   /** Dials once, by default as a client. Returns the connection, or why there is none. */
   async dial(port: number, tls?: TlsOptions, fields: Partial<Hello> = {}): Promise<ClientEnd | string> {
     const { clock, net } = realClientEnv();
-    const hello = makeHello({ clusterId: noId, nodeId: noId, role: "client", purpose: "client", ...fields });
+    const hello = makeHello({
+      clusterId: noId,
+      nodeId: noId,
+      role: "client",
+      purpose: "client",
+      level: supportedLevel,
+      ...fields,
+    });
     const env = { clock, net: withCredentials(net, tls && credentialsOf(tls)) };
     const result = await connectAll(env, { host, port }, hello, 30_000);
     if (!result.ok) return result.text;

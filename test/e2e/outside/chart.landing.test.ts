@@ -7,7 +7,7 @@ import { binary } from "../../support/processes/binary.ts";
 import { cleanUp, temporaryDirectory } from "../../support/processes/processes.ts";
 import { chartOf, installHelm, packChart, parentChart, renderChart, templateOf } from "./artifacts.ts";
 import { outputOf, run } from "./programs.ts";
-import { commitOf, programOf } from "./release-programs.ts";
+import { commitOf, previousRelease, programOf } from "./release-programs.ts";
 
 // Goal: the Helm chart renders valid objects, which can be upgraded and rolled back. Its pods run in image.test.ts,
 // statefulset.long.test.ts and test/machines/kubernetes.test.ts.
@@ -100,9 +100,9 @@ test("with all features, each object fits its schema of Kubernetes", async () =>
   ).toBeUndefined();
 });
 
-test("with all features, this release and 0.9.0 accept the configuration and the variables", async () => {
+test("with all features, this release and the previous one accept the configuration and the variables", async () => {
   const { ConfigMap, StatefulSet } = await renderChart(everything);
-  const older = await renderChart({ ...everything, image: { ...image, tag: "0.9.0" } });
+  const older = await renderChart({ ...everything, image: { ...image, tag: previousRelease } });
   const cwd = temporaryDirectory();
   await $`${binary} cert ca --dir . && ${binary} cert server --dir . kvraft-0 kvraft-0.members.kvraft.svc
     mv kvraft-0.crt tls.crt && mv kvraft-0.key tls.key && ${binary} snapshot keygen backup.key`
@@ -114,7 +114,7 @@ test("with all features, this release and 0.9.0 accept the configuration and the
   expect(older.ConfigMap.data).toEqual(ConfigMap.data);
   for (const [program, objects] of [
     [binary, { StatefulSet }],
-    [await programOf("0.9.0"), older],
+    [await programOf(previousRelease), older],
   ]) {
     const variables = podIn(objects).containers[0].env.map(({ name, value }) => [name, here(value)]);
     const env = { ...Object.fromEntries(variables), AWS_ACCESS_KEY_ID: "a", AWS_SECRET_ACCESS_KEY: "b" };
@@ -123,8 +123,8 @@ test("with all features, this release and 0.9.0 accept the configuration and the
   }
 });
 
-test("no value and no version changes what Kubernetes forbids to change in the StatefulSet of 0.9.0", async () => {
-  const file = await $`git show ${commitOf("0.9.0")}:ops/kubernetes/kvraft.yml`.text();
+test("no value and no version changes what Kubernetes forbids to change in the StatefulSet of the previous release", async () => {
+  const file = await $`git show ${commitOf(previousRelease)}:ops/kubernetes/kvraft.yml`.text();
   const old = parseAllDocuments(file).map((document) => document.toJS());
   const fixedOf = (objects) => {
     const { replicas, template, updateStrategy, ...fixed } = objects.find(
@@ -180,15 +180,6 @@ test("the hook needs nothing that the release creates, and removes only the char
   );
   const names = ["kvraft-0", "kvraft-14", "kvraft-15", "kvraft-extra", "shop-kvraft-1"];
   expect(names.filter((name) => within.match(`${name}.members.kvraft.svc:5001`))).toEqual(names.slice(0, 2));
-});
-
-test.each([
-  ["0.10.0", false],
-  ["v0.9.0-corp", false],
-  ["0.100.0", true],
-  ["stable", true],
-])("an image with the tag %s has a hook: %p", async (tag, hasHook) => {
-  expect("Job" in (await renderChart({ image: { ...image, tag } }))).toBe(hasHook);
 });
 
 test("two releases in one namespace share no name, and select only their own pods", async () => {
@@ -318,9 +309,9 @@ test("a drill restores with the key and the S3 server of the backups, and makes 
   ]);
 });
 
-test("with only the defaults of 0.10.0, as under --reuse-values, the chart renders the same objects", async () => {
+test("with only the defaults of the previous release, as under --reuse-values, the chart renders the same objects", async () => {
   const chart = `${temporaryDirectory()}/kvraft`;
-  await $`cp -rL ops/helm/kvraft ${chart} && cp ${await chartOf("0.10.0")}/values.yaml ${chart}`;
+  await $`cp -rL ops/helm/kvraft ${chart} && cp ${await chartOf(previousRelease)}/values.yaml ${chart}`;
   for (const values of [{ image }, { ...everything, podSecurityContext: { runAsUser: 7 } }])
     expect(await templateOf(values, { chart })).toBe(await templateOf(values));
 });

@@ -1,11 +1,10 @@
-// Goal: what full disks do on real file systems, and beside earlier releases. These tests need root.
+// Goal: what full disks do on real file systems. These tests need root.
 import { afterAll, expect, test } from "bun:test";
 import {
   closeSync,
   existsSync,
   mkdirSync,
   openSync,
-  readdirSync,
   readFileSync,
   renameSync,
   rmSync,
@@ -20,15 +19,12 @@ import { BunDisk } from "../../../src/env/disk/bun-disk.ts";
 import { segmentName } from "../../../src/raftlog/segment.ts";
 import { SpareSegment, spareName } from "../../../src/raftlog/spare-segment.ts";
 import { sendLargeUpkeep } from "../../faults/sim/large-upkeep.ts";
-import { binary } from "../../support/processes/binary.ts";
 import { Cluster } from "../../support/processes/cluster.ts";
 import { installDebianPackages } from "../../support/processes/install.ts";
 import { atEnd, cleanUp, temporaryDirectory } from "../../support/processes/processes.ts";
-import { mountTmpfs, resizeTmpfs } from "../../support/processes/tmpfs.ts";
 import { isThorough } from "../../support/repetitions.ts";
 import { hangMs, until } from "../../support/wait.ts";
-import { fill, takeAllBlocks, untilItWrites, value } from "../disks/filling.ts";
-import { programOf } from "./release-programs.ts";
+import { fill, untilItWrites, value } from "../disks/filling.ts";
 
 afterAll(cleanUp);
 
@@ -169,52 +165,6 @@ test("a server on a volume that ext4 has made read-only may be started again, an
   expect(await cluster.servers[0].ended()).toBe(3);
   expect(cluster.logOf(0)).toMatch(/read-only.*mount it for writing/);
   expect(cluster.logOf(0)).not.toContain("chown");
-});
-
-test("0.10.0 starts on a directory with a spare segment, and removes that", async () => {
-  const disk = await mountImage("ext4", 64);
-  await using cluster = await Cluster.start({ nodes: 1, dataDir: () => join(disk, "data") });
-  await cluster.client(patient).put("kept", "yes");
-  await cluster.stop(0);
-  expect(readdirSync(join(disk, "data/log"))).toContain(spareName);
-  Object.assign(cluster.servers[0], { binary: await programOf("0.10.0") }).start();
-  expect(await cluster.client(patient).get("kept")).toBe("yes");
-  expect(readdirSync(join(disk, "data/log"))).not.toContain(spareName);
-});
-
-test("a rollback on a full disk is warned of, and after 0.9.0 has used up the reserve, the named bytes are a way out", async () => {
-  const disk = mountTmpfs("32m")!;
-  await using cluster = await Cluster.start({ nodes: 1, dataDir: () => join(disk, "data") });
-  const [server, client] = [cluster.servers[0], cluster.client(patient)];
-  await fill(client, 16 * mebibyte, async () =>
-    (await cluster.cli(["upgrade", "status"])).stdout.includes("the disk is full"),
-  );
-  await cluster.stop(0);
-  Object.assign(server, { binary: await programOf("0.9.0") }).start();
-  for (let number = 0; server.isRunning; number++)
-    await client.put(`k/old/${number}`, value, { timeoutMs: 500 }).catch(() => {});
-  // That release may end before it has taken the last blocks.
-  takeAllBlocks(disk);
-  Object.assign(server, { binary }).start();
-  const [{ disk: found }] = await cluster.awaitStatus(
-    "missing bytes",
-    ([node]) => node.disk?.missingBytes > 0 && node.role === "leader",
-  );
-  expect(resizeTmpfs(disk, `${32 * mebibyte + found.missingBytes}`)).toBe(true);
-  await until("the keys are deleted", () => client.deleteRange({ prefix: "k/" }).catch(() => false));
-  await client.compact();
-  await untilItWrites(client);
-});
-
-test("a small member of this release does not hold up a quorum of 0.9.0", async () => {
-  const disks = [mountTmpfs("16m")!, temporaryDirectory(), temporaryDirectory()];
-  await using cluster = new Cluster({ dataDir: (index) => join(disks[index], "data") });
-  for (const [index, server] of cluster.servers.entries())
-    Object.assign(server, { binary: index === 0 ? binary : await programOf("0.9.0") }).start();
-  await cluster.awaitEqual();
-  const client = cluster.client(patient);
-  for (let number = 0; number < 200; number++) await client.put(`k/${number}`, value);
-  await cluster.awaitStatus("a member that is left behind", ([node]) => node.disk?.isLeftBehind);
 });
 
 // btrfs copies on write, and only estimates its free space.

@@ -22,7 +22,6 @@ import {
   urlOf,
   withListeners,
 } from "./health-surfaces.ts";
-import { programOf } from "./release-programs.ts";
 
 const promtool = join((await installDebianPackages("prometheus")).root, "usr/bin/promtool");
 const { root, environment } = await installDebianPackages("chromium", "chromium-common", "fonts-dejavu-core");
@@ -240,44 +239,4 @@ test("fenced, and a split brain", async () => {
   expect((await fetch(`${url}?exclude=roles`)).status).toBe(404);
   await atSource.standby.promote({ force: "drill" });
   await expectState("split brain", standby);
-});
-
-test("a member of 0.9.0 is judged by the same rules, and its command agrees about ours", async () => {
-  await using cluster = withListeners(new Cluster());
-  const older = await programOf("0.9.0");
-  cluster.servers[2].binary = older;
-  startAll(cluster);
-  await using page = await openConsole(cluster, 0);
-  const expectOlder = (codes, health, header) =>
-    expectAtOnce(
-      `0.9.0 with ${codes}`,
-      async () => ({
-        ...(await askCommands(cluster, 2)),
-        readyz: await askProbes(cluster, 2, "/readyz"),
-        ...(await readConsole(page, cluster.address(2))),
-      }),
-      {
-        ...{ status: codes, statusText: codes, leaderLines: 1, health: [health, codes.length, ...codes] },
-        ...{ readyz: [200, 200, 200], header: [header], badge: [codes[0] ?? "Healthy"] },
-        ...{ version: ["<0.10.0"], greenLags: 0 },
-      },
-    );
-  await expectOlder([], "healthy", "3 of 3 healthy");
-  for (const command of [["status"], ["member", "list"]]) {
-    const versions = async () => (await cluster.cli(command)).stdout.match(/\S*0\.\d+\.0$/gm).sort();
-    await expectAtOnce(`the versions in ${command}`, versions, [version, version, "<0.10.0"]);
-  }
-  const probe = { headers: { Prefer: "exclude=role" } };
-  await until(
-    "0.9.0 passes the StatefulSet's probe",
-    async () => (await fetch(`${urlOf(cluster, 2)}/readyz`, probe)).ok,
-  );
-
-  damageLog(cluster.dataDir(2));
-  await cluster.cli(["scrub"]);
-  await expectOlder(["Corrupt"], "degraded", "2 of 3 healthy");
-  damageLog(cluster.dataDir(1));
-  await cluster.cli(["scrub"]);
-  const { stdout } = Bun.spawnSync([older, "-e", cluster.endpoints, "health"]);
-  expect(`${stdout}`).toContain(`${cluster.address(1)}: The scrub has found corruption`);
 });

@@ -13,7 +13,7 @@ import { isThorough } from "../../support/repetitions.ts";
 import { until } from "../../support/wait.ts";
 import { awaitFollowing, nameSource, startAll } from "../standby/sites.ts";
 import { LimitedCluster } from "./cgroups.ts";
-import { previousRelease, programOf } from "./release-programs.ts";
+import { notFinalized, previousRelease, programOf } from "./release-programs.ts";
 
 // Goal: with the manual's minimum of memory, each limit of the state is served or refused, and the kernel kills nobody.
 // Method: a leader, a follower and a standby each get a cgroup of 256 MiB, and a client watches all keys with their
@@ -359,6 +359,7 @@ test("leases follow the member with the least memory, also when its limit change
 test("a member that is killed in a large deletion says so, and recovers, also under the previous release", async () => {
   await using cluster = new LimitedCluster([2048, 2048, 2048], {
     limits: { memtableBytes: "1MiB", agreementEntries: 1 },
+    settings: notFinalized,
   });
   startAll(cluster);
   const leader = await cluster.awaitLeader();

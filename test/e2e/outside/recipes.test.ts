@@ -11,7 +11,7 @@ import { until } from "../../support/wait.ts";
 import { Project } from "../package/project.ts";
 import { root, run, runtimes } from "../package/run.ts";
 import { bundle, deno, tools } from "./application-tools.ts";
-import { programOf } from "./release-programs.ts";
+import { previousRelease, programOf } from "./release-programs.ts";
 
 // Goal: the programs of docs/recipes.md compile as strict TypeScript against the installed kvraft-client, and do what the
 // page says, on each runtime and in each bundler.
@@ -289,7 +289,7 @@ test("the inventory keeps its index, and its limit when programs run at once", a
   expect(await inventory("C")).toMatch(/^([v-z]: 1\n){3}$/);
 });
 
-test.each(["this build", "0.14.0"])(
+test.each(["this build", previousRelease])(
   "transact has its types, and works on each runtime with servers of %s",
   async (build) => {
     await using cluster = new Cluster({ nodes: 1 });

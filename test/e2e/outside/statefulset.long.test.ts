@@ -12,7 +12,7 @@ import { Kubernetes } from "./kubernetes.ts";
 import { makeImage } from "./pods/container.ts";
 import { makeNetwork, Site } from "./pods/site.ts";
 import { background, outputOf } from "./programs.ts";
-import { commitOf, programOf } from "./release-programs.ts";
+import { commitOf, previousRelease, programOf } from "./release-programs.ts";
 
 // Goal: the manifests and the chart give a cluster that needs no person. Method: a real API server and real controllers,
 // whose own database is kvraft, and a stand-in for the kubelet. Each test begins where the one before it has ended.
@@ -22,7 +22,7 @@ afterAll(cleanUp);
 const ops = join(import.meta.dir, "../../../ops/kubernetes");
 const plainFile = readFileSync(join(ops, "kvraft.yml"), "utf8");
 const image = /image: (.*)/.exec(plainFile)[1];
-const oldImage = image.replace(/:.*/, ":0.5.0");
+const oldImage = image.replace(/:.*/, `:${previousRelease}`);
 const names = ["kvraft-0", "kvraft-1", "kvraft-2"];
 const repository = image.replace(/:.*/, "");
 
@@ -41,7 +41,7 @@ beforeAll(async () => {
     "statefulset,disruption,endpointslice,pvc-protection,serviceaccount,garbagecollector,job",
     "--leader-elect=false",
   );
-  images = { [image]: makeImage(), [oldImage]: makeImage(await programOf("0.5.0")) };
+  images = { [image]: makeImage(), [oldImage]: makeImage(await programOf(previousRelease)) };
 }, 900_000);
 
 test.skipIf(network === undefined)(
@@ -111,22 +111,19 @@ describe.skipIf(network === undefined)("the StatefulSet", () => {
 
   afterAll(() => kubelet?.stop());
 
-  test("pods of 0.5.0 form a cluster from the plain file of 0.9.0", async () => {
-    const file = await outputOf(["git", "show", `${commitOf("0.9.0")}:ops/kubernetes/kvraft.yml`]);
+  test("pods of the previous release form a cluster from its plain file", async () => {
+    const file = await outputOf(["git", "show", `${commitOf(previousRelease)}:ops/kubernetes/kvraft.yml`]);
     await kubectl("apply -f -", file.replace(/image: .*/, `image: ${oldImage}`));
     await settled();
-    expect((await kubelet.exec(names[0], "kvraft", "version")).stdout).toContain("0.5.0");
+    expect((await kubelet.exec(names[0], "kvraft", "version")).stdout).toContain(previousRelease);
     site.startWriter();
   });
 
-  test("the overlay upgrades them under load, and the level rises", async () => {
+  test("the overlay upgrades them under load", async () => {
     const ids = idsOf(await settled());
     await kubectl(`apply -k ${ops}`);
     expect(idsOf(await settled())).toEqual(ids);
-    await eventually("the level is above that of 0.5.0", async () => {
-      const { stdout } = await kubelet.exec(names[0], "kvraft", "status", "-o", "json");
-      return Number(/"level":(\d+)/.exec(stdout)?.[1]) > 4;
-    });
+    expect((await kubelet.exec(names[0], "kvraft", "version")).stdout).not.toContain(previousRelease);
   });
 
   test("Helm takes the cluster over as the manual says, and restarts no pod", async () => {
@@ -319,15 +316,14 @@ describe.skipIf(ipv6Network === undefined)(
 );
 
 describe.skipIf(network === undefined || !isThorough)(
-  "a release of 0.10.0, with TLS and authentication",
+  "a release of the previous chart, with TLS and authentication",
   () => {
     let site, chart, certs;
     const upgrade = (values) => site.helm(`upgrade safe ${chart} --reuse-values`, values);
 
     beforeAll(async () => {
       [chart, certs] = [await packChart(), temporaryDirectory()];
-      const previous = { [`${repository}:0.10.0`]: makeImage(await programOf("0.10.0")) };
-      site = new Site(kube, "safe", makeNetwork(), { ...images, ...previous });
+      site = new Site(kube, "safe", makeNetwork(), images);
       await site.start();
       const pods = site.podNames(3);
       await $`${binary} cert ca --dir . && ${binary} cert server --dir . ${pods} ${pods.map((pod) => site.hostOf(pod))}`
@@ -347,7 +343,7 @@ describe.skipIf(network === undefined || !isThorough)(
       const files = `--from-file=${certs}/ca.crt --from-file=tls.crt=${certs}/${site.name}-0.crt --from-file=tls.key=${certs}/${site.name}-0.key`;
       await site.kubectl(`create secret generic tls ${files}`);
       await site.kubectl("create secret generic root --from-literal=password=long-and-secret");
-      await site.helm(`install safe ${await chartOf("0.10.0")}`, {
+      await site.helm(`install safe ${await chartOf(previousRelease)}`, {
         image: { repository },
         replicas: 1,
         tls: { secret: "tls" },
@@ -365,7 +361,7 @@ describe.skipIf(network === undefined || !isThorough)(
       site.startWriter({ tls, user: "root", password: "long-and-secret" });
       await upgrade({ replicas: 3 });
       await site.settled();
-      expect(await site.command("version")).not.toContain("0.10.0");
+      expect(await site.command("version")).not.toContain(previousRelease);
     });
 
     test("an upgrade cures a shrink that was interrupted after its hook", async () => {
@@ -446,11 +442,10 @@ describe.skipIf(network === undefined || !isThorough)(
       await site.settled();
     });
 
-    test("the image goes back to 0.10.0, which has no hook and refuses to shrink", async () => {
-      await upgrade({ image: { tag: "0.10.0" } });
+    test("the image goes back to the previous release", async () => {
+      await upgrade({ image: { tag: previousRelease } });
       await site.settled();
-      expect(await site.command("version")).toContain("0.10.0");
-      await expect(upgrade({ replicas: 1 })).rejects.toThrow("the cluster could lose its quorum");
+      expect(await site.command("version")).toContain(previousRelease);
     });
   },
 );

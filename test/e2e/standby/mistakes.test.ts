@@ -206,19 +206,6 @@ test("a value beyond its limit halts it with the key and the setting, until the 
   expect(await recordsOf(atStandby)).toEqual(await recordsOf(atSource));
 });
 
-test("a source below level 8 seeds nothing until its level has risen", async () => {
-  await using sites = new Sites({ settings: { levelMax: 7 } }, {});
-  const { source, standby } = sites;
-  startAll(source);
-  await source.client(patient).put("k", "v");
-  startAll(standby);
-  await awaitLog(standby, /level/);
-  await standby.awaitStatus("the cause", ([{ problems }]) => /level (7|8)/.test(`${problems}`));
-  source.configure(0, undefined, {});
-  await restartAll(source);
-  await awaitFollowing(standby);
-});
-
 test("a wrong clock at the standby ends nothing early, and does not falsify the lag", async () => {
   await using sites = new Sites();
   const ahead = join(sites.standby.directory, "ahead");

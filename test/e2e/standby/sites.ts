@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { clusterRoleOf } from "../../../src/api/cluster-role.ts";
 import type { StandbyStatus } from "../../../src/api/status.ts";
 import { Prng } from "../../../src/env/prng.ts";
+import { minSupportedLevel } from "../../../src/kv/feature-level.ts";
 import { frameKind } from "../../../src/rpc/frame.ts";
 import { method } from "../../../src/rpc/method.ts";
 import { Cluster, type ClusterOptions } from "../../support/processes/cluster.ts";
@@ -157,7 +158,9 @@ export class Sites {
   async start(fill = (client): Promise<unknown> => client.put("seeded", "1")) {
     startAll(this.source);
     const [atSource, atStandby] = [this.source.client(patient), this.standby.client(patient)];
-    await this.source.awaitStatus("level 8", (nodes) => nodes.every(({ level }) => level >= 8));
+    await this.source.awaitStatus("its level", (nodes) =>
+      nodes.every(({ level }) => level >= minSupportedLevel),
+    );
     await fill(atSource);
     startAll(this.standby);
     await awaitFollowing(this.standby);
@@ -170,8 +173,11 @@ export class Sites {
 }
 
 /** Starts two sites that name each other, with a link that can be cut. The primary counts as having kept running. */
-export async function startPair(programs: { source?: string; standby?: string } = {}) {
-  const sites = new Sites();
+export async function startPair(
+  programs: { source?: string; standby?: string } = {},
+  options: ClusterOptions = {},
+) {
+  const sites = new Sites(options);
   const { source, standby } = sites;
   for (const [site, program] of Object.entries(programs)) sites[site].servers[0].binary = program;
   const links = [new Link(standby, source), new Link(source, standby)];

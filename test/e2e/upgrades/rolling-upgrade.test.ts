@@ -23,7 +23,6 @@ test("three servers are upgraded one by one under load, and the level rises at t
   const timings = { heartbeat: "50ms", electionMin: "1500ms", electionMax: "3s" };
   await using cluster = await Cluster.start({ timings });
   const newer = await buildNextRelease();
-  // A new cluster begins at level 1.
   await awaitLevel(cluster, supportedLevel);
   const workload = new Workload([0, 1].map(() => cluster.client({ timeoutMs: 20_000 })));
   workload.slowDown();

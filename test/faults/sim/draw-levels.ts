@@ -3,8 +3,8 @@ import { supportedLevel, testLevel } from "../../../src/kv/feature-level.ts";
 import type { Incident, Plan } from "./plan.ts";
 
 /**
- * Most machines begin with an old build: that of the last release, or one of level 1. In half of the worlds all of them are upgraded soon, so that the level can rise
- * while other things go wrong. In the other worlds some machines are upgraded only at the end.
+ * Most machines begin with the build of the last release. In half of the worlds all of them are upgraded soon, so that the
+ * level can rise while other things go wrong. In the other worlds some machines are upgraded only at the end.
  */
 export function withUpgrades(plan: Plan, prng: Prng): Plan {
   const areSoon = prng.chance(1, 2);
@@ -18,8 +18,6 @@ export function withUpgrades(plan: Plan, prng: Prng): Plan {
     const isLeft = !areSoon && prng.chance(1, 3);
     return level === testLevel || isLeft ? [] : [{ atMs, kind: "upgrade", target, forMs }];
   });
-  if (prng.chance(1, 2))
-    for (const machine of machines) if (machine.level === supportedLevel) machine.level = 1;
   return { ...plan, machines, incidents: [...plan.incidents, ...upgrades].sort((a, b) => a.atMs - b.atMs) };
 }
 

@@ -128,17 +128,6 @@ export class SimOperator {
     });
   }
 
-  /** Also works after `stop`: removing the dead cannot cost the majority. */
-  removeDead(ids: readonly string[]): void {
-    this.#do("remove the dead", async () => {
-      const { members } = await this.#client.members();
-      const remove = members.map(({ nodeId }) => nodeId).filter((id) => ids.includes(id));
-      if (remove.length === 0) return;
-      this.#world.asked({ remove });
-      await this.#client.changeMembers({ remove });
-    });
-  }
-
   /** Replaces a machine by the new machine `by`, or by any new machine. */
   replace(machine: SimMachine, by?: SimMachine): void {
     const id = this.#world.idOf(machine);

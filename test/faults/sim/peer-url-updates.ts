@@ -14,16 +14,16 @@ export async function updatePeerUrls(own, clock, machines) {
     await new Promise((resume) => clock.after(300, resume));
     const { member } = server.services;
     if (member === undefined) continue;
-    await update(own, member.membership, member.nodeId, own.peerUrl);
+    await update(member.membership, member.nodeId, own.peerUrl);
     // A server that has moved before it got any state cannot be asked itself.
     for (const { server, peerUrl } of machines) {
       const { nodeId, membership } = server?.services.member ?? {};
-      if (membership?.list.length === 0) await update(own, member.membership, nodeId, peerUrl);
+      if (membership?.list.length === 0) await update(member.membership, nodeId, peerUrl);
     }
   }
 }
 
-async function update(own, membership, nodeId, url) {
+async function update(membership, nodeId, url) {
   const urlOf = (member) => member?.peerUrls?.[0];
   const listed = urlOf(membership.list.find((member) => member.nodeId === nodeId));
   if (listed === undefined || listed === url) return;
@@ -34,7 +34,5 @@ async function update(own, membership, nodeId, url) {
     await membership.update(requester, moved, [wanted]);
   } catch (error) {
     if (!(error instanceof ServiceError)) throw error;
-    if (error.status === "ErrLevel" || error.message.includes("start or remove the members"))
-      own.onLevelNeeded();
   }
 }

@@ -97,8 +97,6 @@ export class SimMachine {
   onWiped: (machine: SimMachine) => void = () => {};
   /** Called when the server sets its directory aside. */
   onSetAside: (machine: SimMachine) => void = () => {};
-  /** Called when an update of a peer URL is refused, because the cluster's level is too low. */
-  onLevelNeeded: () => void = () => {};
   /** A copy has replaced the directory. */
   wasSetBack = false;
   /** Called when the disk has been set back to an earlier state. */

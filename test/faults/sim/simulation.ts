@@ -1,13 +1,7 @@
 import { formatAddress } from "../../../src/address/address.ts";
 import type { MemberChange } from "../../../src/client/kv-client.ts";
 import { Prng } from "../../../src/env/prng.ts";
-import {
-  historyLevel,
-  leaseLevel,
-  supportedLevel,
-  testLevel,
-  wideLevel,
-} from "../../../src/kv/feature-level.ts";
+import { testLevel } from "../../../src/kv/feature-level.ts";
 import type { Result } from "../../../src/kv/result.ts";
 import type { StateMachine } from "../../../src/kv/state-machine.ts";
 import { assert } from "../../../src/lib/assert.ts";
@@ -173,7 +167,6 @@ export class Simulation implements Observer {
       machine.onWiped = () => this.#wipedOut(machine);
       machine.onSetBack = () => this.#wasSetBack(machine);
       machine.onSetAside = () => this.#setAside(machine);
-      machine.onLevelNeeded = () => this.#removeDead();
     }
     const addresses = addressesOf(this.machines, plan);
     const { timeline, net, trace, history } = this;
@@ -558,14 +551,6 @@ export class Simulation implements Observer {
     });
   }
 
-  /** Members that are dead for good hold the level back. The refusal tells the operator to remove them. */
-  #removeDead(): void {
-    const survivors = this.#survivors;
-    if (survivors === undefined || !this.#operator.isIdle) return;
-    const dead = this.machines.filter((machine) => !survivors.includes(machine));
-    this.#operator.removeDead([...dead.flatMap((each) => this.#idOf(each) ?? []), ...this.#raft.wipedIds]);
-  }
-
   #upgradeNow(machine: SimMachine): void {
     if (machine.level === testLevel) return;
     machine.kill();
@@ -654,7 +639,7 @@ export class Simulation implements Observer {
     const probes = [
       ...this.clients.map((client) => () => this.#probe(client)),
       ...this.#programs.map((program) => () => this.#probeProgram(program)),
-      ...(this.#levels.level < leaseLevel ? [] : this.#lockHolders).map((holder) => () => holder.probe()),
+      ...this.#lockHolders.map((holder) => () => holder.probe()),
     ];
     // With fewer sessions than clients, concurrent probes can evict each other's sessions without end.
     const hasFewSessions = this.plan.thresholds?.sessions.count !== undefined;
@@ -684,27 +669,16 @@ export class Simulation implements Observer {
       ),
     );
     this.#checkLastSilence(core);
-    if (this.#levels.level < historyLevel) return;
     this.#watchers.catchUp(calmMsMax);
-    if (this.#etcdClients.length > 0) this.#awaitLevelOfEtcd();
     const { revision } = this.#state.versions;
     this.#loop.until(`every watch of etcd's clients reaches revision ${revision}`, calmMsMax, () =>
       this.#etcdClients.every(({ watcher }) => watcher.hasReached(revision)),
     );
   }
 
-  /** Below this level the members refuse etcd's clients, and a lost member holds the level back until it is removed. */
-  #awaitLevelOfEtcd(): void {
-    this.#loop.until("the cluster has the feature level of etcd's API", this.#calmMsMax, () => {
-      if (this.#levels.level >= wideLevel) return true;
-      this.#removeDead();
-      return false;
-    });
-  }
-
   /** In a sound and idle cluster, a lease and a key are gone within a second after their time. */
   #checkExpiry(core: readonly SimMachine[]): void {
-    if (this.#holders.length === 0 || this.#levels.level < leaseLevel) return;
+    if (this.#holders.length === 0) return;
     const names = this.#holders[0]!.leaveBehind();
     this.#loop.until("a lease is granted", this.#calmMsMax, () => names.length > 0);
     this.#loop.until(
@@ -763,16 +737,12 @@ export class Simulation implements Observer {
     return probe;
   }
 
-  /**
-   * Lets a program make calls until some of them succeed. If a member with an old build is lost, the cluster may never have
-   * the level for them.
-   */
+  /** Lets a program make calls until some of them succeed. */
   #probeProgram(program: SimProgram): { isDone: boolean } {
     const probe = { isDone: false };
     const run = async () => {
       for (let left = 5; left > 0; ) {
         const { outcome } = await program.run();
-        if (this.#levels.level < supportedLevel) break;
         if (outcome === "ok") left--;
       }
       probe.isDone = true;

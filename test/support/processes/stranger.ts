@@ -132,11 +132,15 @@ export function frame(
   return writer.take();
 }
 
-/** The hello of a peer names the level of this build. With a lower level, the server would refuse the peer at once. */
+/** The hello names the level of this build. With a lower level, the server would refuse it. */
 export function hello(fields: Partial<Hello> = {}): Uint8Array {
   const base = makeHello({ clusterId: noId, nodeId: noId, role: "client", purpose: "client" });
-  const level = fields.role === "peer" ? { level: supportedLevel } : {};
-  return frame(frameKind.hello, 0, (writer) => encodeHello(writer, { ...base, ...level, ...fields }), 0);
+  return frame(
+    frameKind.hello,
+    0,
+    (writer) => encodeHello(writer, { ...base, level: supportedLevel, ...fields }),
+    0,
+  );
 }
 
 export const getOf = (key: string, requestId: number) =>

@@ -4,8 +4,6 @@ import {
   alarmsOf,
   checksOf,
   conditionCodes,
-  conditionsOf,
-  formingMessage,
   judge,
   messagesOf,
   ruleFor,
@@ -149,23 +147,6 @@ test("an alarm of the source fails health too, and liveness sees only the alarm 
     ["NOSPACE"],
   ]);
   expect(codesWith(({ alarm, severity }) => alarm && severity !== "error")).toEqual([]);
-});
-
-test("the role of a server before 0.10.0 becomes a condition, and a newer server's conditions stay as they are", () => {
-  const linesOfOld = (fields) => linesOf(conditionsOf({ role: "follower", leader: "a:1", ...fields }));
-  const trouble = { kind: "halted", text: "halt" };
-  expect(linesOfOld({})).toEqual([]);
-  expect(linesOfOld({ leader: "" })).toEqual([expect.stringMatching(/^NoQuorum/)]);
-  expect(linesOfOld({ role: "waiting" })[0]).toBe(`Forming: ${formingMessage}`);
-  expect(linesOfOld({ role: "waiting", problems: ["seeds"] }).slice(1)).toEqual(["OtherError: seeds"]);
-  expect(linesOfOld({ standby: { role: "following" }, problems: ["slow"] })).toEqual(["OtherError: slow"]);
-  expect(linesOfOld({ standby: { role: "fenced" }, problems: ["fence"] })).toEqual(["Fenced: fence"]);
-  expect(linesOfOld({ standby: { role: "fenced", trouble }, problems: ["slow", "halt"] })).toEqual([
-    "Fenced: This cluster is fenced",
-    "StandbyHalted: halt",
-    "OtherError: slow",
-  ]);
-  expect(linesOfOld({ leader: "", conditions: holding("Corrupt") })).toEqual(["Corrupt: Corrupt"]);
 });
 
 const mib = 1024 * 1024;

@@ -1,14 +1,7 @@
 import { expect, test } from "bun:test";
 import { parse } from "yaml";
 import { judgeCluster } from "../../../src/api/cluster-health.ts";
-import {
-  checksOf,
-  conditionCodes,
-  conditionsOf,
-  judge,
-  ruleFor,
-  thresholds,
-} from "../../../src/api/conditions.ts";
+import { checksOf, conditionCodes, judge, ruleFor, thresholds } from "../../../src/api/conditions.ts";
 import { nodeStatusOf } from "../../../src/api/status.ts";
 import { verdictOn } from "../../../src/cli/status/health.ts";
 import { healthOf } from "../../../web/cluster/health.ts";
@@ -59,11 +52,12 @@ test("the command and the console judge followers by the age of their data, and 
     role: "voter",
     lag: 20_000,
   }));
-  const verdicts = (behind) => {
+  const verdicts = (Behind) => {
+    const conditions = judged({ found: { Behind } });
     const nodes = [
       nodeOf("a:1", { role: "leader", followers }),
-      nodeOf("b:1", { behind }),
-      nodeOf("c:1", { behind }),
+      nodeOf("b:1", { conditions }),
+      nodeOf("c:1", { conditions }),
     ];
     return [verdictOn(nodes).health, healthOf({ self: "", nodes }, undefined).text];
   };
@@ -79,28 +73,16 @@ test("a code or a severity of a newer server counts, unless it is a warning", ()
 
 test("a member of another term, and a cut-off member's outdated role, are shown with their addresses", () => {
   const followers = ["b:1", "c:1"].map((address) => ({ nodeId: address, address }));
-  const fenced = { standby: { role: "fenced" }, problems: ["It is fenced"], term: 1 };
+  const fenced = {
+    standby: { role: "fenced" },
+    conditions: judged({ found: { Fenced: "It is fenced" } }),
+    term: 1,
+  };
   const nodes = [nodeOf("a:1", { role: "leader", followers }), nodeOf("b:1", {}), nodeOf("c:1", fenced)];
   expect(verdictOn(nodes).problems).toEqual([
     "c:1: It is fenced",
     "c:1: This member has not joined the present term",
   ]);
-});
-
-test("each problem of a server before 0.10.0 becomes one condition", () => {
-  const fields = {
-    problems: ["stall", "quota", "corruption"],
-    isOverQuota: true,
-    isDamaged: true,
-    warnings: ["soon"],
-  };
-  expect(conditionsOf(nodeOf("a:1", fields)).map(({ code, message }) => `${code} ${message}`)).toEqual([
-    "OverQuota quota",
-    "Corrupt corruption",
-    "OtherError stall",
-    "OtherWarning soon",
-  ]);
-  expect(codesOf(conditionsOf(nodeOf("a:1", { role: "waiting" })))).toEqual(["Forming", "NoQuorum"]);
 });
 
 test("the manual lists every condition with its effect, and each remedy's page exists", async () => {

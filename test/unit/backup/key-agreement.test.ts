@@ -19,7 +19,6 @@ test.each([
   ["a voter without backups has no say", "a", "b", true, [voter("b"), undefined], "b"],
 ])("%s", async (_, before, own, isVoter, voters, after) => {
   const record = {
-    isReplicated: true,
     value: { publicKey: before, writerCount: 0 },
     async update(change) {
       this.value = change(this.value) ?? this.value;

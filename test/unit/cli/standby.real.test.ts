@@ -1,17 +1,23 @@
 import { expect, test } from "bun:test";
+import { judge } from "../../../src/api/conditions.ts";
 import { nodeStatusOf } from "../../../src/api/status.ts";
 import { verdictOn } from "../../../src/cli/status/health.ts";
 import { statusTable } from "../../../src/cli/status/status.ts";
 
 const other = { kind: "kvraft", clusterId: "c1", address: "kvraft://a:1" };
 const following = { role: "following", epoch: 0, other, lagMs: 120, bridgeMs: 600_000 };
-const nodeOf = (address, role, fields) =>
-  nodeStatusOf(address, JSON.stringify({ nodeId: address, role, term: 2, leader: "b:1", ...fields }));
+function nodeOf(address, role, fields) {
+  const conditions = judge({ found: {}, knowsLeader: true, ...fields });
+  return nodeStatusOf(
+    address,
+    JSON.stringify({ nodeId: address, role, term: 2, leader: "b:1", conditions, ...fields }),
+  );
+}
 const notesOf = (nodes) => statusTable(nodes, true).split("\n\n")[1].replaceAll("\n  ", " ").split("\n");
 
 test("the leader's lag counts, and a halt is told once", () => {
   const trouble = { kind: "halted", text: "The standby has \x1b[2Jhalted" };
-  const fields = (lagMs) => ({ standby: { ...following, lagMs, trouble }, problems: [trouble.text] });
+  const fields = (lagMs) => ({ standby: { ...following, lagMs, trouble } });
   const nodes = [nodeOf("b:2", "follower", fields(90_000)), nodeOf("b:1", "leader", fields(120))];
   expect(notesOf(nodes)).toEqual([
     "standby of kvraft://a:1 (cluster c1): halted, lag 0.2s, can catch up after an outage of up to 10m",

@@ -3,16 +3,16 @@ import { World } from "./world.ts";
 
 const dayMs = 86_400_000;
 const upgrade = {
-  oldestVersion: "0.9.0",
+  oldestVersion: "0.15.0",
   pending: [],
   waitedMs: 0,
   finalizeAfterMs: 7 * dayMs,
   newSettings: [],
 };
-const old = { supportedLevel: 8 };
-const current = { version: "0.10.0", supportedLevel: 8, upgrade };
+const old = { version: "0.15.0", supportedLevel: 8 };
+const current = { version: "0.15.1", supportedLevel: 8, upgrade };
 const next = (more = {}) => ({
-  version: "0.11.0",
+  version: "0.16.0",
   supportedLevel: 9,
   upgrade: { ...upgrade, pending: ["teleports"], waitedMs: 2 * dayMs, ...more },
 });
@@ -35,12 +35,12 @@ async function notesOf(...members): Promise<string> {
   return (await worldOf(...members).run("upgrade", "status")).out.split("\n\n")[1]!.replaceAll("\n  ", " ");
 }
 
-test("upgrade status shows each version, also of a release that does not tell it", async () => {
+test("upgrade status shows each version, and the settings that prevent a rollback", async () => {
   const configured = { ...current, upgrade: { ...upgrade, newSettings: ["upgrade"] } };
   expect((await worldOf(old, configured).run("upgrade", "status")).out).toStartWith(
-    "ADDRESS  VERSION  LEVEL\ns1:5001  0.9.0    8\ns2:5001  0.10.0   8\n\n" +
-      "feature level: 8; there is nothing to finalize\nrollback: possible to 0.9.0, with no deadline\n" +
-      "s2:5001: remove the setting upgrade before a rollback to 0.9.0\n",
+    "ADDRESS  VERSION  LEVEL\ns1:5001  0.15.0   8\ns2:5001  0.15.1   8\n\n" +
+      "feature level: 8; there is nothing to finalize\nrollback: possible to 0.15.0, with no deadline\n" +
+      "s2:5001: remove the setting upgrade before a rollback to 0.15.0\n",
   );
 });
 
@@ -49,13 +49,13 @@ test("upgrade status says until when a rollback is possible, and what waits", as
     /remaining members: s2:5001\n.*until the upgrade is finalized\n/,
   );
   expect(await notesOf(next(), next({ waitedMs: dayMs }))).toMatch(
-    /raises it to 9\nrollback: possible to 0.9.0, until \S+Z \(in 6d\).*\nwaiting for level 9: teleports/,
+    /raises it to 9\nrollback: possible to 0.15.0, until \S+Z \(in 6d\).*\nwaiting for level 9: teleports/,
   );
   expect(await notesOf(next(), next({ finalizeAfterMs: undefined }))).toContain(
     "until the upgrade is finalized",
   );
   expect(await notesOf(next({ levelMax: 8 }), next())).toMatch(/levelMax holds it at 8\n.*with no deadline/);
-  const finalized = { ...next({ oldestVersion: "0.11.0", pending: [] }), level: 9 };
+  const finalized = { ...next({ oldestVersion: "0.16.0", pending: [] }), level: 9 };
   expect(await notesOf(finalized, next())).toContain("rollback: only through a backup");
   expect(await worldOf(next(), "away").run("upgrade", "status")).toMatchObject({
     status: 1,
@@ -64,20 +64,14 @@ test("upgrade status says until when a rollback is possible, and what waits", as
 });
 
 test("upgrade status keeps the rollback while the only upgraded member is down", async () => {
-  expect(await notesOf(old, old, "away")).toContain("rollback: possible to 0.9.0");
-});
-
-test("upgrade status says that it does not know the settings of an old release", async () => {
-  const at = (level, oldestVersion) => ({ ...current, level, upgrade: { ...upgrade, oldestVersion } });
-  expect(await notesOf(at(6, "0.7.0"))).toContain("check each configuration file with 0.7.0");
-  expect(await notesOf(at(7, "0.8.0"))).not.toContain("check each");
+  expect(await notesOf(old, old, "away")).toContain("rollback: possible to 0.15.0");
 });
 
 test("upgrade finalize says what it ends, and changes nothing without a yes", async () => {
   const world = worldOf(next(), next());
   world.answers.push("n", "y");
   const declined = await world.run("upgrade", "finalize");
-  expect(declined.out).toMatch(/from 8 to 9.*\nIt enables: teleports.\nIt ends the rollback to 0.9.0/);
+  expect(declined.out).toMatch(/from 8 to 9.*\nIt enables: teleports.\nIt ends the rollback to 0.15.0/);
   expect([declined.status, world.client.finalized]).toEqual([1, []]);
   expect([(await world.run("upgrade", "finalize")).status, world.client.finalized]).toEqual([0, [9]]);
   expect((await world.run("upgrade", "finalize", "--yes", "-o", "json")).out).toBe(

@@ -16,9 +16,7 @@ test.each([
   [`${one}etcd: "2379"`, `${one}etcd: {listen: 127.0.0.1:2379}`],
   [`${one}http: 0.0.0.0:80`, `${one}http: {listen: 0.0.0.0:80}`],
 ])("%j means its long form", (short, long) => {
-  const { longForms, ...config } = parse(short);
-  expect(config).toEqual(parse(long));
-  expect(longForms.length).toBeGreaterThan(0);
+  expect(parse(short)).toEqual(parse(long));
 });
 
 test("a variable adds to a short form", () => {

@@ -84,7 +84,6 @@ test.each([
   ["{of: 'kvraft://own:2'}", "found own:2, an address of this cluster"],
   ["{of: 'http://localhost:2379'}\netcd: {listen: '0.0.0.0:2379'}", "an address of this cluster"],
   ["{of: 'http://own:2379'}\netcd: {listen: '0.0.0.0:2379'}", "an address of this cluster"],
-  ["{of: 'kvraft://a:1'}\nlevelMax: 7", "levelMax: found 7; wanted at least 8"],
 ])("standby: %s is refused", (text, problem) => expect(() => standbyOf(text)).toThrow(problem));
 
 test("a source on another host may have the port on which this server listens at all addresses", () => {

@@ -1,12 +1,6 @@
 import { expect, test } from "bun:test";
 import { EventLog } from "../../../src/kv/history/event-log.ts";
-import { withoutAuthors } from "../../../src/kv/history/event-reader.ts";
-import { eventRowKey } from "../../../src/kv/history/event-row.ts";
-import { decodeRows, writeRow } from "../../../src/leveldb/install/row-chunk.ts";
-import { decodeRecord, encodeRecord } from "../../../src/leveldb/record.ts";
 import { toUtf8 } from "../../../src/lib/bytes.ts";
-import { ByteWriter } from "../../../src/lib/codec.ts";
-import { rowsAtLevel } from "../../../src/replica/older-client-rows.ts";
 import { MapStore } from "../../support/state/map-store.ts";
 
 const principals = [7, 7, 0x7fff_fffe, 0, 0, 7, 7];
@@ -33,20 +27,4 @@ test("an author takes at most five bytes where it changes, and a restart writes 
   expect(logAt(8, true).copyOpenRow()).toEqual(log.copyOpenRow());
   expect(principals.map((_, at) => log.authorOf(at + 2).principal)).toEqual(principals);
   expect(old.authorOf(2)).toEqual({ principal: 0, wallMs: 5 });
-});
-
-test("a client of level 7 gets rows of events without authors", () => {
-  const [old, found] = [logAt(7).copyOpenRow(), logAt(8).copyOpenRow()];
-  expect(withoutAuthors(found)).toEqual(old.row);
-  const chunk = new ByteWriter();
-  const record = encodeRecord({
-    value: found.row,
-    created: 8,
-    count: 1,
-    isComplete: true,
-    isTombstone: false,
-  });
-  writeRow(chunk, { key: eventRowKey(found.place), sequence: 8, record });
-  const [row] = decodeRows(rowsAtLevel(chunk.take(), 7));
-  expect(decodeRecord(row.record).value).toEqual(old.row);
 });

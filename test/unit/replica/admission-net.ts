@@ -27,8 +27,6 @@ export class Process {
   readonly start: ProcessStart;
   readonly admission: Admission;
   isUp = true;
-  /** Whether the build lacks the message `ask-release`. */
-  isOld = false;
   pausedUntilMs = 0;
   readonly #net: AdmissionNet;
   #durableAtMs = 0;
@@ -75,7 +73,6 @@ export class Process {
       memory: memory as unknown as BootStore,
       replicated: () => undefined,
       isMember: () => true,
-      mayAskRelease: (_, id) => !this.isOld && !net.byId(id).isOld,
       isConnected: (_, id) => id !== "" && net.isLinked(this, net.byId(id)),
       send: (_, id, message) => net.send(this, net.byId(id), message),
       hangUp: (_, id) => close(id),

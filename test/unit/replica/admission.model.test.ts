@@ -168,9 +168,7 @@ test("after kills, power cuts, pauses and resets, all members of old and new bui
   eachSeed(150, (prng, seed) => {
     const net = new AdmissionNet(seed);
     Object.assign(net, { syncMs: prng.pick([6, 6, 100]), delayMs: prng.pick([3, 3, 60]) });
-    const oldPercent = prng.pick([0, 0, 50]);
-    const start = (...given: Parameters<AdmissionNet["start"]>): Process =>
-      Object.assign(net.start(...given), { isOld: prng.chance(oldPercent, 100) });
+    const start = (...given: Parameters<AdmissionNet["start"]>): Process => net.start(...given);
     const members = [..."ABCDE"].slice(0, prng.pick([3, 5])).map((name) => start(name, `${name}0`));
     net.clock.run(600);
     for (let step = 1; step <= 4; step++) {

@@ -31,7 +31,6 @@ class World {
   readonly events: string[] = [];
   readonly admission: Admission;
   lastSent: BootMessage | undefined;
-  mayAskRelease = true;
   /** By member and node: the boot in the last question, if that was `ask-release`. */
   readonly #releases = new Map<string, string | undefined>();
   #sent: { readonly to: string; readonly message: BootMessage }[] = [];
@@ -53,7 +52,6 @@ class World {
       ...{ clock, boots, memory, silenceMs },
       replicated: (nodeId) => this.replicated.get(nodeId),
       isMember: (nodeId) => this.members.has(nodeId),
-      mayAskRelease: () => this.mayAskRelease,
       hangUp: (_, bootId) => connected.delete(bootId),
       send: (to, bootId, message) => {
         if (!connected.has(bootId)) return false;
@@ -557,16 +555,6 @@ test("a member also holds a process that it is about to admit", () => {
   world.take();
   world.hear(n3, third, { kind: "ask-release", nodeId: n2, bootId: b.id });
   expect(world.take()).toEqual(["a: holds -?", "d: held"]);
-});
-
-test("members of an older level are asked with the older question", () => {
-  const world = new World();
-  world.mayAskRelease = false;
-  world.admit(n3, startOf(third));
-  world.meet(n2, startOf(b));
-  world.sync();
-  world.hear(n3, third, { kind: "member-answer", nodeId: n2, remembered: nothing });
-  expect(world.events).toEqual(["admitted 2 b"]);
 });
 
 test.each([false, true])(

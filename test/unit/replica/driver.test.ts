@@ -1,5 +1,7 @@
 import { expect, test } from "bun:test";
 import { Prng } from "../../../src/env/prng.ts";
+import { featureLevelCommand } from "../../../src/kv/command.ts";
+import { minSupportedLevel } from "../../../src/kv/feature-level.ts";
 import { type Bytes, emptyBytes } from "../../../src/lib/bytes.ts";
 import { KvraftError } from "../../../src/lib/error.ts";
 import { CrashDisk } from "../../support/simulated/crash-disk.ts";
@@ -15,14 +17,20 @@ test("a refused command or change of the members schedules no turn, because it i
   expect(bench.events).toEqual([]);
 });
 
-test("a leader is not ready before it has applied its first entry", () => {
+test("a leader is not ready before it has applied its first entry, and has the lowest supported level", () => {
   const bench = new Bench(3);
+  const commit = () => {
+    bench.run(20);
+    bench.acknowledge();
+    bench.run(5);
+    return [bench.driver.hasTakenOver, bench.driver.isReady];
+  };
   bench.lead();
   bench.run(20);
-  expect(bench.driver.isReady).toBe(false);
-  bench.acknowledge();
-  bench.run(5);
-  expect(bench.driver.isReady).toBe(true);
+  expect([bench.driver.hasTakenOver, bench.driver.isReady]).toEqual([false, false]);
+  expect(commit()).toEqual([true, false]);
+  bench.driver.propose(featureLevelCommand(minSupportedLevel));
+  expect(commit()).toEqual([true, true]);
 });
 
 test("each entry is applied once and in order, when it is committed and durable on this node", () => {

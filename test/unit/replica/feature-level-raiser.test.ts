@@ -16,51 +16,60 @@ const [one, two, three] = ["1", "2", "3"].map((digit) => digit.repeat(16) as Nod
   NodeId,
 ];
 
-/** A leader with two voters and a learner. All of them support level 3, and nothing is in the way of level 2. */
+/** A leader with two voters and a learner. All of them support level 10, and nothing is in the way of level 9. */
 class Leader {
   readonly supported = new Map<NodeId, number>([
-    [one, 3],
-    [two, 3],
-    [three, 3],
+    [one, 10],
+    [two, 10],
+    [three, 10],
   ]);
   readonly proposed: number[] = [];
   readonly lines: string[] = [];
   readonly sealed: number[] = [];
   readonly raft = { term: 5, isSettled: true };
-  readonly machine = { featureLevel: 1 };
+  readonly machine = { featureLevel: 8 };
   isReady = true;
   isBusy = false;
   roles: readonly MemberRole[] = ["voter", "voter", "learner"];
   readonly level: FeatureLevelRaiser;
 
-  constructor(levelMax = 9) {
+  constructor(levelMax = 99) {
     const take = (command: Bytes) => this.#start(command);
     const leader = this;
-    this.level = new FeatureLevelRaiser({
-      config: { levelMax },
-      identity: { members: { list: [] } },
-      raft: this.raft,
-      machine: this.machine,
-      driver: {
-        get isReady() {
-          return leader.isReady;
+    this.level = new FeatureLevelRaiser(
+      {
+        config: { levelMax, upgrade: { finalizeAfterMs: 0 } },
+        clock: { monotonicMs: () => 0 },
+        level: 10,
+        reports: { refresh() {}, rowOf: () => ({ report: { atMs: 0, upgrade: { finalizeAfterMs: 0 } } }) },
+        identity: { members: { list: [] } },
+        raft: this.raft,
+        machine: this.machine,
+        driver: {
+          get isReady() {
+            return leader.isReady;
+          },
+          get hasTakenOver() {
+            return leader.isReady;
+          },
+          applied: { index: 40, term: 5 },
+          propose: take,
+          applier: { sealUpTo: (index) => void this.sealed.push(index) },
         },
-        applied: { index: 40, term: 5 },
-        propose: take,
-        applier: { sealUpTo: (index) => void this.sealed.push(index) },
+        members: live({ others: () => this.#list.slice(1), inForce: () => membersOf(this.#list, []) }),
+        boots: { admittedBoot() {} },
+        accepted: { levelOf: (nodeId) => this.supported.get(nodeId) },
+        log: (_, line) => void this.lines.push(line),
       },
-      members: live({ inForce: () => membersOf(this.#list, []) }),
-      boots: { admittedBoot() {} },
-      accepted: { levelOf: (nodeId) => this.supported.get(nodeId) },
-      log: (_, line) => void this.lines.push(line),
-    });
+      { waitedMs: 0, tick() {}, reset() {} },
+    );
   }
 
   get #list(): Member[] {
     const ids = [one, two, three];
     return ids.map((nodeId, at) => ({
       nodeId,
-      level: 3,
+      level: 10,
       address: `sim:700${at + 1}`,
       role: this.roles[at]!,
     }));
@@ -78,15 +87,15 @@ class Leader {
 test("the leader raises the level by one, and goes on when that is applied", () => {
   const leader = new Leader();
   for (let times = 0; times < 3; times++) leader.level.tick();
-  expect([leader.proposed, leader.level.inLog]).toEqual([[2], 2]);
-  leader.machine.featureLevel = 2;
+  expect([leader.proposed, leader.level.inLog]).toEqual([[9], 9]);
+  leader.machine.featureLevel = 9;
   leader.level.tick();
-  leader.machine.featureLevel = 3;
+  leader.machine.featureLevel = 10;
   leader.level.tick();
-  expect(leader.proposed).toEqual([2, 3]);
+  expect(leader.proposed).toEqual([9, 10]);
   expect(leader.lines).toEqual([
-    "The cluster has level 2 now: older servers cannot join it any more",
-    "The cluster has level 3 now: older servers cannot join it any more",
+    "The cluster has level 9 now: older servers cannot join it any more",
+    "The cluster has level 10 now: older servers cannot join it any more",
   ]);
   expect(leader.sealed).toEqual([40, 40]);
 });
@@ -94,10 +103,10 @@ test("the leader raises the level by one, and goes on when that is applied", () 
 test("a request that comes while the level rises is told to try again", () => {
   const leader = new Leader();
   const wanted = { status: "ErrBusy", text: expect.stringContaining("the level rises in a moment") } as const;
-  expect(leader.level.refusalOf(2)).toEqual(wanted);
+  expect(leader.level.refusalOf(9)).toEqual(wanted);
   leader.level.tick();
-  expect(leader.level.refusalOf(2)).toEqual(wanted);
-  expect(new Leader(1).level.refusalOf(2)).toEqual({
+  expect(leader.level.refusalOf(9)).toEqual(wanted);
+  expect(new Leader(8).level.refusalOf(9)).toEqual({
     status: "ErrLevel",
     text: expect.stringContaining("levelMax"),
   });
@@ -107,13 +116,13 @@ test("a proposal of an earlier term does not count", () => {
   const leader = new Leader();
   leader.level.tick();
   leader.raft.term++;
-  expect(leader.level.inLog).toBe(1);
+  expect(leader.level.inLog).toBe(8);
   leader.level.tick();
-  expect(leader.proposed).toEqual([2, 2]);
+  expect(leader.proposed).toEqual([9, 9]);
 });
 
 const obstacles: readonly (readonly [string, (leader: Leader) => void, string, Status])[] = [
-  ["a learner is too old", ({ supported }) => supported.set(three, 1), "too old: sim:7003", "ErrLevel"],
+  ["a learner is too old", ({ supported }) => supported.set(three, 8), "too old: sim:7003", "ErrLevel"],
   [
     "a voter is not connected",
     ({ supported }) => supported.delete(two),
@@ -144,19 +153,31 @@ for (const [what, put, text, status] of obstacles)
     put(leader);
     leader.level.tick();
     expect(leader.proposed).toEqual([]);
-    expect(leader.level.refusalOf(2)).toEqual({ status, text: expect.stringContaining(text) });
+    expect(leader.level.refusalOf(9)).toEqual({ status, text: expect.stringContaining(text) });
   });
 
 test("the level stays at levelMax, and on a node that does not lead or has too much to do", () => {
-  const held = new Leader(1);
+  const held = new Leader(8);
   held.level.tick();
   const [follower, busy] = [new Leader(), new Leader()];
   follower.isReady = false;
   follower.level.tick();
   busy.isBusy = true;
   busy.level.tick();
-  expect([held.proposed, follower.proposed, busy.proposed, busy.level.inLog]).toEqual([[], [], [], 1]);
+  expect([held.proposed, follower.proposed, busy.proposed, busy.level.inLog]).toEqual([[], [], [], 8]);
   busy.isBusy = false;
   busy.level.tick();
-  expect(busy.proposed).toEqual([2]);
+  expect(busy.proposed).toEqual([9]);
+});
+
+test("below the floor, the leader proposes the floor once, although the other members are old or away", () => {
+  const leader = new Leader();
+  leader.machine.featureLevel = 4;
+  leader.supported.set(two, 4).delete(three);
+  leader.isReady = false;
+  leader.level.tick();
+  expect(leader.proposed).toEqual([]);
+  leader.isReady = true;
+  for (let times = 0; times < 3; times++) leader.level.tick();
+  expect(leader.proposed).toEqual([8]);
 });

@@ -163,7 +163,7 @@ test("a follower that has stopped does not hold the compaction back", () => {
   leader.replica.db.close();
 });
 
-test("followers tell the leader what their clients are reading, and members of level 1 do not", () => {
+test("followers tell the leader what their clients are reading", () => {
   const leader = new Leader({ revisions: 0 });
   leader.run(50);
   for (let second = 0; second < 200; second++) {
@@ -182,21 +182,4 @@ test("followers tell the leader what their clients are reading, and members of l
   encodeMessage(writer, reply);
   const reader = new ByteReader(writer.take());
   expect(decodeMessage(raftMethods["heartbeat-reply"], reader, reply.from, reply.to)).toEqual(replyWith(240));
-  const old = new Replica();
-  const { clock, history } = leader;
-  const before = new HistoryCompaction({
-    ...{ clock, config: { history }, quota: {}, machine: old.machine, raft: { term: 3 } },
-    driver: {
-      isReady: true,
-      applied: { index: 7, term: 3 },
-      applier: { sealUpTo: () => {} },
-      propose: () => ({ ok: true, index: 1, term: 3 }),
-    },
-    time: { leaseMs: 5, isRunning: true, prepare: () => true, nextStampMs: () => 5 },
-    log: () => {},
-  });
-  before.inUse.note(1);
-  const plain = replyWith(undefined);
-  before.stamp(plain);
-  expect(plain).toEqual(replyWith(undefined));
 });

@@ -274,7 +274,7 @@ test("a slow source that has ended is replaced as fast as a fast one", async () 
 });
 
 /** Fetches 60 pieces from the real sender, over a link that loses some requests and replies. */
-async function fetchOverLink(level: number, lostPercent: number, seed: number, delayMs = 10, fullAt = -1) {
+async function fetchOverLink(lostPercent: number, seed: number, delayMs = 10, fullAt = -1) {
   const [clock, prng, applied] = [new ManualClock(), new Prng(seed), { index: 9, term: 1 }];
   const seen = { pieces: [] as number[], underWayMax: 0, isFinished: false };
   let [next, underWay] = [0, 0];
@@ -288,7 +288,7 @@ async function fetchOverLink(level: number, lostPercent: number, seed: number, d
     read,
     close() {},
   });
-  const replica = { store: { applied, scanDurable }, driver: { applied }, machine: { featureLevel: level } };
+  const replica = { store: { applied, scanDurable }, driver: { applied }, machine: { featureLevel: 1 } };
   const sender = new Snapshots(
     { ...replica, clock, config: { limits: { transferBytesPerSecond: 2e7 } } },
     () => undefined,
@@ -343,7 +343,7 @@ async function fetchOverLink(level: number, lostPercent: number, seed: number, d
     scope: new Scope(clock),
     config: { timings: { electionMinMs: electionMs } },
     space: { freeBytes: Infinity, lackedSnapshot: undefined },
-    level,
+    level: 1,
     peers: peersThrough(call),
     driver,
     store: { sequence: 50, keepHeads() {}, splitFiles() {}, beginInstall },
@@ -358,19 +358,18 @@ async function fetchOverLink(level: number, lostPercent: number, seed: number, d
 
 const whole = { pieces: [...Array(60).keys()], isFinished: true };
 
-test("a member asks ahead, but not in a cluster that may have a sender of 0.6.0, and not on a slow link", async () => {
-  expect(await fetchOverLink(6, 0, 1)).toEqual({ ...whole, underWayMax: 4 });
-  expect(await fetchOverLink(5, 0, 1)).toEqual({ ...whole, underWayMax: 1 });
-  expect(await fetchOverLink(6, 0, 1, 1500)).toEqual({ ...whole, underWayMax: 1 });
+test("a member asks ahead, but not on a slow link", async () => {
+  expect(await fetchOverLink(0, 1)).toEqual({ ...whole, underWayMax: 4 });
+  expect(await fetchOverLink(0, 1, 1500)).toEqual({ ...whole, underWayMax: 1 });
 });
 
 test("a transfer that asks ahead goes on after lost requests and replies", async () => {
   for (let seed = 1; seed <= 20; seed++)
-    expect(await fetchOverLink(6, 10, seed), `seed ${seed}`).toMatchObject(whole);
+    expect(await fetchOverLink(10, seed), `seed ${seed}`).toMatchObject(whole);
 });
 
 test("no piece is added after the store has found no space for an earlier one", async () => {
-  expect(await fetchOverLink(5, 0, 1, 10, 3)).toMatchObject({ pieces: [0, 1, 2, 3], isFinished: false });
+  expect(await fetchOverLink(0, 1, 10, 3)).toMatchObject({ pieces: [0, 1, 2, 3], isFinished: false });
 });
 
 function peersThrough(call) {

@@ -1,4 +1,4 @@
-{{/* "helm upgrade --reuse-values" omits the defaults that an earlier chart lacked, so each value after 0.10.0 may be absent. */}}
+{{/* "helm upgrade --reuse-values" omits the defaults that an earlier chart lacked, so each value after 0.15.0 may be absent. */}}
 
 {{/* The StatefulSet's name. It is also the pods' only label in selectors, which can never change. */}}
 {{- define "kvraft.name" -}}
@@ -25,13 +25,8 @@
 {{- end -}}
 {{- end }}
 
-{{/* Not empty unless the image's tag names a version before 0.11.0, which lacks "member sync". */}}
-{{- define "kvraft.canSync" -}}
-{{- if not (regexMatch "^v?0\\.([0-9]|10)([^0-9]|$)" (.Values.image.tag | default "")) }}true{{ end -}}
-{{- end }}
-
 {{- define "kvraft.hasHook" -}}
-{{- if and (include "kvraft.canSync" .) (ne (toString .Values.memberSync) "false") }}true{{ end -}}
+{{- if ne (toString .Values.memberSync) "false" }}true{{ end -}}
 {{- end }}
 
 {{- define "kvraft.label" -}}
@@ -96,7 +91,7 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" | 
 {{- if or .Values.serviceMonitor.enabled (eq .Values.auth.clientCertificates "required") }}true{{ end -}}
 {{- end }}
 
-{{/* The servers' configuration. It has no setting that 0.9.0 refuses, so the image can be rolled back. */}}
+{{/* The servers' configuration. It has no setting that the previous release refuses, so the image can be rolled back. */}}
 {{- define "kvraft.config" -}}
 {{- $http := printf "%shttp" (include "kvraft.servicePrefix" .) }}
 {{- $servers := list }}
@@ -169,9 +164,7 @@ backup: {{ quote . }}
 {{- if .Values.rejoin }}
 KVRAFT_REJOIN: "true"
 {{- end }}
-{{- if include "kvraft.canSync" . }}
 KVRAFT_MEMBERSHIP_WHENREMOVED: wait
-{{- end }}
 {{- if .Values.tls.secret }}
 {{- /* The endpoints are in /etc/kvraft/client.yml, because a variable that depends on replicas would restart the pods. */}}
 XDG_CONFIG_HOME: /etc

@@ -1,10 +1,9 @@
 import { code, errors, ownError } from "../../../etcd-format/errors.ts";
 import { etcdPermissionOf, permissionOf, permittedRange } from "../../../etcd-format/permission-forms.ts";
-import { rootRoleLevel } from "../../../kv/feature-level.ts";
 import { allKeys } from "../../../kv/users/permissions.ts";
 import { adminRole } from "../../../kv/users/user-change.ts";
 import type { ReadonlyUserTable } from "../../../kv/users/user-table.ts";
-import { type GrpcCall, type GrpcMethod, grpcMethod } from "../call.ts";
+import { type GrpcMethod, grpcMethod } from "../call.ts";
 import { change, done, newestUsers, root, shownRoles, storedRole } from "./accounts.ts";
 
 const builtIn = ownError(
@@ -23,7 +22,7 @@ export const roleMethods: readonly GrpcMethod[] = [
       if (name === "") throw errors.roleEmpty;
       const role = storedRole(users, name);
       if (name !== root) return change(call, { type: "add-role", role });
-      return call.db.featureLevel < rootRoleLevel ? done(call) : change(call, { type: "add-root" });
+      return change(call, { type: "add-root" });
     },
   }),
   grpcMethod({
@@ -36,7 +35,6 @@ export const roleMethods: readonly GrpcMethod[] = [
       const role = storedRole(users, name);
       if (role !== adminRole) return change(call, { type: "delete-role", role });
       if (users.meta.isEnabled) throw errors.invalidAuthManagement;
-      if (call.db.featureLevel < rootRoleLevel) throw builtIn;
       return change(call, { type: "delete-root" });
     },
   }),
@@ -48,7 +46,7 @@ export const roleMethods: readonly GrpcMethod[] = [
     async answer(call, { role: name }) {
       const users = await newestUsers(call, (all) => all.userOf(call.login)?.roles.includes(name) === true);
       const role = storedRole(users, name);
-      if (role === adminRole && hasRoot(call, users))
+      if (role === adminRole && hasRoot(users))
         return {
           ...done(call),
           perm: [{ ...etcdPermissionOf({ access: "readwrite", range: allKeys }), key: undefined }],
@@ -67,7 +65,7 @@ export const roleMethods: readonly GrpcMethod[] = [
       const users = await newestUsers(call);
       return {
         ...done(call),
-        roles: shownRoles(users, [...(hasRoot(call, users) ? [adminRole] : []), ...users.roles.keys()]),
+        roles: shownRoles(users, [...(hasRoot(users) ? [adminRole] : []), ...users.roles.keys()]),
       };
     },
   }),
@@ -82,7 +80,7 @@ export const roleMethods: readonly GrpcMethod[] = [
       const permission = permissionOf(perm);
       if (permission === undefined || perm.key.length === 0) throw errors.invalidAuthManagement;
       const role = storedRole(users, name);
-      if (role === adminRole && !hasRoot(call, users)) throw errors.roleNotFound;
+      if (role === adminRole && !hasRoot(users)) throw errors.roleNotFound;
       return role === adminRole ? done(call) : change(call, { type: "set-permission", role, ...permission });
     },
   }),
@@ -94,7 +92,7 @@ export const roleMethods: readonly GrpcMethod[] = [
     async answer(call, request) {
       const users = await newestUsers(call);
       const role = storedRole(users, request.role);
-      if (role === adminRole && hasRoot(call, users)) throw builtIn;
+      if (role === adminRole && hasRoot(users)) throw builtIn;
       const found = users.roles.get(role);
       if (found === undefined) throw errors.roleNotFound;
       const range = permittedRange(request);
@@ -105,10 +103,6 @@ export const roleMethods: readonly GrpcMethod[] = [
 ];
 
 /** The built-in role shows once it was added, or while a user has it. */
-function hasRoot({ db }: GrpcCall, { meta, byName }: ReadonlyUserTable): boolean {
-  return (
-    meta.hasRoot === true ||
-    db.featureLevel < rootRoleLevel ||
-    byName.values().some(({ roles }) => roles.includes(adminRole))
-  );
+function hasRoot({ meta, byName }: ReadonlyUserTable): boolean {
+  return meta.hasRoot === true || byName.values().some(({ roles }) => roles.includes(adminRole));
 }

@@ -25,7 +25,7 @@ export async function figuresOfCluster({
   };
 }
 
-/** Extracts the request statistics from a peer's status reply, without validating them. Peers before 0.5.0 send none. */
+/** Extracts the request statistics from a peer's status reply, without validating them. */
 function figuresIn(reply: AdminReply<string>): Partial<RequestSummary> | undefined {
   return orUndefined(() => (reply.kind === "answer" ? { ...JSON.parse(reply.payload).requests } : undefined));
 }

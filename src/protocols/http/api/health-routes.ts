@@ -72,7 +72,6 @@ function probe(kind: "live" | "ready", { host, given, headers }: ApiCall): HttpR
     const text = `There is no check ${JSON.stringify(abridged(unknown))}; wanted one of ${names}`;
     throw new HttpError(404, "NoPath", text);
   }
-  // Servers before 0.10.0 refuse the parameter but ignore this header (RFC 7240), so a probe with it survives a rollback.
   const preferred = /(?:^|,) *exclude *= *"?([\w-]+)/i.exec(headers.get("prefer") ?? "")?.[1];
   const checks = all.filter(
     ({ name }) => name === (wanted ?? name) && name !== preferred && !excluded.includes(name),

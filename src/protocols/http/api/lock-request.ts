@@ -47,11 +47,7 @@ export class LockRequest {
     const timer = host.env.clock.after(waitMs, () => late.abort());
     exchange.defer(() => timer.cancel());
     if (waitMs === 0) late.abort();
-    await this.#join(true).catch((error: unknown) => {
-      // Pinning the key to its lease needs feature level 5. In an older cluster, join the queue without it.
-      if (!hasCode(error, "ErrLevel")) throw error;
-      return this.#join(false);
-    });
+    await this.#join();
     try {
       return await this.#awaitTurn(AbortSignal.any([late.signal, exchange.signal]));
     } catch (error) {
@@ -60,9 +56,12 @@ export class LockRequest {
     }
   }
 
-  async #join(isPinned: boolean): Promise<void> {
+  async #join(): Promise<void> {
     const [key, lease, value] = [this.#key, this.#lease, toUtf8(this.#call.given.holder ?? "")];
-    const put = new Operation({ type: "put", key, value, lease, isPinned, returnsPrevious: false }, () => {});
+    const put = new Operation(
+      { type: "put", key, value, lease, isPinned: true, returnsPrevious: false },
+      () => {},
+    );
     const done = await this.#client.transaction().if(compare.createdOf(key).is(0)).then(put).else(put).run();
     this.#modified = done.revision;
     this.#mayLeave = done.isTrue;

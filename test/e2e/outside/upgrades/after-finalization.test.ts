@@ -9,7 +9,7 @@ import { until } from "../../../support/wait.ts";
 import { GrpcClient } from "../../etcd/clients.ts";
 import { patient, recordsOf } from "../../standby/sites.ts";
 import { buildNextRelease, keyOfNewKind } from "../../upgrades/next-release.ts";
-import { compatibleReleases, programOf, released, rollbackReleases } from "../release-programs.ts";
+import { previousRelease, programOf } from "../release-programs.ts";
 
 afterAll(cleanUp);
 
@@ -85,7 +85,7 @@ async function expectRestored(program, cluster): Promise<void> {
 test("the earlier releases take over the data of the next one, until that has data which they do not know", async () => {
   const next = await buildNextRelease();
   await using cluster = await startFilled(next);
-  const programs = [binary, ...(await Promise.all(rollbackReleases.map(programOf)))];
+  const programs = [binary, await programOf(previousRelease)];
   for (const program of programs) await expectRestored(program, cluster);
 
   const own = await saveWith(next, cluster);
@@ -105,20 +105,7 @@ test("the earlier releases take over the data of the next one, until that has da
   }
 }, 600_000);
 
-test.each(
-  compatibleReleases.filter((version) => released[version].level >= 5 && !rollbackReleases.includes(version)),
-)(
-  "version %s takes over today's data",
-  async (version) => {
-    await using cluster = await startFilled(binary);
-    await expectRestored(await programOf(version), cluster);
-  },
-  600_000,
-);
-
-test("a server of 0.5.0 refuses the passwords of etcd's users, which it cannot check", async () => {
+test("the previous release takes over today's data", async () => {
   await using cluster = await startFilled(binary);
-  await using restored = await restoreWith(await programOf("0.5.0"), cluster);
-  expect(await restored.servers[0].ended()).not.toBe(0);
-  expect(restored.logOf(0)).toContain("a password is not hashed with argon2id");
+  await expectRestored(await programOf(previousRelease), cluster);
 }, 600_000);

@@ -1,14 +1,11 @@
-import { Database } from "bun:sqlite";
 import { afterAll, expect, test } from "bun:test";
-import { existsSync } from "node:fs";
 import { kvraft } from "../../../support/processes/binary.ts";
 import { Cluster } from "../../../support/processes/cluster.ts";
-import { cleanUp, temporaryDirectory } from "../../../support/processes/processes.ts";
-import { GrpcClient } from "../../etcd/clients.ts";
-import { compatibleReleases, programOf, rollbackReleases } from "../release-programs.ts";
+import { cleanUp } from "../../../support/processes/processes.ts";
+import { previousRelease, programOf } from "../release-programs.ts";
 
-// Goal: the command of an earlier release keeps working after the servers were upgraded. Method: the program of each
-// release runs all commands that its own help lists against today's server.
+// Goal: the command of the previous release keeps working after the servers were upgraded. Method: its program runs all
+// commands that its own help lists against today's server.
 
 afterAll(cleanUp);
 
@@ -86,111 +83,24 @@ const steps = [
   ["user delete root", "OK"],
 ];
 
-for (const version of process.env.SLOW === "1"
-  ? compatibleReleases
-  : ["0.2.0", "0.6.0", "0.8.0", ...rollbackReleases])
-  test(`all commands of version ${version} work with today's servers`, async () => {
-    await using cluster = await Cluster.start({ nodes: 1, timings: {} });
-    for (const index of [cluster.add(), cluster.add()]) cluster.join(index, 0);
-    await cluster.awaitEqual();
-    const binary = await programOf(version);
-    // From 0.10.0 on, the plain help names only the common commands.
-    const asked = Bun.semver.order(version, "0.10.0") < 0 ? ["--help"] : ["help", "--all"];
-    const help = (await kvraft(asked, { binary })).stdout.split("\nFlags")[0];
-    const commands = help.match(/(?<=^ {2})[a-z]+( [a-z]+)?/gm).filter((name) => !local.test(name));
-    const commandOf = (line) => commands.find((name) => `${line} `.startsWith(`${name} `));
-    const known = steps.filter(([line]) => commandOf(line) !== undefined);
-    expect(known.map(([line]) => commandOf(line)).sort()).toEqual(commands.toSorted());
+test(`all commands of version ${previousRelease} work with today's servers`, async () => {
+  await using cluster = await Cluster.start({ nodes: 1, timings: {} });
+  for (const index of [cluster.add(), cluster.add()]) cluster.join(index, 0);
+  await cluster.awaitEqual();
+  const binary = await programOf(previousRelease);
+  const help = (await kvraft(["help", "--all"], { binary })).stdout.split("\nFlags")[0];
+  const commands = help.match(/(?<=^ {2})[a-z]+( [a-z]+)?/gm).filter((name) => !local.test(name));
+  const commandOf = (line) => commands.find((name) => `${line} `.startsWith(`${name} `));
+  const known = steps.filter(([line]) => commandOf(line) !== undefined);
+  expect(known.map(([line]) => commandOf(line)).sort()).toEqual(commands.toSorted());
 
-    const words = { FIRST: cluster.address(0), SECOND: cluster.address(1), THIRD: cluster.address(2) };
-    for (const [line, output, stdin, status = 0] of known) {
-      const args = line.replace(/[A-Z]{5,}/g, (word) => words[word]).split(" ");
-      const env = args.includes("--user") ? { KVRAFT_PASSWORD: "long-secret" } : { VISUAL: "true" };
-      const { code, stdout, stderr } = await cluster.cli(args, { binary, stdin, env });
-      expect(code, `${line}: ${stderr}`).toBe(status);
-      expect(stdout + stderr, line).toMatch(output);
-      if (line.startsWith("lease grant")) words.LEASE = stdout.trim();
-    }
-  }, 180_000);
-
-/** Saves a backup, and returns its path with the outcome. */
-async function saved(cluster, binary = undefined) {
-  const path = `${temporaryDirectory()}/backup`;
-  return { path, ...(await cluster.cli(["snapshot", "save", path], { binary })) };
-}
-
-function contentOf(path) {
-  using file = new Database(path, { readonly: true });
-  const tables = file
-    .query("SELECT name FROM sqlite_schema WHERE type = 'table' AND name != 'backup'")
-    .values();
-  return Object.fromEntries(tables.map(([name]) => [name, file.query(`SELECT * FROM ${name}`).values()]));
-}
-
-test("each earlier release saves a whole backup that today's restores, or none if it does not know a kind of data", async () => {
-  await using cluster = await Cluster.start({ nodes: 1, etcd: {} });
-  using etcd = new GrpcClient(cluster.etcdAddress(0));
-  const client = cluster.client({ timeoutMs: 20_000 });
-  const programs = await Array.fromAsync(compatibleReleases, async (version) => [
-    version,
-    await programOf(version),
-  ]);
-  const stateOf = async (grpc) => [
-    (await grpc.call("Range", { key: "a", rangeEnd: "e" })).kvs,
-    (await grpc.call("LeaseLeases")).leases,
-    (await grpc.call("UserList")).users,
-    (await grpc.call("RoleList")).roles,
-    (await grpc.call("AuthStatus")).enabled,
-  ];
-
-  async function expectWholeFrom(oldest, ...restoredVersions) {
-    let before = contentOf((await saved(cluster)).path);
-    for (const [version, binary] of programs) {
-      const { path, code, stderr } = await saved(cluster, binary);
-      if (Bun.semver.order(version, oldest) < 0) {
-        expect([code, existsSync(path)], version).toEqual([2, false]);
-        expect(stderr).toContain("use the version of kvraft that the servers have");
-        continue;
-      }
-      expect([code, stderr], version).toEqual([0, ""]);
-      // Soon after the first user, the leader makes a signing key, which raises the revision of the users.
-      const after = contentOf((await saved(cluster)).path);
-      expect([before, after], version).toContainEqual(contentOf(path));
-      before = after;
-      if (!restoredVersions.includes(version)) continue;
-      await using restored = new Cluster({ nodes: 1, etcd: {} });
-      expect((await kvraft(["snapshot", "restore", path, restored.servers[0].configPath])).code).toBe(0);
-      restored.restart(0);
-      await restored.awaitStatus("the level has risen", ([node]) => node.level >= node.supportedLevel);
-      using other = new GrpcClient(restored.etcdAddress(0));
-      expect(await stateOf(other), version).toEqual(await stateOf(etcd));
-    }
+  const words = { FIRST: cluster.address(0), SECOND: cluster.address(1), THIRD: cluster.address(2) };
+  for (const [line, output, stdin, status = 0] of known) {
+    const args = line.replace(/[A-Z]{5,}/g, (word) => words[word]).split(" ");
+    const env = args.includes("--user") ? { KVRAFT_PASSWORD: "long-secret" } : { VISUAL: "true" };
+    const { code, stdout, stderr } = await cluster.cli(args, { binary, stdin, env });
+    expect(code, `${line}: ${stderr}`).toBe(status);
+    expect(stdout + stderr, line).toMatch(output);
+    if (line.startsWith("lease grant")) words.LEASE = stdout.trim();
   }
-
-  // The snapshot has several pieces.
-  for (const key of ["x", "y", "z"]) await client.put(key, "v".repeat(600_000));
-  await client.put("a", "1");
-  await expectWholeFrom("0.2.0", "0.2.0");
-
-  await client.put("b", "2", { ttlMs: 3_600_000 });
-  await expectWholeFrom("0.4.0");
-
-  await etcd.call("LeaseGrant", { ID: 7n, TTL: 3600n });
-  await etcd.call("Put", { key: "c", value: "3", lease: 7n });
-  await expectWholeFrom("0.4.0", "0.4.0");
-
-  await etcd.call("UserAdd", { name: "ann", password: "long-secret" });
-  await etcd.call("RoleAdd", { name: "root" });
-  await expectWholeFrom("0.5.0", "0.5.0", "0.6.0", "0.7.0", "0.8.0");
 }, 180_000);
-
-test("the command of 0.3.0 reads keys that have a lease or a time to live", async () => {
-  await using cluster = await Cluster.start({ nodes: 1 });
-  const client = cluster.client();
-  await client.put("held", "1", { lease: await client.leases.grant({ ttlMs: 3_600_000 }) });
-  await client.put("timed", "2", { ttlMs: 3_600_000 });
-  expect((await cluster.cli(["list", "-o", "json"], { binary: await programOf("0.3.0") })).stdout).toBe(
-    '{"key":"held","value":"1","created":2,"modified":2,"count":1}\n' +
-      '{"key":"timed","value":"2","created":3,"modified":3,"count":1}\n',
-  );
-});

@@ -1,8 +1,9 @@
-// Goal: any member can be given an earlier release of its feature level at any time, and nothing is lost. SLOW=1 runs ten rounds.
+// Goal: any member can be given the previous release until the upgrade is finalized, and nothing is lost.
+// SLOW=1 runs ten rounds.
 import { afterAll, expect, test } from "bun:test";
 import { cleanUp } from "../../../support/processes/processes.ts";
-import { isLanding, repetitions } from "../../../support/repetitions.ts";
-import { previousRelease, rollbackReleases } from "../release-programs.ts";
+import { repetitions } from "../../../support/repetitions.ts";
+import { previousRelease } from "../release-programs.ts";
 import { RollbackRun } from "./rollback-run.ts";
 
 afterAll(cleanUp);
@@ -10,17 +11,18 @@ afterAll(cleanUp);
 const seed = Number(process.env["SEED"] ?? 20_261_230);
 const rounds = Number(process.env["ROUNDS"] ?? repetitions(1, 10));
 
-for (const version of isLanding ? [previousRelease] : rollbackReleases)
-  for (const [at, mode] of (["server", "etcd"] as const).entries())
-    test(
-      `kvraft ${mode} is upgraded from ${version} and rolled back under load and kills, with a standby and encrypted backups`,
-      async () => {
-        await using run = new RollbackRun(version, mode, seed + at, (line) =>
-          console.log(`SEED=${seed}, ${version}, ${mode}: ${line}`),
-        );
-        await run.run(rounds);
-        expect(run.counts).toMatchObject({ upgrades: rounds, rollbacks: rounds });
-        expect(run.counts.kills).toBeGreaterThan(0);
-      },
-      600_000 * rounds,
-    );
+const version = previousRelease;
+
+for (const [at, mode] of (["server", "etcd"] as const).entries())
+  test(
+    `kvraft ${mode} is upgraded from ${version} and rolled back under load and kills, with a standby and encrypted backups`,
+    async () => {
+      await using run = new RollbackRun(version, mode, seed + at, (line) =>
+        console.log(`SEED=${seed}, ${version}, ${mode}: ${line}`),
+      );
+      await run.run(rounds);
+      expect(run.counts).toMatchObject({ upgrades: rounds, rollbacks: rounds });
+      expect(run.counts.kills).toBeGreaterThan(0);
+    },
+    600_000 * rounds,
+  );

@@ -19,7 +19,7 @@ import { hangMs, until } from "../../../support/wait.ts";
 import { awaitSaved } from "../../backups/saved.ts";
 import { linkAsEtcd, planMembers, startLogged } from "../../etcd/as-etcd.ts";
 import { recordsOf } from "../../standby/sites.ts";
-import { previousRelease, programOf, rollbackReleases } from "../release-programs.ts";
+import { previousRelease, programOf } from "../release-programs.ts";
 
 /** KVRAFT_PREVIOUS names a compiled binary of the previous release, which starts faster than its script. */
 const compiled = process.env["KVRAFT_PREVIOUS"];
@@ -274,7 +274,7 @@ export class RollbackRun {
         const { state, members, rollbackTo } = await client.upgradeStatus();
         const wanted = release === "old" ? this.#oldVersion : currentVersion;
         const areChanged = members.every(({ version }) => version === wanted);
-        return state !== "unknown" && areChanged && (release === "old" || rollbackTo === rollbackReleases[0]);
+        return state !== "unknown" && areChanged && (release === "old" || rollbackTo === previousRelease);
       };
       await this.#until(`the status shows the ${release} release`, isChanged);
     }

@@ -1,17 +1,17 @@
 // Goal: the rollbacks that rollback-chaos.landing.long.test.ts does not make: by kubeadm, after a migration from etcd, and with a change
 // of the members.
 import { afterAll, describe, expect, test } from "bun:test";
-import { existsSync, readdirSync, rmSync } from "node:fs";
+import { existsSync, readdirSync } from "node:fs";
 import { $ } from "bun";
 import { version } from "../../../../package.json";
-import { binary, kvraft } from "../../../support/processes/binary.ts";
+import { binary } from "../../../support/processes/binary.ts";
 import { Cluster } from "../../../support/processes/cluster.ts";
 import { cleanUp, temporaryDirectory } from "../../../support/processes/processes.ts";
 import { until } from "../../../support/wait.ts";
 import { planMembers } from "../../etcd/as-etcd.ts";
 import { clientOf, directoryOf, refusalOf, serve, whileServing } from "../../recovery/members.ts";
 import { patient, recordsOf } from "../../standby/sites.ts";
-import { programOf, rollbackReleases, underRelease } from "../release-programs.ts";
+import { notFinalized, previousRelease, programOf, underRelease } from "../release-programs.ts";
 import { RealEtcd } from "../standby/real-etcd.ts";
 import { EtcdStandby, quick, recordAt } from "../standby/standbys.ts";
 
@@ -51,7 +51,7 @@ const ways = {
   "in place of": (backup, data) => $`rm -r ${data}/member && cp -r ${backup}/a.etcd/member ${data}`,
 };
 
-describe.each(rollbackReleases)("with %s", async (oldVersion) => {
+describe.each([previousRelease])("with %s", async (oldVersion) => {
   const old = await programOf(oldVersion);
   const underOld = await underRelease(oldVersion);
 
@@ -144,7 +144,7 @@ describe.each(rollbackReleases)("with %s", async (oldVersion) => {
       keyBytes: 256,
       logTailEntries: 1,
     };
-    await using cluster = await Cluster.start({ nodes: 1, limits });
+    await using cluster = await Cluster.start({ nodes: 1, limits, settings: notFinalized });
     const client = cluster.client(patient);
     await fill(client, "k", 100);
     await cluster.awaitStatus("a compacted log", ([{ firstIndex }]) => firstIndex > 2);
@@ -166,34 +166,4 @@ describe.each(rollbackReleases)("with %s", async (oldVersion) => {
     ).toMatchObject({ code: 0 });
     expect(await cluster.client(patient, [cluster.ports[added]]).count({ prefix: "k/" })).toBe(100);
   });
-});
-
-test("upgrade status names the setting that 0.9.0 refuses", async () => {
-  const old = await programOf("0.9.0");
-  await using cluster = await Cluster.start({ nodes: 1, settings: { upgrade: { finalizeAfter: "7d" } } });
-  expect((await upgradeStatusOf(cluster)).stdout).toContain("remove the setting upgrade before");
-  const check = () => kvraft(["server", "--check-config", cluster.servers[0].configPath], { binary: old });
-  expect(await check()).toMatchObject({ code: 2, stderr: expect.stringContaining('unknown key "upgrade"') });
-  cluster.configure(0, undefined, {});
-  await change(cluster, 0, old);
-  await expect(cluster.client(patient).finalizeUpgrade(9)).rejects.toThrow("older than version 0.10.0");
-});
-
-test("0.9.0 restores into a directory that still has the reserve files, and its start removes them", async () => {
-  const old = await programOf("0.9.0");
-  await using cluster = await Cluster.start({ nodes: 1 });
-  const [server, data] = [cluster.servers[0], cluster.dataDir(0)];
-  const reserves = async () => Array.from(new Bun.Glob("**/reserve-*").scanSync(data));
-  await cluster.client(patient).put("k", "v");
-  await until("both reserve files", async () => (await reserves()).length === 2);
-  expect(await cluster.cli(["snapshot", "save", "backup", "--timeout", "60s"])).toMatchObject({ code: 0 });
-  await cluster.stop(0);
-  for (const name of ["identity", "boots", "admitted", "log", "store"])
-    rmSync(`${data}/${name}`, { recursive: true });
-  const restored = await kvraft(["snapshot", "restore", `${cluster.directory}/backup`, server.configPath], {
-    binary: old,
-  });
-  expect(restored).toMatchObject({ code: 0, stderr: "" });
-  Object.assign(server, { binary: old }).start();
-  expect([await cluster.client(patient).get("k"), await reserves()]).toEqual(["v", []]);
 });

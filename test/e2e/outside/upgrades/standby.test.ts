@@ -1,11 +1,12 @@
-// Goal: a switchover and a failover work with version 0.9.0 at either site, and 0.9.0 can take a site back afterwards.
+// Goal: a switchover works with the previous release at either site, which can take a site back afterwards.
 import { afterAll, describe, expect, test } from "bun:test";
-import { binary } from "../../../support/processes/binary.ts";
-import { cleanUp } from "../../../support/processes/processes.ts";
+import { minSupportedLevel, supportedLevel } from "../../../../src/kv/feature-level.ts";
+import { binary, kvraft } from "../../../support/processes/binary.ts";
+import { Cluster } from "../../../support/processes/cluster.ts";
+import { cleanUp, temporaryDirectory } from "../../../support/processes/processes.ts";
+import { until } from "../../../support/wait.ts";
 import {
   awaitFollowing,
-  awaitRole,
-  awaitTrouble,
   killAll,
   nameSource,
   patient,
@@ -13,7 +14,7 @@ import {
   Sites,
   startAll,
 } from "../../standby/sites.ts";
-import { programOf } from "../release-programs.ts";
+import { notFinalized, previousRelease, programOf } from "../release-programs.ts";
 
 afterAll(cleanUp);
 
@@ -26,10 +27,10 @@ async function restartWith(cluster, program): Promise<void> {
   startAll(cluster);
 }
 
-describe.each(["source", "standby"])("with 0.9.0 as the %s", (older) => {
+describe.each(["source", "standby"])("with the previous release as the %s", (older) => {
   async function startSites() {
-    const sites = new Sites();
-    for (const server of sites[older].servers) server.binary = await programOf("0.9.0");
+    const sites = new Sites({ settings: notFinalized });
+    for (const server of sites[older].servers) server.binary = await programOf(previousRelease);
     const clients = await sites.start();
     nameSource(sites.source, sites.standby);
     await killAll(sites.source);
@@ -37,7 +38,7 @@ describe.each(["source", "standby"])("with 0.9.0 as the %s", (older) => {
     return Object.assign(sites, clients);
   }
 
-  test("the sites are switched over and back, also after both have gone back to 0.9.0", async () => {
+  test("the sites are switched over and back, also after both have gone back to the previous release", async () => {
     await using sites = await startSites();
     const { source, standby, atSource, atStandby } = sites;
     for (const round of [1, 2]) {
@@ -48,41 +49,18 @@ describe.each(["source", "standby"])("with 0.9.0 as the %s", (older) => {
       await awaitFollowing(source);
       await promote(source);
       for (const site of round === 1 ? [source, standby] : [])
-        await restartWith(site, await programOf("0.9.0"));
+        await restartWith(site, await programOf(previousRelease));
     }
     await awaitFollowing(standby);
     expect(await recordsOf(atStandby)).toHaveLength(5);
     expect(await recordsOf(atStandby)).toEqual(await recordsOf(atSource));
   });
-
-  test("after a failover, an old primary of today is fenced, and one of 0.9.0 is reported", async () => {
-    await using sites = await startSites();
-    const { source, standby, atSource, atStandby } = sites;
-    await killAll(source);
-    await promote(standby, "--force");
-    await atStandby.put("new", "1");
-    startAll(source);
-    if (older === "source") {
-      await awaitTrouble(standby, "two primaries");
-      await standby.awaitStatus("both sides", ([{ warnings }]) =>
-        /by force at.*version 0\.9\.0/.test(`${warnings}`),
-      );
-      return;
-    }
-    await awaitRole(source, "its fence", ({ role }) => role === "fenced");
-    // Under 0.9.0 the fence holds, and does not lead to following without a seed.
-    await restartWith(source, await programOf("0.9.0"));
-    await awaitRole(source, "a halt", ({ trouble }) => trouble?.text.includes("cannot follow"));
-    await expect(atSource.put("stale", "1")).rejects.toMatchObject({ code: "ErrFenced" });
-    await restartWith(source, binary);
-    await awaitRole(source, "its explanation", ({ trouble }) => trouble?.text.includes("has fenced itself"));
-  });
 });
 
 test("members of both releases agree on the state of a cluster that has noted its promotion", async () => {
-  await using sites = new Sites({}, { nodes: 3, limits: { agreementEntries: 16 } });
+  await using sites = new Sites({ settings: notFinalized }, { nodes: 3, limits: { agreementEntries: 16 } });
   const { standby } = sites;
-  standby.servers[2].binary = await programOf("0.9.0");
+  standby.servers[2].binary = await programOf(previousRelease);
   const { atStandby } = await sites.start();
   const [first, , older] = await atStandby.status();
   await atStandby.transferLeadership(first.nodeId);
@@ -93,3 +71,39 @@ test("members of both releases agree on the state of a cluster that has noted it
   expect(await standby.cli(["health", "--wait", "60s"], patient)).toMatchObject({ code: 0 });
   expect(standby.servers.map(({ isRunning }) => isRunning)).toEqual([true, true, true]);
 });
+
+test.each(["standby", "source"])(
+  "a standby and a chain of backups go on through the finalization, first of the %s",
+  async (first) => {
+    const to = temporaryDirectory();
+    await using sites = new Sites({ settings: { backup: { to, continuous: "200ms" } } }, {});
+    const { source, standby } = sites;
+    for (const site of [source, standby]) site.servers[0].binary = await programOf(previousRelease);
+    const { atSource, atStandby } = await sites.start();
+    const levels = async () => [(await atSource.status())[0].level, (await atStandby.status())[0].level];
+    const write = async (key) => {
+      const revision = await atSource.put(key, "1");
+      await until("the standby has it", async () => (await atStandby.getStale(key)).value !== undefined);
+      await source.awaitStatus("its backup", ([{ backup }]) => backup?.savedRevision >= revision);
+    };
+    await write("before the upgrade");
+    for (const site of [standby, source]) await restartWith(site, binary);
+    await write("after the upgrade");
+    expect(await levels()).toEqual([minSupportedLevel, minSupportedLevel]);
+
+    for (const site of first === "standby" ? [standby, source] : [source, standby]) {
+      expect(await site.cli(["upgrade", "finalize", "--yes"], patient)).toMatchObject({ code: 0 });
+      await write(`after the finalization of ${site.endpoints}`);
+    }
+    expect(await levels()).toEqual([supportedLevel, supportedLevel]);
+    const records = await recordsOf(atSource);
+    expect(await recordsOf(atStandby)).toEqual(records);
+
+    await using restored = new Cluster({ nodes: 1 });
+    const outcome = await kvraft(["snapshot", "restore", to, restored.servers[0].configPath]);
+    expect(outcome.code, outcome.stderr).toBe(0);
+    restored.restart(0);
+    expect(await recordsOf(restored.client(patient))).toEqual(records);
+    expect((await restored.status())[0].level).toBe(supportedLevel);
+  },
+);

@@ -3,7 +3,7 @@
  * start on copies of each generated situation (starts/situations.ts). A fixed sample is compared with the previous release.
  * With SLOW=1, all situations are compared with the last two releases.
  *
- * MATCH=text chooses situations by their titles. BUILD=0.13.0 judges that release, by the releases before it.
+ * MATCH=text chooses situations by their titles. BUILD=VERSION judges that release, by the releases before it.
  */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
@@ -14,7 +14,7 @@ import { binary } from "../../../support/processes/binary.ts";
 import { cleanUp, temporaryDirectory, track } from "../../../support/processes/processes.ts";
 import { chooseSeed, isThorough } from "../../../support/repetitions.ts";
 import { makeMachines } from "../../stock/machines.ts";
-import { programOf, rollbackReleases } from "../release-programs.ts";
+import { programOf, released } from "../release-programs.ts";
 import { intended } from "./starts/intended.ts";
 import { allSituations, machines, situationOf, titleOf } from "./starts/situations.ts";
 
@@ -24,7 +24,7 @@ const sampleSize = 28;
 /** Most of a trial is waiting, so several run at a time, each on a machine of its own. */
 const lanesPerMachine = isThorough ? 2 : 1;
 
-const judges = rollbackReleases.filter((version) => !BUILD || Bun.semver.order(version, BUILD) < 0);
+const judges = Object.keys(released).filter((version) => !BUILD || Bun.semver.order(version, BUILD) < 0);
 const earlier = judges.slice(isThorough && !BUILD ? -2 : -1);
 
 /** Starts that some release has lost. */

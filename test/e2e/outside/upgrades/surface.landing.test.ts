@@ -8,7 +8,7 @@ import { comparePackages, packageOf } from "./surface-types.ts";
 
 // Goal: this build keeps what docs/reference/stability.md lists. Method: all that the previous release shows of its public
 // surface must still be there. Data is covered by test/e2e/upgrades/releases.test.ts, the rest of etcd's API by
-// twin.landing.test.ts, and mixed releases by older-clients.test.ts and older-members.test.ts.
+// twin.landing.test.ts, and mixed releases by older-clients.test.ts and rollback.test.ts.
 
 afterAll(cleanUp);
 

@@ -5,8 +5,8 @@ export const canary: Canary = {
   edits: [
     {
       file: "src/replica/feature-level-raiser.ts",
-      from: "    if (level <= lastImmediateLevel) this.#propose(level);",
-      to: "    if (level > 0) this.#propose(level);",
+      from: "this.#hasWaited) this.#proposeIfAllHaveWaited(level);",
+      to: "level > 0) this.#propose(level);",
     },
   ],
   kinds: ["upgrade"],

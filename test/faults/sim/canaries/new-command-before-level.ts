@@ -5,8 +5,8 @@ export const canary: Canary = {
   edits: [
     {
       file: "src/service/write-processor.ts",
-      from: "if (wanted > machine.featureLevel) {",
-      to: "if (wanted > 9) {",
+      from: "if (wanted > machine.featureLevel) return",
+      to: "if (wanted > 99) return",
     },
   ],
   kinds: ["upgrade", "kill"],

@@ -5,8 +5,8 @@ export const canary: Canary = {
   edits: [
     {
       file: "src/service/snapshots.ts",
-      from: "const scan = store.scanDurable({ limit, withHistory, withLastDropped });",
-      to: "const scan = store.scanDurable({ limit: new Uint8Array([0x73]), withHistory, withLastDropped });",
+      from: "store.scanDurable({ limit,",
+      to: "store.scanDurable({ limit: new Uint8Array([0x73]),",
     },
   ],
   runsMax: 50,

@@ -1,4 +1,4 @@
-import { testLevel } from "../../../../src/kv/feature-level.ts";
+import { supportedLevel, testLevel } from "../../../../src/kv/feature-level.ts";
 import { assert } from "../../../../src/lib/assert.ts";
 import { forEver } from "../scene.ts";
 import { busyClients, clients, five, machines, type Story } from "../story.ts";
@@ -117,7 +117,7 @@ export const emptiedBeforeClaim: Story = {
 
 export const oldServerJoins: Story = {
   title: "a server that is too old to join ends, also if its machine is upgraded meanwhile",
-  world: { machines: [...machines(3, { level: testLevel }), ...machines(1, { level: 1 })] },
+  world: { machines: [...machines(3, { level: testLevel }), ...machines(1, { level: supportedLevel })] },
   script(scene, [n1, , , n4]) {
     scene.elect(n1);
     scene.join(n4, n1);
@@ -161,36 +161,6 @@ export const moveToLostMember: Story = {
     scene.until("n2 has its new peer URL", () => isListed(scene, n1, n2));
   },
 };
-
-function moveBelowLevel(how: string, lose): Story {
-  return {
-    title: `a member that has moved gets its peer URL once a ${how} member that holds the level back is removed`,
-    world: { ...byUrl, machines: machines(5, { level: 1 }) },
-    script(scene, [n1, n2, n3]) {
-      scene.elect(n1);
-      scene.until("n2 has a peer URL", () => isListed(scene, n1, n2));
-      lose(scene, n3);
-      scene.begin({ kind: "move", target: n2.place, forMs: 100 });
-      scene.wait(2000);
-      assert(!isListed(scene, n1, n2), "the level allows no update of the peer URL");
-      return () => {
-        scene.until("n2 has its new peer URL", () => isListed(scene, n1, n2));
-        assert(scene.count(/operator: remove the dead is done/) > 0, "n3 was removed");
-      };
-    },
-  };
-}
-
-export const moveBesideDeadMember = moveBelowLevel("dead", (_, machine) => {
-  machine.isBroken = true;
-  machine.kill();
-});
-
-export const moveBesideWipedMember = moveBelowLevel("wiped", (scene, machine) => {
-  scene.begin({ kind: "upgrade", target: machine.place, forMs: 300 });
-  scene.wait(2000);
-  scene.begin({ kind: "wipe", target: machine.place, forMs: forEver });
-});
 
 export const grownClusterLosesDisk: Story = {
   title: "a grown cluster whose files list one server each stays one cluster when a disk is lost",

@@ -39,8 +39,8 @@ export const canaries: Record<string, { readonly edits: readonly Edit[]; readonl
       ),
       edit(
         "transact-call.ts",
-        "throw this.#commitError(error);",
-        'throw error.outcome === "unknown" ? conflict() : this.#commitError(error);',
+        "tooMuch() : this.#withConflicts(error);",
+        'tooMuch() : error.outcome === "unknown" ? conflict() : this.#withConflicts(error);',
       ),
     ],
     finding: /^(applied twice|wrong outcome)/,
