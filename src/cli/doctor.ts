@@ -3,6 +3,7 @@ import { runInSlices } from "../env/in-slices.ts";
 import { nodeFs } from "../env/node-modules.ts";
 import { type Bytes, fromUtf8 } from "../lib/bytes.ts";
 import { KvraftError } from "../lib/error.ts";
+import { orUndefined } from "../lib/or-undefined.ts";
 import { savedText } from "../lib/saved-text.ts";
 import { plural } from "../lib/text.ts";
 import type { Diagnosed, Diagnosis, DoctorProgress } from "../offline/examination.ts";
@@ -77,7 +78,7 @@ function mayBeConfig(path: string): boolean {
 }
 
 function hasSettings(content: Bytes): boolean {
-  const text = savedText(content) ?? fromUtf8(content);
+  const text = orUndefined(() => savedText(content, Error)) ?? fromUtf8(content);
   return !text.includes("\0") && /\b(servers|dataDir)["']?\s*[:=]/.test(text);
 }
 

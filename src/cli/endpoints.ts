@@ -212,11 +212,9 @@ async function readOne(
 
 /** Decodes the content of a configuration file. Throws a KvraftError (CONFIG) when it is neither UTF-8 nor UTF-16. */
 export function configText(content: Uint8Array, path: string): string {
-  const isBackup = fromUtf8Strict(content.subarray(0, 15)) === "SQLite format 3";
-  const text = isBackup ? undefined : savedText(content);
-  if (text !== undefined) return text;
-  const problem = isBackup
-    ? "it is a backup or another database; check the order of the arguments"
-    : "it is not valid UTF-8 text; save it as UTF-8";
-  throw new KvraftError("CONFIG", `Cannot read the configuration ${JSON.stringify(path)}: ${problem}`);
+  const errorOf = (problem: string): KvraftError =>
+    new KvraftError("CONFIG", `Cannot read the configuration ${JSON.stringify(path)}: ${problem}`);
+  if (fromUtf8Strict(content.subarray(0, 15)) === "SQLite format 3")
+    throw errorOf("it is a backup or another database; check the order of the arguments");
+  return savedText(content, errorOf);
 }

@@ -1,9 +1,8 @@
 import { BoundedBuffer } from "../lib/bounded-buffer.ts";
 import { type Bytes, concatBytes, emptyBytes, fromUtf8, toUtf8 } from "../lib/bytes.ts";
 import { KvraftError } from "../lib/error.ts";
-import { fenceAtStart, utf16Of, withoutFence } from "../lib/saved-text.ts";
+import { checkTextStart, decoderOf, markedEncodingOf } from "../lib/saved-text.ts";
 import type { Input } from "./context.ts";
-import { splitWords } from "./prompt/quoting.ts";
 
 /**
  * The maximum size, in bytes, of one value, transaction or line that a command reads from a file or stdin. This is enough
@@ -12,6 +11,9 @@ import { splitWords } from "./prompt/quoting.ts";
 export const inputBytesMax = 130 * 1024 * 1024;
 
 const [lineFeed, carriageReturn] = [0x0a, 0x0d];
+const utf8MarkBytes = 3;
+/** The start of a text is checked after this many bytes, even if no line has ended. */
+const startBytes = 64 * 1024;
 
 /** Reads the input to its end. Throws a KvraftError when it is longer than `bytesMax`. */
 export async function readAll(
@@ -28,8 +30,7 @@ export async function readAll(
 /** Reads the start of a stream, and then gives the whole stream. */
 export class Peeked {
   readonly #source: AsyncIterator<Bytes>;
-  readonly #chunks: Bytes[] = [];
-  /** All that was read so far. */
+  /** All that was read so far. `all` begins with it. */
   head: Bytes = emptyBytes;
   isWhole = false;
 
@@ -42,15 +43,14 @@ export class Peeked {
     while (!this.isWhole && !isEnough(this.head)) {
       const next = await this.#source.next();
       if (next.done) this.isWhole = true;
-      else
-        this.head = this.#chunks.push(next.value) === 1 ? next.value : concatBytes([this.head, next.value]);
+      else this.head = this.head.length === 0 ? next.value : concatBytes([this.head, next.value]);
     }
     return this.head;
   }
 
   async *all(): AsyncGenerator<Bytes> {
     try {
-      yield* this.#chunks.splice(0);
+      if (this.head.length > 0) yield this.head;
       while (!this.isWhole) {
         const next = await this.#source.next();
         if (next.done) return;
@@ -63,64 +63,50 @@ export class Peeked {
 }
 
 /**
- * Yields a text without its byte order mark. UTF-16 and a given `encoding` become UTF-8. Other bytes stay as they are,
- * because keys and values may be any bytes.
+ * Yields a text as UTF-8, without its byte order mark. `encoding` is that of a text without a mark. Throws a KvraftError
+ * before the first piece if `checkTextStart` refuses the text.
  */
 export async function* decoded(chunks: AsyncIterable<Bytes>, encoding?: string): AsyncGenerator<Bytes> {
-  const input = new Peeked(chunks);
-  // A program that feeds the prompt may wait for the answer to a short first line.
-  const head = await input.until(
-    ({ length, 1: second, 2: third }) => length >= 4 || (!!second && third === lineFeed),
-  );
-  const hasMark = head[0] === 0xef && head[1] === 0xbb && head[2] === 0xbf;
-  const name = hasMark ? undefined : (utf16Of(head) ?? encoding);
-  if (name === undefined) {
-    let skipped = hasMark ? 3 : 0;
-    for await (const chunk of input.all()) {
-      yield chunk.subarray(skipped);
-      skipped = Math.max(0, skipped - chunk.length);
-    }
-    return;
-  }
-  const decoder = new TextDecoder(name as "utf-8", { fatal: true });
-  const decode = (chunk?: Bytes) => {
-    try {
-      return toUtf8(decoder.decode(chunk, { stream: chunk !== undefined }));
-    } catch {
-      throw new KvraftError(
-        "INVALID_ARGUMENT",
-        `Cannot read the input: it is not valid ${name}; save it as UTF-8`,
-      );
-    }
-  };
-  for await (const chunk of input.all()) yield decode(chunk);
-  yield decode();
+  const text = new Peeked(asUtf8(chunks, encoding));
+  // A program that feeds the REPL may wait for the answer to its first line, so nothing beyond that line is awaited.
+  const head = await text.until((head) => head.length >= startBytes || hasLine(head));
+  checkTextStart(fromUtf8(head.subarray(0, startBytes)), unreadable);
+  yield* text.all();
 }
 
-/** Returns a whole file as `decoded` gives it, without a code fence around it and with line feeds for lone returns. */
-export async function plainContent(content: Bytes): Promise<Bytes> {
+function hasLine(head: Bytes): boolean {
+  return head.includes(lineFeed) && fromUtf8(head).trimStart().includes("\n");
+}
+
+/** UTF-8 passes unchecked, because keys and values may be any bytes. */
+async function* asUtf8(chunks: AsyncIterable<Bytes>, unmarked: string | undefined): AsyncGenerator<Bytes> {
+  const input = new Peeked(chunks);
+  const marked = markedEncodingOf(await input.until(({ length }) => length >= utf8MarkBytes));
+  const encoding = marked ?? unmarked;
+  if (marked === "utf-8") input.head = input.head.subarray(utf8MarkBytes);
+  if (marked === "utf-8" || encoding === undefined) return yield* input.all();
+  const decode = decoderOf(encoding, unreadable);
+  for await (const chunk of input.all()) yield toUtf8(decode(chunk, false));
+  yield toUtf8(decode(emptyBytes, true));
+}
+
+function unreadable(problem: string): KvraftError {
+  return new KvraftError("INVALID_ARGUMENT", `Cannot read the input: ${problem}`);
+}
+
+/** Returns a whole file as `decoded` gives it. */
+export async function decodedContent(content: Bytes): Promise<Bytes> {
   const pieces = await Array.fromAsync(decoded(chunksOf(content)));
-  const text = withLineFeeds(pieces.length === 1 ? pieces[0]! : concatBytes(pieces));
-  if (!fenceAtStart.test(fromUtf8(text.subarray(0, 256)))) return text;
-  return Buffer.from(withoutFence(Buffer.from(text).toString("latin1")), "latin1");
+  return pieces.length === 1 ? pieces[0]! : concatBytes(pieces);
 }
 
 export async function* chunksOf(content: Bytes): AsyncGenerator<Bytes> {
   yield content;
 }
 
-/** In a text without line feeds, carriage returns end the lines, unless the first one is a byte of a quoted value. */
-function withLineFeeds(text: Bytes): Bytes {
-  const first = text.includes(lineFeed) ? -1 : text.indexOf(carriageReturn);
-  if (first === -1) return text;
-  const split = splitWords(text.subarray(0, first));
-  if (!split.ok && split.openQuote !== undefined && text.at(-1) !== carriageReturn) return text;
-  return text.map((byte) => (byte === carriageReturn ? lineFeed : byte));
-}
-
 /**
- * Yields the lines of a text without their ends, which are LF or CRLF, or CR in a text that has no other. The last line
- * needs no end. Throws a KvraftError when a line is longer than `inputBytesMax`. `first` is the number of the first line.
+ * Yields the lines of a text without their ends, which are LF or CRLF. The last line needs no end.
+ * Throws a KvraftError when a line is longer than `inputBytesMax`. `first` is the number of the first line.
  */
 export async function* readLines(chunks: AsyncIterable<Bytes>, first = 1): AsyncGenerator<Bytes> {
   let begun = new BoundedBuffer(inputBytesMax);
@@ -148,9 +134,7 @@ export async function* readLines(chunks: AsyncIterable<Bytes>, first = 1): Async
     }
     add(chunk.subarray(start));
   }
-  const last = number === 1 ? withLineFeeds(begun.bytes) : begun.bytes;
-  if (last.includes(lineFeed)) yield* readLines(chunksOf(last));
-  else if (last.length > 0) yield finish(emptyBytes);
+  if (begun.length > 0) yield finish(emptyBytes);
 }
 
 function tooLong(what: string, bytesMax: number): KvraftError {

@@ -17,8 +17,8 @@ import { KvraftError } from "../lib/error.ts";
 import { beginsLikeToml } from "../lib/saved-text.ts";
 import { abridged, withoutControls } from "../lib/text.ts";
 import { GivenSettings, variableOf } from "./given-settings.ts";
-import { plainYaml, yamlProblem } from "./plain-yaml.ts";
 import { nearestOf, suggest } from "./suggest.ts";
+import { noBreakSpaceIn, yamlProblem } from "./yaml-problems.ts";
 import { hasTooManyParts, yamlPartsMax } from "./yaml-size.ts";
 
 /** Where a setting comes from: a line number of the file, or the name of a flag or variable. */
@@ -127,15 +127,20 @@ export function parseMapping(
     problems.add(1, "", `more than ${yamlPartsMax} words and marks`, wanted);
     problems.throwIfAny();
   }
-  const plain = plainYaml(text);
+  const space = noBreakSpaceIn(text);
+  if (space !== undefined) {
+    problems.addText(space.line, space.problem);
+    // The parser would add problems that are only its consequences.
+    problems.throwIfAny();
+  }
   // Turn off the YAML library's check for duplicate keys. `Mapping` does that check, and gives a better error, which
   // includes the line where the key first occurred.
-  const document = parseDocument(plain, {
+  const document = parseDocument(text, {
     lineCounter: lines,
     prettyErrors: false,
     uniqueKeys: false,
   });
-  if ((document.errors.length > 0 || !isMap(document.contents)) && beginsLikeToml(plain)) {
+  if ((document.errors.length > 0 || !isMap(document.contents)) && beginsLikeToml(text)) {
     problems.add(
       1,
       "",
@@ -144,9 +149,9 @@ export function parseMapping(
     );
     problems.throwIfAny();
   }
-  const plainLines = plain.split("\n");
+  const textLines = text.split("\n");
   for (const error of [...document.errors, ...document.warnings]) {
-    const { line, problem } = yamlProblem(plainLines, lines.linePos(error.pos[0]).line, error.message);
+    const { line, problem } = yamlProblem(textLines, lines.linePos(error.pos[0]).line, error.message);
     problems.addText(line, problem);
   }
   problems.throwIfAny();

@@ -1,37 +1,45 @@
-/** Undoes what editors, shells and chats do to a text file: UTF-16, a byte order mark, other line ends, a code fence. */
-import { type Bytes, fromUtf8Strict } from "./bytes.ts";
+/** Decodes the text files of users, and names what is wrong with those that cannot be read. */
+import type { Bytes } from "./bytes.ts";
 
-/** Recognises UTF-16 by its byte order mark, or by two ASCII characters at the start. */
-export function utf16Of([a, b, c, d]: Bytes): "utf-16le" | "utf-16be" | undefined {
-  const isAscii = (low = 0, high = 1) => high === 0 && low > 0 && low < 0x80;
-  if ((a === 0xff && b === 0xfe && (c !== 0 || d !== 0)) || (isAscii(a, b) && isAscii(c, d)))
-    return "utf-16le";
-  if ((a === 0xfe && b === 0xff) || (isAscii(b, a) && isAscii(d, c))) return "utf-16be";
-  return undefined;
+/** Returns the encoding that the byte order mark at the start of a file names, if there is a mark. */
+export function markedEncodingOf([a, b, c]: Bytes): string | undefined {
+  if (a === 0xff && b === 0xfe) return "utf-16le";
+  if (a === 0xfe && b === 0xff) return "utf-16be";
+  return a === 0xef && b === 0xbb && c === 0xbf ? "utf-8" : undefined;
 }
 
-/** Returns the text of a small file with line feeds as its line ends, or undefined if it is neither UTF-8 nor UTF-16. */
-export function savedText(content: Bytes): string | undefined {
-  const encoding = utf16Of(content);
-  try {
-    const text =
-      encoding === undefined
-        ? fromUtf8Strict(content)
-        : new TextDecoder(encoding, { fatal: true }).decode(content);
-    return text && withoutFence(text.replace(/^\ufeff/, "").replaceAll(/\r\n?/g, "\n"));
-  } catch {
-    return undefined;
-  }
+/** Turns a problem, such as "it is not valid utf-8; save it as UTF-8", into the error of the caller. */
+type TextError = (problem: string) => Error;
+
+/** Returns a function that decodes a text piece by piece, and drops its byte order mark. */
+export function decoderOf(encoding: string, errorOf: TextError): (piece: Bytes, isLast: boolean) => string {
+  const decoder = new TextDecoder(encoding as "utf-8", { fatal: true });
+  return (piece, isLast) => {
+    try {
+      return decoder.decode(piece, { stream: !isLast });
+    } catch {
+      throw errorOf(`it is not valid ${encoding.toUpperCase()} text; save it as UTF-8`);
+    }
+  };
 }
 
-/** Matches a text that begins with a code fence of Markdown. */
-export const fenceAtStart = /^\s*```[\w+.-]*[ \t]*(?=[\r\n]|$)/;
+/** Throws if the start of a text shows a mistake that its parser would misread, or would blame on something else. */
+export function checkTextStart(start: string, errorOf: TextError): void {
+  if (/^.?\0.?\0/s.test(start))
+    throw errorOf("it looks like UTF-16 without a byte order mark, or like UTF-32; save it as UTF-8");
+  if (/^\s*```[\w+.-]*[ \t]*([\r\n]|$)/.test(start))
+    throw errorOf("it begins with a code fence of Markdown; remove the lines with ```");
+  // A carriage return in quotes is data. The quotes of a variable may close beyond `start`.
+  if (!start.includes("\n") && start.replaceAll(/='[^']*$|'[^']*'|"[^"]*"/g, "").includes("\r"))
+    throw errorOf("its lines end with a carriage return alone; save it with LF or CRLF as line ends");
+}
 
-/** Empties the lines of a code fence around the whole text. The other lines keep their numbers. */
-export function withoutFence(text: string): string {
-  if (!fenceAtStart.test(text)) return text;
-  const inside = text.replace(/```[\w+.-]*/, "");
-  return inside.trimEnd().endsWith("```") ? inside.trimEnd().slice(0, -3) : inside;
+/** Returns the text of a small file, with line feeds as its line ends. */
+export function savedText(content: Bytes, errorOf: TextError): string {
+  const decode = decoderOf(markedEncodingOf(content) ?? "utf-8", errorOf);
+  const text = decode(content, true).replaceAll(/\r\n?/g, "\n");
+  checkTextStart(text, errorOf);
+  return text;
 }
 
 /** Whether the text begins like TOML: with an assignment, or with a table and an assignment. So do INI and `.env` files. */

@@ -93,7 +93,7 @@ function readStandbyPassword(path: string, readFile: ReadFile = readGivenFile): 
   }
   // The setting may hold the password itself, so its value is not shown.
   if (content === undefined) throw unusable("there is no such file");
-  const password = savedText(content)?.replace(/^\n+|\n+$/g, "");
+  const password = savedText(content, unusable).replace(/^\n+|\n+$/g, "");
   if (!password || password.includes("\n"))
     throw unusable(password ? "it has several lines" : "it has no text");
   return password;

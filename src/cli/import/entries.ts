@@ -3,9 +3,9 @@
 import { pipeline, Readable } from "node:stream";
 import { type Bytes, fromUtf8 } from "../../lib/bytes.ts";
 import { KvraftError, messageOf } from "../../lib/error.ts";
-import { beginsLikeToml, fenceAtStart, tomlTable } from "../../lib/saved-text.ts";
+import { beginsLikeToml, tomlTable } from "../../lib/saved-text.ts";
 import { abridged } from "../../lib/text.ts";
-import { chunksOf, decoded, Peeked, plainContent, readAll } from "../input.ts";
+import { decoded, Peeked } from "../input.ts";
 import { assignment, envEntries } from "./env-reader.ts";
 import { jsonEntries, jsonLines } from "./json-reader.ts";
 import { propertiesEntries } from "./properties-reader.ts";
@@ -18,9 +18,6 @@ import { yamlEntries } from "./yaml-reader.ts";
 /** The format must show within this many bytes. */
 const headBytes = 64 * 1024;
 
-/** The first carriage return lies in the quoted value of a variable, so it may be data. */
-const returnInQuotes = /^\w+='([^'\r]|'\\'')*\r/;
-
 /** The magic numbers of files that people mistake for an export, each with the advice for the error message. */
 const otherFiles: readonly [RegExp, string][] = [
   [/^(504b0304|d0cf11e0)/, "it is a spreadsheet or a ZIP archive; save it as CSV, or unpack it"],
@@ -29,7 +26,6 @@ const otherFiles: readonly [RegExp, string][] = [
     /^(53514c69746520666f726d6174|.{32}edda0ced)/,
     "it is a database or a backup; kvraft snapshot restore reads those of kvraft and etcd",
   ],
-  [/^(fffe0000|0000feff)/, "it is UTF-32; save it as UTF-8"],
 ];
 
 /** `name` is the name of the file. It counts only where the content fits several formats, or none. */
@@ -39,7 +35,9 @@ export async function entriesOf(
   reading: Reading,
 ): Promise<AsyncIterable<ImportEntry>> {
   const { options } = reading;
-  const input = await plainInput(decoded(await unpacked(chunks), options.encoding), options);
+  const input = new Peeked(decoded(await unpacked(chunks), options.encoding));
+  // Stop reading ahead at the first complete record, so that records from a slow pipe are stored as they arrive.
+  await input.until((head) => head.length >= headBytes || (options.from === 1 && beginsWithRecord(head)));
   const head = textOf(input);
   const lines = head.split(/\r\n|\n|\r/);
   const read = () => formatEntries(input, head, lines, name, reading);
@@ -125,27 +123,8 @@ export async function isJsonLines(
   return reading.isJsonLines;
 }
 
-/** Reads the head of the file. A code fence is removed, and lone carriage returns as line ends become line feeds. */
-async function plainInput(chunks: AsyncIterable<Bytes>, { from }: ReadingOptions): Promise<Peeked> {
-  const input = new Peeked(chunks);
-  // Stop reading ahead at the first complete record, so that records from a slow pipe are stored as they arrive.
-  await input.until((head) => head.length >= headBytes || (from === 1 && beginsWithRecord(head)));
-  const start = fromUtf8(input.head.subarray(0, headBytes));
-  let plain = input;
-  if (fenceAtStart.test(start))
-    plain = new Peeked(chunksOf(await plainContent(await readAll({ chunks: () => input.all() }, "text"))));
-  else if (/^[^\n\r]*\r[^\n]+$/.test(start) && !isRecord(start) && !returnInQuotes.test(start))
-    plain = new Peeked(withLineFeeds(input.all()));
-  if (plain !== input) await plain.until(({ length }) => length >= headBytes);
-  return plain;
-}
-
 function beginsWithRecord(head: Bytes): boolean {
   return isRecord(/^\s*\{[^\n]*\n/.exec(fromUtf8(head))?.[0] ?? "");
-}
-
-async function* withLineFeeds(chunks: AsyncIterable<Bytes>): AsyncGenerator<Bytes> {
-  for await (const chunk of chunks) yield chunk.map((byte) => (byte === 0x0d ? 0x0a : byte));
 }
 
 /** Returns the start of the file, if possible in whole lines. */

@@ -104,7 +104,7 @@ export const importCommand = defineCommand({
     {
       name: "encoding",
       value: "NAME",
-      summary: "for a file that is not UTF-8 or UTF-16, such as windows-1252",
+      summary: "for a file that is not UTF-8, such as windows-1252",
     },
     { name: "time-zone", value: "ZONE", summary: "for times that name none, such as UTC or Europe/Berlin" },
     { name: "date-order", value: "dmy|mdy", summary: "for dates such as 03/04/2031" },

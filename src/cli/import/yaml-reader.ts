@@ -1,7 +1,7 @@
 /** Reads YAML: a mapping with a member for each key, or a list of records. */
 
 import type * as Yaml from "yaml";
-import { plainYaml, yamlProblem } from "../../config/plain-yaml.ts";
+import { noBreakSpaceIn, yamlProblem } from "../../config/yaml-problems.ts";
 import { type Bytes, fromUtf8 } from "../../lib/bytes.ts";
 import { messageOf } from "../../lib/error.ts";
 import { abridged } from "../../lib/text.ts";
@@ -102,17 +102,18 @@ class PieceParser {
     const lineCounter = new LineCounter();
     const lineAt = (offset = 0) => first - 1 + lineCounter.linePos(offset).line;
     this.#lineAt = lineAt;
-    const plain = plainYaml(text);
+    const space = noBreakSpaceIn(text);
+    if (space !== undefined) throw new MalformedLine(first - 1 + space.line, space.problem);
     const options = { lineCounter, prettyErrors: false, uniqueKeys: false };
     for (const [at, { contents, errors, warnings, directives }] of parseAllDocuments(
-      plain,
+      text,
       options,
     ).entries()) {
       if (at > 0) this.#taken.clear();
       const [error] = [...errors, ...warnings];
       if (error !== undefined) {
         const found = yamlProblem(
-          plain.split("\n"),
+          text.split("\n"),
           lineCounter.linePos(error.pos[0]).line,
           abridged(error.message, 200),
         );

@@ -1,12 +1,11 @@
 import { type Bytes, emptyBytes, fromUtf8 } from "../../lib/bytes.ts";
 import { KvraftError } from "../../lib/error.ts";
-import { fenceAtStart } from "../../lib/saved-text.ts";
 import { shellWord } from "../../lib/text.ts";
 import { LineError } from "../../protocols/json/transaction-source.ts";
 import { defineCommand, usageError } from "../args.ts";
 import type { Call, Client, CommandGroup, Context, Flag, Settings } from "../context.ts";
 import { exitStatus, reportedCodeOf } from "../exit-status.ts";
-import { decoded, plainContent, readLines } from "../input.ts";
+import { decoded, decodedContent, readLines } from "../input.ts";
 import { stderrFor } from "../output/messages.ts";
 import { withClient } from "../with-client.ts";
 import { runPrompt } from "./prompt.ts";
@@ -83,7 +82,7 @@ export const replCommand = defineCommand({
 /** Whether the file looks like a REPL script: a line near its start begins with a command, and none with `servers:`. */
 async function isScript(context: Context, path: string, groups: readonly CommandGroup[]): Promise<boolean> {
   const [head = emptyBytes] = context.openFile(path)?.chunks ?? [];
-  const text = fromUtf8(await plainContent(head).catch(() => emptyBytes));
+  const text = fromUtf8(await decodedContent(head).catch(() => emptyBytes));
   const names = groups.flatMap(({ commands }) =>
     commands.flatMap(({ name, aliases = [] }) => [name, ...aliases]),
   );
@@ -117,8 +116,7 @@ async function runScript(
   keepsGoing: boolean,
 ): Promise<number> {
   for await (const line of readLines(decoded(context.stdin.chunks()))) {
-    const isFence = line[0] === 0x60 && !session.isUnfinished && fenceAtStart.test(fromUtf8(line));
-    const status = await session.run(isFence ? emptyBytes : line).catch((error: unknown) => {
+    const status = await session.run(line).catch((error: unknown) => {
       throw withLine(error, session.line, line);
     });
     if (status === "leave") return exitStatus.done;

@@ -6,7 +6,7 @@ import { endOfBlanks, eraseComments } from "../../protocols/json/value-bytes.ts"
 import { usageError } from "../args.ts";
 import type { Call, Command, Context } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
-import { inputBytesMax, plainContent, readAll } from "../input.ts";
+import { decodedContent, inputBytesMax, readAll } from "../input.ts";
 import { tellProblem, tellWarning } from "../output/messages.ts";
 import { jsonLine } from "../output/output.ts";
 import { withBriefClient, withClient } from "../with-client.ts";
@@ -94,7 +94,7 @@ async function readTransaction(context: Context, { positionals, settings }: Call
       : await context.readFile(path, inputBytesMax);
   if (content === undefined)
     throw new KvraftError("NOT_FOUND", `Cannot read ${JSON.stringify(path)}: there is no such file`);
-  const text = await plainContent(content);
+  const text = await decodedContent(content);
   if (text[endOfBlanks(text, 0)] !== 0x7b)
     return parseText(text, settings, path, (warning) => tellWarning(context, warning));
   eraseComments(text);

@@ -9,10 +9,10 @@ import { readGivenFile } from "./read-given-file.ts";
  */
 export function readConfigFile(path: string, bytesMax: number): string {
   const bytes = readGivenFile(path, bytesMax);
-  const text = bytes && savedText(bytes);
-  if (text !== undefined) return text;
-  const problem = bytes === undefined ? "there is no such file" : "it is not UTF-8";
-  throw new KvraftError("CONFIG", `Cannot read the configuration "${path}": ${problem}`);
+  const errorOf = (problem: string): KvraftError =>
+    new KvraftError("CONFIG", `Cannot read the configuration "${path}": ${problem}`);
+  if (bytes === undefined) throw errorOf("there is no such file");
+  return savedText(bytes, errorOf);
 }
 
 /** The directory for which `~` stands in a configuration. Empty for a user who has none. */

@@ -26,7 +26,9 @@ export async function readKeyFile(path: string): Promise<KeyFile> {
     new KvraftError("CONFIG", { action: `use "${path}" as the key of the backups`, problem, advice });
   const bytes = readGivenFile(path, fileBytesMax);
   if (bytes === undefined) throw refusal("there is no such file");
-  const lines = (savedText(bytes) ?? "").split("\n").map((line) => line.trim());
+  const lines = savedText(bytes, refusal)
+    .split("\n")
+    .map((line) => line.trim());
   const { identityToRecipient } = await import("age-encryption");
   const [secretKeys, publicKeys]: [string[], string[]] = [[], []];
   for (const [at, line] of lines.entries()) {

@@ -133,7 +133,6 @@ test.each<[string, Record<string, string>, ...string[]]>([
     "n",
   ],
   ["key\tn\tvalue\na\t\t1\n", { a: "1" }],
-  ["- key:\u00a0a\n\tvalue:\n\t\tb:\u00a01\n", { a: '{"b":1}' }],
   ["a: |\n  b:\u00a01\n  \tc\n", { a: "b:\u00a01\n\tc\n" }],
   [linesOf([{ ...etcd[0], value: undefined }, etcd[2]!]), { "zoo/bird": "", "zoo/size": "1.50" }],
   ["d: &d {port: 80, a: 1}\nport: 9000\n<<: *d", { d: '{"port":80,"a":1}', port: "9000", a: "1" }],

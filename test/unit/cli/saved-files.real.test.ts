@@ -1,7 +1,7 @@
 import { describe, expect, test } from "bun:test";
 import { readServerConfig } from "../../../src/cli/server/server-file.ts";
 import { type Bytes, toUtf8 } from "../../../src/lib/bytes.ts";
-import { inPieces, savedForms, storedIn } from "./saved-forms.ts";
+import { imported, inPieces, refusedForms, savedForms, storedIn } from "./saved-forms.ts";
 import { World } from "./world.ts";
 
 async function run(command: string, content: string | Bytes) {
@@ -34,12 +34,51 @@ describe.each(savedForms)("saved with %s", (_, save) => {
   });
 
   test("a configuration", async () => {
-    const text = "# Möwe\nme: 0\nservers:\n  - ip: db1\n    port: 7001\ndataDir: >-\n  /var/möwe\n";
+    const text = "# Möwe\ndataDir: >-\n  /var/möwe\nme: 0\nservers:\n  - ip: db1\n    port: 7001\n";
     expect(await configOf(save(text))).toMatchObject({
       servers: [{ host: "db1", port: 7001 }],
       dataDir: "/var/möwe",
     });
   });
+});
+
+describe.each(refusedForms)("saved with %s", (name, save, cause) => {
+  const refusal = { status: 2, err: expect.stringContaining(cause) };
+  const expectRefused = (outcome) =>
+    expect([outcome, outcome.stored]).toEqual([expect.objectContaining(refusal), {}]);
+
+  test.each(["repl", "txn"])("the input of %s is refused with the cause", async (command) =>
+    expectRefused(await run(command, save("# Don't\nput a 'x'\nput b \"y\"\n"))),
+  );
+
+  test.each([
+    "A='1'\nB=2\n",
+    "key,value\na,1\n",
+    "a: 1\nb: 2\n",
+    '{"key":"a","value":"1"}\n',
+    `A=${"1".repeat(70)}\n`.repeat(1000),
+  ])("import %# is refused with the cause", async (text) => expectRefused(await imported(save(text))));
+
+  test("a configuration is refused with the cause, unless YAML allows the form", async () => {
+    const config = configOf(save("me: 0\nservers: [db1:7001]\n"));
+    if (name === "CR") expect(await config).toMatchObject({ servers: [{ host: "db1" }] });
+    else await expect(config).rejects.toThrow(cause);
+  });
+});
+
+test("--encoding reads UTF-16 without a mark", async () => {
+  const { stored } = await imported(Buffer.from("a: Möwe\n", "utf16le"), "--encoding", "utf-16le");
+  expect(stored).toEqual({ a: "Möwe" });
+});
+
+test.each([
+  ["history:\n\tage: 2s\n", "Tabs are not allowed"],
+  ["dataDir: >-\n\t\n  a\n", "Tabs are not allowed"],
+  ["history:\n  age:\u00a02s\n", "no-break space"],
+  ["history:\n\u00a0\u00a0age: 2s\n", "no-break space"],
+])("the YAML %j is refused with its line and the cause", async (text, cause) => {
+  await expect(configOf(text)).rejects.toThrow(new RegExp(`s.yml:2: .*${cause}`));
+  expect((await imported(text, "--format", "yaml")).err).toMatch(new RegExp(`line 2: .*${cause}`));
 });
 
 describe("a script", () => {
@@ -105,7 +144,7 @@ describe("a configuration", () => {
 servers: ["db1:7001", "[::1]:7002", {ip: db3, port: 7003}]
 dataDir: ~/db
 clusterKey: [~/new.key, old.key]
-logLevel:\u00a0WARNING
+logLevel: WARNING
 logFormat: JSON
 limits: {quotaBytes: 3GB, clientBytes: 1Gi, connections: 20_000}
 history: {age: 2h15m, automatic: no}
@@ -130,8 +169,7 @@ http: {listen: ":9001"}
     await expect(configOf("me: 0\nservers: [0.0.0.0:7001]")).rejects.toThrow("s.yml:2: servers[0].ip");
   });
 
-  test("may be indented with tabs, but not with both tabs and spaces", async () => {
-    expect((await configOf(`${start}history:\n\tage: 2s\n`)).history.ageMs).toBe(2000);
+  test("names the line that a tab indents", async () => {
     await expect(configOf("me: 0\nservers:\n\t- ip: a\n    port: 1\n")).rejects.toThrow(
       "s.yml:3: not valid YAML: Tabs",
     );

@@ -8,14 +8,20 @@ const utf16 = (text: string) => Buffer.from(text, "utf16le");
 export const savedForms: readonly [name: string, save: (text: string) => Bytes][] = [
   ["as it is", toUtf8],
   ["CRLF", (text) => toUtf8(crlf(text))],
-  ["CR", (text) => toUtf8(text.replaceAll("\n", "\r"))],
   ["a byte order mark", (text) => toUtf8(`\ufeff${crlf(text)}`)],
   ["UTF-16", (text) => utf16(`\ufeff${crlf(text)}`)],
-  ["UTF-16 without a mark", utf16],
   ["UTF-16, big-endian", (text) => utf16(`\ufeff${text}`).swap16()],
   ["blank lines around it", (text) => toUtf8(`\n  \n${text}\n \t\n\n`)],
   ["no last line end", (text) => toUtf8(text.trimEnd())],
-  ["a code fence", (text) => toUtf8(`\`\`\`text\n${text}\`\`\`\n`)],
+];
+
+/** Ways that are refused, with words of the message. */
+export const refusedForms: readonly [name: string, save: (text: string) => Bytes, cause: string][] = [
+  ["UTF-16 without a mark", utf16, "UTF-16 without a byte order mark"],
+  ["big-endian UTF-16 without a mark", (text) => utf16(text).swap16(), "UTF-16 without a byte order mark"],
+  ["UTF-32", (text) => utf16(`\ufeff${text}`.replaceAll(/./gs, "$&\0")), "UTF-32"],
+  ["a code fence", (text) => toUtf8(`\n\`\`\`text\n${text}\`\`\`\n`), "code fence of Markdown"],
+  ["CR", (text) => toUtf8(text.replaceAll("\n", "\r")), "a carriage return alone"],
 ];
 
 export function inPieces(bytes: Bytes, length: number): Bytes[] {

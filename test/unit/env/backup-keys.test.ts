@@ -18,7 +18,6 @@ test.each([
   ["with CRLF and a byte order mark", `\ufeff${text.replaceAll("\n", "\r\n")}`],
   ["by PowerShell", Buffer.from(`\ufeff${text}`, "utf16le")],
   ["alone, with spaces, and without a line end", `  ${secret} `],
-  ["from a chat", `\`\`\`\n${text}\`\`\`\n`],
   ["before an older one", text + other.text],
 ])("a key that was saved %s is read", async (_, content) => {
   expect(await read(content)).toMatchObject({ publicKey, secretKeys: expect.arrayContaining([secret]) });
@@ -27,6 +26,7 @@ test.each([
 test.each([
   ["", "it has no key"],
   ["# nothing\n", "it has no key"],
+  [`\`\`\`\n${text}\`\`\`\n`, "it begins with a code fence of Markdown"],
   [publicKey, "line 1 is a public key"],
   [secret.slice(0, -3), "the key in line 1 is incomplete or mistyped"],
   [`${secret.slice(0, 40)}\n${secret.slice(40)}`, "the key in line 1 is incomplete or mistyped"],
