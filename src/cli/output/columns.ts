@@ -5,9 +5,11 @@ const nameColumnsMax = 26;
 
 /** Aligns the cells of all rows in columns, `gap` spaces apart. Each row becomes one line without trailing spaces. */
 export function alignColumns(rows: readonly (readonly string[])[], gap = 2): string {
-  const widths = rows[0]!.map((_, column) => Math.max(...rows.map((row) => row[column]!.length)));
+  const widths = rows[0]!.map((_, column) => Math.max(...rows.map((row) => Bun.stringWidth(row[column]!))));
   const lineOf = (row: readonly string[]) =>
-    row.map((cell, column) => cell.padEnd(widths[column]!)).join(" ".repeat(gap));
+    row
+      .map((cell, column) => cell + " ".repeat(widths[column]! - Bun.stringWidth(cell)))
+      .join(" ".repeat(gap));
   return rows.map((row) => `${lineOf(row).trimEnd()}\n`).join("");
 }
 

@@ -54,7 +54,7 @@ export function narrowTable<Row>(
 }
 
 function isTooWide(table: string): boolean {
-  return table.split("\n").some((line) => line.length > columnsMax);
+  return table.split("\n").some((line) => Bun.stringWidth(line) > columnsMax);
 }
 
 function wrap(text: string, indent = ""): string {

@@ -6,7 +6,7 @@ export function wrapWords(text: string, start = "", indent = ""): string[] {
   const [first, ...words] = text.trim().split(/[ \n]/);
   const lines = [start + first];
   for (const word of words) {
-    if (lines.at(-1)!.length + word.length < columnsMax) lines.push(`${lines.pop()} ${word}`);
+    if (Bun.stringWidth(lines.at(-1)! + word) < columnsMax) lines.push(`${lines.pop()} ${word}`);
     else lines.push(indent + word);
   }
   return lines.map((line) => line.trimEnd());
