@@ -1,6 +1,6 @@
 import { timeoutRangeMs } from "../config/config.ts";
 import { suggest } from "../config/suggest.ts";
-import { formatDuration, parseDuration } from "../config/units.ts";
+import { formatDuration, parseDuration, parseDurationWithUnit } from "../config/units.ts";
 import { KvraftError } from "../lib/error.ts";
 import { briefly, shellWord } from "../lib/text.ts";
 import { tlsFlags, tlsOfFlags } from "./cert/tls-flags.ts";
@@ -434,6 +434,6 @@ export function durationWithUnit(
   text: string,
   { min = 0, max = Infinity, isLenient = false } = {},
 ): number | undefined {
-  const ms = (isLenient ? /\D/ : /[a-z]$/i).test(text) ? parseDuration(text) : undefined;
+  const ms = isLenient && /\D/.test(text) ? parseDuration(text) : parseDurationWithUnit(text);
   return ms !== undefined && ms >= min && ms <= max ? ms : undefined;
 }

@@ -60,6 +60,14 @@ export function parseDuration(text: string): number | undefined {
   return Number.isSafeInteger(sum) ? sum : undefined;
 }
 
+/** Like `parseDuration`, but refuses a bare number: it means ms in the configuration, and seconds in other databases. */
+export function parseDurationWithUnit(text: string): number | undefined {
+  return text.length <= 64 && /[a-z]\s*$/i.test(text) ? parseDuration(text) : undefined;
+}
+
+/** The shape of a duration with its unit, for JSON schemas. */
+export const durationPattern = "\\s*([0-9]{1,15}(\\.[0-9]{1,9})? ?[A-Za-z]{1,12} ?){1,6}";
+
 /** Parses a size such as `8MiB` into a number of bytes. Returns undefined if the text is not a size. */
 export function parseSize(text: string): number | undefined {
   return parseQuantity(text.trim(), bytesBySpelling)?.whole;

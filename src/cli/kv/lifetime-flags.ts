@@ -1,6 +1,5 @@
 import { type GivenLifetime, isLeaseId } from "../../client/arguments/given-lifetime.ts";
-import { formatDuration } from "../../config/units.ts";
-import { ttlMsMax, ttlMsMin } from "../../kv/state-limits.ts";
+import { parseTtlMs, wantedTtl } from "../../protocols/json/ttl.ts";
 import { durationWithUnit, parsedFlag, usageError } from "../args.ts";
 import type { Call, Flag, Syntax } from "../context.ts";
 
@@ -25,10 +24,9 @@ export function lifetimeIn({ flags }: Call<"ttl" | "lease">, command: Syntax): G
 
 /** Parses a time to live such as "10s" into ms. Throws a UsageError when it is malformed or out of range. */
 export function parseTtl(text: string, command: Syntax): number {
-  const ttlMs = durationWithUnit(text, { min: ttlMsMin, max: ttlMsMax });
+  const ttlMs = parseTtlMs(text);
   if (ttlMs !== undefined) return ttlMs;
-  const wanted = `a duration from ${formatDuration(ttlMsMin)} to 10 years with its unit (ms, s, m, h, d), like 10s`;
-  throw usageError(`The TTL is ${JSON.stringify(text)}, must be ${wanted}`, command);
+  throw usageError(`The TTL is ${JSON.stringify(text)}, must be ${wantedTtl}`, command);
 }
 
 /** Returns the value of --wait in ms, or undefined without that flag. */

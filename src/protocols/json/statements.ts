@@ -2,15 +2,15 @@
 import { type Static, type TObject, type TProperties, type TSchema, Type } from "@sinclair/typebox";
 import { lifetimeOf } from "../../client/arguments/given-lifetime.ts";
 import { operations as ofLibrary } from "../../client/writes/operations.ts";
-import { parseDuration } from "../../config/units.ts";
+import { durationPattern } from "../../config/units.ts";
 import { type KeyRange, rangeWithin } from "../../kv/key-range.ts";
 import { noLease } from "../../kv/lease/lease-rows.ts";
-import { ttlMsMax, ttlMsMin } from "../../kv/state-limits.ts";
 import { relationBySign, type TxnComparison } from "../../kv/transaction/comparison.ts";
 import type { TxnOperation } from "../../kv/transaction/transaction.ts";
 import { type Bytes, compareBytes } from "../../lib/bytes.ts";
 import { KvraftError } from "../../lib/error.ts";
 import { closed, FieldError, givenBytes, named, oneOf, truth } from "./schema.ts";
+import { parseTtlMs, wantedTtl } from "./ttl.ts";
 
 /** Reads the fields of a statement that JSON has no type for. */
 export interface GivenFields {
@@ -59,12 +59,10 @@ function leaseOr(word: string) {
   return Type.String({ pattern: `^(${word}|(?!0{16})[0-9a-fA-F]{16})$`, description, [isId]: true });
 }
 
-const durationPattern = "\\s*([0-9]{1,15}(\\.[0-9]{1,9})? ?(ms|s|m|h|d)){1,5}";
-const aDuration = "a duration from 10ms to 10 years with its unit (ms, s, m, h, d), like 10s";
-const duration = Type.String({ pattern: `^${durationPattern}$`, description: aDuration });
+const duration = Type.String({ pattern: `^${durationPattern}$`, description: wantedTtl });
 const durationOrKeep = Type.String({
   pattern: `^(keep|${durationPattern})$`,
-  description: `keep, or ${aDuration}`,
+  description: `keep, or ${wantedTtl}`,
 });
 const summand = Type.Integer({ format: "int64", description: "a whole number of 64 bits" });
 const operator = oneOf(...relationBySign.keys());
@@ -222,9 +220,9 @@ function rangeOf(given: GivenFields): KeyRange | undefined {
 }
 
 function ttlOf(text: string): number {
-  const ttlMs = parseDuration(text) ?? 0;
-  if (ttlMs >= ttlMsMin && ttlMs <= ttlMsMax) return ttlMs;
-  throw new FieldError("ttl", `"ttl" must be ${aDuration}`);
+  const ttlMs = parseTtlMs(text);
+  if (ttlMs !== undefined) return ttlMs;
+  throw new FieldError("ttl", `"ttl" must be ${wantedTtl}`);
 }
 
 function mistake(problem: string): KvraftError {

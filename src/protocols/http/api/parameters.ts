@@ -3,11 +3,11 @@
 import { isLeaseId } from "../../../client/arguments/given-lifetime.ts";
 import { parseRollbackTarget } from "../../../client/writes/rollback.ts";
 import { suggest } from "../../../config/suggest.ts";
-import { parseDuration } from "../../../config/units.ts";
+import { durationPattern, parseDurationWithUnit } from "../../../config/units.ts";
 import { usageDepthMax } from "../../../kv/reports/usage-page.ts";
-import { ttlMsMax, ttlMsMin } from "../../../kv/state-limits.ts";
 import { type Bytes, fromHex, fromUtf8, fromUtf8Strict } from "../../../lib/bytes.ts";
 import { badRequest, quoted } from "../../http1/http-error.ts";
+import { parseTtlMs, wantedTtl } from "../../json/ttl.ts";
 import { listRowsDefault, listRowsMax, lockWaitMsMax } from "../api-limits.ts";
 
 interface Parameter<Value> {
@@ -55,12 +55,10 @@ function name(description: string, example: string): Parameter<string> {
   };
 }
 
-const duration = "[0-9]{1,12}(\\.[0-9]+)?(ms|s|m|h|d)";
-
 /** The parameter `ttl` where `keep` has no meaning. */
 export const leaseTtl = {
   description: "The TTL, such as 10s.",
-  schema: { type: "string", pattern: `^${duration}$`, examples: ["10s"] },
+  schema: { type: "string", pattern: `^${durationPattern}$`, examples: ["10s"] },
 };
 
 /** The parameter `lease` of a lock. */
@@ -68,11 +66,6 @@ export const lockLease = {
   description: "The id of the lease that holds the lock. Each contender needs its own.",
   schema: { type: "string", pattern: "^[0-9a-f]{16}$" },
 };
-
-/** Returns the milliseconds of a duration. A bare number is refused, because people mean seconds by it. */
-function msOf(text: string): number | undefined {
-  return text.length > 64 || /\d\s*$/.test(text) ? undefined : parseDuration(text);
-}
 
 export const parameters = {
   key: bytes("The key."),
@@ -92,7 +85,7 @@ export const parameters = {
   since: whole("Only the changes after this revision."),
   to: {
     description: "A revision, or how long ago, such as 10m.",
-    schema: { type: "string", pattern: `^([1-9][0-9]{0,14}|${duration})$`, examples: ["10m"] },
+    schema: { type: "string", pattern: `^([1-9][0-9]{0,14}|${durationPattern})$`, examples: ["10m"] },
     wanted: "a revision, or a duration with a unit, such as 10m",
     parse: parseRollbackTarget,
   },
@@ -122,19 +115,16 @@ export const parameters = {
   },
   ttl: {
     description: "The TTL, such as 10s. A put with keep does not change the TTL of the key.",
-    schema: { type: "string", pattern: `^(keep|${duration})$`, examples: ["10s"] },
-    wanted: "a duration with a unit, from 10ms to 10 years, such as 30s",
-    parse: (text): number | "keep" | undefined => {
-      const ms = msOf(text) ?? 0;
-      return text === "keep" ? text : ms >= ttlMsMin && ms <= ttlMsMax ? ms : undefined;
-    },
+    schema: { type: "string", pattern: `^(keep|${durationPattern})$`, examples: ["10s"] },
+    wanted: wantedTtl,
+    parse: (text): number | "keep" | undefined => (text === "keep" ? text : parseTtlMs(text)),
   },
   wait: {
     description: "How long to wait for the lock, such as 10s. Default: not at all.",
-    schema: { type: "string", pattern: `^${duration}$`, examples: ["1s"] },
+    schema: { type: "string", pattern: `^${durationPattern}$`, examples: ["1s"] },
     wanted: "a duration with a unit, up to 24h, such as 10s",
     parse: (text) => {
-      const ms = text === "0" ? 0 : msOf(text);
+      const ms = text === "0" ? 0 : parseDurationWithUnit(text);
       return ms !== undefined && ms <= lockWaitMsMax ? ms : undefined;
     },
   },
