@@ -351,6 +351,11 @@ export function messagesOf(
  */
 export type Probe = "live" | "started" | "ready" | "primary";
 
+/** Formats a check as the probes of Kubernetes do. */
+export function checkLineOf({ name, isOk, reason }: HealthCheck): string {
+  return isOk ? `[+]${name} ok\n` : `[-]${name} failed: ${reason}\n`;
+}
+
 /** The result of one check of a probe. */
 export interface HealthCheck {
   readonly name: string;

@@ -1,6 +1,7 @@
+import { backupSummaryOf } from "../../src/api/backup-summary.ts";
 import { judgeCluster, leaderOf } from "../../src/api/cluster-health.ts";
 import { isLagging, isOverdue } from "../../src/api/conditions.ts";
-import type { BackupStatus, FollowerStatus, NodeStatus } from "../../src/api/status.ts";
+import type { FollowerStatus, NodeStatus } from "../../src/api/status.ts";
 import { duration } from "../quantities.ts";
 
 /** The answer of /v1/status. */
@@ -21,28 +22,20 @@ export function progressOf({ nodes }: Status, node: NodeStatus): FollowerStatus 
 
 /** Returns the state of the automatic backups, by the member that knows the newest. Undefined if none has the setting. */
 export function backupHealthOf({ nodes }: Status): Health | undefined {
-  const all = nodes.flatMap(({ backup }) => backup ?? []);
-  if (all.length === 0) return undefined;
-  const [known] = all.filter(({ last }) => last !== undefined).sort((a, b) => a.ageMs - b.ageMs);
-  if (known === undefined) return { tone: "warn", text: "None yet" };
+  const known = backupSummaryOf(nodes)?.full;
+  if (known === undefined) return undefined;
+  if (known.last === undefined) return { tone: "warn", text: "None yet" };
   const age = `${duration(known.ageMs)} ago`;
   return isOverdue(known) ? { tone: "warn", text: `${age}, overdue` } : { tone: "good", text: age };
 }
 
 /** Returns the lowest lag of the continuous backup that a member knows. Undefined if none has the setting. */
 export function backupLagOf({ nodes }: Status): Health | undefined {
-  const all = nodes.flatMap(({ backup }) => (backup?.continuousMs === undefined ? [] : backup));
-  if (all.length === 0) return undefined;
-  const [known] = all.filter((each) => each.savedRevision !== undefined).sort((a, b) => a.lagMs! - b.lagMs!);
-  if (known === undefined) return { tone: "warn", text: "Nothing saved yet" };
+  const known = backupSummaryOf(nodes)?.continuous;
+  if (known === undefined) return undefined;
+  if (known.savedRevision === undefined) return { tone: "warn", text: "Nothing saved yet" };
   const text = duration(known.lagMs!);
   return isLagging(known) ? { tone: "warn", text: `${text}, overdue` } : { tone: "good", text };
-}
-
-/** Returns what all members know of the backups. The saver's copy is the most recent. */
-function sharedBackupOf({ nodes }: Status): BackupStatus | undefined {
-  const all = nodes.flatMap(({ backup }) => backup ?? []);
-  return all.find(({ saver }) => saver !== undefined) ?? all[0];
 }
 
 /** Undefined if there is no restore test. */
@@ -53,7 +46,7 @@ export function restoreTestOf(status: Status): Health | undefined {
     testDurationMs = 0,
     testFailure,
     testSkipped,
-  } = sharedBackupOf(status) ?? {};
+  } = backupSummaryOf(status.nodes)?.shared ?? {};
   if (testEveryMs === undefined) return undefined;
   const passed =
     testAgeMs === undefined

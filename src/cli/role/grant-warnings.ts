@@ -1,8 +1,10 @@
 /** Finds the grants that succeed, but probably do less than the administrator means. */
+
 import { rangeOf } from "../../client/arguments/given-range.ts";
 import type { RolePermission } from "../../client/kv-client.ts";
 import { isInRange, type KeyRange, rangeOfKey } from "../../kv/key-range.ts";
-import { type Bytes, compareBytes, toUtf8 } from "../../lib/bytes.ts";
+import { KeySet } from "../../kv/users/key-set.ts";
+import { type Bytes, toUtf8 } from "../../lib/bytes.ts";
 import { defaultKeySeparators } from "../../lib/key-separators.ts";
 import { shellWord } from "../../lib/text.ts";
 import { askForHint } from "../ask-for-hint.ts";
@@ -91,7 +93,6 @@ function overlaps(a: KeyRange, b: KeyRange): boolean {
   return isInRange(a, b.start) || isInRange(b, a.start);
 }
 
-function contains(outer: KeyRange, { start, end }: KeyRange): boolean {
-  if (!isInRange(outer, start)) return false;
-  return outer.end === undefined || (end !== undefined && compareBytes(end, outer.end) <= 0);
+function contains(outer: KeyRange, inner: KeyRange): boolean {
+  return new KeySet([outer]).covers(inner);
 }

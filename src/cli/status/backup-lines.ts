@@ -1,3 +1,4 @@
+import { backupSummaryOf } from "../../api/backup-summary.ts";
 import { hasRecentGap, isLagging, isOverdue } from "../../api/conditions.ts";
 import type { BackupStatus } from "../../api/status.ts";
 import type { NodeStatus } from "../../client/kv-client.ts";
@@ -6,18 +7,17 @@ import { roundedAge } from "../../lib/text.ts";
 
 /** Returns the lines of `kvraft status` about automatic backups. There are none if no server has the setting. */
 export function backupLines(nodes: readonly NodeStatus[]): string[] {
-  const all = nodes.flatMap(({ backup }) => backup ?? []);
-  if (all.length === 0) return [];
-  const [known] = all.filter(({ last }) => last !== undefined).sort((a, b) => a.ageMs - b.ageMs);
-  const { to, everyMs } = known ?? all[0]!;
+  const summary = backupSummaryOf(nodes);
+  if (summary === undefined) return [];
+  const { full, continuous, shared } = summary;
+  const { to, everyMs, last, ageMs } = full;
   const age =
-    known === undefined ? "none yet" : `${roundedAge(known.ageMs)} ago${isOverdue(known) ? ", overdue" : ""}`;
-  // Prefer the backup member's report of the cluster-wide backup state, because it is the most recent.
-  const shared = all.find(({ saver }) => saver !== undefined) ?? all.find(({ gaps }) => gaps !== undefined);
+    last === undefined ? "none yet" : `${roundedAge(ageMs)} ago${isOverdue(full) ? ", overdue" : ""}`;
   return [
-    `last backup: ${age} (every ${formatDuration(everyMs)} to ${to}${shared?.encryptedWith ? ", encrypted" : ""})`,
-    ...continuousLines(all),
-    ...(shared === undefined ? [] : [...testLines(shared), ...incidentLines(shared)]),
+    `last backup: ${age} (every ${formatDuration(everyMs)} to ${to}${shared.encryptedWith ? ", encrypted" : ""})`,
+    ...(continuous === undefined ? [] : [continuousLine(continuous)]),
+    ...testLines(shared),
+    ...incidentLines(shared),
     ...nodes.flatMap(({ address, backup }) =>
       backup === undefined ? [] : problemsOf(backup).map((problem) => `${address}: ${problem}`),
     ),
@@ -64,15 +64,10 @@ function incidentLines(status: BackupStatus): string[] {
   ];
 }
 
-function continuousLines(all: readonly BackupStatus[]): string[] {
-  const continuous = all.filter(({ continuousMs }) => continuousMs !== undefined);
-  if (continuous.length === 0) return [];
-  const [known] = continuous
-    .filter((each) => each.savedRevision !== undefined)
-    .sort((a, b) => a.lagMs! - b.lagMs!);
+function continuousLine(known: BackupStatus): string {
   const state =
-    known === undefined
+    known.savedRevision === undefined
       ? "nothing saved yet"
       : `up to revision ${known.savedRevision}, lag ${roundedAge(known.lagMs!)}${isLagging(known) ? ", overdue" : ""}`;
-  return [`continuous backup: ${state} (every ${formatDuration((known ?? continuous[0]!).continuousMs!)})`];
+  return `continuous backup: ${state} (every ${formatDuration(known.continuousMs!)})`;
 }

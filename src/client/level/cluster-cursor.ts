@@ -1,6 +1,7 @@
 import type { Bytes } from "../../lib/bytes.ts";
+import { successorOf } from "../../lib/bytes.ts";
 import type { KVClient, ScannedRecord, ScanOptions } from "../kv-client.ts";
-import { type ClusterRange, contains, keyAfter } from "./level-keys.ts";
+import { type ClusterRange, contains } from "./level-keys.ts";
 
 /**
  * How many rows a cursor prefetches in its first scan, and again after each seek. The number is small because many callers
@@ -63,7 +64,7 @@ export class ClusterCursor {
     this.#rowsLeft -= taken.length;
     const last = taken.at(-1)?.key;
     // Continue after the last returned key. Copy that key, because the caller may modify the rows that it receives.
-    this.#rest = last && this.#from(this.#options.reverse ? last.slice() : keyAfter(last));
+    this.#rest = last && this.#from(this.#options.reverse ? last.slice() : successorOf(last));
     return taken;
   }
 
@@ -75,7 +76,7 @@ export class ClusterCursor {
     const { range, reverse } = this.#options;
     this.endScan();
     this.#nextScanRows = firstScanRows;
-    this.#rest = contains(range, key) ? this.#from(reverse ? keyAfter(key) : key) : undefined;
+    this.#rest = contains(range, key) ? this.#from(reverse ? successorOf(key) : key) : undefined;
   }
 
   /** Cancels the current scan and discards its prefetched rows. The cursor keeps its position. */

@@ -1,4 +1,4 @@
-import { type Bytes, compareBytes } from "../../lib/bytes.ts";
+import { type Bytes, compareBytes, successorOf } from "../../lib/bytes.ts";
 import type { GivenRange } from "../arguments/given-range.ts";
 
 /** The bounds of a range as Level gives them. `gte` overrides `gt`, and `lte` overrides `lt`. */
@@ -30,8 +30,8 @@ export class LevelKeys {
 
   range({ gt, gte, lt, lte }: Bounds): ClusterRange {
     const prefix = this.#prefix;
-    const start = gte ?? (gt && keyAfter(gt));
-    const end = lte ? keyAfter(lte) : lt;
+    const start = gte ?? (gt && successorOf(gt));
+    const end = lte ? successorOf(lte) : lt;
     return {
       prefix,
       start: start ? this.clusterKey(start) : prefix,
@@ -42,11 +42,6 @@ export class LevelKeys {
 
 export function contains({ start, end }: ClusterRange, key: Bytes): boolean {
   return compareBytes(start, key) <= 0 && (end === undefined || compareBytes(key, end) < 0);
-}
-
-/** Returns the smallest key that is greater than `key`. */
-export function keyAfter(key: Bytes): Bytes {
-  return Buffer.concat([key], key.length + 1);
 }
 
 /** Wraps `bytes` in a Buffer without copying, and skips the first `from` bytes. */

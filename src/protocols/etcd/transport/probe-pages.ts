@@ -1,4 +1,4 @@
-import { alarmsOf, type HealthCheck } from "../../../api/conditions.ts";
+import { alarmsOf, checkLineOf, type HealthCheck } from "../../../api/conditions.ts";
 import { withTimeout } from "../../../env/tasks/waits.ts";
 import { isListedAsLearner } from "../../../service/members/listed-role.ts";
 import type { PortHost, PortMonitor } from "../../../service/port-host.ts";
@@ -130,9 +130,6 @@ function isLearner({ services }: Probed["host"]): boolean {
 
 function checksPage(checks: readonly HealthCheck[], query: URLSearchParams): HttpResponse {
   const isOk = checks.every((check) => check.isOk);
-  const lines = checks.map(({ name, isOk, reason }) =>
-    isOk ? `[+]${name} ok\n` : `[-]${name} failed: ${reason}\n`,
-  );
-  const body = (query.has("verbose") || !isOk ? lines.join("") : "") + (isOk ? "ok\n" : "");
+  const body = (query.has("verbose") || !isOk ? checks.map(checkLineOf).join("") : "") + (isOk ? "ok\n" : "");
   return { status: isOk ? 200 : 503, headers: { "Content-Type": "text/plain; charset=utf-8" }, body };
 }

@@ -1,3 +1,4 @@
+import { checkLineOf } from "../../../api/conditions.ts";
 import { abridged } from "../../../lib/text.ts";
 import { HttpError } from "../../http1/http-error.ts";
 import { type HttpResponse, jsonResponse } from "../../http1/response.ts";
@@ -77,9 +78,7 @@ function probe(kind: "live" | "ready", { host, given, headers }: ApiCall): HttpR
     ({ name }) => name === (wanted ?? name) && name !== preferred && !excluded.includes(name),
   );
   const passes = checks.every(({ isOk }) => isOk);
-  const lines = checks
-    .filter(({ isOk }) => given.verbose || !isOk)
-    .map(({ name, isOk, reason }) => (isOk ? `[+]${name} ok\n` : `[-]${name} failed: ${reason}\n`));
+  const lines = checks.filter(({ isOk }) => given.verbose || !isOk).map(checkLineOf);
   return {
     status: passes ? 200 : 503,
     headers: { "Content-Type": "text/plain; charset=utf-8", ...(!passes && { "Retry-After": "1" }) },

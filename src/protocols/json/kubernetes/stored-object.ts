@@ -124,8 +124,8 @@ class TreeReader {
 
   #named(bytes: Uint8Array, form: NamedForm | undefined, depth: number): FieldValue | undefined {
     if (typeof form === "object") return this.message(bytes, form, depth + 1);
-    if (form === undefined || bytes.length === 0) return plainTextOf(bytes);
-    if (form === "wrapped") return plainTextOf(partOf(bytes, 1)) || undefined;
+    if (form === undefined || bytes.length === 0) return printableTextOf(bytes);
+    if (form === "wrapped") return printableTextOf(partOf(bytes, 1)) || undefined;
     const [number, seconds] = wireFieldsOf(bytes, 1).fields[0] ?? [];
     if (form !== "time" || number !== 1 || typeof seconds !== "bigint") return undefined;
     return new Date(Number(seconds) * 1000).toJSON()?.replace(".000", "");
@@ -134,7 +134,7 @@ class TreeReader {
   /** The bytes do not say whether they are a text or a message. A line feed is also the tag of a message's field 1. */
   #guess(bytes: Uint8Array, depth: number): FieldValue {
     if (this.#hides) return hidden(bytes);
-    const text = bytes[0] === 0x0a ? undefined : plainTextOf(bytes);
+    const text = bytes[0] === 0x0a ? undefined : printableTextOf(bytes);
     return text ?? this.message(bytes, {}, depth + 1) ?? textOrHex(bytes);
   }
 }
@@ -161,7 +161,7 @@ function textOf(bytes: Uint8Array): string | undefined {
   }
 }
 
-function plainTextOf(bytes: Uint8Array): string | undefined {
+function printableTextOf(bytes: Uint8Array): string | undefined {
   return bytes.some((byte) => byte < 0x20 && byte !== 0x09 && byte !== 0x0a && byte !== 0x0d)
     ? undefined
     : textOf(bytes);
