@@ -1,5 +1,6 @@
 import { expect, test } from "bun:test";
 import { judgeCluster } from "../../../src/api/cluster-health.ts";
+import { judge } from "../../../src/api/conditions.ts";
 import { backupHealthOf, backupLagOf, restoreTestOf } from "../../../web/cluster/health.ts";
 
 test("the last backup is the newest that any member knows", () => {
@@ -47,7 +48,8 @@ test("the restore test and the incidents of the backups are told as the saver kn
     tone: "bad",
     text: expect.stringContaining("Failed, last passed 5"),
   });
-  const leader = { ...failed.nodes[1], reachable: true, role: "leader" };
+  const conditions = judge({ found: {}, knowsLeader: true, backup: failed.nodes[1].backup });
+  const leader = { ...failed.nodes[1], reachable: true, role: "leader", conditions };
   expect(judgeCluster([leader]).shared.map(({ message }) => message)).toEqual([
     expect.stringContaining("g is foreign"),
     "The restore test failed: f is gone",
