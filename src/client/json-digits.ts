@@ -16,9 +16,15 @@ export function mayHaveLongNumber(text: string): boolean {
 
 /** Returns the numbers that lose digits when `text` is parsed. */
 export function roundedNumbersIn(text: string): number[] {
-  return longNumbersIn(text)
-    .filter((digits) => significantOf(digits) !== significantOf(`${Number(digits)}`))
-    .map(Number);
+  return longNumbersIn(text).filter(isRounded).map(Number);
+}
+
+function isRounded(digits: string): boolean {
+  const [value, significant] = [Number(digits), significantOf(digits)];
+  if (significant === significantOf(`${value}`)) return false;
+  // Other languages print a double with 17 digits or more, as in 0.10000000000000001. A whole number may be an id.
+  if (!/\.\d*[1-9]|e/i.test(digits) || significant.length > 100) return true;
+  return significant !== significantOf(value.toPrecision(Math.max(17, significant.length)));
 }
 
 /**

@@ -2,8 +2,8 @@ import { checkTtl, type GivenLifetime, lifetimeOf, type PutLifetime } from "./gi
 
 /**
  * The lifetime in `modify` and `update`. Without these options, the key keeps its TTL and its lease. `ttlMs` and `expires`
- * are refused for a key that has a TTL, because they could mean either of the two options below. `lease` applies to a
- * key that has neither a TTL nor a lease.
+ * are refused for a key that has a TTL, because they could mean either of the two options below. `lease` is refused
+ * for a key with another lease, and for a key with a TTL unless an option says what becomes of that TTL.
  */
 export interface ModifiedLifetime extends GivenLifetime {
   /** The TTL of the key if this call creates it, in ms. */
@@ -41,14 +41,23 @@ export function nextLifetimeOf(action: string, given: ModifiedLifetime): NextLif
         `${toKeep} to keep that TTL, or use renewTtlMs to replace it`,
     );
   };
-  return (present) => {
-    const takesLease =
-      given.lease === "none" || (present?.lease === undefined && present?.expiry === undefined);
-    return {
-      lease: takesLease && asked.lease !== "keep" ? asked.lease : present?.lease,
-      expiry: expiryOf(present),
-    };
+  const leaseOf = (present: PutLifetime | undefined): PutLifetime["lease"] => {
+    const own = present?.lease;
+    if (given.lease === undefined || asked.lease === "keep" || asked.lease === own) return own;
+    if (given.lease === "none") return undefined;
+    if (own !== undefined)
+      throw new TypeError(
+        `Cannot ${action} with lease: the key has another lease; leave out lease to keep that one, or get the key and ` +
+          "put it with the new lease in transact",
+      );
+    if (present?.expiry !== undefined && names.length === 0)
+      throw new TypeError(
+        `Cannot ${action} with lease: the key has a TTL; leave out lease to keep only the TTL, or add ` +
+          'ttlMs: "none" to replace the TTL, or ttlMs: "keep" to have both',
+      );
+    return asked.lease;
   };
+  return (present) => ({ lease: leaseOf(present), expiry: expiryOf(present) });
 }
 
 /** Throws TypeError if a put of a key that was read would drop its TTL or its lease without saying so. */

@@ -16,7 +16,8 @@ import { lossOfWriteBack } from "./write-back.ts";
 export interface ReplaceOption {
   /**
    * Says that the value is no output of the schema, and replaces the stored one. Without this option, a put of a key that
-   * was read is refused if writing the output back would apply a transform twice, or drop a stored field.
+   * was read is refused if writing the output back would apply a transform twice, or change or drop a stored field.
+   * So is a put that moves such an output to another key in a transaction.
    */
   readonly replace?: boolean | undefined;
 }
@@ -43,6 +44,10 @@ export class CollectionCodec<Value, Input> {
     this.#wholePrefix = wholePrefix;
   }
 
+  get schema(): StandardSchema | undefined {
+    return this.#schema;
+  }
+
   get hasSchema(): boolean {
     return this.#schema !== undefined;
   }
@@ -62,7 +67,7 @@ export class CollectionCodec<Value, Input> {
       const input: Json = JSON.parse(json);
       const output: unknown = validated(schema, input, action, this.#wholePrefix + key);
       const kept = read?.replace === true ? undefined : read?.stored;
-      if (kept !== undefined && read?.hasSeenOutput) this.#checkWriteBack(schema, key, kept);
+      if (kept !== undefined && read?.hasSeenOutput) this.#checkWriteBack(schema, key, kept, json);
       // A schema may strip the fields of its input in place.
       if (!showsAllFields(output === input ? JSON.parse(json) : input, output))
         text = withoutStrippedFields(schema, json, kept);
@@ -107,8 +112,8 @@ export class CollectionCodec<Value, Input> {
       : validated(this.#schema, value, action, this.#wholePrefix + key);
   }
 
-  #checkWriteBack(schema: StandardSchema, key: string, stored: string): void {
-    const loss = lossOfWriteBack(schema, stored);
+  #checkWriteBack(schema: StandardSchema, key: string, stored: string, written: string): void {
+    const loss = lossOfWriteBack(schema, stored, written);
     if (loss === undefined) return;
     const text =
       `Cannot put ${shown(this.#wholePrefix + key)} after reading it: writing back what was read would ${loss}; ` +

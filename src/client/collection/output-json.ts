@@ -1,25 +1,14 @@
 /** Compares the outputs of a schema, which may contain any value. */
 import { isContainer, type Json, partOf } from "../json-values.ts";
 
-export interface OutputJson {
-  readonly json: Json;
-  /** True if the output has a function or an instance of a class, whose content a comparison may not see. */
-  readonly isOpaque: boolean;
-}
-
 /** Returns undefined if the output cannot be compared, as with a cycle. */
-export function outputJsonOf(output: unknown): OutputJson | undefined {
-  let isOpaque = false;
+export function outputJsonOf(output: unknown): Json | undefined {
   const visible = (_: string, part: unknown): unknown => {
     if (typeof part === "bigint") return `${part}`;
-    if (part instanceof Map || part instanceof Set) return [...part];
-    if (typeof part === "function") isOpaque = true;
-    else if (typeof part === "object" && part !== null && !Array.isArray(part))
-      isOpaque ||= Object.getPrototypeOf(Object.getPrototypeOf(part) ?? part) !== null;
-    return part;
+    return part instanceof Map || part instanceof Set ? [...part] : part;
   };
   try {
-    return { json: JSON.parse(JSON.stringify([output], visible))[0], isOpaque };
+    return JSON.parse(JSON.stringify([output], visible))[0];
   } catch {
     return undefined;
   }

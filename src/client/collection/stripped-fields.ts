@@ -1,7 +1,7 @@
 /**
  * Finds the fields that a schema strips. A Standard Schema cannot be inspected, and a field that its output lacks may have
- * been renamed by a transform. So a field counts as stripped only if the output is the same without the field, and with
- * another value in it.
+ * been renamed by a transform, or may count only beside other values. So a field counts as stripped only if the schema does
+ * not read it, and gives the same output without it, and with a symbol in it.
  */
 import { isContainer, type Json, partOf } from "../json-values.ts";
 import { isSameJson, outputJsonOf } from "./output-json.ts";
@@ -9,16 +9,23 @@ import { resultOf, type StandardSchema } from "./schema.ts";
 
 interface Field {
   readonly name: string;
-  /** It has no indexes of arrays, so the items of an array are tested together, and may move. */
+  readonly value: Json;
+  /** It has no indexes of arrays, so it stays the same when an item moves. */
   readonly path: string;
+  /** The path with the indexes. The items of an array may be different variants of a union. */
+  readonly place: string;
+  /** The place of the object that has the field. */
+  readonly holder: string;
   readonly parent: Field | undefined;
   /** Whether the output lacks the field. */
   readonly isHidden: boolean;
 }
 
-/** Bounds the work for a value with many renamed fields. The fields that are then untested stay. */
+/** Bounds the work for a value with many doubtful fields. The fields that are then untested stay. */
 const testsMin = 32;
 const testedBytesMax = 1024 * 1024;
+/** Only a schema that accepts any value accepts this one. */
+const probe = Symbol.for("kvraft.probe");
 
 /** Whether the output has each field of the input, as it usually does. */
 export function showsAllFields(input: Json, output: unknown): boolean {
@@ -34,9 +41,7 @@ export function showsAllFields(input: Json, output: unknown): boolean {
 
 /** Returns the name of a field of a valid value that the schema strips. */
 export function strippedFieldOf(schema: StandardSchema, json: string): string | undefined {
-  const fields = fieldsOf(schema, json).filter(({ isHidden }) => isHidden);
-  const stripped = strippedPaths(schema, json, fields);
-  return fields.find(({ path }) => stripped.has(path))?.name;
+  return strippedFields(schema, json, () => true)[0]?.name;
 }
 
 /** Returns a valid value without the fields that the schema strips, except those that the `stored` value has too. */
@@ -46,17 +51,15 @@ export function withoutStrippedFields(
   stored: string | undefined,
 ): string {
   const old = stored === undefined ? [] : fieldsOf(schema, stored);
-  const oldPaths = new Set(old.map(({ path }) => path));
+  const contentOf = ({ path, value }: Field): string => path + (isContainer(value) ? "" : `=${value}`);
+  const oldContents = new Set(old.map(contentOf));
+  const hiddenPaths = new Set(old.filter(({ isHidden }) => isHidden).map(({ path }) => path));
   // The field of a newer schema may have moved with its object.
-  const oldNames = new Set(old.filter(isOutermostHidden).map(({ name }) => name));
-  const isOld = (field: Field | undefined): boolean =>
-    field !== undefined &&
-    (isOutermostHidden(field) ? oldNames.has(field.name) : field.isHidden && isOld(field.parent));
-  const fields = fieldsOf(schema, json).filter(
-    (field) => field.isHidden && !oldPaths.has(field.path) && !isOld(field),
-  );
-  const stripped = strippedPaths(schema, json, fields);
-  return stripped.size === 0 ? json : JSON.stringify(changed(JSON.parse(json), stripped, undefined));
+  const hiddenNames = new Set(old.filter(isOutermostHidden).map(({ name }) => name));
+  const isOld = (field: Field): boolean =>
+    hiddenPaths.has(field.path) || hiddenNames.has(field.name) || oldContents.has(contentOf(field));
+  const stripped = strippedFields(schema, json, (field) => !isOld(field));
+  return stripped.length === 0 ? json : JSON.stringify(changed(JSON.parse(json), placesOf(stripped)));
 }
 
 function isOutermostHidden({ isHidden, parent }: Field): boolean {
@@ -67,18 +70,26 @@ function isOutermostHidden({ isHidden, parent }: Field): boolean {
 function fieldsOf(schema: StandardSchema, json: string): Field[] {
   const result = resultOf(schema, JSON.parse(json));
   const fields: Field[] = [];
-  const queue: [Json, unknown, Field | undefined][] = [
-    [JSON.parse(json), result.issues ? undefined : result.value, undefined],
+  const queue: [Json, unknown, Field | undefined, string][] = [
+    [JSON.parse(json), result.issues ? undefined : result.value, undefined, ""],
   ];
-  for (const [value, output, parent] of queue) {
-    if (!isContainer(value)) continue;
-    for (const [name, part] of Object.entries(value)) {
-      const shown = partOf(output as Json, name);
-      const field = Array.isArray(value)
+  for (const [container, output, parent, holder] of queue) {
+    if (!isContainer(container)) continue;
+    for (const [name, value] of Object.entries(container)) {
+      const [shown, place] = [partOf(output as Json, name), pathOf(holder, name)];
+      const field = Array.isArray(container)
         ? parent
-        : { name, path: pathOf(parent?.path, name), parent, isHidden: shown === undefined };
+        : {
+            name,
+            value,
+            path: pathOf(parent?.path, name),
+            place,
+            holder,
+            parent,
+            isHidden: shown === undefined,
+          };
       if (field !== parent) fields.push(field!);
-      if (isContainer(part)) queue.push([part, shown, field]);
+      if (isContainer(value)) queue.push([value, shown, field, place]);
     }
   }
   return fields;
@@ -88,60 +99,99 @@ function pathOf(parent: string | undefined, name: string): string {
   return (parent ?? "") + JSON.stringify(name);
 }
 
-/** Tests all fields at once, and then in halves. */
-function strippedPaths(schema: StandardSchema, json: string, fields: readonly Field[]): ReadonlySet<string> {
-  let stripped = new Set<string>();
+function placesOf(fields: readonly Field[]): Set<string> {
+  return new Set(fields.map(({ place }) => place));
+}
+
+/** Returns the outermost fields that the output lacks, and that the schema does not declare. */
+function undeclaredFields(schema: StandardSchema, json: string): Field[] {
+  const fields = fieldsOf(schema, json);
+  // A transform may move the items of an array, so that another item seems to show the field.
+  const hiddenPaths = new Set(fields.filter(({ isHidden }) => isHidden).map(({ path }) => path));
+  if (hiddenPaths.size === 0) return [];
+  const read = new Set<string>();
+  if (resultOf(schema, watched(JSON.parse(json), read)).issues) return [];
+  const openedHolders = new Set(fields.filter(({ place }) => read.has(place)).map(({ holder }) => holder));
+  const hasShape = new Map<string, boolean>();
+  let testsLeft = testsFor(json);
+  return fields.filter(({ path, place, holder, parent }) => {
+    if (!hiddenPaths.has(path) || read.has(place)) return false;
+    if (parent === undefined) return true;
+    if (!read.has(parent.place)) return false;
+    if (!parent.isHidden) return true;
+    // A field that accepts any value declares all of its content, although the schema reads none of it.
+    if (!openedHolders.has(holder)) return false;
+    if (!hasShape.has(parent.path) && testsLeft-- > 0) {
+      const { issues } = resultOf(schema, changed(JSON.parse(json), new Set([holder]), probe));
+      hasShape.set(parent.path, issues !== undefined);
+    }
+    return hasShape.get(parent.path) === true;
+  });
+}
+
+/** Returns a copy that adds the place of each field to `read` when that field is read. */
+function watched(value: Json, read: Set<string>, place = ""): unknown {
+  if (!isContainer(value)) return value;
+  if (Array.isArray(value)) return value.map((item, at) => watched(item, read, pathOf(place, `${at}`)));
+  const copy = {};
+  for (const [name, part] of Object.entries(value)) {
+    const own = pathOf(place, name);
+    let content = watched(part, read, own);
+    Object.defineProperty(copy, name, {
+      configurable: true,
+      enumerable: true,
+      get: () => {
+        read.add(own);
+        return content;
+      },
+      set: (given) => {
+        content = given;
+      },
+    });
+  }
+  return copy;
+}
+
+function testsFor(json: string): number {
+  return Math.max(testsMin, testedBytesMax / json.length);
+}
+
+/** Tests all undeclared fields at once, and then in halves. */
+function strippedFields(schema: StandardSchema, json: string, mayGo: (field: Field) => boolean): Field[] {
+  let stripped: Field[] = [];
+  const fields = undeclaredFields(schema, json).filter(mayGo);
   if (fields.length === 0) return stripped;
   const value: Json = JSON.parse(json);
-  const outputFor = (input: unknown) => {
+  const outputFor = (input: unknown): Json | undefined => {
     const result = resultOf(schema, input);
     return result.issues ? undefined : outputJsonOf(result.value);
   };
   const first = outputFor(JSON.parse(json));
   if (first === undefined) return stripped;
-  // An opaque output may use a field invisibly. But then the schema has validated that field, and refuses a symbol.
-  const change = first.isOpaque ? () => Symbol.for("kvraft.probe") : otherValue;
   const isSame = (input: unknown): boolean => {
     const other = outputFor(input);
     if (other === undefined) return false;
-    return (
-      isSameJson(first.json, other.json) ||
-      isSameJson(first.json, other.json, outputFor(JSON.parse(json))?.json)
-    );
+    return isSameJson(first, other) || isSameJson(first, other, outputFor(JSON.parse(json)));
   };
-  const groups = [[...new Set(fields.map(({ path }) => path))]];
-  for (let left = Math.max(testsMin, testedBytesMax / json.length); left > 0 && groups.length > 0; left--) {
-    const paths = groups.pop()!;
-    const tried = new Set([...stripped, ...paths]);
-    const half = paths.length >> 1;
-    if (isSame(changed(value, tried, undefined)) && isSame(changed(value, tried, change))) stripped = tried;
-    else if (half > 0) groups.push(paths.slice(half), paths.slice(0, half));
+  const groups = [fields];
+  for (let left = testsFor(json); left > 0 && groups.length > 0; left--) {
+    const group = groups.pop()!;
+    const tried = [...stripped, ...group];
+    const [places, half] = [placesOf(tried), group.length >> 1];
+    if (isSame(changed(value, places)) && isSame(changed(value, places, probe))) stripped = tried;
+    else if (half > 0) groups.push(group.slice(half), group.slice(0, half));
   }
   return stripped;
 }
 
-/** Returns a copy in which the fields with these paths have other values. Without `change`, they are left out. */
-function changed(
-  value: Json,
-  paths: ReadonlySet<string>,
-  change: ((part: Json) => unknown) | undefined,
-  path = "",
-): unknown {
+/** Returns a copy that has `other` at these places. Without `other`, their fields are left out. */
+function changed(value: Json, places: ReadonlySet<string>, other?: symbol, place = ""): unknown {
   if (!isContainer(value)) return value;
-  if (Array.isArray(value)) return value.map((item) => changed(item, paths, change, path));
   const entries: [string, unknown][] = [];
   for (const [name, part] of Object.entries(value)) {
-    const own = pathOf(path, name);
-    if (!paths.has(own)) entries.push([name, changed(part, paths, change, own)]);
-    else if (change !== undefined) entries.push([name, change(part)]);
+    const own = pathOf(place, name);
+    if (!places.has(own)) entries.push([name, changed(part, places, other, own)]);
+    else if (other !== undefined) entries.push([name, other]);
   }
-  return Object.fromEntries(entries);
-}
-
-/** Keeps the type if it can, because a schema may validate a field that it then strips. */
-function otherValue(value: Json): unknown {
-  if (typeof value === "string") return `x${value}`;
-  if (typeof value === "number") return value + 1;
-  if (typeof value === "boolean") return !value;
-  return "x";
+  return Array.isArray(value) ? entries.map(([, item]) => item) : Object.fromEntries(entries);
 }

@@ -1,11 +1,13 @@
 import { readBytesMax, visitedKeysMax } from "../../kv/state-limits.ts";
 import { type Bytes, fromUtf8, keyAsMapKey } from "../../lib/bytes.ts";
 import { lifetimeOf, type PutLifetime } from "../arguments/given-lifetime.ts";
+import type { StandardSchema } from "../collection/schema.ts";
 import { roundedNumbersIn } from "../json-digits.ts";
 import type { ScannedRecord } from "../reads/scanned-record.ts";
+import { ReadOutputs } from "./read-outputs.ts";
 
-/** What the function has got of a record: only its key, its stored value, or a schema's output. */
-export type SeenPart = "key" | "value" | "output";
+/** What the function has got of a record: only its key, its stored value, or the output of this schema. */
+export type SeenPart = "key" | "value" | StandardSchema;
 
 export interface SeenKey {
   /** Undefined if the function has seen only its own write. */
@@ -17,6 +19,7 @@ export interface SeenKey {
 
 /** The existing keys that the function of an attempt has got, so that its puts can be checked against them. */
 export class SeenKeys {
+  outputs = new ReadOutputs();
   readonly #keys = new Map<string, SeenKey>();
   readonly #roundedNumbers = new Set<number>();
   /** The values that have not been searched for rounded numbers yet. */
@@ -41,7 +44,10 @@ export class SeenKeys {
     if (seenPart === "key") return;
     if (this.#valueBytes > readBytesMax) this.#forgetValues();
     seen.value = record.value;
-    seen.hasSeenOutput ||= seenPart === "output";
+    if (seenPart !== "value") {
+      seen.hasSeenOutput = true;
+      this.outputs.add({ key: record.key, schema: seenPart, value: record.value });
+    }
     this.#valueBytes += record.value.length;
     this.#unsearched.push(record.value);
   }
@@ -57,6 +63,7 @@ export class SeenKeys {
   #forgetValues(): void {
     for (const seen of this.#keys.values()) seen.value &&= "forgotten";
     this.#unsearched = [];
+    this.outputs = new ReadOutputs();
     this.#valueBytes = 0;
   }
 }

@@ -29,7 +29,7 @@ export class TransactionCollection<Value = unknown, Input = Value> {
       attempt,
       prefix,
       (key) => keyOf(checkString("a key", key as string)),
-      codec.hasSchema ? "output" : "value",
+      codec.schema ?? "value",
     );
     this.#codec = codec;
   }
@@ -73,7 +73,8 @@ export class TransactionCollection<Value = unknown, Input = Value> {
 
   /**
    * Sets the value of a key. To change a value that exists, prefer `modify`. After a read of the key, this throws TypeError
-   * if writing back what was read would apply a transform twice, or drop a stored field, a TTL or a lease.
+   * if writing back what was read would apply a transform twice, or drop a stored field, a TTL or a lease. It also
+   * throws if it would move such an output from another key.
    */
   put(key: string, value: Input, options: GivenLifetime & ReplaceOption = {}): void {
     const json = jsonOf(value);

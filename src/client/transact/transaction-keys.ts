@@ -127,7 +127,10 @@ export class TransactionKeys {
         `Cannot put ${shown(fromUtf8(whole))}: the transaction has read too much since it read this key; use modify`,
       );
     const [stored, roundedNumbers] = [storedJsonOf(value), this.roundedNumbersFor(json)];
-    this.#put(whole, encode({ stored, hasSeenOutput, replace: options.replace, roundedNumbers }), options);
+    const text = encode({ stored, hasSeenOutput, replace: options.replace, roundedNumbers });
+    if (typeof this.#seenPart !== "string" && options.replace !== true)
+      this.attempt.seen.outputs.checkPut(whole, this.#seenPart, json);
+    this.#put(whole, text, options);
   }
 
   /** Returns the numbers that this attempt has read without all their digits, if `json` may have one of them. */
@@ -158,7 +161,9 @@ export class TransactionKeys {
   delete(key: GivenBytes, options: unknown): void {
     this.attempt.checkOpen("delete");
     checkOptions("delete", options, optionsOf.transactDelete);
-    this.attempt.buffer.delete(this.wholeKey(key));
+    const whole = this.wholeKey(key);
+    this.attempt.seen.outputs.checkDelete(whole);
+    this.attempt.buffer.delete(whole);
   }
 
   deleteRange(range: GivenRange, options: unknown): void {

@@ -108,13 +108,17 @@ test.each(Object.keys(changes))("each option of %s has one meaning for a TTL", (
       [{ renewTtlMs: minute }, ["1", "1", "1", "1 leased"]],
       [{ ttlMs: "keep", lease: "keep" }, ["endless", "endless", "5", "leased"]],
       [{ ttlMs: "none", lease: "none" }, ["endless", "endless", "endless", "endless"]],
-      [{ lease }, ["leased", "leased", "5", "leased"]],
+      [{ lease }, ["leased", "leased", "refused", "leased"]],
+      [{ lease, ttlMs: "none" }, ["leased", "leased", "leased", "leased"]],
+      [{ lease, ttlMs: "keep" }, ["leased", "leased", "5 leased", "leased"]],
+      [{ lease: await client.lease({ ttlMs: 10 * minute }) }, ["leased", "leased", "refused", "refused"]],
     ];
     for (const [options, expected] of rows) {
       const found = [];
       for (const state of states) {
         await (state ? client.put("a", "1", state) : client.delete("a"));
-        const refused = ({ message }) => (/ttlMsIfNew.*renewTtlMs/.test(message) ? "refused" : message);
+        const refused = ({ message }) =>
+          /ttlMsIfNew.*renewTtlMs|leave out lease/.test(message) ? "refused" : message;
         found.push(await changes[name](client, options).then(() => lifetimeOf(client, "a"), refused));
       }
       expect(found, Object.keys(options).join()).toEqual(expected);

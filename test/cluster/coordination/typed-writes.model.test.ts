@@ -27,6 +27,20 @@ function drawPart(prng, depth) {
     [z.string().transform((name) => `Dr ${name}`), text, false],
     [z.string().transform((list) => list.split(",")), text, false],
     [z.boolean().transform((flag) => !flag), () => "true", false],
+    [z.enum(["user", "guest"]).catch("guest"), () => '"admin"', false],
+    [z.coerce.string(), () => digits(19), false],
+    [z.coerce.number(), () => `"${digits(19)}"`, false],
+    [z.coerce.date(), () => '"2020-01-01T00:00:00.123456+02:00"', false],
+    ...[
+      [z.number(), number],
+      [z.unknown(), anything],
+    ].map(([unused, draw]) => [
+      z
+        .object({ on: z.boolean(), unused: unused.optional() })
+        .transform(({ on, unused }) => ({ on, used: on ? unused : 0 })),
+      () => `{"on":false,"unused":${draw()}}`,
+      false,
+    ]),
   ];
   if (depth === 0 || prng.chance(3, 5)) return leaves[prng.int(0, prng.chance(1, 4) ? leaves.length - 1 : 3)];
   if (prng.chance(2, 3)) return drawObject(prng, depth - 1, anything);
@@ -136,3 +150,14 @@ test("a change of one field changes nothing else, and is refused only if the sch
   if (process.env["SEED"] === undefined)
     expect(Math.min(outcomes.written, outcomes.refused)).toBeGreaterThan(200);
 });
+
+test("a put of a new key stores each field that the schema declares", () =>
+  eachSeedLater(repetitions(300, 5000), (prng) =>
+    onStage(async ({ client }) => {
+      const [schema, draw] = drawObject(prng, 2, () => "1");
+      const text = draw();
+      const declared = (json) => JSON.parse(json, (name, value) => (name === "newer" ? undefined : value));
+      await client.collection("k/", schema).put("a", JSON.parse(text));
+      expect(declared(await client.get("k/a")), text).toEqual(declared(text));
+    })(),
+  ));

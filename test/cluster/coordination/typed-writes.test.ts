@@ -330,3 +330,106 @@ test(
     expect(await client.get("a")).toBe('["1970-01-01T00:00:00.000Z",null,{},null,{"cents":1},{}]');
   }),
 );
+
+test.each([
+  [z.object({ nick: z.string().optional(), name: z.string().optional() }), { nick: "al", name: "Alice" }],
+  [
+    z.object({ nick: z.string(), more: z.unknown().optional() }),
+    { nick: "al", more: { a: 1, b: [{ c: 2 }] } },
+  ],
+  [z.object({ nick: z.string(), more: z.array(z.any()).optional() }), { nick: "al", more: [{ a: 1 }] }],
+])("a declared field that no transform uses is stored, and no write-back drops it: %#", (shape, value) =>
+  onStage(async ({ client }) => {
+    const users = client.collection(
+      "a/",
+      shape.transform(({ nick }) => ({ nick })),
+    );
+    await users.put("a", { ...value, password: "p" });
+    expect((await errorOf(writeBacks.get(client, users, (user) => user))).message).toContain(
+      "drop the stored field",
+    );
+    expect(await client.getJson("a/a")).toEqual(value);
+  })(),
+);
+
+test(
+  "each item of an array is stripped by its own variant of a union",
+  onStage(async ({ client }) => {
+    const variants = [
+      z.object({ t: z.literal("a"), token: z.string() }),
+      z.object({ t: z.literal("b") }),
+    ] as const;
+    const lists = client.collection("a/", z.array(z.discriminatedUnion("t", variants)));
+    const [a, b] = [
+      { t: "a", token: "x" },
+      { t: "b", token: "secret" },
+    ] as const;
+    await lists.put("a", [a, b]);
+    await lists.modify("a", (list) => [b, ...list]);
+    expect(await client.getJson("a/a")).toEqual([{ t: "b" }, a, { t: "b" }]);
+    await client.putJson("a/a", [a, b]);
+    expect((await errorOf(writeBacks.get(client, lists, (list) => list))).message).toContain('field "token"');
+  }),
+);
+
+test(
+  "a write-back may set a field that the schema reads with a loss, but may not leave it as it was read",
+  onStage(async ({ client }) => {
+    const users = client.collection(
+      "a/",
+      z.object({ roles: z.array(z.enum(["user", "guest"]).catch("guest")) }),
+    );
+    await client.putJson("a/a", { roles: ["admin", "user"] });
+    const reversing = writeBacks.get(client, users, ({ roles }) => ({ roles: roles.reverse() }));
+    expect((await errorOf(reversing)).message).toContain('change the stored field "roles"');
+    await writeBacks.get(client, users, () => ({ roles: ["user"] }));
+    expect(await client.getJson("a/a")).toEqual({ roles: ["user"] });
+  }),
+);
+
+test(
+  "a transaction cannot move an output that would lose data, and can move the stored value",
+  onStage(async ({ client }) => {
+    const [open, done] = [client.collection("open/", Item), client.collection("done/", Item)];
+    const move = (next, to = done, deletes = "after", options = {}) =>
+      client.transact(async (tx) => {
+        const item = await tx.collection(open).get("a");
+        if (deletes === "before") tx.collection(open).delete("a");
+        tx.collection(to).put("b", next(item), options);
+        if (deletes === "after") tx.collection(open).delete("a");
+      });
+    for (const stored of ['{"price":2500,"stock":9}', '{"price":0,"stock":9,"supplier":"north"}']) {
+      await client.put("open/a", stored);
+      for (const next of [(item) => item, sell])
+        for (const to of [open, done])
+          for (const deletes of ["before", "after"])
+            expect((await errorOf(move(next, to, deletes))).message).toContain(
+              "tx.put(to, await tx.get(from))",
+            );
+      await move(() => ({ price: 700, stock: 9 }), done, "never");
+      await move(sell, done, "never", { replace: true });
+      await client.transact(async (tx) => {
+        tx.put("done/b", await tx.get("open/a"));
+        await tx.collection(done).modify("b", sell);
+      });
+      expect(await client.get("done/b")).toBe(stored.replace("9", "8"));
+    }
+    await client.put("open/a", '{"price":2500,"stock":9}');
+    await move((item) => item, client.collection("new/", z.object({ price: z.number(), stock: z.number() })));
+    expect(await client.get("new/b")).toBe('{"price":25,"stock":9}');
+  }),
+);
+
+test(
+  "a double that was printed with 17 digits may move, unless it is a whole number",
+  onStage(async ({ client }) => {
+    const values = client.collection("a/");
+    await client.put("a/a", '{"rate":0.10000000000000001,"all":[1,0.20000000000000001]}');
+    await values.modify("a", (value) => ({ ...value, all: value.all.slice(1), step: 0.1 }));
+    expect(await client.get("a/a")).toBe('{"rate":0.10000000000000001,"all":[0.2],"step":0.1}');
+    for (const digits of ["72057594037927936", "0.10000000000000002001"]) {
+      await client.put("a/a", `[1,${digits}]`);
+      expect(await errorOf(values.modify("a", (list) => list.slice(1)))).toBeInstanceOf(TypeError);
+    }
+  }),
+);
