@@ -173,9 +173,9 @@ function Undo({ scope, revision, close }: { scope: Scope; revision: number; clos
 }
 
 function statusOf(undo: Rollback, isPartial: boolean): string {
-  const { conflict } = undo.counts;
+  const { conflict, skip } = undo.counts;
   if (conflict > 0 && !isPartial)
-    return `The revision cannot be undone, because ${keysText(conflict)} changed since.`;
+    return `The revision cannot be undone, because ${keysText(conflict)} ${skip > 0 ? "would stay, with a lease or an expired TTL" : "changed since"}.`;
   const left = conflict === 0 ? "" : ` Left alone: ${keysText(conflict)} that changed since.`;
   return `${undo.dryRun ? "This takes back" : "Undid"} ${keysText(changesIn(undo))}.${left}`;
 }

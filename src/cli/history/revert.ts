@@ -25,7 +25,7 @@ export interface TakeBack {
   preview(steps: AsyncIterable<RollbackStep>): Promise<RollbackSummary>;
   apply(steps: AsyncIterable<RollbackStep>, onRevision: (revision: number) => void): Promise<RollbackSummary>;
   /** Ends the report if there are conflicts. `keys` is their number, such as "2 keys". */
-  conflictText(keys: string): string;
+  conflictText(keys: string, summary: RollbackSummary): string;
   json(summary: RollbackSummary, isDryRun: boolean): object;
 }
 
@@ -64,7 +64,7 @@ export async function takeBack(
         ? preview
         : await work.apply(withProgress(context, "writing", work.steps(nowMs), signal), onRevision);
     const { conflict } = result.counts;
-    const left = conflict === 0 ? "" : work.conflictText(keysText(conflict));
+    const left = conflict === 0 ? "" : work.conflictText(keysText(conflict), result);
     const sum = `${isDryRun ? verbs.would : verbs.did} ${keysText(changesIn(result))} ${way}${left}\n`;
     const late = linesOf(call, result, conflict > preview.counts.conflict ? ["conflict"] : []);
     context.stdout.write(isJson ? jsonLine(work.json(result, isDryRun)) : late + sum);
@@ -105,7 +105,8 @@ function linesOf(
       const texts = keys.map(({ key }) =>
         encoding === "bytes" ? quoteWord(key) : encodeText(key, encoding),
       );
-      if (counts[action] > keys.length) texts.push(`... and ${counts[action] - keys.length} more`);
+      if (keys.length > 0 && counts[action] > keys.length)
+        texts.push(`... and ${counts[action] - keys.length} more`);
       return texts.map((text) => `${action.padEnd(8)} ${text}${reasons[action] ?? ""}\n`);
     })
     .join("");

@@ -18,7 +18,7 @@ export const undoCommand = defineCommand({
   argumentsMax: Number.POSITIVE_INFINITY,
   flags: [
     { ...prefixFlag, summary: "only the keys that begin with P" },
-    { name: "partial", summary: "if some keys have changed since, take back the others" },
+    { name: "partial", summary: "if some keys have changed since or are skipped, take back the others" },
     ...confirmationFlags,
   ],
   details: [
@@ -27,11 +27,12 @@ export const undoCommand = defineCommand({
     "--partial, only the conflicts are left alone. kvraft history --prefix P lists the revisions.",
     "",
     "Like rollback, the command shows the keys and asks, needs --yes without a terminal, and skips keys with a lease.",
+    "A skipped key is a conflict if its revision has other keys to take back.",
     "A user who may not read all keys needs --prefix.",
     "",
     "Exit status:",
     "  0  the changes are taken back, or there was nothing to do",
-    "  1  the answer was no, or some keys have changed since",
+    "  1  the answer was no, or there are conflicts",
     "  4  the history does not have the revision",
     "  5  only a part may be done; repeat the command",
   ].join("\n"),
@@ -65,10 +66,10 @@ export const undoCommand = defineCommand({
         way: `of ${named}`,
         preview: (steps) => previewUndo(plan, steps),
         apply: (steps, onRevision) => applyUndo(client, plan, steps, onRevision),
-        conflictText: (keys) =>
+        conflictText: (keys, { counts }) =>
           isPartial
             ? `; left ${keys} that changed since`
-            : `, because ${keys} changed since; --partial takes back the others`,
+            : `, because ${keys} ${counts.skip > 0 ? "would be skipped" : "changed since"}; --partial takes back the others`,
         prefix,
         steps: (nowMs) => undoSteps(client, plan, nowMs),
         json: (summary, isDryRun) => undoJson(plan, summary, isDryRun, call.settings.encoding),

@@ -1,4 +1,4 @@
-/** Takes back single revisions. Unless it is partial, an undo writes nothing if one of their keys has changed since. */
+/** Takes back single revisions. Unless it is partial, an undo writes nothing if it can take back only a part. */
 import { type Bytes, compareBytes, keyAsMapKey, successorOf } from "../../lib/bytes.ts";
 import type { KVClient } from "../kv-client.ts";
 import { KVError } from "../kv-error.ts";
@@ -21,7 +21,7 @@ type UndoClient = RollbackClient & Pick<KVClient, "changes">;
 
 export interface UndoRequest extends Pick<RollbackPlan, "range" | "signal"> {
   readonly revisions: readonly number[];
-  /** Whether the other keys are taken back although some have changed since. */
+  /** Whether the other keys are taken back although some have changed since, or must be skipped. */
   readonly isPartial: boolean;
   /** The revision of an earlier preview. Default: the present one. */
   readonly revision?: number | undefined;
@@ -35,6 +35,8 @@ interface UndoneKey {
   to: number;
   /** Whether the key was also changed after `to` by a revision that is not being undone. */
   isChanged: boolean;
+  /** The undone revisions that have changed the key. */
+  readonly revisions: number[];
 }
 
 export interface UndoPlan extends Pick<RollbackPlan, "revision" | "signal"> {
@@ -63,8 +65,8 @@ export async function planUndo(client: UndoClient, request: UndoRequest): Promis
   for (const undone of revisions)
     for await (const { keys } of client.changes({ ...range, revision: undone, since: undone - 1 }))
       for (const { key } of keys) {
-        if (byName.has(keyAsMapKey(key))) continue;
-        byName.set(keyAsMapKey(key), { key, to: undone - 1, isChanged: false });
+        if (byName.get(keyAsMapKey(key))?.revisions.push(undone)) continue;
+        byName.set(keyAsMapKey(key), { key, to: undone - 1, isChanged: false, revisions: [undone] });
         bytes += 2 * key.length + keyOverheadBytes;
         request.onGrowth?.(bytes);
       }
@@ -107,7 +109,10 @@ export async function* undoSteps(
     const [olds, news] = await Promise.all([read(to), read(revision)]);
     for (const [place, { key, isChanged }] of some.entries()) {
       const step = stepFor(olds[place], news[place], nowMs);
-      if (step !== undefined) yield isChanged ? { ...step, action: "conflict" } : step;
+      // The key would have expired by now anyway.
+      const isAsBefore =
+        step?.action === "skip" && news[place] === undefined && step.old?.lease === undefined;
+      if (step !== undefined && !isAsBefore) yield isChanged ? { ...step, action: "conflict" } : step;
       else if (!isPartial) yield keeping(key, news[place]);
     }
   }
@@ -121,13 +126,29 @@ function keeping(
   return { action: "keep", key, old: undefined, modified: present?.modified ?? 0, bytes };
 }
 
-/** Returns what the undo would do. If a conflict prevents it, that has only the conflicts. */
+/**
+ * Returns what the undo would do. If a conflict prevents it, that has only the conflicts. A skipped key is also a conflict
+ * if other keys of its revision would be taken back.
+ */
 export async function previewUndo(
-  { isPartial }: UndoPlan,
+  { isPartial, keys }: UndoPlan,
   steps: AsyncIterable<RollbackStep>,
 ): Promise<RollbackSummary> {
-  const summary = await previewSteps(steps);
-  return isPartial ? summary : (conflictsIn(summary) ?? summary);
+  if (isPartial) return previewSteps(steps);
+  const [summary, halves] = [emptySummary(), emptySummary()];
+  const [skipped, changedRevisions] = [[] as UndoneKey[], new Set<number>()];
+  let at = 0;
+  // Unless the plan is partial, each of its keys has one step.
+  for await (const { action, key } of steps) {
+    note(summary, action, key);
+    const undone = keys[at++]!;
+    if (action === "skip") skipped.push(undone);
+    else if (action !== "keep") for (const revision of undone.revisions) changedRevisions.add(revision);
+  }
+  for (const { key, revisions } of skipped)
+    if (revisions.some((revision) => changedRevisions.has(revision))) note(halves, "skip", key);
+  halves.counts.conflict = halves.counts.skip;
+  return conflictsIn(summary) ?? (halves.counts.skip > 0 ? halves : summary);
 }
 
 /**

@@ -176,3 +176,28 @@ test.each([
   );
   expect(await world.wait(client.count({ prefix: "k/" }))).toBe(length - undone);
 });
+
+test("an undo that would skip a part of a revision must be partial, and a harmless skip need not", async () => {
+  const { world, client, put, all } = await start();
+  const lease = await world.wait(client.lease({ ttlMs: 600_000 }));
+  const undo = (revision, query = "") => world.ask(`POST /v1/undo?revision=${revision}${query}`);
+  const move = (from, to, options = {}) =>
+    world.wait(
+      client.batch([
+        { type: "delete", key: from },
+        { type: "put", key: to, value: "1", ...options },
+      ]),
+    );
+  await put("job", "1");
+  const taken = await move("job", "running", { lease });
+  const { status, json } = await undo(taken);
+  expect([status, json.error.message]).toEqual([409, expect.stringContaining('"running" has a lease')]);
+  expect((await undo(taken, "&dryRun=1")).json.counts).toMatchObject({ restore: 0, conflict: 1 });
+  expect(await all()).toEqual({ running: "1" });
+  expect((await undo(taken, "&partial=1")).json.counts).toMatchObject({ restore: 1, skip: 1 });
+  expect((await undo(await put("lock", "1", { lease }))).json.counts).toMatchObject({ skip: 1, conflict: 0 });
+  await put("token", "1", { ttlMs: 1000 });
+  const used = await move("token", "session");
+  await world.skip(3);
+  expect((await undo(used)).json.counts).toMatchObject({ delete: 1, conflict: 0 });
+});
