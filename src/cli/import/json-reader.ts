@@ -37,6 +37,7 @@ const shortBytesMax = 256 * 1024;
 const [aheadMembersMax, aheadBytesMax] = [2_000, 32 * 1024 * 1024];
 /** How many records of an array are examined to see if it is a file of Consul. */
 const aheadRecordsMax = 1_000;
+const [heldLinesMax, heldBytesMax] = [500, 512 * 1024];
 const etcdMembers = ["header", "kvs", "more", "count"];
 
 /** Reads a record from each line. A corrupt line spoils no other, so --from can pass over it. */
@@ -47,7 +48,8 @@ export async function* jsonLines(
 ): AsyncGenerator<ImportEntry> {
   let line = first - 1;
   reading.isJsonLines = true;
-  for await (const text of readLines(chunks, first)) {
+  const lines = readLines(chunks, first);
+  for await (const text of reading.options.format === undefined ? unlessConsul(lines, first) : lines) {
     line++;
     // Joining two files can put two records on a line.
     for (let at = endOfBlanks(text, 0); at < text.length; ) {
@@ -59,6 +61,30 @@ export async function* jsonLines(
     }
   }
   reading.lineCount = line;
+}
+
+/** Does for lines what `isUnmarkedConsul` does for an array. It holds back no more than the first batch would. */
+async function* unlessConsul(lines: AsyncIterable<Bytes>, first: number): AsyncGenerator<Bytes> {
+  let held: Bytes[] | undefined = [];
+  let [bytes, hasText] = [0, false];
+  for await (const text of lines) {
+    if (held === undefined) {
+      yield text;
+      continue;
+    }
+    held.push(text.slice());
+    if (endOfBlanks(text, 0) === text.length) continue;
+    const fields = orUndefined(() => parse(text, wantedRecord) as Fields);
+    const kind = fields && originOf(fields) === undefined ? base64KindOf(fields) : undefined;
+    hasText ||= kind === "text";
+    bytes += text.length;
+    if (kind !== undefined && held.length < heldLinesMax && bytes < heldBytesMax) continue;
+    if (kind !== undefined && hasText) break;
+    yield* held;
+    held = undefined;
+  }
+  if (held !== undefined && hasText) throw new MalformedLine(first, mayBeConsul);
+  yield* held ?? [];
 }
 
 export async function* jsonEntries(

@@ -2,7 +2,14 @@
 
 import type { Bytes } from "../../lib/bytes.ts";
 import { BoundedStringBuilder, replaceEscapes } from "./bounded-string-builder.ts";
-import { damaged, type ImportEntry, type ImportedPut, type Reading } from "./reading.ts";
+import {
+  damaged,
+  type ImportEntry,
+  type ImportedPut,
+  type Reading,
+  SpringDocuments,
+  springCondition,
+} from "./reading.ts";
 import { textBytes } from "./record.ts";
 import { textLines } from "./text-lines.ts";
 
@@ -13,12 +20,15 @@ export async function* propertiesEntries(
   reading: Reading,
 ): AsyncGenerator<ImportEntry> {
   let [joined, line] = [new BoundedStringBuilder(), 0];
+  const documents = new SpringDocuments(reading);
   for await (const given of textLines(chunks, reading))
     for (const indented of given.split("\r")) {
       const text = indented.replace(/^[ \t\f]+/, "");
       if (joined.length === 0) {
+        if (/^[#!]---\s*$/.test(indented)) documents.endDocument();
         if (/^([#!]|$)/.test(text)) continue;
         line = reading.lineCount;
+        documents.addMember(line, springCondition.test(text.split(/[=:\s]/, 1)[0]!));
       }
       let goesOn = false;
       for (let at = text.length - 1; text[at] === "\\"; at--) goesOn = !goesOn;
@@ -36,8 +46,10 @@ function entryOf(joined: BoundedStringBuilder, line: number, reading: Reading): 
     let end = 0;
     while (end < text.length && !"=: \t\f".includes(text[end]!)) end += text[end] === "\\" ? 2 : 1;
     const [key, value] = [text.slice(0, end), text.slice(end).replace(/^[ \t\f]*[=:]?[ \t\f]*/, "")];
-    if (/^(["']).*\1$/.test(value))
-      reading.warn(line, "the quotes are stored, as Java reads them; --format env removes them");
+    if (/^(["']).*\1$/.test(value) && !reading.allows("quotes"))
+      throw damaged(
+        "Java reads the quotes around the value as data; give --allow quotes to store them, or --format env to remove them",
+      );
     return {
       type: "put",
       key: textBytes(unescaped(key), "key"),

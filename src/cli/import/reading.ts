@@ -16,7 +16,15 @@ export const formats = [
 export type Format = (typeof formats)[number];
 
 /** The doubts that `--allow` settles. */
-export const allowances = ["empty-values", "git-ignored", "partial", "titles", "variables"] as const;
+export const allowances = [
+  "empty-values",
+  "git-ignored",
+  "partial",
+  "profiles",
+  "quotes",
+  "titles",
+  "variables",
+] as const;
 export type Allowance = (typeof allowances)[number];
 
 /** What the flags say about the input file. Options that are not given are detected from its content. */
@@ -135,6 +143,38 @@ export class MalformedLine extends KvraftError {
 /** A mistake in an entry. Whoever calls `read` adds the line. */
 export function damaged(problem: string): KvraftError {
   return new KvraftError("INVALID_ARGUMENT", problem);
+}
+
+/** The properties that make a document of Spring apply only to some profiles or platforms. */
+export const springCondition = /^spring\.(profiles(\[\d+\])?|config\.activate\..+)$/;
+
+/** Stops a file of several documents if one of them is for a profile of Spring. */
+export class SpringDocuments {
+  readonly #reading: Reading;
+  #count = 0;
+  #isOpen = false;
+  #conditionLine: number | undefined;
+
+  constructor(reading: Reading) {
+    this.#reading = reading;
+  }
+
+  endDocument(): void {
+    this.#isOpen = false;
+  }
+
+  /** Throws MalformedLine. */
+  addMember(line: number, isCondition: boolean): void {
+    if (!this.#isOpen) this.#count++;
+    this.#isOpen = true;
+    if (isCondition) this.#conditionLine ??= line;
+    if (this.#count < 2 || this.#conditionLine === undefined || this.#reading.allows("profiles")) return;
+    throw new MalformedLine(
+      this.#conditionLine,
+      "the document is for a profile of Spring, and would be merged with the others; import each document by " +
+        "itself, or give --allow profiles to merge them",
+    );
+  }
 }
 
 export const notUtf8 =

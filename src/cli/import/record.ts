@@ -31,9 +31,16 @@ export function fieldNamed(name: string): string | undefined {
   return fieldNames.get(name) ?? fieldNames.get(plainName(name));
 }
 
-/** What kvraft writes about the past of a key, which no import can restore. A watch and a history write the longer list. */
-const exportedFields = ["created", "modified", "count"];
+/** What kvraft writes about the past of a key or the age of an answer. A watch and a history write the longer list. */
+const exportedFields = ["created", "modified", "count", "ageMs"];
 const eventFields = [...exportedFields, "type", "revision", "previous", "time", "user"];
+
+/** Other programs have such names too, so they count only beside a revision, or in the answer of `get --default`. */
+function ownFieldsOf(fields: Fields): readonly string[] {
+  if (fields["isDefault"] === true) return ["isDefault", "ageMs"];
+  if (!/^\d+$/.test(String(fields["modified"]))) return [];
+  return fields["type"] === "put" && "revision" in fields ? eventFields : exportedFields;
+}
 
 export const isKeyField = (name: string): boolean => keyForms.some((form) => form.name === fieldNamed(name));
 export const isValueField = (name: string): boolean =>
@@ -72,6 +79,7 @@ export const mayBeConsul =
  * too, but do not decode to text.
  */
 export function base64KindOf(fields: Fields): "text" | "bytes" | undefined {
+  if (ownFieldsOf(fields).length > 0) return undefined;
   const value = fields["value"] ?? fields["Value"] ?? "";
   const bytes = typeof value === "string" ? fromBase64(value) : undefined;
   if (bytes === undefined) return undefined;
@@ -104,13 +112,7 @@ export function putOfAny(
   if (reading.format === "consul" && !isLine) throw damaged(mayBeConsul);
   reading.format ??= isLine ? "kvraft" : "json";
   if (origin !== undefined) checkFlags(fields, reading);
-  const isEvent = fields["type"] === "put" && "modified" in fields && "revision" in fields;
-  return importedPutOf(
-    fields,
-    reading,
-    textOf,
-    origin ? fieldsOf(origin) : isEvent ? eventFields : exportedFields,
-  );
+  return importedPutOf(fields, reading, textOf, origin && fieldsOf(origin));
 }
 
 /** `needless` names the fields that the format has, and that are no part of a put. */
@@ -118,13 +120,13 @@ export function importedPutOf(
   given: Fields,
   reading: Reading,
   textOf = (name: string) => String(given[name]),
-  needless: readonly string[] = exportedFields,
+  needless: readonly string[] = ownFieldsOf(given),
 ): ImportedPut {
   const fields: Record<string, unknown> = {};
   const names: Record<string, string> = {};
   let dropped: string | undefined;
   for (const name of Object.keys(given)) {
-    if (reading.ignores(name) || exportedFields.includes(name)) continue;
+    if (reading.ignores(name)) continue;
     const field = fieldNamed(name);
     if (field === undefined) dropped ??= needless.includes(name) || isEmpty(given[name]) ? undefined : name;
     else if (field in fields) throw damaged(`found the fields "${names[field]}" and "${name}"; remove one`);

@@ -15,6 +15,8 @@ import {
   type ImportedPut,
   MalformedLine,
   type Reading,
+  SpringDocuments,
+  springCondition,
 } from "./reading.ts";
 import { isKeyField, isValueField, putOfAny, textBytes } from "./record.ts";
 import { repeatedAdvice } from "./repeated-keys.ts";
@@ -75,6 +77,7 @@ class Plain {
 class PieceParser {
   readonly #yaml: typeof Yaml;
   readonly #reading: Reading;
+  readonly #documents: SpringDocuments;
   /** The values with an anchor, by its name. An alias may lie in a later piece. */
   readonly #anchored = new Map<string, { value: unknown; size: number }>();
   /**
@@ -93,6 +96,7 @@ class PieceParser {
   constructor(yaml: typeof Yaml, reading: Reading) {
     this.#yaml = yaml;
     this.#reading = reading;
+    this.#documents = new SpringDocuments(reading);
   }
 
   *entries(text: string, first: number): Generator<ImportEntry> {
@@ -109,7 +113,7 @@ class PieceParser {
       text,
       options,
     ).entries()) {
-      if (at > 0) this.#taken.clear();
+      if (at > 0) this.#endDocument();
       const [error] = [...errors, ...warnings];
       if (error !== undefined) {
         const found = yamlProblem(
@@ -135,8 +139,13 @@ class PieceParser {
           line,
           'found a single YAML value, wanted "key: value" lines or a list of records',
         );
-      if (directives.docEnd) this.#taken.clear();
+      if (directives.docEnd) this.#endDocument();
     }
+  }
+
+  #endDocument(): void {
+    this.#taken.clear();
+    this.#documents.endDocument();
   }
 
   #checkIsNoRecord(names: readonly string[], line: number): void {
@@ -153,6 +162,7 @@ class PieceParser {
     for (const [name, value] of members) {
       if (name !== "<<" && this.#isMerge(pair.key) && this.#taken.has(hashOf(name))) continue;
       this.#taken.add(hashOf(name));
+      this.#documents.addMember(line, hasSpringCondition(name, value));
       if (this.#reading.options.isNested) {
         yield* leafEntries([name], value, openYaml, this.#reading, line);
         continue;
@@ -314,6 +324,14 @@ const openYaml: Opener<unknown> = (value) => {
   const change = becomesText(value) ? "has an item that will be exported as text, in quotes" : undefined;
   return { stored: jsonOf(value), isText: false, change };
 };
+
+function hasSpringCondition(name: string, value: unknown): boolean {
+  if (!(value instanceof Map)) return springCondition.test(name);
+  return (
+    /^spring(\.config(\.activate)?)?$/.test(name) &&
+    [...value].some(([own, part]) => hasSpringCondition(`${name}.${own}`, part))
+  );
+}
 
 /** Whether nothing follows a key, as after a template whose variable was not set. */
 function isMissing(value: unknown): boolean {

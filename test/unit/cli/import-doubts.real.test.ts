@@ -16,7 +16,7 @@ const firstOrLast = { "--repeated first": { a: "1", b: "0" }, "--repeated last":
 
 /** The input, what its refusal says, what each named flag then stores, and the flags of all runs. */
 const doubts: [string, string, Record<string, Stored>, ...string[]][] = [
-  ...["ttlMs", "expiration", "valid_until"].flatMap((name): typeof doubts =>
+  ...["ttlMs", "expiration", "valid_until", "created"].flatMap((name): typeof doubts =>
     [
       json({ key: "a", value: "1", [name]: 30 }),
       json([{ key: "a", value: "1", [name]: 30 }]),
@@ -27,6 +27,31 @@ const doubts: [string, string, Record<string, Stored>, ...string[]][] = [
       json({ header, kvs: [etcdRecord], [name]: 30 }),
     ].map((text) => [text, `the field "${name}"`, { [`--ignore-field ${name}`]: one }]),
   ),
+  ["key,value,count\na,1,30\n", 'the field "count"', { "--ignore-field count": one }],
+  ["key,value,modified\na,1,2020-01-01\n", 'the field "modified"', { "--ignore-field modified": one }],
+  [
+    '{"key":"a","value":"aGVsbG8="}\n{"key":"b","value":""}\n',
+    "look like base64",
+    { "--format consul": { a: "hello", b: "" }, "--format kvraft": { a: "aGVsbG8=", b: "" } },
+  ],
+  [
+    "a: 1\n---\nspring:\n  profiles: dev\n",
+    "line 3: the document is for a profile",
+    { "--allow profiles": { a: "1", "spring/profiles": "dev" } },
+    "--nested",
+  ],
+  [
+    "spring:\n  config.activate:\n    on-profile: dev\n---\na: 1\n",
+    "line 1: the document is for a profile",
+    {},
+  ],
+  [
+    "a=1\n#---\nspring.config.activate.on-profile=dev\n",
+    "line 3: the document is for a profile",
+    {},
+    "--format",
+    "properties",
+  ],
   [",key,value\n0,a,1\n", 'the field "1"', { "--ignore-field 1": one }],
   ['{"key":"a","value":"1","ttl":30}', "with a unit", { "--ignore-field ttl": one }],
   ['{"key":"a","value":"1","TTL":"soon"}', "with a unit", { "--ignore-field ttl": one }],
@@ -96,6 +121,11 @@ test.each(doubts)("%j is refused: %s", async (text, cause, ways, ...flags) => {
 
 test.each<[string, Stored]>([
   ["a=1\na=1", one],
+  ['{"key":"a","value":"1","created":1,"modified":1,"count":1,"ageMs":3}', one],
+  ['{"key":"a","value":"1","isDefault":true,"ageMs":3}', one],
+  ['{"key":"a","value":"ZGIx","created":1,"modified":1,"count":1}', { a: "ZGIx" }],
+  ["---\nspring.profiles: dev\na: 1\n---\n", { "spring.profiles": "dev", a: "1" }],
+  ["spring.profiles.active: dev\n---\na: 1\n", { "spring.profiles.active": "dev", a: "1" }],
   ['{"key":"a","value":"1","note":"","ttl":null,"lease":0}', one],
   ['{"key":"a","value":"1","created":1,"modified":1,"count":1,"type":"put","revision":1,"user":"ada"}', one],
   ['[{"key":"a","value":"8080"},{"key":"b","value":"true"}]', { a: "8080", b: "true" }],

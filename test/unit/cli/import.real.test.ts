@@ -258,9 +258,12 @@ test.each(["A=1", "A: 1", "key,value\nA,1", '{"A":1}'])(
   },
 );
 
-test("quotes around a property are data, and give a warning", async () => {
-  const err = expect.stringContaining("line 1: the quotes are stored");
-  expect(await imported('a="b"', "--format", "properties")).toMatchObject({ err, stored: { a: '"b"' } });
+test("quotes around a property are data, and must be allowed", async () => {
+  const err = expect.stringMatching(/line 1: .*--allow quotes/);
+  expect(await imported('a="b"', "--format", "properties")).toMatchObject({ status: 2, err });
+  expect((await imported('a="b"', "--format", "properties", "--allow", "quotes")).stored).toEqual({
+    a: '"b"',
+  });
 });
 
 test("another encoding is read when it is named", async () => {
