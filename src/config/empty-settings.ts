@@ -15,7 +15,7 @@ export function refuseEmptyProtections(file: Mapping): void {
     }
     const section = file.mapping(name);
     const isOn = Object.keys(keys).some((key) => section.has(key));
-    if (!isOn && without !== undefined) file.refuseEmpty(name, without);
+    if (!isOn && without !== undefined) file.refuseEmptySection(name, without);
     const ownSwitch = Object.keys(keys).find((key) => switches.includes(key));
     for (const [key, row] of Object.entries(keys))
       if (row.without !== undefined && (isOn || key === ownSwitch)) section.refuseEmpty(key, row.without);

@@ -235,11 +235,24 @@ export class Mapping {
       this.problems.add(variableOf(path), path, found, "a value, or unset the variable if you mean that");
   }
 
+  /** Like `refuseEmpty`, for a section without any value. That includes `{}`. */
+  refuseEmptySection(key: string, effect: string): void {
+    const located = this.#ofFile(key);
+    if (!isMap(located?.node) || located.node.items.length > 0) this.refuseEmpty(key, effect);
+    else
+      this.problems.add(
+        located.line,
+        located.key,
+        `no value, which would mean ${effect}`,
+        "its settings, or remove the line if you mean that",
+      );
+  }
+
   #withoutValue(key: string): Located | undefined {
     const located = this.#values.get(key);
-    return located?.scalar === null && isScalar(located.node) && located.node.source === ""
-      ? located
-      : undefined;
+    // A name without a colon, as in `{to: b, keyFile}`, has no node.
+    const isEmpty = located?.node === null || (isScalar(located?.node) && located.node.source === "");
+    return located?.scalar === null && isEmpty ? located : undefined;
   }
 
   /** Records the default value (`shown`) of a `key` that is not set, so that `kvraft config show` can print it. */

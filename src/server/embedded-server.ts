@@ -16,6 +16,7 @@ import { realEnv } from "../env/real-env.ts";
 import { warn } from "../env/warn.ts";
 import { envOf } from "../leveldb/embedded/open-options.ts";
 import { KvraftError } from "../lib/error.ts";
+import { checkWorkingDirectory } from "../offline/working-directory.ts";
 import { assembleServer } from "./assembly/assemble.ts";
 import type { KVServer, KVServerOptions } from "./kv-server.ts";
 
@@ -56,6 +57,7 @@ export async function startKVServer(
     if (options[part] === undefined)
       warnings.push(`${path}: ${part} is ignored; pass {${part}: true} to startKVServer to use it`);
   }
+  warnings.push(...(await checkWorkingDirectory({ path }, config)));
   for (const warning of warnings)
     if (options.log === undefined) warn("KVRAFT_CONFIG", warning);
     else options.log("warn", warning);

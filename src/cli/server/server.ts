@@ -5,6 +5,7 @@ import { BunClock } from "../../env/bun-clock.ts";
 import { isReadOnlyDisk } from "../../env/error-code.ts";
 import { ignoreUnusedSignals } from "../../env/unused-signals.ts";
 import { KvraftError, messageOf } from "../../lib/error.ts";
+import { checkWorkingDirectory } from "../../offline/working-directory.ts";
 import type { KVServer } from "../../server/kv-server.ts";
 import { defineCommand, parsedFlag } from "../args.ts";
 import type { Call, Context, Flag } from "../context.ts";
@@ -24,7 +25,6 @@ import {
 } from "./server-file.ts";
 import { ServerReload } from "./server-reload.ts";
 import { announceReady } from "./start-messages.ts";
-import { checkWorkingDirectory } from "./working-directory.ts";
 
 /**
  * When the server has stopped, the process ends after at most this many milliseconds, even if a connection or a timer

@@ -1,5 +1,6 @@
 import type { ServerConfig } from "../../config/config.ts";
 import type { RestoreOptions } from "../../offline/restore.ts";
+import { checkWorkingDirectory } from "../../offline/working-directory.ts";
 import { defineCommand } from "../args.ts";
 import type { Context } from "../context.ts";
 import { directoryFlag } from "../directory-flag.ts";
@@ -146,5 +147,7 @@ async function readConfig(
     ...environment
   } = context.environment;
   const config = await readServerConfig({ ...context, environment }, { path });
-  return dataDir === undefined ? config : { ...config, dataDir };
+  if (dataDir !== undefined) return { ...config, dataDir };
+  for (const text of await checkWorkingDirectory({ path }, config, "restore")) tellWarning(context, text);
+  return config;
 }

@@ -58,6 +58,21 @@ test("a start from another working directory is refused if the data lies beside 
     expect([code, stderr]).toEqual([2, expect.stringContaining(problem)]);
     expect(stderr).toContain(`dataDir: "${directory}/data/server1"`);
   }
+  const linked = join(temporaryDirectory(), "linked.yml");
+  symlinkSync(path, linked);
+  for (const words of [
+    ["server", linked, "--check-config"],
+    ["snapshot", "restore", "a.kvraft", path],
+  ])
+    expect(await kvraft(words, { cwd: elsewhere })).toMatchObject({
+      code: 2,
+      stderr: expect.stringContaining(problem),
+    });
+  const module = JSON.stringify(join(import.meta.dir, "../../../src/server/embedded-server.ts"));
+  const program = `await (await (await import(${module})).startKVServer("../kvraft.yml")).stop()`;
+  expect(Bun.spawnSync([process.execPath, "-e", program], { cwd: elsewhere }).stderr.toString()).toContain(
+    `Cannot start: the data directory "${elsewhere}/data/server1" has no data`,
+  );
   expect(readdirSync(elsewhere)).toEqual([]);
   expect(await logOfStart(join(link, "kvraft.yml"), directory)).not.toContain(problem);
 });

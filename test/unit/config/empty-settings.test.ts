@@ -43,6 +43,9 @@ test("an empty value in braces, and an empty text, are refused too", () => {
   for (const text of [
     "backup: {to: }",
     "backup: {to: b, keyFile: }",
+    "backup: {to: b, keyFile}",
+    "backup: {}",
+    "standby: {}",
     'backup: {to: ""}',
     'clusterKey: ""',
     'tls: ""',
@@ -55,7 +58,9 @@ test("an empty value is accepted if it switches nothing off, and so is an explic
   expect(parse("clusterKey: key\n", { KVRAFT_CLUSTERKEY: "" }).clusterKey).toEqual(["key"]);
   expect(parse("backup:\n", { KVRAFT_BACKUP_TO: "backups" }).backup?.to).toBe("backups");
   const unused = { KVRAFT_BACKUP_KEYFILE: "", KVRAFT_TLS_CRL: "", KVRAFT_LOGLEVEL: "" };
-  expect(parse("limits:\nhttp:\ntls: null\nclusterKey: ~\nbackup: {}\n", unused)).toEqual(parse(""));
+  expect(parse("limits:\nhttp:\ntls: null\nclusterKey: ~\nbackup: null\nhistory: {}\n", unused)).toEqual(
+    parse(""),
+  );
 });
 
 test.each(["tls", "clusterId"])("an empty %s in the file of a client is refused", (key) => {
