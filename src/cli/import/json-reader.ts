@@ -75,7 +75,8 @@ async function* unlessConsul(lines: AsyncIterable<Bytes>, first: number): AsyncG
     held.push(text.slice());
     if (endOfBlanks(text, 0) === text.length) continue;
     const fields = orUndefined(() => parse(text, wantedRecord) as Fields);
-    const kind = fields && originOf(fields) === undefined ? base64KindOf(fields) : undefined;
+    const isBare = fields && Object.keys(fields).every((name) => /^(key|value)$/i.test(name));
+    const kind = isBare ? base64KindOf(fields) : undefined;
     hasText ||= kind === "text";
     bytes += text.length;
     if (kind !== undefined && held.length < heldLinesMax && bytes < heldBytesMax) continue;
