@@ -114,8 +114,9 @@ function undeclaredFields(schema: StandardSchema, json: string): Field[] {
   const openedHolders = new Set(fields.filter(({ place }) => read.has(place)).map(({ holder }) => holder));
   const hasShape = new Map<string, boolean>();
   let testsLeft = testsFor(json);
-  return fields.filter(({ path, place, holder, parent }) => {
-    if (!hiddenPaths.has(path) || read.has(place)) return false;
+  const unchecked = uncheckedNamesOf(schema);
+  return fields.filter(({ name, path, place, holder, parent }) => {
+    if (!hiddenPaths.has(path) || read.has(place) || unchecked.has(name)) return false;
     if (parent === undefined) return true;
     if (!read.has(parent.place)) return false;
     if (!parent.isHidden) return true;
@@ -127,6 +128,14 @@ function undeclaredFields(schema: StandardSchema, json: string): Field[] {
     }
     return hasShape.get(parent.path) === true;
   });
+}
+
+/** ArkType never reads an optional field of the type `unknown`, so only its description of the schema has that field. */
+function uncheckedNamesOf(schema: StandardSchema): Set<string> {
+  const { json, "~standard": standard } = schema as { json?: unknown; "~standard": object };
+  if (!("vendor" in standard) || standard.vendor !== "arktype") return new Set();
+  const found = JSON.stringify(json ?? null).matchAll(/"key":("(?:[^"\\]|\\.)*"),"value":\{\}/g);
+  return new Set(Array.from(found, ([, name]) => JSON.parse(name!)));
 }
 
 /** Returns a copy that adds the place of each field to `read` when that field is read. */

@@ -67,3 +67,19 @@ for (const [name, collection] of Object.entries({ zod, valibot, ark })) {
   await assert.rejects(me.update({ sizes: [1] }), { code: "NotValid" });
   console.log(name);
 }
+
+// A declared field is stored, although the transform has no use for it now.
+for (const schema of [
+  v.pipe(
+    v.object({ nick: v.string(), name: v.optional(v.string()), more: v.optional(v.unknown()) }),
+    v.transform(({ nick, name }) => ({ label: nick || name })),
+  ),
+  type({ nick: "string", "name?": "string", "more?": "unknown" }).pipe((user) => ({
+    label: user.nick || user.name,
+  })),
+]) {
+  const user = { nick: "al", name: "Alice", more: { x: 1 } };
+  const body = { ...user, password: "secret" };
+  await space.collection("users/", schema).put("a", body);
+  assert.deepEqual(await space.getJson("users/a"), user);
+}
