@@ -11,8 +11,8 @@ export const settingSyntax = [
     "KVRAFT_LIMITS_KEYBYTES, KVRAFT_SERVERS_0_PORT or KVRAFT_SERVERS=db1:5001,db2:5001,db3:5001. A variable overrides the " +
     "file, and a flag overrides both. With KVRAFT_SERVERS and KVRAFT_ME, a server needs no file.",
   "A line without a value and an empty variable count as absent. If that would switch a protection off, such as tls, " +
-    "clusterKey, backup.to or backup.keyFile, the server refuses to start instead. It also refuses backup: {}, standby: {} and a name without a value in braces. To " +
-    "switch such a protection off, remove the line, or write null.",
+    "clusterKey, backup.to or backup.keyFile, the server refuses to start instead. It also refuses backup: {}, " +
+    "standby: {} and a name without a value in braces. To switch such a protection off, remove the line, or write null.",
   "SIGHUP makes a server without a terminal read its file again. The log names the changes that need a restart. A release " +
     "refuses a setting that it does not know, so remove newer ones before a rollback.",
 ];

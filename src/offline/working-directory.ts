@@ -1,5 +1,4 @@
-import { existsSync, realpathSync } from "node:fs";
-import { dirname, resolve } from "node:path";
+import { meaningsOf } from "../env/disk/relative-paths.ts";
 import { KvraftError } from "../lib/error.ts";
 
 /**
@@ -13,10 +12,7 @@ export async function checkWorkingDirectory(
   action = "start",
 ): Promise<string[]> {
   if (path === undefined || generate !== undefined) return [];
-  const used = resolve(dataDir);
-  const others = [path, targetOf(path)]
-    .map((file) => resolve(dirname(file), dataDir))
-    .filter((other) => other !== used && existsSync(other));
+  const { used, others } = meaningsOf(dataDir, path);
   if (others.length === 0) return [];
   const { BunDisk } = await import("../env/disk/bun-disk.ts");
   const { holdsData } = await import("./layout.ts");
@@ -32,15 +28,5 @@ export async function checkWorkingDirectory(
       "CONFIG",
       `Cannot ${action}: the data directory ${usedText} has no data, ${cause}. ${advice}`,
     );
-  if (realpathSync(used) === realpathSync(beside)) return [];
   return [`The data directory ${usedText} is in use, ${cause}. ${advice}`];
-}
-
-/** A pipe such as /dev/fd/63 has no real path. */
-function targetOf(path: string): string {
-  try {
-    return realpathSync(path);
-  } catch {
-    return path;
-  }
 }

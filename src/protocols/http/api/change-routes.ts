@@ -90,9 +90,10 @@ export const changeRoutes: readonly Route[] = [
 function nothingUndone({ counts: { conflict, skip }, samples: [first] }: RollbackSummary): HttpError {
   const key = quoted(Buffer.from(first!.key).toString("latin1"));
   const keys = conflict === 1 ? `${key} has` : `${conflict} keys, such as ${key}, have`;
+  const cause = skip > 0 ? "a lease or an expired TTL" : "changed since";
   return new HttpError(
     409,
     "Conflict",
-    `Nothing was undone: ${keys} ${skip > 0 ? "a lease or an expired TTL" : "changed since"}; a partial undo (partial=1) takes back the other keys`,
+    `Nothing was undone: ${keys} ${cause}; a partial undo (partial=1) takes back the other keys`,
   );
 }
