@@ -1,5 +1,6 @@
 import { supportedLevel, testLevel } from "../../../../src/kv/feature-level.ts";
 import { assert } from "../../../../src/lib/assert.ts";
+import { finalizeAfterMs } from "../level-checker.ts";
 import { forEver } from "../scene.ts";
 import { busyClients, clients, five, machines, type Story } from "../story.ts";
 
@@ -124,6 +125,21 @@ export const oldServerJoins: Story = {
     scene.see(/n4 error: Cannot join/, () => n4.upgrade());
     scene.until("the old process has ended", () => scene.count(/n4 has ended: LEVEL/));
     scene.until("the new process has joined", () => n4.holdsNode);
+  },
+};
+
+export const oldLearnerStays: Story = {
+  title: "a learner with the old build holds the level back after all voters were upgraded",
+  world: { machines: machines(4, { level: supportedLevel }) },
+  script(scene, [n1, n2, n3, n4]) {
+    scene.elect(n1);
+    scene.join(n4, n1);
+    scene.until("n4 has joined", () => n4.holdsNode);
+    for (const { place } of [n1, n2, n3]) {
+      scene.begin({ kind: "upgrade", target: place, forMs: 100 });
+      scene.wait(1000);
+    }
+    scene.wait(3 * finalizeAfterMs);
   },
 };
 
