@@ -101,23 +101,30 @@ export function readClusterId(from: Mapping, key: string): string | undefined {
   );
 }
 
+const variablePattern = /\$\{[^}]*\}|\$\(\w+\)|\$[A-Za-z_]\w*|%[A-Za-z_]\w+%/;
+
 export function readPath(from: Mapping, key: string, otherwise: string): string | undefined {
-  const wanted = String(from.get(key)?.scalar).startsWith("~")
+  const text = String(from.get(key)?.scalar);
+  const wanted = text.startsWith("~")
     ? "a full path, because ~ stands only for the home directory of this process, as in ~/data (./~ is a directory " +
       "of that name)"
-    : "a path as text";
+    : variablePattern.exec(text)?.index === 0
+      ? "a full path, because kvraft expands no variables (with ./ in front, it names a directory that is really " +
+        "called so, which an earlier start may have created)"
+      : "a path as text";
   return readScalar(from, key, wanted, otherwise, (located) => pathIn(from, located));
 }
 
 /** Returns the path that a value names, with the home directory for a leading `~/`. Undefined if it is no path. */
 export function pathIn(from: Mapping, { scalar, shown, line, key }: Located): string | undefined {
   if (typeof scalar !== "string" || scalar.trim() === "" || scalar.includes("\0")) return undefined;
-  // Warn about an unexpanded variable. It is no error, because an existing data directory may really have this name.
-  const [variable] = /\$\{[^}]*\}|\$\(\w+\)|\$[A-Za-z_]\w*|%[A-Za-z_]\w+%/.exec(scalar) ?? [];
-  if (variable !== undefined)
+  const variable = variablePattern.exec(scalar);
+  // Such a path is relative, so the data would lie in the working directory instead of on the intended volume.
+  if (variable?.index === 0) return undefined;
+  if (variable !== null)
     from.problems.warn(
       line,
-      `${key}: ${shown} is used as it is written, because kvraft expands no variables such as ${abridged(variable)}; ` +
+      `${key}: ${shown} is used as it is written, because kvraft expands no variables such as ${abridged(variable[0])}; ` +
         "write the full path, or ~/ for the home directory, and move what is there already",
     );
   if (!scalar.startsWith("~")) return scalar;

@@ -104,14 +104,11 @@ class TextReader {
       if (parsed.kind !== "call") throw this.#source.error(line, "found no statement");
       const call = { ...parsed.call, settings: { ...this.#settings } };
       this.#add(parsed.command, call, line);
-      // Detect `put KEY @FILE`: as a shell command it reads the file, but a transaction does not.
-      if (
-        parsed.command.name === "put" &&
-        call.positionals[1]!.startsWith("@") &&
-        !/\s["']@/.test(fromUtf8(text))
-      )
-        this.#warn?.(
-          `line ${line}: a value with @ is stored as it is written, and no file is read; quotes say that this is meant`,
+      // As a shell command, `put KEY @FILE` reads the file. A transaction reads none.
+      if (parsed.command.name === "put" && call.positionals[1]!.startsWith("@") && !/\s["']@/.test(fromUtf8(text)))
+        throw this.#source.error(
+          line,
+          "a transaction reads no file for a value with @; put the value in quotes to store it as it is written",
         );
     } catch (error) {
       if (!(error instanceof KvraftError) || error instanceof LineError) throw error;

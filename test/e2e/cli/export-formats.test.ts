@@ -76,10 +76,9 @@ test("no keys are an empty object, and a time to live that is left out gives a w
   });
 });
 
-test("@file in a transaction and the name out.env keep their results, with a warning", async () => {
-  expect((await run("txn", 'put at "@quoted"\nput at @file')).stderr).toMatch(
-    /^kvraft: warning: line 2: .*no file is read.*\n$/,
-  );
+test("a transaction refuses @file without quotes, and the name out.env gets a warning", async () => {
+  expect((await run("txn", 'put at "@quoted"\nput at @file')).stderr).toMatch(/line 2: .*reads no file.*\n$/);
+  expect((await run("txn", 'put at "@file"')).stderr).toBe("");
   expect((await run("export --prefix at out.env")).stderr).toContain("give --format env");
   expect(JSON.parse(readFileSync(join(cluster.directory, "out.env"), "utf8")).value).toBe("@file");
 });
