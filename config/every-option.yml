@@ -15,8 +15,8 @@
 ## SIGHUP makes a server without a terminal read its file again. The log names the changes that need a restart. A
 ## release refuses a setting that it does not know, so remove newer ones before a rollback.
 
-## This server's index in servers, from 0. With hostname, it is the entry whose name or ip is the machine's host name.
-## Default: 0 with one server; required with more.
+## This server's index in servers, from 0. With hostname, it is the entry whose name or ip is the machine's host name,
+## or else one of its addresses. Default: 0 with one server; required with more.
 me: 0
 
 ## All servers, at most 15, in the same order on each. An entry is host:port, or a mapping with ip (or a host name)
@@ -85,6 +85,14 @@ servers: ["127.0.0.1:5001"]
 #   dialect: false
 ##   Where importDataDir finds etcd's WAL. Default: dataDir/member/wal.
 #   walDir:
+
+## With true, all traffic is encrypted and every client must log in, which needs only clusterKey (docs/security.md).
+## With false, whoever reaches a port may use it, unless tls or authentication restricts that. Default: none; it is
+## required beyond loopback. Since 0.16.0.
+# secure:
+
+## Further names in the certificate of a secure server, such as that of a load balancer. Default: none. Since 0.16.0.
+# certificateHosts:
 
 ## TLS for clients (docs/reference/tls.md). Changed files are read again. Turning it on or off needs a restart. SIGHUP
 ## applies a change.
@@ -189,6 +197,9 @@ servers: ["127.0.0.1:5001"]
 # standby:
 ##   The source, such as kvraft://db1:5001,db2:5001, or the URLs of etcd with http:// or https://. Default: no standby.
 #   of:
+##   A file with the URL of an administrator of the source, from kvraft user add --url. It gives the servers, the login
+##   and the CA, unless of and ca name others. It is read again for each connection. Default: none. Since 0.16.0.
+#   urlFile:
 ##   Passes the writes of etcd's API on to a source that is etcd.
 #   forward: false
 ##   Whether a source that is kvraft is reached with TLS. Default: true with https://, ca or cert.

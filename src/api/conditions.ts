@@ -225,6 +225,9 @@ const rules = {
   Promoting: error('Run "kvraft standby promote" again, or with --abort', { ...ofStandby, isImplied: true }),
   StandbyWarning: warning("Check the setting standby, and the cluster at the other site"),
   ServersOutdated: warning("List all members in the setting servers", { inhibitedBy: ["NoQuorum"] }),
+  MembersUnauthenticated: warning('Give all servers the same clusterKey, from "kvraft cert key"', {
+    isShared: true,
+  }),
   CertificateExpiring: warning("Replace the file, and send SIGHUP to the server"),
   SnapshotIncomplete: warning('For a complete backup, use "kvraft snapshot save"'),
   BackupKeyMissing: warning("Give this server the backup.keyFile of the other members", ofBackup),

@@ -3,6 +3,7 @@ import { authResetCommand } from "./auth/reset.ts";
 import { benchCommand } from "./bench/bench.ts";
 import { certCaCommand } from "./cert/ca.ts";
 import { certClientCommand } from "./cert/client.ts";
+import { certExportCommand } from "./cert/export.ts";
 import { certKeyCommand } from "./cert/key.ts";
 import { certRevokeCommand } from "./cert/revoke.ts";
 import { certServerCommand } from "./cert/server.ts";
@@ -50,6 +51,7 @@ export const groups: readonly CommandGroup[] = [
       certShowCommand,
       certRevokeCommand,
       certKeyCommand,
+      certExportCommand,
     ],
   },
   {

@@ -5,7 +5,7 @@ import { toUtf8 } from "../lib/bytes.ts";
 import { looksLikeKey } from "../lib/text.ts";
 import { defineCommand } from "./args.ts";
 import type { Context, Settings } from "./context.ts";
-import { recordFor, resolveEndpoints } from "./endpoints.ts";
+import { givenUser, recordFor, resolveEndpoints } from "./endpoints.ts";
 import { exitStatus } from "./exit-status.ts";
 import { alignColumns } from "./output/columns.ts";
 import { jsonLine } from "./output/output.ts";
@@ -66,7 +66,11 @@ function isSecret({ setting, value }: UsedSetting): boolean {
 
 async function clientSettings(context: Context, settings: Settings): Promise<UsedSetting[]> {
   const file = recordFor(context);
-  const { servers, source, timeoutMs, clusterId, tls } = await resolveEndpoints(context, settings, file);
+  const { servers, source, timeoutMs, clusterId, tls, url, keyHolder } = await resolveEndpoints(
+    context,
+    settings,
+    file,
+  );
   const { environment } = context;
   /**
    * Builds one setting's output row. `given` maps the name of each flag or environment variable for this setting to its
@@ -86,14 +90,22 @@ async function clientSettings(context: Context, settings: Settings): Promise<Use
   });
   const { KVRAFT_USER, KVRAFT_PASSWORD, KVRAFT_PASSWORD_FILE } = environment;
   const { KVRAFT_CACERT, KVRAFT_CERT, KVRAFT_KEY_FILE, KVRAFT_INSECURE_SKIP_VERIFY } = environment;
-  const password = KVRAFT_PASSWORD || KVRAFT_PASSWORD_FILE ? hidden : undefined;
+  const password = KVRAFT_PASSWORD || KVRAFT_PASSWORD_FILE || url?.login ? hidden : undefined;
+  const ofKey = keyHolder && { [source]: true };
+  const givenCa = tls?.ca === url?.tls?.ca && tls?.ca !== undefined ? "(in the URL)" : tls?.ca;
+  const ca = keyHolder ? "(derived from the cluster key)" : tls && (givenCa ?? "(the public CAs)");
   return [
     { setting: "servers", value: servers.map(formatAddress).join(","), source },
     row("timeout", formatDuration(timeoutMs), { "--timeout": settings.timeoutMs }),
     row("clusterId", clusterId),
-    row("user", settings.user ?? (KVRAFT_USER || undefined), { "--user": settings.user, KVRAFT_USER }),
-    row("password", password, { KVRAFT_PASSWORD, KVRAFT_PASSWORD_FILE }),
-    row("tls.ca", tls && (tls.ca ?? "(the public CAs)"), { "--cacert": settings.tls?.ca, KVRAFT_CACERT }),
+    row("user", givenUser(context, settings) ?? url?.login?.user ?? (keyHolder && "cluster-key"), {
+      "--user": settings.user,
+      KVRAFT_USER,
+      KVRAFT_URL: url?.login,
+      ...ofKey,
+    }),
+    row("password", password, { KVRAFT_PASSWORD, KVRAFT_PASSWORD_FILE, KVRAFT_URL: url?.login }),
+    row("tls.ca", ca, { "--cacert": settings.tls?.ca, KVRAFT_CACERT, KVRAFT_URL: url?.tls?.ca, ...ofKey }),
     row("tls.cert", tls?.cert, { "--cert": settings.tls?.cert, KVRAFT_CERT }),
     row("tls.key", tls?.key, { "--key": settings.tls?.key, KVRAFT_KEY_FILE }),
     row("tls.insecureSkipVerify", tls?.insecureSkipVerify, {

@@ -2,6 +2,7 @@ import type { Address } from "../address/address.ts";
 import type { KVClient, KVClientOptions } from "../client/kv-client.ts";
 import type { ClientTlsConfig } from "../config/config.ts";
 import type { Bytes, Encoding } from "../lib/bytes.ts";
+import type { DialCredentials } from "../rpc/dial-credentials.ts";
 import type { InterruptStatus } from "./exit-status.ts";
 
 /**
@@ -41,7 +42,7 @@ export interface Context {
     servers: readonly Address[],
     timeoutMs: number,
     clusterId?: string,
-    options?: KVClientOptions,
+    options?: KVClientOptions & { readonly credentials?: DialCredentials },
   ): Promise<Client>;
   /** Whether any client of this process has ever had a connection. */
   readonly hasReachedServer?: () => boolean;

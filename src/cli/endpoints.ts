@@ -5,7 +5,13 @@ import {
   parseAddress,
   splitServers,
 } from "../address/address.ts";
-import { defaultServers, withoutHttpSchemes } from "../client/connection-rules.ts";
+import type { ClientUrl } from "../client/client-url.ts";
+import {
+  defaultServers,
+  urlOfVariables,
+  withoutHttpSchemes,
+  withUrlTls,
+} from "../client/connection-rules.ts";
 import {
   type ClientConfig,
   type ClientTlsConfig,
@@ -14,11 +20,12 @@ import {
 } from "../config/config.ts";
 import { GivenSettings, misspeltClientVariables } from "../config/given-settings.ts";
 import { isClosedDirectory } from "../env/disk/read-given-file.ts";
-import { fromUtf8Strict } from "../lib/bytes.ts";
 import { KvraftError } from "../lib/error.ts";
-import { savedText } from "../lib/saved-text.ts";
 import { resolveTls } from "./cert/tls-flags.ts";
+import { configText } from "./config-text.ts";
 import type { Context, Settings } from "./context.ts";
+import type { KeyHolder } from "./key-holder.ts";
+import { namedSecureServer, ownSecureServer } from "./secure-server.ts";
 
 /** The servers to ask and the time limit of a request. */
 export interface Endpoints {
@@ -30,6 +37,10 @@ export interface Endpoints {
   readonly source: string;
   /** The TLS settings for connecting to the servers. Absent if TLS is off. */
   readonly tls?: ClientTlsConfig;
+  /** The content of KVRAFT_URL, if that is used. */
+  readonly url?: ClientUrl;
+  /** Present if the command connects with the key of a secure server, in place of `tls`. */
+  readonly keyHolder?: KeyHolder;
 }
 
 export const defaultSource = "the default";
@@ -45,10 +56,11 @@ export const startAdvice = [
  *
  * 1. --endpoints
  * 2. the file of --config
- * 3. KVRAFT_ENDPOINTS
+ * 3. KVRAFT_URL or KVRAFT_ENDPOINTS
  * 4. ./kvraft.client.yml
  * 5. kvraft/client.yml below $XDG_CONFIG_HOME or ~/.config
- * 6. 127.0.0.1:5001 to 5003
+ * 6. the configuration of a secure server on this machine (secure-server.ts)
+ * 7. 127.0.0.1:5001 to 5003
  *
  * The timeout comes from --timeout, or from the configuration file that was read. The file of --config is read even when
  * --endpoints gives the servers, because it may set the timeout and the cluster id.
@@ -65,10 +77,10 @@ export async function resolveEndpoints(
   return findEndpoints(context, settings, record);
 }
 
-/** Whether the command shows a client certificate. Returns false if its configuration can no longer be read. */
-export function hasClientCertificate(context: Context, settings: Settings): Promise<boolean> {
+/** Whether the command logs in with a URL or a client certificate. False if its configuration can no longer be read. */
+export function hasOwnLogin(context: Context, settings: Settings): Promise<boolean> {
   return findEndpoints(context, settings, recordFor(context)).then(
-    ({ tls }) => tls?.cert !== undefined,
+    ({ tls, url }) => (tls?.cert ?? url?.login) !== undefined,
     () => false,
   );
 }
@@ -78,27 +90,40 @@ async function findEndpoints(
   settings: Settings,
   record: GivenSettings,
 ): Promise<Endpoints> {
+  const { configPath } = settings;
   const listed = listedEndpoints(context, settings);
-  const file =
-    listed === undefined || settings.configPath !== undefined
-      ? await readConfigFile(context, settings, record)
-      : undefined;
-  const timeoutMs = settings.timeoutMs ?? file?.config.timeoutMs ?? defaultTimeoutMs;
-  const tls = resolveTls(settings.tls, context.environment, file?.config.tls);
-  if (listed !== undefined) {
-    const { servers, source, needsTls } = listed;
-    if (needsTls && tls.tls === undefined)
-      throw new KvraftError(
-        "USAGE",
-        `Cannot use ${source}: https needs TLS; name the servers' CA with --cacert FILE`,
-      );
-    return { servers, source, ...tls, timeoutMs, clusterId: file?.config.clusterId };
-  }
-  if (file !== undefined) {
-    const { servers, clusterId } = file.config;
-    return { servers, clusterId, timeoutMs, source: file.path, ...tls };
-  }
-  return { servers: defaultServers, timeoutMs, source: defaultSource, ...tls };
+  const url = configPath === undefined ? urlOfVariables(context.environment) : undefined;
+  const named = configPath === undefined ? undefined : await namedSecureServer(context, configPath);
+  const readsFile = configPath === undefined ? (listed ?? url) === undefined : named === undefined;
+  const file = readsFile ? await readConfigFile(context, settings, record) : undefined;
+  const given = resolveTls(settings.tls, context.environment, file?.config.tls).tls;
+  const tls: ClientTlsConfig | undefined = url === undefined ? given : withUrlTls(url, given);
+  const common = {
+    timeoutMs: settings.timeoutMs ?? file?.config.timeoutMs ?? defaultTimeoutMs,
+    clusterId: file?.config.clusterId,
+    ...(tls && { tls }),
+  };
+  const secure =
+    named ?? ((url ?? file) === undefined ? await ownSecureServer(context, listed?.servers) : undefined);
+  // Whoever gives a certificate, or a CA and a user, does not mean the key.
+  const hasLogin = tls !== undefined && (tls.cert ?? givenUser(context, settings)) !== undefined;
+  const keyHolder = hasLogin ? undefined : secure?.keyHolder(named === undefined && listed !== undefined);
+  if (listed?.needsTls && (tls ?? keyHolder) === undefined)
+    throw new KvraftError(
+      "USAGE",
+      `Cannot use ${listed.source}: https needs TLS; name the servers' CA with --cacert FILE`,
+    );
+  const { servers, source } = listed ??
+    secure ??
+    (url && { servers: url.servers, source: "KVRAFT_URL" }) ?? {
+      servers: file?.config.servers ?? defaultServers,
+      source: file?.path ?? defaultSource,
+    };
+  return { servers, source, ...common, ...(url && { url }), ...(keyHolder && { keyHolder }) };
+}
+
+export function givenUser({ environment }: Context, settings: Settings): string | undefined {
+  return settings.user ?? (environment.KVRAFT_USER || undefined);
 }
 
 /**
@@ -109,7 +134,8 @@ async function findEndpoints(
 export async function checkTlsForPassword(context: Context, settings: Settings): Promise<void> {
   const source = listedEndpoints(context, settings)?.source;
   if (source === undefined || settings.configPath !== undefined) return;
-  if (resolveTls(settings.tls, context.environment, undefined).tls !== undefined) return;
+  const { tls, keyHolder } = await findEndpoints(context, settings, recordFor(context));
+  if ((tls ?? keyHolder) !== undefined) return;
   const file = await readConfigFile(context, settings, recordFor(context)).catch((error: unknown) => {
     // The command does not need the file, so a file that cannot be read must not stop it.
     if (!(error instanceof KvraftError)) throw error;
@@ -130,7 +156,7 @@ export function parseEndpointList(text: string, source: string): Address[] {
   if (text.includes("@"))
     throw new KvraftError(
       "USAGE",
-      `Cannot use ${source}: an address takes no user; use --user and KVRAFT_PASSWORD`,
+      `Cannot use ${source}: an address takes no user; use --user and KVRAFT_PASSWORD, or put the URL into KVRAFT_URL`,
     );
   for (const part of splitServers(text)) {
     const address = parseAddress(part) ?? parseAddress(`${part}:${defaultServerPort}`);
@@ -208,13 +234,4 @@ async function readOne(
   if (content === undefined) return undefined;
   const { parseClientConfig } = await import("../config/client-config.ts");
   return parseClientConfig(configText(content, path), path, record);
-}
-
-/** Decodes the content of a configuration file. Throws a KvraftError (CONFIG) when it is neither UTF-8 nor UTF-16. */
-export function configText(content: Uint8Array, path: string): string {
-  const errorOf = (problem: string): KvraftError =>
-    new KvraftError("CONFIG", `Cannot read the configuration ${JSON.stringify(path)}: ${problem}`);
-  if (fromUtf8Strict(content.subarray(0, 15)) === "SQLite format 3")
-    throw errorOf("it is a backup or another database; check the order of the arguments");
-  return savedText(content, errorOf);
 }

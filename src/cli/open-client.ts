@@ -1,13 +1,14 @@
 import { clientEndsOf, makeKVClient } from "../client/kv-client.ts";
 import { realClientEnv } from "../env/client-env.ts";
 import type { Dialer } from "../env/net/net.ts";
+import { withCredentials } from "../rpc/dial-credentials.ts";
 import type { Client, Context } from "./context.ts";
 import { isTypedByHand } from "./interactive.ts";
 
 /** `Context.openClient` of this process. Importing by name lets the build leave out the rest of the library. */
 export function openClient(
   dialling: { readonly exitsSoon: boolean; hasConnected: boolean },
-  ...[servers, timeoutMs, clusterId, options]: Parameters<Context["openClient"]>
+  ...[servers, timeoutMs, clusterId, { credentials, ...options } = {}]: Parameters<Context["openClient"]>
 ): Client {
   const env = realClientEnv(dialling);
   const connect: Dialer["connect"] = (host, port, opened, failed) => {
@@ -17,7 +18,7 @@ export function openClient(
     };
     return env.net.connect(host, port, noted, failed);
   };
-  const own = { ...env, net: { connect } };
+  const own = { ...env, net: withCredentials({ connect }, credentials) };
   return makeKVClient(clientEndsOf(servers, own), {
     env: own,
     ...options,

@@ -25,15 +25,18 @@ export async function withClient(
 ): Promise<number> {
   if (context.prompt !== undefined)
     return run(context.prompt.client, context.prompt.timeoutMs ?? defaultTimeoutMs);
-  const { servers, timeoutMs, clusterId, source, tls } = await resolveEndpoints(context, settings);
-  const login = await loginOptions(context, settings);
-  if (login.password !== undefined) await checkTlsForPassword(context, settings);
+  const { servers, timeoutMs, clusterId, source, tls, url, keyHolder } = await resolveEndpoints(
+    context,
+    settings,
+  );
+  const login = { ...url?.login, ...(await loginOptions(context, settings)) };
+  if (login.password !== undefined && url === undefined) await checkTlsForPassword(context, settings);
   const isGuess = source === defaultSource;
   const lacksServer = (): boolean => isGuess && context.hasReachedServer?.() === false;
   const client = await context.openClient(servers, timeoutMs, clusterId, {
     ...login,
     endsSoon,
-    ...(tls && { tls }),
+    ...(keyHolder ? { credentials: keyHolder.credentials, usesCertificate: true } : tls && { tls }),
     ...(isGuess && { guessesServers: true }),
   });
   try {
@@ -45,7 +48,7 @@ export async function withClient(
       context.stderr.write(`kvraft: tried ${servers.map(formatAddress).join(",")} (from ${source})\n`);
       if (lacksServer() && settings.format === "plain") (error as Error).message += `\n${startAdvice}`;
     }
-    if (reportedCodeOf(error) === "ErrUnauthenticated" && !settings.user && !context.environment.KVRAFT_USER)
+    if (reportedCodeOf(error) === "ErrUnauthenticated" && login.user === undefined)
       (error as Error).message += " (--user NAME or KVRAFT_USER names the user)";
     throw error;
   } finally {

@@ -11,8 +11,10 @@ import {
   defaultServers,
   mergedTls,
   passwordIn,
+  urlOfVariables,
   usablePassword,
   withoutHttpSchemes,
+  withUrlTls,
 } from "./connection-rules.ts";
 
 type Variables = Readonly<Record<string, string | undefined>>;
@@ -25,8 +27,13 @@ export function clientArgumentsOf(
   for (const { name, near } of misspeltClientVariables(variables))
     warn("KVRAFT_UNKNOWN_VARIABLE", `${name} is no variable of kvraft; did you mean ${near}?`);
   const variable: Variable = (name) => variables[name] || undefined;
+  const url = urlOfVariables(variables);
   const tls = options.tls ?? tlsOf(variables);
   const merged = { ...options, ...loginOf(variable, options), tls };
+  if (url !== undefined) {
+    const hasLogin = (merged.user ?? merged.token) !== undefined;
+    return [[...url.servers], { ...merged, ...(!hasLogin && url.login), tls: withUrlTls(url, tls) }];
+  }
   const endpoints = variable("KVRAFT_ENDPOINTS");
   if (endpoints === undefined) return [[...defaultServers], { ...merged, guessesServers: true }];
   const { addresses, needsTls } = withoutHttpSchemes(endpoints);

@@ -3,12 +3,46 @@ import type { Address } from "../address/address.ts";
 import { passwordBytesMax } from "../api/calls/users.ts";
 import type { ClientTlsConfig } from "../config/config.ts";
 import { type Bytes, fromUtf8, toUtf8 } from "../lib/bytes.ts";
-import { KvraftError } from "../lib/error.ts";
+import { KvraftError, messageOf } from "../lib/error.ts";
+import type { TlsOptions } from "./client-options.ts";
+import { type ClientUrl, parseClientUrl } from "./client-url.ts";
 
 export const defaultServers: readonly Address[] = [5001, 5002, 5003].map((port) => ({
   host: "127.0.0.1",
   port,
 }));
+
+/** Returns the content of KVRAFT_URL, if that is set. Throws a KvraftError (USAGE) if it cannot be used. */
+export function urlOfVariables(
+  variables: Readonly<Record<`KVRAFT_${string}`, string | undefined>>,
+): ClientUrl | undefined {
+  const text = variables["KVRAFT_URL"];
+  if (!text) return undefined;
+  const fail = (why: string) => new KvraftError("USAGE", `Cannot use KVRAFT_URL: ${why}`);
+  let url: ClientUrl;
+  try {
+    url = parseClientUrl(text);
+  } catch (error) {
+    throw fail(messageOf(error).replace(/^.*?: /, ""));
+  }
+  const replaced = [
+    "ENDPOINTS",
+    ...(url.login ? ["USER", "PASSWORD", "PASSWORD_FILE"] : []),
+    ...(url.tls?.ca ? ["CACERT", "INSECURE_SKIP_VERIFY"] : []),
+  ];
+  const other = replaced.find((name) => variables[`KVRAFT_${name}`]);
+  if (other !== undefined) throw fail(`KVRAFT_${other} is set too; unset one of them`);
+  return url;
+}
+
+/** Options and flags override KVRAFT_URL, as they do the other variables. */
+export function withUrlTls<Tls extends TlsOptions>(
+  url: ClientUrl,
+  tls: Tls | undefined,
+): Tls | ClientUrl["tls"] {
+  if (url.tls === undefined || tls?.ca !== undefined) return tls;
+  return tls === undefined ? url.tls : { ...tls, ...url.tls };
+}
 
 /** Users of etcdctl give URLs. The client port of `kvraft etcd` also serves the native protocol. */
 export function withoutHttpSchemes(endpoints: string): { addresses: string; needsTls: boolean } {

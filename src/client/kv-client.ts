@@ -37,6 +37,7 @@ import { ClientCore } from "./client-core.ts";
 import { clientEndsOf, tryConnect } from "./client-ends.ts";
 import { attemptTimeoutMs } from "./client-limits.ts";
 import type { ClientEnv, KVClientOptions, LoginOptions, Secret, TlsOptions } from "./client-options.ts";
+import { hasLoginOrTls, optionsWithUrl, parseClientUrl } from "./client-url.ts";
 import { clientArgumentsOf } from "./client-variables.ts";
 import { type Activity, askActivity } from "./cluster/activity.ts";
 import { statusOfAll } from "./cluster/cluster-status.ts";
@@ -254,15 +255,19 @@ export interface SnapshotOptions {
 }
 
 /**
- * Makes a client of a cluster. `servers` is a URL such as `kvraft://db1:5001,db2:5001`, a list such as
- * `["db1:5001", "db2:5001"]`, or the connections that `getClientEnds` or `clientEndsOf` has made. Closing the client closes
- * these connections. Instead of one that belongs to another client, the client makes its own. Throws TypeError when an
- * argument is not valid.
+ * Makes a client of a cluster. `servers` is a URL from `kvraft user add --url`, which has the login and the CA too, a URL
+ * such as `kvraft://db1:5001,db2:5001`, a list such as `["db1:5001", "db2:5001"]`, or the connections that `getClientEnds`
+ * or `clientEndsOf` has made. Closing the client closes these connections. Instead of one that belongs to another client,
+ * the client makes its own. Throws TypeError when an argument is not valid.
  */
 export function makeKVClient(
   servers: GivenServers | readonly ClientEnd[],
   options: KVClientOptions = {},
 ): KVClient {
+  if (typeof servers === "string" && hasLoginOrTls(servers)) {
+    const url = parseClientUrl(servers);
+    return makeKVClient(url.servers, optionsWithUrl(url, options));
+  }
   return new KVClient(areAddresses(servers) ? clientEndsOf(servers, options.env) : servers, options);
 }
 
@@ -270,6 +275,7 @@ export function makeKVClient(
  * Makes a client from the command line's environment variables. `options` override them. No configuration file is read.
  * Throws a KvraftError when a variable or its file is not valid.
  *
+ * - KVRAFT_URL, from `kvraft user add --url`, in place of the variables for the servers, the login and the CA.
  * - KVRAFT_ENDPOINTS. Default: 127.0.0.1:5001 to 5003, where `kvraft dev` listens.
  * - KVRAFT_USER, with KVRAFT_PASSWORD or KVRAFT_PASSWORD_FILE.
  * - KVRAFT_CACERT, KVRAFT_CERT, KVRAFT_KEY_FILE and KVRAFT_INSECURE_SKIP_VERIFY, each of which enables TLS.

@@ -7,7 +7,7 @@ import { readClusterId, readDuration } from "./scalars.ts";
 import { readClientTls } from "./security-settings.ts";
 import { parseServerConfig, serverKeys } from "./server-config.ts";
 import { readServers } from "./server-list.ts";
-import { Problems, parseMapping } from "./yaml-mapping.ts";
+import { type Mapping, Problems, parseMapping } from "./yaml-mapping.ts";
 
 /**
  * Parses a client's configuration file: `servers`, `timeout` (5s by default), `clusterId`, `tls`. Adds the file's settings
@@ -22,7 +22,7 @@ export function parseClientConfig(
 ): ClientConfig {
   const problems = new Problems(fileName);
   const file = parseMapping(text, problems, "a mapping with the key servers", record);
-  if (serverKeys.some((key) => key !== "servers" && key !== "tls" && file.has(key))) {
+  if (hasServerKeys(file)) {
     const given = new GivenSettings(
       {},
       new Map(file.has("me") && file.get("me")?.scalar !== byHostName ? [] : [["me", "0"]]),
@@ -42,6 +42,15 @@ export function parseClientConfig(
   problems.throwIfAny();
   assert(servers !== undefined && timeoutMs !== undefined, "a configuration without problems lacks nothing");
   return { servers: servers.map(addressOf), clusterId, timeoutMs, ...(tls && { tls }) };
+}
+
+/** Whether a configuration file has a setting that only a server takes. */
+export function isServerFile(text: string): boolean {
+  return hasServerKeys(parseMapping(text, new Problems(""), "", new GivenSettings({})));
+}
+
+function hasServerKeys(file: Mapping): boolean {
+  return serverKeys.some((key) => key !== "servers" && key !== "tls" && file.has(key));
 }
 
 /** Returns only the host and the port of a server, because a client needs nothing else. */

@@ -4,7 +4,13 @@ import { serverSettings } from "./settings.ts";
 import type { Mapping } from "./yaml-mapping.ts";
 
 /** The settings that turn their section on. Each other setting protects nothing while its section is off. */
-const switches: readonly string[] = ["cert", "to", "of"];
+const switches: readonly string[] = [
+  "tls.cert",
+  "peerTls.cert",
+  "backup.to",
+  "standby.of",
+  "standby.urlFile",
+];
 
 /** Records a problem for each empty setting whose row has `without`. */
 export function refuseEmptyProtections(file: Mapping): void {
@@ -16,8 +22,8 @@ export function refuseEmptyProtections(file: Mapping): void {
     const section = file.mapping(name);
     const isOn = Object.keys(keys).some((key) => section.has(key));
     if (!isOn && without !== undefined) file.refuseEmptySection(name, without);
-    const ownSwitch = Object.keys(keys).find((key) => switches.includes(key));
     for (const [key, row] of Object.entries(keys))
-      if (row.without !== undefined && (isOn || key === ownSwitch)) section.refuseEmpty(key, row.without);
+      if (row.without !== undefined && (isOn || switches.includes(section.pathOf(key))))
+        section.refuseEmpty(key, row.without);
   }
 }

@@ -25,6 +25,7 @@ export interface UsedSetting {
 const prefix = "KVRAFT_";
 /** Environment variables that only client commands read. `kvraft server` ignores them. */
 const clientVariables: readonly string[] = [
+  "KVRAFT_URL",
   "KVRAFT_ENDPOINTS",
   "KVRAFT_HISTFILE",
   "KVRAFT_USER",
@@ -46,6 +47,8 @@ const passedVariables: readonly string[] = ["KEY", "FENCE", "LEASE", "TYPE", "RE
 export class GivenSettings {
   /** The name of this machine, for `me: hostname`. */
   readonly hostName: string;
+  /** Returns the addresses of this machine, for `me: hostname` in a list of IP addresses. */
+  readonly ownIps: () => readonly string[];
   /** The home directory, for paths such as `~/data`. Empty if it is not known. */
   readonly homeDir: string;
   /** The memory that the server may use, from which some defaults follow. */
@@ -66,7 +69,9 @@ export class GivenSettings {
     hostName = "",
     homeDir = "",
     memoryBytes = Infinity,
+    ownIps: () => readonly string[] = () => [],
   ) {
+    this.ownIps = ownIps;
     this.memoryBytes = memoryBytes;
     this.hostName = hostName;
     this.homeDir = homeDir;

@@ -1,4 +1,5 @@
 import { type ListedServer, serversMax } from "./config.ts";
+import type { GivenSettings } from "./given-settings.ts";
 import { readWhole } from "./scalars.ts";
 import type { Mapping } from "./yaml-mapping.ts";
 
@@ -15,7 +16,7 @@ export const byHostName = "hostname";
 export function readOwnPlace(
   file: Mapping,
   { servers, count }: { servers: readonly ListedServer[] | undefined; count: number | undefined },
-  hostName: string,
+  { hostName, ownIps }: Pick<GivenSettings, "hostName" | "ownIps">,
 ): number | undefined {
   if (!file.has("me")) {
     if (count !== undefined && count > 1)
@@ -30,7 +31,7 @@ export function readOwnPlace(
   if (file.get("me")?.scalar !== byHostName)
     return readWhole(file, "me", { min: 0, max: Math.max(0, (count ?? serversMax) - 1) });
   if (servers === undefined) return undefined;
-  const places = placesOfHost(servers, hostName);
+  const places = placesOfHost(servers, hostName, ownIps);
   if (places.length === 1) return places[0];
   file.problems.add(
     file.lineOf("me"),
@@ -43,11 +44,18 @@ export function readOwnPlace(
 
 /**
  * Returns the indexes of the servers whose `name` or `ip` matches `hostName`. Either side may omit the domain: db1 matches
- * db1.example.org. But db1.example.net does not match db1.example.org.
+ * db1.example.org. But db1.example.net does not match db1.example.org. If no name matches, the machine's addresses decide.
  */
-export function placesOfHost(servers: readonly ListedServer[], hostName: string): number[] {
+export function placesOfHost(
+  servers: readonly ListedServer[],
+  hostName: string,
+  ownIps: () => readonly string[],
+): number[] {
   const own = `${hostName.toLowerCase()}.`;
   const matches = (name?: string) =>
     name !== undefined && (`${name}.`.startsWith(own) || own.startsWith(`${name}.`));
-  return servers.flatMap(({ host, name }, place) => (matches(host) || matches(name) ? place : []));
+  const named = servers.flatMap(({ host, name }, place) => (matches(host) || matches(name) ? place : []));
+  if (named.length > 0) return named;
+  const ips = ownIps();
+  return servers.flatMap(({ host }, place) => (ips.includes(host) ? place : []));
 }

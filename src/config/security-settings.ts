@@ -1,5 +1,12 @@
 import { fullTlsRules } from "../lib/tls-rules.ts";
-import type { ClientTlsConfig, ListedServer, SectionValues, SecurityConfig, TlsConfig } from "./config.ts";
+import type {
+  ClientTlsConfig,
+  ListedServer,
+  SectionValues,
+  SecurityConfig,
+  ServerConfig,
+  TlsConfig,
+} from "./config.ts";
 import { pathIn, readPath } from "./scalars.ts";
 import { checkSection, readSection } from "./setting.ts";
 import { serverSettings } from "./settings.ts";
@@ -35,6 +42,40 @@ export function readSecurity(
     ...(clusterKey && { clusterKey }),
     ...(insecurePeers && { insecurePeers }),
   };
+}
+
+/** Records the settings that contradict `secure`. */
+export function checkSecure(
+  file: Mapping,
+  { secure, certificateHosts }: Pick<ServerConfig, "secure" | "certificateHosts">,
+  hasNativeClients: boolean,
+): void {
+  // The variable of an upgrade is easily forgotten, and would open the cluster that the file has secured since.
+  if (secure === false && String(file.scalarInFile("secure")) === "true")
+    file.refuse(
+      "secure",
+      "false, although the file has secure: true",
+      "only one of them; unset the variable",
+    );
+  if (secure !== true || file.has("tls")) {
+    if (certificateHosts !== undefined)
+      file.refuse(
+        "certificateHosts",
+        "it",
+        "it only with secure: true and without tls, which has its own names",
+      );
+  }
+  if (secure !== true) return;
+  if (!file.has("clusterKey"))
+    file.refuse(
+      "secure",
+      "true without clusterKey",
+      'clusterKey beside it: a file that "kvraft cert key" has made',
+    );
+  if (file.get("insecurePeers")?.scalar === true)
+    file.refuse("insecurePeers", "true", "it only without secure: true");
+  if (hasNativeClients)
+    file.refuse("secure", "true", "it only without etcd.nativeClients; use tls and peerTls there");
 }
 
 /** Reads the `tls` section of a client's configuration. `tls: {}` turns TLS on and trusts the runtime's default CAs. */

@@ -22,7 +22,7 @@ import { readPorts } from "./port-settings.ts";
 import { putOverheadBytes } from "./reload.ts";
 import { readBoolean, readMemberName, readName } from "./scalars.ts";
 import { spellOutSections } from "./section-shapes.ts";
-import { readSecurity } from "./security-settings.ts";
+import { checkSecure, readSecurity } from "./security-settings.ts";
 import { readServers } from "./server-list.ts";
 import { checkSection, presetsOf, readSection, type Setting } from "./setting.ts";
 import { serverSettings } from "./settings.ts";
@@ -49,12 +49,20 @@ export function parseServerConfig(
   spellOutSections(file);
   const areForPeers = readBoolean(file.mapping("etcd"), "nativeClients", false) === true;
   const { servers, count } = readServers(file, areForPeers ? readMemberName : readName);
-  const me = readOwnPlace(file, { servers, count }, given.hostName);
+  const me = readOwnPlace(file, { servers, count }, given);
   const presets = { ...presetsOf(serverSettings), dataDir: defaultDataDir(me ?? 0) };
   const top = readSection(file, serverSettings, presets);
   const { listen, peerListen = [], rejoin, rejoinsPerDay, insecurePeers, ...values } = top;
   const security = readSecurity(file, servers, areForPeers, insecurePeers);
-  const ports = readPorts(file, listen, peerListen, servers?.[me ?? -1], areForPeers, "tls" in security);
+  const ports = readPorts(
+    file,
+    listen,
+    peerListen,
+    servers?.[me ?? -1],
+    areForPeers,
+    "tls" in security || values.secure === true,
+  );
+  checkSecure(file, values, areForPeers);
   const membership = readOptional(file, "membership");
   const sections = {
     backup: readBackup(file.mapping("backup")),
@@ -67,6 +75,7 @@ export function parseServerConfig(
     scrubEveryMs: readOptional(file, "scrub")?.everyMs,
     tracing: readOptional(file, "tracing"),
     membership,
+    isSecureInFile: file.isInFile("secure") || undefined,
   };
   if (areForPeers) checkNativeClients(file, servers);
   if (servers && membership) checkPeerless(file, { servers, ...ports, membership });

@@ -5,7 +5,7 @@
  * their section.
  */
 
-import { defaultServerPort } from "../address/address.ts";
+import { canonicalHost, defaultServerPort, isHost } from "../address/address.ts";
 import { isClientUrl, isSocketUrl, parsePeerUrl } from "../address/member-url.ts";
 import { isEndpoint, isKmsKey, isRegion, wantedEndpoint, wantedKmsKey, wantedRegion } from "../address/s3-address.ts";
 import { defaultKeySeparators } from "../lib/key-separators.ts";
@@ -23,6 +23,7 @@ const [KiB, MiB, GiB] = [1024, 1024 ** 2, 1024 ** 3];
 const [minute, hour, day] = [60_000, 3_600_000, 86_400_000];
 const logLevels = ["error", "warn", "info", "debug"] as const;
 const names = list("a list of names", (text) => text || undefined);
+const hosts = list("a list of host names or IP addresses", (text) => isHost(text) ? canonicalHost(text) : undefined);
 const label = scalar("a text that is not empty", (value) => String(value ?? "") || undefined);
 const connections = { is: whole(httpConnectionsMin, unlimitedConnections), preset: unlimitedConnections,
   about: "The most client connections. By default, ulimit -n and the memory decide." };
@@ -141,6 +142,10 @@ const backup = {
 const standby = {
   of: { mistakes: ["source", "primary", "endpoints"], unset: "no standby", without: "a primary that accepts writes",
     about: "The source, such as kvraft://db1:5001,db2:5001, or the URLs of etcd with http:// or https://." },
+  urlFile: { is: by(readSecretPath), since: "0.16.0", mistakes: ["url"], unset: "none",
+    without: "a primary that accepts writes",
+    about: "A file with the URL of an administrator of the source, from kvraft user add --url. It gives the servers, the " +
+      "login and the CA, unless of and ca name others. It is read again for each connection." },
   forward: { is: flag, default: false, about: "Passes the writes of etcd's API on to a source that is etcd." },
   tls: { unset: "true with https://, ca or cert", without: "no TLS",
     about: "Whether a source that is kvraft is reached with TLS." },
@@ -249,7 +254,7 @@ const tracing = {
 export const serverSettings = {
   me: { unset: "0 with one server; required with more",
     about: "This server's index in servers, from 0. With hostname, it is the entry whose name or ip is the machine's host " +
-      "name." },
+      "name, or else one of its addresses." },
   servers: { mistakes: ["port", "host", "ip", "address", "nodes", "peers", "endpoints"], unset: "none; it is required",
     about: "All servers, at most 15, in the same order on each. An entry is host:port, or a mapping with ip (or a host " +
       `name) and port. A missing port is ${defaultServerPort}. A mapping may also have a name for messages and commands, ` +
@@ -264,6 +269,11 @@ export const serverSettings = {
   etcd: { keys: etcd, example: "2379",
     about: "The port for etcd's API (docs/etcd.md). It uses the setting tls. The short form etcd: 2379 listens on " +
       "loopback, and etcd: HOST:PORT on that address." },
+  secure: { is: flag, since: "0.16.0", unset: "none; it is required beyond loopback",
+    about: "With true, all traffic is encrypted and every client must log in, which needs only clusterKey " +
+      "(docs/security.md). With false, whoever reaches a port may use it, unless tls or authentication restricts that." },
+  certificateHosts: { is: hosts, since: "0.16.0", unset: "none",
+    about: "Further names in the certificate of a secure server, such as that of a load balancer." },
   tls: { keys: tls, example: "{cert: server.crt, key: server.key}", isLive: true, without: "no TLS",
     about: "TLS for clients (docs/reference/tls.md). Changed files are read again. Turning it on or off needs a restart." },
   peerTls: { keys: peerTls, example: "{cert: server.crt, key: server.key, ca: ca.crt}", isLive: true,

@@ -32,7 +32,9 @@ export function readStandby(file: Mapping, beside: Beside): StandbySettings | un
   const from = file.mapping("standby");
   const { keys } = serverSettings.standby;
   if (!checkSection(from, keys)) return undefined;
-  const source = readSource(from);
+  // The server reads the servers from the file when it starts.
+  const source =
+    from.has("urlFile") && !from.has("of") ? { scheme: "kvraft", servers: [] } : readSource(from);
   const { ca, cert, key, ...values } = readSection(from, keys);
   const tls = usesTls(from, source?.scheme) && {
     ...(ca && { ca }),
@@ -43,6 +45,10 @@ export function readStandby(file: Mapping, beside: Beside): StandbySettings | un
   if (source === undefined) return undefined;
   const { scheme, servers } = source;
   const kind = scheme === "kvraft" ? "kvraft" : "etcd";
+  for (const other of from.has("urlFile") ? ["user", "tls"].filter((name) => from.has(name)) : [])
+    from.refuse(other, "it", "it only without standby.urlFile, whose URL says that");
+  if (from.has("urlFile") && kind === "etcd")
+    from.refuse("urlFile", "it", "it only with a source that is kvraft");
   if (values.forward && kind === "kvraft")
     from.refuse("forward", "true", "it only with a source that is etcd");
   else if (values.forward && !file.mapping("etcd").has("listen"))
@@ -66,7 +72,11 @@ function readSource(from: Mapping): Source | undefined {
   if (items === undefined) return undefined;
   const text = items.map(({ scalar, shown }) => String(scalar ?? shown)).join(",");
   if (text.includes("@"))
-    return from.refuse("of", "an address with a login", "the login in standby.user and standby.passwordFile");
+    return from.refuse(
+      "of",
+      "an address with a login",
+      "the login in standby.urlFile, or in standby.user and standby.passwordFile",
+    );
   const servers = new Map<string, Address>();
   let first: string | undefined;
   for (const part of text.split(",")) {

@@ -208,6 +208,11 @@ export class Mapping {
     return this.#values.has(key);
   }
 
+  /** The value of `key` in the file, also if a flag or a variable overrides it. */
+  scalarInFile(key: string): unknown {
+    return this.#ofFile(key)?.scalar;
+  }
+
   get(key: string): Located | undefined {
     const located = this.#find(key);
     if (located !== undefined) return this.#recorded(located);

@@ -126,3 +126,8 @@ export const advice = {
   etcdListen: either("the setting etcd.listen", "--listen-client-urls or --listen-client-http-urls"),
   metricsListen: either("the setting metrics.listen", "--listen-metrics-urls"),
 };
+
+/** How a client gets into a secure cluster. */
+export const urlAdvice =
+  'get a URL for KVRAFT_URL by running "kvraft user add NAME --prefix PREFIX --url" on a server, or give a command the ' +
+  "configuration of a server with -c";

@@ -65,11 +65,11 @@ export function lagText(ms: number): string {
 }
 
 /**
- * Whether `text` looks like a secret key and not like a file path: it is PEM, or has many hexadecimal or base64 digits. An
- * operator may by mistake give the key itself instead of the path of its file. Messages must not print such a text.
+ * Whether `text` looks like a secret and not like a file path: it is PEM or a URL with a login, or has many hexadecimal or
+ * base64 digits. An operator may by mistake give the secret instead of the path of its file. Messages must not print it.
  */
 export function looksLikeKey(text: string): boolean {
-  return /-----|\n|^[\da-f]{32,}$|^(?!\/[a-z]+\/)[a-z\d+/]{43,}=*$/i.test(text);
+  return /-----|\n|:\/\/.*@|^[\da-f]{32,}$|^(?!\/[a-z]+\/)[a-z\d+/]{43,}=*$/i.test(text);
 }
 
 export function plural(number: number, what: string): string {

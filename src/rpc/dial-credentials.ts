@@ -9,6 +9,10 @@ export interface DialCredentials {
   /** Returns the current TLS certificates and settings; called for each new connection. Absent if TLS is off. */
   readonly tls?: (() => TlsContext) | undefined;
   readonly keys?: ClusterKeys | undefined;
+  /** The name that the server's certificate must have. Default: the host that is dialled. */
+  readonly serverName?: string;
+  /** What it means if the server's certificate is not trusted, in place of the general explanation. */
+  readonly untrusted?: string;
   /**
    * An extra check of the server's handshake reply, run after the TLS and cluster key checks. Returns an error text to
    * reject the server, or undefined to accept it.

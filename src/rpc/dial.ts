@@ -164,14 +164,16 @@ class Dial<Context> implements ConnectionOwner<Context> {
     this.#attempts.push(attempt);
     const connection = new Connection<Context>(this.#scope.clock, socket, this, this.#options);
     this.#connection = connection;
-    const context = this.#net.credentials?.tls?.();
+    const { tls, serverName = this.#address.host, untrusted } = this.#net.credentials ?? {};
+    const context = tls?.();
     if (context === undefined) this.#sayHello(connection);
     else {
       assert(socket.startTls !== undefined, "TLS is used only on a network that has it");
-      socket.startTls(context, this.#address.host, (failure) => {
+      socket.startTls(context, serverName, (failure) => {
         if (failure === undefined) return this.#sayHello(connection);
         this.#drop(failure.text);
-        if (failure.isRefusal) this.#distrust(`Cannot use ${this.#name}: ${failure.text}`);
+        if (failure.isRefusal)
+          this.#distrust(`Cannot use ${this.#name}: ${(failure.isUntrusted && untrusted) || failure.text}`);
         else this.#unreachable("hang-up", failure.text);
       });
     }

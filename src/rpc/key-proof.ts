@@ -36,6 +36,12 @@ export interface ClusterKeys {
 
 export const nonceBytes = 16;
 
+/**
+ * The TLS server name that a holder of the key asks for in a secure cluster. Each derived certificate has it, so the holder
+ * can dial any address. A port with the operator's own certificate shows the derived one for this name.
+ */
+export const keyHolderServerName = "cluster-key.kvraft.invalid";
+
 /** The first two messages of a handshake, as bytes. Each side signs them to prove that it knows the cluster key. */
 export interface ProofExchange {
   readonly hello: Bytes;

@@ -1,19 +1,30 @@
 import type { ReloadableTls } from "../env/crypto/tls.ts";
 import type { Socket } from "../env/net/net.ts";
-import { advice, type Dialect, worded } from "../lib/advice.ts";
+import { advice, type Dialect, urlAdvice, worded } from "../lib/advice.ts";
 import type { Bytes } from "../lib/bytes.ts";
 import { DecodeError } from "../lib/codec.ts";
 import { fullTlsRules } from "../lib/tls-rules.ts";
 import type { Connection } from "./connection.ts";
 import { type Frame, frameKind } from "./frame.ts";
 import type { Hello, HelloRole } from "./hello.ts";
-import { acceptMessage, type ClusterKeys, dialMessage, type ProofExchange } from "./key-proof.ts";
+import {
+  acceptMessage,
+  type ClusterKeys,
+  dialMessage,
+  keyHolderServerName,
+  type ProofExchange,
+} from "./key-proof.ts";
 import { method } from "./method.ts";
 
 /** The authentication that a listener requires of incoming connections: TLS, a cluster key, both or neither. */
 export interface PortSecurity {
   /** Requires TLS for connections with the given `role`. If clients and peers share a port, only the clients use TLS. */
   readonly tls?: { readonly files: ReloadableTls; readonly role: HelloRole } | undefined;
+  /**
+   * The certificate that a secure server has derived from its cluster key. With it, every connection needs TLS, and a
+   * client may prove the key too.
+   */
+  readonly derived?: ReloadableTls | undefined;
   /** Peers must prove that they know one of these keys. */
   readonly keys?: ClusterKeys | undefined;
   /**
@@ -41,8 +52,13 @@ export class PortGuard<Context> {
    * fails or the certificate is not accepted.
    */
   accept(socket: Socket, rejected: (text: string) => void): void {
-    const { tls } = this.#security;
-    if (tls !== undefined) socket.acceptTls?.(tls.files.context, rejected);
+    const { tls, derived } = this.#security;
+    const named =
+      derived && tls?.role === "client"
+        ? { serverName: keyHolderServerName, context: derived.context }
+        : undefined;
+    const files = tls?.files ?? derived;
+    if (files !== undefined) socket.acceptTls?.(files.context, rejected, undefined, named);
   }
 
   /**
@@ -50,7 +66,11 @@ export class PortGuard<Context> {
    * port requires TLS, but the connection is not encrypted. Otherwise returns undefined.
    */
   problemOf({ socket }: Connection<Context>, { role, nonce, to }: Hello): string | undefined {
-    const { tls, keys, address } = this.#security;
+    const { tls, derived, keys, address } = this.#security;
+    if (derived !== undefined && socket.isEncrypted !== true)
+      return role === "client"
+        ? `this server is secure, and the client does not use TLS; ${urlAdvice}`
+        : 'this server is secure, and the dialling server is not; give all members "secure: true" and the same clusterKey';
     if (tls?.role === role && socket.isEncrypted !== true)
       return role === "client"
         ? "this port uses TLS, and the client does not; give the client --cacert or the setting tls"
@@ -70,9 +90,11 @@ export class PortGuard<Context> {
   }
 
   /** Sends a random challenge if the connecting side must authenticate with a cluster key. Returns whether one was sent. */
-  challenge(connection: Connection<Context>, { role }: Hello, frame: Frame): boolean {
-    const { keys } = this.#security;
-    if (keys === undefined || role !== "peer") return false;
+  challenge(connection: Connection<Context>, { role, nonce }: Hello, frame: Frame): boolean {
+    const { keys, derived } = this.#security;
+    // A client's proof cannot be relayed, because the client has verified the derived certificate.
+    const isKeyHolder = derived !== undefined && nonce !== undefined;
+    if (keys === undefined || (role !== "peer" && !isKeyHolder)) return false;
     const challenge = keys.newNonce();
     this.#exchanges.set(connection, { hello: Uint8Array.from(frame.body()), challenge });
     connection.queue(frameKind.helloReply, method.challenge, challenge);

@@ -240,8 +240,15 @@ export class ConnectionRouter implements Router {
     if (isOfJoin(frame.method) && refusesJoin(security, connection, frame)) return;
     const node = lifecycle.servingNode;
     if (node !== undefined) return node.native.handle(connection, frame);
-    if (frame.method === method.formCluster) lifecycle.allowFormation();
-    answerUnformed(connection, frame, statusJson, refusalToClients(lifecycle.startState));
+    // Without a cluster, a secure server can check no login but that of the key's holder.
+    const isServed = !security.isSecure || connection.key !== undefined;
+    if (isServed && frame.method === method.formCluster) lifecycle.allowFormation();
+    answerUnformed(
+      connection,
+      frame,
+      isServed ? statusJson : undefined,
+      refusalToClients(lifecycle.startState),
+    );
   }
 
   #formRequest(connection: Connection<ConnectionInfo>, frame: Frame): void {

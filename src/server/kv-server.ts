@@ -161,7 +161,7 @@ export class KVServer {
       statusJson: () => this.monitor.statusJson(),
     });
     this.#ports = this.#router.ports;
-    this.services = new Services(this.#router, this.#scope);
+    this.services = new Services(this.#router, this.#scope, security.isSecure);
     this.monitor = new Monitor({
       ...shared,
       config,
@@ -188,6 +188,7 @@ export class KVServer {
     this.monitor.measureDisk();
     this.security.start(this.#scope, {
       members: () => this.#node?.replica.members.inForce.list ?? [],
+      isAuthEnabled: () => this.#node?.replica.machine.users.meta.isEnabled === true,
       each: (role, visit) => this.#ports.each(role, visit),
     });
     const name = this.address.name === undefined ? "" : ` (${this.address.name})`;

@@ -17,6 +17,7 @@ import type { StandbyHost } from "../standby/host.ts";
 import { KvraftSource } from "../standby/kvraft-source.ts";
 import type { OpenSource, StandbySource } from "../standby/source.ts";
 import type { ReadFile } from "./security/cluster-key-files.ts";
+import { followingUrl, readStandbyUrl } from "./standby-url.ts";
 
 /** The timeout of a standby's commands, in ms. It is long, because one command may carry a revision with a million keys. */
 const commandMs = 60_000;
@@ -50,17 +51,29 @@ export function openSourceOf(
   readFile: ReadFile = readGivenFile,
 ): StandbySource | undefined {
   if (standby === undefined) return undefined;
-  const { passwordFile } = standby;
-  let password = passwordFile === undefined ? "" : readStandbyPassword(passwordFile, readFile);
-  return open(standby, env, () => {
+  const { passwordFile, urlFile } = standby;
+  if (urlFile !== undefined) {
+    const url = rereading(() => readStandbyUrl(urlFile, readFile));
+    return open(followingUrl(standby, url), env, () => url().login.password);
+  }
+  return open(
+    standby,
+    env,
+    rereading(() => (passwordFile === undefined ? "" : readStandbyPassword(passwordFile, readFile))),
+  );
+}
+
+/** Reads a file now, and again at each call. If that fails, the last content stays: somebody may be replacing the file. */
+function rereading<Content>(read: () => Content): () => Content {
+  let content = read();
+  return () => {
     try {
-      password = passwordFile === undefined ? "" : readStandbyPassword(passwordFile, readFile);
+      content = read();
     } catch (error) {
-      // Keep the last password, because somebody may be replacing the file just now.
       if (!(error instanceof KvraftError)) throw error;
     }
-    return password;
-  });
+    return content;
+  };
 }
 
 /**

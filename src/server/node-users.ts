@@ -1,3 +1,4 @@
+import { hasOpenPeerPort } from "../config/exposure.ts";
 import { argon2 } from "../env/crypto/passwords.ts";
 import { decodeCommand, usersCommand } from "../kv/command.ts";
 import type { Status } from "../kv/result-status.ts";
@@ -11,6 +12,7 @@ import { isFresh, type ResetMark } from "../offline/reset-mark.ts";
 import type { Replica } from "../replica/replica.ts";
 import { signingKeyLifeMs } from "../service/access/access-limits.ts";
 import type { AuditLog } from "../service/access/audit-log.ts";
+import { nextSecuringChange } from "../service/access/key-holder.ts";
 import { Logins } from "../service/access/logins.ts";
 import { PasswordChecks } from "../service/access/password-checks.ts";
 import { type Caller, ownSource } from "../service/caller.ts";
@@ -45,16 +47,15 @@ export class NodeUsers {
   readonly #checks: PasswordChecks;
   #mark: ResetMark | undefined;
   #isProposing = false;
+  #isStopped = false;
   #flushed = { revision: 0, atMs: Number.NEGATIVE_INFINITY };
-  #owesWarning: boolean;
+  #owesWarning = true;
 
   constructor({ audit, resetMark }: NodeUsersOptions, replica: Replica, service: RequestProcessor) {
     const { env, config, machine, time } = replica;
     this.audit = audit;
     this.#replica = replica;
     this.#service = service;
-    const checksPeers = (config.clusterKey ?? config.peerTls ?? config.tls) !== undefined;
-    this.#owesWarning = !checksPeers;
     this.#checks = new PasswordChecks(env.clock, env.passwords ?? argon2);
     this.logins = new Logins({
       users: machine.users,
@@ -63,7 +64,7 @@ export class NodeUsers {
       checks: this.#checks,
       audit,
       warn: (line) => replica.log("warn", line),
-      checksPeers,
+      checksPeers: () => this.#checksPeers,
       tokenLifeMs: config.etcd?.nativeClients ? config.etcd.tokenTtlMs : undefined,
     });
     this.#mark = resetMark;
@@ -76,19 +77,26 @@ export class NodeUsers {
     const { byName, signingKeys, meta } = machine.users;
     this.audit?.tick();
     if (this.#mark !== undefined && !this.#isProposing) this.#reset(this.#mark);
+    this.#secure();
     if (byName.size === 0) return;
     this.#service.authorizer.wallMs = time.wallMs;
     if (meta.isEnabled) this.#flushChanges(meta.revision);
     const isKeyDue =
       signingKeys.length === 0 || machine.clockMs - signingKeys[0]!.madeAtMs > signingKeyLifeMs;
     if (isKeyDue && time.isRunning && !this.#isProposing) this.#addSigningKey();
-    if (!meta.isEnabled || !this.#owesWarning) return;
+    if (!meta.isEnabled || !this.#owesWarning || this.#checksPeers) return;
     this.#owesWarning = false;
     this.#replica.log(
       "warn",
       "Authentication is enabled, but anybody can bypass it by connecting as a server; " +
         worded(advice.authenticatePeers, this.#replica.config.dialect),
     );
+  }
+
+  get #checksPeers(): boolean {
+    const { config, members } = this.#replica;
+    const takesNoPeers = hasOpenPeerPort(config) && members.inForce.list.length === 1;
+    return (config.clusterKey ?? config.peerTls ?? config.tls) !== undefined || takesNoPeers;
   }
 
   membersChanged(): void {
@@ -100,6 +108,7 @@ export class NodeUsers {
   }
 
   stop(): void {
+    this.#isStopped = true;
     this.#checks.stop();
   }
 
@@ -116,6 +125,18 @@ export class NodeUsers {
     driver.applier.sealUpTo(driver.applied.index);
   }
 
+  /** Lets the leader of a secure primary add the user of the key's holder, and enable authentication. */
+  #secure(): void {
+    const { config, driver, machine, servedRole } = this.#replica;
+    if (!config.secure || !driver.isReady || servedRole.role !== "primary" || this.#isProposing) return;
+    const change = nextSecuringChange(machine.users);
+    // The next change follows at once, because no client can write until the last one is made.
+    if (change !== undefined)
+      this.#propose(change, (status) => {
+        if (status === "OK") this.#replica.env.clock.after(0, () => this.#isStopped || this.tick());
+      });
+  }
+
   #addSigningKey(): void {
     const secret = new ByteWriter(secretBytes);
     while (secret.length < secretBytes) secret.u32(this.#replica.env.random32());
@@ -128,7 +149,11 @@ export class NodeUsers {
         'The authentication reset is ignored: its mark is corrupt or over an hour old; run "kvraft auth reset" again',
       );
     this.#propose({ type: "reset", id: mark.id }, (status) => {
-      if (status === "OK")
+      if (status === "OK" && this.#replica.config.secure)
+        this.#dropMark(
+          "The authentication reset has ended all tokens; a secure cluster still requires a login",
+        );
+      else if (status === "OK")
         this.#dropMark(
           "Authentication is disabled after a reset, and everybody may do everything; " +
             'set a password, then run "kvraft auth enable"',

@@ -22,7 +22,11 @@ export function upgradeReportOf({
     waitedMs: levelRaiser.waitedMs,
     ...(finalizeAfterMs < Infinity && { finalizeAfterMs }),
     ...(config.levelMax !== undefined && { levelMax: config.levelMax }),
-    newSettings: settingsAfter(oldestVersion, serverSettings, config),
+    newSettings: settingsAfter(oldestVersion, serverSettings, {
+      ...config,
+      // 0.15.0 ignores KVRAFT_SECURE=false, and behaves as it says.
+      secure: config.secure || config.isSecureInFile,
+    }),
   };
 }
 

@@ -39,7 +39,7 @@ export class RequestProcessor implements RequestContext {
     this.forwarder = forwarder;
     this.standby = standby;
     const isJoining = (): boolean => identity.state === "joined" && !members.hasAppliedOwnMembership;
-    this.authorizer = new Authorizer(machine.users, audit, isJoining);
+    this.authorizer = new Authorizer(machine.users, audit, isJoining, replica.config.secure);
     this.writes = new WriteProcessor(replica, this);
     this.reads = new ReadProcessor(replica, this, this.writes);
     this.watches = new Watches(replica, this);

@@ -69,11 +69,14 @@ export interface Router {
 
 /** The services of a server. A port outlives the server's member, so these also have an answer while there is none. */
 export class Services {
+  /** Whether the server has `secure: true`. */
+  readonly isSecure: boolean;
   readonly #router: Router;
   readonly #scope: Scope;
   readonly #atChange: (() => void)[] = [];
 
-  constructor(router: Router, scope: Scope) {
+  constructor(router: Router, scope: Scope, isSecure: boolean) {
+    this.isSecure = isSecure;
     this.#router = router;
     this.#scope = scope;
   }
@@ -133,9 +136,9 @@ export class Services {
     return this.member?.authorizer.rightsOf(login).is("user") === true;
   }
 
-  /** Whether authentication is enabled, according to this node's copy of the state. */
+  /** Whether clients must log in: always on a secure server, and otherwise if this node's copy of the state says so. */
   get isAuthEnabled(): boolean {
-    return this.member?.authorizer.isEnabled === true;
+    return this.isSecure || this.member?.authorizer.isEnabled === true;
   }
 
   /** The revision of this node's copy of the state. The cluster has reached at least this one. */

@@ -14,6 +14,7 @@ import { KvraftError } from "../lib/error.ts";
 import type { EntryId } from "../raft/types.ts";
 import type { Replica } from "../replica/replica.ts";
 import { bornAheadMsMax } from "../replica/replica-limits.ts";
+import { accessProblemOf } from "./access/access-rules.ts";
 import type { Caller, Proposer } from "./caller.ts";
 import { type KeyCommand, type Problem, sizeProblemOf } from "./command-limits.ts";
 import { LeaseAdmission } from "./lease-admission.ts";
@@ -82,6 +83,7 @@ export class WriteProcessor {
     const problem =
       this.#requests.authorizer.refusalOf(caller, command) ??
       this.#roleProblemOf(command, login) ??
+      accessProblemOf(this.#replica, command, login) ??
       this.#problemOf(command, bytes.length) ??
       this.#leases.problemOf(command) ??
       this.#space.problemOf(command, bytes.length);

@@ -63,10 +63,10 @@ export function checkRoom({ clusterSpace, space, machine }: Replica, bytes: numb
 
 /** Returns an error message if anybody could read at the standby the data that needs a certificate at the source. */
 export function openPortProblemOf(
-  { standby, tls, etcd, insecurePeers }: ServerConfig,
+  { standby, secure, tls, etcd, insecurePeers }: ServerConfig,
   isAuthEnabled: boolean,
 ): string | undefined {
-  if (standby?.tls?.cert === undefined || isAuthEnabled) return undefined;
+  if (standby?.tls?.cert === undefined || isAuthEnabled || secure) return undefined;
   const urls = [...(etcd?.listen ?? []), ...(etcd?.httpListen ?? [])];
   const isPlain = urls.some((url) => url.isTls === false && !("path" in url));
   if (tls?.clientAuth === "required" && !isPlain && insecurePeers !== true) return undefined;

@@ -303,7 +303,7 @@ function asSourceError(error: unknown, { of }: StandbySettings): unknown {
     return new SourceError(
       "halted",
       `The cluster ${of} refuses the login: ${withoutAction(message)}. Name a user with the role admin in ` +
-        "standby.user and standby.passwordFile, or in the certificate standby.cert",
+        "standby.urlFile, in standby.user and standby.passwordFile, or in the certificate standby.cert",
     );
   if (code === "ErrLevel" || code === "NoKeyValue")
     return new SourceError(

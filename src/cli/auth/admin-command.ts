@@ -14,19 +14,19 @@ type Prepare<Result, Name extends string = never> = (
   command: Command,
 ) => (client: Client) => Promise<Result>;
 
+export const exitStatusOfChange = [
+  "Exit status:",
+  "  0  the change is in force",
+  "  1  the change does not fit the present users and roles",
+  "  4  the login failed, or the user may not make this change",
+].join("\n");
+
 /** Makes a command that changes the users or roles, and prints OK. */
 export function changingCommand<Name extends string = never>(
   description: Description & { readonly flags?: readonly Flag<Name>[] },
   prepare: Prepare<void, Name>,
 ): Command {
-  const details = [
-    description.details,
-    "",
-    "Exit status:",
-    "  0  the change is in force",
-    "  1  the change does not fit the present users and roles",
-    "  4  the login failed, or the user may not make this change",
-  ].join("\n");
+  const details = `${description.details}\n\n${exitStatusOfChange}`;
   return commandOf({ ...description, details }, withClient, prepare, (_, context, { settings }) => {
     printDone(context, settings, "OK", { ok: true });
     return exitStatus.done;

@@ -5,7 +5,7 @@ import { nameBytesMax } from "../../kv/users/user-change.ts";
 import { toUtf8 } from "../../lib/bytes.ts";
 import { KvraftError } from "../../lib/error.ts";
 import type { Context, Settings } from "../context.ts";
-import { hasClientCertificate } from "../endpoints.ts";
+import { givenUser, hasOwnLogin } from "../endpoints.ts";
 
 /**
  * Returns the user name (--user or KVRAFT_USER) and the password to log in with, or `{}` if no user is given. The password
@@ -17,13 +17,9 @@ export async function loginOptions(context: Context, settings: Settings): Promis
   return { user: nameArgument("user", user), password: await passwordOf(context, user) };
 }
 
-export function givenUser({ environment }: Context, settings: Settings): string | undefined {
-  return settings.user ?? (environment.KVRAFT_USER || undefined);
-}
-
-/** Whether the command has a user name or a client certificate. */
+/** Whether the command has a user name, a URL with a login, or a client certificate. */
 export async function isGivenLogin(context: Context, settings: Settings): Promise<boolean> {
-  return givenUser(context, settings) !== undefined || hasClientCertificate(context, settings);
+  return givenUser(context, settings) !== undefined || hasOwnLogin(context, settings);
 }
 
 async function passwordOf(context: Context, user: string): Promise<Secret> {

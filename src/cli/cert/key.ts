@@ -4,7 +4,7 @@ import { CertDirectory, dirFlag } from "./cert-directory.ts";
 
 export const certKeyCommand = defineCommand({
   name: "cert key",
-  summary: "Make a cluster key, for members without TLS",
+  summary: "Make a cluster key, which secures a cluster",
   usage: "[name]",
   argumentsMin: 0,
   argumentsMax: 1,

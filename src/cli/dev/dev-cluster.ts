@@ -139,13 +139,13 @@ export class DevCluster {
 /**
  * Returns the environment without the KVRAFT_* variables. They would override each server's configuration file, and could
  * give all servers the same `dataDir`, for example. KVRAFT_HTTP_HOSTS stays, for the name of a container.
+ * The servers are open, also with --listen.
  */
 function withoutSettings(environment: NodeJS.ProcessEnv): Record<string, string | undefined> {
-  return Object.fromEntries(
-    Object.entries(environment).filter(
-      ([name]) => !name.startsWith("KVRAFT_") || name === "KVRAFT_HTTP_HOSTS",
-    ),
+  const kept = Object.entries(environment).filter(
+    ([name]) => !name.startsWith("KVRAFT_") || name === "KVRAFT_HTTP_HOSTS",
   );
+  return { ...Object.fromEntries(kept), KVRAFT_SECURE: "false" };
 }
 
 /** Opens a server's log file for appending. Throws unless it is a regular file. */

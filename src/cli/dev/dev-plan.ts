@@ -3,8 +3,8 @@ import { configBytesMax, serversMax } from "../../config/config.ts";
 import { parseServerConfig } from "../../config/server-config.ts";
 import { KvraftError } from "../../lib/error.ts";
 import type { StartingServer } from "../../offline/version-0.1/migration.ts";
+import { configText } from "../config-text.ts";
 import type { Context } from "../context.ts";
-import { configText } from "../endpoints.ts";
 
 /** The cluster that `dev` starts. */
 export interface DevPlan {

@@ -31,6 +31,8 @@ export async function runAsEtcd(
   const ports = new ChosenPorts();
   const source: ServerSource = {
     path: "etcd --print-config",
+    // The URLs of etcd's flags say what is encrypted, and its users say who may connect.
+    flags: new Map(context.environment["KVRAFT_SECURE"] ? [] : [["secure", "false"]]),
     generate: async (warn) => {
       const flags = await ports.fillIn(await gather(context, ofArguments, warn));
       const dataDir = context.environment["KVRAFT_DATADIR"] || dataDirOfFlags(flags);
@@ -41,7 +43,9 @@ export async function runAsEtcd(
   if (!asked.boolean("print-config"))
     return runWithLog(context, source, { join: undefined, endsWithStdin: false });
   // Print the generated YAML even if it is invalid, because the error message refers to its line numbers.
-  await readServerConfig(context, source).finally(() => context.stdout.write(yaml));
+  await readServerConfig(context, source).finally(() =>
+    context.stdout.write(yaml && `${yaml}secure: false\n`),
+  );
   return exitStatus.done;
 }
 

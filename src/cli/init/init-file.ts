@@ -13,13 +13,15 @@ export interface Answers {
   readonly http: Address | "off";
   readonly etcd?: Address | undefined;
   readonly rejoin?: boolean;
+  /** Undefined if only this machine can reach the server. */
+  readonly secure?: boolean | undefined;
   /** The path of the key file. */
   readonly clusterKey?: string | undefined;
 }
 
 /** Returns the configuration file of a server, with a comment on each setting. */
 export function configurationOf(answers: Answers): string {
-  const { servers, me, dataDir, http, etcd, rejoin, clusterKey } = answers;
+  const { servers, me, dataDir, http, etcd, rejoin, secure, clusterKey } = answers;
   const part = (comment: string, setting: object) => `# ${comment}\n${stringify(setting, { lineWidth: 0 })}`;
   const listen = listenOf(answers);
   return [
@@ -47,6 +49,9 @@ export function configurationOf(answers: Answers): string {
       part("etcd's API, for Kubernetes, etcdctl and other clients of etcd.", {
         etcd: { listen: formatAddress(etcd) },
       }),
+    secure === true && part("All traffic is encrypted, and every client must log in.", { secure }),
+    secure === false &&
+      part("Whoever reaches this server can read and write, until you enable authentication.", { secure }),
     clusterKey &&
       part("The secret by which the servers know each other. The same on each of them.", { clusterKey }),
     rejoin &&

@@ -1,6 +1,7 @@
 import {
   type Address,
   defaultServerPort,
+  isLoopbackAddress,
   parseAddress,
   parseFindableAddress,
   placeOf,
@@ -45,14 +46,16 @@ export type Me = number | typeof byHostName;
 
 export function meQuestion(servers: readonly Address[], hostName: string): Question<Me> {
   const onlyPlaceOf = (name: string) => {
-    const places = placesOfHost(servers, name);
+    const places = placesOfHost(servers, name, () => []);
     return places.length === 1 ? places[0] : undefined;
   };
+  const hosts = new Set(servers.map(({ host }) => host));
+  const isOnePerMachine = hosts.size === servers.length && !servers.some(isLoopbackAddress);
   const choices = `its host, its index from 0 to ${servers.length - 1}, or "${byHostName}" to decide at each start`;
   return {
     flag: "me",
     text: `Which of them is this machine? (${choices})`,
-    proposal: servers.length === 1 ? "0" : onlyPlaceOf(hostName)?.toString(),
+    proposal: servers.length === 1 ? "0" : isOnePerMachine ? byHostName : onlyPlaceOf(hostName)?.toString(),
     wanted: `one of the servers: ${choices}`,
     parse: (text) => {
       if (text === byHostName) return byHostName;

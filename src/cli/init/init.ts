@@ -13,6 +13,7 @@ import {
 } from "../../address/address.ts";
 import { defaultDataDir } from "../../config/config.ts";
 import { GivenSettings } from "../../config/given-settings.ts";
+import { byHostName } from "../../config/own-place.ts";
 import { parseServerConfig } from "../../config/server-config.ts";
 import { BunClock } from "../../env/bun-clock.ts";
 import { lookUpAnywhere } from "../../env/net/system-resolver.ts";
@@ -26,6 +27,7 @@ import { exitStatus, Interruption } from "../exit-status.ts";
 import { stderrFor } from "../output/messages.ts";
 import { NewFile } from "../output/new-file.ts";
 import { jsonLine } from "../output/output.ts";
+import { usualPaths } from "../secure-server.ts";
 import { initFileName } from "../server/server-file.ts";
 import { type Answers, configurationOf, isName } from "./init-file.ts";
 import {
@@ -56,7 +58,7 @@ export const initCommand = defineCommand({
     {
       name: "me",
       value: "HOST|N|hostname",
-      summary: "this server (default: the one with this machine's host name)",
+      summary: "this server (default: hostname, which lets each machine find its own entry)",
     },
     { name: "data-dir", value: "DIR", summary: "the directory of this server's data" },
     {
@@ -73,8 +75,9 @@ export const initCommand = defineCommand({
     {
       name: "cluster-key",
       value: "FILE",
-      summary: "the key that the servers share (default with --rejoin: a new cluster.key)",
+      summary: "the key that the servers share (default: a new cluster.key, if one is needed)",
     },
+    { name: "insecure", summary: "let other machines read and write without TLS or a login" },
     { name: "yes", short: "y", summary: "take the defaults without a question" },
   ],
   details: [
@@ -85,9 +88,10 @@ export const initCommand = defineCommand({
     "The default data directory is /var/lib/kvraft/data for a file below /etc, and data/serverN for any other file.",
     "The file gets its absolute path, so the server finds its data from any working directory.",
     "",
-    "With --me hostname all machines can use the same file: each server finds its own entry by its host name.",
+    "A server that other machines can reach is secure, and init writes its key too. Copy the same two files to each",
+    "machine: each server finds its own entry by its host name, or by its address.",
   ].join("\n"),
-  examples: ["kvraft init", "kvraft init /etc/kvraft/kvraft.yml --servers db1,db2,db3 --me db1 --yes"],
+  examples: ["kvraft init", "kvraft init --servers db1,db2,db3 --yes"],
   run: async (context, call): Promise<number> => {
     const [path = initFileName] = call.positionals;
     // Fail now if the file cannot be written, before the user spends time on the setup questions.
@@ -106,8 +110,7 @@ export const initCommand = defineCommand({
     if (answers.clusterKey !== undefined && !call.flags.has("cluster-key")) {
       await writeNewFile(answers.clusterKey, newClusterKey(), 0o600);
       stderr.write(
-        `kvraft: Wrote the new key ${answers.clusterKey}. Copy it to the other machines, and give it to init ` +
-          "there with --cluster-key.\n",
+        `kvraft: Wrote the new key ${answers.clusterKey}. Keep it secret: all servers need this same file.\n`,
       );
     }
     if (path !== "-") await writeNewFile(path, text, 0o666);
@@ -121,7 +124,7 @@ type InitCall = CallOf<typeof initCommand>;
 
 async function answersOf(context: Context, call: InitCall, path: string): Promise<Answers> {
   const etcd = parsedFlag(call, "etcd", initCommand, "HOST:PORT", parseAddress);
-  const clusterKey = keyPathOf(call, path);
+  const givenKey = givenKeyOf(call);
   const servers = await answerTo(serversQuestion, context, call);
   const me =
     servers.length === 1 && !call.flags.has("me")
@@ -138,7 +141,12 @@ async function answersOf(context: Context, call: InitCall, path: string): Promis
   const needsIpv6 = named.some(hasOnlyIpv6);
   const isIpv6Loopback = named.every((ips) => ips.length > 0 && ips.every((ip) => ip === "::1"));
   const rejoin = call.flags.has("rejoin");
-  return { servers, me, needsIpv6, isIpv6Loopback, dataDir, http, etcd, rejoin, clusterKey };
+  const isLocal = [isIpv6Loopback ? [] : servers, http === "off" ? [] : http, etcd ?? []]
+    .flat()
+    .every(isLoopbackAddress);
+  const secure = call.flags.has("insecure") ? false : isLocal ? undefined : true;
+  const clusterKey = givenKey ?? (secure || rejoin ? freshKeyPathOf(path) : undefined);
+  return { servers, me, needsIpv6, isIpv6Loopback, dataDir, http, etcd, rejoin, secure, clusterKey };
 }
 
 /** Returns none for a name that is unknown, or whose lookup is slow. Such a name counts as one of IPv4. */
@@ -160,17 +168,17 @@ function hasOnlyIpv6(all: readonly string[]): boolean {
   return ips.length > 0 ? ips.every((ip) => ip.includes(":")) : all.join() === "::1";
 }
 
-/** Returns the whole path of the key file, which exists if the flag names it, and does not yet otherwise. */
-function keyPathOf({ flags }: InitCall, path: string): string | undefined {
+function givenKeyOf({ flags }: InitCall): string | undefined {
   const given = flags.get("cluster-key")?.toString();
-  if (given !== undefined) {
-    if (statSync(given, { throwIfNoEntry: false })?.isFile() === true) return resolve(given);
-    throw usageError(
-      `--cluster-key is ${JSON.stringify(given)}, which is no file; copy it from the first server`,
-      initCommand,
-    );
-  }
-  if (!flags.has("rejoin")) return undefined;
+  if (given === undefined) return undefined;
+  if (statSync(given, { throwIfNoEntry: false })?.isFile() === true) return resolve(given);
+  throw usageError(
+    `--cluster-key is ${JSON.stringify(given)}, which is no file; copy it from the first server`,
+    initCommand,
+  );
+}
+
+function freshKeyPathOf(path: string): string {
   const fresh = resolve(dirname(path), "cluster.key");
   if (!existsSync(fresh)) return fresh;
   throw usageError(`${fresh} exists; to use it, add --cluster-key ${shellWord(fresh)}`, initCommand);
@@ -208,12 +216,11 @@ async function writeNewFile(path: string, text: string, mode: number): Promise<v
   }
 }
 
-function nextSteps(path: string, { servers, isIpv6Loopback, rejoin, http, etcd }: Answers): string {
+function nextSteps(path: string, answers: Answers): string {
+  const { servers, rejoin, secure } = answers;
+  if (secure) return secureSteps(path, answers);
   const endpoints = `-e ${shellWord(servers.map(formatAddress).join(","))}`;
-  const isLocal = [isIpv6Loopback ? [] : servers, http === "off" ? [] : http, etcd ?? []]
-    .flat()
-    .every(isLoopbackAddress);
-  const who = isLocal ? "on this machine" : "who reaches the port";
+  const who = secure === undefined ? "on this machine" : "who reaches the port";
   const access = `Anybody ${who} can read and write, until you enable TLS and authentication.`;
   const flag = placeOf(servers[0]!) === `127.0.0.1:${defaultServerPort}` ? "" : ` ${endpoints}`;
   if (servers.length === 1 && !rejoin)
@@ -233,6 +240,23 @@ function nextSteps(path: string, { servers, isIpv6Loopback, rejoin, http, etcd }
     ...(rejoin ? [`  Form it, once:      kvraft form ${endpoints}`] : []),
     `  See the cluster:    kvraft status ${endpoints}`,
     access,
+    "",
+  ].join("\n");
+}
+
+function secureSteps(path: string, { servers, me, rejoin, clusterKey }: Answers): string {
+  const file = usualPaths.some((usual) => resolve(usual) === resolve(path)) ? "" : ` -c ${shellPath(path)}`;
+  const copies = me === byHostName ? "it and the key" : "the key";
+  return [
+    `Wrote ${path}.${servers.length > 1 ? " The cluster forms when all of its servers have started." : ""}`,
+    ...(servers.length > 1
+      ? [`Copy ${copies} to the other machines, where the key must be ${clusterKey} too.`]
+      : []),
+    `  Start the server:      kvraft server ${shellPath(path)}`,
+    ...(rejoin ? [`  Form it, once:         kvraft form${file}`] : []),
+    `  See the cluster:       kvraft status${file}`,
+    `  Admit an application:  kvraft user add shop --prefix shop/ --url${file}`,
+    "All traffic is encrypted. Only the key and the users that you add give access.",
     "",
   ].join("\n");
 }

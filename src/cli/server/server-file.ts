@@ -3,11 +3,12 @@ import { configBytesMax, type ServerConfig } from "../../config/config.ts";
 import { GivenSettings, type UsedSetting } from "../../config/given-settings.ts";
 import { parseServerConfig } from "../../config/server-config.ts";
 import { memoryLimit } from "../../env/memory-limit.ts";
+import { ownIps } from "../../env/net/own-ips.ts";
 import { KvraftError } from "../../lib/error.ts";
 import { shellPath, shellWord } from "../../lib/text.ts";
 import { usageError } from "../args.ts";
+import { configText } from "../config-text.ts";
 import type { Call, Command, Context } from "../context.ts";
-import { configText } from "../endpoints.ts";
 
 /** The file that `kvraft init` writes by default. */
 export const initFileName = "kvraft.yml";
@@ -110,6 +111,7 @@ async function readSource(
     hostname(),
     context.homeDir,
     memoryLimit(),
+    ownIps,
   );
   const { config, warnings } = parseServerConfig(text, path ?? "the environment", given);
   for (const warning of warnings) warn(warning);

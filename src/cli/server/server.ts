@@ -209,7 +209,7 @@ async function runServer(
       refuseOldDirectories([{ dataDir: config.dataDir, configPath: source.path }], config.servers.length > 1);
       throw error;
     });
-    if (!config.etcd?.dialect) void announceReady(server, config, log);
+    if (!config.etcd?.dialect) void announceReady(server, config, source.path, log);
     reload.serve(server);
     stopRequest.serve(server);
     const fault = await Promise.race([server.stopped, stopRequest.failed]);

@@ -105,7 +105,11 @@ class TextReader {
       const call = { ...parsed.call, settings: { ...this.#settings } };
       this.#add(parsed.command, call, line);
       // As a shell command, `put KEY @FILE` reads the file. A transaction reads none.
-      if (parsed.command.name === "put" && call.positionals[1]!.startsWith("@") && !/\s["']@/.test(fromUtf8(text)))
+      if (
+        parsed.command.name === "put" &&
+        call.positionals[1]!.startsWith("@") &&
+        !/\s["']@/.test(fromUtf8(text))
+      )
         throw this.#source.error(
           line,
           "a transaction reads no file for a value with @; put the value in quotes to store it as it is written",

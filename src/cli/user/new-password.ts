@@ -2,46 +2,49 @@ import { passwordBytesMax } from "../../api/calls/users.ts";
 import { passwordIn, usablePassword } from "../../client/connection-rules.ts";
 import { KvraftError } from "../../lib/error.ts";
 import { usageError } from "../args.ts";
-import { changingCommand } from "../auth/admin-command.ts";
 import { nameArgument } from "../auth/login-options.ts";
-import type { Command, Context } from "../context.ts";
+import type { Call, Command, Context, Flag } from "../context.ts";
 import { checkTlsForPassword } from "../endpoints.ts";
 import { readAll } from "../input.ts";
 
-/** Makes a command that reads a new password for a user, and passes it to `client.users[method]`. */
-export function commandWithPassword(
-  method: "add" | "setPassword",
-  description: Pick<Command, "name" | "foreignNames" | "summary" | "details">,
-): Command {
-  const { name, details } = description;
-  return changingCommand(
-    {
-      ...description,
-      usage: "<user>",
-      // Let the parser accept extra arguments, because its error message would print them, and one of them may be a
-      // password. The code below refuses them without printing them.
-      argumentsMax: Number.POSITIVE_INFINITY,
-      flags: [{ name: "no-password", summary: "the user logs in only with a certificate of this name" }],
-      details: `${details}\nAt a terminal, you type the new password twice. Otherwise it is read from stdin.`,
-      examples: [`kvraft ${name} alice`, `kvraft ${name} backup --no-password`],
-    },
-    ({ positionals, flags, settings }, context, command) => {
-      if (positionals.length > 1)
-        throw usageError(
-          `${name} takes only the name; type the password when asked, or send it to stdin`,
-          command,
-        );
-      const user = nameArgument("user", positionals[0]);
-      const hasPassword = !flags.has("no-password");
-      if (hasPassword && !context.stdin.isTerminal && !context.stdin.hasContent)
-        throw usageError(`${name} needs a password from a terminal or from stdin, or --no-password`, command);
-      return async ({ users }) => {
-        if (!hasPassword) return users[method](user, null);
-        await checkTlsForPassword(context, settings);
-        return users[method](user, await newPassword(context, user));
-      };
-    },
-  );
+export const noPasswordFlag = {
+  name: "no-password",
+  summary: "the user logs in only with a certificate of this name",
+} as const satisfies Flag;
+
+export const passwordAdvice =
+  "At a terminal, you type the new password twice. Otherwise it is read from stdin.";
+
+/**
+ * Returns the name in a command's only argument. The command must let the parser accept more arguments, because the parser's
+ * error would print them, and one of them may be a password.
+ */
+export function userArgument({ positionals }: Call, command: Command): string {
+  if (positionals.length > 1)
+    throw usageError(
+      `${command.name} takes only the name; type the password when asked, or send it to stdin`,
+      command,
+    );
+  return nameArgument("user", positionals[0]);
+}
+
+/** Returns a function that reads the new password of `user`, which is null with --no-password. */
+export function passwordSourceOf(
+  context: Context,
+  { flags, settings }: Call<"no-password">,
+  command: Command,
+  user: string,
+): () => Promise<string | null> {
+  if (flags.has("no-password")) return async () => null;
+  if (!context.stdin.isTerminal && !context.stdin.hasContent)
+    throw usageError(
+      `${command.name} needs a password from a terminal or from stdin, or --no-password`,
+      command,
+    );
+  return async () => {
+    await checkTlsForPassword(context, settings);
+    return newPassword(context, user);
+  };
 }
 
 async function newPassword(context: Context, user: string): Promise<string> {

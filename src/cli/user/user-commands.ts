@@ -5,21 +5,26 @@ import { nameArgument } from "../auth/login-options.ts";
 import type { Call, Client, Command } from "../context.ts";
 import { jsonLine } from "../output/output.ts";
 import { permissionLines } from "../role/permission-words.ts";
-import { commandWithPassword } from "./new-password.ts";
+import { userAddCommand } from "./add.ts";
+import { noPasswordFlag, passwordAdvice, passwordSourceOf, userArgument } from "./new-password.ts";
 
-const add = commandWithPassword("add", {
-  name: "user add",
-  foreignNames: ["user create"],
-  summary: "Add a user",
-  details: "The new user may use no keys until kvraft user grant gives the user a role.",
-});
-
-const password = commandWithPassword("setPassword", {
-  name: "user password",
-  foreignNames: ["user passwd", "passwd"],
-  summary: "Change the password of a user",
-  details: "All logins and tokens of the user end. Only an administrator may change a password.",
-});
+const password = changingCommand(
+  {
+    name: "user password",
+    foreignNames: ["user passwd", "passwd"],
+    summary: "Change the password of a user",
+    usage: "<user>",
+    argumentsMax: Number.POSITIVE_INFINITY,
+    flags: [noPasswordFlag],
+    details: `All logins and tokens of the user end. Only an administrator may change a password.\n${passwordAdvice}`,
+    examples: ["kvraft user password alice", "kvraft user password backup --no-password"],
+  },
+  (call, context, command) => {
+    const user = userArgument(call, command);
+    const passwordOf = passwordSourceOf(context, call, command, user);
+    return async ({ users }) => users.setPassword(user, await passwordOf());
+  },
+);
 
 const remove = changingCommand(
   {
@@ -101,7 +106,7 @@ const revoke = changingCommand(
   (call) => changeRoles("revoke", call),
 );
 
-export const userCommands: readonly Command[] = [add, remove, list, show, password, grant, revoke];
+export const userCommands: readonly Command[] = [userAddCommand, remove, list, show, password, grant, revoke];
 
 function changeRoles(verb: "grant" | "revoke", { positionals }: Call): (client: Client) => Promise<void> {
   const [user, role] = [nameArgument("user", positionals[0]), nameArgument("role", positionals[1])];

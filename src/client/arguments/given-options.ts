@@ -33,7 +33,7 @@ export function checkServers(given: GivenServers): Address[] {
   // A URL with "@" may contain a password. Keep it out of the error message, which may be logged.
   if (given.includes("@"))
     throw new TypeError(
-      `Cannot use a URL with a user or a password: wanted a URL such as ${exampleUrl}; a login has its own options`,
+      `Cannot use a URL with a user or a password: wanted a URL such as ${exampleUrl}; give it to makeKVClient`,
     );
   return [...new Set(splitServers(given))].map(checkAddress);
 }

@@ -16,6 +16,7 @@ import { checkServers, shown } from "../arguments/given-options.ts";
 import { keyOf } from "../arguments/given-range.ts";
 import { checkPrefix, type PrefixOptions } from "../arguments/open-prefix.ts";
 import { keysPerSliceMax } from "../client-limits.ts";
+import { hasLoginOrTls, parseClientUrl } from "../client-url.ts";
 import {
   type BatchChange,
   type GivenBytes,
@@ -113,7 +114,7 @@ export class KvraftClusterLevel<Key = string, Value = string> extends AbstractLe
   constructor(cluster: string | KVClient, options: ClusterLevelOptions<Key, Value> = {}) {
     // Validate before calling `super()`. That call schedules `_open`, which would run even if this constructor threw
     // afterwards.
-    if (typeof cluster === "string") checkServers(cluster);
+    if (typeof cluster === "string") (hasLoginOrTls(cluster) ? parseClientUrl : checkServers)(cluster);
     else if (!(cluster instanceof KVClient))
       throw new TypeError(
         `Cannot use ${shown(cluster)} as a cluster: wanted a URL such as kvraft://db1:5001, or a client`,

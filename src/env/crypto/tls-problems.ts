@@ -36,7 +36,11 @@ export function handshakeFailureOf(error: unknown, host: string): HandshakeFailu
   if (isHangUp(error)) return { text: "it closed the connection during the TLS handshake", isRefusal: false };
   if (code === "ERR_TLS_CERT_ALTNAME_INVALID") return otherHostFailure(host);
   if (code in certificateProblems)
-    return { text: `its certificate ${certificateProblemOf(error)}`, isRefusal: true };
+    return {
+      text: `its certificate ${certificateProblemOf(error)}`,
+      isRefusal: true,
+      isUntrusted: certificateProblems[code]!.startsWith(unknownCa),
+    };
   if (/wrong.version.number/i.test(`${code} ${messageOf(error)}`))
     return { text: "it does not use TLS on this port; turn TLS on there, or off here", isRefusal: true };
   return { text: protocolProblemOf(error), isRefusal: true };

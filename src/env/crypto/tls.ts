@@ -84,6 +84,14 @@ export interface ReloadableTls {
 export interface HandshakeFailure {
   readonly text: string;
   readonly isRefusal: boolean;
+  /** Set if no trusted CA has signed the certificate. */
+  readonly isUntrusted?: boolean;
+}
+
+/** A second certificate of a port, for the clients that ask for `serverName`. */
+export interface NamedContext {
+  readonly serverName: string;
+  readonly context: TlsContext;
 }
 
 /** How many bytes of a new connection `beginsTls` needs to recognize a TLS handshake. */
@@ -95,6 +103,11 @@ export const tlsStartBytes = 3;
  */
 export function beginsTls(bytes: Bytes): boolean {
   return bytes[0] === 0x16 && bytes[1] === 3 && bytes[2]! >= 1 && bytes[2]! <= 4;
+}
+
+/** Whether the first bytes of a TLS connection hold its whole first record, whose header of 5 bytes ends with the length. */
+export function hasFirstRecord(bytes: Bytes): boolean {
+  return bytes.length >= 5 && bytes.length >= 5 + bytes[3]! * 256 + bytes[4]!;
 }
 
 /**

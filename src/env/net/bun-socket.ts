@@ -7,6 +7,8 @@ import {
   beginsTls,
   type Certificate,
   type HandshakeFailure,
+  hasFirstRecord,
+  type NamedContext,
   type TlsContext,
   tlsStartBytes,
 } from "../crypto/tls.ts";
@@ -162,13 +164,22 @@ export class BunSocket implements Socket {
     this.#intercept = undefined;
   }
 
-  acceptTls(context: TlsContext, rejected: (text: string) => void, protocols?: readonly string[]): void {
+  acceptTls(
+    usual: TlsContext,
+    rejected: (text: string) => void,
+    protocols?: readonly string[],
+    named?: NamedContext,
+  ): void {
     let first = emptyBytes;
     this.#intercept = (bytes) => {
       first = concatBytes([first, bytes]);
       if (first.length < tlsStartBytes) return;
+      if (named !== undefined && beginsTls(first) && !hasFirstRecord(first)) return;
       this.#intercept = undefined;
       if (!beginsTls(first)) return this.onData(first);
+      // `upgradeTLS` has no callback for the server name. The name is plain text in the first record.
+      const context =
+        named !== undefined && Buffer.from(first).includes(named.serverName) ? named.context : usual;
       this.#handshakeEnded = (isComplete, error) => {
         if (isComplete) this.protocol = this.#raw.alpnProtocol || undefined;
         const problem = isComplete ? this.#problemOfDialler(context, error) : protocolProblemOf(error);

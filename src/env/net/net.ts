@@ -1,6 +1,6 @@
 import type { Address } from "../../address/address.ts";
 import type { Bytes } from "../../lib/bytes.ts";
-import type { Certificate, HandshakeFailure, TlsContext } from "../crypto/tls.ts";
+import type { Certificate, HandshakeFailure, NamedContext, TlsContext } from "../crypto/tls.ts";
 
 /** The idle time (ms) before TCP keepalive probes start. They detect a machine that died without closing its connections. */
 export const keepAliveMs = 15_000;
@@ -53,8 +53,14 @@ export interface Socket {
    * - If the handshake or the certificate check fails, calls `rejected` and delivers no data. The caller may then write an
    *   error message, and must close the socket.
    * - `protocols` are offered by ALPN, the preferred one first.
+   * - `named` takes the place of `context` for a peer that asks for its server name.
    */
-  acceptTls?(context: TlsContext, rejected: (text: string) => void, protocols?: readonly string[]): void;
+  acceptTls?(
+    context: TlsContext,
+    rejected: (text: string) => void,
+    protocols?: readonly string[],
+    named?: NamedContext,
+  ): void;
   /** Delivers the data of a rejected client after all, for a protocol in which only a request can get an error. */
   hearRejected?(): void;
   /**

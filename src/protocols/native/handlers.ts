@@ -38,14 +38,18 @@ export function adminHandlersOf(services: MemberServices, statusJson: () => stri
     readSnapshot: ({ token, number, scale }, caller) => snapshots.read(caller, token, number, scale),
 
     login(credential, caller) {
-      const { remote, context, memory } = caller.source;
+      const { remote, context, memory, key } = caller.source;
       const reservation = memory.reserve(waitingCallBytes);
-      logins.login(credential, { remote, certificateName: context!.certificateName }, (verdict) => {
-        reservation.release();
-        if ("status" in verdict) return caller.failed(verdict);
-        context!.login = verdict.login;
-        caller.answered(verdict);
-      });
+      logins.login(
+        credential,
+        { remote, certificateName: context!.certificateName, holdsKey: key !== undefined },
+        (verdict) => {
+          reservation.release();
+          if ("status" in verdict) return caller.failed(verdict);
+          context!.login = verdict.login;
+          caller.answered(verdict);
+        },
+      );
     },
     hashPassword: (password, caller) =>
       logins.hash(caller, password, (hash) =>

@@ -6,19 +6,19 @@ import { type Frame, frameKind } from "../../rpc/frame.ts";
 import { encodeAnswerHead, encodeRefusal } from "../../rpc/reply.ts";
 import type { ConnectionInfo } from "./connection-info.ts";
 
-/** Answers a request of a client while this server serves no cluster. */
+/** Answers a request of a client while this server serves no cluster. Without `statusJson`, refuses every request. */
 export function answerUnformed(
   connection: Connection<ConnectionInfo>,
   frame: Frame,
-  statusJson: () => string,
+  statusJson: (() => string) | undefined,
   refusal: string,
 ): void {
   const body = connection.begin(frameKind.reply, frame.method, frame.requestId);
   if (body === undefined) return;
-  const unformed = adminCallsById.get(frame.method)?.unformed;
+  const unformed = statusJson && adminCallsById.get(frame.method)?.unformed;
   if (unformed === "status") {
     encodeAnswerHead(body, statusNumber("OK"), { term: 0, revision: 0 });
-    body.text(statusJson());
+    body.text(statusJson!());
   } else if (unformed === "anonymous") {
     // Accept the login as anonymous, because no users exist yet. Once this server is in a cluster, it closes the connection,
     // which makes the client log in again.

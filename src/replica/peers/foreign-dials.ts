@@ -38,7 +38,9 @@ export class ForeignDials {
   /** Whether the node must refuse clients. Only a cluster of one that never had a write does, because it loses nothing. */
   isYieldedTo({ config, identity, members, machine }: Replica): boolean {
     if (this.dialler === undefined || this.dialler.clusterId === identity.clusterId) return false;
-    const hasData = machine.revision > 1 || machine.leases.size > 0 || machine.users.meta.isEnabled;
+    // A secure cluster adds one user and enables authentication by itself.
+    const hasUsers = machine.users.meta.isEnabled && machine.users.byName.size > (config.secure ? 1 : 0);
+    const hasData = machine.revision > 1 || machine.leases.size > 0 || hasUsers;
     return members.inForce.list.length === 1 && !hasData && !config.etcd?.dialect;
   }
 

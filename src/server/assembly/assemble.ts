@@ -2,6 +2,7 @@
 
 import { tcpUrlsOf } from "../../address/listen-url.ts";
 import type { ServerConfig } from "../../config/config.ts";
+import { refuseOpenPorts } from "../../config/exposure.ts";
 import { bcrypt } from "../../env/crypto/passwords.ts";
 import type { Env } from "../../env/env.ts";
 import { realEnv } from "../../env/real-env.ts";
@@ -9,9 +10,10 @@ import type { KeyFile } from "../../env/storage/backup-keys.ts";
 import { advice, worded } from "../../lib/advice.ts";
 import { isCorruption } from "../../lib/corrupt-file.ts";
 import { inDialect, KvraftError } from "../../lib/error.ts";
-import { isFlat } from "../../offline/layout.ts";
+import { holdsData, isFlat } from "../../offline/layout.ts";
 import { followMemberIndex, refuseSibling } from "../../offline/member-index.ts";
 import { KVServer, type KVServerOptions } from "../kv-server.ts";
+import { withStandbyServers } from "../standby-url.ts";
 import { checkDirectory, prepareDirectory } from "../start/data-directory.ts";
 import { lookUpOwnNames, warnOfLocalName } from "../start/own-names.ts";
 import { checkSecurity } from "../start/preflight.ts";
@@ -29,13 +31,15 @@ const lastCopyAdvice =
 
 /** Resolves when all ports listen. If a part cannot start, stops the others, and rejects with a KvraftError. */
 export async function assembleServer(
-  given: ServerConfig,
+  parsed: ServerConfig,
   options: KVServerOptions,
   stopsPreparing?: AbortSignal,
 ): Promise<KVServer> {
+  const given = withStandbyServers(parsed);
   const { env = realEnv(), log = () => {} } = options;
   let config = withDirectory(given, given.dataDir);
   try {
+    refuseOpenPorts(config, () => holdsData(env.disk, config.dataDir));
     const keys = await checkBackups(config);
     await lookUpOwnNames(env, config, stopsPreparing);
     config = withDirectory(given, await prepareDirectory(env, config, log, stopsPreparing));
@@ -121,6 +125,8 @@ export async function checkServer(
   log: NonNullable<KVServerOptions["log"]>,
 ): Promise<void> {
   const env = realEnv();
+  refuseOpenPorts(config, () => holdsData(env.disk, config.dataDir));
+  withStandbyServers(config);
   try {
     await checkDirectory(env.disk, config);
   } catch (error) {

@@ -15,9 +15,10 @@ export function openHttpPort(
   log: HttpHost["log"],
   env: HttpHost["env"],
 ): HttpServer {
-  const port = new HttpServer({ ...portHostOf(server, config), settings: http, env, log });
+  const tls = server.security.httpTls;
+  const port = new HttpServer({ ...portHostOf(server, config), tls, settings: http, env, log });
   server.closeAtStop(() => port.close());
-  const protocol = server.security.tls ? "HTTPS" : "HTTP";
+  const protocol = tls ? "HTTPS" : "HTTP";
   log(
     "info",
     `serves ${protocol} on ${formatAddress(http.listen)}, for up to ${server.services.connectionsMax} connections`,

@@ -79,6 +79,10 @@ export class HealthObserver {
         ...startConditionOf(lifecycle.startState),
         ...(servingNode && this.#foundIn(servingNode)),
         CannotForward: this.#parts.forwarding?.problem,
+        MembersUnauthenticated:
+          security.letsAnybodyJoin &&
+          security.whyNoPeers === undefined &&
+          "Authentication is enabled, but any machine can bypass it by joining as a member",
         CertificateExpiring: security.warnings,
       },
       knowsLeader: servingNode?.replica.raft.leader !== undefined,

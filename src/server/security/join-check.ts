@@ -19,8 +19,9 @@ export function refusesJoin(
 ): boolean {
   if (security.letsClientsJoin) return false;
   let text: string | undefined =
+    security.whyNoPeers ??
     "only a server with the clusterKey or the peerTls of the members may join, on the port for members";
-  if (security.takesPeers && connection.hello?.role === "peer") {
+  if (security.whyNoPeers === undefined && connection.hello?.role === "peer") {
     const reader = frame.reader();
     decodeRequestHead(reader);
     const { nodeId, ...profile } = adminCalls.join.request.read(reader);

@@ -1,3 +1,4 @@
+import { isLoopbackAddress } from "../../address/address.ts";
 import type { Logger } from "../../config/config.ts";
 import {
   authenticatesPeers,
@@ -5,6 +6,7 @@ import {
   type ServerConfig,
   type TlsConfig,
 } from "../../config/config.ts";
+import { certifiedHostsOf, hasOpenPeerPort } from "../../config/exposure.ts";
 import { type Certificate, problemOfTrust } from "../../env/crypto/tls.ts";
 import { TlsFiles, type TlsSources } from "../../env/crypto/tls-files.ts";
 import { readGivenFile } from "../../env/disk/read-given-file.ts";
@@ -21,6 +23,7 @@ import { type DialCredentials, withCredentials } from "../../rpc/dial-credential
 import type { Hello, HelloRole } from "../../rpc/hello.ts";
 import type { PortSecurity } from "../../rpc/port-guard.ts";
 import { ClusterKeyFiles, type ReadFile } from "./cluster-key-files.ts";
+import { DerivedTls } from "./derived-tls.ts";
 import { DiallingCertificates } from "./dialling-certificates.ts";
 import { type CertificateExpiry, certificateWarnings, revocationListWarnings } from "./expiry-warnings.ts";
 import { problemOfName } from "./member-names.ts";
@@ -34,6 +37,7 @@ type Link = Pick<Connection, "socket" | "key" | "isOpen" | "remote" | "terminate
 /** Gives `ServerSecurity` access to the running server's member list and incoming connections. */
 export interface Guarded {
   members(): readonly Member[];
+  isAuthEnabled(): boolean;
   each(role: HelloRole, visit: (connection: Connection<ConnectionInfo>) => void): void;
 }
 
@@ -42,19 +46,27 @@ export interface Guarded {
  * connections whose credentials are no longer accepted.
  */
 export class ServerSecurity {
-  /** The TLS certificates and key for all client ports. Undefined without the setting `tls`. */
+  /** The TLS certificates and key for all client ports. Undefined unless the server is secure, or has the setting `tls`. */
   readonly tls: TlsFiles | undefined;
+  /** The same for the HTTP port. No browser trusts a derived certificate, so on loopback the port stays plain. */
+  readonly httpTls: TlsFiles | undefined;
+  /** Whether the server has `secure: true`. */
+  readonly isSecure: boolean;
   /** Whether peers must authenticate, with a cluster key or a certificate. */
   readonly authenticatesPeers: boolean;
-  /** Whether any connection can be that of a member. With TLS for clients, it must authenticate, or be allowed not to. */
-  readonly takesPeers: boolean;
-  /** Whether a server may ask to join on a client's connection. */
-  readonly letsClientsJoin: boolean;
   /**
    * The `Env` for connecting to peers: its outgoing connections use this server's cluster key and peer certificate, if any.
    */
   readonly env: Env;
   readonly #host: string;
+  /** The files of the setting `tls`. */
+  readonly #givenTls: TlsFiles | undefined;
+  /** The certificate that a secure server has issued to itself, and how to issue the next. */
+  readonly #derived: { readonly files: TlsFiles; readonly issue: () => TlsSources } | undefined;
+  /** With TLS for clients, a member must authenticate, or be allowed not to. */
+  readonly #takesPeersWithTls: boolean;
+  readonly #joinsAsClient: boolean;
+  readonly #hasOpenPeerPort: boolean;
   readonly #dialect: Dialect | undefined;
   readonly #peerTls: TlsFiles | undefined;
   /** Present if dialling needs other files or rules than listening. */
@@ -78,7 +90,7 @@ export class ServerSecurity {
     this.#host = host;
     this.#dialect = config.dialect;
     this.#log = log;
-    this.tls = tls && new TlsFiles(tls, problemOf);
+    this.#givenTls = tls && new TlsFiles(tls, problemOf);
     const peerFiles = (sources: TlsSources | undefined, check: typeof problemOf): TlsFiles | undefined =>
       sources &&
       new TlsFiles(
@@ -94,12 +106,19 @@ export class ServerSecurity {
     this.#dialling = new DiallingCertificates(config);
     const files = this.#dialTls ?? this.#peerTls;
     this.#keys = clusterKey && new ClusterKeyFiles(clusterKey, readFile, () => env.random32());
+    const derived = config.secure ? new DerivedTls(this.#keys!) : undefined;
+    const issue = () => derived!.issue(certifiedHostsOf(config));
+    this.#derived = derived && { files: new TlsFiles(issue()), issue };
+    this.isSecure = derived !== undefined;
+    this.tls = this.#givenTls ?? this.#derived?.files;
+    this.httpTls = config.http && isLoopbackAddress(config.http.listen) ? this.#givenTls : this.tls;
     this.authenticatesPeers = authenticatesPeers(config);
     const dialsAsPeer = this.authenticatesPeers || config.insecurePeers === true;
-    this.takesPeers = tls === undefined || dialsAsPeer;
-    this.letsClientsJoin = tls === undefined && !dialsAsPeer && !config.etcd?.nativeClients;
+    this.#takesPeersWithTls = tls === undefined || dialsAsPeer;
+    this.#joinsAsClient = tls === undefined && !dialsAsPeer && !config.etcd?.nativeClients;
+    this.#hasOpenPeerPort = hasOpenPeerPort(config);
     const credentials: DialCredentials = {
-      tls: files && (() => files.context),
+      ...(files === undefined ? derived?.credentials : { tls: () => files.context }),
       keys: this.#keys,
       check: (connection, { nodeId }) => {
         this.#dialled.set(connection, nodeId);
@@ -110,6 +129,26 @@ export class ServerSecurity {
     const net = { ...withCredentials(env.net, credentials), ...listening };
     this.env = dialsAsPeer ? { ...env, net } : env;
     this.#warn(servers.length);
+  }
+
+  /** Why no connection can be that of a member. Undefined if the server takes peers. */
+  get whyNoPeers(): string | undefined {
+    if (!this.#takesPeersWithTls)
+      return "this server uses TLS for clients, and takes no members until it has peerTls or clusterKey";
+    // A cluster that has several members already must still be able to repair itself.
+    return this.letsAnybodyJoin && this.#server!.members().length === 1
+      ? "this server requires a login, and takes no members until it has clusterKey or peerTls"
+      : undefined;
+  }
+
+  /** Whether authentication is enabled, although other machines could bypass it by connecting as members. */
+  get letsAnybodyJoin(): boolean {
+    return this.#hasOpenPeerPort && this.#server?.isAuthEnabled() === true;
+  }
+
+  /** Whether a server may ask to join on a client's connection. */
+  get letsClientsJoin(): boolean {
+    return this.#joinsAsClient && this.whyNoPeers === undefined;
   }
 
   /** Starts polling the certificate and key files for changes. */
@@ -126,8 +165,8 @@ export class ServerSecurity {
   /** Returns the TLS settings and cluster keys for a port that accepts `roles`: clients, peers or both. */
   ofPort(roles: readonly HelloRole[]): PortSecurity {
     const role = roles.includes("client") ? "client" : "peer";
-    const files = role === "client" ? this.tls : this.#peerTls;
-    return { tls: files && { files, role }, keys: this.#keys };
+    const files = role === "client" ? this.#givenTls : this.#peerTls;
+    return { tls: files && { files, role }, derived: this.#derived?.files, keys: this.#keys };
   }
 
   /**
@@ -136,9 +175,7 @@ export class ServerSecurity {
    */
   problemOf(connection: Link, { role, nodeId }: Hello): string | undefined {
     if (role === "client") return this.#problemOfClient(connection);
-    if (!this.takesPeers)
-      return "this server uses TLS for clients, and takes no members until it has peerTls or clusterKey";
-    return this.#problemOfPeer(connection, nodeId);
+    return this.whyNoPeers ?? this.#problemOfPeer(connection, nodeId);
   }
 
   /**
@@ -156,7 +193,7 @@ export class ServerSecurity {
 
   /** Reloads certificates and keys from the given paths. If a file is unusable, logs an error and keeps the old content. */
   reload({ tls, peerTls, clusterKey }: SecurityConfig): void {
-    if (this.tls !== undefined && tls !== undefined) this.tls.sources = tls;
+    if (this.#givenTls !== undefined && tls !== undefined) this.#givenTls.sources = tls;
     if (this.#peerTls !== undefined && peerTls !== undefined) this.#peerTls.sources = peerTls;
     if (this.#dialTls !== undefined) this.#dialTls.sources = dialSourcesOf(peerTls) ?? this.#dialTls.sources;
     if (this.#keys !== undefined && clusterKey !== undefined) this.#keys.paths = clusterKey;
@@ -172,7 +209,7 @@ export class ServerSecurity {
 
   /** Returns the expiry times of the certificates in use. For a file with several, returns the earliest time. */
   expiries(): CertificateExpiry[] {
-    const [clients, peers] = [this.tls?.context, this.#peerTls?.context];
+    const [clients, peers] = [this.#givenTls?.context, this.#peerTls?.context];
     const [dialled, standby] = [this.#dialTls?.context, this.#dialling.contextOf("standby")];
     const chainOf = (context?: TlsFiles["context"]) => [context?.own, ...(context?.ownIssuers ?? [])];
     const of = (use: CertificateExpiry["use"], certificates: readonly (Certificate | undefined)[] = []) => {
@@ -225,7 +262,11 @@ export class ServerSecurity {
     return distrust ?? (member && problemOfName(certificate, member));
   }
 
-  #problemOfClient({ socket }: Link): string | undefined {
+  #problemOfClient({ socket, key }: Link): string | undefined {
+    if (key !== undefined)
+      return this.#keys?.all.some((each) => each === key)
+        ? undefined
+        : "its cluster key is not listed any more";
     // A port that needs TLS has refused a plain connection already.
     return socket.isInProcess || !socket.isEncrypted
       ? undefined
@@ -234,13 +275,23 @@ export class ServerSecurity {
 
   #reload(isAsked: boolean): void {
     this.#dialling.reload();
-    if (this.#hasChanged("tls", this.tls, isAsked)) {
+    if (this.#hasChanged("tls", this.#givenTls, isAsked)) {
       this.#warnOfOtherHost();
-      this.#server?.each("client", (link) => this.#drop(link, this.#problemOfClient(link)));
+      this.#recheckClients();
     }
     if (this.#hasChanged("peerTls", this.#peerTls, isAsked)) this.recheckPeers();
     if (this.#hasChanged("peerTls.clientCert", this.#dialTls, isAsked)) this.recheckPeers();
-    if (this.#hasChanged("clusterKey", this.#keys, isAsked)) this.recheckPeers();
+    if (!this.#hasChanged("clusterKey", this.#keys, isAsked)) return;
+    if (this.#derived !== undefined) {
+      this.#derived.files.sources = this.#derived.issue();
+      this.#derived.files.reload();
+    }
+    this.recheckPeers();
+    this.#recheckClients();
+  }
+
+  #recheckClients(): void {
+    this.#server?.each("client", (link) => this.#drop(link, this.#problemOfClient(link)));
   }
 
   #hasChanged(setting: string, files: { reload(): boolean } | undefined, isAsked: boolean): boolean {
@@ -276,7 +327,7 @@ export class ServerSecurity {
 
   #warn(serverCount: number): void {
     this.#warnOfOtherHost();
-    if (this.tls !== undefined && this.#peerTls === undefined && serverCount > 1)
+    if (this.tls !== undefined && !this.isSecure && this.#peerTls === undefined && serverCount > 1)
       this.#log(
         "warn",
         "Clients use TLS, but the members send all data to each other unencrypted; " +

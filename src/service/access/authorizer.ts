@@ -1,22 +1,27 @@
 import { type Author, nobody } from "../../kv/command-head.ts";
-import { noRights } from "../../kv/users/granted-rights.ts";
-import type { Login } from "../../kv/users/login.ts";
+import { adminRights, noRights } from "../../kv/users/granted-rights.ts";
+import { clusterLogin, type Login } from "../../kv/users/login.ts";
 import { isPermitted, type Request, type Rights } from "../../kv/users/permissions.ts";
 import type { ReadonlyUserTable } from "../../kv/users/user-table.ts";
+import { urlAdvice } from "../../lib/advice.ts";
 import type { CallerIdentity } from "../caller.ts";
 import type { Problem } from "../command-limits.ts";
 import type { AuditLog } from "./audit-log.ts";
+import { interimLogin, keyHolderName, keyHolderUserOf } from "./key-holder.ts";
 import { missingRight } from "./missing-right.ts";
 
 /** Authorizes requests against this node's copy of the users and roles, and builds the error messages for denied ones. */
 export class Authorizer {
   /** The cluster's wall time in ms, used to detect expired tokens. A timer updates it, so requests need not read a clock. */
   wallMs = 0;
+  /** A secure server serves no anonymous client, whatever the replicated state says. */
+  readonly isSecure: boolean;
   readonly #users: ReadonlyUserTable;
   readonly #audit: AuditLog | undefined;
   readonly #isJoining: () => boolean;
 
-  constructor(users: ReadonlyUserTable, audit?: AuditLog, isJoining = () => false) {
+  constructor(users: ReadonlyUserTable, audit?: AuditLog, isJoining = () => false, isSecure = false) {
+    this.isSecure = isSecure;
     this.#users = users;
     this.#audit = audit;
     this.#isJoining = isJoining;
@@ -31,9 +36,9 @@ export class Authorizer {
     return this.#isJoining();
   }
 
-  /** Whether authentication is enabled. */
+  /** Whether clients must log in. */
   get isEnabled(): boolean {
-    return this.#users.meta.isEnabled;
+    return this.isSecure || this.#users.meta.isEnabled;
   }
 
   /** The version number of the users and roles. It grows with each change to them. */
@@ -42,7 +47,12 @@ export class Authorizer {
   }
 
   rightsOf(login: Login | undefined): Rights {
-    return this.#hasExpired(login) && this.isEnabled ? noRights : this.#users.rightsOf(login);
+    const users = this.#users;
+    if (this.isSecure) {
+      if (login?.principal === interimLogin.principal) return keyHolderUserOf(users) ? noRights : adminRights;
+      if (!users.meta.isEnabled && login?.principal !== clusterLogin.principal) return noRights;
+    }
+    return this.#hasExpired(login) && this.isEnabled ? noRights : users.rightsOf(login);
   }
 
   /** Returns undefined if the request is permitted. Otherwise returns the refusal, and records it in the audit log. */
@@ -98,6 +108,7 @@ export class Authorizer {
   }
 
   #nameOf(login: Login | undefined): string | undefined {
+    if (login?.principal === interimLogin.principal) return keyHolderName;
     return login && this.#users.withPrincipal(login.principal)?.name;
   }
 
@@ -116,6 +127,8 @@ export class Authorizer {
   }
 
   #whyNoUser(login: Login | undefined): string {
+    if (login === undefined && this.isSecure)
+      return `The cluster serves only its users; log in, or ${urlAdvice}`;
     if (login === undefined)
       return "The cluster serves only its users; log in with a name and a password, or with a certificate";
     if (this.#hasExpired(login)) return expiredText;

@@ -11,6 +11,7 @@ import type { RequestProcessor } from "../request-processor.ts";
 import { tokenLifeMs } from "./access-limits.ts";
 import type { AuditLog } from "./audit-log.ts";
 import { expiredText } from "./authorizer.ts";
+import { interimLogin, keyHolderName, keyHolderUserOf } from "./key-holder.ts";
 import type { PasswordChecks } from "./password-checks.ts";
 import { claimsOf, signToken } from "./tokens.ts";
 import { usersViewOf } from "./users-view.ts";
@@ -23,7 +24,7 @@ export interface LoginsOptions {
   readonly audit: AuditLog | undefined;
   readonly warn: (line: string) => void;
   /** Whether servers must prove that they are members, by a cluster key or by certificates. */
-  readonly checksPeers: boolean;
+  readonly checksPeers: () => boolean;
   /** The life of a new token on the ports that have no setting for it. */
   readonly tokenLifeMs?: number | undefined;
 }
@@ -31,6 +32,8 @@ export interface LoginsOptions {
 /** Where a login comes from. `certificateName` is the name in the client's certificate, if that was verified. */
 export interface LoginOrigin extends Pick<ClientConnection, "remote"> {
   readonly certificateName?: string | undefined;
+  /** Whether the client has proven the cluster key to a secure server. */
+  readonly holdsKey?: boolean;
   /** The life of a new token, if the port has a setting for it. */
   readonly tokenLifeMs?: number | undefined;
 }
@@ -55,6 +58,13 @@ const noSigningKey: Problem = {
   text: "The cluster has no key for tokens yet; try again in a moment",
 };
 
+const onlyKeyHolder: Problem = {
+  status: "ErrBusy",
+  text:
+    "This secure server serves only the holder of the cluster key until authentication is enabled. A primary enables it " +
+    "by itself, and a standby when its source does",
+};
+
 /** Handles the requests to log in, hash a password and list users. Works on any node, with any network protocol. */
 export class Logins {
   readonly #options: LoginsOptions;
@@ -73,11 +83,16 @@ export class Logins {
    */
   login(credential: Credential, origin: LoginOrigin, done: (verdict: Verdict) => void): void {
     const { service, users, audit } = this.#options;
+    if (origin.holdsKey && credential.type === "certificate") return this.#byKey(done);
     const withoutHashing = credential.type === "token" ? this.#byToken(credential.token) : undefined;
     if (withoutHashing !== undefined && "login" in withoutHashing) return done(withoutHashing);
     service.afterBarrier((isCurrent) => {
       const name = credential.type === "password" ? credential.user : origin.certificateName;
-      const user = name === undefined || credential.type === "token" ? undefined : users.byName.get(name);
+      const { isSecure } = service.authorizer;
+      if (isSecure && !users.meta.isEnabled) return done(onlyKeyHolder);
+      const isUnusable =
+        name === undefined || credential.type === "token" || (isSecure && name === keyHolderName);
+      const user = isUnusable ? undefined : users.byName.get(name);
       const settle = (verdict: Verdict) => {
         if ("login" in verdict) return done(verdict);
         const problem = isCurrent ? verdict : { ...notCurrent, text: `${verdict.text}. ${notCurrent.text}` };
@@ -142,11 +157,24 @@ export class Logins {
       const isComplete = isPermitted({ type: "list-users" }, service.authorizer.rightsOf(caller.login));
       done({
         ...usersViewOf(users, users.userOf(caller.login), isComplete),
-        ...(isComplete && { checksPeers }),
+        isEnabled: service.authorizer.isEnabled,
+        ...(isComplete && { checksPeers: checksPeers() }),
       });
     };
     if (isStale && !service.authorizer.isJoining) answer(true);
     else service.afterBarrier(answer);
+  }
+
+  /** Issues no token, because a token would outlive a replaced key. */
+  #byKey(done: (verdict: Verdict) => void): void {
+    const { users, service } = this.#options;
+    const admit = (): void => {
+      const holder = keyHolderUserOf(users);
+      done({ name: keyHolderName, token: "", lifeMs: 0, login: holder ? loginOf(holder) : interimLogin });
+    };
+    // The leader may have the holder's user already, and would then refuse the interim login.
+    if (keyHolderUserOf(users) === undefined) service.afterBarrier(admit);
+    else admit();
   }
 
   /**

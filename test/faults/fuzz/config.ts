@@ -5,7 +5,7 @@
  */
 import { readFileSync } from "node:fs";
 import { formatAddress, parseAddress } from "../../../src/address/address.ts";
-import { configText } from "../../../src/cli/endpoints.ts";
+import { configText } from "../../../src/cli/config-text.ts";
 import { parseClientConfig } from "../../../src/config/client-config.ts";
 import { peerAddressOf } from "../../../src/config/config.ts";
 import { GivenSettings } from "../../../src/config/given-settings.ts";

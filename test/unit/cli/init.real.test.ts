@@ -1,5 +1,5 @@
 import { afterAll, expect, test } from "bun:test";
-import { readdirSync, readFileSync } from "node:fs";
+import { readdirSync, readFileSync, statSync } from "node:fs";
 import { hostname } from "node:os";
 import { join } from "node:path";
 import { parse } from "yaml";
@@ -43,11 +43,16 @@ test("init asks four questions, repeats one after a wrong answer, and overwrites
     dataDir: "/srv/a: #b",
     history: { age: "7d" },
     http: { listen: "127.0.0.1:8001" },
+    secure: true,
+    clusterKey: join(path, "../cluster.key"),
   });
+  expect(statSync(join(path, "../cluster.key")).mode & 0o777).toBe(0o600);
 });
 
 test("init finds this machine in the list, and gives servers on one machine their own directories and ports", async () => {
-  expect((await written("--servers", `a.test,b.test,${hostname()}`)).me).toBe(2);
+  const open = await written("--insecure", "--servers", "a.test,b.test,c.test");
+  expect([open.me, open.secure, open.clusterKey]).toEqual(["hostname", false, undefined]);
+  expect((await written("--insecure", "--servers", `a.test:1,a.test:2,${hostname()}`)).me).toBe(2);
   const { servers: _, ...second } = await written("--servers", "[::1]:1,[::1]:2,[::1]:3", "--me", "[::1]:2");
   expect(second).toEqual({
     me: 1,
@@ -60,7 +65,7 @@ test("init finds this machine in the list, and gives servers on one machine thei
 test.each([
   ["--servers a,a,b", "different servers"],
   ["--servers 0.0.0.0", "--servers is"],
-  ["--servers a.test,b.test,c.test", "--me is missing"],
+  ["--servers a.test:1,a.test:2,c.test", "--me is missing"],
   ["--servers a,b,c --me 3", "from 0 to 2"],
   ["--servers a --data-dir ~/x", "without ~"],
   ["--servers a --http a:5001", "another port"],
@@ -76,13 +81,13 @@ test("with me: hostname, exactly one server must match the host name", async () 
     "init",
     "-",
     "--servers",
-    "db1.east,db1.west,db10",
-    "--me",
-    "hostname",
+    "db1.east,db1.west,db10,10.0.0.4",
+    "--insecure",
   );
-  const placeOn = (name: string) =>
-    parseServerConfig(out, "f", new GivenSettings({}, new Map(), name)).config.me;
-  expect(["DB1.east", "db1.west.example", "db10"].map(placeOn)).toEqual([0, 1, 2]);
+  const placeOn = (name: string, ...ips: string[]) =>
+    parseServerConfig(out, "f", new GivenSettings({}, new Map(), name, "", Infinity, () => ips)).config.me;
+  expect(["DB1.east", "db1.west.example", "db10"].map((name) => placeOn(name))).toEqual([0, 1, 2]);
+  expect([placeOn("other", "10.0.0.4"), placeOn("db10", "10.0.0.4")]).toEqual([3, 2]);
   expect(() => parseClientConfig(out, "f"), "a client on any machine can use the file").not.toThrow();
   expect(() => placeOn("db1")).toThrow('found 2 servers for the host name "db1"');
   for (const name of ["db", "db1.north", ""]) expect(() => placeOn(name)).toThrow("found 0 servers");

@@ -182,9 +182,12 @@ http: {listen: ":9001"}
     expect(world.opened?.servers).toEqual(["db1:7001"]);
   });
 
-  test.each(["$\x7bHOME}/db", "$HOME/db"])("refuses a path that begins with a variable: %s", async (dataDir) => {
-    await expect(configOf(`${start}dataDir: ${dataDir}\n`)).rejects.toThrow("kvraft expands no variables");
-  });
+  test.each(["$\x7bHOME}/db", "$HOME/db"])(
+    "refuses a path that begins with a variable: %s",
+    async (dataDir) => {
+      await expect(configOf(`${start}dataDir: ${dataDir}\n`)).rejects.toThrow("kvraft expands no variables");
+    },
+  );
 
   test.each(["./$HOME/db", "/srv/%USER%"])(
     "warns of a variable in a path, and keeps the directory: %s",

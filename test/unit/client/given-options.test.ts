@@ -98,7 +98,8 @@ test.each([
 });
 
 test("the error for a URL with a password does not show the password", () => {
-  expect(() => makeKVClient("kvraft://me:secret@a:1")).toThrow(/^(?!.*secret).*a user or a password/);
+  expect(() => clientEndsOf("kvraft://me:secret@a:1")).toThrow(/^(?!.*secret).*a user or a password/);
+  expect(() => makeKVClient("kvraft://me:secret@a:1", { token: "t" })).toThrow(/^(?!.*secret).*has a login/);
 });
 
 test("a missing configuration file is a KvraftError", () => {

@@ -1,0 +1,63 @@
+/** Lets a command that can read the configuration and the key of a secure server act as the key's holder. */
+import { readFileSync, statSync } from "node:fs";
+import { hostname } from "node:os";
+import { isLoopbackAddress } from "../address/address.ts";
+import { isServerFile } from "../config/client-config.ts";
+import type { ServerConfig } from "../config/config.ts";
+import { GivenSettings } from "../config/given-settings.ts";
+import { placesOfHost } from "../config/own-place.ts";
+import { parseServerConfig } from "../config/server-config.ts";
+import { readGivenFile } from "../env/disk/read-given-file.ts";
+import { ownIps } from "../env/net/own-ips.ts";
+import { KvraftError } from "../lib/error.ts";
+import type { DialCredentials } from "../rpc/dial-credentials.ts";
+import { ClusterKeyFiles } from "../server/security/cluster-key-files.ts";
+import { DerivedTls } from "../server/security/derived-tls.ts";
+import type { Context } from "./context.ts";
+
+export interface KeyHolder {
+  readonly credentials: DialCredentials;
+  /** The CAs that the keys give, as PEM text. */
+  readonly ca: string;
+  /** The setting `tls`, whose certificate other clients see in place of the derived one. */
+  readonly ownTls: ServerConfig["tls"];
+}
+
+/** Returns the configuration if it is that of a secure server. `text` is undefined if variables give all of it. */
+export function secureConfigOf(
+  context: Context,
+  text: string | undefined,
+  path: string,
+): ServerConfig | undefined {
+  if (text !== undefined && !isServerFile(text)) return undefined;
+  // No setting that a command uses depends on `me`, and the file may be that of another machine.
+  const given = new GivenSettings({ ...context.environment }, new Map([["me", "0"]]), "", context.homeDir);
+  const { config } = parseServerConfig(text, path, given);
+  return config.secure ? config : undefined;
+}
+
+/** Whether a file that nobody has named may be used. Another user's file could name that user's servers. */
+export function isOwnServerFile(path: string, { servers }: ServerConfig): boolean {
+  const isListed = placesOfHost(servers, hostname(), ownIps).length > 0 || servers.some(isLoopbackAddress);
+  const { uid } = statSync(path);
+  return isListed && (uid === 0 || uid === process.getuid?.() || uid === serviceUid());
+}
+
+/** Throws a KvraftError (CONFIG) if a key cannot be read. */
+export function keyHolderOf({ clusterKey = [], tls }: ServerConfig): KeyHolder {
+  try {
+    const random32 = (): number => crypto.getRandomValues(new Uint32Array(1))[0]!;
+    const derived = new DerivedTls(new ClusterKeyFiles(clusterKey, readGivenFile, random32));
+    return { credentials: derived.credentials, ca: derived.ca, ownTls: tls };
+  } catch (error) {
+    if (!(error instanceof KvraftError)) throw error;
+    throw new KvraftError(
+      error.code,
+      `${error.message}. Run this command as the server's user, or set KVRAFT_URL`,
+    );
+  }
+}
+
+function serviceUid(): number {
+  return Number(/^kvraft:[^:]*:(\d+):/m.exec(readFileSync("/etc/passwd", "utf8"))?.[1]);
+}

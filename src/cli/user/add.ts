@@ -1,0 +1,86 @@
+import { formatClientUrl } from "../../client/client-url.ts";
+import { KVError } from "../../client/kv-error.ts";
+import { equalBytes, toUtf8 } from "../../lib/bytes.ts";
+import { defineCommand, usageError } from "../args.ts";
+import { exitStatusOfChange } from "../auth/admin-command.ts";
+import type { Client } from "../context.ts";
+import { exitStatus } from "../exit-status.ts";
+import { printDone } from "../output/output.ts";
+import { withClient } from "../with-client.ts";
+import { noPasswordFlag, passwordAdvice, passwordSourceOf, userArgument } from "./new-password.ts";
+import { clusterUrlOf, drawPassword } from "./user-url.ts";
+
+export const userAddCommand = defineCommand({
+  name: "user add",
+  foreignNames: ["user create"],
+  summary: "Add a user",
+  usage: "<user>",
+  argumentsMin: 1,
+  argumentsMax: Number.POSITIVE_INFINITY,
+  flags: [
+    {
+      name: "prefix",
+      value: "PREFIX",
+      summary: "let the user read and write these keys, by a role of the same name",
+    },
+    { name: "url", summary: "draw a password, and print a URL for KVRAFT_URL with it" },
+    noPasswordFlag,
+  ],
+  details: [
+    "Without --prefix, the new user may use no keys until kvraft user grant gives the user a role.",
+    "The URL has the servers, the login and the CA. It is a secret, and is printed only once.",
+    passwordAdvice,
+    "",
+    exitStatusOfChange,
+  ].join("\n"),
+  examples: [
+    "kvraft user add shop --prefix shop/ --url",
+    "kvraft user add alice",
+    "kvraft user add backup --no-password",
+  ],
+  async run(context, call): Promise<number> {
+    const { flags, settings } = call;
+    const user = userArgument(call, userAddCommand);
+    const prefix = flags.get("prefix")?.toString();
+    if (prefix !== undefined && /(^|[\p{L}\p{N}*])$/u.test(prefix))
+      throw usageError(
+        `--prefix ${JSON.stringify(prefix)} does not end with a separator, as shop/ does; to cover all keys that begin ` +
+          "with it, use kvraft role grant",
+        userAddCommand,
+      );
+    if (flags.has("url") && flags.has("no-password"))
+      throw usageError("--url draws a password, so it does not go with --no-password", userAddCommand);
+    const passwordOf = flags.has("url")
+      ? drawPassword
+      : passwordSourceOf(context, call, userAddCommand, user);
+    return withClient(context, settings, async (client) => {
+      const cluster = flags.has("url") ? await clusterUrlOf(context, settings, client) : undefined;
+      const password = await passwordOf();
+      if (prefix !== undefined) await addOwnRole(client, user, prefix);
+      await client.users.add(user, password);
+      if (prefix !== undefined) await client.users.grant(user, user);
+      const url = cluster && formatClientUrl({ ...cluster, login: { user, password: password! } });
+      printDone(context, settings, url ?? "OK", { ok: true, ...(url && { url }) });
+      return exitStatus.done;
+    });
+  },
+});
+
+/** Takes a role that an interrupted command or a deleted user has left, unless that would give more than the prefix. */
+async function addOwnRole({ users, roles }: Client, name: string, prefix: string): Promise<void> {
+  const refuse = (why: string) =>
+    new KVError("done", "ErrUsers", `Cannot add the user ${JSON.stringify(name)}: ${why}`);
+  const all = await users.list();
+  if (all.some((user) => user.name === name)) throw refuse("the user exists");
+  const role = await roles.show(name);
+  const isOwn =
+    role?.permissions.every(
+      (permission) => "prefix" in permission && equalBytes(permission.prefix, toUtf8(prefix)),
+    ) !== false;
+  if (!isOwn || all.some((user) => user.roles.includes(name)))
+    throw refuse(
+      "a role of this name is in use; choose another name, or leave out --prefix and grant a role",
+    );
+  if (role === undefined) await roles.add(name);
+  await roles.grant(name, "readwrite", { prefix });
+}

@@ -1,0 +1,42 @@
+/** The URL that gives an application its servers, its login and its CAs. */
+import { customAlphabet } from "nanoid";
+import { parseAddress } from "../../address/address.ts";
+import { tryConnect } from "../../client/client-ends.ts";
+import type { ClientUrl } from "../../client/client-url.ts";
+import { TlsFiles } from "../../env/crypto/tls-files.ts";
+import { KvraftError } from "../../lib/error.ts";
+import type { Client, Context, Settings } from "../context.ts";
+import { resolveEndpoints } from "../endpoints.ts";
+
+/** Returns a password of 142 random bits, which needs no escaping in a URL or a shell. */
+export const drawPassword: () => string = customAlphabet(
+  "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz",
+  24,
+);
+
+/** Returns the cluster's URL without a login. Call it before any change, because it throws if the URL would not work. */
+export async function clusterUrlOf(context: Context, settings: Settings, client: Client): Promise<ClientUrl> {
+  const endpoints = await resolveEndpoints(context, settings);
+  const { keyHolder, tls, timeoutMs } = endpoints;
+  const listed = (await client.members()).members.flatMap(({ address }) => parseAddress(address) ?? []);
+  const servers = listed.length > 0 ? listed : endpoints.servers;
+  if (keyHolder !== undefined && keyHolder.ownTls === undefined)
+    return { servers, tls: { ca: keyHolder.ca } };
+  if ((keyHolder ?? tls) === undefined) return { servers };
+  const noCa = (why: string) =>
+    new KvraftError(
+      "USAGE",
+      `Cannot make a URL: ${why}; give the CA of the servers' certificates with --cacert`,
+    );
+  if (tls?.insecureSkipVerify) throw noCa("this command trusts any server");
+  const ca = tls?.ca && new TlsFiles({ ca: tls.ca }).context.options.ca!.join("\n");
+  const trusted = ca ? { ca } : {};
+  // The key's holder has verified the derived certificate, and not the one that the application will see.
+  if (keyHolder !== undefined && keyHolder.ownTls?.clientAuth !== "required") {
+    const results = await Promise.all(servers.map((server) => tryConnect(server, timeoutMs, trusted)));
+    await Promise.all(results.map((result) => result.ok && result.end.close()));
+    const failures = results.flatMap((result) => (result.ok ? [] : result.text));
+    if (failures.length === results.length) throw noCa(failures[0]!);
+  }
+  return { servers, tls: trusted };
+}
