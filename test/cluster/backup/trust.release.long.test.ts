@@ -110,8 +110,8 @@ test("a restore asks although production's branch has ended several chains ago, 
   site.destroy();
   while (copy.count("made the backup") < 3) await copy.put("more").then(() => store.run(500));
   const question = await refusalOf(store.restore());
-  expect(question).toContain("the backups have two histories");
-  expect(await answersTo(store, question)).toContainAllValues(["production", "copy"]);
+  expect(question).toContain("the backups are of 2 clusters");
+  expect(new Set(await answersTo(store, question))).toEqual(new Set(["production", "copy"]));
 });
 
 test("a restore asks when only the copy still has the moment", async () => {

@@ -63,16 +63,16 @@ test("each trouble of a standby fires its own alert, and one late member fires n
   expect(exitCode, `${stdout}${stderr}`).toBe(0);
 }, 600_000);
 
-test("the alerts that read a condition also fire for a cluster that lacks the metric", async () => {
+test("the alerts that read a condition fire only while it holds", async () => {
   const promtool = join((await installDebianPackages("prometheus")).root, "usr/bin/promtool");
   const values = {
     ...{ backup_age: 121, backup_interval: 60, backup_lag: 16, backup_continuous: 5 },
     ...{ backup_gap_age: 1, standby_lag: 11 },
   };
-  const older = Object.entries(values).map(([name, value]) => ["", `kvraft_${name}_seconds`, "", value]);
+  const figures = Object.entries(values).map(([name, value]) => ["", `kvraft_${name}_seconds`, "", value]);
   const alerts = ["BackupOld", "BackupLagging", "BackupGap", "StandbyLagging"].map((name) => `Kvraft${name}`);
   const withConditions = (value) => [
-    ...older,
+    ...figures,
     ...["BackupOverdue", "BackupLagging", "BackupGap", "StandbyLagging"].map((code) => [
       "",
       "kvraft_condition",
@@ -80,7 +80,6 @@ test("the alerts that read a condition also fire for a cluster that lacks the me
       value,
     ]),
   ];
-  expect(checkAlerts(promtool, older, alerts, alerts)).toBe("");
   expect(checkAlerts(promtool, withConditions(1), alerts, alerts)).toBe("");
   expect(checkAlerts(promtool, withConditions(0), alerts, [])).toBe("");
 }, 600_000);

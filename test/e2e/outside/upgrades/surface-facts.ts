@@ -5,7 +5,7 @@ import { installOnce } from "../../../support/processes/install.ts";
 import { freePorts } from "../../../support/processes/ports.ts";
 import { temporaryDirectory } from "../../../support/processes/processes.ts";
 import { hangMs, until } from "../../../support/wait.ts";
-import { programOf } from "../release-programs.ts";
+import { notFinalized, programOf } from "../release-programs.ts";
 import { commandLines, etcdRequests, files, httpRequests, offlineLines } from "./surface-calls.ts";
 
 /** Fields that depend on the load of the machine or on its disk. The library's types and OpenAPI cover them. */
@@ -50,7 +50,7 @@ async function observedFacts(binary: string): Promise<string[]> {
     nodes: 1,
     timings: {},
     etcd: {},
-    settings: { http: { listen: http } },
+    settings: { ...notFinalized, http: { listen: http } },
   });
   for (const [name, text] of Object.entries(files)) await Bun.write(`${cluster.directory}/${name}`, text);
   cluster.servers[0].binary = binary;
