@@ -7,7 +7,7 @@ import { durationPattern, parseDurationWithUnit } from "../../../config/units.ts
 import { usageDepthMax } from "../../../kv/reports/usage-page.ts";
 import { type Bytes, fromHex, fromUtf8, fromUtf8Strict } from "../../../lib/bytes.ts";
 import { badRequest, quoted } from "../../http1/http-error.ts";
-import { parseTtlMs, wantedTtl } from "../../json/ttl.ts";
+import { parseTtlMs } from "../../json/ttl.ts";
 import { listRowsDefault, listRowsMax, lockWaitMsMax } from "../api-limits.ts";
 
 interface Parameter<Value> {
@@ -116,7 +116,7 @@ export const parameters = {
   ttl: {
     description: "The TTL, such as 10s. A put with keep does not change the TTL of the key.",
     schema: { type: "string", pattern: `^(keep|${durationPattern})$`, examples: ["10s"] },
-    wanted: wantedTtl,
+    wanted: "a duration with a unit, from 10ms to 10 years, such as 30s",
     parse: (text): number | "keep" | undefined => (text === "keep" ? text : parseTtlMs(text)),
   },
   wait: {

@@ -212,7 +212,7 @@ test("the metrics count HTTP, in the format that Accept asks for", async () => {
 
 test.each([
   ["PUT /v1/kv/a?tll=1s", 400, "unknown parameter"],
-  ["PUT /v1/kv/a?ttl=60", 400, "10 years with its unit"],
+  ["PUT /v1/kv/a?ttl=60", 400, "a duration with a unit"],
   ["GET /v1/kv?prefx=a", 400, "did you mean prefix?"],
   ["GET /v1/kv?limit=0", 400, "from 1 to 10000"],
   ["GET /v1/kv?limit=1&limit=2", 400, "twice"],
