@@ -140,7 +140,7 @@ test("a server with TLS and without authenticated peers takes no peer and no new
     "takes no members",
   );
   const result = await (await stage.connect(node.port, alice)).call(method.join, () => {}, 20_000);
-  expect(result.ok && Buffer.from(result.body).toString()).toContain("only a server with the clusterKey");
+  expect(result.ok && Buffer.from(result.body).toString()).toContain("until it has peerTls or clusterKey");
 });
 
 test("openssl s_client is refused without a certificate and with TLS 1.1, and gets no session to resume", async () => {

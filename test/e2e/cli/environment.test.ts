@@ -33,6 +33,7 @@ function start(name: string, ...flags: string[]) {
         KVRAFT_ME: String(at % 3),
         KVRAFT_LISTEN: `0.0.0.0:${ports[at]}`,
         KVRAFT_PEERLISTEN: `0.0.0.0:${peerPorts[at]}`,
+        KVRAFT_SECURE: "false",
         KVRAFT_DATADIR: join(directory, name),
         KVRAFT_LIMITS_VALUEBYTES: "1KiB",
       }),

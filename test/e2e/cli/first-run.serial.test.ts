@@ -98,9 +98,6 @@ test("short forms start a server, which refuses a start from another directory",
   await using user = newcomer();
   await user.run("printf 'servers: [localhost]\\nhttp: 8001\\n' > cfg.yml");
   expect(await user.start("kvraft server cfg.yml")).not.toMatch(/beside| error /);
-  const report = (await user.run("kvraft upgrade status")).replaceAll(/\s+/g, " ");
-  for (const form of ["me: 0", "localhost:5001 in servers", 'http: {listen: "127.0.0.1:8001"}'])
-    expect(report).toContain(`write the long form ${form} before a rollback`);
   await user.stop();
   await user.run("mkdir other; cd other");
   expect(await user.run("kvraft server ../cfg.yml 2>&1 || true")).toContain(

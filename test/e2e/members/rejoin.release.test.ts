@@ -176,8 +176,8 @@ test("init --rejoin makes a key, which the next server takes", async () => {
   const [cwd, other] = [temporaryDirectory(), temporaryDirectory()];
   const flags = ["--servers", "10.0.0.1,10.0.0.2,10.0.0.3", "--rejoin", "--yes"];
   const first = await kvraft(["init", ...flags, "--me", "0"], { cwd });
-  expect(first.stderr).toContain("Copy it to the other machines");
-  expect(first.stdout).toContain("kvraft form -e");
+  expect(first.stderr).toContain("all servers need this same file");
+  expect(first.stdout).toContain("kvraft form\n");
   const key = join(cwd, "cluster.key");
   expect(statSync(key).mode & 0o777).toBe(0o600);
   expect((await kvraft(["init", ...flags, "--me", "1", "--cluster-key", key], { cwd: other })).code).toBe(0);

@@ -56,7 +56,10 @@ test.skipIf(!canName)(
     await using cluster = new Cluster({ wrapper: withNames });
     const servers = cluster.ports.map((port, at) => ({ ip: `db${at + 1}.test`, port }));
     for (const [me, server] of cluster.servers.entries())
-      writeFileSync(server.configPath, JSON.stringify({ me, servers, dataDir: cluster.dataDir(me) }));
+      writeFileSync(
+        server.configPath,
+        JSON.stringify({ me, servers, secure: false, dataDir: cluster.dataDir(me) }),
+      );
     for (const server of cluster.servers) server.start();
     const env = { clock: new BunClock(), net: new LocalNames() };
     const patient = cluster.client({ env, timeoutMs: hangMs });

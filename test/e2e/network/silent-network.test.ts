@@ -123,7 +123,10 @@ async function startOn(machines: RoutedNetwork): Promise<{ report: Report; leade
     const dataDir = join(directory, `data${me}`);
     mkdirSync(dataDir);
     const path = join(directory, `server${me}`);
-    writeFileSync(`${path}.yml`, JSON.stringify({ me, servers, dataDir, timings: { electionMax: "600ms" } }));
+    writeFileSync(
+      `${path}.yml`,
+      JSON.stringify({ me, servers, secure: false, dataDir, timings: { electionMax: "600ms" } }),
+    );
     return new ServerProcess(`${path}.yml`, `${path}.txt`, machines.on(me));
   });
   for (const server of processes) server.start();

@@ -2,7 +2,6 @@
 import { afterAll, expect, test } from "bun:test";
 import { mkdirSync, readdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { makeKVClient } from "../../../src/client/kv-client.ts";
 import { binary, cleanEnvironment, kvraft } from "../../support/processes/binary.ts";
 import { freePorts } from "../../support/processes/ports.ts";
 import { cleanUp, temporaryDirectory } from "../../support/processes/processes.ts";
@@ -18,8 +17,8 @@ function configured(settings = {}) {
   return { directory, path, port };
 }
 
-/** Runs a server until it is ready or has failed, then runs `meanwhile`, and returns the log. */
-async function logOfStart(path, cwd, meanwhile = async () => {}) {
+/** Runs a server until it is ready or has failed, and returns the log. */
+async function logOfStart(path, cwd) {
   await using server = Bun.spawn([binary, "server", "--exit-with-stdin", path], {
     cwd,
     env: cleanEnvironment(),
@@ -31,7 +30,6 @@ async function logOfStart(path, cwd, meanwhile = async () => {}) {
     for await (const chunk of server.stderr) log += Buffer.from(chunk);
   })();
   await until("it is ready or has ended", () => log.includes("ready:") || server.exitCode !== null);
-  await meanwhile();
   server.kill();
   await read;
   return log;
@@ -87,16 +85,14 @@ test("a server keeps the data of its working directory, and warns if other data 
   for (const text of [warning, "ready:"]) expect(log).toContain(text);
 });
 
-test("a server that other machines can reach warns until authentication is enabled", async () => {
-  const { directory, path, port } = configured((port) => ({ listen: `0.0.0.0:${port}` }));
-  const warning = `Authentication is not enabled, and other machines can reach 0.0.0.0:${port}`;
-  const log = await logOfStart(path, directory, async () => {
-    const client = makeKVClient(`127.0.0.1:${port}`);
-    await client.users.add("root", "a long password");
-    await client.users.grant("root", "admin");
-    await client.auth.enable();
-    await client.close();
-  });
-  expect(log).toContain(warning);
-  expect(await logOfStart(path, directory)).not.toContain(warning);
+test("a server that other machines can reach starts without a warning once secure is chosen", async () => {
+  const listening = (more) => configured((port) => ({ listen: `0.0.0.0:${port}`, ...more }));
+  const undecided = listening({});
+  expect(await logOfStart(undecided.path, undecided.directory)).toContain(
+    `other machines can reach 0.0.0.0:${undecided.port}, and the setting secure is missing`,
+  );
+  const { directory, path } = listening({ secure: false });
+  const log = await logOfStart(path, directory);
+  expect(log).toContain("ready:");
+  expect(log).not.toContain(" warn ");
 });

@@ -106,6 +106,7 @@ describe("a start that may succeed later ends with status 3, after which systemd
     const env = {
       KVRAFT_ME: "0",
       KVRAFT_SERVERS: servers,
+      KVRAFT_SECURE: "false",
       KVRAFT_DATADIR: `${temporaryDirectory()}/data`,
       ...variables,
     };

@@ -31,7 +31,9 @@ test("three servers listen where DNS leads, and not on a link-local address", as
   expect(await shells[0].run("getent ahosts db1")).toContain("fe80:");
   await shells[0].run(nameServer('(name) => (/^db\\d$/.test(name) ? "10.9.0." + name[2] : "NXDOMAIN")'));
   for (const shell of shells)
-    await shell.run("printf 'servers: [db1, db2, db3]\\nme: hostname' > c.yml; kvraft server c.yml 2> log &");
+    await shell.run(
+      "printf 'servers: [db1, db2, db3]\\nme: hostname\\nsecure: false' > c.yml; kvraft server c.yml 2> log &",
+    );
   expect(await shells[1].run("kvraft health -e db1:5001 --wait 60s")).toStartWith("healthy: 3 of 3");
   expect(await shells[0].run("cat log")).toContain("listens on db1:5001 (10.9.0.1);");
 });
@@ -39,14 +41,15 @@ test("three servers listen where DNS leads, and not on a link-local address", as
 test("the commands that init prints work for a name that only myhostname knows", async () => {
   const [shell] = await shellsOn(1);
   const steps = await shell.run("kvraft init --servers db1 --yes");
-  const [start, put, get] = steps.match(/kvraft (server|put|get) .*/g);
+  const [start, status, admit] = steps.match(/kvraft (server|status|user)\b.*/g);
   await shell.run(`${start} 2> log & until grep -q ready: log; do sleep 0.1; done`);
-  expect(await shell.run(`${put}; ${get}`)).toBe("OK\nhello\n");
+  expect(await shell.run(status)).toContain("leader");
+  expect(await shell.run(`KVRAFT_URL=$(${admit}) kvraft put shop/tea 3`)).toBe("OK\n");
 });
 
 test("three servers of one machine find each other by a name that only myhostname knows", async () => {
   const [shell] = await shellsOn(1);
-  await shell.run(`echo 'servers: [db1:5001, db1:5002, db1:5003]' > c.yml
+  await shell.run(`echo '{servers: [db1:5001, db1:5002, db1:5003], secure: false}' > c.yml
     for me in 0 1 2; do kvraft server c.yml --me $me 2> log$me & done`);
   expect(await shell.run("kvraft health -e db1:5001 --wait 60s")).toStartWith("healthy: 3 of 3");
 });

@@ -1,5 +1,6 @@
 // Goal: a server listens where its name leads, on the machines that users have. Fedora is in test/e2e/outside/fedora.landing.test.ts.
 import { afterAll, describe, expect, test } from "bun:test";
+import { join } from "node:path";
 import { cleanUp } from "../../support/processes/processes.ts";
 import { followReadmeWithoutMake } from "../manual/readme-reader.ts";
 import { shellOn } from "./machine-shell.ts";
@@ -8,7 +9,7 @@ import { canMakeMachines, makeMachines, otherMachines, profiles } from "./machin
 afterAll(cleanUp);
 
 const serve = (settings: string) =>
-  `printf '${settings}' > cfg.yml; kvraft server cfg.yml 2> log & until grep -q 'listens on\\| error ' log; do sleep 0.1; done`;
+  `printf '${settings}' > cfg.yml; KVRAFT_SECURE=false kvraft server cfg.yml 2> log & until grep -q 'listens on\\| error ' log; do sleep 0.1; done`;
 const listeners = "ss -ltnH | awk '{print $4}' | sort | xargs";
 
 describe.skipIf(!canMakeMachines)("on stock machines", () => {
@@ -66,7 +67,9 @@ describe.skipIf(!canMakeMachines)("on stock machines", () => {
     await shell.run(serve("servers: [web]"));
     expect(await shell.run(`export LC_ALL=C; ${listeners}`)).toBe("10.9.0.1:5001 [fd00:9::1]:5001\n");
     const start = (name: string) =>
-      shell.run(`echo 'servers: [${name}]' > own.yml; KVRAFT_DATADIR=own kvraft server own.yml; echo $?`);
+      shell.run(
+        `echo 'servers: [${name}]' > own.yml; KVRAFT_SECURE=false KVRAFT_DATADIR=own kvraft server own.yml; echo $?`,
+      );
     expect(await start("gone")).toMatch(/gone:5001 \(10.9.0.78\): this machine has no such address.*\n3\n$/);
     expect(await start("nowhere")).toMatch(/nowhere:5001: the host is unknown.*\n3\n$/);
   });
@@ -96,14 +99,14 @@ describe.skipIf(!canMakeMachines)("on stock machines", () => {
       "OK\n[::1]:5001\n",
     );
     expect(await shell.run("kill $server; wait $server; kvraft doctor kvraft.yml; echo $?")).toEndWith(
-      '"data/server1" is whole\n0\n',
+      '/data/server1" is whole\n0\n',
     );
     await shell.run("head -c 2000000 /dev/zero > large; iconv -t UTF-16 kvraft.yml > wide.yml");
     await shell.run("kvraft snapshot keygen backup.key");
     for (const file of ["data/server1/identity", "large", "backup.key"])
       expect(await shell.run(`kvraft doctor -o json ${file}`)).toContain("NOT_FOUND");
     for (const file of ["wide.yml", "<(cat kvraft.yml)"])
-      expect(await shell.run(`kvraft doctor ${file}`)).toEndWith('"data/server1" is whole\n');
+      expect(await shell.run(`kvraft doctor ${file}`)).toEndWith('/data/server1" is whole\n');
     const shared = "echo 'servers: [a:1, b:1]' > shared.yml; kvraft doctor shared.yml --me";
     expect(await shell.run(`${shared} 0`)).toEndWith('"data/server1" is whole\n');
     expect(await shell.run(`${shared} 1`)).toContain('"data/server2": there is no such directory');
@@ -123,8 +126,10 @@ describe.skipIf(!canMakeMachines)("on stock machines", () => {
   test("the files of init form a cluster of names that have only IPv6", async () => {
     const machines = await makeMachines(profiles.Debian, 3, otherMachines(3, "fd00:9::"));
     const shells = machines.map((each) => shellOn(each));
-    for (const shell of shells)
-      await shell.run("kvraft init --servers db1,db2,db3 --yes; kvraft server kvraft.yml 2> log &");
+    const key = join(machines[0].directory, "cluster.key");
+    for (const [at, shell] of shells.entries())
+      await shell.run(`kvraft init --servers db1,db2,db3 --yes ${at === 0 ? "" : `--cluster-key ${key}`}
+        kvraft server kvraft.yml 2> log &`);
     expect(await shells[0].run("kvraft health -e db2:5001 --wait 60s")).toStartWith("healthy: 3 of 3");
   });
 });

@@ -51,7 +51,7 @@ export class Server {
   start(...flags: string[]): void {
     const stderr = openSync(join(this.directory, `${++this.#startCount}.log`), "w");
     const command = [...this.launcher, this.program, "server", "cfg.yml", ...flags];
-    this.#child = track(Bun.spawn(command, { stderr, env: cleanEnvironment() }));
+    this.#child = track(Bun.spawn(command, { stderr, env: cleanEnvironment({ KVRAFT_SECURE: "false" }) }));
   }
 
   async stop(signal: "SIGTERM" | "SIGKILL" = "SIGTERM"): Promise<void> {

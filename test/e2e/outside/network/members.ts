@@ -47,7 +47,9 @@ export class Member {
   async start(): Promise<void> {
     const { env = {} } = this.options;
     const command = this.system === "etcd" ? await this.#etcd() : withFaults(this.#kvraft(), env);
-    this.#process = background([...this.machine.launcher, ...command], { env: { ...process.env, ...env } });
+    this.#process = background([...this.machine.launcher, ...command], {
+      env: { ...process.env, KVRAFT_SECURE: "false", ...env },
+    });
   }
 
   async stop(signal = "SIGKILL"): Promise<void> {

@@ -69,7 +69,7 @@ export function launch(program: string, member: Member) {
   // A server must not outlive a test that is killed.
   const command = ["setpriv", "--pdeathsig=KILL", program, ...words];
   const stderr = Bun.file(`${member.dataDir}.log`);
-  return Bun.spawn(command, { env: cleanEnvironment(), stdout: "ignore", stderr });
+  return Bun.spawn(command, { env: cleanEnvironment({ KVRAFT_SECURE: "false" }), stdout: "ignore", stderr });
 }
 
 /** Copies the directories of a situation from `fixtures` into `work`, and returns the server and the others that run. */
