@@ -224,7 +224,7 @@ function Pages({ usersOn, user, writesAllowed }: Access) {
         {shown === "Keys" && <KeysPage query={query} />}
         {shown === "Watch" && <WatchPage asked={scopeInAddress(query, "prefix") ?? allKeys} />}
         {shown === "Locks" && <LocksPage status={cluster.data?.status} />}
-        {shown === "Users" && <UsersPage usersOn={usersOn} />}
+        {shown === "Users" && <UsersPage usersOn={usersOn} user={user} />}
         {shown === "Activity" && (
           <ActivityPage prefix={query.get("prefix") ?? ""} status={cluster.data?.status} />
         )}

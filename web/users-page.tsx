@@ -2,7 +2,7 @@ import { useMemo, useState } from "preact/hooks";
 import { OwnPermissions } from "./access/own-permissions.tsx";
 import type { Permission } from "./access/rights.ts";
 import { useRights } from "./access/use-rights.ts";
-import { read, request, sendJson } from "./api.ts";
+import { read, request, sendJson, setToken } from "./api.ts";
 import { bytesIn, keyIn, unescaped } from "./byte-text.ts";
 import { ChangeButton, Choice, Field, Select, type Submit } from "./parts/controls.tsx";
 import { Card, PageHead, Problem, Table } from "./parts/layout.tsx";
@@ -23,13 +23,13 @@ const admin = "admin";
 
 const pathOf = (...parts: string[]) => parts.map(encodeURIComponent).join("/");
 
-export function UsersPage({ usersOn }: { usersOn: boolean }) {
+export function UsersPage({ usersOn, user }: { usersOn: boolean; user: string | undefined }) {
   const { isAdmin } = useRights();
   // Preact skips an element that stays the same. Each status would otherwise draw thousands of rows again.
   const tables = useMemo(() => <UsersAndRoles usersOn={usersOn} />, [usersOn]);
   return (
     <>
-      <PageHead title="Users and roles" />
+      <PageHead title="Users and roles">{user !== undefined && <OwnPassword />}</PageHead>
       {isAdmin ? (
         tables
       ) : (
@@ -123,6 +123,32 @@ function NewUser() {
     >
       <Field label="Name" name="name" required />
       <PasswordFields />
+    </ChangeButton>
+  );
+}
+
+function OwnPassword() {
+  const submit: Submit = async (field) => {
+    await sendJson("PUT", "auth/password", { present: field("present"), password: passwordIn(field) });
+    setToken(undefined);
+  };
+  return (
+    <ChangeButton
+      writes={false}
+      label="Change my password"
+      title="Change my password"
+      verb="Change"
+      submit={submit}
+    >
+      <Field
+        label="Present password"
+        name="present"
+        type="password"
+        autocomplete="current-password"
+        required
+      />
+      <PasswordFields />
+      <p>All your logins end, and you log in again.</p>
     </ChangeButton>
   );
 }

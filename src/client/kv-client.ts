@@ -353,7 +353,18 @@ export class KVClient extends KeyClient implements KeySpace {
     traceMethods(Lease, "lease.", ["revoke"]);
     traceMethods(Registration, "registration.", ["update", "release"]);
     traceMethods(Leases, "leases.", ["grant", "renew", "revoke", "show"]);
-    traceMethods(Users, "users.", ["add", "setPassword", "delete", "grant", "revoke", "list", "show"]);
+    traceMethods(Users, "users.", [
+      "add",
+      "setPassword",
+      "rotatePassword",
+      "finishRotation",
+      "changeOwnPassword",
+      "delete",
+      "grant",
+      "revoke",
+      "list",
+      "show",
+    ]);
     traceMethods(Roles, "roles.", ["add", "delete", "grant", "revoke", "list", "show"]);
     traceMethods(Auth, "auth.", ["enable", "disable", "status", "login"]);
     traceMethods(StandbyControl, "standby.", ["plan", "promote", "abort", "detach", "verify"]);

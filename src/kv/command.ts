@@ -80,7 +80,13 @@ export type LogCommand =
  * operations, so that the type byte alone shows which level a server needs to apply the command. An older server does not
  * know the type, and reports that it must be upgraded.
  */
-type EncodedType = LogCommand["type"] | "timed-transaction" | "wide-transaction" | "wide-users" | "root-role";
+type EncodedType =
+  | LogCommand["type"]
+  | "timed-transaction"
+  | "wide-transaction"
+  | "wide-users"
+  | "root-role"
+  | "passwords";
 
 /**
  * The number of each type in an encoded command. Logs contain these numbers: a number never changes, and is never used for
@@ -106,6 +112,7 @@ const typeNumbers: Record<EncodedType, number> = {
   backups: 16,
   role: 17,
   follow: 18,
+  passwords: 19,
 };
 const typesByNumber: readonly (EncodedType | undefined)[] = typesInOrder();
 
@@ -133,6 +140,7 @@ const typeLevels: Record<EncodedType, number> = {
   backups: 8,
   role: 8,
   follow: 8,
+  passwords: 9,
 };
 
 /** Maps a command's type byte to the feature level that the command needs. An unknown type maps to Infinity. */
@@ -353,6 +361,7 @@ function decodeBody(type: EncodedType, reader: ByteReader): LogCommand {
       return new ExpireCommand(reader);
     case "users":
     case "root-role":
+    case "passwords":
     case "wide-users": {
       const command = new UsersCommand(reader);
       checkType(type, levelOfUserChange(command.change));
@@ -398,6 +407,7 @@ function checkBody(type: EncodedType, reader: ByteReader): void {
       return checkExpire(reader);
     case "users":
     case "root-role":
+    case "passwords":
     case "wide-users":
       return checkType(type, levelOfUserChange(decodeUserChange(reader)));
     case "sweep":
@@ -417,7 +427,7 @@ function checkBody(type: EncodedType, reader: ByteReader): void {
 }
 
 function typeOfUserChange(change: UserChange): EncodedType {
-  return (["users", "wide-users", "root-role"] as const).find(
+  return (["users", "wide-users", "root-role", "passwords"] as const).find(
     (type) => typeLevels[type] === levelOfUserChange(change),
   )!;
 }

@@ -67,13 +67,16 @@ export const backupRecordLevel = 8;
 /** From this feature level on, a cluster has a role, and can be a standby or its source. */
 export const standbyLevel = 8;
 
+/** From this feature level on, a user can have two passwords during a rotation, and can change their own. */
+export const passwordsLevel = 9;
+
 /** The feature level that a cluster needs for the command `test`. Only tests start servers that support this level. */
 export const testLevel: FeatureLevel = supportedLevel + 1;
 
 /** The first supported release of each level, from `minSupportedLevel` on, and what each later level adds for users. */
 const releases: Readonly<Record<FeatureLevel, { readonly version: string; readonly adds?: string }>> = {
   [minSupportedLevel]: { version: minSupportedRelease },
-  9: { version: "0.16.0", adds: "the replicated features of 0.16.0" },
+  9: { version: "0.16.0", adds: "password rotation" },
 };
 
 /** Returns the oldest release that can be a member at this level. Undefined if this build knows none. */

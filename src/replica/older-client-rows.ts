@@ -1,6 +1,7 @@
 import type { FeatureLevel } from "../kv/feature-level.ts";
-import { metaKey } from "../kv/keys.ts";
+import { metaKey, usersPrefix } from "../kv/keys.ts";
 import { encodeMeta, readMeta } from "../kv/meta.ts";
+import { decodeUserRow, encodeUserRow } from "../kv/users/user-rows.ts";
 import { decodeRows, writeRow } from "../leveldb/install/row-chunk.ts";
 import { decodeRecord, encodeRecord } from "../leveldb/record.ts";
 import { type Bytes, equalBytes } from "../lib/bytes.ts";
@@ -9,14 +10,28 @@ import { ByteWriter } from "../lib/codec.ts";
 /**
  * Returns a chunk of a snapshot for a client of the previous release, which refuses a meta row above its own `level`.
  *
- * The other rows stay as they are. A client copies those that it knows byte for byte, and stops at any other, so its
+ * A user keeps only the newer password of a rotation, because that release cannot read the row otherwise. The other rows
+ * stay as they are. A client copies those that it knows byte for byte, and stops at any other, so its
  * backup is either whole or not made.
  */
 export function rowsAtLevel(chunk: Bytes, level: FeatureLevel): Bytes {
   const writer = new ByteWriter(chunk.length);
   for (const row of decodeRows(chunk))
-    writeRow(writer, equalBytes(row.key, metaKey) ? { ...row, record: metaAt(row.record, level) } : row);
+    if (equalBytes(row.key, metaKey)) writeRow(writer, { ...row, record: metaAt(row.record, level) });
+    else
+      writeRow(
+        writer,
+        row.key[0] === usersPrefix ? { ...row, record: withOnePassword(row.key, row.record) } : row,
+      );
   return writer.take();
+}
+
+function withOnePassword(key: Bytes, record: Bytes): Bytes {
+  const stored = decodeRecord(record);
+  const row = decodeUserRow(key, stored.value);
+  return row.kind === "user"
+    ? encodeRecord({ ...stored, value: encodeUserRow({ ...row, older: undefined }) })
+    : record;
 }
 
 function metaAt(record: Bytes, level: FeatureLevel): Bytes {

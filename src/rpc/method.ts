@@ -49,6 +49,7 @@ export const method = {
   standby: 59,
   feed: 60,
   finalizeUpgrade: 61,
+  changeOwnPassword: 62,
 } as const;
 
 /** A server may forward a client's request only if its method number is at most this value. */

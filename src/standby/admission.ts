@@ -4,6 +4,7 @@
 
 import { ServiceError } from "../api/service-error.ts";
 import type { Limits, ServerConfig } from "../config/config.ts";
+import { type FeatureLevel, passwordsLevel } from "../kv/feature-level.ts";
 import type { StateChange } from "../kv/history/state-change.ts";
 import { attachedBytesMax, leasesMax } from "../kv/state-limits.ts";
 import { decodeUserRow } from "../kv/users/user-rows.ts";
@@ -12,16 +13,20 @@ import { abridged } from "../lib/text.ts";
 import type { Replica } from "../replica/replica.ts";
 import { LastingHalt, SourceError } from "./source.ts";
 
-export function checkChange(change: StateChange, config: ServerConfig): void {
+export function checkChange(change: StateChange, config: ServerConfig, level: FeatureLevel): void {
   const tooLarge =
     change.kind === "put" && recordSizeProblemOf(change.key, change.record.value.length, config.limits);
   // The change stays in the source's history, and these limits change only at a restart.
   if (tooLarge) throw new LastingHalt(tooLarge);
   if (change.kind !== "users") return;
-  const isAuthEnabled = change.rows.some(({ key, value }) => {
-    const row = decodeUserRow(key, value);
-    return row.kind === "meta" && row.isEnabled;
-  });
+  const rows = change.rows.map(({ key, value }) => decodeUserRow(key, value));
+  // Until then, a member may go back to a release that cannot read such a row.
+  if (level < passwordsLevel && rows.some((row) => "older" in row))
+    throw halt(
+      "the source rotates a password, which needs feature level 9",
+      'run "kvraft upgrade finalize" at the standby',
+    );
+  const isAuthEnabled = rows.some((row) => row.kind === "meta" && row.isEnabled);
   const problem = openPortProblemOf(config, isAuthEnabled);
   if (problem !== undefined) throw new SourceError("halted", problem);
 }

@@ -63,7 +63,7 @@ export class Mirror {
     const { env, config, replica } = this.#host;
     const bytes = batch.changes.reduce((sum, change) => sum + bytesOf(change), 0);
     if (batch.changes.length > 0) checkRoom(replica, bytes);
-    for (const change of batch.changes) checkChange(change, config);
+    for (const change of batch.changes) checkChange(change, config, replica.machine.featureLevel);
     const nowMs = env.clock.monotonicMs();
     const isNoted = freshness === undefined || nowMs - this.#notedAtMs < noteEveryMs;
     if (batch.changes.length > 0 || this.#storedBytes > 0 || !isNoted) this.#propose(batch, freshness, nowMs);

@@ -1,5 +1,6 @@
 /** The calls about logins and users. Any node answers them. */
 
+import { passwordsLevel } from "../../kv/feature-level.ts";
 import { type Access, decodeHash, nameBytesMax } from "../../kv/users/user-change.ts";
 import { method } from "../../rpc/method.ts";
 import { declareCall } from "../call.ts";
@@ -40,6 +41,8 @@ export interface UsersView {
     readonly name: string;
     readonly roles: readonly string[];
     readonly hasPassword: boolean;
+    /** Set while the user has two passwords. */
+    readonly isRotating?: true;
   }[];
   readonly roles: readonly {
     readonly name: string;
@@ -50,6 +53,11 @@ export interface UsersView {
       readonly endHex?: string;
     }[];
   }[];
+}
+
+export interface OwnPassword {
+  readonly present: string;
+  readonly next: string;
 }
 
 /** The maximum length of a password, in bytes. It bounds the memory of queued logins. */
@@ -83,6 +91,17 @@ export const userCalls = {
     response: { write: text().write, read: decodeHash },
     permission: "hash-password",
     isCheckedLater: true,
+  }),
+  changeOwnPassword: declareCall({
+    ...rules,
+    id: method.changeOwnPassword,
+    request: codec.struct<OwnPassword>({ present: password, next: password }),
+    response: codec.nothing,
+    permission: "change-own-password",
+    isCheckedLater: true,
+    level: passwordsLevel,
+    since: "0.16.0",
+    isChange: () => true,
   }),
   /** The answer is a `UsersView` as JSON. */
   users: declareCall({

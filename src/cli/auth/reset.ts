@@ -14,6 +14,7 @@ export const authResetCommand: Command = {
     "Stop one server, run this command on its data directory (dataDir), and start the server within an hour.",
     "The server then disables authentication in the whole cluster, once. That needs a majority of the servers.",
     "Keys, users and roles stay. All tokens are revoked. Until `kvraft auth enable`, every client may do everything.",
+    "A secure cluster still requires a login, so there the command only replaces the keys that sign tokens.",
     "",
     "Exit status:",
     "  0  the directory is marked",
@@ -28,7 +29,7 @@ export const authResetCommand: Command = {
     const { writeResetMark } = await import("../../offline/reset-mark.ts");
     writeResetMark(realEnv(), directory);
     const advice =
-      "Marked. Start this server within an hour: it will disable authentication in the whole cluster.\n";
+      "Marked. Start this server within an hour: it will end all tokens, and disable authentication unless it is secure.\n";
     context.stdout.write(
       call.settings.format === "json" ? jsonLine({ folder: directory, marked: true }) : advice,
     );

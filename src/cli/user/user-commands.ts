@@ -6,25 +6,8 @@ import type { Call, Client, Command } from "../context.ts";
 import { jsonLine } from "../output/output.ts";
 import { permissionLines } from "../role/permission-words.ts";
 import { userAddCommand } from "./add.ts";
-import { noPasswordFlag, passwordAdvice, passwordSourceOf, userArgument } from "./new-password.ts";
-
-const password = changingCommand(
-  {
-    name: "user password",
-    foreignNames: ["user passwd", "passwd"],
-    summary: "Change the password of a user",
-    usage: "<user>",
-    argumentsMax: Number.POSITIVE_INFINITY,
-    flags: [noPasswordFlag],
-    details: `All logins and tokens of the user end. Only an administrator may change a password.\n${passwordAdvice}`,
-    examples: ["kvraft user password alice", "kvraft user password backup --no-password"],
-  },
-  (call, context, command) => {
-    const user = userArgument(call, command);
-    const passwordOf = passwordSourceOf(context, call, command, user);
-    return async ({ users }) => users.setPassword(user, await passwordOf());
-  },
-);
+import { userPasswordCommand } from "./password.ts";
+import { userRotateCommand } from "./rotate.ts";
 
 const remove = changingCommand(
   {
@@ -71,7 +54,10 @@ const show = showingCommand(
       const user = await client.users.show(name);
       if (user === undefined) return undefined;
       if (settings.format === "json") return jsonLine(user);
-      const lines = [`user ${name}, ${user.hasPassword ? "with" : "without"} a password\n`];
+      const passwords = user.isRotating
+        ? "with two passwords"
+        : `${user.hasPassword ? "with" : "without"} a password`;
+      const lines = [`user ${name}, ${passwords}\n`];
       for (const roleName of user.roles) {
         const role = await client.roles.show(roleName);
         if (role !== undefined)
@@ -106,7 +92,16 @@ const revoke = changingCommand(
   (call) => changeRoles("revoke", call),
 );
 
-export const userCommands: readonly Command[] = [userAddCommand, remove, list, show, password, grant, revoke];
+export const userCommands: readonly Command[] = [
+  userAddCommand,
+  remove,
+  list,
+  show,
+  userPasswordCommand,
+  userRotateCommand,
+  grant,
+  revoke,
+];
 
 function changeRoles(verb: "grant" | "revoke", { positionals }: Call): (client: Client) => Promise<void> {
   const [user, role] = [nameArgument("user", positionals[0]), nameArgument("role", positionals[1])];

@@ -1,6 +1,9 @@
+import { adminCalls } from "../../api/admin-calls.ts";
 import type { CallOptions } from "../call-options.ts";
 import type { ClientCore } from "../client-core.ts";
-import { checkName } from "./given-users.ts";
+import { passwordAttemptMs } from "../client-limits.ts";
+import { KVError } from "../kv-error.ts";
+import { checkName, checkPassword } from "./given-users.ts";
 import { checkComplete, hashOf, pickFromUsers, readUsers, sendUserChange } from "./user-calls.ts";
 import type { User } from "./user-list.ts";
 
@@ -32,6 +35,48 @@ export class Users {
   async setPassword(user: string, password: string | null, options: CallOptions = {}): Promise<void> {
     await this.#withHash("change the password", "set-password", user, password, options);
     if (password !== null) this.#core.credentials?.passwordChanged(user, password);
+  }
+
+  /**
+   * Gives a user a second password. Both work until `finishRotation`, so no login ends. During a rotation, the call rejects
+   * with `ErrUsers`, unless `replace` is set, which ends the newer password and keeps the older one.
+   */
+  async rotatePassword(
+    user: string,
+    password: string,
+    { replace, ...options }: CallOptions & { readonly replace?: boolean } = {},
+  ): Promise<void> {
+    const name = "rotate the password";
+    checkPassword(password);
+    if (replace !== true && (await this.show(user, options))?.isRotating)
+      throw new KVError(
+        "done",
+        "ErrUsers",
+        `Cannot ${name}: the user ${JSON.stringify(user)} has two passwords already; ` +
+          "finish that rotation, or replace its newer password",
+      );
+    await this.#withHash(name, "rotate-password", user, password, options);
+    this.#core.credentials?.passwordChanged(user, password);
+  }
+
+  /** Ends the older password of a rotation, and all logins and tokens that it has given. */
+  async finishRotation(user: string, options: CallOptions = {}): Promise<void> {
+    checkName("user", user);
+    await sendUserChange(this.#core, "finish the rotation", { type: "finish-rotation", user }, options);
+  }
+
+  /**
+   * Changes the caller's own password, which needs no role. All logins and tokens of the user end, and this client switches
+   * to the new password. A wrong `present` rejects with `ErrPermission`.
+   */
+  async changeOwnPassword(present: string, password: string, options: CallOptions = {}): Promise<void> {
+    const name = "change the password";
+    const request = { present: checkPassword(present), next: checkPassword(password) };
+    const { user } = await readUsers(this.#core, name, options);
+    await this.#core.calls.ask(name, adminCalls.changeOwnPassword, request, options, {
+      attemptMs: passwordAttemptMs,
+    });
+    this.#core.credentials?.passwordChanged(user!, password);
   }
 
   /** Deletes a user, which ends all logins, tokens and watches of the user. */
@@ -69,7 +114,7 @@ export class Users {
 
   async #withHash(
     name: string,
-    type: "add-user" | "set-password",
+    type: "add-user" | "set-password" | "rotate-password",
     user: string,
     password: string | null,
     options: CallOptions,

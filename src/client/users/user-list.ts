@@ -9,6 +9,8 @@ export interface User {
   readonly roles: readonly string[];
   /** True if the user has a password. Otherwise the user needs a certificate to log in. */
   readonly hasPassword: boolean;
+  /** Set while the user has two passwords, between `rotatePassword` and `finishRotation`. */
+  readonly isRotating?: true;
 }
 
 /** The right to use one key, the keys with a prefix, or the keys from `start` up to but not including `end`. */
@@ -52,10 +54,11 @@ export function userListOf(json: string): UserList {
       isComplete: view.isComplete === true,
       checksPeers: typeof view.checksPeers === "boolean" ? view.checksPeers : undefined,
       user: nameOf(view.user) || undefined,
-      users: view.users.map(({ name, roles, hasPassword }) => ({
+      users: view.users.map(({ name, roles, hasPassword, isRotating }) => ({
         name: nameOf(name),
         roles: roles.map(nameOf),
         hasPassword: hasPassword === true,
+        ...(isRotating === true && { isRotating }),
       })),
       roles: view.roles.map(({ name, permissions }) => ({
         name: nameOf(name),

@@ -5,7 +5,8 @@ import { clusterLogin } from "../users/login.ts";
 import { isSelfFenced, type RoleRecord } from "./role-record.ts";
 
 /** Whether only a primary applies this command. `principal` is its sender's. */
-export function needsPrimary({ type }: LogCommand, principal: number | undefined): boolean {
+export function needsPrimary(command: LogCommand, principal: number | undefined): boolean {
+  const { type } = command;
   switch (type) {
     case "put":
     case "delete":
@@ -16,8 +17,9 @@ export function needsPrimary({ type }: LogCommand, principal: number | undefined
       return true;
     // A standby applies these only if its own servers send them: for compaction, token signing keys and `auth reset`.
     case "compact":
-    case "users":
       return principal !== clusterLogin.principal;
+    case "users":
+      return principal !== clusterLogin.principal || command.change.type === "change-own-password";
     case "clock":
     case "boots":
     case "level":

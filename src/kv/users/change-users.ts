@@ -97,10 +97,19 @@ function changeUser(state: State, change: ChangeWith<"user">): Reason {
     return "lastAdmin";
   switch (change.type) {
     case "set-password":
-      return void users.put(
-        { ...user, hash: change.hash, generation: (user.generation + 1) >>> 0 },
-        revision,
-      );
+      return void users.put(withPassword(user, change.hash), revision);
+    case "change-own-password":
+      if (user.generation !== change.generation) return "passwordChanged";
+      return void users.put(withPassword(user, change.hash), revision);
+    case "rotate-password": {
+      if (user.hash === "" || change.hash === "") return "noPassword";
+      const older = user.older ?? { generation: user.generation, hash: user.hash };
+      return void users.put({ ...withPassword(user, change.hash), older }, revision);
+    }
+    case "finish-rotation":
+      return user.older === undefined
+        ? "noRotation"
+        : void users.put({ ...user, older: undefined }, revision);
     case "delete-user":
       return void users.remove(user, revision);
     case "grant-role":
@@ -112,7 +121,7 @@ function changeUser(state: State, change: ChangeWith<"user">): Reason {
       if (!user.roles.includes(change.role)) return "roleNotGranted";
       return void users.put(withoutRole(user, change.role), revision);
     default:
-      return unreachable(change.type);
+      return unreachable(change);
   }
 }
 
@@ -175,6 +184,10 @@ function isSameRange(a: KeyRange, b: KeyRange): boolean {
 
 function holdersOf(users: UserTable, role: string): StoredUser[] {
   return [...users.byName.values()].filter(({ roles }) => roles.includes(role));
+}
+
+function withPassword(user: StoredUser, hash: string): StoredUser {
+  return { ...user, hash, generation: (user.generation + 1) >>> 0, older: undefined };
 }
 
 function withoutRole(user: StoredUser, role: string): StoredUser {

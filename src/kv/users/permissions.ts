@@ -20,6 +20,7 @@ const plainRanks = {
   "revision-before": "user",
   usage: "user",
   members: "user",
+  "change-own-password": "user",
   compact: "admin",
   test: "admin",
   "list-users": "admin",
@@ -67,6 +68,8 @@ export interface Rights {
   mayUseLease(use: Use, lease: string): boolean;
 }
 
+const serverChanges: readonly UserChange["type"][] = ["reset", "add-signing-key", "change-own-password"];
+
 export const allKeys: KeyRange = { start: emptyBytes, end: undefined };
 
 /**
@@ -90,7 +93,7 @@ export function isPermitted(request: Request, rights: Rights): boolean {
     case "renew-lease":
       return rights.mayUseLease("write", request.lease);
     case "users":
-      return rights.is(["reset", "add-signing-key"].includes(request.change.type) ? "server" : "admin");
+      return rights.is(serverChanges.includes(request.change.type) ? "server" : "admin");
     default: {
       const rank = plainRanks[request.type];
       return rank === "anybody" || rights.is(rank);

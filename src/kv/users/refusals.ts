@@ -27,6 +27,9 @@ export type UserRefusal =
   | "keyTooLong"
   | "permissionNotGranted"
   | "tooManyPermissions"
+  | "passwordChanged"
+  | "noPassword"
+  | "noRotation"
   | "noUser"
   | "noRole";
 
@@ -53,6 +56,9 @@ export function refusalTextsOf(change: UserChange): Readonly<Record<UserRefusal,
     keyTooLong: `a key in a permission may have at most ${boundBytesMax} bytes; use a prefix of the key`,
     permissionNotGranted: `the role "${role}" has no such permission for exactly these keys; see "kvraft role show"`,
     tooManyPermissions: `a role may have at most ${rolePermissionsMax} permissions; grant a prefix instead of many keys`,
+    passwordChanged: `the password of "${user}" was changed meanwhile`,
+    noPassword: `a rotation needs two passwords; give "${user}" a first one with "kvraft user password"`,
+    noRotation: `the user "${user}" has only one password, so there is no rotation to finish`,
     noUser: `the user "${user}" does not exist; see "kvraft user list"`,
     noRole: `the role "${role}" does not exist; see "kvraft role list"`,
   };

@@ -8,6 +8,8 @@
  *                 | grant-permission 9, role text, permission | revoke-permission 10, role text, permission
  *                 | add-signing-key 11, secret (32 bytes) | reset 12, id
  *                 | set-permission 13, role text, permission | add-root 14 | delete-root 15
+ *                 | rotate-password 16, user text, hash text | finish-rotation 17, user text
+ *                 | change-own-password 18, user text, hash text, generation u32
  *     permission := access u8 (1 read, 2 write, 3 both), range (key-range.ts)
  *
  * Example, the role "r" may read the keys that begin with "a": 09 01 72 01 01 61 01 01 62.
@@ -15,7 +17,7 @@
 import { unreachable } from "../../lib/assert.ts";
 import { type Bytes, fromUtf8Strict } from "../../lib/bytes.ts";
 import { type ByteReader, type ByteWriter, DecodeError } from "../../lib/codec.ts";
-import { rootRoleLevel, usersLevel, wideLevel } from "../feature-level.ts";
+import { passwordsLevel, rootRoleLevel, usersLevel, wideLevel } from "../feature-level.ts";
 import { decodeRange, encodeRange, type KeyRange } from "../key-range.ts";
 
 export type Access = "read" | "write" | "readwrite";
@@ -31,8 +33,11 @@ export type UserChange =
   /** etcd's clients add and delete the built-in role. Deleting it revokes it from all users. */
   | { readonly type: "add-root" | "delete-root" }
   /** `hash` is a password hash from the RPC method HashPassword. If it is empty, the user can log in only by certificate. */
-  | { readonly type: "add-user" | "set-password"; readonly user: string; readonly hash: string }
-  | { readonly type: "delete-user"; readonly user: string }
+  | { readonly type: "add-user"; readonly user: string; readonly hash: string }
+  | { readonly type: "set-password"; readonly user: string; readonly hash: string }
+  /** Adds a newer password, in place of the newer one of a rotation in progress. `finish-rotation` ends the older one. */
+  | { readonly type: "rotate-password"; readonly user: string; readonly hash: string }
+  | { readonly type: "delete-user" | "finish-rotation"; readonly user: string }
   | { readonly type: "grant-role" | "revoke-role"; readonly user: string; readonly role: string }
   | { readonly type: "add-role" | "delete-role"; readonly role: string }
   /**
@@ -43,7 +48,13 @@ export type UserChange =
       readonly type: "grant-permission" | "revoke-permission" | "set-permission";
       readonly role: string;
     } & Permission)
-  /** Only servers may propose `add-signing-key` and `reset`. */
+  /** Only servers may propose the following. This one has checked the user's password of `generation`. */
+  | {
+      readonly type: "change-own-password";
+      readonly user: string;
+      readonly hash: string;
+      readonly generation: number;
+    }
   | { readonly type: "add-signing-key"; readonly secret: Bytes }
   | { readonly type: "reset"; readonly id: string };
 
@@ -70,6 +81,9 @@ const types: readonly UserChange["type"][] = [
     "set-permission",
     "add-root",
     "delete-root",
+    "rotate-password",
+    "finish-rotation",
+    "change-own-password",
   ] as const),
 ];
 
@@ -79,6 +93,10 @@ export function levelOfUserChange(change: UserChange): number {
     case "add-root":
     case "delete-root":
       return rootRoleLevel;
+    case "rotate-password":
+    case "finish-rotation":
+    case "change-own-password":
+      return passwordsLevel;
     case "set-permission":
       return wideLevel;
     case "add-user":
@@ -110,6 +128,7 @@ export function encodeUserChange(writer: ByteWriter, change: UserChange): void {
   writer.u8(types.indexOf(change.type));
   if ("user" in change) writer.text(change.user);
   if ("hash" in change) writer.text(change.hash);
+  if ("generation" in change) writer.u32(change.generation);
   if ("role" in change) writer.text(change.role);
   if ("range" in change) encodePermission(writer, change);
   if ("secret" in change) writer.raw(change.secret);
@@ -130,8 +149,12 @@ export function decodeUserChange(reader: ByteReader): UserChange {
       return { type };
     case "add-user":
     case "set-password":
+    case "rotate-password":
       return { type, user: decodeName(reader), hash: decodeHash(reader) };
+    case "change-own-password":
+      return { type, user: decodeName(reader), hash: decodeHash(reader), generation: reader.u32() };
     case "delete-user":
+    case "finish-rotation":
       return { type, user: decodeName(reader) };
     case "grant-role":
     case "revoke-role":

@@ -2,13 +2,15 @@
  * The rows of the store that hold users, roles and signing keys. The key of a row is on the left, its value on the right:
  *
  *     "um"        := flags u8, revision varint, lastPrincipal u32, id*          the metadata
- *     "up" + name := principal u32, generation u32, hash text, (role text)*     a user
+ *     "up" + name := principal u32, generation u32, hash text, older?, (role text)*   a user
  *     "ur" + name := permission*                                                a role (user-change.ts)
  *     "us"        := (madeAtMs varint, secret)*                                 the signing keys, newest first
  *
  * - `flags`: 1 users are on, 2 (from level 6 on) the role `root` was added.
  * - `principal` is a user's number. `lastPrincipal` is the highest number given out so far.
  * - `generation` is the version of the user's password.
+ * - `older` (from level 9 on) is the older password during a rotation: a zero byte, generation u32, hash text. No role
+ *   has an empty name, so the zero byte cannot begin one.
  * - `id*` are the ids of the latest resets. A reset is an operator's command that disables authentication. Its id is stored
  *   so that the reset is not applied twice.
  *
@@ -36,14 +38,19 @@ export interface UsersMeta {
   readonly resets: readonly string[];
 }
 
-export interface StoredUser {
-  readonly kind: "user";
-  readonly name: string;
-  readonly principal: number;
-  /** The version of the user's password. It grows by 1 with each new password, which invalidates older logins. */
+export interface StoredPassword {
+  /** The version of the user's password. It grows by 1 with each new password, and a login ends with its password. */
   readonly generation: number;
   /** The hash of the password. Empty for a user without one. */
   readonly hash: string;
+}
+
+export interface StoredUser extends StoredPassword {
+  readonly kind: "user";
+  readonly name: string;
+  readonly principal: number;
+  /** The password that still works during a rotation. */
+  readonly older?: StoredPassword | undefined;
   readonly roles: readonly string[];
 }
 
@@ -81,7 +88,13 @@ export function encodeUserRow(row: UserRow): Bytes {
   } else if (row.kind === "user") {
     writer.u32(row.principal);
     writer.u32(row.generation);
-    for (const text of [row.hash, ...row.roles]) writer.text(text);
+    writer.text(row.hash);
+    if (row.older !== undefined) {
+      writer.u8(0);
+      writer.u32(row.older.generation);
+      writer.text(row.older.hash);
+    }
+    for (const role of row.roles) writer.text(role);
   } else if (row.kind === "role")
     for (const permission of row.permissions) encodePermission(writer, permission);
   else
@@ -114,7 +127,9 @@ export function decodeUserRow(key: Bytes, value: Bytes): UserRow {
     }
     case prefixes.user: {
       const identity = { name, principal: reader.u32(), generation: reader.u32(), hash: decodeHash(reader) };
-      return { kind: "user", ...identity, roles: rest(() => reader.text(nameBytesMax)) };
+      const hasOlder = value[value.length - reader.remaining] === 0 && reader.u8() === 0;
+      const older = hasOlder && { older: { generation: reader.u32(), hash: decodeHash(reader) } };
+      return { kind: "user", ...identity, ...older, roles: rest(() => reader.text(nameBytesMax)) };
     }
     case prefixes.role:
       return { kind: "role", name, permissions: rest(() => decodePermission(reader)) };

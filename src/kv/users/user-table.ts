@@ -71,7 +71,7 @@ export class UserTable {
   /** Returns the logged-in user. Returns undefined if the user was deleted or got a new password after the login. */
   userOf(login: Login | undefined): StoredUser | undefined {
     const user = login && this.withPrincipal(login.principal);
-    return user?.generation === login?.userGeneration ? user : undefined;
+    return user !== undefined && isPresentPassword(user, login!) ? user : undefined;
   }
 
   /** Returns the current rights of `login`. Does not check whether the login has expired: the caller must do that. */
@@ -80,7 +80,7 @@ export class UserTable {
     if (login.principal === clusterLogin.principal) return serverRights;
     if (!this.meta.isEnabled) return adminRights;
     const account = this.#accounts.get(login.principal);
-    if (account === undefined || account.user.generation !== login.userGeneration) return noRights;
+    if (account === undefined || !isPresentPassword(account.user, login)) return noRights;
     account.rights ??= this.#grantedTo(account.user);
     return account.rights;
   }
@@ -141,6 +141,10 @@ export class UserTable {
     }
     return new GrantedRights(permissions, this.#leases);
   }
+}
+
+function isPresentPassword({ generation, older }: StoredUser, { userGeneration }: Login): boolean {
+  return generation === userGeneration || older?.generation === userGeneration;
 }
 
 function bytesOf(row: UserRow | undefined): number {

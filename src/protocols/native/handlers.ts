@@ -55,6 +55,14 @@ export function adminHandlersOf(services: MemberServices, statusJson: () => stri
       logins.hash(caller, password, (hash) =>
         typeof hash === "string" ? caller.answered(hash) : caller.failed(hash),
       ),
+    changeOwnPassword: (request, caller) =>
+      caller.answerLater(
+        logins.ownPasswordChange(caller, request).then(async (change) => {
+          const { source, timeoutMs, isGone } = caller;
+          await services.db.changeUsers({ source, timeoutMs, isGone, login: clusterLogin }, change);
+          return undefined;
+        }),
+      ),
     users: (_, caller) =>
       logins.view(caller, (caller.options & isStale) !== 0, (view) =>
         "status" in view ? caller.failed(view) : caller.answered(JSON.stringify(view)),

@@ -1,6 +1,8 @@
-import type { Credential, Grant, UsersView } from "../../api/calls/users.ts";
+import type { Credential, Grant, OwnPassword, UsersView } from "../../api/calls/users.ts";
+import { ServiceError } from "../../api/service-error.ts";
 import type { Login } from "../../kv/users/login.ts";
 import { isPermitted } from "../../kv/users/permissions.ts";
+import type { UserChange } from "../../kv/users/user-change.ts";
 import type { StoredUser } from "../../kv/users/user-rows.ts";
 import type { ReadonlyUserTable } from "../../kv/users/user-table.ts";
 import { abridged } from "../../lib/text.ts";
@@ -12,7 +14,7 @@ import { tokenLifeMs } from "./access-limits.ts";
 import type { AuditLog } from "./audit-log.ts";
 import { expiredText } from "./authorizer.ts";
 import { interimLogin, keyHolderName, keyHolderUserOf } from "./key-holder.ts";
-import type { PasswordChecks } from "./password-checks.ts";
+import type { PasswordAttempt, PasswordChecks } from "./password-checks.ts";
 import { claimsOf, signToken } from "./tokens.ts";
 import { usersViewOf } from "./users-view.ts";
 
@@ -115,11 +117,9 @@ export class Logins {
           user,
           password: credential.password,
           host: hostOf(origin),
-          done: (isRight) =>
+          done: (verdict) =>
             settle(
-              typeof isRight === "boolean"
-                ? this.#byPassword(isRight ? user : undefined, origin.tokenLifeMs)
-                : isRight,
+              typeof verdict === "object" ? verdict : this.#byPassword(user, verdict, origin.tokenLifeMs),
             ),
         });
     });
@@ -136,6 +136,34 @@ export class Logins {
       if (problem !== undefined) done(problem);
       else checks.hash(password, hostOf(caller.source), done);
     });
+  }
+
+  /**
+   * Checks the caller's present password, and returns the change that replaces it. Rejects with a ServiceError. A token is
+   * no proof, and neither is the older password of a rotation, which may have leaked.
+   */
+  async ownPasswordChange(caller: CallerIdentity, { present, next }: OwnPassword): Promise<UserChange> {
+    const { service, users, checks, audit } = this.#options;
+    if (next === "") throw new ServiceError("NoKeyValue", "A password must not be empty");
+    if (!(await new Promise<boolean>((resolve) => service.afterBarrier(resolve))))
+      throw new ServiceError(notCurrent.status, notCurrent.text);
+    const user = users.userOf(caller.login);
+    if (user === undefined || user.hash === "")
+      throw new ServiceError("ErrPermission", "Permission denied: the caller is no user with a password");
+    const host = hostOf(caller.source);
+    const verdict = await new Promise<Parameters<PasswordAttempt["done"]>[0]>((done) =>
+      checks.check({ name: user.name, user, password: present, host, done }),
+    );
+    if (typeof verdict === "object") throw new ServiceError(verdict.status, verdict.text);
+    if (verdict !== user.generation) {
+      const found = verdict === false ? "wrong" : "the older one of a rotation";
+      const reason = `Permission denied: the present password is ${found}`;
+      audit?.refused({ request: "change-own-password", user: user.name, from: caller.source.remote, reason });
+      throw new ServiceError("ErrPermission", reason);
+    }
+    const hash = await new Promise<string | Problem>((done) => checks.hash(next, host, done));
+    if (typeof hash !== "string") throw new ServiceError(hash.status, hash.text);
+    return { type: "change-own-password", user: user.name, hash, generation: verdict };
   }
 
   /**
@@ -178,16 +206,20 @@ export class Logins {
   }
 
   /**
-   * Called after a password check. Returns a new token, or a refusal. `user` is undefined if the name or password was wrong.
-   * The check takes time: if the user was deleted or got a new password meanwhile, the login is refused too.
+   * Called after a password check, with the `generation` of a right password. Returns a new token, or a refusal. The check
+   * takes time: if the user was deleted or the password has ended meanwhile, the login is refused too.
    */
-  #byPassword(user: StoredUser | undefined, lifeMs = this.#options.tokenLifeMs ?? tokenLifeMs): Verdict {
+  #byPassword(
+    user: StoredUser | undefined,
+    generation: number | false,
+    lifeMs = this.#options.tokenLifeMs ?? tokenLifeMs,
+  ): Verdict {
     const { users, time } = this.#options;
-    if (user === undefined || users.userOf(loginOf(user)) === undefined)
+    const login = user && generation !== false ? loginOf({ ...user, generation }) : undefined;
+    if (user === undefined || login === undefined || users.userOf(login) === undefined)
       return refusal("The name or the password is wrong");
     const [key] = users.signingKeys;
     if (key === undefined) return noSigningKey;
-    const login = loginOf(user);
     const token = signToken(login, Math.floor(time.wallMs) + lifeMs, key);
     return { name: user.name, token, lifeMs, login };
   }

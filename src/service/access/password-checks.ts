@@ -1,7 +1,7 @@
 import type { Clock } from "../../env/clock.ts";
 import { HmacKey } from "../../env/crypto/hmac-key.ts";
 import type { Passwords } from "../../env/crypto/passwords.ts";
-import type { StoredUser } from "../../kv/users/user-rows.ts";
+import type { StoredPassword, StoredUser } from "../../kv/users/user-rows.ts";
 import { type Bytes, toHex, toUtf8 } from "../../lib/bytes.ts";
 import type { Problem } from "../command-limits.ts";
 import { addressHashesMax, followingLoginsMax } from "./access-limits.ts";
@@ -15,8 +15,8 @@ export interface PasswordAttempt {
   readonly password: string;
   /** The client's address without the port. */
   readonly host: string;
-  /** Called with true or false for a right or wrong password, or with a `Problem` if the password was not checked. */
-  readonly done: (verdict: boolean | (Problem & { readonly isThrottled?: true })) => void;
+  /** Called with the generation of a right password, with false for a wrong one, or with why it was not checked. */
+  readonly done: (verdict: number | false | (Problem & { readonly isThrottled?: true })) => void;
 }
 
 const busy: Problem = {
@@ -50,10 +50,10 @@ export class PasswordChecks {
    */
   readonly #delays = { real: new LoginDelays(), invented: new LoginDelays() };
   /**
-   * Caches a fast, salted hash of each user's password after a successful check, because argon2id is slow. A password change
+   * Caches a fast, salted hash of each password after a successful check, because argon2id is slow. A password change
    * replaces the `StoredUser` object, which is the cache key. So the cache never accepts an old password.
    */
-  readonly #digests = new WeakMap<StoredUser, Bytes>();
+  readonly #digests = new WeakMap<StoredUser, Map<number, Bytes>>();
 
   constructor(clock: Clock, passwords: Passwords) {
     this.#clock = clock;
@@ -94,25 +94,29 @@ export class PasswordChecks {
       this.#followingCount++;
       return void following.push(attempt);
     }
-    const known = user && this.#digests.get(user);
-    if (known !== undefined && salt.hasSigned(toUtf8(password), known)) {
-      delays.succeeded(pair);
-      return done(true);
-    }
+    const known = (user && this.#digests.get(user)) ?? new Map<number, Bytes>();
+    for (const [generation, each] of known)
+      if (salt.hasSigned(toUtf8(password), each)) {
+        delays.succeeded(pair);
+        return done(generation);
+      }
     const later: PasswordAttempt[] = [];
     this.#following.set(pair, later);
     this.#queue.add(host, {
       run: () =>
-        this.#passwords.verify(password, hash, (isRight) => {
+        this.#verify(password, { hash, generation: user?.generation ?? 0 }, user?.older, (verdict) => {
           this.#queue.next();
           this.#following.delete(pair);
           this.#followingCount -= later.length;
-          if (isRight === false) this.#queue.failed(host);
-          if (isRight === true && user !== undefined) {
-            this.#digests.set(user, salt.sign(toUtf8(password)));
+          if (verdict === false) this.#queue.failed(host);
+          if (typeof verdict === "number" && user !== undefined) {
+            this.#digests.set(
+              user,
+              new Map(this.#digests.get(user)).set(verdict, salt.sign(toUtf8(password))),
+            );
             delays.succeeded(pair);
-          } else delays.failed(pair, this.#clock.monotonicMs(), isRight === false ? digest : undefined);
-          done(isRight ?? busy);
+          } else delays.failed(pair, this.#clock.monotonicMs(), verdict === false ? digest : undefined);
+          done(verdict ?? busy);
           for (const each of later) this.check(each);
         }),
       drop: () => {
@@ -124,6 +128,19 @@ export class PasswordChecks {
         this.#followingCount -= later.length;
         for (const each of [attempt, ...later]) each.done(busy);
       },
+    });
+  }
+
+  /** Calls `done` with the generation that matches, with false if none does, or with undefined if a check has failed. */
+  #verify(
+    password: string,
+    { hash, generation }: StoredPassword,
+    older: StoredPassword | undefined,
+    done: (verdict: number | false | undefined) => void,
+  ): void {
+    this.#passwords.verify(password, hash, (isRight) => {
+      if (isRight === false && older !== undefined) this.#verify(password, older, undefined, done);
+      else done(isRight && generation);
     });
   }
 

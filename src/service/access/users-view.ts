@@ -24,7 +24,12 @@ export function usersViewOf(
     : (own?.roles ?? []).flatMap((name) => table.roles.get(name) ?? []);
   return {
     ...seen,
-    users: users.sort(byName).map(({ name, roles, hash }) => ({ name, roles, hasPassword: hash !== "" })),
+    users: users.sort(byName).map(({ name, roles, hash, older }) => ({
+      name,
+      roles,
+      hasPassword: hash !== "",
+      ...(older && { isRotating: true as const }),
+    })),
     roles: roles.sort(byName).map(({ name, permissions }) => ({
       name,
       permissions: permissions.map(({ access, range: { start, end } }) => ({

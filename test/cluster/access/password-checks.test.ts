@@ -33,8 +33,8 @@ function scene() {
   });
   const attempt = (name: string, password: string, host: string) => {
     const outcome: { verdict?: boolean | string } = {};
-    const done = (verdict: boolean | { text: string }) => {
-      outcome.verdict = typeof verdict === "boolean" ? verdict : verdict.text;
+    const done = (verdict: number | false | { text: string }) => {
+      outcome.verdict = typeof verdict === "object" ? verdict.text : verdict === ann.generation;
     };
     checks.check({ name, user: name === "ann" ? ann : undefined, password, host, done });
     return outcome;
@@ -50,7 +50,7 @@ test("real argon2id makes hashes that the log accepts, and checks names without 
   const user = { ...ann, hash };
   expect(
     await Promise.all([check("wrong", user), check("", user), check("rïght", user), check("x")]),
-  ).toEqual([false, false, true, false]);
+  ).toEqual([false, false, ann.generation, false]);
   const change = (hash: string) => () => checkCommand(usersCommand({ type: "add-user", user: "ann", hash }));
   change(hash)();
   for (const wrong of ["a password", hash.replace("19456", "9999999")])

@@ -98,6 +98,7 @@ const requests: Record<Request["type"], string | Record<string, object>> = {
   compact: "compact the history",
   "list-users": "list all users and roles",
   "hash-password": "hash a new password",
+  "change-own-password": "change one's own password, by giving the present one",
   users: {
     "change users, passwords or roles; enable or disable authentication": { change: { type: "enable" } },
     "reset the users": { change: { type: "reset" } },

@@ -38,6 +38,7 @@ const requests: [string, number, string, number?][] = [
   ["login", 50, `01${text("no token")}`],
   ["login, cut", 50, ""],
   ["hashPassword", 51, text("secret")],
+  ["changeOwnPassword", 62, text("wrong") + text("next")],
   ["users", 52, ""],
   ["users, stale", 52, "", isStale],
   ["permit", 53, rejoin],

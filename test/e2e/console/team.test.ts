@@ -118,6 +118,23 @@ describe.skipIf(chromiumPath === null)("the console with authentication", () => 
     },
   );
 
+  test("a user who may only read changes her own password, and must give the present one", async () => {
+    await addUser("paula", ["read", { prefix: "" }]);
+    const tab = await open("paula", "#users");
+    await tab.click("Change my password");
+    const change = async (present: string) => {
+      const fields = { present, password: "another long password", again: "another long password" };
+      for (const [name, text] of Object.entries(fields)) await tab.page.fill(`dialog [name=${name}]`, text);
+      await tab.click("Change");
+    };
+    await change("a guess");
+    await tab.see("the present password is wrong", "dialog");
+    await change(password);
+    await tab.see("Log in", "h1");
+    const paula = cluster.client({ timeoutMs: 30_000, user: "paula", password: "another long password" });
+    expect((await paula.auth.status()).user).toBe("paula");
+  });
+
   test("the tree, Changes and Watch begin at prefixes, single keys and ranges", async () => {
     const binary = Uint8Array.of(255, 47);
     await addUser(

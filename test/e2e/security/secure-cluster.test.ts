@@ -160,6 +160,39 @@ describe.skipIf(!canMakeMachines)("a cluster from init", () => {
     expect(await db3.run(`kvraft get a/b ${patiently}`)).toBe("1\n");
   }, 120_000);
 
+  test("follows the runbook for a leaked key, after which the old key and all old tokens give nothing", async () => {
+    const { db1, stranger, copy } = await secureMachines();
+    db1.write("kvraft.yml", alone(secure));
+    await db1.run(newKey);
+    await db1.start();
+    await db1.run(
+      `kvraft put secret ${secret} ${patiently}; echo pw | kvraft user add root; kvraft user grant root admin`,
+    );
+    const login = `curl -ksf https://db1:8001/v1/login -H content-type:application/json -d '{"user":"root","password":"pw"}'`;
+    const { token } = JSON.parse(await stranger.run(login));
+    copy(db1, stranger, "kvraft.yml", "cluster.key");
+    const withKey = "kvraft -c kvraft.yml get secret --timeout 2s";
+    const withToken = `curl -ks -H 'authorization: Bearer ${token}' https://db1:8001/v1/kv/secret`;
+    for (const attempt of [withKey, withToken]) expect(await stranger.run(attempt)).toContain(secret);
+    await stranger.run(
+      "kvraft -c kvraft.yml watch secret --from 2 &> watched & until [ -s watched ]; do sleep 0.1; done",
+    );
+
+    await db1.run("kvraft cert key next --dir . && mv next.key cluster.key");
+    await db1.waitForLog("its cluster key is not listed any more");
+    await db1.run(`kvraft put secret later ${patiently}`);
+    await db1.stop();
+    await db1.run("kvraft auth reset data");
+    await db1.start();
+    await db1.waitForLog("has ended all tokens");
+    expect(await db1.run(`kvraft put secret ${secret} ${patiently}; kvraft auth status -o json`)).toContain(
+      '"enabled":true',
+    );
+    expect(await stranger.run(withKey)).toContain("another cluster key");
+    expect(await stranger.run(withToken)).toContain("ErrUnauthenticated");
+    expect(stranger.read("watched")).not.toContain("later");
+  }, 120_000);
+
   test("shows the operator's own certificate to clients, and needs no second port for that", async () => {
     const { db1, db2, db3, stranger, servers, copy } = await secureMachines();
     await db1.run(`${init}; kvraft cert ca --dir .; kvraft cert server db1 db2 db3 --dir .

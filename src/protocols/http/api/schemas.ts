@@ -180,9 +180,14 @@ export const schemas = {
   ),
   Login: closed({ user: text, password: text }),
   Token: open({ token: text, lifeMs: whole }),
-  Users: open({ users: listOf(open({ name: text, roles: listOf(text), hasPassword: truth })) }),
+  Users: open({
+    users: listOf(
+      open({ name: text, roles: listOf(text), hasPassword: truth, isRotating: Type.Optional(truth) }),
+    ),
+  }),
   NewUser: closed({ name: text, password: Type.Optional(text) }),
   Password: closed({ password: text }),
+  OwnPassword: closed({ present: text, password: text }),
   Roles: open({ roles: listOf(open({ name: text, permissions: listOf(named("Permission")) })) }),
   NewRole: closed({ name: text }),
   Permission: closed({

@@ -96,6 +96,19 @@ export const userRoutes: readonly Route[] = [
       call.client.users.setPassword(call.given.user!, (await bodyOf(call, schemas.Password)).password),
   ),
   change(
+    {
+      method: "PUT",
+      path: "/v1/auth/password",
+      name: "changeOwnPassword",
+      summary: "Replace the caller's own password",
+      body: "OwnPassword",
+    },
+    async (call) => {
+      const { present, password } = await bodyOf(call, schemas.OwnPassword);
+      await call.client.users.changeOwnPassword(present, password);
+    },
+  ),
+  change(
     { method: "POST", path: "/v1/roles", name: "addRole", summary: "Add a role", body: "NewRole" },
     async (call) => call.client.roles.add((await bodyOf(call, schemas.NewRole)).name),
   ),

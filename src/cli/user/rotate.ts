@@ -1,0 +1,45 @@
+import { formatClientUrl } from "../../client/client-url.ts";
+import { defineCommand, usageError } from "../args.ts";
+import { exitStatusOfChange } from "../auth/admin-command.ts";
+import { exitStatus } from "../exit-status.ts";
+import { printDone } from "../output/output.ts";
+import { withClient } from "../with-client.ts";
+import { userArgument } from "./new-password.ts";
+import { clusterUrlOf, drawPassword } from "./user-url.ts";
+
+export const userRotateCommand = defineCommand({
+  name: "user rotate",
+  summary: "Change the password of a user without an outage",
+  usage: "<user>",
+  argumentsMin: 1,
+  argumentsMax: Number.POSITIVE_INFINITY,
+  flags: [
+    { name: "finish", summary: "end the older password, and its logins and tokens" },
+    { name: "replace", summary: "during a rotation: end the newer password, and draw another" },
+  ],
+  details: [
+    "Draws a second password, and prints a URL with it. Both passwords work until --finish, so running clients keep",
+    "their watches, leases and locks. Give the URL to all of the user's applications before you finish.",
+    "",
+    exitStatusOfChange,
+  ].join("\n"),
+  examples: ["kvraft user rotate shop", "kvraft user rotate shop --finish"],
+  async run(context, call): Promise<number> {
+    const { flags, settings } = call;
+    const user = userArgument(call, userRotateCommand);
+    if (flags.has("finish") && flags.has("replace"))
+      throw usageError("give only one of --finish and --replace", userRotateCommand);
+    return withClient(context, settings, async (client) => {
+      if (flags.has("finish")) {
+        await client.users.finishRotation(user);
+        printDone(context, settings, "OK", { ok: true });
+        return exitStatus.done;
+      }
+      const login = { user, password: drawPassword() };
+      const url = formatClientUrl({ ...(await clusterUrlOf(context, settings, client)), login });
+      await client.users.rotatePassword(user, login.password, { replace: flags.has("replace") });
+      printDone(context, settings, url, { ok: true, url });
+      return exitStatus.done;
+    });
+  },
+});

@@ -1,0 +1,95 @@
+import { expect, test } from "bun:test";
+import { decodeUserRow, encodeUserRow, keyOfUserRow } from "../../../src/kv/users/user-rows.ts";
+import { checkChange } from "../../../src/standby/admission.ts";
+import { errorOf } from "../coordination/stage.ts";
+import { alice, withUsers } from "./client-stage.ts";
+
+const newer = { ...alice, password: "the newer secret" };
+const codeOf = async (call) => (await errorOf(call)).code;
+
+test(
+  "both passwords work during a rotation, and its finish ends only the logins and tokens of the older one",
+  withUsers(async ({ admin, as, world }) => {
+    const running = as(alice);
+    const olderToken = (await running.auth.login(alice.user, alice.password)).token;
+    const lock = await running.lock("shop/lock", { ttlMs: 2000 });
+    const watch = running.watch({ prefix: "shop/a" });
+    await watch.started;
+    const events = watch[Symbol.asyncIterator]();
+
+    await admin.users.rotatePassword(alice.user, newer.password);
+    expect(await admin.users.show(alice.user)).toMatchObject({ isRotating: true });
+    const moved = as(newer);
+    const newerToken = (await moved.auth.login(newer.user, newer.password)).token;
+    const lateToken = (await moved.auth.login(alice.user, alice.password)).token;
+    await new Promise((resolve) => world.clock.after(5000, resolve));
+    await moved.put("shop/a", "1");
+    expect((await events.next()).done).toBe(false);
+    const older = [running, as(alice), as({ token: olderToken }), as({ token: lateToken })];
+    for (const client of older) await client.put("shop/b", "1", { whileHeld: lock });
+    await lock.release();
+
+    await admin.users.finishRotation(alice.user);
+    for (const client of [...older, as(alice)])
+      expect(await codeOf(client.get("shop/a"))).toBe("ErrUnauthenticated");
+    expect(await codeOf(events.next())).toBe("ErrUnauthenticated");
+    for (const client of [moved, as(newer), as({ token: newerToken })]) await client.put("shop/c", "1");
+    expect(await codeOf(admin.users.finishRotation(alice.user))).toBe("ErrUsers");
+  }, 3),
+);
+
+test(
+  "a second rotation must say that it replaces the newer password, and a new password ends both",
+  withUsers(async ({ admin, as }) => {
+    const third = { ...alice, password: "the third secret" };
+    await admin.users.rotatePassword(alice.user, newer.password);
+    expect(await codeOf(admin.users.rotatePassword(alice.user, third.password))).toBe("ErrUsers");
+    const moved = as(newer);
+    await moved.get("shop/a");
+    await admin.users.rotatePassword(alice.user, third.password, { replace: true });
+    expect(await codeOf(moved.get("shop/a"))).toBe("ErrUnauthenticated");
+    const clients = [as(alice), as(third)];
+    for (const client of clients) await client.get("shop/a");
+    await admin.users.setPassword(alice.user, "the last secret");
+    for (const client of clients) expect(await codeOf(client.get("shop/a"))).toBe("ErrUnauthenticated");
+    expect(
+      await codeOf(as({ ...alice, password: "the last secret" }).users.rotatePassword(alice.user, "x")),
+    ).toBe("ErrPermission");
+  }),
+);
+
+test(
+  "a user changes their own password only with the present one",
+  withUsers(async ({ admin, as, client }) => {
+    const [own, other] = [as(alice), as(alice)];
+    await other.get("shop/a");
+    expect(await codeOf(client.users.changeOwnPassword(alice.password, "x"))).toBe("ErrUnauthenticated");
+    expect(await codeOf(own.users.changeOwnPassword("wrong", "x"))).toBe("ErrPermission");
+    await own.users.changeOwnPassword(alice.password, newer.password);
+    await own.put("shop/a", "1");
+    expect(await codeOf(other.get("shop/a"))).toBe("ErrUnauthenticated");
+
+    await admin.users.rotatePassword(alice.user, "the third secret");
+    expect((await errorOf(own.users.changeOwnPassword(newer.password, "x"))).message).toContain(
+      "the older one",
+    );
+  }, 3),
+);
+
+test("the row of a user keeps both passwords, and a standby takes it only from level 9 on", () => {
+  const hash = `$2b$04$${"a".repeat(53)}`;
+  const user = {
+    kind: "user",
+    name: "a",
+    principal: 1,
+    generation: 3,
+    hash,
+    older: { generation: 2, hash },
+    roles: ["r"],
+  };
+  const [key, value] = [keyOfUserRow(user), encodeUserRow(user)];
+  expect(decodeUserRow(key, value)).toEqual(user);
+  const change = { kind: "users", rows: [{ key, value }] };
+  expect(() => checkChange(change, {}, 8)).toThrow("kvraft upgrade finalize");
+  checkChange(change, {}, 9);
+});
