@@ -2,13 +2,14 @@
  * The first two parts of every command: the head, and then the session. The body of the command follows them (command.ts).
  *
  *     head    := version u8 (3), type u8, timeMs u53, principal u32, userGeneration u32, permissionRevision u53
+ *              | the same with version 4, and then a tag                 from level 9 on: see command-tag.ts
  *     session := name bytes                                          empty: the command belongs to no session
  *              | name bytes, sequence varint, acknowledged varint, bornMs varint
  *
  * `CommandHead`, `Author` and `SessionStamp` below explain the fields.
  *
- * The head always has 26 bytes. The session has no fixed length. The client sends zeros for the four fields from `timeMs` to
- * `permissionRevision`. The leader fills them in before it proposes the command.
+ * Without a tag, the head has 26 bytes. The session has no fixed length. The client sends zeros for the four fields from
+ * `timeMs` to `permissionRevision`. The leader fills them in before it proposes the command.
  */
 import type { Bytes } from "../lib/bytes.ts";
 import { type ByteReader, type ByteWriter, DecodeError, readU32, readU53 } from "../lib/codec.ts";
@@ -70,11 +71,15 @@ export class CommandHead implements Author {
     this.principal = readU32(source, at + 8);
     this.userGeneration = readU32(source, at + 12);
     this.permissionRevision = readU53(source, at + 16);
+    if (source[at - timeOffset] === taggedVersion) checkTag(reader);
     this.session = decodeSession(reader);
   }
 }
 
 export const commandVersion = 3;
+export const taggedVersion = 4;
+export const headBytes = 26;
+export const tagBytes = 24;
 /** The byte offsets of the head's fields in an encoded command. */
 export const typeOffset = 1;
 const timeOffset = 2;
@@ -111,8 +116,10 @@ export function encodeHead(writer: ByteWriter, type: number, head: CommandHead):
 /** Reads a command's version byte and type byte, and returns the type. Throws DecodeError for an unknown version. */
 export function decodeTypeNumber(reader: ByteReader): number {
   const found = reader.u8();
-  if (found !== commandVersion)
-    throw new DecodeError(`a command has version ${found}, but this kvraft reads ${commandVersion}`);
+  if (found !== commandVersion && found !== taggedVersion)
+    throw new DecodeError(
+      `a command has version ${found}, but this kvraft reads ${commandVersion} and ${taggedVersion}`,
+    );
   return reader.u8();
 }
 
@@ -134,13 +141,21 @@ function decodeSession(reader: ByteReader): SessionStamp | undefined {
  * DecodeError in the same cases as the constructor of `CommandHead`.
  */
 export function checkHead(reader: ByteReader): void {
+  const version = reader.source[reader.offset - timeOffset];
   checkTime(reader.u53());
   reader.u32();
   reader.u32();
   reader.u53();
+  if (version === taggedVersion) checkTag(reader);
   if (reader.skip(sessionNameBytesMax) === 0) return;
   checkStamp(reader.varint(), reader.varint());
   reader.varint();
+}
+
+function checkTag(reader: ByteReader): void {
+  reader.pass(8);
+  reader.u53();
+  reader.u53();
 }
 
 export function checkTime(timeMs: number): number {
@@ -154,7 +169,7 @@ function checkStamp(sequence: number, acknowledged: number): void {
     throw new DecodeError("a session acknowledges a result before its command was sent");
 }
 
-function writeNumber(target: Bytes, offset: number, bytes: number, value: number): void {
+export function writeNumber(target: Bytes, offset: number, bytes: number, value: number): void {
   const high = Math.floor(value / 0x1_0000_0000);
   for (let at = 0; at < bytes; at++) target[offset + at] = (at < 4 ? value : high) >>> (8 * (at & 3));
 }

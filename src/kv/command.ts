@@ -21,6 +21,7 @@ import {
   nobody,
   typeOffset,
 } from "./command-head.ts";
+import { isTagged } from "./command-tag.ts";
 import { BackupsCommand, checkBackupsCommand, encodeBackups } from "./commands/backups.ts";
 import { BootsCommand, checkBoots, encodeBootsCommand } from "./commands/boots.ts";
 import { ClockCommand, checkClock, encodeClock } from "./commands/clock.ts";
@@ -47,7 +48,7 @@ import { TestCommand } from "./commands/test.ts";
 import { encodeTransactionCommand, TransactionCommand } from "./commands/transaction.ts";
 import { UsersCommand } from "./commands/users.ts";
 import type { FeatureLevel } from "./feature-level.ts";
-import { leaseLevel, testLevel } from "./feature-level.ts";
+import { leaseLevel, tagLevel, testLevel } from "./feature-level.ts";
 import { decodeRoleRecord, type RoleRecord } from "./standby/role-record.ts";
 import { checkTransaction, levelOfTransaction, type Transaction } from "./transaction/transaction.ts";
 import { clusterLogin } from "./users/login.ts";
@@ -158,8 +159,8 @@ export function levelOf(command: LogCommand): FeatureLevel {
 export function levelOfType(bytes: Bytes): FeatureLevel {
   // If the command is too short or has an unknown version, its type cannot be read. Return 1, which every cluster allows.
   // `decodeCommand` rejects the command later, with a better error message.
-  if (bytes.length <= typeOffset || bytes[0] !== commandVersion) return 1;
-  return levelsByNumber[bytes[typeOffset]!]!;
+  if (bytes.length <= typeOffset || (bytes[0] !== commandVersion && !isTagged(bytes))) return 1;
+  return Math.max(levelsByNumber[bytes[typeOffset]!]!, isTagged(bytes) ? tagLevel : 1);
 }
 
 /** Whether an encoded command is one with which clients change keys. */

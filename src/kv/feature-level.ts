@@ -70,13 +70,19 @@ export const standbyLevel = 8;
 /** From this feature level on, a user can have two passwords during a rotation, and can change their own. */
 export const passwordsLevel = 9;
 
+/** From this feature level on, a command may have a tag (command-tag.ts), so that no election fails a write. */
+export const tagLevel = 9;
+
 /** The feature level that a cluster needs for the command `test`. Only tests start servers that support this level. */
 export const testLevel: FeatureLevel = supportedLevel + 1;
 
 /** The first supported release of each level, from `minSupportedLevel` on, and what each later level adds for users. */
 const releases: Readonly<Record<FeatureLevel, { readonly version: string; readonly adds?: string }>> = {
   [minSupportedLevel]: { version: minSupportedRelease },
-  9: { version: "0.16.0", adds: "password rotation" },
+  9: {
+    version: "0.16.0",
+    adds: "password rotation, writes of etcd's API that survive a change of the leader",
+  },
 };
 
 /** Returns the oldest release that can be a member at this level. Undefined if this build knows none. */

@@ -93,6 +93,7 @@ export class Applier {
   /** The last entry that the state machine has applied. */
   #appliedIndex: number;
   #appliedTerm: number;
+  #snapshotIndex = 0;
   /** While this is true, a snapshot is replacing the state, and no entry may be applied. */
   #isInstalling = false;
   /** The last log index that the store has flushed to its files, or is flushing now. */
@@ -135,6 +136,11 @@ export class Applier {
 
   get appliedIndex(): Index {
     return this.#appliedIndex;
+  }
+
+  /** Where the last snapshot ends that this process has installed, or 0. Each later entry was applied here. */
+  get snapshotIndex(): Index {
+    return this.#snapshotIndex;
   }
 
   get isInstalling(): boolean {
@@ -196,6 +202,7 @@ export class Applier {
       this.#isInstalling = false;
       this.#appliedIndex = index;
       this.#appliedTerm = term;
+      this.#snapshotIndex = index;
       this.#sealedIndex = index;
       this.#isSealAsked = false;
       this.#unsealedBytes = 0;

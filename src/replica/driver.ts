@@ -67,7 +67,7 @@ export interface DriverOwner {
 
 /** Gets the result of each applied command. That is the key-value service, in which the proposers wait. */
 export interface Results {
-  applied(id: EntryId, result: Result): void;
+  applied(entry: Entry, result: Result): void;
 }
 
 /**

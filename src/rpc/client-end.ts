@@ -377,6 +377,17 @@ export class ClientEnd {
     this.#connection?.flush();
   }
 
+  /**
+   * Fails the calls with `endsWithLeader`, and ignores their replies.
+   *
+   * @internal
+   */
+  abandonLeaderCalls(): void {
+    for (const [id, call] of [...this.#calls.entries()])
+      if (call.endsWithLeader === true && this.#calls.take(id) !== undefined)
+        call.resolve(failure("lost", call.offset >= 0, `${this.#name} does not lead any more`));
+  }
+
   /** Drops the connection, and fails the calls that were sent on it. Reconnects automatically if `keepConnected` is set. */
   disconnect(text: string): void {
     this.#connection?.terminate({ cause: "closed", text });

@@ -48,6 +48,8 @@ export interface PendingCall {
   readonly connectMs: number;
   /** For a call with a long `timeoutMs`: it waits at most this many ms more once its connection has fallen silent. */
   readonly silentMs?: number | undefined;
+  /** Whether the caller would rather ask the next leader than wait for the reply of one that has been replaced. */
+  readonly endsWithLeader?: boolean | undefined;
   /**
    * If set, `timeoutMs` counts from the connection's last progress while a transfer holds up the reply. The call then fails
    * at this time at the latest, in ms of the monotonic clock.

@@ -123,7 +123,7 @@ export class Node implements RequestHandler {
         eachClient: options.eachClient,
       }),
     );
-    driver.serve(this.requests.writes, this);
+    driver.serve(this.requests, this);
     this.#ownAddress = scope.add(new OwnAddress(replica, options.join));
     try {
       const { role, users } = replica.machine;
@@ -158,6 +158,7 @@ export class Node implements RequestHandler {
   }
 
   iterationBegins(): void {
+    this.replica.peers.follow(this.replica.raft.leader);
     this.native.iterationBegins();
     this.requests.iterationBegins();
   }

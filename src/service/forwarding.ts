@@ -16,9 +16,16 @@ export interface Forwarding {
   readonly knowsLeader: boolean;
   /**
    * Passes on an encoded command, which is a view into the receive buffer `chunk`. Refuses it with ErrWrongLeader if
-   * `caller.mayForward` is false or no leader is known.
+   * `caller.mayForward` is false or no leader is known. `survivesLeader` says that the caller can do without the reply, and
+   * stops waiting for it as soon as another member leads.
    */
-  propose(caller: Caller, command: Bytes, chunk: Bytes, session?: SessionStamp): void;
+  propose(
+    caller: Caller,
+    command: Bytes,
+    chunk: Bytes,
+    session?: SessionStamp,
+    survivesLeader?: boolean,
+  ): void;
   /** Lets the leader answer a read, because this node lags too far behind. */
   read(read: Read): void;
   readIndex(onResult: OnIndex, skipsSource: boolean): void;

@@ -74,6 +74,7 @@ const ownWriteMsMax = 500;
  * - A read is linearizable unless `isStale` is set. Then it may be old, but while the leader can be reached, not older than
  *   a write that this object has answered.
  * - A write has no session. It is repeated as long as it is certainly not done, and never when its outcome is unknown.
+ *   `TaggedWrites` finds the outcome after a change of the leader.
  * - A call rejects with a ServiceError. It may never settle after `left` was called for its source.
  */
 export class KeyValues {
@@ -330,7 +331,7 @@ export class KeyValues {
       const own = isFirst ? bytes : bytes.slice();
       isFirst = false;
       const attempt = new CommandAttempt(caller, remainingMs, asStale);
-      this.#service.propose(attempt, command, own, own);
+      this.#service.proposeOwn(attempt, command, own);
       return attempt;
     };
     if (isStale) return this.#readAs(caller, isStale, propose);

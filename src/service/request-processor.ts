@@ -1,5 +1,7 @@
 import type { LogCommand } from "../kv/command.ts";
+import type { Result } from "../kv/result.ts";
 import type { Bytes } from "../lib/bytes.ts";
+import type { Entry } from "../raft/types.ts";
 import type { Replica } from "../replica/replica.ts";
 import type { AuditLog } from "./access/audit-log.ts";
 import { Authorizer } from "./access/authorizer.ts";
@@ -9,6 +11,7 @@ import type { KeyCommand } from "./command-limits.ts";
 import type { Forwarding } from "./forwarding.ts";
 import { ReadProcessor } from "./read-processor.ts";
 import type { RequestContext } from "./request-context.ts";
+import { TaggedWrites } from "./tagged-writes.ts";
 import { TransactionRequest } from "./transaction-request.ts";
 import { Watches } from "./watch/watches.ts";
 import { WriteProcessor } from "./write-processor.ts";
@@ -31,6 +34,7 @@ export class RequestProcessor implements RequestContext {
   readonly forwarder: Forwarding;
   readonly standby: RequestContext["standby"];
   readonly #replica: Replica;
+  readonly #tagged: TaggedWrites;
   #barrier: ReadBarrier | undefined;
 
   constructor(replica: Replica, forwarder: Forwarding, standby: RequestContext["standby"], audit?: AuditLog) {
@@ -41,6 +45,7 @@ export class RequestProcessor implements RequestContext {
     const isJoining = (): boolean => identity.state === "joined" && !members.hasAppliedOwnMembership;
     this.authorizer = new Authorizer(machine.users, audit, isJoining, replica.config.secure);
     this.writes = new WriteProcessor(replica, this);
+    this.#tagged = new TaggedWrites(replica, this.writes);
     this.reads = new ReadProcessor(replica, this, this.writes);
     this.watches = new Watches(replica, this);
   }
@@ -62,6 +67,19 @@ export class RequestProcessor implements RequestContext {
     if (command.type === "transaction" && this.writes.isRead(command, bytes))
       return this.reads.read(new TransactionRequest(caller, command, bytes, chunk));
     this.writes.propose(caller, command, bytes, chunk);
+  }
+
+  /** Like `propose`, for a command that this member has encoded. A change of the leader does not fail it. */
+  proposeOwn(caller: Caller, command: LogCommand, bytes: Bytes): void {
+    const isRead = command.type === "transaction" && this.writes.isRead(command, bytes);
+    if (!isRead && isForClients(command) && this.#tagged.accepts(command))
+      this.#tagged.propose(caller, command, bytes);
+    else this.propose(caller, command, bytes, bytes);
+  }
+
+  applied(entry: Entry, result: Result): void {
+    this.writes.applied(entry, result);
+    this.#tagged.applied(entry, result);
   }
 
   /** Calls `run(true)` once this node has caught up with the leader, or `run(false)` if that fails. See `ReadBarrier`. */
@@ -95,6 +113,7 @@ export class RequestProcessor implements RequestContext {
   iterationEnds(): void {
     this.watches.iterationEnds();
     this.writes.iterationEnds();
+    this.#tagged.iterationEnds();
     this.reads.iterationEnds();
   }
 
@@ -102,6 +121,7 @@ export class RequestProcessor implements RequestContext {
     this.watches.tick();
     const nowMs = this.#replica.clock.monotonicMs();
     this.writes.tick(nowMs);
+    this.#tagged.tick(nowMs);
     this.reads.tick(nowMs);
   }
 
@@ -112,6 +132,7 @@ export class RequestProcessor implements RequestContext {
 
   stop(): void {
     this.watches.stop();
+    this.#tagged.stop();
     this.lostLeadership();
   }
 }

@@ -1,7 +1,9 @@
 import { type LogCommand, levelOf } from "../kv/command.ts";
 import { nobody, type SessionStamp, writeHead } from "../kv/command-head.ts";
+import { isTagged, termOfTag } from "../kv/command-tag.ts";
 import type { RenewCommand } from "../kv/commands/renew.ts";
 import type { TransactionCommand } from "../kv/commands/transaction.ts";
+import { tagLevel } from "../kv/feature-level.ts";
 import type { Result } from "../kv/result.ts";
 import type { SessionVerdict } from "../kv/session-table.ts";
 import { needsPrimary, roleRefusalOf } from "../kv/standby/refusal.ts";
@@ -68,8 +70,10 @@ export class WriteProcessor {
       const early = this.#requests.authorizer.earlyRefusalOf(caller, command);
       if (early !== undefined) return caller.refused(early.status, early.text);
       if (caller.mayForward && !this.#hasRoomFor(command)) return caller.refused("ErrBusy", busyText);
-      return this.#requests.forwarder.propose(caller, bytes, chunk, command.session);
+      const survivesLeader = command.session !== undefined || command.type === "renew" || isTagged(bytes);
+      return this.#requests.forwarder.propose(caller, bytes, chunk, command.session, survivesLeader);
     }
+    if (isTagged(bytes) && this.#refusesTag(caller, bytes)) return;
     const deadlineMs = clock.monotonicMs() + caller.remainingMs;
     const { session } = command;
     const { login } = caller;
@@ -98,6 +102,16 @@ export class WriteProcessor {
     this.#leases.proposed(index, command);
     this.#space.proposed(index, bytes.length);
     if (command.type === "role" && command.record.role === "primary") this.#promotionIndex = index;
+  }
+
+  /** The origin of a tagged write repeats it when its term has ended, so no other term may have it. See `TaggedWrites`. */
+  #refusesTag(caller: Caller, bytes: Bytes): boolean {
+    const { raft, machine } = this.#replica;
+    if (termOfTag(bytes) !== raft.term) caller.refused("ErrWrongLeader", "The write is for another term");
+    // A follower may have applied the new level before this leader.
+    else if (machine.featureLevel < tagLevel) caller.refused("ErrBusy", "The upgrade is being finalized");
+    else return false;
+    return true;
   }
 
   #roleProblemOf(command: LogCommand, login: Login | undefined): Problem | undefined {
@@ -204,9 +218,14 @@ export class WriteProcessor {
       if (waiter.reply === undefined) continue;
       if (waiter.term !== id.term)
         waiter.reply.unknown("An entry of another leader has replaced the command in the log");
-      else if (result.status !== "ErrFenced" && result.status !== "ErrStandby") waiter.reply.done(result);
-      else waiter.reply.refused(result.status, roleRefusalOf(this.#replica.machine.role).text);
+      else this.answer(waiter.reply, result);
     }
+  }
+
+  /** Gives the proposer the result of its entry, which this member has just applied. */
+  answer(proposer: Proposer, result: Result): void {
+    if (result.status !== "ErrFenced" && result.status !== "ErrStandby") proposer.done(result);
+    else proposer.refused(result.status, roleRefusalOf(this.#replica.machine.role).text);
   }
 
   /**

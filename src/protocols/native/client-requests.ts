@@ -1,5 +1,6 @@
 import { adminCallsById } from "../../api/admin-calls.ts";
 import { decodeCommand, type LogCommand, levelOfType } from "../../kv/command.ts";
+import { isTagged } from "../../kv/command-tag.ts";
 import type { FeatureLevel } from "../../kv/feature-level.ts";
 import { minSupportedLevel, minSupportedRelease } from "../../kv/feature-level.ts";
 import { encodeKeyRecord, type KeyRecord } from "../../kv/key-record.ts";
@@ -101,6 +102,8 @@ export class ClientRequests {
         // Refuse a command that needs a higher feature level than this node supports. Forwarding it would not help: the
         // leader accepts a type of command only if all members support it.
         if (levelOfType(bytes) > this.#options.level) return request.refused("ErrLevel", tooNewText);
+        // A forged tag would answer another client's write.
+        if (isTagged(bytes) && !request.isForwarded) throw new DecodeError("only a member tags commands");
         const command = commandOf(number, bytes);
         request.movedBytes = bytes.length;
         this.#noteCommand(request, command, reader.source);

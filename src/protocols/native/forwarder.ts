@@ -64,7 +64,13 @@ export class Forwarder implements Forwarding, MemberLeader {
    * A client repeats a write that takes long. On a slow link, each copy would delay the next one further, so a new attempt
    * waits for the answer to the copy that is under way.
    */
-  propose(caller: Caller, command: Bytes, chunk: Bytes, session?: SessionStamp): void {
+  propose(
+    caller: Caller,
+    command: Bytes,
+    chunk: Bytes,
+    session?: SessionStamp,
+    survivesLeader = false,
+  ): void {
     const leader = caller.mayForward ? this.#options.leader() : undefined;
     if (leader === undefined) return caller.refused("ErrWrongLeader", "This node does not lead");
     const id = session && writeIdOf(caller, session);
@@ -72,6 +78,7 @@ export class Forwarder implements Forwarding, MemberLeader {
     const earlier = id === undefined ? undefined : this.#writes.get(id);
     if (earlier?.leader === leader) return earlier.continueFor(caller);
     const call = new CommandCall(this, caller, command, leader, id);
+    call.endsWithLeader = survivesLeader;
     if (id !== undefined) this.#writes.set(id, call);
     this.#send(leader, call);
     // If the call was not sent yet (`offset` is negative), it waits for a connection to the leader. `command` is a view into
@@ -89,7 +96,7 @@ export class Forwarder implements Forwarding, MemberLeader {
   read(read: Read): void {
     if (read.type === "transaction" || read.type === "query") {
       const { bytes } = read;
-      return this.propose(read, bytes, bytes);
+      return this.propose(read, bytes, bytes, undefined, true);
     }
     if (read.type === "index") return read.refused("ErrWrongLeader", "This node is behind");
     const leader = this.#options.leader();
@@ -142,6 +149,7 @@ abstract class ForwardedCall implements PendingCall {
   startedAt = 0;
   deadlineAt = 0;
   offset = -1;
+  endsWithLeader = true;
   protected readonly forwarder: Forwarder;
   /** The login of the original client. The leader checks the forwarded request against this user's permissions. */
   readonly #login: Login | undefined;
@@ -330,6 +338,8 @@ class IndexCall extends ForwardedCall {
 class RelayedCall extends ForwardedCall {
   readonly method: number;
   readonly silentMs = silentLeaderMs;
+  /** The old leader answers a transfer when its successor leads. */
+  override endsWithLeader = false;
   readonly #body: Bytes;
   readonly #onResult: (result: CallResult) => void;
 

@@ -235,6 +235,10 @@ export class Peer {
     return Promise.resolve(notConnected(text));
   }
 
+  abandonLeaderCalls(): void {
+    this.#ends.bulk.abandonLeaderCalls();
+  }
+
   flush(): void {
     this.#ends.control.flush();
     this.#ends.bulk.flush();

@@ -29,6 +29,8 @@ export class Peers {
   /** One promise for each former peer whose connections are still being closed. */
   readonly #closing = new Set<Promise<void>>();
   #isClosed = false;
+  /** The last known leader. */
+  #leader: NodeId | undefined;
 
   constructor(options: PeerOptions) {
     this.#options = options;
@@ -146,6 +148,13 @@ export class Peers {
     const peer = this.#peers.get(nodeId);
     if (peer !== undefined) peer.request(call);
     else call.resolve(notConnected(`Node ${nodeId} is no peer`));
+  }
+
+  /** When another member leads, ends the calls that wait for an earlier leader. One that hangs would never answer. */
+  follow(leader: NodeId | undefined): void {
+    if (leader === undefined || leader === this.#leader) return;
+    this.#leader = leader;
+    for (const [nodeId, peer] of this.#peers) if (nodeId !== leader) peer.abandonLeaderCalls();
   }
 
   /** Call this periodically; see `MtuProbe`. */

@@ -1,4 +1,6 @@
 import { expect, spyOn, test } from "bun:test";
+import { bytesOfCommand, sessionlessPut } from "../../../src/kv/command.ts";
+import { withTag } from "../../../src/kv/command-tag.ts";
 import { StateMachine } from "../../../src/kv/state-machine.ts";
 import { KvraftError } from "../../../src/lib/error.ts";
 import { method } from "../../../src/rpc/method.ts";
@@ -369,6 +371,21 @@ test("requests that cannot be decoded get an error, and do not harm the node", a
   expect(await answered(world, client.put("a", "1"))).toEqual(["OK"]);
   const wrong = client.call(method.delete, 100, (body) => body.raw(putBytes));
   expect(await answered(world, wrong)).toEqual(["NoKeyValue"]);
+  await world.stop();
+});
+
+test("a client cannot send a command with a tag, whose result a member would take for that of its own write", async () => {
+  const world = await started(1);
+  const client = new RawClient(world, world.machines[0]!);
+  const tagged = withTag(
+    bytesOfCommand(sessionlessPut(Uint8Array.of(1), Uint8Array.of(2))),
+    new Uint8Array(8),
+    1,
+    1,
+  );
+  const reply = client.call(method.put, 100, (body) => body.raw(tagged));
+  expect(await answered(world, reply)).toEqual(["NoKeyValue"]);
+  expect(reply.text).toContain("only a member tags commands");
   await world.stop();
 });
 

@@ -23,6 +23,7 @@ import { SpaceAdmission } from "../../../src/service/space-admission.ts";
 import { EventPages } from "../../../src/service/watch/event-pages.ts";
 import { describeMessage } from "../../unit/raft/describe.ts";
 import "./applier-checker.ts";
+import "./failover-checker.ts";
 import { wrap } from "./wrap.ts";
 
 /** Watches the cores and the state machines of a run from outside. An error that an observer throws ends the run. */

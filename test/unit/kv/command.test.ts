@@ -1,6 +1,13 @@
 import { expect, test } from "bun:test";
-import { checkCommand, decodeCommand, encodeCommand, type LogCommand } from "../../../src/kv/command.ts";
+import {
+  checkCommand,
+  decodeCommand,
+  encodeCommand,
+  type LogCommand,
+  levelOfType,
+} from "../../../src/kv/command.ts";
 import { nobody, writeHead } from "../../../src/kv/command-head.ts";
+import { attemptOfTag, termOfTag, withTag } from "../../../src/kv/command-tag.ts";
 import type { DeleteCommand } from "../../../src/kv/commands/delete.ts";
 import type { PutCommand } from "../../../src/kv/commands/put.ts";
 import { commandTimeMsMax } from "../../../src/kv/state-limits.ts";
@@ -138,10 +145,25 @@ test("impossible numbers of a session are refused", () => {
 
 test("a newer version or type is refused, and the message names its number", () => {
   const bytes = encode(put);
-  bytes[0] = 4;
-  expect(() => decodeCommand(bytes)).toThrow("version 4, but this kvraft reads 3");
+  bytes[0] = 5;
+  expect(() => decodeCommand(bytes)).toThrow("version 5, but this kvraft reads 3 and 4");
   bytes.set([3, 77]);
   expect(() => decodeCommand(bytes)).toThrow("unknown type 77");
+});
+
+test("a tag follows the head, needs level 9, and changes nothing in the decoded command", () => {
+  const [bytes, origin] = [encode(put), fromHex("0102030405060708")!];
+  const tagged = withTag(bytes, origin, 300, 7);
+  expect([tagged[0], tagged.slice(26, 50)]).toEqual([
+    4,
+    fromHex("01020304050607082c010000000000000700000000000000"),
+  ]);
+  checkCommand(tagged);
+  expect(decodeCommand(tagged)).toEqual(decodeCommand(bytes));
+  expect([levelOfType(tagged), termOfTag(tagged), attemptOfTag(tagged, origin)]).toEqual([9, 7, 300]);
+  expect(attemptOfTag(tagged, fromHex("0102030405060709")!)).toBeUndefined();
+  expect(attemptOfTag(bytes, origin)).toBeUndefined();
+  expect(() => checkCommand(tagged.subarray(0, 40))).toThrow(DecodeError);
 });
 
 test("a decoded put has a view of the value, and no copy", () => {

@@ -1,5 +1,6 @@
 import * as clients from "./clients.ts";
 import * as disks from "./disks.ts";
+import * as failovers from "./failovers.ts";
 import * as leaders from "./leaders.ts";
 import * as members from "./members.ts";
 import * as networks from "./networks.ts";
@@ -9,6 +10,7 @@ import * as snapshots from "./snapshots.ts";
 export const stories = {
   ...clients,
   ...disks,
+  ...failovers,
   ...leaders,
   ...members,
   ...networks,

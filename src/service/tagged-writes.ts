@@ -1,0 +1,235 @@
+/**
+ * Carries the writes that have no session through a change of the leader, and applies each at most once.
+ *
+ * Each attempt gets a tag (kv/command-tag.ts) with this member's term, and a leader appends it only in that term. The terms
+ * in a log never fall. So this member, which applies the log anyway, learns the outcome without the leader's reply:
+ *
+ * - If it meets the tag, the write is done, and the result is at hand, however large it is.
+ * - If it applies an entry of a later term first, the attempt can never be committed, and the write is sent again.
+ *
+ * Nothing else allows a second attempt, except a refusal. The outcome stays unknown if neither happens in time, or if a
+ * snapshot has replaced entries that may have held the tag.
+ */
+
+import { attemptOfTag, withTag } from "../kv/command-tag.ts";
+import { tagLevel } from "../kv/feature-level.ts";
+import type { Result } from "../kv/result.ts";
+import type { Status } from "../kv/result-status.ts";
+import type { Login } from "../kv/users/login.ts";
+import type { Bytes } from "../lib/bytes.ts";
+import { ByteWriter } from "../lib/codec.ts";
+import type { Entry, Index, Term } from "../raft/types.ts";
+import type { Replica } from "../replica/replica.ts";
+import type { Caller, ClientConnection, RefusalFacts } from "./caller.ts";
+import type { KeyCommand } from "./command-limits.ts";
+import type { WriteProcessor } from "./write-processor.ts";
+
+/** A write waits at most this long for an election, and for the writes before it. This member may be far behind. */
+const holdMsMax = 1000;
+/** A write with less time is not held, because a hold ends only at a tick. */
+const heldTimeoutMsMin = 300;
+
+/** The commands of clients. A renewal may be applied twice, and a server checks the state before it repeats its own. */
+const taggedTypes: ReadonlySet<KeyCommand["type"]> = new Set<KeyCommand["type"]>([
+  "put",
+  "delete",
+  "transaction",
+  "compact",
+  "users",
+]);
+
+interface Write {
+  readonly caller: Caller;
+  readonly command: KeyCommand;
+  /** The encoded command, without a tag. */
+  readonly bytes: Bytes;
+  readonly deadlineMs: number;
+  readonly heldUntilMs: number;
+}
+
+export class TaggedWrites {
+  readonly #replica: Replica;
+  readonly #writes: WriteProcessor;
+  #origin: Bytes | undefined;
+  /** The attempts whose outcome is open, by their numbers, in the order in which they were sent. */
+  readonly #sent = new Map<number, TaggedAttempt>();
+  /** No attempt in `#sent` has an earlier term. */
+  #oldestTerm: Term = 0;
+  #lastNumber = 0;
+  /** The writes that wait for a leader, or for the outcome of the last leader's writes, which they must not overtake. */
+  #held: Write[] = [];
+  #isStopped = false;
+
+  constructor(replica: Replica, writes: WriteProcessor) {
+    this.#replica = replica;
+    this.#writes = writes;
+  }
+
+  accepts({ type, session }: KeyCommand): boolean {
+    if (session !== undefined || this.#isStopped) return false;
+    return taggedTypes.has(type) && this.#replica.machine.featureLevel >= tagLevel;
+  }
+
+  /** `command` and `bytes` must not point into a receive buffer. */
+  propose(caller: Caller, command: KeyCommand, bytes: Bytes): void {
+    const [nowMs, { remainingMs }] = [this.#replica.clock.monotonicMs(), caller];
+    const heldUntilMs = nowMs + Math.min(holdMsMax, remainingMs / 3);
+    const write = { caller, command, bytes, deadlineMs: nowMs + remainingMs, heldUntilMs };
+    if (remainingMs >= heldTimeoutMsMin && (this.#held.length > 0 || this.#isChanging))
+      this.#held.push(write);
+    else this.#send(write, remainingMs);
+  }
+
+  applied({ data }: Entry, result: Result): void {
+    if (this.#sent.size === 0) return;
+    const number = attemptOfTag(data, this.#origin!);
+    const attempt = number === undefined ? undefined : this.#sent.get(number);
+    if (attempt !== undefined) this.#writes.answer(attempt, result);
+  }
+
+  iterationEnds(): void {
+    if (this.#sent.size > 0 && this.#oldestTerm < this.#replica.driver.applied.term) this.#takeLost();
+    if (this.#held.length > 0 && !this.#isChanging) this.#release(Infinity);
+  }
+
+  tick(nowMs: number): void {
+    for (const attempt of this.#sent.values()) attempt.expire(nowMs);
+    if (this.#held.length > 0) this.#release(nowMs);
+  }
+
+  /** Call this when the member applies no more entries. */
+  stop(): void {
+    this.#isStopped = true;
+    for (const attempt of this.#sent.values()) attempt.stopWaiting();
+    for (const { caller } of this.#held.splice(0)) caller.refused("ErrWrongLeader", "This node stops");
+  }
+
+  get #isChanging(): boolean {
+    const { raft } = this.#replica;
+    return raft.leader === undefined || (this.#sent.size > 0 && this.#oldestTerm < raft.term);
+  }
+
+  #send(write: Write, remainingMs: number): void {
+    const { raft, driver, boots, clock } = this.#replica;
+    this.#origin ??= bytesOfId(boots.start.boot.id);
+    const [number, { term }] = [++this.#lastNumber, raft];
+    const attempt = new TaggedAttempt(
+      this.#sent,
+      clock,
+      write,
+      number,
+      term,
+      driver.applier.appliedIndex,
+      remainingMs,
+    );
+    if (this.#sent.size === 0) this.#oldestTerm = term;
+    this.#sent.set(number, attempt);
+    const tagged = withTag(write.bytes, this.#origin, number, term);
+    this.#writes.propose(attempt, write.command, tagged, tagged);
+  }
+
+  /** Holds the writes whose terms have ended without them, ahead of those that have arrived since. */
+  #takeLost(): void {
+    const { applied, applier } = this.#replica.driver;
+    const lost: Write[] = [];
+    for (const attempt of this.#sent.values()) {
+      this.#oldestTerm = attempt.term;
+      if (attempt.term >= applied.term) break;
+      this.#sent.delete(attempt.number);
+      if (attempt.appliedIndex >= applier.snapshotIndex) lost.push(attempt.write);
+      else
+        attempt.write.caller.unknown(
+          "The leader has changed, and a snapshot hides the outcome of the command",
+        );
+    }
+    this.#held = [...lost, ...this.#held];
+  }
+
+  /** Sends the held writes whose hold ends by `untilMs`. */
+  #release(untilMs: number): void {
+    const [held, nowMs] = [this.#held, this.#replica.clock.monotonicMs()];
+    this.#held = [];
+    for (const write of held) {
+      const remainingMs = Math.floor(write.deadlineMs - nowMs);
+      if (write.heldUntilMs > untilMs) this.#held.push(write);
+      else if (remainingMs > 0 && write.caller.isGone !== true) this.#send(write, remainingMs);
+      else write.caller.refused("ErrWrongLeader", "No leader has accepted the command in time");
+    }
+  }
+}
+
+/** One attempt of a write. The first outcome counts, whether it comes from the leader or from the log. */
+class TaggedAttempt implements Caller {
+  readonly source: ClientConnection;
+  readonly login: Login | undefined;
+  readonly mayForward: boolean;
+  readonly remainingMs: number;
+  readonly write: Write;
+  readonly number: number;
+  readonly term: Term;
+  /** The attempt's entry, if there is one, has a higher index. */
+  readonly appliedIndex: Index;
+  readonly #sent: Map<number, TaggedAttempt>;
+  readonly #clock: Replica["clock"];
+  /** Why no reply will come. Then only the log can tell the outcome. */
+  #problem: string | undefined;
+  #waitsForLog = true;
+
+  constructor(
+    sent: Map<number, TaggedAttempt>,
+    clock: Replica["clock"],
+    write: Write,
+    number: number,
+    term: Term,
+    appliedIndex: Index,
+    remainingMs: number,
+  ) {
+    this.source = write.caller.source;
+    this.login = write.caller.login;
+    this.mayForward = write.caller.mayForward;
+    this.remainingMs = remainingMs;
+    this.write = write;
+    this.number = number;
+    this.term = term;
+    this.appliedIndex = appliedIndex;
+    this.#sent = sent;
+    this.#clock = clock;
+  }
+
+  get isGone(): boolean {
+    return this.write.caller.isGone === true || !this.#sent.has(this.number);
+  }
+
+  done(result: Result): void {
+    this.#end()?.done(result);
+  }
+
+  refused(status: Status, text: string, facts?: RefusalFacts): void {
+    this.#end()?.refused(status, text, facts);
+  }
+
+  unknown(text: string): void {
+    this.#problem = text;
+    this.expire(this.#clock.monotonicMs());
+  }
+
+  stopWaiting(): void {
+    this.#waitsForLog = false;
+    this.expire(0);
+  }
+
+  expire(nowMs: number): void {
+    if (this.#problem === undefined || (this.#waitsForLog && nowMs < this.write.deadlineMs)) return;
+    this.#end()?.unknown(this.#problem);
+  }
+
+  #end(): Caller | undefined {
+    return this.#sent.delete(this.number) ? this.write.caller : undefined;
+  }
+}
+
+function bytesOfId(id: string): Bytes {
+  const writer = new ByteWriter();
+  writer.id(id);
+  return writer.copy();
+}

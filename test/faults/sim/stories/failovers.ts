@@ -1,0 +1,160 @@
+import { assert } from "../../../../src/lib/assert.ts";
+import { GrpcConnection } from "../grpc-connection.ts";
+import type { Scene } from "../scene.ts";
+import { etcdPort } from "../sim-etcd-client.ts";
+import type { SimMachine } from "../sim-machine.ts";
+import { SimProcess } from "../sim-process.ts";
+import { type Story, smallLimits } from "../story.ts";
+
+/** The logs stay long, because a snapshot may hide the outcome of a write. */
+const world = { etcdClients: 1, limits: { ...smallLimits, logTailEntries: 100_000 } };
+
+/** A client of etcd's API that stays with one member, never repeats a call, and expects no error. */
+class PatientClient {
+  openCalls = 0;
+  longestMs = 0;
+  readonly #scene: Scene;
+  readonly #process: SimProcess;
+  readonly #connection: GrpcConnection;
+  #number = 0;
+
+  constructor(scene: Scene, name: string, { host }: SimMachine) {
+    const { timeline, net } = scene.world;
+    this.#scene = scene;
+    this.#process = new SimProcess(timeline, { name });
+    const env = { clock: this.#process, net: net.of(this.#process, name) };
+    this.#connection = new GrpcConnection(env, { host, port: etcdPort }, 1_000_000);
+  }
+
+  /** Begins a put of a new value. `done` gets its revision. */
+  put(done = (_: number): void => {}): void {
+    const { timeline, history } = this.#scene.world;
+    const { name } = this.#process;
+    const put = { operation: "put", key: `k${name}`, value: `${name}.${++this.#number}` };
+    const start = timeline.stamp();
+    const operation = { ...put, client: name, start, end: timeline.stamp(), outcome: "unknown" };
+    history.push(operation);
+    this.#call("Put", put, (revision) => {
+      Object.assign(operation, { end: timeline.stamp(), outcome: "ok" });
+      done(revision);
+    });
+  }
+
+  get(): void {
+    this.#call("Range", { key: "k1" }, () => {});
+  }
+
+  awaitAnswers(): void {
+    this.#scene.until("each call succeeds", () => this.openCalls === 0, 5000);
+  }
+
+  #call(method: string, request: object, done: (revision: number) => void): void {
+    const beganMs = this.#process.nowMs;
+    this.openCalls++;
+    const call = this.#connection.open(method, ({ header }) => {
+      this.openCalls--;
+      this.longestMs = Math.max(this.longestMs, this.#process.nowMs - beganMs);
+      done(Number(header.revision));
+    });
+    call.send(request, true);
+  }
+}
+
+function callFor(scene: Scene, clients: readonly PatientClient[], ms: number): void {
+  for (let passedMs = 0; passedMs < ms; passedMs += 1 + passedMs / 4) {
+    for (const client of clients) {
+      client.put();
+      client.get();
+    }
+    scene.wait(1 + passedMs / 4);
+  }
+}
+
+export const unnoticedFailovers: Story = {
+  title: "calls without a session succeed once, whether the leader is killed, paused, cut off or replaced",
+  world,
+  script(scene, all) {
+    const [n1, n2, n3] = all;
+    scene.elect(n1);
+    const [own, ...others] = all.map((machine, at) => new PatientClient(scene, `p${at + 1}`, machine));
+    const faults = [
+      { clients: [own, ...others], begin: () => scene.begin({ kind: "transfer", to: n2.place }) },
+      { clients: [own, ...others], begin: () => n1.pause(1500) },
+      { clients: [own, ...others], begin: () => scene.cut([n1], [n2, n3], "silent") },
+      { clients: others, begin: () => n1.kill() },
+    ];
+    for (const { clients, begin } of faults) {
+      scene.elect(n1);
+      const { term } = scene.stateOf(n3);
+      callFor(scene, clients, 6);
+      begin();
+      callFor(scene, clients, 1500);
+      assert(scene.stateOf(n3).term > term, "the leader has changed");
+      scene.world.net.healAll();
+      for (const client of clients) client.awaitAnswers();
+    }
+    scene.start(n1);
+  },
+};
+
+export const lostWritesInOrder: Story = {
+  title:
+    "writes that a leader has never got keep their order, ahead of those that arrive during the election",
+  world,
+  script(scene, [n1, n2, n3]) {
+    scene.elect(n1);
+    const [client, revisions] = [new PatientClient(scene, "p1", n3), [] as number[]];
+    scene.wait(10);
+    n1.pause(1500);
+    for (let at = 0; at < 200; at++) {
+      client.put((revision) => (revisions[at] = revision));
+      scene.wait(4);
+    }
+    client.awaitAnswers();
+    assert(n2.isLeader || n3.isLeader, "the leader has changed");
+    assert(
+      revisions.every((revision, at) => at === 0 || revision > revisions[at - 1]),
+      "the writes of a connection are applied in their order",
+    );
+  },
+};
+
+export const writeOfEarlierTerm: Story = {
+  title: "a write that was repeated elsewhere reaches its first leader when that leads again",
+  world,
+  script(scene, [n1, n2, n3]) {
+    scene.elect(n1);
+    const client = new PatientClient(scene, "p1", n3);
+    scene.wait(10);
+    scene.world.net.clog(n3.name, n1.name, 500);
+    client.put();
+    scene.wait(5);
+    scene.begin({ kind: "transfer", to: n2.place });
+    client.awaitAnswers();
+    scene.begin({ kind: "transfer", to: n1.place });
+    scene.until("n1 leads again", () => n1.isLeader);
+    scene.wait(1000);
+  },
+};
+
+export const outcomeHiddenBySnapshot: Story = {
+  title: "a write whose entry its member gets only within a snapshot is not repeated",
+  world: { etcdClients: 1 },
+  script(scene, [n1, n2, n3]) {
+    const { net } = scene.world;
+    scene.elect(n1);
+    const client = new PatientClient(scene, "p1", n3);
+    scene.wait(10);
+    for (const { name } of [n1, n2]) net.cut(name, n3.name, "silent");
+    client.put();
+    scene.wait(20);
+    scene.begin({ kind: "transfer", to: n2.place });
+    scene.until("n2 leads", () => n2.isLeader);
+    scene.compactBeyond(scene.stateOf(n2).commit, [n1, n2], 3000);
+    n1.kill();
+    net.healAll();
+    scene.start(n1);
+    scene.awaitInStep();
+    scene.wait(500);
+  },
+};
