@@ -93,9 +93,12 @@ async function findEndpoints(
   const { configPath } = settings;
   const listed = listedEndpoints(context, settings);
   const url = configPath === undefined ? urlOfVariables(context.environment) : undefined;
-  const named = configPath === undefined ? undefined : await namedSecureServer(context, configPath);
+  // The file may be a pipe, which can be read only once.
+  const content = configPath === undefined ? undefined : context.readFile(configPath, configBytesMax);
+  const withFile = content === undefined ? context : { ...context, readFile: () => content };
+  const named = configPath === undefined ? undefined : await namedSecureServer(withFile, configPath);
   const readsFile = configPath === undefined ? (listed ?? url) === undefined : named === undefined;
-  const file = readsFile ? await readConfigFile(context, settings, record) : undefined;
+  const file = readsFile ? await readConfigFile(withFile, settings, record) : undefined;
   const given = resolveTls(settings.tls, context.environment, file?.config.tls).tls;
   const tls: ClientTlsConfig | undefined = url === undefined ? given : withUrlTls(url, given);
   const common = {

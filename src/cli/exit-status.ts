@@ -106,6 +106,11 @@ export function describeError(error: unknown): string {
   if (!(error instanceof Error)) return `kvraft: ${String(error)}`;
   if (!isExpected) return `kvraft: this is a bug in kvraft\n${error.stack ?? error.message}`;
   const problemCount = error.message.split("\n").length;
-  const isList = problemCount > 1 && error instanceof KvraftError && error.code === "CONFIG";
+  // Indented lines are a remedy to paste, and no further problems.
+  const isList =
+    problemCount > 1 &&
+    error instanceof KvraftError &&
+    error.code === "CONFIG" &&
+    !error.message.includes("\n  ");
   return isList ? `kvraft: ${problemCount} problems\n${error.message}` : `kvraft: ${error.message}`;
 }

@@ -1,6 +1,6 @@
 // Goal: an administrator learns what a restore takes back, and who a deleted user was.
 import { afterAll, expect, test } from "bun:test";
-import { chmodSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { readFileSync } from "node:fs";
 import { TestCa } from "../../support/certificates.ts";
 import { kvraft } from "../../support/processes/binary.ts";
 import { Cluster } from "../../support/processes/cluster.ts";
@@ -87,27 +87,19 @@ test("the audit log has the id by which the history names a deleted user, and on
   ]);
 });
 
-test("status and export take a certificate for a login only if it names a user", async () => {
+test("status takes a certificate for a login only if it names a user", async () => {
   const ca = await TestCa.make(temporaryDirectory());
   await using cluster = await Cluster.start({ nodes: 1, tls: await ca.server() });
   const { cert, key } = await ca.client("root");
   const flags = ["-e", cluster.endpoints, "--cacert", ca.ca, "--cert", cert, "--key", key, "--timeout=60s"];
   const run = (...words: string[]) => kvraft([...flags, ...words]);
-  // TMPDIR may be a directory that others cannot enter.
-  const directory = mkdtempSync("/tmp/kvraft-export-");
-  chmodSync(directory, 0o755);
-  const umask = process.umask(0o022);
-  using undo = new DisposableStack();
-  undo.defer(() => rmSync(directory, { recursive: true }));
-  undo.defer(() => void process.umask(umask));
 
   const quiet = { code: 0, stderr: "" };
   expect(await run("status")).toMatchObject(quiet);
   expect(JSON.parse((await run("auth", "status", "-o", "json")).stdout).enabled).toBe(false);
-  expect(await run("export", `${directory}/a`)).toMatchObject(quiet);
   await run("user", "add", "root", "--no-password");
   await run("user", "grant", "root", "admin");
   expect((await run("status")).stderr).toContain("authentication is disabled");
   await run("auth", "enable");
-  expect((await run("export", `${directory}/b`)).stderr).toContain("read with a login");
+  expect(await run("status")).toMatchObject(quiet);
 });

@@ -255,13 +255,13 @@ describe("status", () => {
 });
 
 describe("server --check-config", () => {
-  const three = [1, 2, 3].map((port) => `  - {ip: h, port: ${port}}\n`).join("");
+  const three = [1, 2, 3].map((port) => `  - {ip: localhost, port: ${port}}\n`).join("");
 
   test("prints OK, with warnings on stderr", async () => {
     const world = new World();
     world.files.set("n.yml", toUtf8(`me: 0\nservers:\n${three}`));
     expect(await world.run("server", "n.yml", "--check-config")).toEqual({ status: 0, out: "OK\n", err: "" });
-    world.files.set("n.yml", toUtf8(`me: 0\nservers:\n${three}  - {ip: h, port: 4}\n`));
+    world.files.set("n.yml", toUtf8(`me: 0\nservers:\n${three}  - {ip: localhost, port: 4}\n`));
     const { status, out, err } = await world.run("server", "n.yml", "--check-config");
     expect([status, out]).toEqual([0, "OK\n"]);
     expect(err).toStartWith("kvraft: warning: n.yml:2: servers: found 4; wanted an odd number");
@@ -271,7 +271,7 @@ describe("server --check-config", () => {
     "does not say OK to %s",
     async (setting) => {
       const world = new World();
-      world.files.set("n.yml", toUtf8(`me: 0\nservers: [{ip: h, port: 1}]\n${setting}\n`));
+      world.files.set("n.yml", toUtf8(`me: 0\nservers: [{ip: localhost, port: 1}]\n${setting}\n`));
       const { status, out, err } = await world.run("server", "--check-config", "n.yml");
       expect([status, out]).toEqual([2, ""]);
       expect(err).toContain('"no-such-file": there is no such file');
