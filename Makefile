@@ -79,7 +79,7 @@ fuzz: dist/console ## Random bytes into everything that reads bytes: SECONDS=60 
 SCHEMATHESIS ?= $(CURDIR)/node_modules/.schemathesis/bin/schemathesis
 fuzz-http: dist/kvraft $(SCHEMATHESIS) ## Requests made from the OpenAPI document, by Schemathesis (needs Python): MINUTES=10, SEED=n
 	@$(BUN) test/unit/protocols/http/fuzz-main.ts $(SCHEMATHESIS)
-chaos: dist/kvraft ## The built binary through kill -9, partitions, silence, full and hanging disks, strangers: MINUTES=10, SEED=n, NODES=3, HISTORY=file, SECURE=1, REJOIN=1
+chaos: dist/kvraft ## The built binary through kill -9, partitions, silence, full and hanging disks, strangers: MINUTES=10, SEED=n, NODES=3, HISTORY=file, SECURE=key or 1, REJOIN=1
 	@test/faults/chaos/in-own-network $(BUN) test/faults/chaos/main.ts
 programs: dist/kvraft ## Random programs on the client library, and a cluster that is killed, replaced and made anew: MINUTES=10, SEED=n
 	@$(BUN) test/faults/programs/main.ts

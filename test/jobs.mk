@@ -22,6 +22,7 @@ release-seeds: dist/notices
 	@RUNS=60 FROM=$$(date +%s) $(RUN) test/cluster/backup/invariants.release.search.test.ts
 release-chaos: chaos programs
 	@$(MAKE) $(AGAIN) chaos SECURE=1 REJOIN=1
+	@$(MAKE) $(AGAIN) chaos SECURE=key
 
 bench-list: $(STAMP)
 	@$(BUN) test/bench/main.ts list

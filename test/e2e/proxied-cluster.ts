@@ -3,6 +3,7 @@ import { join } from "node:path";
 import type { Prng } from "../../src/env/prng.ts";
 import type { Cluster } from "../support/processes/cluster.ts";
 import { atEnd } from "../support/processes/processes.ts";
+import { addAdministrator } from "./cluster-security.ts";
 import { FrameProxy, type Weather } from "./proxy.ts";
 
 /** A proxy for each pair of servers and each direction. It carries the connections that one server opens to the other. */
@@ -74,6 +75,7 @@ export async function startProxied(
     prepare(index);
     server.start();
   }
+  if (cluster.key !== undefined) await addAdministrator(cluster);
   await cluster.awaitLeader();
   return proxies;
 }

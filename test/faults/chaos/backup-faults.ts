@@ -88,7 +88,8 @@ export async function restoreOneMember(nodes: Nodes, client: KVClient): Promise<
 export async function readRestored(nodes: Nodes, recorder: Recorder): Promise<number> {
   const { backup } = nodes;
   if (backup === undefined) return 0;
-  await using restored = new Cluster({ tls: nodes.cluster.tls });
+  const { key, tls } = nodes.cluster;
+  await using restored = new Cluster(key ? { key } : { tls });
   for (const { configPath } of restored.servers) {
     const { code, stdout, stderr } = await kvraft(["snapshot", "restore", backup.path, configPath]);
     if (code !== 0) throw new Error(`kvraft snapshot restore ended with ${code}: ${stdout}${stderr}`);

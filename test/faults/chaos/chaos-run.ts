@@ -4,7 +4,13 @@ import type { KVClient } from "../../../src/client/kv-client.ts";
 import { BunClock } from "../../../src/env/bun-clock.ts";
 import { Prng } from "../../../src/env/prng.ts";
 import { messageOf } from "../../../src/lib/error.ts";
-import { enableUsers, makeClusterCertificate, worker } from "../../e2e/cluster-security.ts";
+import {
+  addWorker,
+  enableUsers,
+  makeClusterCertificate,
+  makeSecureFiles,
+  worker,
+} from "../../e2e/cluster-security.ts";
 import { DirectReads } from "../../e2e/direct-reads.ts";
 import { type Proxies, startProxied } from "../../e2e/proxied-cluster.ts";
 import { FrameProxy, RoutedNet } from "../../e2e/proxy.ts";
@@ -54,6 +60,8 @@ export interface ChaosOptions {
   readonly nodes: number;
   /** Whether all connections use mutual TLS, and users are on. */
   readonly isSecure?: boolean;
+  /** Whether the servers have `secure: true`. */
+  readonly hasKey?: boolean;
   /** Whether the servers have `rejoin`. Directories are lost then, and no person changes the members. */
   readonly rejoins?: boolean;
   readonly print: (line: string) => void;
@@ -149,6 +157,7 @@ class ChaosRun {
   readonly #proxies: Proxies;
   readonly #nodes: Nodes;
   readonly #replacements: Replacements | Losses;
+  readonly #etcdToken: string | undefined;
   readonly #links = new Links();
   readonly #leases: ChaosLeases;
   readonly #keySpace: KeySpace;
@@ -176,7 +185,8 @@ class ChaosRun {
     const world = drawWorld(prng.fork(), options.nodes);
     options.print(`${options.nodes} nodes with ${describeWorld(world)}`);
     const tls = options.isSecure === true ? await makeClusterCertificate() : undefined;
-    const cluster = new Cluster({ nodes: options.nodes, tls, wrapper: limitedWrapper });
+    const key = options.hasKey === true ? makeSecureFiles() : undefined;
+    const cluster = new Cluster({ nodes: options.nodes, tls, key, wrapper: limitedWrapper });
     const settings = options.rejoins === true ? rejoinSettings : {};
     for (const index of cluster.ports.keys())
       cluster.configure(index, undefined, { ...overridesOf(world, index), settings });
@@ -191,11 +201,21 @@ class ChaosRun {
       await enableUsers(cluster);
       options.print("mutual TLS and users are on");
     }
+    if (key !== undefined) await addWorker(client);
+    const token = key && (await client.auth.login(worker.user, worker.password)).token;
     await client.close();
-    return new ChaosRun(options, prng, world, cluster, proxies);
+    return new ChaosRun(options, prng, world, cluster, proxies, token);
   }
 
-  private constructor(options: ChaosOptions, prng: Prng, world: World, cluster: Cluster, proxies: Proxies) {
+  private constructor(
+    options: ChaosOptions,
+    prng: Prng,
+    world: World,
+    cluster: Cluster,
+    proxies: Proxies,
+    token?: string,
+  ) {
+    this.#etcdToken = token;
     this.#options = options;
     this.#prng = prng;
     this.#world = world;
@@ -266,7 +286,7 @@ class ChaosRun {
     await this.#cluster[Symbol.asyncDispose]();
   }
 
-  /** The workload logs in with a password. All other clients are the administrator, by their certificate. */
+  /** The workload logs in with a password. All other clients are the administrator. */
   get #login(): typeof worker | undefined {
     return this.#cluster.tls && worker;
   }
@@ -299,7 +319,7 @@ class ChaosRun {
     const port = this.#cluster.ports[place]!;
     const reader = new DirectReader(
       place,
-      new DirectReads(port, { tls: this.#cluster.tls }),
+      new DirectReads(port, this.#cluster.access),
       this.#keySpace,
       this.#recorder,
       isGone,
@@ -332,7 +352,8 @@ class ChaosRun {
     const ledger = this.#ledger;
     const keySpace = this.#keySpace;
     const etcdAddresses = () => this.#nodes.members.map((place) => this.#cluster.etcdAddress(place));
-    const connectToEtcd = () => new EtcdClient(etcdAddresses, this.#cluster.tls, timeoutMs, prng.int(0, 9));
+    const connectToEtcd = () =>
+      new EtcdClient(etcdAddresses, this.#cluster.tls, timeoutMs, prng.int(0, 9), this.#etcdToken);
     return new ChaosClient({
       index,
       prng,

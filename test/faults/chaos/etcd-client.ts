@@ -1,5 +1,5 @@
 import { readFileSync } from "node:fs";
-import { Client, connectivityState, credentials, status } from "@grpc/grpc-js";
+import { Client, connectivityState, credentials, Metadata, status } from "@grpc/grpc-js";
 import { decode } from "../../../src/etcd-format/wire/decode.ts";
 import { encode } from "../../../src/etcd-format/wire/encode.ts";
 
@@ -35,13 +35,12 @@ export class EtcdClient {
   readonly #timeoutMs: number;
   #turn: number;
 
-  constructor(addresses, tls, timeoutMs, first) {
-    const security =
-      tls === undefined
-        ? credentials.createInsecure()
-        : credentials.createSsl(...[tls.ca, tls.key, tls.cert].map((path) => readFileSync(path)));
+  /** With `token`, the client logs in with that, and not with the certificate of `tls`. */
+  constructor(addresses, tls, timeoutMs, first, token?: string) {
+    const security = credentialsOf(tls, token);
+    const name = token === undefined ? "root" : "localhost";
     const options =
-      tls === undefined ? channelOptions : { ...channelOptions, "grpc.ssl_target_name_override": "root" };
+      tls === undefined ? channelOptions : { ...channelOptions, "grpc.ssl_target_name_override": name };
     this.#addresses = addresses;
     this.#dial = (address) => new Client(address, security, options);
     this.#timeoutMs = timeoutMs;
@@ -86,6 +85,16 @@ export class EtcdClient {
       throw error;
     });
   }
+}
+
+function credentialsOf(tls, token: string | undefined) {
+  if (tls === undefined) return credentials.createInsecure();
+  if (token === undefined)
+    return credentials.createSsl(...[tls.ca, tls.key, tls.cert].map((path) => readFileSync(path)));
+  return credentials.combineChannelCredentials(
+    credentials.createSsl(readFileSync(tls.ca)),
+    credentials.createFromMetadataGenerator((_, done) => done(null, Metadata.fromHttp2Headers({ token }))),
+  );
 }
 
 export function callMember(member: Client, method, request, timeoutMs: number) {

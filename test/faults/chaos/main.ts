@@ -3,7 +3,8 @@
  * work meanwhile. At the end, their history is checked for linearizability. See DESIGN.md.
  *
  * Options in the environment: MINUTES [10], SEED [random], NODES [3], HISTORY (a file for the history, in JSON lines),
- * KVRAFT_BINARY (the binary under test) [dist/kvraft], SECURE=1 (mutual TLS and users), REJOIN=1 (lost directories).
+ * KVRAFT_BINARY (the binary under test) [dist/kvraft], SECURE=key (secure: true), SECURE=1 (mutual TLS and users),
+ * REJOIN=1 (lost directories).
  */
 import { writeFileSync } from "node:fs";
 import { cleanUp } from "../../support/processes/processes.ts";
@@ -11,10 +12,17 @@ import { toJsonLine } from "../history/operation.ts";
 import { type ChaosReport, runChaos } from "./chaos-run.ts";
 
 const { MINUTES = "10", SEED, NODES = "3", HISTORY, SECURE, REJOIN } = process.env;
-const isSecure = SECURE === "1";
+const hasKey = SECURE === "key";
 const minutes = readNumber("MINUTES", MINUTES);
 const seed = readNumber("SEED", SEED ?? String(Math.floor(Math.random() * 1_000_000_000)));
 const nodes = readNumber("NODES", NODES);
+
+if (hasKey && minutes > 50) {
+  console.error(
+    "Cannot run for more than 50 minutes with SECURE=key: the token of the etcd clients would expire",
+  );
+  process.exit(2);
+}
 
 /** In a run of at least this many minutes, every kind of fault must have had an effect. */
 const minutesThatSeeAll = 10;
@@ -39,7 +47,8 @@ const report = await runChaos({
   seed,
   durationMs: minutes * 60_000,
   nodes,
-  isSecure,
+  isSecure: SECURE === "1",
+  hasKey,
   rejoins: REJOIN === "1",
   print: (line) => console.log(line),
 }).catch((error: unknown) => {
@@ -61,7 +70,7 @@ function tell({ problems, directory, summary }: ChaosReport): void {
   if (problems.length > 0) {
     console.log(`\nData directories, logs and history.jsonl are kept in ${directory}`);
     console.log(
-      `To repeat: make chaos SEED=${seed} MINUTES=${minutes} NODES=${nodes}${isSecure ? " SECURE=1" : ""}${REJOIN === "1" ? " REJOIN=1" : ""}`,
+      `To repeat: make chaos SEED=${seed} MINUTES=${minutes} NODES=${nodes}${SECURE ? ` SECURE=${SECURE}` : ""}${REJOIN === "1" ? " REJOIN=1" : ""}`,
     );
   }
   console.log(`SEED=${seed}: ${summary}`);

@@ -35,9 +35,18 @@ export interface ClusterOptions extends Overrides {
   readonly dataDir?: (index: number) => string;
   /** Turns mutual TLS on everywhere, with this one certificate. Each server then has a port for its peers. */
   readonly tls?: CertificateFiles | undefined;
+  /** Gives the servers `secure: true`. Clients log in as `administrator`, who must be added with `cli` first. */
+  readonly key?: SecureFiles | undefined;
   /** See ServerProcess. */
   readonly wrapper?: readonly string[];
 }
+
+/** A cluster key, and a certificate of the CA that follows from it. */
+export interface SecureFiles extends CertificateFiles {
+  readonly clusterKey: string;
+}
+
+export const administrator = { user: "root", password: "the password of root" } as const;
 
 /** A cluster on this machine. Each node is a process of the binary under test. The first node has the index 0. */
 export class Cluster {
@@ -77,7 +86,16 @@ export class Cluster {
   }
 
   get tls(): CertificateFiles | undefined {
-    return this.#options.tls;
+    return this.#options.key ?? this.#options.tls;
+  }
+
+  get key(): SecureFiles | undefined {
+    return this.#options.key;
+  }
+
+  /** The options with which a client is an administrator. */
+  get access(): KVClientOptions {
+    return this.key === undefined ? { tls: this.tls } : { tls: { ca: this.key.ca }, ...administrator };
   }
 
   /** The ports that the servers dial, in the order of `ports`. */
@@ -105,8 +123,10 @@ export class Cluster {
   configure(index: number, ports = this.#listOf(index), overrides: Overrides = this.#options): void {
     const { timings = usualTimings, limits, history, logLevel } = overrides;
     const servers = ports.map((port) => ({ ip: "127.0.0.1", port, peerPort: this.#peerPorts.get(port) }));
-    const { tls } = this;
-    const security = tls && { tls: { cert: tls.cert, key: tls.key, clientCa: tls.ca }, peerTls: tls };
+    const { tls, key } = this.#options;
+    const security = key
+      ? { secure: true, clusterKey: key.clusterKey }
+      : tls && { tls: { cert: tls.cert, key: tls.key, clientCa: tls.ca }, peerTls: tls };
     const me = ports.length === 1 ? 0 : index;
     const config = { me, servers, dataDir: this.dataDir(index), timings, limits, history, logLevel };
     const etcd = overrides.etcd && { listen: this.etcdAddress(index), ...overrides.etcd };
@@ -173,7 +193,7 @@ export class Cluster {
   client(options: KVClientOptions = {}, ports: readonly number[] = this.ports): KVClient {
     const addresses = ports.map((port) => ({ host: "127.0.0.1", port }));
     const ends = options.env === undefined ? clientEndsOf(addresses) : clientEndsOf(addresses, options.env);
-    const client = makeKVClient(ends, { tls: this.tls, ...options });
+    const client = makeKVClient(ends, { ...this.access, ...options });
     this.#clients.push(client);
     return client;
   }
@@ -181,9 +201,10 @@ export class Cluster {
   /** Runs a command of the binary on this cluster. When `args` begin with `-e`, that list of servers is used instead. */
   cli(args: readonly string[], options: RunOptions = {}): Promise<Outcome> {
     const endpoints = args[0] === "-e" ? [] : ["-e", this.endpoints];
-    const { tls } = this;
+    const { tls, key } = this.#options;
     const tlsFlags = tls === undefined ? [] : ["--cacert", tls.ca, "--cert", tls.cert, "--key", tls.key];
-    return kvraft([...endpoints, ...tlsFlags, ...args], { cwd: this.directory, ...options });
+    const keyFlags = key === undefined ? [] : ["-c", this.servers[0]!.configPath];
+    return kvraft([...endpoints, ...tlsFlags, ...keyFlags, ...args], { cwd: this.directory, ...options });
   }
 
   /** Returns the status of each node, in the order of the nodes. */
@@ -322,14 +343,14 @@ export class Cluster {
     const addresses = this.ports.map((port) => ({ host: "127.0.0.1", port }));
     // A server that is only slow must not count as unreachable.
     const timeoutMs = this.servers.some((server) => server.isPaused) ? 500 : 10_000;
-    return makeKVClient(clientEndsOf(addresses), { timeoutMs, tls: this.tls });
+    return makeKVClient(clientEndsOf(addresses), { timeoutMs, ...this.access });
   }
 
   #addAt(port: number): number {
     const index = this.#ports.length;
     const path = join(this.directory, `server${index + 1}`);
     this.#ports.push(port);
-    if (this.tls !== undefined) this.#peerPorts.set(port, freePorts(1)[0]!);
+    if (this.#options.tls !== undefined) this.#peerPorts.set(port, freePorts(1)[0]!);
     this.#servers.push(new ServerProcess(`${path}.yml`, `${path}.txt`, this.#options.wrapper));
     return index;
   }
