@@ -4,9 +4,9 @@ apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources: [kvraft.yml]
 patches:
-  # The variable comes last, as in the chart, so that a takeover by Helm restarts no pod.
+  # The variable has the same place as in the chart, so that a takeover by Helm restarts no pod.
   - target: {kind: StatefulSet, name: kvraft}
     patch: |
       - op: add
-        path: /spec/template/spec/containers/0/env/-
+        path: /spec/template/spec/containers/0/env/1
         value: {name: KVRAFT_REJOIN, value: "true"}

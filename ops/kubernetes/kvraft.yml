@@ -27,6 +27,15 @@ metadata:
 data:
   # All pods use this file. Each pod finds its own entry by its host name.
   kvraft.yml: |
+    certificateHosts:
+    - http
+    - http.kvraft
+    - http.kvraft.svc
+    - http.kvraft.svc.cluster.local
+    - members
+    - members.kvraft
+    - members.kvraft.svc
+    - members.kvraft.svc.cluster.local
     clusterKey:
     - /etc/kvraft-secret/cluster.key
     dataDir: /var/lib/kvraft/data
@@ -42,6 +51,7 @@ data:
     listen: 0.0.0.0:5001
     logFormat: json
     me: hostname
+    secure: true
     servers:
     - ip: kvraft-0.members.kvraft.svc
       name: kvraft-0
@@ -88,7 +98,7 @@ spec:
   selector:
     app.kubernetes.io/name: kvraft
   ports:
-    - {name: http, port: 8001, appProtocol: http}
+    - {name: http, port: 8001, appProtocol: https}
 ---
 apiVersion: apps/v1
 kind: StatefulSet
@@ -121,7 +131,7 @@ spec:
       annotations:
         # A change of this annotation restarts the pods, which then read the new configuration. It leaves out the list
         # of servers, because a running member gets the members from its cluster.
-        checksum/config: "2c1f3f5177144fdedc1094832df77a4b5b62974842c5d3dab356127bef6b8436"
+        checksum/config: "b4d920e7fc3b7300f707bf01493c036c67abc1292be818a1e4b60e89bb3e15ca"
     spec:
       # The variables of a service whose name starts with kvraft would look like settings.
       enableServiceLinks: false
@@ -148,6 +158,7 @@ spec:
           imagePullPolicy: IfNotPresent
           env:
             - {name: KVRAFT_MEMBERSHIP_WHENREMOVED, value: "wait"}
+            - {name: KVRAFT_SECURE, value: "true"}
           resources:
             limits:
               memory: 2Gi
@@ -169,17 +180,17 @@ spec:
             - {name: native, containerPort: 5001}
             - {name: http, containerPort: 8001}
           startupProbe:
-            httpGet: {path: /livez, port: http}
+            httpGet: {path: /livez, port: http, scheme: HTTPS}
             periodSeconds: 2
             timeoutSeconds: 5
             failureThreshold: 300
           livenessProbe:
-            httpGet: {path: /livez, port: http}
+            httpGet: {path: /livez, port: http, scheme: HTTPS}
             timeoutSeconds: 5
             failureThreshold: 6
           # Without the check "role", so that the pods of a fenced cluster can be restarted one by one.
           readinessProbe:
-            httpGet: {path: /readyz, port: http, httpHeaders: [{name: Prefer, value: exclude=role}]}
+            httpGet: {path: /readyz, port: http, scheme: HTTPS, httpHeaders: [{name: Prefer, value: exclude=role}]}
             periodSeconds: 2
             timeoutSeconds: 5
       volumes:

@@ -1,4 +1,5 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
+import { readFileSync } from "node:fs";
 import { version } from "../../package.json";
 import { apiVersion } from "../../src/protocols/etcd/version.ts";
 import { buildArtifacts, installHelm, manualBlocks, packChart } from "../e2e/outside/artifacts.ts";
@@ -132,9 +133,13 @@ test("the manual's commands install three members with TLS, and those of the not
     },
   }));
   const [, install, form] = manualBlocks("Helm");
-  const helm = `${kubectl} create secret generic root --from-file password
+  const [, certificates] = /### Your own certificates.*?```sh\n(.*?)```/s.exec(
+    readFileSync("docs/reference/deployment.md", "utf8"),
+  );
+  // The previous release cannot run in a secure pod.
+  const helm = `${certificates}${kubectl} create secret generic root --from-file password
     kubectl label namespace kvraft pod-security.kubernetes.io/enforce=restricted
-    helm -f /opt/node/values.yml --set image.tag=${previous}`;
+    helm -f /opt/node/values.yml --set image.tag=${previous},secure=false,tls.secret=tls`;
   await run(`mkdir /srv/volume-{0..5}; cp /opt/${chart} .; echo 'long and secret' > password
     kubectl create -f - <<< '${JSON.stringify({ apiVersion: "v1", kind: "List", items: volumes })}'
     printf 'nameserver 10.96.0.10\\nsearch cluster.local\\noptions ndots:5\\n' > /etc/resolv.conf

@@ -40,9 +40,11 @@ describe.each([
     await guest.run(`rm -rf /etc/kvraft /var/lib/kvraft; userdel kvraft || true; cd /opt; ${install}`);
     expect([await unit("ActiveState"), await unit("UnitFileState")]).toEqual(["inactive", "disabled"]);
     expect(await guest.run("stat -c '%U:%G %a' /var/lib/kvraft")).toBe("kvraft:kvraft 700");
-    await guest.run(
-      `${manualBlocks("systemd")[0].replace("db1,db2,db3", "db1")}${client} form; ${client} put a 1`,
-    );
+    const commands = manualBlocks("systemd").join("").replace("db1,db2,db3", "db1");
+    expect(await guest.run(commands.replace("2m", "5m"))).toContain("kvrafts://shop:");
+    await guest.run(`${client} put a 1`);
+    expect(await guest.run("stat -c '%U %a' /etc/kvraft/cluster.key")).toBe("kvraft 600");
+    await expect(guest.run(`runuser -u nobody -- ${client} get a`)).rejects.toThrow("this server is secure");
     expect(await guest.run("readlink /proc/$(systemctl show -P MainPID kvraft)/exe")).toBe("/usr/bin/kvraft");
   });
 
@@ -52,6 +54,18 @@ describe.each([
     expect([await unit("MainPID"), await unit("UnitFileState")]).toEqual([before, "enabled"]);
     expect(await guest.run(`readlink /proc/${before}/exe`)).toEndWith("(deleted)");
     expect(await guest.run(`systemctl restart kvraft; ${client} get a 2> /dev/null`)).toBe("1");
+  });
+
+  test("tells the operator of an open server to choose secure, until the unit has the variable", async () => {
+    const script = await Bun.file("ops/release/packages/postinstall.sh").text();
+    const configure = () => guest.run(`sh 2>&1 << 'SCRIPT'\n${script}SCRIPT`);
+    const override = "/etc/systemd/system/kvraft.service.d";
+    expect(await configure()).not.toContain("KVRAFT_SECURE");
+    await guest.run("sed -i.secure /^secure:/d /etc/kvraft/kvraft.yml");
+    const [lines] = /\[Service\]\n.*/.exec(await configure());
+    await guest.run(`mkdir ${override}; echo '${lines}' > ${override}/override.conf`);
+    expect(await configure()).not.toContain("KVRAFT_SECURE");
+    await guest.run(`rm -r ${override}; mv /etc/kvraft/kvraft.yml{.secure,}; systemctl daemon-reload`);
   });
 
   test("stops the server at its removal, and leaves the data and the configuration to the next installation", async () => {

@@ -23,10 +23,10 @@ const crash = (unit) => `systemctl kill -s KILL ${unit}
 const stop = (unit) => `systemctl stop ${unit}; systemctl show -P Result ${unit}`;
 
 test("kvraft's unit starts as the manual says, reloads, outlives a crash, and gives up on a bad configuration", async () => {
-  const commands = [...manualBlocks("Binary"), ...manualBlocks("systemd")].join("");
+  const commands = [...manualBlocks("Binary"), ...manualBlocks("systemd").slice(0, 2)].join("");
   const client = "kvraft -e db1:5001 --timeout 5m";
   await guest.run(`cd /opt/download
-    ${commands.replace("db1,db2,db3", "db1:5001,db1:5002,db1:5003").replace("--me db1", "--me 0")}
+    ${commands.replace("db1,db2,db3", "db1:5001,db1:5002,db1:5003 --me 0")}
     for me in 1 2; do
       systemd-run -q -u peer$me -p Type=notify -E KVRAFT_LISTEN=127.0.0.1:$((5001 + me)) -E KVRAFT_DATADIR=/srv/$me \\
         -E KVRAFT_HTTP_LISTEN=127.0.0.1:$((8001 + me)) kvraft server /etc/kvraft/kvraft.yml --me $me

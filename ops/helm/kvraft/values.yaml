@@ -18,30 +18,33 @@ image:
   # The names of Secrets.
   pullSecrets: []
 
-# The number of pods, and of members. With TLS, the certificate needs the names of new pods first.
+# The number of pods, and of members. With tls.secret, the certificate needs the names of new pods first.
 replicas: 3
-# true: before each upgrade and rollback, a Job removes or reserves members to match replicas. With authentication, it needs
-# auth.rootPasswordSecret. false: there is no Job, and an upgrade cannot lower replicas.
+# true: before each upgrade and rollback, a Job removes or reserves members to match replicas. With secure=false and
+# authentication, it needs auth.rootPasswordSecret. false: there is no Job, and an upgrade cannot lower replicas.
 memberSync: true
 
 # true: a pod replaces its lost or corrupt volume by itself, and empty volumes wait for "kvraft form".
 # false: empty volumes form a new cluster, also after the loss of all volumes.
 rejoin: true
 
-# Without TLS, the members authenticate each other with the key "cluster.key" of this Secret. The default is the
-# StatefulSet's name.
+# true: all traffic is encrypted, and every client must log in. false: there are only the protections of tls and auth.
+# null: true, but the upgrade of a cluster that is not secure fails until you choose.
+secure: null
+
+# The Secret with the key "cluster.key". The default is the StatefulSet's name. With tls.secret and secure=false, there is none.
 clusterKeySecret: ""
 
 tls:
-  # A Secret with tls.crt, tls.key and ca.crt. It enables TLS for clients, and mutual TLS between the members. The certificate
+  # A Secret with tls.crt, tls.key and ca.crt. Its certificate serves the clients, and mutual TLS between the members. It
   # needs the usages serverAuth and clientAuth, and for each pod the names kvraft-0 and kvraft-0.members.NAMESPACE.svc.
-  # Choose this at the installation: a member with TLS does not talk to a member without.
+  # Choose this at the installation: it changes the addresses of the members.
   secret: ""
 
 auth:
   # none, optional or required. With "required", only clients with a certificate of ca.crt can connect. It needs tls.secret.
   clientCertificates: none
-  # A Secret with the key "password". Commands in the pods log in with it as the user root. Users are data of the cluster, so
+  # For secure=false: a Secret with the key "password". Commands in the pods log in with it as root. Users are data, so
   # you add root and enable authentication once, with the commands that the installation prints.
   rootPasswordSecret: ""
 
@@ -70,7 +73,7 @@ restore:
 etcd:
   enabled: false
 
-# The Service for HTTP and etcd's API. Enable TLS and authentication before you expose it.
+# The Service for HTTP and etcd's API. Add the names under which you expose it to config.certificateHosts.
 service:
   type: ClusterIP
   annotations: {}

@@ -12,6 +12,18 @@ if [ -e /usr/local/lib/systemd/system/kvraft.service ]; then
 fi
 [ -d /run/systemd/system ] || exit 0
 systemctl daemon-reload
+# The next start may come unattended, after a crash or a reboot.
+if [ -e /etc/kvraft/kvraft.yml ] && ! systemctl show --property=Environment kvraft | grep -q KVRAFT_SECURE= &&
+  (cd /var/lib/kvraft && runuser -u kvraft -- kvraft server --check-config /etc/kvraft/kvraft.yml 2>&1) |
+  grep -q 'the setting secure is missing'; then
+  cat >&2 << 'END'
+kvraft: Other machines can reach this server, so it does not start again until you have chosen the setting secure.
+To continue as before, run "systemctl edit kvraft" now, and add these lines, which allow a rollback:
+  [Service]
+  Environment=KVRAFT_SECURE=false
+"Secure a running cluster" in docs/security.md has the steps for secure: true.
+END
+fi
 if systemctl --quiet is-active kvraft; then
   echo 'kvraft: The server still runs the previous binary. Run "systemctl restart kvraft" on one member at a time.'
 fi

@@ -18,14 +18,13 @@ import { parseServerConfig } from "../../config/server-config.ts";
 import { BunClock } from "../../env/bun-clock.ts";
 import { lookUpAnywhere } from "../../env/net/system-resolver.ts";
 import { withTimeout } from "../../env/tasks/waits.ts";
-import { toUtf8 } from "../../lib/bytes.ts";
 import { shellPath, shellWord } from "../../lib/text.ts";
 import { defineCommand, parsedFlag, usageError } from "../args.ts";
 import { newClusterKey } from "../cert/key.ts";
 import type { CallOf, Context } from "../context.ts";
 import { exitStatus, Interruption } from "../exit-status.ts";
 import { stderrFor } from "../output/messages.ts";
-import { NewFile } from "../output/new-file.ts";
+import { NewFile, writeNewFile } from "../output/new-file.ts";
 import { jsonLine } from "../output/output.ts";
 import { usualPaths } from "../secure-server.ts";
 import { initFileName } from "../server/server-file.ts";
@@ -203,16 +202,6 @@ async function answerTo<Answer>(
     if (answer !== undefined) return answer;
     if (!mayAsk)
       throw usageError(`--${flag} is ${JSON.stringify(given) ?? "missing"}, must be ${wanted}`, initCommand);
-  }
-}
-
-async function writeNewFile(path: string, text: string, mode: number): Promise<void> {
-  const file = new NewFile(path, mode);
-  try {
-    await file.send(toUtf8(text));
-    file.finish();
-  } finally {
-    file.close();
   }
 }
 

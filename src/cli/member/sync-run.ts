@@ -40,7 +40,7 @@ export async function runSync(
       "member sync cannot ask, because stdin is not a terminal; give --yes or --dry-run",
       command,
     );
-  const { servers, timeoutMs, tls } = await resolveEndpoints(context, call.settings);
+  const { servers, timeoutMs, tls, keyHolder } = await resolveEndpoints(context, call.settings);
   const names = await lookUpServers(servers, timeoutMs);
   const passWithoutList = (warning: string): number => {
     refuseUnknownSurplus(goal, names);
@@ -56,7 +56,13 @@ export async function runSync(
   return withClient(context, call.settings, async (client) => {
     const found = await survey(client, goal, names);
     const [tlsProblem] = call.flags.has("optional-credentials") ? [] : client.tlsProblems();
-    if (tlsProblem !== undefined) throw refusal(tlsProblem, "correct the flags for TLS");
+    if (tlsProblem !== undefined)
+      throw refusal(
+        tlsProblem,
+        keyHolder === undefined
+          ? "correct the flags for TLS"
+          : "use the cluster's key, or set secure to false for a cluster that is not secure",
+      );
     if ("warning" in found) return report(context, call, { ...nothing, ...found });
     const plan = planMemberSync(goal, found.list);
     if (isDryRun || plan.remove.length + plan.reserve.length === 0) return report(context, call, plan);
@@ -68,7 +74,7 @@ export async function runSync(
     return report(
       context,
       call,
-      await carryOut(client, goal, { ...plan, notes }, tls === undefined ? "http" : "https"),
+      await carryOut(client, goal, { ...plan, notes }, (tls ?? keyHolder) === undefined ? "http" : "https"),
     );
   });
 }

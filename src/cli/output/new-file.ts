@@ -2,7 +2,7 @@ import * as fs from "node:fs";
 import { dirname } from "node:path";
 import { BunDisk } from "../../env/disk/bun-disk.ts";
 import { codeOf } from "../../env/error-code.ts";
-import type { Bytes } from "../../lib/bytes.ts";
+import { type Bytes, toUtf8 } from "../../lib/bytes.ts";
 import { KvraftError, messageOf } from "../../lib/error.ts";
 import type { Output } from "../context.ts";
 
@@ -90,5 +90,15 @@ export class NewFile implements Pick<Output, "send"> {
       : messageOf(error);
     const text = `Cannot write ${JSON.stringify(this.#path)}: ${reason}`;
     return new KvraftError(codeOf(error) === "ENOSPC" ? "NO_SPACE" : "IO_ERROR", text, { cause: error });
+  }
+}
+
+export async function writeNewFile(path: string, text: string, mode: number): Promise<void> {
+  const file = new NewFile(path, mode);
+  try {
+    await file.send(toUtf8(text));
+    file.finish();
+  } finally {
+    file.close();
   }
 }

@@ -7,7 +7,7 @@ import { ignoreUnusedSignals } from "../../env/unused-signals.ts";
 import { KvraftError, messageOf } from "../../lib/error.ts";
 import { checkWorkingDirectory } from "../../offline/working-directory.ts";
 import type { KVServer } from "../../server/kv-server.ts";
-import { defineCommand, parsedFlag } from "../args.ts";
+import { defineCommand, parsedFlag, usageError } from "../args.ts";
 import type { Call, Context, Flag } from "../context.ts";
 import { exitStatus, exitStatusOf } from "../exit-status.ts";
 import { stderrFor, tellWarning } from "../output/messages.ts";
@@ -68,6 +68,7 @@ export const serverCommand = defineCommand({
       name: "force-new-cluster",
       summary: "after the loss of a majority: go on alone, with the data of this server",
     },
+    { name: "create-key", summary: "at the first start of a single server: write the file of clusterKey" },
     ...settingFlags,
     { name: "check-config", summary: "say whether the configuration can be used, and end" },
     {
@@ -113,8 +114,18 @@ export const serverCommand = defineCommand({
     if (source.path === undefined) await checkForgottenFile(context, call);
     checkSource(context, call, source, serverCommand, tryingAdvice);
     const join = parsedFlag(call, "join", serverCommand, "the host:port of a member", parseFindableAddress);
+    const createsKey = call.flags.has("create-key");
+    if (createsKey && (join !== undefined || call.flags.has("check-config")))
+      throw usageError(
+        "--create-key is for the start of a new cluster; leave it out beside --join and --check-config",
+        serverCommand,
+      );
     if (!call.flags.has("check-config"))
-      return runWithLog(context, source, { join, endsWithStdin: call.flags.has("exit-with-stdin") });
+      return runWithLog(context, source, {
+        join,
+        createsKey,
+        endsWithStdin: call.flags.has("exit-with-stdin"),
+      });
     const formatted = { ...context, stderr: stderrFor(call.settings.format, context.stderr) };
     const config = await readServerConfig(formatted, source);
     for (const text of await checkWorkingDirectory(source, config)) tellWarning(formatted, text);
@@ -139,6 +150,7 @@ export function sourceOf(call: Call<"me" | "log-level" | "log-format">, isForced
 }
 
 interface RunOptions {
+  readonly createsKey?: boolean;
   /** The address of any member of an existing cluster, through which this server joins. Undefined without --join. */
   readonly join: Address | undefined;
   readonly endsWithStdin: boolean;
@@ -166,6 +178,7 @@ export async function runWithLog(
     serverLog.hasEtcdFields = config.etcd?.dialect === true;
     for (const text of [...warnings, ...(await checkWorkingDirectory(source, config))])
       serverLog.log("warn", text);
+    if (options.createsKey) await (await import("./create-key.ts")).createMissingKey(config, serverLog.log);
     return await runServer(context, source, config, serverLog, options);
   } catch (error) {
     if (!(error instanceof KvraftError)) throw error;

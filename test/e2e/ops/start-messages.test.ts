@@ -1,6 +1,6 @@
 // Goal: a starting server warns of what is probably a mistake, and of nothing else.
 import { afterAll, expect, test } from "bun:test";
-import { mkdirSync, readdirSync, symlinkSync, writeFileSync } from "node:fs";
+import { mkdirSync, readdirSync, readFileSync, rmSync, statSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { binary, cleanEnvironment, kvraft } from "../../support/processes/binary.ts";
 import { freePorts } from "../../support/processes/ports.ts";
@@ -18,8 +18,8 @@ function configured(settings = {}) {
 }
 
 /** Runs a server until it is ready or has failed, and returns the log. */
-async function logOfStart(path, cwd) {
-  await using server = Bun.spawn([binary, "server", "--exit-with-stdin", path], {
+async function logOfStart(path, cwd, ...flags) {
+  await using server = Bun.spawn([binary, "server", "--exit-with-stdin", path, ...flags], {
     cwd,
     env: cleanEnvironment(),
     stdin: "pipe",
@@ -95,4 +95,21 @@ test("a server that other machines can reach starts without a warning once secur
   const log = await logOfStart(path, directory);
   expect(log).toContain("ready:");
   expect(log).not.toContain(" warn ");
+});
+
+test("--create-key writes a key only where nothing can depend on another one", async () => {
+  const secure = { secure: true, clusterKey: "cluster.key" };
+  const start = ({ path, directory }, ...flags) => logOfStart(path, directory, "--create-key", ...flags);
+  const alone = configured(secure);
+  const key = join(alone.directory, "cluster.key");
+  expect(await start(alone, "--join", "127.0.0.1:1")).toContain("leave it out");
+  expect(await start(alone)).toMatch(/wrote the new cluster key.*ready:/s);
+  const first = readFileSync(key, "utf8");
+  expect(await start(alone)).toContain("ready:");
+  expect([readFileSync(key, "utf8"), statSync(key).mode & 0o777]).toEqual([first, 0o600]);
+  rmSync(key);
+  expect(await start(alone)).toContain("this server has data");
+  const several = configured({ ...secure, me: 0, servers: freePorts(3).map((port) => `localhost:${port}`) });
+  expect(await start(several)).toContain("all servers need the same key");
+  expect(await start(configured())).toContain("the setting clusterKey is missing");
 });

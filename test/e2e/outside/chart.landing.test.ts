@@ -16,6 +16,7 @@ afterAll(cleanUp);
 
 const image = { repository: "registry.example.org/kvraft" };
 const everything = {
+  secure: false,
   image: { ...image, pullSecrets: ["pull"] },
   tls: { secret: "tls" },
   auth: { clientCertificates: "required", rootPasswordSecret: "root" },
@@ -119,7 +120,9 @@ test("with all features, this release and the previous one accept the configurat
     const variables = podIn(objects).containers[0].env.map(({ name, value }) => [name, here(value)]);
     const env = { ...Object.fromEntries(variables), AWS_ACCESS_KEY_ID: "a", AWS_SECRET_ACCESS_KEY: "b" };
     const outcome = await run([program, "server", "--check-config", "kvraft.yml", "--me", "0"], { cwd, env });
-    expect(outcome).toEqual({ status: 0, stdout: "OK\n", stderr: "" });
+    const ignored =
+      "kvraft: warning: these environment variables are no settings and are ignored: KVRAFT_SECURE\n";
+    expect(outcome).toEqual({ status: 0, stdout: "OK\n", stderr: program === binary ? "" : ignored });
   }
 });
 
@@ -134,9 +137,9 @@ test("no value and no version changes what Kubernetes forbids to change in the S
   };
   const namesOf = (objects) => objects.map(({ kind, metadata }) => `${kind}/${metadata.name}`).sort();
   const configOf = (objects) => parse(objects.find(({ kind }) => kind === "ConfigMap").data["kvraft.yml"]);
-  const { all } = await renderChart({ image, memberSync: false });
+  const { all } = await renderChart({ image, memberSync: false, secure: false });
   expect([namesOf(all), configOf(all)]).toEqual([namesOf(old), configOf(old)]);
-  for (const objects of [all, (await renderChart(everything)).all])
+  for (const objects of [all, (await renderChart(everything)).all, (await renderChart({ image })).all])
     expect(fixedOf(objects)).toEqual(fixedOf(old));
 });
 
@@ -145,6 +148,7 @@ test("empty volumes form no cluster: rejoin is the default, and the only hook sy
   expect(StatefulSet.spec.template.spec.containers[0].env).toEqual([
     { name: "KVRAFT_MEMBERSHIP_WHENREMOVED", value: "wait" },
     { name: "KVRAFT_REJOIN", value: "true" },
+    { name: "KVRAFT_SECURE", value: "true" },
   ]);
   const text = await templateOf(everything);
   expect(text.match(/helm\.sh\/hook:.*|kind: (Job|CronJob|Pod|Secret)$|lifecycle:/gm)).toEqual([
@@ -152,6 +156,27 @@ test("empty volumes form no cluster: rejoin is the default, and the only hook sy
     "helm.sh/hook: pre-upgrade,pre-rollback",
   ]);
   expect(await templateOf(everything)).toBe(text);
+});
+
+test("by default the pods are secure, under the Services' names, and the previous release refuses to run in them", async () => {
+  const objects = await renderChart({ image, config: { certificateHosts: ["kv.example.org"] } });
+  expect(configIn(objects).certificateHosts).toEqual(
+    expect.arrayContaining(["http.kvraft.svc", "members.kvraft.svc.cluster.local", "kv.example.org"]),
+  );
+  const { startupProbe, livenessProbe, readinessProbe } = podIn(objects).containers[0];
+  for (const { httpGet } of [startupProbe, livenessProbe, readinessProbe])
+    expect(httpGet.scheme).toBe("HTTPS");
+  expect(objects.Job.spec.template.spec.volumes).toMatchObject([{ secret: { secretName: "kvraft" } }]);
+  const cwd = temporaryDirectory();
+  await $`${binary} cert key --dir ${cwd}`.quiet();
+  const text = objects.ConfigMap.data["kvraft.yml"];
+  writeFileSync(`${cwd}/kvraft.yml`, text.replace(/\/etc\/kvraft-\w+|\/var\/lib\/kvraft/g, cwd));
+  const check = (program) => run([program, "server", "--check-config", "kvraft.yml", "--me", "0"], { cwd });
+  expect(await check(binary)).toEqual({ status: 0, stdout: "OK\n", stderr: "" });
+  expect(await check(await programOf(previousRelease))).toMatchObject({
+    status: 2,
+    stderr: expect.stringContaining("secure"),
+  });
 });
 
 test("a change of the configuration restarts the pods", async () => {
@@ -322,7 +347,7 @@ test("the chart's README lists each value with its default", () => {
   const rowsOf = (values, prefix = "") =>
     Object.entries(values).flatMap(([key, value]) => {
       const name = prefix + key;
-      if (typeof value === "object" && Object.keys(value).length > 0)
+      if (typeof value === "object" && value !== null && Object.keys(value).length > 0)
         return name in listed ? [[name, expect.any(String)]] : rowsOf(value, `${name}.`);
       return [[name, `\`${(typeof value === "string" && value) || JSON.stringify(value)}\``]];
     });
@@ -343,7 +368,10 @@ test.each([
   [{ backup: { to: "/tmp/backups" } }, "/backup/to"],
   [{ backup: { keySecret: "key" } }, "set backup.to"],
   [{ auth: { clientCertificates: "required" } }, "set tls.secret"],
-  [{ tls: { secret: "tls" }, clusterKeySecret: "key" }, "remove clusterKeySecret"],
+  [{ secure: false, tls: { secret: "tls" }, clusterKeySecret: "key" }, "remove clusterKeySecret"],
+  [{ auth: { rootPasswordSecret: "root" } }, "remove auth.rootPasswordSecret"],
+  [{ secure: "false" }, "/secure"],
+  [{ config: { secure: false } }, "secure"],
   [{ prometheusRule: { enabled: true } }, "set serviceMonitor.enabled"],
 ])("the values %j are refused", async (values, reason) => {
   await expect(templateOf({ image, ...values })).rejects.toThrow(reason);

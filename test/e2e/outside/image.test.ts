@@ -9,6 +9,7 @@ import { installDebianPackages } from "../../support/processes/install.ts";
 import { freePorts } from "../../support/processes/ports.ts";
 import { cleanUp, temporaryDirectory } from "../../support/processes/processes.ts";
 import { until } from "../../support/wait.ts";
+import { secret, strangerOn, whatStrangerGets } from "../security/secure-machines.ts";
 import { buildArtifacts, manualBlocks, renderChart } from "./artifacts.ts";
 import { type PodmanMachine, startMachines } from "./podman.ts";
 import { background, outputOf } from "./programs.ts";
@@ -25,6 +26,7 @@ const podHosts = [0, 1, 2].map((at) => `kvraft-${at}.members.kvraft.svc`);
 let built: string;
 let machines: PodmanMachine[];
 let s3;
+let stranger;
 let s3Variables: Record<string, string>;
 
 const onAll = (script: (at: number) => string) =>
@@ -32,6 +34,9 @@ const onAll = (script: (at: number) => string) =>
 const variableFlags = (variables) => Object.entries(variables).map(([name, value]) => `-e ${name}=${value}`);
 const command = (at: number, words: string) =>
   machines[at].shell(`podman exec kvraft kvraft ${words} --timeout 2m`);
+
+const expectClosed = async () =>
+  expect(await whatStrangerGets(stranger, { host: machines[0].address })).toEqual([]);
 
 /** Repeats a script until it succeeds. A failure shows the logs of the containers. */
 async function eventually(at: number, script: string): Promise<void> {
@@ -51,6 +56,7 @@ beforeAll(async () => {
   built = await buildArtifacts("image");
   const all = await startMachines([...podHosts.map((host, at) => [`db${at + 1}`, host]), ["s3.test"]]);
   machines = all.slice(0, 3);
+  stranger = strangerOn(all[3].entrance);
   s3 = await startSeaweedFs();
   const relay = `const net = require("net");
     net.createServer((near) => require("stream").pipeline(near, net.connect("${s3.socket}"), near, () => {})).listen(8333)`;
@@ -76,8 +82,21 @@ test("the manual's one line serves etcd's API and a console that writes, and a r
   expect(labels["org.opencontainers.image.licenses"]).toContain("LGPL-2.1");
 });
 
+test("the manual's one command starts a secure server, whose URLs outlive the container", async () => {
+  const [, line, admit] = manualBlocks("Container");
+  const start = line.replace("-p 5001:5001", "--network host");
+  await machines[0].shell(start);
+  await command(0, `put secret ${secret}`);
+  const url = await machines[0].shell(admit);
+  await expectClosed();
+  await machines[0].shell(`podman rm --force --time 0 kvraft\n${start}`);
+  const put = `podman run --rm --network host -e KVRAFT_URL='${url}' ${image} put shop/tea 3 --timeout 2m`;
+  expect(await machines[1].shell(`podman load -q -i ${built}/${archiveName}\n${put}`)).toEndWith("\nOK");
+  await machines[0].shell("podman rm --force --time 0 kvraft; podman volume rm kvraft");
+});
+
 test("the manual's three containers form a cluster, back up to S3, and replace one that has lost its volume", async () => {
-  const [, start, form] = manualBlocks("Container");
+  const [start, form] = manualBlocks("Container").slice(3);
   const keys = temporaryDirectory();
   await kvraft(["cert", "key"], { cwd: keys });
   const backups = variableFlags({
@@ -90,7 +109,8 @@ test("the manual's three containers form a cluster, back up to S3, and replace o
   for (const at of [0, 1, 2]) await eventually(at, "podman logs kvraft 2>&1 | grep 'listens on.*memory 2'");
   expect(await machines[0].shell(form)).toContain("is formed");
   await command(0, "put kept 1");
-  await machines[1].shell(`curl -fsS --noproxy '*' http://${machines[0].address}:8001/metrics`);
+  await machines[1].shell(`curl -kfsS --noproxy '*' https://${machines[0].address}:8001/livez`);
+  await expectClosed();
   const members = async () => JSON.parse(await command(0, "member list -o json")).members;
   const before = (await members()).map(({ nodeId }) => nodeId);
 
@@ -101,7 +121,7 @@ test("the manual's three containers form a cluster, back up to S3, and replace o
     return voters.length === 3 && voters.filter(({ nodeId }) => !before.includes(nodeId)).length === 1;
   };
   await until("the member is replaced", isReplaced, 240_000);
-  expect(await command(2, "get kept --stale -e 127.0.0.1:5001")).toBe("1");
+  expect(await command(2, "get kept --stale -e db3:5001")).toBe("1");
   await eventually(
     2,
     "podman exec kvraft kvraft snapshot inspect s3://backups/plain --to latest | grep ' 1 key'",
@@ -172,19 +192,19 @@ async function startPods(values, secrets: Record<string, string>) {
 }
 
 test("the chart's pods pass their probes under mutual TLS, and restore their encrypted backups", async () => {
-  const [tls, root, key] = [temporaryDirectory(), temporaryDirectory(), temporaryDirectory()];
+  const [tls, key] = [temporaryDirectory(), temporaryDirectory()];
   const names = [0, 1, 2].map((at) => `kvraft-${at}`);
   await $`${binary} cert ca --dir . && ${binary} cert server --dir . ${names} ${podHosts}
     mv kvraft-0.crt tls.crt && mv kvraft-0.key tls.key
-    echo long-and-secret > ${root}/password && ${binary} snapshot keygen ${key}/backup.key`
+    ${binary} cert key --dir ${key} && ${binary} snapshot keygen ${key}/backup.key`
     .cwd(tls)
     .quiet();
   const values = {
     tls: { secret: "tls" },
-    auth: { clientCertificates: "required", rootPasswordSecret: "root" },
+    auth: { clientCertificates: "required" },
     backup: { to: "s3://backups/chart", continuous: "1s", credentialsSecret: "s3", keySecret: "key" },
   };
-  const container = await startPods(values, { tls, root, key });
+  const container = await startPods(values, { tls, key, kvraft: key });
   const curl = "curl --noproxy '*' --silent --fail";
   const passes = async (probe) => {
     const { port, path } = container[probe].httpGet;
@@ -194,8 +214,8 @@ test("the chart's pods pass their probes under mutual TLS, and restore their enc
   };
   await passes("startupProbe");
   await command(0, "form");
-  await machines[0].shell(`podman exec -i kvraft kvraft user add root --timeout 2m < ${root}/password`);
-  for (const words of ["user grant root admin", "auth enable", "put kept 2"]) await command(0, words);
+  await command(0, "put kept 2");
+  await expectClosed();
   await passes("readinessProbe");
   await passes("livenessProbe");
   const withoutCertificate = `${binary} -e ${machines[0].address}:5001 --insecure-skip-verify get kept`;
@@ -204,10 +224,10 @@ test("the chart's pods pass their probes under mutual TLS, and restore their enc
   await eventually(0, `${inspect} --backup-key /etc/kvraft-backup/backup.key | grep ' 1 key'`);
   await expect(machines[0].shell(inspect)).rejects.toThrow("it is encrypted");
 
-  await startPods({ ...values, restore: { from: values.backup.to } }, { tls, root, key });
+  await startPods({ ...values, restore: { from: values.backup.to } }, { tls, key, kvraft: key });
   await passes("readinessProbe");
   expect(await command(1, "get kept")).toBe("2");
-  expect(await command(1, "auth status")).toContain("logged in as root");
+  expect(await command(1, "auth status")).toContain("logged in as cluster-key");
 });
 
 test("each platform has the libraries of its own architecture, the bytes are reproducible, and a registry takes them", async () => {

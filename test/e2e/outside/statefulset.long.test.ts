@@ -7,6 +7,7 @@ import { Cluster } from "../../support/processes/cluster.ts";
 import { cleanUp, temporaryDirectory } from "../../support/processes/processes.ts";
 import { isThorough } from "../../support/repetitions.ts";
 import { until } from "../../support/wait.ts";
+import { secret, strangerOn, whatStrangerGets } from "../security/secure-machines.ts";
 import { chartOf, installHelm, packChart, parentChart } from "./artifacts.ts";
 import { Kubernetes } from "./kubernetes.ts";
 import { makeImage } from "./pods/container.ts";
@@ -76,7 +77,17 @@ describe.skipIf(network === undefined)("the StatefulSet", () => {
   const kubectl = (words, stdin) => site.kubectl(words, stdin);
   const eventually = (what, isSo, everyMs) => site.eventually(what, isSo, everyMs);
   const settled = (count) => site.settled(count);
-  const ask = (name, path) => kubelet.get(name, { port: "http", path });
+  const httpHeaders = [];
+  const ask = (name, path) => kubelet.get(name, { port: "http", path, scheme: "HTTPS", httpHeaders });
+  const readmeSteps = async (heading) =>
+    new RegExp(`## ${heading}\n.*?\`\`\`sh\n(.*?)\`\`\``, "s")
+      .exec(readFileSync("ops/helm/kvraft/README.md", "utf8"))[1]
+      .replace(/\S+\.tgz/, await packChart());
+  const expectClosed = async () => {
+    await site.command(`put secret ${secret}`);
+    expect(await whatStrangerGets(strangerOn(kubelet.beside), { host: site.hostOf(names[0]) })).toEqual([]);
+  };
+  let oldFile;
 
   const membersAt = (name) =>
     eventually(`${name} lists the members`, async () => {
@@ -112,29 +123,59 @@ describe.skipIf(network === undefined)("the StatefulSet", () => {
   afterAll(() => kubelet?.stop());
 
   test("pods of the previous release form a cluster from its plain file", async () => {
-    const file = await outputOf(["git", "show", `${commitOf(previousRelease)}:ops/kubernetes/kvraft.yml`]);
-    await kubectl("apply -f -", file.replace(/image: .*/, `image: ${oldImage}`));
+    oldFile = await outputOf(["git", "show", `${commitOf(previousRelease)}:ops/kubernetes/kvraft.yml`]);
+    await kubectl("apply -f -", oldFile.replace(/image: .*/, `image: ${oldImage}`));
     await settled();
     expect((await kubelet.exec(names[0], "kvraft", "version")).stdout).toContain(previousRelease);
     site.startWriter();
   });
 
-  test("the overlay upgrades them under load", async () => {
+  test("the new image and the manual's variable upgrade them under load", async () => {
     const ids = idsOf(await settled());
-    await kubectl(`apply -k ${ops}`);
+    const [variable] = /\{name: KVRAFT_SECURE.*?\}/.exec(
+      readFileSync("docs/reference/deployment.md", "utf8"),
+    );
+    await kubectl(
+      "apply -f -",
+      oldFile.replace(/image: .*/, `image: ${image}`).replace(/env:\n( +)/, `$&- ${variable}\n$1`),
+    );
     expect(idsOf(await settled())).toEqual(ids);
     expect((await kubelet.exec(names[0], "kvraft", "version")).stdout).not.toContain(previousRelease);
   });
 
-  test("Helm takes the cluster over as the manual says, and restarts no pod", async () => {
-    const pods = () => kubectl("get pods -o jsonpath={.items[*].metadata.uid}");
-    const before = await pods();
+  test("Helm takes the cluster over as the manual says, but changes nothing until secure is chosen", async () => {
+    const ids = idsOf(await settled());
+    const objects = () =>
+      kubectl(
+        "get configmap,statefulset,job -o jsonpath={.items[*].metadata.annotations}{.items[*].data}{.items[*].spec}",
+      );
+    const before = await objects();
     const [line] = /^helm .*--take-ownership.*/m.exec(readFileSync("docs/reference/deployment.md", "utf8"));
     const words = line.replace(/\S+\.tgz/, await packChart()).replace("REGISTRY", image.split("/")[0]);
-    await site.shell(words);
+    await expect(site.shell(words)).rejects.toThrow("add --set secure=false");
+    await expect(site.sync(await packChart(), { image: { repository } })).rejects.toThrow(
+      "set secure to false",
+    );
+    await kubectl("delete job/kvraft-sync");
+    expect(await objects()).toBe(before);
+    await site.shell(`${words} --set secure=false`);
     expect(await kubectl("get statefulset/kvraft --show-labels")).toContain("managed-by=Helm");
-    await settled();
-    expect(await pods()).toBe(before);
+    expect(idsOf(await settled())).toEqual(ids);
+    await expect(site.shell(words)).rejects.toThrow("add --set secure=false");
+  });
+
+  test("the README's steps secure the release, and keep its members and keys", async () => {
+    const ids = idsOf(await settled());
+    const keys = await site.stopWriter();
+    await site.shell(
+      (await readmeSteps("Secure an existing release")).replace("--reuse-values", "$& --force-conflicts"),
+    );
+    expect(idsOf(await settled())).toEqual(ids);
+    expect((await site.command("list load/ --keys")).split("\n").slice(0, -1)).toEqual(keys);
+    await expectClosed();
+    const [, password] = /:(\w+)@/.exec(await site.command("user add shop --prefix load/ --url"));
+    httpHeaders.push({ name: "Authorization", value: `Basic ${btoa(`shop:${password}`)}` });
+    site.startWriter({ user: "shop", password, tls: { ca: await site.command("cert export") } });
   });
 
   test("a deleted leader is the same member again, also at a new address", async () => {
@@ -227,6 +268,7 @@ describe.skipIf(network === undefined)("the StatefulSet", () => {
     const formed = await kubelet.exec(names[0], "kvraft", "form", "--timeout", "2m");
     expect(formed).toMatchObject({ status: 0, stdout: expect.stringContaining("is formed") });
     expect((await settled()).clusterId).not.toBe(clusterId);
+    await expectClosed();
   });
 
   test("the README's steps grow the volumes, and restart no pod", async () => {
@@ -247,10 +289,7 @@ describe.skipIf(network === undefined)("the StatefulSet", () => {
       const classed = await (await kube.request("PUT", path, claim)).json();
       await kube.request("PUT", `${path}/status`, { ...classed, status: { phase: "Bound" } });
     }
-    const [, steps] = /## Grow the volumes.*?```sh\n(.*?)```/s.exec(
-      readFileSync("ops/helm/kvraft/README.md", "utf8"),
-    );
-    await site.shell(steps.replace(/\S+\.tgz/, await packChart()));
+    await site.shell(await readmeSteps("Grow the volumes"));
     const { spec } = JSON.parse(await kubectl("get statefulset/kvraft -o json"));
     for (const claim of [...spec.volumeClaimTemplates, ...(await listed())])
       expect(claim.spec.resources.requests.storage).toBe("20Gi");
@@ -271,7 +310,7 @@ describe.skipIf(ipv6Network === undefined)(
       enabled: true,
       image: { repository },
       clusterDomain: "corp.test",
-      config: { listen: "[::]:5001", http: { hosts: ["kv.example.org"] } },
+      config: { listen: "[::]:5001", certificateHosts: ["kv.example.org"] },
       podSecurityContext: { runAsUser: null, runAsGroup: null, fsGroup: null },
       networkPolicy: { enabled: true },
       service: { type: "NodePort" },
@@ -301,16 +340,16 @@ describe.skipIf(ipv6Network === undefined)(
       await site.settled();
       const [pod] = site.podNames(1);
       expect((await site.kubelet.exec(pod, "id", "-u")).stdout).toBe("1000650000\n");
-      const statusAs = async (value) =>
-        (
-          await site.kubelet.get(pod, {
-            port: "http",
-            path: "/v1/members",
-            httpHeaders: [{ name: "Host", value }],
-          })
-        ).status;
-      const hosts = ["shop-kvraft-http.shop.svc.corp.test", "kv.example.org", "other.example.org"];
-      expect(await Promise.all(hosts.map(statusAs))).toEqual([200, 200, 403]);
+      const stranger = strangerOn(site.kubelet.beside);
+      expect(await whatStrangerGets(stranger, { host: site.hostOf(pod) })).toEqual([]);
+      stranger.write("ca.crt", await site.command("cert export"));
+      const statusAs = (host) =>
+        stranger.run(
+          `curl -s -o /dev/null -w %{http_code} --cacert ca.crt --connect-to ::${site.hostOf(pod)}: https://${host}:8001/livez`,
+        );
+      for (const host of ["shop-kvraft-http.shop.svc.corp.test", "kv.example.org"])
+        expect(await statusAs(host)).toBe("200");
+      expect(await statusAs("other.example.org")).toBe("000");
     });
   },
 );
@@ -334,7 +373,12 @@ describe.skipIf(network === undefined || !isThorough)(
     afterAll(() => site?.kubelet.stop());
 
     test("the hook passes before its Secrets exist", async () => {
-      const values = { image: { repository }, tls: { secret: "tls" }, auth: { rootPasswordSecret: "root" } };
+      const values = {
+        secure: false,
+        image: { repository },
+        tls: { secret: "tls" },
+        auth: { rootPasswordSecret: "root" },
+      };
       await site.sync(chart, values, { isInterrupted: true });
       expect(site.kubelet.jobLog).toContain("no server's host name is known");
     });
@@ -359,7 +403,8 @@ describe.skipIf(network === undefined || !isThorough)(
         key: `${certs}/${site.name}-0.key`,
       };
       site.startWriter({ tls, user: "root", password: "long-and-secret" });
-      await upgrade({ replicas: 3 });
+      await expect(upgrade({ replicas: 3 })).rejects.toThrow("add --set secure=false");
+      await upgrade({ replicas: 3, secure: false });
       await site.settled();
       expect(await site.command("version")).not.toContain(previousRelease);
     });

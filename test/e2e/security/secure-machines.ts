@@ -3,25 +3,33 @@
 import { expect } from "bun:test";
 import { copyFileSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { temporaryDirectory } from "../../support/processes/processes.ts";
 import { shellOn } from "../stock/machine-shell.ts";
 import { makeMachines, otherMachines, profiles } from "../stock/machines.ts";
 
 export const secret = "hunter2";
 
+function shellAndFilesOn(machine) {
+  const shell = shellOn(machine, "no_proxy=*");
+  const path = (name) => join(machine.directory, name);
+  return {
+    path,
+    run: (command) => shell.run(command),
+    read: (name) => readFileSync(path(name), "utf8"),
+    write: (name, text) => writeFileSync(path(name), text),
+  };
+}
+
 export async function secureMachines() {
   const machines = await makeMachines(profiles.Debian, 4, otherMachines(4));
   const [db1, db2, db3, stranger] = machines.map((machine) => {
-    const shell = shellOn(machine, "no_proxy=*");
-    const path = (name) => join(machine.directory, name);
+    const shell = shellAndFilesOn(machine);
     return {
       ...machine,
-      path,
-      run: (command) => shell.run(command),
-      read: (name) => readFileSync(path(name), "utf8"),
-      write: (name, text) => writeFileSync(path(name), text),
+      ...shell,
       /** Returns when the ports are open, or the start has failed. */
-      start: (words = "kvraft.yml") =>
-        shell.run(`kvraft server ${words} 2> log & server=$!
+      start: (words = "kvraft.yml", program = "kvraft") =>
+        shell.run(`: > log; ${program} server ${words} 2> log & server=$!
           until grep -q 'listens on\\| error ' log; do sleep 0.1; done`),
       waitForLog: (text) => shell.run(`until grep -q '${text}' log; do sleep 0.1; done; cat log`),
       stop: () => shell.run("kill $server; wait $server"),
@@ -73,26 +81,32 @@ const etcdCalls = {
   "auth/disable": "{}",
 };
 
-/** Tries each port of db1 without credentials, with and without TLS. Returns what has succeeded. */
-export async function whatStrangerGets(stranger, { http = 8001, etcd = 2379 } = {}) {
+/** A machine without credentials in another network of a test. `launcher` runs a command there. */
+export function strangerOn(launcher: readonly string[]) {
+  return shellAndFilesOn({ directory: temporaryDirectory(), launcher });
+}
+
+/** Tries each port of `host` without credentials, with and without TLS. Returns what has succeeded. */
+export async function whatStrangerGets(stranger, { host = "db1", http = 8001, etcd = 2379 } = {}) {
   const attempts = [
     ...["", " --insecure-skip-verify"].flatMap((flag) =>
-      commands.map((command) => `kvraft -e db1 --timeout 700ms${flag} ${command}`),
+      commands.map((command) => `kvraft -e ${host} --timeout 700ms${flag} ${command}`),
     ),
     ...["http", "https"].flatMap((scheme) => [
-      ...httpPaths.map((path) => `curl -ksf -m 10 '${scheme}://db1:${http}/v1/${path}'`),
-      `curl -ksf -m 10 -X PUT -d 1 ${scheme}://db1:${http}/v1/kv/stranger`,
+      ...httpPaths.map((path) => `curl -ksf -m 10 '${scheme}://${host}:${http}/v1/${path}'`),
+      `curl -ksf -m 10 -X PUT -d 1 ${scheme}://${host}:${http}/v1/kv/stranger`,
       // The gateway reports the error of a stream in its body.
       ...Object.entries(etcdCalls).map(
         ([path, body]) =>
-          `curl -ksf -m 3 -d '${body}' ${scheme}://db1:${etcd}/v3/${path} | grep -v '^{"error"'`,
+          `curl -ksf -m 3 -d '${body}' ${scheme}://${host}:${etcd}/v3/${path} | grep -v '^{"error"'`,
       ),
     ]),
   ];
   stranger.write("attempts", attempts.join("\0"));
   const output = await stranger.run(
-    `xargs -0 -P 8 -n 1 sh -c 'sh -c "$0" >> tried 2>&1 && echo "$0"; true' < attempts`,
+    `: > tried; xargs -0 -P 8 -n 1 sh -c 'sh -c "$0" >> tried 2>&1 && echo "$0"; true' < attempts`,
   );
+  expect(stranger.read("tried")).toContain("this server is secure");
   expect(stranger.read("tried")).not.toContain(secret);
   expect(stranger.read("tried").match(/.*\n.*Usage:.*/g)).toBeNull();
   return output.split("\n").filter(Boolean);

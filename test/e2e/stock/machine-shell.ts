@@ -6,7 +6,10 @@ import { Shell } from "../page-shell.ts";
 import type { Machine } from "./machines.ts";
 
 /** Opens a shell on the machine, with kvraft in its PATH. `variables` are such as `A=b`. */
-export function shellOn({ directory, launcher }: Machine, ...variables: string[]): Shell {
+export function shellOn(
+  { directory, launcher }: Pick<Machine, "directory" | "launcher">,
+  ...variables: string[]
+): Shell {
   const path = join(directory, ".path");
   mkdirSync(path);
   symlinkSync(binary, join(path, "kvraft"));

@@ -19,6 +19,16 @@
 {{ include "kvraft.servicePrefix" . }}members.{{ .Release.Namespace }}.svc
 {{- end }}
 
+{{/* Takes a list of the context and "http" or "members". Returns the names of that Service. */}}
+{{- define "kvraft.serviceNames" -}}
+{{- $ := first . }}
+{{- $service := print (include "kvraft.servicePrefix" $) (last .) }}
+- {{ $service }}
+{{- range list "" ".svc" (printf ".svc.%s" ($.Values.clusterDomain | default "cluster.local")) }}
+- {{ $service }}.{{ $.Release.Namespace }}{{ . }}
+{{- end }}
+{{- end }}
+
 {{- define "kvraft.endpoints" -}}
 {{- range until (int .Values.replicas) -}}
 {{ if . }},{{ end }}{{ include "kvraft.name" $ }}-{{ . }}.{{ include "kvraft.domain" $ }}:5001
@@ -27,6 +37,19 @@
 
 {{- define "kvraft.hasHook" -}}
 {{- if ne (toString .Values.memberSync) "false" }}true{{ end -}}
+{{- end }}
+
+{{/* Not empty unless secure is false. checks.yaml keeps this default from closing an open cluster. */}}
+{{- define "kvraft.isSecure" -}}
+{{- if ne (toString .Values.secure) "false" }}true{{ end -}}
+{{- end }}
+
+{{- define "kvraft.hasTls" -}}
+{{- if or .Values.tls.secret (include "kvraft.isSecure" .) }}true{{ end -}}
+{{- end }}
+
+{{- define "kvraft.hasKey" -}}
+{{- if or (not .Values.tls.secret) (include "kvraft.isSecure" .) }}true{{ end -}}
 {{- end }}
 
 {{- define "kvraft.label" -}}
@@ -91,9 +114,9 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" | 
 {{- if or .Values.serviceMonitor.enabled (eq .Values.auth.clientCertificates "required") }}true{{ end -}}
 {{- end }}
 
-{{/* The servers' configuration. It has no setting that the previous release refuses, so the image can be rolled back. */}}
+{{/* The servers' configuration. With secure=false, it has no setting that the previous release refuses, so the image can be
+rolled back. That release would ignore KVRAFT_SECURE=true and serve everybody, so true is in the file too. */}}
 {{- define "kvraft.config" -}}
-{{- $http := printf "%shttp" (include "kvraft.servicePrefix" .) }}
 {{- $servers := list }}
 {{- range until (int .Values.replicas) }}
   {{- $pod := printf "%s-%d" (include "kvraft.name" $) . }}
@@ -101,10 +124,7 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" | 
   {{- if $.Values.tls.secret }}{{ $_ := set $server "peerPort" 6001 }}{{ end }}
   {{- $servers = append $servers $server }}
 {{- end }}
-{{- $hosts := list $http }}
-{{- range list "" ".svc" (printf ".svc.%s" (.Values.clusterDomain | default "cluster.local")) }}
-  {{- $hosts = append $hosts (printf "%s.%s%s" $http $.Release.Namespace .) }}
-{{- end }}
+{{- $hosts := include "kvraft.serviceNames" (list . "http") | fromYamlArray }}
 {{- $given := deepCopy (.Values.config | default dict) }}
 {{- /* All listeners have the address family of "listen". */}}
 {{- $any := $given.listen | default "0.0.0.0:5001" | trimSuffix ":5001" }}
@@ -119,9 +139,9 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" | 
   {{- if ne .Values.auth.clientCertificates "none" }}
     {{- $_ := merge $files (dict "clientCa" "/etc/kvraft-tls/ca.crt" "clientAuth" .Values.auth.clientCertificates) }}
   {{- end }}
-{{- else }}
-  {{- $_ := set $config "clusterKey" (list "/etc/kvraft-secret/cluster.key") }}
 {{- end }}
+{{- if include "kvraft.hasKey" . }}{{ $_ := set $config "clusterKey" (list "/etc/kvraft-secret/cluster.key") }}{{ end }}
+{{- if include "kvraft.isSecure" . }}{{ $_ := set $config "secure" true }}{{ end }}
 {{- if include "kvraft.hasMetricsPort" . }}{{ $_ := set $config "metrics" (dict "listen" (print $any ":2381")) }}{{ end }}
 {{- if .Values.etcd.enabled }}{{ $_ := set $config "etcd" (dict "listen" (print $any ":2379")) }}{{ end }}
 {{- if .Values.backup.to }}
@@ -134,13 +154,17 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" | 
 {{- end }}
 {{- $config = mergeOverwrite $config $given }}
 {{- if kindIs "slice" ($config.http).hosts }}{{ $_ := set $config.http "hosts" (concat $hosts $config.http.hosts | uniq) }}{{ end }}
+{{- if and $config.secure (not $config.tls) }}
+  {{- $members := include "kvraft.serviceNames" (list . "members") | fromYamlArray }}
+  {{- $_ := set $config "certificateHosts" (concat $hosts $members ($given.certificateHosts | default list) | uniq) }}
+{{- end }}
 {{- toYaml $config }}
 {{- end }}
 
 {{/* The port of the probes. A kubelet has no client certificate. */}}
 {{- define "kvraft.probePort" -}}
 {{- if eq .Values.auth.clientCertificates "required" }}port: metrics
-{{- else }}port: http{{ if .Values.tls.secret }}, scheme: HTTPS{{ end }}
+{{- else }}port: http{{ if include "kvraft.hasTls" . }}, scheme: HTTPS{{ end }}
 {{- end }}
 {{- end }}
 
@@ -148,7 +172,8 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" | 
 {{- define "kvraft.secrets" -}}
 {{- with .Values.tls.secret }}
 tls: {{ quote . }}
-{{- else }}
+{{- end }}
+{{- if include "kvraft.hasKey" . }}
 secret: {{ .Values.clusterKeySecret | default (include "kvraft.name" .) | quote }}
 {{- end }}
 {{- with .Values.auth.rootPasswordSecret }}
@@ -165,14 +190,20 @@ backup: {{ quote . }}
 KVRAFT_REJOIN: "true"
 {{- end }}
 KVRAFT_MEMBERSHIP_WHENREMOVED: wait
+KVRAFT_SECURE: {{ include "kvraft.isSecure" . | default "false" | quote }}
+{{- if .Values.tls.secret }}
+KVRAFT_CACERT: /etc/kvraft-tls/ca.crt
+{{- end }}
+{{- /* In a secure pod, commands find the servers and the key in /etc/kvraft/kvraft.yml. */}}
+{{- if not (include "kvraft.isSecure" .) }}
 {{- if .Values.tls.secret }}
 {{- /* The endpoints are in /etc/kvraft/client.yml, because a variable that depends on replicas would restart the pods. */}}
 XDG_CONFIG_HOME: /etc
-KVRAFT_CACERT: /etc/kvraft-tls/ca.crt
 {{- end }}
 {{- if eq .Values.auth.clientCertificates "required" }}
 KVRAFT_CERT: /etc/kvraft-tls/tls.crt
 KVRAFT_KEY_FILE: /etc/kvraft-tls/tls.key
+{{- end }}
 {{- end }}
 {{- if .Values.auth.rootPasswordSecret }}
 KVRAFT_USER: root

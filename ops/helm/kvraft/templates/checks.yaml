@@ -9,8 +9,19 @@
 {{- if and (ne .Values.auth.clientCertificates "none") (not .Values.tls.secret) }}
   {{- fail "Cannot deploy kvraft: auth.clientCertificates needs TLS; set tls.secret" }}
 {{- end }}
-{{- if and .Values.clusterKeySecret .Values.tls.secret }}
-  {{- fail "Cannot deploy kvraft: with TLS, the members use no cluster key; remove clusterKeySecret" }}
+{{- if not (kindIs "bool" .Values.secure) }}
+  {{- /* Unlike the StatefulSet, the ConfigMap also exists while the volumes grow. */}}
+  {{- with lookup "v1" "ConfigMap" .Release.Namespace $name }}
+    {{- if not (dig "data" "kvraft.yml" "" . | fromYaml).secure }}
+      {{- fail "Cannot upgrade kvraft: the value secure is missing, and its default would lock out the present clients; add --set secure=false to continue as before. \"Secure an existing release\" in the chart's README has the steps for secure=true" }}
+    {{- end }}
+  {{- end }}
+{{- end }}
+{{- if and .Values.clusterKeySecret (not (include "kvraft.hasKey" .)) }}
+  {{- fail "Cannot deploy kvraft: with tls.secret and secure=false, the members use no cluster key; remove clusterKeySecret" }}
+{{- end }}
+{{- if and .Values.auth.rootPasswordSecret (include "kvraft.isSecure" .) }}
+  {{- fail "Cannot deploy kvraft: in a secure cluster, commands log in with the cluster key; remove auth.rootPasswordSecret, or set secure=false" }}
 {{- end }}
 {{- if and (or .Values.backup.keySecret .Values.backup.endpoint .Values.backup.region) (not .Values.backup.to) (not .Values.restore.from) }}
   {{- fail "Cannot deploy kvraft: the backups have settings but no destination; set backup.to, or after a drill remove backup.keySecret, backup.endpoint and backup.region" }}

@@ -7,7 +7,7 @@ metadata:
 data:
   # All pods use this file. Each pod finds its own entry by its host name.
   kvraft.yml: | {{- include "kvraft.config" . | nindent 4 }}
-  {{- if .Values.tls.secret }}
+  {{- if and .Values.tls.secret (not (include "kvraft.isSecure" .)) }}
   # For commands in the pods. The certificate may lack the default address, 127.0.0.1.
   client.yml: |
     servers: {{ include "kvraft.endpoints" . | splitList "," | toJson }}

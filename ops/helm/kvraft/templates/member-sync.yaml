@@ -6,7 +6,9 @@
 {{- /* The hook does not know the present size, and a surplus pod may be the only one that answers. */}}
 {{- $endpoints := list }}
 {{- range until 15 }}{{ $endpoints = append $endpoints (printf "%s-%d.%s:5001" $name . $domain) }}{{ end }}
-{{- $secrets := pick (include "kvraft.secrets" . | fromYaml) "tls" "root" -}}
+{{- $isSecure := include "kvraft.isSecure" . }}
+{{- $all := include "kvraft.secrets" . | fromYaml }}
+{{- $secrets := empty $isSecure | ternary (pick $all "tls" "root") (pick $all "secret") -}}
 # Removes and reserves members before the StatefulSet gets its new size.
 apiVersion: batch/v1
 kind: Job
@@ -59,12 +61,20 @@ spec:
             - {{ . }}
             {{- end }}
             - --within={{ $name }}-{[0-9],1[0-4]}.{{ $domain }}:5001
+            {{- /* Argo CD cannot run the check of checks.yaml. So until secure is chosen, an open cluster fails the hook. */}}
+            {{- if kindIs "bool" .Values.secure }}
             - --optional-credentials
+            {{- end }}
             - --timeout=30s
             - --yes
           env:
             - {name: KVRAFT_ENDPOINTS, value: {{ join "," $endpoints | quote }}}
-            {{- if .Values.tls.secret }}
+            {{- if $isSecure }}
+            {{- /* A command reads the key from the settings of a secure server that lists its endpoints. */}}
+            - {name: KVRAFT_SERVERS, value: {{ join "," $endpoints | quote }}}
+            - {name: KVRAFT_SECURE, value: "true"}
+            - {name: KVRAFT_CLUSTERKEY, value: /etc/kvraft-secret/cluster.key}
+            {{- else if .Values.tls.secret }}
             - {name: KVRAFT_CACERT, value: /etc/kvraft-tls/ca.crt}
             {{- /* The running servers may require a certificate although the new values do not. */}}
             - {name: KVRAFT_CERT, value: /etc/kvraft-tls/tls.crt}

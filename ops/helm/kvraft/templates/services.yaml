@@ -43,7 +43,7 @@ spec:
   selector:
     {{ include "kvraft.label" . }}
   ports:
-    - {name: http, port: 8001, appProtocol: {{ if .Values.tls.secret }}https{{ else }}http{{ end }}}
+    - {name: http, port: 8001, appProtocol: {{ if include "kvraft.hasTls" . }}https{{ else }}http{{ end }}}
     {{- if .Values.etcd.enabled }}
     # This port serves both gRPC and HTTP/1.1.
     - {name: etcd, port: 2379, appProtocol: tcp}

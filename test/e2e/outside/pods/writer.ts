@@ -17,5 +17,5 @@ async function write(lane) {
   }
 }
 
-await Promise.all(["a", "b", "c"].map(write));
+await Promise.all(["a", "b", "c"].map((lane) => write(`${process.pid}${lane}`)));
 await client.close();
