@@ -350,7 +350,8 @@ export class Cluster {
     const index = this.#ports.length;
     const path = join(this.directory, `server${index + 1}`);
     this.#ports.push(port);
-    if (this.#options.tls !== undefined) this.#peerPorts.set(port, freePorts(1)[0]!);
+    // A joining server asks for the peer port without TLS, so a proxy that ends TLS needs another port than the clients.
+    if (this.tls !== undefined) this.#peerPorts.set(port, freePorts(1)[0]!);
     this.#servers.push(new ServerProcess(`${path}.yml`, `${path}.txt`, this.#options.wrapper));
     return index;
   }
