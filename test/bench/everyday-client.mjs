@@ -13,7 +13,7 @@ async function connect() {
     return { get: (key) => client.get(key).string(), put: (key) => client.put(key).value(value).exec() };
   }
   const { makeKVClient } = await import(new URL("../../dist/library/client/kv-client.js", import.meta.url));
-  const client = makeKVClient(endpoints.split(","), { timeoutMs: 30_000 });
+  const client = makeKVClient(endpoints, { timeoutMs: 30_000 });
   return { get: (key) => client.get(key), put: (key) => client.put(key, value) };
 }
 

@@ -2,63 +2,17 @@
  * @benchmark Idle servers, light load and single commands compared with etcd (needs Go): ROUNDS=3, ONLY=idle,
  * RUNTIME=node (of the clients), OTHER=another binary of kvraft
  */
-import { writeFileSync } from "node:fs";
-import { join } from "node:path";
-import { createInterface } from "node:readline";
-import { Readable } from "node:stream";
-import { background, goProgram } from "../e2e/outside/programs.ts";
-import { binary, cleanEnvironment } from "../support/processes/binary.ts";
-import { freePorts } from "../support/processes/ports.ts";
-import { temporaryDirectory, track } from "../support/processes/processes.ts";
+import { goProgram } from "../e2e/outside/programs.ts";
+import { binary } from "../support/processes/binary.ts";
 import { runBenchmark } from "./benchmark.ts";
 import { startEtcdCluster } from "./etcd-cluster.ts";
+import { outputOf, startClient, startKvraft } from "./everyday-stores.ts";
 import { printTable, ratioWithSpread, withSpread } from "./markdown.ts";
 import { namesOption, numberOption } from "./options.ts";
 import { cpuUsDuring } from "./processes.ts";
 
 const workloads = ["idle", "trickle", "get-1", "put-1", "get-64", "put-64", "command"];
 const commandCount = 60;
-
-/**
- * Returns a function that runs a workload in a client's process, and returns the number of calls. The runtime matters:
- * etcd needs much more CPU time for the same gets if its client runs on Bun.
- */
-function startClient(kind, endpoints) {
-  const command = [
-    process.env["RUNTIME"] ?? "node",
-    join(import.meta.dir, "everyday-client.mjs"),
-    kind,
-    endpoints,
-  ];
-  const child = track(Bun.spawn(command, { stdin: "pipe", stdout: "pipe", stderr: "inherit" }));
-  const lines = createInterface({ input: Readable.fromWeb(child.stdout) })[Symbol.asyncIterator]();
-  return async (name) => {
-    child.stdin.write(`${name}\n`);
-    await child.stdin.flush();
-    const { done, value } = await lines.next();
-    if (done) throw new Error(`The client of ${kind} has failed`);
-    return Number(value);
-  };
-}
-
-function outputOf(command, variables) {
-  const { success, stdout, stderr } = Bun.spawnSync(command, {
-    env: cleanEnvironment(variables),
-    timeout: 20_000,
-  });
-  if (!success) throw new Error(`${command.join(" ")} has failed: ${stderr}`);
-  return String(stdout);
-}
-
-function startKvraft(name, program) {
-  const [cwd, servers] = [temporaryDirectory(), freePorts(3).map((port) => `127.0.0.1:${port}`)];
-  const pids = servers.map((_, me) => {
-    writeFileSync(join(cwd, `${me}.yml`), JSON.stringify({ me, servers }));
-    return background([program, "server", `${me}.yml`], { cwd }).child.pid;
-  });
-  const variables = { KVRAFT_ENDPOINTS: `${servers}` };
-  return { name, pids, program, variables, run: startClient("kvraft", `${servers}`) };
-}
 
 /** Its clients get the shortest path: they know only the leader. */
 async function startEtcd() {
@@ -72,7 +26,7 @@ async function startEtcd() {
     pids,
     program,
     variables: { ETCDCTL_ENDPOINTS: leader },
-    run: startClient("etcd", leader),
+    ...startClient("etcd", leader),
   };
 }
 
