@@ -1,9 +1,12 @@
 import type { X509Certificate } from "node:crypto";
 import { canonicalHost, isIp, withoutFinalDot } from "../../address/address.ts";
+import { signedFieldsOf, valuesIn } from "./der.ts";
 import type { Certificate, TlsContext } from "./tls.ts";
 
-/** The object identifiers of the extended key usages (RFC 5280, section 4.2.1.12). */
-const usages = { serverAuth: "1.3.6.1.5.5.7.3.1", clientAuth: "1.3.6.1.5.5.7.3.2" } as const;
+/** The object identifiers of the extended key usages (RFC 5280, section 4.2.1.12), and of their extension, in DER. */
+const usages = { serverAuth: "2b06010505070301", clientAuth: "2b06010505070302" } as const;
+const usagesExtension = "551d25";
+const extensionsTag = 0xa3;
 
 /** Implements `Certificate` by wrapping an `X509Certificate` of node:crypto. */
 export class ParsedCertificate implements Certificate {
@@ -93,7 +96,14 @@ export class ParsedCertificate implements Certificate {
 
   /** The extended key usages. Undefined if the certificate lacks that extension: TLS then permits every usage. */
   get #usages(): readonly string[] | undefined {
-    return this.x509.keyUsage;
+    // On Deno, `x509.keyUsage` has the plain key usages instead.
+    const extensions = signedFieldsOf(this.x509.raw).find(({ tag }) => tag === extensionsTag);
+    const fields = valuesIn(extensions ? valuesIn(extensions.content)[0]!.content : Buffer.alloc(0))
+      .map(({ content }) => valuesIn(content))
+      .find(([id]) => id!.content.toString("hex") === usagesExtension);
+    if (fields === undefined) return undefined;
+    const [list] = valuesIn(fields.at(-1)!.content);
+    return valuesIn(list!.content).map(({ content }) => content.toString("hex"));
   }
 }
 

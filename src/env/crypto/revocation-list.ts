@@ -5,12 +5,8 @@
  *     list    := (version?, algorithm, issuer, thisUpdate, nextUpdate?, entries?, extensions?), algorithm, signature
  *     entries := (serial number, date, extensions?)*
  */
+import { type DerValue, signedFieldsOf, valuesIn } from "./der.ts";
 import type { ParsedCertificate } from "./parsed-certificate.ts";
-
-interface DerValue {
-  readonly tag: number;
-  readonly content: Buffer;
-}
 
 const tags = { integer: 0x02, utcTime: 0x17, generalizedTime: 0x18, sequence: 0x30 } as const;
 
@@ -50,23 +46,6 @@ export class RevocationList {
 export function isRevoked(certificate: ParsedCertificate, lists: readonly RevocationList[]): boolean {
   const own = lists.filter((list) => list.isFromIssuerOf(certificate));
   return (own.length > 0 ? own : lists).some((list) => list.hasSerialOf(certificate));
-}
-
-function signedFieldsOf(der: Buffer): DerValue[] {
-  return valuesIn(valuesIn(valuesIn(der)[0]!.content)[0]!.content);
-}
-
-function valuesIn(der: Buffer): DerValue[] {
-  const values: DerValue[] = [];
-  for (let at = 0; at < der.length; ) {
-    const first = der[at + 1]!;
-    const lengthBytes = first < 0x80 ? 0 : first - 0x80;
-    const start = at + 2 + lengthBytes;
-    const end = start + (lengthBytes === 0 ? first : der.readUIntBE(at + 2, lengthBytes));
-    values.push({ tag: der[at]!, content: der.subarray(start, end) });
-    at = end;
-  }
-  return values;
 }
 
 function serialOf(fields: readonly DerValue[]): string {

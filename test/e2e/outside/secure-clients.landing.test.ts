@@ -6,6 +6,7 @@ import { cleanUp } from "../../support/processes/processes.ts";
 import { Project } from "../package/project.ts";
 import { runtimes } from "../package/run.ts";
 import { secureMachines } from "../security/secure-machines.ts";
+import { deno } from "./application-tools.ts";
 import { goProgram } from "./programs.ts";
 
 afterAll(cleanUp);
@@ -29,7 +30,7 @@ beforeAll(async () => {
   [application, password] = [stranger, /:(\w+)@/.exec(url)[1]];
 });
 
-test.each(Object.entries({ "Node.js": [runtimes.node], Bun: [runtimes.bun] }))(
+test.each(Object.entries({ "Node.js": [runtimes.node], Bun: [runtimes.bun], Deno: deno }))(
   "the library on %s takes the URL as a variable and as an argument",
   async (_, command) => {
     const program = project.write(
