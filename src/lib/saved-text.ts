@@ -30,7 +30,8 @@ export function checkTextStart(start: string, errorOf: TextError): void {
   if (/^\s*```[\w+.-]*[ \t]*([\r\n]|$)/.test(start))
     throw errorOf("it begins with a code fence of Markdown; remove the lines with ```");
   // A carriage return in quotes is data. The quotes of a variable may close beyond `start`.
-  if (!start.includes("\n") && start.replaceAll(/='[^']*$|'[^']*'|"[^"]*"/g, "").includes("\r"))
+  // The shell's `$(...)` leaves one at the end of a line from a file with CRLF.
+  if (!start.includes("\n") && start.replaceAll(/='[^']*$|'[^']*'|"[^"]*"|\r$/g, "").includes("\r"))
     throw errorOf("its lines end with a carriage return alone; save it with LF or CRLF as line ends");
 }
 

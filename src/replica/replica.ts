@@ -483,14 +483,17 @@ export class Replica extends MemberContext {
 
   #send(message: RaftMessage): boolean {
     if (message.kind === "append-entries") this.driver.meter.appends++;
-    // A forwarded request that is large or lost must not hold up the acknowledgements behind it.
-    const isHeldUp = message.kind === "append-entries-reply" && this.peers.all.get(message.to)?.isCongested;
+    const peer = this.peers.all.get(message.to);
+    // A forwarded request that is large or lost must not hold up the acknowledgements behind it. A leader that commits
+    // through those must also get the replies that confirm its reads.
+    const isHeldUp =
+      (message.kind === "append-entries-reply" && peer?.isCongested) ||
+      (message.kind === "heartbeat-reply" && peer?.isControlSilent);
     if (isHeldUp && this.accepted.sendBack(message, this.boots.admittedBoot(message.to) ?? "")) return true;
     if (this.peers.send(message)) return true;
     const bootId = this.peers.isConnected(message) ? undefined : this.boots.admittedBoot(message.to);
     if (bootId !== undefined && this.accepted.sendBack(message, bootId)) return true;
     this.driver.meter.failedSends++;
-    const peer = this.peers.all.get(message.to);
     if (peer !== undefined) peer.failedSends++;
     return false;
   }

@@ -305,11 +305,6 @@ function asSourceError(error: unknown, { of }: StandbySettings): unknown {
       `The cluster ${of} refuses the login: ${withoutAction(message)}. Name a user with the role admin in ` +
         "standby.urlFile, in standby.user and standby.passwordFile, or in the certificate standby.cert",
     );
-  if (code === "ErrLevel" || code === "NoKeyValue")
-    return new SourceError(
-      "halted",
-      `The source ${of} needs level ${standbyLevel}; upgrade all its servers (${message})`,
-    );
   if (code === "ErrStandby" || code === "ErrCompacted" || code === "ErrFutureRevision")
     return new SourceError("halted", message, code === "ErrCompacted");
   return new SourceError("unreachable", `The source ${of} is unreachable (${withoutAction(message)})`);

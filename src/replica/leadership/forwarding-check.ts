@@ -63,7 +63,7 @@ export class ForwardingCheck implements BackgroundJob {
   tick(): void {
     const { raft, peers } = this.#replica;
     const { leader } = raft;
-    peers.probe(leader);
+    peers.probe(leader !== undefined && !raft.isLeader);
     const passedMs = this.#stopwatch.lap();
     const isUnconnected = leader !== undefined && leader === this.#leader && !this.reaches(leader);
     this.#leader = leader;

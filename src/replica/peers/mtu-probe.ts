@@ -40,8 +40,8 @@ export class MtuProbe implements CallGate {
     this.#isProbing = false;
   }
 
-  /** Only the leader is probed, because only it gets large requests, and a leader's own entries must not wait. */
-  tick(end: ClientEnd, isLeader: boolean): void {
+  /** Only a follower probes, because a leader's entries must not wait. It probes former leaders too, which may have healed. */
+  tick(end: ClientEnd, isFollower: boolean): void {
     const connection = this.#connection;
     if (!this.hasStalled || connection === undefined || connection.isSilent) return;
     if (this.#isProbing) {
@@ -49,7 +49,7 @@ export class MtuProbe implements CallGate {
       if (!connection.requests.takeProgress()) return;
       [this.#stalledBytes, this.#dueMs, this.#isProbing] = [0, 0, false];
       end.release();
-    } else if (isLeader && this.#clock.monotonicMs() >= this.#dueMs) {
+    } else if (isFollower && this.#clock.monotonicMs() >= this.#dueMs) {
       assert(connection === end.connection, "a probe uses the connection of the requests");
       this.#dueMs = this.#clock.monotonicMs() + probeEveryMs;
       this.#isProbing = true;

@@ -164,8 +164,13 @@ export class Peer {
     return connection.isSilent || this.hasStalled || connection.requests.largestBytes >= packetBytesMax;
   }
 
-  probe(isLeader: boolean): void {
-    if (this.#mayUse("bulk")) this.#mtuProbe.tick(this.#ends.bulk, isLeader);
+  /** Whether the connection for heartbeats and votes is open, but gets no answer. */
+  get isControlSilent(): boolean {
+    return this.#ends.control.connection?.isSilent === true;
+  }
+
+  probe(isFollower: boolean): void {
+    if (this.#mayUse("bulk")) this.#mtuProbe.tick(this.#ends.bulk, isFollower);
   }
 
   isConnected(message: RaftMessage): boolean {

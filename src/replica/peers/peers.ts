@@ -38,7 +38,16 @@ export class Peers {
 
   get all(): ReadonlyMap<
     NodeId,
-    Pick<Peer, "address" | "isReachable" | "hasStalled" | "isCongested" | "roundTrips" | "failedSends">
+    Pick<
+      Peer,
+      | "address"
+      | "isReachable"
+      | "hasStalled"
+      | "isCongested"
+      | "isControlSilent"
+      | "roundTrips"
+      | "failedSends"
+    >
   > {
     return this.#peers;
   }
@@ -158,8 +167,8 @@ export class Peers {
   }
 
   /** Call this periodically; see `MtuProbe`. */
-  probe(leader: NodeId | undefined): void {
-    for (const [nodeId, peer] of this.#peers) peer.probe(nodeId === leader);
+  probe(isFollower: boolean): void {
+    for (const peer of this.#peers.values()) peer.probe(isFollower);
   }
 
   /** Hands the encoded messages to the sockets. */

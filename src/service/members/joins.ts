@@ -1,5 +1,5 @@
 import { isServerUrl, parseAddress, parseFindableAddress } from "../../address/address.ts";
-import { isMemberName, isServerName } from "../../address/server-name.ts";
+import { isMemberName } from "../../address/server-name.ts";
 import type { Join, JoinAnswer } from "../../api/calls/members.ts";
 import { membershipSettingsOf } from "../../config/defaults.ts";
 import { advice, worded } from "../../lib/advice.ts";
@@ -22,9 +22,6 @@ import { type MemberProgress, progressOfMembers } from "./member-progress.ts";
 import type { MembershipContext } from "./membership-context.ts";
 import type { PendingRequests } from "./pending-requests.ts";
 import type { Successions } from "./successions.ts";
-
-/** A release below this level cannot read a list of members with a name such as 10.0.0.7. */
-const anyNameLevel = 6;
 
 /** Handles join requests. A new server sends one to become a learner; a member sends one to update its address or name. */
 export class Joins {
@@ -124,11 +121,6 @@ export class Joins {
       const text = `the cluster has level ${level}, and this server supports levels up to ${supported}; upgrade this server`;
       return { status: "ErrLevel", text };
     }
-    if (level < anyNameLevel && profile.name !== undefined && !isServerName(profile.name))
-      return {
-        status: "ErrLevel",
-        text: `this name needs level ${anyNameLevel}; upgrade all members, or choose one such as alpha`,
-      };
     const progress = progressOfMembers(this.#context);
     const member = progress.find((each) => each.nodeId === nodeId);
     if (member !== undefined) return this.#whyNotMoved(member, profile);

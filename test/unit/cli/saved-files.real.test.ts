@@ -1,6 +1,8 @@
 import { describe, expect, test } from "bun:test";
 import { readServerConfig } from "../../../src/cli/server/server-file.ts";
+import { noBreakSpaceIn } from "../../../src/config/yaml-problems.ts";
 import { type Bytes, toUtf8 } from "../../../src/lib/bytes.ts";
+import { checkTextStart } from "../../../src/lib/saved-text.ts";
 import { imported, inPieces, refusedForms, savedForms, storedIn } from "./saved-forms.ts";
 import { World } from "./world.ts";
 
@@ -173,6 +175,12 @@ http: {listen: ":9001"}
     await expect(configOf("me: 0\nservers:\n\t- ip: a\n    port: 1\n")).rejects.toThrow(
       "s.yml:3: not valid YAML: Tabs",
     );
+  });
+
+  test("may end with a carriage return, and have a no-break space in a quoted value", async () => {
+    expect(noBreakSpaceIn('t: "Bonjour\n  Attention\u00a0: ici"\n')).toBeUndefined();
+    checkTextStart("put a 1\r", (problem) => new Error(problem));
+    expect(() => checkTextStart("a\rb\r", (problem) => new Error(problem))).toThrow("carriage return");
   });
 
   test("of a client lists its servers as text", async () => {

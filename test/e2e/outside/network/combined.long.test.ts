@@ -46,6 +46,17 @@ const rows: Record<string, Row> = {
       expect(await within(15_000, () => leader.put("large", "v".repeat(3000)))).toBe(true);
     },
   },
+  "a leader that its only running follower cannot dial still serves reads": {
+    async act([leader, follower, third]) {
+      await third.stop();
+      for (const fault of ["refused", "dropped flows"] as const)
+        await begin({ fault, direction: "out" }, follower.machine, [leader.machine]);
+      expect(await within(30_000, async () => (await leader.put("k")) && !(await follower.isReady()))).toBe(
+        true,
+      );
+      expect(await within(30_000, () => leader.keys("k"))).toBe(true);
+    },
+  },
   "a follower on a slow link forwards a large put once": {
     async act([leader, follower, third]) {
       await third.stop();
