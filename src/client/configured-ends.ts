@@ -4,6 +4,7 @@ import { GivenSettings } from "../config/given-settings.ts";
 import { homeDirectory, readConfigFile } from "../env/disk/read-config-file.ts";
 import type { ClientEnd } from "../rpc/client-end.ts";
 import { clientEndsOf, configuredTimeouts, envWith } from "./client-ends.ts";
+import { hasLoginOrTls } from "./client-url.ts";
 
 /**
  * Reads a client configuration file (`servers`, `timeout`, `clusterId`, `tls`), and returns one ClientEnd (a connection
@@ -11,6 +12,8 @@ import { clientEndsOf, configuredTimeouts, envWith } from "./client-ends.ts";
  * defaults. Throws a KvraftError with the code `CONFIG` when the file is missing or wrong.
  */
 export function getClientEnds(path: string): ClientEnd[] {
+  if (typeof path === "string" && hasLoginOrTls(path))
+    throw new TypeError("Cannot read a URL as a configuration file: give it to makeKVClient");
   const text = readConfigFile(path, configBytesMax);
   const given = new GivenSettings({}, new Map(), "", homeDirectory());
   const { servers, clusterId, timeoutMs, tls } = parseClientConfig(text, path, given);

@@ -114,6 +114,11 @@ export class ClientEnd {
   #attempt: { cancel(): void } | undefined = undefined;
   #redial: Timer | undefined = undefined;
   #dialledAtMs = 0;
+  /**
+   * How many TLS handshakes of a client have timed out in a row. Each doubles the next one's time. Otherwise a crowd of
+   * clients would keep a server busy with handshakes that they give up just before the end.
+   */
+  #lateHandshakes = 0;
   #lastFailure: DialFailure | undefined = undefined;
   readonly #silence: SilenceDetector;
   /** The timer for the next check whether the peer still responds. */
@@ -421,7 +426,7 @@ export class ClientEnd {
   }
 
   get #connectTimeoutMs(): number {
-    return this.#options.connectTimeoutMs ?? connectTimeoutMs;
+    return (this.#options.connectTimeoutMs ?? connectTimeoutMs) * 2 ** Math.min(this.#lateHandshakes, 3);
   }
 
   #dial(timeoutMs: number): void {
@@ -443,6 +448,8 @@ export class ClientEnd {
   }
 
   #dialled(outcome: DialOutcome<undefined>): void {
+    const isLate = !outcome.ok && outcome.isTlsLate === true && this.#hello.role === "client";
+    this.#lateHandshakes = isLate ? this.#lateHandshakes + 1 : 0;
     if (!outcome.ok) return this.#failed(outcome);
     const { connection, reply } = outcome;
     const cluster = this.#cluster;

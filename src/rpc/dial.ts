@@ -33,6 +33,8 @@ export type DialOutcome<Context> =
       readonly kind: DialFailureKind;
       readonly text: string;
       readonly reply?: HelloReply;
+      /** Set if the time ran out on an accepted connection with TLS, whose handshake costs both sides CPU time. */
+      readonly isTlsLate?: boolean;
     };
 
 /**
@@ -237,20 +239,25 @@ class Dial<Context> implements ConnectionOwner<Context> {
   #timedOut(timeoutMs: number): void {
     const isConnected = this.#connection !== undefined;
     this.#drop("the dial took too long");
-    this.#unreachable(
-      "silence",
-      isConnected
-        ? `it accepted the connection and did not answer the hello within ${timeoutMs} ms`
-        : `no answer within ${timeoutMs} ms`,
-    );
+    const why = isConnected
+      ? `it accepted the connection and did not answer the hello within ${timeoutMs} ms`
+      : `no answer within ${timeoutMs} ms`;
+    const isTlsLate = isConnected && this.#net.credentials?.tls !== undefined;
+    this.#unreachable("silence", why, isTlsLate ? { isTlsLate } : {});
   }
 
   #failed(why: string, failure: ConnectFailure): void {
     this.#unreachable(kindOf[failure], why);
   }
 
-  #unreachable(kind: DialFailureKind, why: string): void {
-    this.#finish({ ok: false, reason: "unreachable", kind, text: `Cannot reach ${this.#name}: ${why}` });
+  #unreachable(kind: DialFailureKind, why: string, more: { isTlsLate?: true } = {}): void {
+    this.#finish({
+      ok: false,
+      reason: "unreachable",
+      kind,
+      text: `Cannot reach ${this.#name}: ${why}`,
+      ...more,
+    });
   }
 
   #finish(outcome: DialOutcome<Context>): void {

@@ -67,6 +67,8 @@ export function checkClusterId(given: string | undefined): string | undefined {
 }
 
 export function shown(given: unknown): string {
-  const text = typeof given === "string" ? JSON.stringify(given) : String(given);
+  const whole = typeof given === "string" ? JSON.stringify(given) : String(given);
+  // A URL may arrive in any argument, as after a split at its commas.
+  const text = whole.replace(/:\/\/.*@/s, "://...@");
   return text.length <= 80 ? text : `${startOfText(text, 80)}...`;
 }

@@ -99,6 +99,8 @@ test.each([
 
 test("the error for a URL with a password does not show the password", () => {
   expect(() => clientEndsOf("kvraft://me:secret@a:1")).toThrow(/^(?!.*secret).*a user or a password/);
+  expect(() => makeKVClient("kvrafts://me:secret@a:1,b:1".split(","))).toThrow(/^(?!.*secret).*host:port/);
+  expect(() => getClientEnds("kvrafts://me:secret@a:1")).toThrow(/^(?!.*secret).*makeKVClient/);
   expect(() => makeKVClient("kvraft://me:secret@a:1", { token: "t" })).toThrow(/^(?!.*secret).*has a login/);
 });
 
