@@ -53,7 +53,8 @@ export function keyHolderOf({ clusterKey = [], tls }: ServerConfig): KeyHolder {
     if (!(error instanceof KvraftError)) throw error;
     throw new KvraftError(
       error.code,
-      `${error.message}. Run this command as the server's user, or set KVRAFT_URL`,
+      `${error.message}. Never let other users read the key: run this command as the server's user, ` +
+        "set KVRAFT_URL, or give --user with --cacert",
     );
   }
 }

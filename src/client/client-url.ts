@@ -3,8 +3,8 @@
  *
  *     kvrafts://shop:PASSWORD@db1:5001,db2:5001?ca=BASE64URL
  *
- * `kvrafts` means TLS, and `kvraft` none. Each `ca` is one certificate in DER. Without any, the public CAs count. The URL is
- * a secret, so no message quotes a part of it.
+ * `kvrafts` means TLS, and `kvraft` none. `ca` has certificates in DER, with commas between them, because a shell would cut
+ * the URL at an ampersand. Without it, the public CAs count. The URL is a secret, so no message quotes a part of it.
  */
 import { type Address, defaultServerPort, formatAddress, parseAddress } from "../address/address.ts";
 import { pemBlocks } from "../env/crypto/parsed-certificate.ts";
@@ -38,7 +38,7 @@ export function parseClientUrl(text: string): ClientUrl {
   const parameters = [...new URLSearchParams(query)];
   if (parameters.some(([name]) => name !== "ca")) throw invalid("it has a parameter other than ca");
   if (secure === "" && parameters.length > 0) throw invalid("ca needs the scheme kvrafts");
-  const ca = parameters.map(([, value]) => pemOf(value)).join("");
+  const ca = parameters.flatMap(([, value]) => value.split(",").map(pemOf)).join("");
   return {
     servers,
     login: login === undefined ? undefined : loginOf(login),
@@ -58,10 +58,10 @@ export function optionsWithUrl({ login, tls }: ClientUrl, options: KVClientOptio
 export function formatClientUrl({ servers, login, tls }: ClientUrl): string {
   const user =
     login === undefined ? "" : `${encodeURIComponent(login.user)}:${encodeURIComponent(login.password)}@`;
-  const authorities = pemBlocks(tls?.ca ?? "", "CERTIFICATE").map(
-    (block) => `ca=${Buffer.from(block.replaceAll(/-----[^-]*-----/g, ""), "base64").toString("base64url")}`,
+  const authorities = pemBlocks(tls?.ca ?? "", "CERTIFICATE").map((block) =>
+    Buffer.from(block.replaceAll(/-----[^-]*-----/g, ""), "base64").toString("base64url"),
   );
-  const query = authorities.length === 0 ? "" : `?${authorities.join("&")}`;
+  const query = authorities.length === 0 ? "" : `?ca=${authorities.join(",")}`;
   return `kvraft${tls ? "s" : ""}://${user}${servers.map(formatAddress).join(",")}${query}`;
 }
 

@@ -71,10 +71,12 @@ const securingNote =
 
 /** Returns the hosts for the certificate of a secure server: all names under which its configuration says it is reached. */
 export function certifiedHostsOf(config: ServerConfig): string[] {
-  const { servers, me, listen, http, etcd, certificateHosts = [] } = config;
+  const { servers, me, listen, http, etcd, membership, certificateHosts = [] } = config;
   const listeners = [listen, http?.listen, ...tcpUrlsOf(etcd?.listen), ...tcpUrlsOf(etcd?.httpListen)];
-  const advertised =
-    etcd?.advertise === undefined ? [] : [new URL(etcd.advertise).hostname.replace(/^\[|\]$/g, "")];
+  const urls = [etcd?.advertise ?? [], membership?.clientUrls ?? []]
+    .flat()
+    .filter((url) => /^https?:/.test(url));
+  const advertised = urls.map((url) => new URL(url).hostname.replace(/^\[|\]$/g, ""));
   const hosts = [
     servers[me]!.host,
     ...listeners
@@ -110,9 +112,11 @@ function reachedPeerPorts({
 }
 
 function beyondLoopback<Listener extends Address>(listeners: readonly Listener[]): Listener[] {
-  // Debian's names for ::1.
+  // The names that Debian and Fedora give to loopback, and those that RFC 6761 reserves for it.
   return listeners.filter(
-    (each) => !isLoopbackAddress(each) && !/^ip6-(localhost|loopback)$/.test(each.host),
+    (each) =>
+      !isLoopbackAddress(each) &&
+      !/^(ip6-(localhost|loopback)|localhost\.localdomain|.*\.localhost)$/.test(each.host),
   );
 }
 

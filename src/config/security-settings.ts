@@ -74,6 +74,13 @@ export function checkSecure(
     );
   if (file.get("insecurePeers")?.scalar === true)
     file.refuse("insecurePeers", "true", "it only without secure: true");
+  const peerTls = file.mapping("peerTls");
+  if (peerTls.has("cert") && !peerTls.has("ca"))
+    peerTls.refuse(
+      "ca",
+      "nothing",
+      "it with secure: true, whose members verify each other; or remove peerTls",
+    );
   if (hasNativeClients)
     file.refuse("secure", "true", "it only without etcd.nativeClients; use tls and peerTls there");
 }

@@ -51,6 +51,8 @@ export function readStandby(file: Mapping, beside: Beside): StandbySettings | un
     from.refuse("urlFile", "it", "it only with a source that is kvraft");
   if (values.forward && kind === "kvraft")
     from.refuse("forward", "true", "it only with a source that is etcd");
+  else if (values.forward && readBoolean(file, "secure", false))
+    from.refuse("forward", "true", "it only without secure: true, because forwarded calls have no login");
   else if (values.forward && !file.mapping("etcd").has("listen"))
     from.refuse("forward", "true", "etcd.listen beside it, because only calls of etcd's API are forwarded");
   for (const address of servers.filter((each) => isOwn(each, beside)))

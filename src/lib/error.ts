@@ -1,5 +1,6 @@
 import type { Advice, Dialect } from "./advice.ts";
 import { recognizeCopies } from "./copies.ts";
+import { withoutPasswords } from "./text.ts";
 
 /**
  * All kinds of failures that the environment can cause. Programs may rely on the codes. The messages are for people
@@ -76,7 +77,7 @@ export class KvraftError extends Error {
   }
 
   constructor(code: ErrorCode, message: string | Explanation, options?: ErrorOptions) {
-    super(typeof message === "string" ? message : textOf(message), options);
+    super(withoutPasswords(typeof message === "string" ? message : textOf(message)), options);
     this.code = code;
     if (typeof message !== "string") explanations.set(this, message);
   }

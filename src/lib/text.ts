@@ -75,3 +75,9 @@ export function looksLikeKey(text: string): boolean {
 export function plural(number: number, what: string): string {
   return `${number} ${what}${number === 1 ? "" : "s"}`;
 }
+
+/** Hides the password of each URL in a message. Users put a URL in place of an address or a file, and errors quote it. */
+export function withoutPasswords(text: string): string {
+  // A message may have cut the URL off before its "@", so a password is whatever is no port.
+  return text.replaceAll(/(kvrafts?:\/\/[^\s:@/,["]*:)(?!(?:\d{1,5}|PORT)(?![\w%@]))[^\s@"]+/gi, "$1...");
+}

@@ -8,7 +8,7 @@ export const fileLines = expect.stringMatching(/^kvraft: Write these lines into 
 export function restoreNote(servers: number, users?: readonly string[]) {
   const access =
     users === undefined
-      ? "authentication is disabled in this backup, so every client may do everything; it has no users\n"
+      ? "authentication is disabled in this backup, so every client may do everything unless the server is secure; it has no users\n"
       : `authentication is enabled in this backup; its users, with the passwords and roles of that time: "${users.join('", "')}"\n`;
   const ofOne = new RegExp(`^${access}kvraft: warning: .* makes a cluster of one\\. .*\\n$`);
   return servers === 1 ? expect.stringMatching(ofOne) : access;

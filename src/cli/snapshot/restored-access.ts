@@ -15,6 +15,6 @@ export function tellRestoredAccess({ stderr }: Context, rows: readonly UserRow[]
       : `its users, with the passwords and roles of that time: ${names.slice(0, namesMax).join(", ")}${more}`;
   const state = isEnabled
     ? "enabled in this backup"
-    : "disabled in this backup, so every client may do everything";
+    : "disabled in this backup, so every client may do everything unless the server is secure";
   stderr.write(withoutControls(`authentication is ${state}; ${users}\n`));
 }

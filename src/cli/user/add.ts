@@ -5,6 +5,7 @@ import { defineCommand, usageError } from "../args.ts";
 import { exitStatusOfChange } from "../auth/admin-command.ts";
 import type { Client } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
+import { tellWarning } from "../output/messages.ts";
 import { printDone } from "../output/output.ts";
 import { withClient } from "../with-client.ts";
 import { noPasswordFlag, passwordAdvice, passwordSourceOf, userArgument } from "./new-password.ts";
@@ -59,6 +60,11 @@ export const userAddCommand = defineCommand({
       if (prefix !== undefined) await addOwnRole(client, user, prefix);
       await client.users.add(user, password);
       if (prefix !== undefined) await client.users.grant(user, user);
+      if (cluster !== undefined && !(await client.auth.status()).isEnabled)
+        tellWarning(
+          context,
+          'authentication is disabled, so this URL may use all keys until "kvraft auth enable"',
+        );
       const url = cluster && formatClientUrl({ ...cluster, login: { user, password: password! } });
       printDone(context, settings, url ?? "OK", { ok: true, ...(url && { url }) });
       return exitStatus.done;

@@ -1,7 +1,7 @@
 /** Validates the arguments for creating a client, so that a mistake throws at once and not in some later call. */
 
 import { type Address, formatAddress, parseAddress, splitServers } from "../../address/address.ts";
-import { startOfText } from "../../lib/text.ts";
+import { startOfText, withoutPasswords } from "../../lib/text.ts";
 import { ClientEnd } from "../../rpc/client-end.ts";
 
 /** Returns `given`. Throws TypeError unless it is a list of at least one ClientEnd (the connection to one server). */
@@ -67,8 +67,6 @@ export function checkClusterId(given: string | undefined): string | undefined {
 }
 
 export function shown(given: unknown): string {
-  const whole = typeof given === "string" ? JSON.stringify(given) : String(given);
-  // A URL may arrive in any argument, as after a split at its commas.
-  const text = whole.replace(/:\/\/.*@/s, "://...@");
+  const text = withoutPasswords(typeof given === "string" ? JSON.stringify(given) : String(given));
   return text.length <= 80 ? text : `${startOfText(text, 80)}...`;
 }

@@ -53,7 +53,7 @@ export class Users {
         "done",
         "ErrUsers",
         `Cannot ${name}: the user ${JSON.stringify(user)} has two passwords already; ` +
-          "finish that rotation, or replace its newer password",
+          "finish that rotation (--finish), or replace its newer password (--replace)",
       );
     await this.#withHash(name, "rotate-password", user, password, options);
     this.#core.credentials?.passwordChanged(user, password);

@@ -48,7 +48,9 @@ export function handshakeFailureOf(error: unknown, host: string): HandshakeFailu
 
 /** The failure for a trusted certificate that was issued for other hosts. */
 export function otherHostFailure(host: string): HandshakeFailure {
-  const advice = "dial a name that the certificate has as a subject alternative name, or issue a new one";
+  const advice =
+    "dial a name that the certificate has as a subject alternative name, or issue a new one; a secure server takes " +
+    "further names in certificateHosts";
   return { text: `its certificate is not for ${host}; ${advice}`, isRefusal: true };
 }
 

@@ -37,7 +37,7 @@ export type OwnServer = ListedServer &
     readonly clientAddress?: string;
   };
 
-export function ownServer({ servers, me, etcd, tls, membership = {} }: ServerConfig): OwnServer {
+export function ownServer({ servers, me, etcd, tls, secure, membership = {} }: ServerConfig): OwnServer {
   const { peerUrls, clientUrls } = membership;
   const server = { ...servers[me]!, ...(peerUrls && { peerUrls }), ...(clientUrls && { clientUrls }) };
   const urls = tcpUrlsOf(etcd?.listen);
@@ -51,7 +51,8 @@ export function ownServer({ servers, me, etcd, tls, membership = {} }: ServerCon
   // may be a load balancer's, are not used here.
   const isOwn = !isAnyHost(url.host) && (!isLoopbackAddress(url) || isLoopbackAddress(server));
   const address = formatAddress(etcd.nativeClients && isOwn ? url : { host: server.host, port: url.port });
-  const etcdUrl = etcd.advertise ?? `${(url.isTls ?? tls !== undefined) ? "https" : "http"}://${address}`;
+  const etcdUrl =
+    etcd.advertise ?? `${(url.isTls ?? (secure || tls !== undefined)) ? "https" : "http"}://${address}`;
   return {
     ...server,
     ...(isServerUrl(etcdUrl) && { etcdUrl }),

@@ -40,7 +40,7 @@ export class MtuProbe implements CallGate {
     this.#isProbing = false;
   }
 
-  /** Only a follower probes, because a leader's entries must not wait. It probes former leaders too, which may have healed. */
+  /** Only a follower probes, because a leader's entries must not wait. It probes a former leader too. */
   tick(end: ClientEnd, isFollower: boolean): void {
     const connection = this.#connection;
     if (!this.hasStalled || connection === undefined || connection.isSilent) return;

@@ -48,7 +48,9 @@ export class ClusterKeyFiles implements ClusterKeys {
     // The operator may have configured the key itself instead of its path. Never print a `path` that looks like a key.
     const shown = looksLikeKey(path) ? "" : ` ${JSON.stringify(path)}`;
     const unusable = (why: string) => new KvraftError("CONFIG", `Cannot use the cluster key${shown}: ${why}`);
-    const advice = 'make one with "kvraft cert key", and copy it to all members';
+    const advice =
+      "copy it there from another server, or from where you ran init; " +
+      'only a new cluster takes a new one, from "kvraft cert key"';
     let content: Bytes | undefined;
     try {
       content = this.#readFile(path, keyBytesMax);

@@ -34,7 +34,7 @@ export class DerivedTls {
       serverName: keyHolderServerName,
       untrusted:
         `it has another cluster key than ${JSON.stringify(path)}, or lacks "secure: true"; ` +
-        "copy that file from a working server of the cluster, so that all have the same",
+        "copy that file from a working server of the cluster, and check in each server's log that it can read the file",
     };
   }
 

@@ -57,7 +57,7 @@ describe.each(refusedForms)("saved with %s", (name, save, cause) => {
     "A='1'\nB=2\n",
     "key,value\na,1\n",
     "a: 1\nb: 2\n",
-    '{"key":"a","value":"1"}\n',
+    '{"key":"a","value":"1"}\n{"key":"b","value":"2"}\n',
     `A=${"1".repeat(70)}\n`.repeat(1000),
   ])("import %# is refused with the cause", async (text) => expectRefused(await imported(save(text))));
 

@@ -119,12 +119,12 @@ export class ForwardedCall {
 
   /** Returns a link to the source on which the request may leave now, or undefined after a promotion. */
   async #link(): Promise<MemberLink | undefined> {
-    const { standby, users, db } = this.#member;
+    const { standby, authorizer, db } = this.#member;
     const { members } = this.#source;
     for (let tries = 0; this.#isFollowing; tries++) {
       const { other, trouble } = standby.record;
       if (this.#caller.isGone) throw errors.canceled;
-      if (users.meta.isEnabled) throw authEnabledError;
+      if (authorizer.isEnabled) throw authEnabledError;
       if (hasHalted(standby.record)) throw ownError(code.failedPrecondition, trouble!.text);
       if (this.#leftMs <= 0) throw this.#lastError;
       const { link } = members;

@@ -1,0 +1,50 @@
+import { expect, test } from "bun:test";
+import { certifiedHostsOf, refuseOpenPorts } from "../../../src/config/exposure.ts";
+import { parseServerConfig } from "../../../src/config/server-config.ts";
+import { ownServer } from "../../../src/replica/members/profile.ts";
+
+const secure = "secure: true\nclusterKey: k\n";
+const configOf = (text) => parseServerConfig(text, "n.yml").config;
+const start = (text) => () => refuseOpenPorts(configOf(text), () => false);
+const mutual = "tls: {cert: c, key: k, clientCa: a}\n";
+
+test.each([
+  "servers: [localhost]",
+  "servers: [db.localhost]",
+  "servers: [db1]\nlisten: 127.0.0.1:5001",
+  "servers: [localhost]\nmetrics: {listen: '0.0.0.0:2381'}",
+  "servers: [db1]\nsecure: false",
+  `servers: [db1]\n${secure}etcd: {listen: 'http://127.0.0.1:2379'}`,
+  `servers: [db1]\n${mutual}`,
+  `me: 0\nservers: [db1, db2]\n${mutual}clusterKey: k`,
+])("starts: %j", (text) => expect(start(text)).not.toThrow());
+
+test.each([
+  ["servers: [db1]", "db1:5001"],
+  ["servers: [db1]\nclusterKey: k\ntls: {cert: c, key: k}", "db1:5001"],
+  ["servers: [localhost]\nhttp: 0.0.0.0:8001", "0.0.0.0:8001"],
+  ["servers: [localhost]\netcd: 0.0.0.0:2379", "0.0.0.0:2379"],
+  ["servers: [{ip: db1, peerPort: 2}]\nlisten: 127.0.0.1:5001", "db1:2"],
+  [`servers: [db1]\n${mutual}insecurePeers: true`, "db1:5001"],
+  [`servers: [db1]\n${mutual}etcd: {listen: 'http://db1:2379'}`, "http://db1:2379"],
+  [`servers: [db1]\n${secure}etcd: {listen: 'http://db1:2379'}`, "without TLS"],
+  ["servers: [db1]\nsecure: true", "clusterKey"],
+  [`servers: [db1]\n${secure}etcd: 2379\nstandby: {of: 'http://e:2379', forward: true}`, "no login"],
+  [
+    `servers: [{ip: db1, peerPort: 2}]\n${secure}peerTls: {cert: c, key: k, verify: none}`,
+    "verify each other",
+  ],
+])("is refused: %j", (text, reason) => expect(start(text)).toThrow(reason));
+
+test("a secure server advertises TLS for etcd's API, and has each advertised host in its certificate", () => {
+  const config = configOf(
+    `servers: [db1]\n${secure}etcd: db1:2379\nmembership: {clientUrls: ['https://lb:1']}`,
+  );
+  expect(ownServer(config).etcdUrl).toBe("https://db1:2379");
+  expect(certifiedHostsOf(config)).toContain("lb");
+});
+
+test.each(["standby: URL", "listen: URL", "secure: URL"])("an error hides the password in %s", (line) => {
+  const text = `servers: [db1]\n${line.replace("URL", `"kvrafts://u:1SECRET${"x".repeat(80)}@db1:5001"`)}`;
+  expect(() => configOf(text)).toThrow(/^(?!.*SECRET)/s);
+});
