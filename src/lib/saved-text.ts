@@ -31,7 +31,7 @@ export function checkTextStart(start: string, errorOf: TextError): void {
     throw errorOf("it begins with a code fence of Markdown; remove the lines with ```");
   // A carriage return in quotes is data. The quotes of a variable may close beyond `start`.
   // The shell's `$(...)` leaves one at the end of a line from a file with CRLF.
-  if (!start.includes("\n") && start.replaceAll(/='[^']*$|'[^']*'|"[^"]*"|\r$/g, "").includes("\r"))
+  if (!start.includes("\n") && start.replaceAll(/(=|\\')'[^']*$|\\'|'[^']*'|"[^"]*"|\r$/g, "").includes("\r"))
     throw errorOf("its lines end with a carriage return alone; save it with LF or CRLF as line ends");
 }
 

@@ -235,6 +235,13 @@ const classes = {
     uses: {
       add: (users, _, options) => users.add("bob", "a secret", options).catch(unless("ErrUsers")),
       setPassword: (users, _, options) => users.setPassword("bob", "a secret", options),
+      rotatePassword: refused("ErrUsers", (users, _, options) =>
+        users.rotatePassword("nobody", "a secret", options),
+      ),
+      finishRotation: refused("ErrUsers", (users, _, options) => users.finishRotation("nobody", options)),
+      changeOwnPassword: refused("ErrPermission", (users, _, options) =>
+        users.changeOwnPassword("a", "b", options),
+      ),
       delete: refused("ErrUsers", (users, _, options) => users.delete("nobody", options)),
       grant: refused("ErrUsers", (users, _, options) => users.grant("nobody", "readers", options)),
       revoke: refused("ErrUsers", (users, _, options) => users.revoke("nobody", "readers", options)),

@@ -17,6 +17,10 @@ async function started(count: number, seed = 1, timings: Timings = defaultTiming
 const electionsOf = ({ machines }: World) =>
   machines.flatMap(({ lines }) => lines).filter((line) => line.includes("→candidate")).length;
 
+const lostVotesOf = ({ machines }: World) =>
+  machines.flatMap(({ lines }) => lines).filter((line) => / candidate→follower .*a quorum refused/.test(line))
+    .length;
+
 /** Writes one key after the other, and returns the time of the last put. */
 async function writeFor(world: World, ms: number, pauseMs = 20): Promise<number> {
   const client = world.client();
@@ -53,7 +57,15 @@ for (const count of [1, 3, 5])
       // The servers of a new cluster ask each other twice, 200 ms apart.
       for (const msMax of [count === 1 ? 100 : 600, 100]) {
         world.start();
-        await world.until(() => world.leader !== undefined, `a leader in ${msMax} ms, seed ${seed}`, msMax);
+        const earlier = lostVotesOf(world);
+        // Five members can split their votes three ways, in about one start of fifteen. Only a timeout resolves that.
+        const isSplit = () => lostVotesOf(world) - earlier >= 3;
+        await world.until(
+          () => world.leader !== undefined || isSplit(),
+          `a leader in ${msMax} ms, seed ${seed}`,
+          msMax,
+        );
+        await world.until(() => world.leader !== undefined, "a leader", defaultTimings.electionMaxMs + 100);
         await writeFor(world, 50);
         for (const machine of world.machines) machine.crash();
       }

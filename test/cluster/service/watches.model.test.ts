@@ -4,6 +4,7 @@ import type { Prng } from "../../../src/env/prng.ts";
 import { shareMs } from "../../../src/env/scheduler.ts";
 import { compactCommand, encodeCommand, featureLevelCommand } from "../../../src/kv/command.ts";
 import { nobody } from "../../../src/kv/command-head.ts";
+import { minSupportedLevel } from "../../../src/kv/feature-level.ts";
 import type { EventPage } from "../../../src/kv/history/watch-messages.ts";
 import type { TxnOperation } from "../../../src/kv/transaction/transaction.ts";
 import { type Bytes, fromUtf8, toUtf8 } from "../../../src/lib/bytes.ts";
@@ -67,7 +68,7 @@ class Scene {
   );
 
   constructor() {
-    this.apply(featureLevelCommand(2));
+    this.apply(featureLevelCommand(minSupportedLevel));
   }
 
   apply(command: Bytes): void {
