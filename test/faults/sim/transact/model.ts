@@ -94,7 +94,7 @@ export async function runStep(tx: ActiveTransaction, step: Step): Promise<unknow
       return rows;
     }
     case "put":
-      return tx.put(step.key, step.value, step.options);
+      return tx.put(step.key, step.value, { ttlMs: "none", lease: "none", ...step.options });
     case "delete":
       return tx.delete(step.key);
     default:
