@@ -1,10 +1,10 @@
 /** The parts that all calls of one client share: its connections, its search for the leader, and its queues. */
 
-import { nanoid } from "nanoid";
 import { type Address, formatAddress } from "../address/address.ts";
 import { defaultTimeoutMs } from "../config/config.ts";
 import { realClientEnv } from "../env/client-env.ts";
 import { Scope } from "../env/tasks/scope.ts";
+import { uniqueName } from "../env/unique-name.ts";
 import type { ByteReader } from "../lib/codec.ts";
 import type { ClientEnd, ClientEndOptions } from "../rpc/client-end.ts";
 import { withCredentials } from "../rpc/dial-credentials.ts";
@@ -92,11 +92,16 @@ export class ClientCore {
       publishConnection({ type: "leader", address: formatAddress(address) });
     this.delayWarning = new DelayWarning(env.clock, this.search);
     this.search.failsFast = options.failFast ?? false;
-    const { clock, newName = nanoid } = this.env;
+    const { clock, newName = uniqueName } = this.env;
     this.newName = () => newName();
     this.calls = new LeaderCalls({ clock, search: this.search, timeoutMs: this.timeoutMs });
     this.reads = new ReadWindow(clock, this.calls);
     this.#writes = new WriteQueue({ clock, search: this.search, newName: this.newName });
+  }
+
+  /** Changes whenever this process may have become one of several copies, which must then drop what they would share. */
+  get ownership(): object {
+    return this.#writes.ownership;
   }
 
   /** All connections of the client. */

@@ -76,7 +76,7 @@ export interface TlsOptions {
 export interface ClientEnv {
   readonly clock: Clock;
   readonly net: Dialer;
-  /** Returns a unique string on each call. Session names and lease ids are made from it. Default: `nanoid`. */
+  /** Returns a unique string on each call. Session names and lease ids are made from it. Default: a random one. */
   readonly newName?: () => string;
   /** Returns the value of the key of a lock, which tells who holds it. Without this function, the value is empty. */
   readonly holder?: () => string;

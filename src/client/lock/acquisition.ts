@@ -116,7 +116,7 @@ export class Acquisition {
       operand: 0,
     } as const;
     const { result, ...own } = await this.#leases.begin({ ...options, ttlMs }, async (lease, rest) => {
-      const key = this.#spareKeys.take(this.#queue.name) ?? this.#queue.keyOf(lease);
+      const key = this.#spareKeys.take(this.#queue.name, this.#core.ownership) ?? this.#queue.keyOf(lease);
       // `isAlone` becomes true if no other client held the lock or waited for it. After a retry, the servers may no longer
       // have the transaction's result, and `isAlone` stays false. That is safe: the client then reads the lock's queue to
       // see whether it is first.

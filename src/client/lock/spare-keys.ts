@@ -21,8 +21,12 @@ const keysPerLockMax = 64;
  */
 export class SpareKeys {
   readonly #locks = new Map<string, { uses: number; readonly keys: Bytes[] }>();
+  #ownership: object | undefined;
 
-  take(name: Bytes): Bytes | undefined {
+  /** The pool is emptied when `ownership` changes, because two copies of a process must not queue with one key. */
+  take(name: Bytes, ownership: object): Bytes | undefined {
+    if (ownership !== this.#ownership) this.#locks.clear();
+    this.#ownership = ownership;
     return this.#locks.get(keyAsMapKey(name))?.keys.pop();
   }
 

@@ -16,6 +16,7 @@ import {
   noneAsked,
   sessionIdleMsMax,
 } from "../client-limits.ts";
+import { CopyDetector } from "../copy-detector.ts";
 import { DeadlineTimer } from "../deadline-timer.ts";
 import { failureOf, KVError, refusalError, resultGone, unchanged, withKey } from "../kv-error.ts";
 import type { LeaderSearch } from "../leader/leader-search.ts";
@@ -83,6 +84,10 @@ export class WriteQueue {
   #session: Session | undefined;
   /** The newest queued write that is not a read-only transaction. Undefined once it has been sent. */
   #lastChange: QueuedWrite | undefined;
+  readonly #copies: CopyDetector;
+  /** Identifies the connection that has brought the last answer. */
+  #answeredOn: object | undefined;
+  #ownership = {};
   #round = 1;
   /**
    * The cluster's time, as the leader reported it in an `ErrSessionEnded` reply. After that reply the client needs a new
@@ -114,6 +119,7 @@ export class WriteQueue {
 
   constructor(options: WriteQueueOptions) {
     this.#options = options;
+    this.#copies = new CopyDetector(options.clock);
     this.#deadline = new DeadlineTimer(options.clock, () => this.#expired());
     this.#sender = {
       clock: options.clock,
@@ -230,14 +236,37 @@ export class WriteQueue {
     return this.#newestTime.timeMs + Math.floor(nowMs - this.#newestTime.atMs);
   }
 
+  /** Changes whenever this process may have become one of several copies. */
+  get ownership(): object {
+    if (this.#queue.first === undefined) this.#leaveCopiedSession();
+    return this.#ownership;
+  }
+
+  /**
+   * Two copies of a process would send different writes under one number, and the second would get the first one's answer.
+   * A copy has lost its connections, or finds that its clock has jumped. Call this only while no write may be applied.
+   */
+  #leaveCopiedSession(): void {
+    const { search } = this.#options;
+    if (this.#copies.hasResumed()) {
+      // These sockets may be dead without an error, and a write that is lost on one could not move to a new session.
+      for (const end of search.ends) end.disconnect("the process was suspended");
+      this.#newestTime = undefined;
+    } else if (search.current.isReady && search.current.helloReply === this.#answeredOn) return;
+    this.#session = undefined;
+    this.#ownership = {};
+  }
+
   /** Returns the write's session. If it has none yet, assigns the current session and the next sequence number. */
   #join(write: QueuedWrite): Session {
     if (write.session !== undefined) return write.session;
     const { clock, newName } = this.#options;
     const nowMs = clock.monotonicMs();
-    const isFirst = write === this.#queue.first;
-    if (isFirst && this.#session !== undefined && nowMs - this.#session.usedAtMs > sessionIdleMsMax)
-      this.#session = undefined;
+    if (write === this.#queue.first) {
+      this.#leaveCopiedSession();
+      if (this.#session !== undefined && nowMs - this.#session.usedAtMs > sessionIdleMsMax)
+        this.#session = undefined;
+    }
     this.#session ??= { name: newName(), bornMs: undefined, nextSequence: 1, usedAtMs: nowMs };
     this.#session.usedAtMs = nowMs;
     write.session = this.#session;
@@ -264,6 +293,7 @@ export class WriteQueue {
     if (reply.kind === "answer") {
       if (this.#window < inFlightMax) this.#window++;
       this.#options.search.found(end);
+      this.#answeredOn = end.helloReply;
       if (!write.isAbandoned) answer(write, reply);
       this.#remove(write);
       this.#dropAbandoned();
