@@ -186,6 +186,7 @@ export class Logins {
       done({
         ...usersViewOf(users, users.userOf(caller.login), isComplete),
         isEnabled: service.authorizer.isEnabled,
+        ...(caller.login?.principal === interimLogin.principal && { user: keyHolderName }),
         ...(isComplete && { checksPeers: checksPeers() }),
       });
     };
