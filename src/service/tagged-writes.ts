@@ -84,7 +84,7 @@ export class TaggedWrites {
     if (this.#sent.size === 0) return;
     const number = attemptOfTag(data, this.#origin!);
     const attempt = number === undefined ? undefined : this.#sent.get(number);
-    if (attempt !== undefined) this.#writes.answer(attempt, result);
+    attempt?.applied(() => this.#writes.answer(attempt, result));
   }
 
   iterationEnds(): void {
@@ -135,6 +135,7 @@ export class TaggedWrites {
     for (const attempt of this.#sent.values()) {
       this.#oldestTerm = attempt.term;
       if (attempt.term >= applied.term) break;
+      if (attempt.answerFromLog()) continue;
       this.#sent.delete(attempt.number);
       if (attempt.appliedIndex >= applier.snapshotIndex) lost.push(attempt.write);
       else
@@ -174,6 +175,7 @@ class TaggedAttempt implements Caller {
   /** Why no reply will come. Then only the log can tell the outcome. */
   #problem: string | undefined;
   #waitsForLog = true;
+  #fromLog: { readonly answer: () => void; readonly atMs: number } | undefined;
 
   constructor(
     sent: Map<number, TaggedAttempt>,
@@ -213,12 +215,33 @@ class TaggedAttempt implements Caller {
     this.expire(this.#clock.monotonicMs());
   }
 
+  /**
+   * The leader's reply still gets some time, because the leader may apply the entry later than this member. Its answer to
+   * the client's next renewal would then have an older revision than the write.
+   */
+  applied(answer: () => void): void {
+    const nowMs = this.#clock.monotonicMs();
+    this.#fromLog = { answer, atMs: nowMs + Math.min(holdMsMax, (this.write.deadlineMs - nowMs) / 3) };
+    this.expire(nowMs);
+  }
+
+  /** Returns false if this member has not applied the attempt's entry. */
+  answerFromLog(): boolean {
+    this.#fromLog?.answer();
+    return this.#fromLog !== undefined;
+  }
+
   stopWaiting(): void {
+    if (this.answerFromLog()) return;
     this.#waitsForLog = false;
     this.expire(0);
   }
 
   expire(nowMs: number): void {
+    if (this.#fromLog !== undefined) {
+      if (this.#problem !== undefined || nowMs >= this.#fromLog.atMs) this.#fromLog.answer();
+      return;
+    }
     if (this.#problem === undefined || (this.#waitsForLog && nowMs < this.write.deadlineMs)) return;
     this.#end()?.unknown(this.#problem);
   }

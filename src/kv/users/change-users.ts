@@ -121,7 +121,7 @@ function changeUser(state: State, change: ChangeWith<"user">): Reason {
       if (!user.roles.includes(change.role)) return "roleNotGranted";
       return void users.put(withoutRole(user, change.role), revision);
     default:
-      return unreachable(change);
+      return unreachable(change.type);
   }
 }
 

@@ -33,8 +33,7 @@ export type UserChange =
   /** etcd's clients add and delete the built-in role. Deleting it revokes it from all users. */
   | { readonly type: "add-root" | "delete-root" }
   /** `hash` is a password hash from the RPC method HashPassword. If it is empty, the user can log in only by certificate. */
-  | { readonly type: "add-user"; readonly user: string; readonly hash: string }
-  | { readonly type: "set-password"; readonly user: string; readonly hash: string }
+  | { readonly type: "add-user" | "set-password"; readonly user: string; readonly hash: string }
   /** Adds a newer password, in place of the newer one of a rotation in progress. `finish-rotation` ends the older one. */
   | { readonly type: "rotate-password"; readonly user: string; readonly hash: string }
   | { readonly type: "delete-user" | "finish-rotation"; readonly user: string }
