@@ -223,6 +223,20 @@ const upgradeFields = {
 /** What a member reports about upgrades and rollbacks. */
 export interface MemberUpgradeStatus extends Shape<typeof upgradeFields> {}
 
+const purgeFields = {
+  /** The log index of the last purge that the member has applied, and of the last one that it has finished. */
+  index: withDefault(numberField, 0),
+  finishedIndex: withDefault(numberField, 0),
+  /** The kind of files that the member is removing. */
+  step: word<"store" | "log" | "readers">(),
+  /** What holds that step up. */
+  waitsFor: textField,
+  /** The paths of earlier data, such as `set-aside`, which no purge touches. */
+  oldCopies: withDefault(list(textField), []),
+};
+/** What a member reports about `kvraft compact --purge`. */
+export interface MemberPurgeStatus extends Shape<typeof purgeFields> {}
+
 const configurationFields = {
   /** The addresses of the setting `servers`, separated by spaces. */
   servers: withDefault(textField, ""),
@@ -312,6 +326,8 @@ const statusFields = {
   configuration: record<ConfigurationStatus>(configurationFields),
   /** When the server last replaced a lost data directory, in ms since 1970. Absent if that is more than a day ago. */
   rejoinedAtMs: numberField,
+  /** Absent if the member knows of no purge. */
+  purge: record<MemberPurgeStatus>(purgeFields),
   /** The number of complete checks of all files since the start of the node. */
   scrubs: numberField,
   /** While such a check runs: how many bytes it has checked, and of how many. */

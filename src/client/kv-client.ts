@@ -50,6 +50,7 @@ import {
   sendTransfer,
 } from "./cluster/member-calls.ts";
 import type { MemberList, MemberStatus } from "./cluster/member-list.ts";
+import { type PurgedMember, type PurgeOptions, type PurgeReport, runPurge } from "./cluster/purge.ts";
 import { StandbyControl } from "./cluster/standby-control.ts";
 import { statusFromHere } from "./cluster/status-from-here.ts";
 import { measureUsage, type Space, type Usage, type UsageOptions } from "./cluster/usage.ts";
@@ -207,6 +208,9 @@ export type {
   PermittedKeys,
   PrefixOptions,
   Previous,
+  PurgedMember,
+  PurgeOptions,
+  PurgeReport,
   PutOptions,
   RangeOptions,
   ReadOptions,
@@ -348,7 +352,7 @@ export class KVClient extends KeyClient implements KeySpace {
     traceMethods(KeyClient, "", ["modifyBytes", "update", "updateBytes"], "key");
     traceMethods(KVClient, "", ["cache", "lease", "status", "scrub", "activity", "usage", "snapshot"]);
     traceMethods(KVClient, "", ["members", "changeMembers", "transferLeadership"]);
-    traceMethods(KVClient, "", ["allowFormation", "finalizeUpgrade", "transact"]);
+    traceMethods(KVClient, "", ["allowFormation", "finalizeUpgrade", "purge", "transact"]);
     traceMethods(KVClient, "", ["register", "lock", "elect", "leaderOf"], "key");
     traceMethods(Lease, "lease.", ["revoke"]);
     traceMethods(Registration, "registration.", ["update", "release"]);
@@ -617,6 +621,19 @@ export class KVClient extends KeyClient implements KeySpace {
    */
   scrub(): Promise<NodeStatus[]> {
     return statusOfAll(this.#core, adminCalls.scrub, undefined);
+  }
+
+  /**
+   * Compacts the history, and removes deleted and overwritten values from the files of all members, while they serve. It
+   * resolves when every member has finished, so it waits for one that is down. If the call ends earlier, the members
+   * continue. Backups and standbys keep their copies, and the result names them. Needs the role `admin`.
+   *
+   * @example
+   * await client.delete("app/password");
+   * const { backups } = await client.purge();
+   */
+  purge(options: PurgeOptions = {}): Promise<PurgeReport> {
+    return runPurge(this.#core, options);
   }
 
   /**

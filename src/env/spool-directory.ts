@@ -5,6 +5,7 @@ import { tmpdir } from "node:os";
 import { resolve } from "node:path";
 import { toUtf8 } from "../lib/bytes.ts";
 import { crc32 } from "../lib/checksum.ts";
+import { spoolPrefix } from "./disk/disk.ts";
 import { freeBytesOf } from "./process-usage.ts";
 
 export interface SpoolNeed {
@@ -48,9 +49,9 @@ export function clearSpool(dataDir: string, use?: SpoolUse): void {
 function placesOf(dataDir: string, use: SpoolUse | undefined): readonly [SpoolPlace, SpoolPlace] {
   const ending = use === undefined ? "" : `${use}-`;
   return [
-    { parent: dataDir, prefix: `kvraft-spool-${ending}` },
+    { parent: dataDir, prefix: `${spoolPrefix}${ending}` },
     // Other servers share the system's temporary directory, so the prefix includes a hash of the data directory.
-    { parent: tmpdir(), prefix: `kvraft-spool-${crc32(toUtf8(resolve(dataDir)))}-${ending}` },
+    { parent: tmpdir(), prefix: `${spoolPrefix}${crc32(toUtf8(resolve(dataDir)))}-${ending}` },
   ];
 }
 

@@ -34,6 +34,7 @@ import {
   FeatureLevelCommand,
 } from "./commands/feature-level.ts";
 import { decodeFollowFields, encodeFollow, FollowCommand, type FollowFields } from "./commands/follow.ts";
+import { PurgeCommand } from "./commands/purge.ts";
 import { checkPut, encodePut, PutCommand } from "./commands/put.ts";
 import {
   acceptsUndecided,
@@ -67,6 +68,7 @@ export type LogCommand =
   | TransactionCommand
   | FeatureLevelCommand
   | CompactCommand
+  | PurgeCommand
   | RenewCommand
   | ExpireCommand
   | UsersCommand
@@ -114,6 +116,7 @@ const typeNumbers: Record<EncodedType, number> = {
   role: 17,
   follow: 18,
   passwords: 19,
+  purge: 20,
 };
 const typesByNumber: readonly (EncodedType | undefined)[] = typesInOrder();
 
@@ -142,6 +145,7 @@ const typeLevels: Record<EncodedType, number> = {
   role: 8,
   follow: 8,
   passwords: 9,
+  purge: 9,
 };
 
 /** Maps a command's type byte to the feature level that the command needs. An unknown type maps to Infinity. */
@@ -185,6 +189,7 @@ export function encodeCommand(writer: ByteWriter, command: LogCommand): void {
     case "level":
       return encodeFeatureLevelCommand(writer, command);
     case "compact":
+    case "purge":
       return encodeCompact(writer, command);
     case "renew":
       return encodeRenew(writer, command);
@@ -356,6 +361,8 @@ function decodeBody(type: EncodedType, reader: ByteReader): LogCommand {
       return new FeatureLevelCommand(reader);
     case "compact":
       return new CompactCommand(reader);
+    case "purge":
+      return new PurgeCommand(reader);
     case "renew":
       return new RenewCommand(reader);
     case "expire":
@@ -400,6 +407,7 @@ function checkBody(type: EncodedType, reader: ByteReader): void {
     case "level":
       return checkFeatureLevelCommand(reader);
     case "compact":
+    case "purge":
       return checkCompact(reader);
     case "renew":
       decodeRenewals(reader);

@@ -8,6 +8,7 @@ import {
   historyLevel,
   incarnationLevel,
   leaseLevel,
+  purgeLevel,
   standbyLevel,
   supportedLevel,
 } from "./feature-level.ts";
@@ -52,6 +53,8 @@ interface Meta {
   readonly historyBytes: number;
   /** The key of the expiry index at which the next scan for expired keys starts. All rows before it are tombstones. */
   readonly walkFrom: Bytes;
+  /** See `State.purgeIndex`. */
+  readonly purgeIndex?: number;
   /** See `State.incarnation`. */
   readonly incarnation?: string | undefined;
   readonly backups?: StoredBackupRecord;
@@ -63,11 +66,12 @@ interface Meta {
  * Encodes `Meta`, the record in which the store keeps the state machine's feature level, revision, clocks and hash:
  *
  *     meta    := version of the state u8 (5), level u16, revision varint, clockMs varint, wallMs varint, bornFloorMs varint,
- *                hash u32, [history], [expiry], [backups], [standby], [incarnation id]
+ *                hash u32, [history], [expiry], [backups], [standby], [purge], [incarnation id]
  *     history := compactRevision varint, historyBytes varint            from level 2 on
  *     expiry  := walkFrom bytes                                         from level 3 on
  *     backups := version varint, record bytes                           from level 8 on
  *     standby := 0 | 1, record, progress (standby/)                     from level 8 on
+ *     purge   := purgeIndex varint                                      from level 9 on
  *     incarnation                                                       from level 7 on, if the cluster has one
  *
  * The parts in brackets are written only after the cluster has reached their feature level. Until then, older
@@ -99,6 +103,7 @@ export function encodeMeta(meta: Meta): Bytes {
       encodeProgress(writer, meta.standby.progress);
     }
   }
+  if (meta.level >= purgeLevel) writer.varint(meta.purgeIndex ?? 0);
   if (meta.level >= incarnationLevel && meta.incarnation !== undefined) writer.id(meta.incarnation);
   return writer.take();
 }
@@ -139,6 +144,7 @@ export function readMeta(store: Pick<StateStore, "get">, supported = supportedLe
       level < standbyLevel || reader.u8() === 0
         ? undefined
         : { role: decodeRoleRecord(reader), progress: decodeProgress(reader) },
+    purgeIndex: level < purgeLevel ? 0 : reader.varint(),
     incarnation: level < incarnationLevel || reader.remaining === 0 ? undefined : reader.id(),
   };
   reader.end();

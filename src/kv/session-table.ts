@@ -233,12 +233,13 @@ export class SessionTable {
   /**
    * Drops the result payloads that the sessions of these users keep for retries. A retry then gets ErrResultGone. Call this
    * when the users lose permissions: a payload may contain values that its user is no longer allowed to read. The payloads
-   * of failed commands stay, because they contain no values.
+   * of failed commands stay, because they contain no values. A purge drops those of all users.
    */
-  dropPayloadsOf(principals: ReadonlySet<number>): void {
-    if (principals.size === 0) return;
+  dropPayloadsOf(principals: ReadonlySet<number> | "all"): void {
+    if (principals !== "all" && principals.size === 0) return;
     for (const session of this.#sessions.values()) {
-      if (!principals.has(session.principal) || session.payloads === undefined) continue;
+      if (session.payloads === undefined || (principals !== "all" && !principals.has(session.principal)))
+        continue;
       session.payloads = session.payloads.filter((place) => {
         if (!place.isOk) return true;
         this.#dropPayload(place);

@@ -39,6 +39,7 @@ import { executeClock } from "./commands/clock.ts";
 import { executeCompact } from "./commands/compact.ts";
 import { type DeleteCommand, executeDelete } from "./commands/delete.ts";
 import { executeFeatureLevel } from "./commands/feature-level.ts";
+import { executePurge } from "./commands/purge.ts";
 import { executePut, type PutCommand } from "./commands/put.ts";
 import { RenewExecution } from "./commands/renew.ts";
 import { RoleExecution } from "./commands/role.ts";
@@ -189,6 +190,7 @@ export class StateMachine {
       state.clockMs = meta.clockMs;
       state.wallOffsetMs = meta.wallMs - meta.clockMs;
       state.compactRevision = meta.compactRevision;
+      state.purgeIndex = meta.purgeIndex ?? 0;
       state.incarnation = meta.incarnation;
       state.backups = meta.backups ?? noBackupRecord;
       state.role = meta.standby?.role ?? plainPrimary;
@@ -261,6 +263,11 @@ export class StateMachine {
   get compactRevision(): number {
     const { featureLevel, revision, compactRevision } = this.#state;
     return featureLevel < historyLevel ? revision : compactRevision;
+  }
+
+  /** See `State.purgeIndex`. */
+  get purgeIndex(): number {
+    return this.#state.purgeIndex;
   }
 
   /**
@@ -483,7 +490,11 @@ export class StateMachine {
     this.#advance(index);
     state.clockMs = clockMs;
     const losing = command.type === "users" ? principalsLosingRights(state.users, command.change) : undefined;
-    const result = execute(state, command, this.#sessions);
+    const result =
+      command.type === "purge"
+        ? executePurge(state, command, index)
+        : execute(state, command, this.#sessions);
+    if (state.purgeIndex === index) this.#sessions.dropPayloadsOf("all");
     if (losing !== undefined && result.status === "OK") this.#sessions.dropPayloadsOf(losing);
     if (session !== undefined) this.#sessions.record(session, principal, index, clockMs, result);
     return this.#noteResult(data, result);
@@ -607,6 +618,10 @@ export class StateMachine {
     return new ChangeFeed(this.#state, holding);
   }
 
+  get feedsPinObsoleteFiles(): boolean {
+    return [...this.#state.feeds].some((feed) => feed.pinsObsoleteFiles);
+  }
+
   /** Makes the feeds give up the merged files that they keep. See `ChangeFeed.evict`. */
   evictFeeds(): void {
     for (const feed of this.#state.feeds) feed.evict();
@@ -660,6 +675,7 @@ export class StateMachine {
       bornFloorMs: this.#sessions.bornFloorMs,
       hash: this.#hash,
       compactRevision: this.compactRevision,
+      purgeIndex: this.purgeIndex,
       historyBytes: events.bytes,
       walkFrom: this.#state.expiries.walkFrom,
       incarnation: this.incarnation,
@@ -831,7 +847,11 @@ function begin(state: State, command: LongCommand): Execution {
 }
 
 /** Runs a command that is short enough to be applied at once. */
-function execute(state: State, command: Exclude<LogCommand, LongCommand>, sessions: SessionTable): Result {
+function execute(
+  state: State,
+  command: Exclude<LogCommand, LongCommand | { type: "purge" }>,
+  sessions: SessionTable,
+): Result {
   switch (command.type) {
     case "put":
       return executePut(state, command);

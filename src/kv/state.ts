@@ -30,6 +30,11 @@ export interface UsersListener {
   denied(type: string, principal: number): void;
 }
 
+interface OpenFeed {
+  readonly pinsObsoleteFiles: boolean;
+  evict(): void;
+}
+
 /** The part of the replicated state that commands read and change: all of it except the sessions. */
 export interface State {
   readonly store: StateStore;
@@ -43,6 +48,8 @@ export interface State {
   revision: number;
   /** The oldest revision that can be read. */
   compactRevision: number;
+  /** The log index of the last `purge` command, or 0. */
+  purgeIndex: number;
   /** The event history: for each revision, the keys that it has changed. It is recorded from feature level 2 on. */
   readonly events: EventLog;
   readonly leases: LeaseTable;
@@ -73,7 +80,7 @@ export interface State {
   /** Each is called just before the history older than `revision` is discarded. Not replicated. */
   readonly compactionListeners: Set<(revision: number) => void>;
   /** The open feeds. Not replicated. */
-  readonly feeds: Set<{ evict(): void }>;
+  readonly feeds: Set<OpenFeed>;
 }
 
 /** What a transaction reads: the state itself, or one revision of it (pinned/pin.ts). */
@@ -94,6 +101,7 @@ export function emptyState(store: StateStore, supportedLevel: FeatureLevel): Sta
     supportedLevel,
     revision: 1,
     compactRevision: 1,
+    purgeIndex: 0,
     boots: new Map(),
     bootsChanges: 0,
     incarnation: undefined,
@@ -101,7 +109,7 @@ export function emptyState(store: StateStore, supportedLevel: FeatureLevel): Sta
     role: plainPrimary,
     progress: noProgress,
     compactionListeners: new Set<(revision: number) => void>(),
-    feeds: new Set<{ evict(): void }>(),
+    feeds: new Set<OpenFeed>(),
     events: new EventLog(store, clocks),
     leases,
     expiries: new ExpiryIndex(store),

@@ -180,6 +180,18 @@ export class Persister implements LogView {
     return this.#tail.bytes;
   }
 
+  /** Returns the last index of the segment with the entry `index`. Undefined while that segment is the newest. */
+  endOfSegmentWith(index: Index): Index | undefined {
+    if (index < this.firstIndex) return this.firstIndex - 1;
+    const segment = this.#map.segments.slice(0, -1).find(({ to }) => to > index);
+    return segment && segment.to - 1;
+  }
+
+  /** Whether a segment that the log has dropped may still be on the disk. */
+  get isRemoving(): boolean {
+    return this.#droppedPath !== undefined;
+  }
+
   /** Estimates the disk size of the saved entries after `index`, in bytes. */
   bytesAfter(index: Index): number {
     return this.#map.bytesAfter(index);

@@ -19,7 +19,7 @@ export interface LogCompactionOptions {
   readonly heldIndex: () => Index;
   /** Whether the quota or the disk is nearly used up. If so, old log entries are no longer kept for lagging followers. */
   readonly isShortOfSpace?: () => boolean;
-  /** The entries up to this index are not kept for lagging followers: they were defragmented, and no follower lacks them. */
+  /** The entries up to this index are not kept for lagging followers, because of a defragmentation or a purge. */
   readonly unwantedIndex?: () => Index;
 }
 

@@ -55,6 +55,7 @@ import { SnapshotFetch } from "./snapshot-fetch.ts";
 import { ClusterSpace } from "./space/cluster-space.ts";
 import { DiskSpace } from "./space/disk-space.ts";
 import { PeerDisks } from "./space/peer-disks.ts";
+import { Purge } from "./space/purge.ts";
 import { Quota } from "./space/quota.ts";
 import { SmallerVoters } from "./space/smaller-voters.ts";
 import { restTicksOf } from "./ticker.ts";
@@ -119,6 +120,7 @@ export class Replica extends MemberContext {
   readonly leadership: LeadershipJob;
   readonly reports: PeerReports;
   readonly quota: Quota;
+  readonly purge: Purge;
   readonly space: DiskSpace;
   readonly clusterSpace: ClusterSpace;
   readonly peers: Peers;
@@ -194,6 +196,7 @@ export class Replica extends MemberContext {
       this.space = scope.add(space);
       this.clusterSpace = scope.add(clusterSpace);
       this.quota = scope.add(quota);
+      this.purge = scope.add(new Purge(parts));
       scope.add(new ExpirySweep(parts));
       this.history = scope.add(history);
       this.memberMemory = scope.add(new MemberMemory(parts));
@@ -546,9 +549,12 @@ export class Replica extends MemberContext {
       limits: this.config.limits,
       isShortOfSpace: () => this.quota.isNear || this.space.wantsShortLog,
       unwantedIndex: () =>
-        Math.min(
-          this.quota.defragmentation.index,
-          ...[...this.raft.progress.values()].map(({ match }) => match),
+        Math.max(
+          this.purge.unwantedIndex,
+          Math.min(
+            this.quota.defragmentation.index,
+            ...[...this.raft.progress.values()].map(({ match }) => match),
+          ),
         ),
       heldIndex: () =>
         Math.min(

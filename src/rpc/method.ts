@@ -50,6 +50,7 @@ export const method = {
   feed: 60,
   finalizeUpgrade: 61,
   changeOwnPassword: 62,
+  memberStatuses: 63,
 } as const;
 
 /** A server may forward a client's request only if its method number is at most this value. */

@@ -10,7 +10,7 @@ export function diskReportOf({ env, config, space, clusterSpace }: Replica): Dis
   return { ...clusterSpace.status, ...(oldDirectories.length > 0 && { oldDirectories }) };
 }
 
-function oldDirectoriesIn(disk: Disk, dataDir: string): string[] {
+export function oldDirectoriesIn(disk: Disk, dataDir: string): string[] {
   try {
     return disk
       .listFolders(dataDir)

@@ -8,6 +8,7 @@ import { fileReportOf } from "../replica/members/file-report.ts";
 import type { Profile } from "../replica/members/profile.ts";
 import { type RequestSummary, summaryOf } from "../service/request-summary.ts";
 import type { Node } from "./node.ts";
+import { purgeReportOf } from "./purge-report.ts";
 
 /** Only other members read `requests`, for the figures of the whole cluster. */
 type StatusReport = Sent<ServerStatus> & { readonly requests?: RequestSummary };
@@ -97,6 +98,7 @@ function reportMember(node: Node): StatusReport {
     isOverQuota: node.replica.quota.isExceeded || undefined,
     keySeparators: node.keySeparators,
     rejoinedAtMs: rejoinedAt && 1000 * rejoinedAt,
+    purge: purgeReportOf(node),
     scrubs: scrub.passes,
     scrubbedBytes: scrub.progress?.done,
     scrubBytes: scrub.progress?.total,

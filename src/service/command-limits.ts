@@ -21,6 +21,7 @@ export type KeyCommand = Extract<
       | "delete"
       | "transaction"
       | "compact"
+      | "purge"
       | "renew"
       | "users"
       | "backups"
@@ -54,6 +55,7 @@ function problemOf(command: KeyCommand, limits: KeyLimits): Problem | undefined 
   switch (command.type) {
     case "test":
     case "compact":
+    case "purge":
     case "renew":
     case "users":
     case "backups":

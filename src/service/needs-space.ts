@@ -29,6 +29,7 @@ export function workOf(command: LogCommand, wallMs = 0): Work {
     case "boots":
     case "level":
     case "compact":
+    case "purge":
     case "renew":
     case "expire":
     case "users":

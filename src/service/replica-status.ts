@@ -1,4 +1,5 @@
 import type { AdminReply } from "../api/call-reply.ts";
+import type { StatusOfMember } from "../api/calls/cluster.ts";
 import { ServiceError } from "../api/service-error.ts";
 import type { ChangeOrigin } from "../kv/history/origin.ts";
 import { KvraftError } from "../lib/error.ts";
@@ -105,6 +106,19 @@ export class ReplicaStatus {
     const others = this.members.filter(({ nodeId }) => nodeId !== identity.nodeId);
     return Promise.all(
       others.map(async (member) => ({ member, result: await reports.ask(member.nodeId, isFresh) })),
+    );
+  }
+
+  /** Like `askPeers`, for all members. `ownStatus` returns this member's. */
+  askMembers(ownStatus: () => string): Promise<StatusOfMember[]> {
+    const { identity, reports, addresses } = this.#replica;
+    return Promise.all(
+      this.members.map(async (member) => {
+        const [{ nodeId }, address] = [member, addresses.clientAddressOf(member)];
+        if (nodeId === identity.nodeId) return { nodeId, address, status: ownStatus() };
+        const reply = await reports.ask(nodeId);
+        return { nodeId, address, status: reply.kind === "answer" ? reply.payload : "" };
+      }),
     );
   }
 }

@@ -142,6 +142,7 @@ const clientCommands: ReadonlySet<LogCommand["type"]> = new Set<KeyCommand["type
   "delete",
   "transaction",
   "compact",
+  "purge",
   "renew",
   "users",
   "backups",

@@ -135,6 +135,15 @@ export class Snapshots {
     return held;
   }
 
+  /** Returns the readers that keep replaced tables, or log entries up to `index`. Undefined stands for a client. */
+  holdersOf(index: Index): (NodeId | undefined)[] {
+    return [...this.#readings.values()]
+      .filter(
+        ({ scan, peer }) => scan.view.pinsObsoleteFiles || (peer !== undefined && scan.applied.index < index),
+      )
+      .map(({ peer }) => peer);
+  }
+
   /** Returns the progress of the latest transfer to a member, if there is one. */
   sentTo(nodeId: NodeId): SentState | undefined {
     const reading = [...this.#readings.values()].findLast(({ peer }) => peer === nodeId);

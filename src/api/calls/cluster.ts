@@ -1,5 +1,5 @@
 /** The calls that ask one server about itself or its copy of the data, and the finalization of an upgrade. */
-import { minSupportedLevel } from "../../kv/feature-level.ts";
+import { minSupportedLevel, purgeLevel } from "../../kv/feature-level.ts";
 import {
   type NamedSize,
   spaceOf,
@@ -41,6 +41,13 @@ const depth = checked(
   (levels) => levels > usageDepthMax && `the depth is ${levels}, and the limit is ${usageDepthMax}`,
 );
 
+export interface StatusOfMember {
+  readonly nodeId: string;
+  readonly address: string;
+  /** As JSON. Empty if the member has not answered. */
+  readonly status: string;
+}
+
 export const clusterCalls = {
   isLeader: declareCall({
     id: method.isLeader,
@@ -59,6 +66,16 @@ export const clusterCalls = {
   }),
   formCluster: declareCall({ ...answeredWithStatus, id: method.formCluster, permission: "status" }),
   scrub: declareCall({ ...answeredWithStatus, id: method.scrub, permission: "scrub" }),
+  /** Asks one member for the status of all, so that a client can follow a purge although it reaches only that member. */
+  memberStatuses: declareCall({
+    id: method.memberStatuses,
+    request: codec.nothing,
+    response: list(struct<StatusOfMember>({ nodeId: codec.id, address: text(), status: text() })),
+    permission: "purge",
+    route: "local",
+    level: purgeLevel,
+    needsUsers: true,
+  }),
   /** Asks for the revision that was current so many ms ago. */
   revisionBefore: declareCall({
     id: method.revisionBefore,

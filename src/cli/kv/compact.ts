@@ -6,6 +6,7 @@ import { exitStatus } from "../exit-status.ts";
 import { jsonLine } from "../output/output.ts";
 import { withClient } from "../with-client.ts";
 import { isDeclined } from "./delete.ts";
+import { purgeAndReport } from "./purge.ts";
 import { wholeNumber } from "./range-flags.ts";
 
 const question = "Discard all history? No earlier change can be undone afterwards. [y/N] ";
@@ -17,14 +18,22 @@ export const compactHistoryCommand = defineCommand({
   usage: "[revision]",
   argumentsMin: 0,
   argumentsMax: 1,
-  flags: [{ name: "yes", summary: "do not ask before all history is discarded" }],
+  flags: [
+    { name: "purge", summary: "also remove the old values from the files of all members, and wait for that" },
+    { name: "yes", summary: "do not ask before all history is discarded" },
+  ],
   details: [
     "Prints the oldest revision that can still be read: REVISION, or without it the present one. The present values of all",
     "keys stay. The servers also compact by themselves, as their setting history says.",
     "",
     "At a terminal, compact without REVISION asks first, because history, undo and rollback need the old values.",
+    "",
+    "With --purge, each member also rewrites its store and drops its old log, while it serves. That removes a deleted",
+    "secret, and frees the space at once. The command succeeds when every member has finished, and names a member that it",
+    "waits for. It then lists the backups and standbys that may still hold the values. Ctrl-C and --timeout end only the",
+    "waiting: the members continue, and one that is down purges when it returns.",
   ].join("\n"),
-  examples: ["kvraft compact", "kvraft compact 120"],
+  examples: ["kvraft compact", "kvraft compact 120", "kvraft compact --purge"],
   run: async (context, call): Promise<number> => {
     const [text] = call.positionals;
     const revision = text === undefined ? undefined : wholeNumber(text, 1);
@@ -38,6 +47,10 @@ export const compactHistoryCommand = defineCommand({
     if (asks && !call.flags.has("yes") && (await isDeclined(context, question, "compacted")))
       return exitStatus.negative;
     return withClient(context, call.settings, async (client) => {
+      if (call.flags.has("purge")) {
+        await purgeAndReport(context, client, revision, call.settings);
+        return exitStatus.done;
+      }
       const oldestRevision = await compact(client, revision);
       context.stdout.write(
         call.settings.format === "json" ? jsonLine({ oldestRevision }) : `${oldestRevision}\n`,

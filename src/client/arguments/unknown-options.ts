@@ -175,7 +175,12 @@ export const optionsOf = {
   write: knows(write, ...conditions),
   delete: knows(write, ...conditions, ifRevision, oneKey),
   deleteRange: knows([...write, "onRevision"], ...conditions, noLimit, rangeComesFirst),
-  compact: knows(call, trap(/^whileheld$/, [], "a compaction cannot depend on a lock")),
+  compact: knows(
+    call,
+    trap(/^whileheld$/, [], "a compaction cannot depend on a lock"),
+    trap(/^purge$/, [], "use client.purge"),
+  ),
+  purge: knows([...call, "revision", "onProgress"]),
   snapshot: knows(["fresh", "from"]),
   watch: knows([...watch, "from", "authors"], trap(startNames, ["from"], "use from"), ...watchTraps),
   // The options of `scan` apply to the keys that exist at the start.

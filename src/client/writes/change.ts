@@ -25,7 +25,7 @@ export type Change =
     }
   | { readonly type: "users"; readonly change: UserChange }
   /** Removes the history before `revision`. 0 stands for the present revision. */
-  | { readonly type: "compact"; readonly revision: number };
+  | { readonly type: "compact" | "purge"; readonly revision: number };
 
 /**
  * Sends a change to the servers, and returns what `read` decodes from their answer. `name` describes the call in error

@@ -102,3 +102,6 @@ export interface DiskFile {
 export interface DiskLock {
   release(): void;
 }
+
+/** The names of the directories in which backups wait begin with this; see spool-directory.ts. */
+export const spoolPrefix = "kvraft-spool-";

@@ -26,7 +26,7 @@ export class CompactCommand extends CommandHead {
   }
 }
 
-export function encodeCompact(writer: ByteWriter, command: CompactCommand): void {
+export function encodeCompact(writer: ByteWriter, command: Pick<CompactCommand, "revision">): void {
   writer.varint(command.revision);
 }
 

@@ -71,9 +71,13 @@ export class ChangeFeed {
     return this.#untilEvicted(this.#steps);
   }
 
+  get pinsObsoleteFiles(): boolean {
+    return this.#views.some((view) => view.pinsObsoleteFiles);
+  }
+
   /** Releases all views if they keep merged files. A read under way throws EvictedRead, and a later one may meet a gap. */
   evict(): void {
-    if (!this.#views.some((view) => view.pinsObsoleteFiles)) return;
+    if (!this.pinsObsoleteFiles) return;
     this.#steps = undefined;
     for (const view of this.#views.splice(0)) view.release();
   }

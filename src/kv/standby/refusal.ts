@@ -20,6 +20,8 @@ export function needsPrimary(command: LogCommand, principal: number | undefined)
       return principal !== clusterLogin.principal;
     case "users":
       return principal !== clusterLogin.principal || command.change.type === "change-own-password";
+    // Each cluster purges its own files.
+    case "purge":
     case "clock":
     case "boots":
     case "level":

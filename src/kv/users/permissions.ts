@@ -22,6 +22,7 @@ const plainRanks = {
   members: "user",
   "change-own-password": "user",
   compact: "admin",
+  purge: "admin",
   test: "admin",
   "list-users": "admin",
   "hash-password": "admin",

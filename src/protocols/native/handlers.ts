@@ -17,6 +17,7 @@ export function adminHandlersOf(services: MemberServices, statusJson: () => stri
       services.scrub.begin("asked");
       caller.answered(statusJson());
     },
+    memberStatuses: (_, caller) => caller.answerLater(status.askMembers(statusJson)),
     revisionBefore(ageMs, caller) {
       const [revision, oldestRevision] = [status.revisionBefore(ageMs), status.compactRevision];
       if (revision !== undefined) return caller.answered(revision);

@@ -2,7 +2,7 @@
  * The directory for the files of a data directory that hold no data. Its name comes from its first use, and it stays because
  * 0.9.0 knows it: that release empties the directory at each start, and its restore refuses any name that it does not know.
  */
-import type { Disk, DiskFile } from "../../env/disk/disk.ts";
+import { type Disk, type DiskFile, spoolPrefix } from "../../env/disk/disk.ts";
 import { KvraftError } from "../../lib/error.ts";
 
 export const scratchName = "standby-seed";
@@ -16,6 +16,7 @@ export const keptScratchPaths = {
   runningReserve: `${scratchName}/reserve-running`,
   upgradeWait: `${scratchName}/upgrade-wait`,
   crashMarker: `${scratchName}/work`,
+  purged: `${scratchName}/purged`,
 } as const;
 
 /** Creates an empty file in the scratch directory, in place of an earlier one. */
@@ -24,6 +25,17 @@ export function createScratchFile(disk: Disk, path: string): DiskFile {
   if (!disk.exists(directory)) disk.createFolder(directory, "private");
   disk.remove(path);
   return disk.open(path, "create");
+}
+
+/** Returns the paths that hold data for a while: those of a standby's first copy, and the spools of backups. */
+export function temporaryPathsIn(disk: Disk, dataDir: string): string[] {
+  const kept: readonly string[] = Object.values(keptScratchPaths);
+  return [
+    ...disk.list(`${dataDir}/${scratchName}`).map((name) => `${scratchName}/${name}`),
+    ...disk.listFolders(dataDir).filter((name) => name.startsWith(spoolPrefix)),
+  ]
+    .filter((path) => !kept.includes(path))
+    .map((path) => `${dataDir}/${path}`);
 }
 
 /** Removes the scratch directory, except for the files in `kept`. */

@@ -59,6 +59,14 @@ export class LogRetention {
     return this.#replica.space.isTight ? this.#heldIndexIfTight : this.#heldIndex;
   }
 
+  /** Returns the voters for which the log keeps entries up to `index`. */
+  votersBefore(index: Index): NodeId[] {
+    const { heldIndex } = this;
+    return [...this.#voters]
+      .filter(([, voter]) => voter.index === heldIndex && heldIndex < index)
+      .map(([id]) => id);
+  }
+
   tick(nowMs: number): void {
     const [{ raft, store, persister, members, space }, { quota }] = [this.#replica, this.#replica.late()];
     this.#heldIndex = this.#heldIndexIfTight = Number.POSITIVE_INFINITY;

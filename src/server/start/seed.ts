@@ -263,6 +263,7 @@ export class Seed {
         level: Math.max(meta.level, standbyLevel),
         revision,
         compactRevision: revision,
+        purgeIndex: 0,
         hash: 0,
         bornFloorMs: 0,
       },

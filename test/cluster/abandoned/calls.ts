@@ -134,6 +134,7 @@ const classes = {
       },
       "transact after a conflict": (kv, given, options) => kv.transact(afterConflict(given), options),
       compact: (client, _, options) => client.compact(1, options).catch(unless("ErrRevision")),
+      purge: (client, _, options) => client.purge({ revision: 1, ...options }),
       revisionBefore: (client, _, options) => client.revisionBefore(0, options),
       status: (client) => client.status(),
       scrub: (client) => client.scrub(),

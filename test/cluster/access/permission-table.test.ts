@@ -96,6 +96,7 @@ const requests: Record<Request["type"], string | Record<string, object>> = {
   snapshot: "save a backup, or feed a standby",
   standby: "verify, promote or detach a standby; fence its source",
   compact: "compact the history",
+  purge: "purge old values from the files, and follow that",
   "list-users": "list all users and roles",
   "hash-password": "hash a new password",
   "change-own-password": "change one's own password, by giving the present one",

@@ -57,6 +57,7 @@ const requests: [string, number, string, number?][] = [
   ["feed", 60, `010100${stranger}${text("sim:9")}00`],
   ["finalizeUpgrade, level 7", 61, "07"],
   ["finalizeUpgrade, level 99", 61, "63"],
+  ["memberStatuses", 63, ""],
   ["servers", 12, ""],
   ["unknown", 99, ""],
 ];

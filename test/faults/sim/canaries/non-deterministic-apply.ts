@@ -6,9 +6,8 @@ export const canary: Canary = {
   edits: [
     {
       file: "src/kv/state-machine.ts",
-      from: "    const result = execute(state, command, this.#sessions);",
-      to: `    const result =
-      ++applications % 50 === 0 ? plainResult("OK", state.revision) : execute(state, command, this.#sessions);`,
+      from: "        : execute(state, command, this.#sessions);",
+      to: `        : ++applications % 50 === 0 ? plainResult("OK", state.revision) : execute(state, command, this.#sessions);`,
     },
     {
       file: "src/kv/state-machine.ts",
