@@ -1,4 +1,5 @@
 import { Scope } from "../env/tasks/scope.ts";
+import type { IdempotencyStamp } from "../kv/command-head.ts";
 import type { GivenBytes } from "./arguments/given-bytes.ts";
 import type { GivenLifetime } from "./arguments/given-lifetime.ts";
 import { checkTimeout, shown } from "./arguments/given-options.ts";
@@ -6,8 +7,17 @@ import type { ModifiedLifetime } from "./arguments/modified-lifetime.ts";
 import { KVError, unchanged, withCaller } from "./kv-error.ts";
 import type { DelayWarning } from "./watch/delay-warning.ts";
 
+/**
+ * The option with which the HTTP port gives an idempotency key to a call that is a single write.
+ *
+ * @internal
+ */
+export const idempotencyOption: unique symbol = Symbol("idempotency");
+
 /** Options of a single call. */
 export interface CallOptions {
+  /** @internal */
+  readonly [idempotencyOption]?: IdempotencyStamp | undefined;
   /** The time limit of the call, in ms. Default: the `timeoutMs` of the client. */
   readonly timeoutMs?: number;
   /**

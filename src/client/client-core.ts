@@ -13,7 +13,7 @@ import { noId } from "../rpc/hello.ts";
 import type { AnswerHead } from "../rpc/reply.ts";
 import { checkClusterId, checkEnds, checkTimeout } from "./arguments/given-options.ts";
 import { checkOptions, optionsOf } from "./arguments/unknown-options.ts";
-import { abortable, type CallOptions, timeoutOf } from "./call-options.ts";
+import { abortable, type CallOptions, idempotencyOption, timeoutOf } from "./call-options.ts";
 import { configuredTimeoutOf, newClientEnd } from "./client-ends.ts";
 import { attemptTimeoutMs } from "./client-limits.ts";
 import type { ClientEnv, KVClientOptions } from "./client-options.ts";
@@ -119,9 +119,10 @@ export class ClientCore {
     return abortable(options.signal, name, (resolve) => {
       const timeoutMs = timeoutOf(options, this.timeoutMs);
       const settle = resolve as (result: unknown) => void;
+      const idempotency = options[idempotencyOption];
       const write = this.#writes.write({
         name,
-        change: changeOf(),
+        change: idempotency === undefined ? changeOf() : { ...changeOf(), idempotency },
         timeoutMs,
         read,
         resolve: settle,

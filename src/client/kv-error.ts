@@ -159,6 +159,7 @@ const reasons: Record<Exclude<DecidedStatus, "OK" | "ErrResultGone">, string> = 
   ErrLeaseLimit:
     `there would be more than ${leasesMax} leases, more than ${wideLeaseKeysMax} keys with one lease, ` +
     "or too many bytes of keys with leases; revoke leases, or give the keys a time to live instead",
+  ErrKeyReused: "its Idempotency-Key was used for another request; draw a new key for each new request",
   ErrPermissionLost: "the user has lost the permission while the call was under way",
   ErrUsers: "users or roles cannot be changed like this",
   ErrTooMuch:

@@ -4,7 +4,8 @@
  *     head    := version u8 (3), type u8, timeMs u53, principal u32, userGeneration u32, permissionRevision u53
  *              | the same with version 4, and then a tag                 from level 9 on: see command-tag.ts
  *     session := name bytes                                          empty: the command belongs to no session
- *              | name bytes, sequence varint, acknowledged varint, bornMs varint
+ *              | name bytes, sequence varint, acknowledged varint, bornMs varint, [idempotency]
+ *     idempotency := key 16 bytes, fingerprint 8 bytes               from level 9 on, if the type has 128 added
  *
  * `CommandHead`, `Author` and `SessionStamp` below explain the fields.
  *
@@ -12,7 +13,7 @@
  * `timeMs` to `permissionRevision`. The leader fills them in before it proposes the command.
  */
 import type { Bytes } from "../lib/bytes.ts";
-import { type ByteReader, type ByteWriter, DecodeError, readU32, readU53 } from "../lib/codec.ts";
+import { ByteReader, type ByteWriter, DecodeError, readU32, readU53 } from "../lib/codec.ts";
 import { readSessionName } from "./session-name.ts";
 import { commandTimeMsMax, sessionNameBytesMax } from "./state-limits.ts";
 
@@ -54,6 +55,19 @@ export interface SessionStamp {
   readonly bornMs: number;
 }
 
+/** Identifies a request whose repeats may come in other sessions. See idempotency-table.ts. */
+export interface IdempotencyStamp {
+  /** A hash of the key that the client has chosen. */
+  readonly key: Bytes;
+  /** A hash of the request, which tells a repeat from another request with the same key. */
+  readonly fingerprint: Bytes;
+}
+
+export const idempotencyKeyBytes = 16;
+export const fingerprintBytes = 8;
+/** This is a part of the type, so that a member of level 8 answers ErrLevel, as it does for each type that it lacks. */
+export const idempotencyFlag = 0x80;
+
 /** The fields that all commands share. Each type of command is a subclass, which decodes the rest of the command. */
 export class CommandHead implements Author {
   /** When the leader proposed the command, in ms on the cluster's lease clock. */
@@ -62,6 +76,7 @@ export class CommandHead implements Author {
   readonly userGeneration: number;
   readonly permissionRevision: number;
   readonly session: SessionStamp | undefined;
+  readonly idempotency?: IdempotencyStamp | undefined;
 
   /** Decodes the time, author and session of a command. `reader` must be just past the type byte. Throws DecodeError. */
   constructor(reader: ByteReader) {
@@ -73,6 +88,8 @@ export class CommandHead implements Author {
     this.permissionRevision = readU53(source, at + 16);
     if (source[at - timeOffset] === taggedVersion) checkTag(reader);
     this.session = decodeSession(reader);
+    if (source[at - timeOffset + typeOffset]! >= idempotencyFlag)
+      this.idempotency = decodeIdempotency(reader, this.session !== undefined);
   }
 }
 
@@ -100,17 +117,20 @@ export function writeHead(command: Bytes, timeMs: number, author: Author): void 
 
 export function encodeHead(writer: ByteWriter, type: number, head: CommandHead): void {
   writer.u8(commandVersion);
-  writer.u8(type);
+  const { session, idempotency } = head;
+  writer.u8(idempotency === undefined ? type : type | idempotencyFlag);
   writer.u53(head.timeMs);
   writer.u32(head.principal);
   writer.u32(head.userGeneration);
   writer.u53(head.permissionRevision);
-  const { session } = head;
   writer.text(session?.name ?? "");
   if (session === undefined) return;
   writer.varint(session.sequence);
   writer.varint(session.acknowledged);
   writer.varint(session.bornMs);
+  if (idempotency === undefined) return;
+  writer.raw(idempotency.key);
+  writer.raw(idempotency.fingerprint);
 }
 
 /** Reads a command's version byte and type byte, and returns the type. Throws DecodeError for an unknown version. */
@@ -120,7 +140,17 @@ export function decodeTypeNumber(reader: ByteReader): number {
     throw new DecodeError(
       `a command has version ${found}, but this kvraft reads ${commandVersion} and ${taggedVersion}`,
     );
-  return reader.u8();
+  return reader.u8() & ~idempotencyFlag;
+}
+
+/** Requires a valid command. */
+export function decodeSessionOf(command: Bytes): SessionStamp | undefined {
+  return new CommandHead(new ByteReader(command, timeOffset)).session;
+}
+
+function decodeIdempotency(reader: ByteReader, hasSession: boolean): IdempotencyStamp {
+  if (!hasSession) throw new DecodeError("a command has an idempotency key, but no session");
+  return { key: reader.raw(idempotencyKeyBytes), fingerprint: reader.raw(fingerprintBytes) };
 }
 
 function decodeSession(reader: ByteReader): SessionStamp | undefined {
@@ -142,14 +172,18 @@ function decodeSession(reader: ByteReader): SessionStamp | undefined {
  */
 export function checkHead(reader: ByteReader): void {
   const version = reader.source[reader.offset - timeOffset];
+  const type = reader.source[reader.offset - timeOffset + typeOffset]!;
   checkTime(reader.u53());
   reader.u32();
   reader.u32();
   reader.u53();
   if (version === taggedVersion) checkTag(reader);
-  if (reader.skip(sessionNameBytesMax) === 0) return;
-  checkStamp(reader.varint(), reader.varint());
-  reader.varint();
+  const hasSession = reader.skip(sessionNameBytesMax) > 0;
+  if (hasSession) {
+    checkStamp(reader.varint(), reader.varint());
+    reader.varint();
+  }
+  if (type >= idempotencyFlag) decodeIdempotency(reader, hasSession);
 }
 
 function checkTag(reader: ByteReader): void {

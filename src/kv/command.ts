@@ -18,6 +18,7 @@ import {
   commandVersion,
   decodeTypeNumber,
   encodeHead,
+  idempotencyFlag,
   nobody,
   typeOffset,
 } from "./command-head.ts";
@@ -49,7 +50,7 @@ import { TestCommand } from "./commands/test.ts";
 import { encodeTransactionCommand, TransactionCommand } from "./commands/transaction.ts";
 import { UsersCommand } from "./commands/users.ts";
 import type { FeatureLevel } from "./feature-level.ts";
-import { leaseLevel, tagLevel, testLevel } from "./feature-level.ts";
+import { idempotencyLevel, leaseLevel, tagLevel, testLevel } from "./feature-level.ts";
 import { decodeRoleRecord, type RoleRecord } from "./standby/role-record.ts";
 import { checkTransaction, levelOfTransaction, type Transaction } from "./transaction/transaction.ts";
 import { clusterLogin } from "./users/login.ts";
@@ -153,7 +154,10 @@ const levelsByNumber = levelsInOrder();
 
 /** Returns the feature level that a cluster must have reached before its log may contain this command. */
 export function levelOf(command: LogCommand): FeatureLevel {
-  return typeLevels[encodedTypeOf(command)];
+  return Math.max(
+    typeLevels[encodedTypeOf(command)],
+    command.idempotency === undefined ? 1 : idempotencyLevel,
+  );
 }
 
 /**
@@ -169,7 +173,7 @@ export function levelOfType(bytes: Bytes): FeatureLevel {
 
 /** Whether an encoded command is one with which clients change keys. */
 export function changesKeys(bytes: Bytes): boolean {
-  const type = typesByNumber[bytes[typeOffset] ?? 0] ?? "";
+  const type = typesByNumber[(bytes[typeOffset] ?? 0) & ~idempotencyFlag] ?? "";
   return type === "put" || type === "delete" || type === "follow" || type.endsWith("transaction");
 }
 
@@ -470,6 +474,9 @@ function typesInOrder(): (EncodedType | undefined)[] {
 
 function levelsInOrder(): Float64Array {
   const levels = new Float64Array(256).fill(Number.POSITIVE_INFINITY);
-  for (const type of Object.keys(typeNumbers) as EncodedType[]) levels[typeNumbers[type]] = typeLevels[type];
+  for (const type of Object.keys(typeNumbers) as EncodedType[]) {
+    levels[typeNumbers[type]] = typeLevels[type];
+    levels[typeNumbers[type] | idempotencyFlag] = Math.max(typeLevels[type], idempotencyLevel);
+  }
   return levels;
 }

@@ -73,6 +73,9 @@ export const passwordsLevel = 9;
 /** From this feature level on, a command may have a tag (command-tag.ts), so that no election fails a write. */
 export const tagLevel = 9;
 
+/** From this feature level on, a command may have an idempotency key (idempotency-table.ts). */
+export const idempotencyLevel = 9;
+
 /** From this feature level on, the state has the index of the last purge. */
 export const purgeLevel = 9;
 
@@ -84,7 +87,7 @@ const releases: Readonly<Record<FeatureLevel, { readonly version: string; readon
   [minSupportedLevel]: { version: minSupportedRelease },
   9: {
     version: "0.16.0",
-    adds: "password rotation, compact --purge, writes of etcd's API that survive a change of the leader",
+    adds: "password rotation, Idempotency-Key, compact --purge, writes of etcd's API that survive a change of the leader",
   },
 };
 

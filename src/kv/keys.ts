@@ -4,7 +4,7 @@
  *
  *     a  attached keys: the keys of each lease             l  leases
  *     b  boots: the starts of the members' processes       m  meta: level, revision, clock and hash of the state
- *     c  configuration: the list of the members            s  sessions of clients
+ *     c  configuration: the list of the members            s  sessions of clients, and their idempotency keys
  *     e  events: which keys have changed                   t  times at which keys may expire
  *     k  keys of clients                                   u  users, roles and the keys that sign tokens
  *                                                          v  parts of a large revision, on a standby
@@ -31,6 +31,8 @@ export const bootsKey: Bytes = toUtf8("b");
 export const configurationKey: Bytes = toUtf8("c");
 export const metaKey: Bytes = toUtf8("m");
 export const sessionPrefix: Bytes = toUtf8("s");
+/** No name of a session has this byte, which is no UTF-8. Backups leave these rows out with the sessions. */
+export const idempotencyPrefix: Bytes = Uint8Array.of(sessionByte, 0xff);
 /**
  * The store key for the secrets that sign login tokens. It sorts after all that a backup needs, so a backup can omit the
  * secrets by stopping before this key.
@@ -56,6 +58,20 @@ export function partKey(number: number): Bytes {
   return Uint8Array.of(partPrefix, number >>> 24, number >>> 16, number >>> 8, number);
 }
 
+export function idempotencyBatchKey(number: number): Bytes {
+  const key = Buffer.alloc(idempotencyPrefix.length + 6);
+  key.set(idempotencyPrefix);
+  key.writeUIntBE(number, idempotencyPrefix.length, 6);
+  return key;
+}
+
+/** Returns the number in a key of `idempotencyBatchKey`, or undefined for any other key. */
+export function idempotencyBatchOf(key: Bytes): number | undefined {
+  if (key.length !== idempotencyPrefix.length + 6 || key[0] !== sessionByte || key[1] !== 0xff)
+    return undefined;
+  return Buffer.from(key).readUIntBE(idempotencyPrefix.length, 6);
+}
+
 export function sessionKey(name: string): Bytes {
   return toUtf8(`s${name}`);
 }
@@ -65,7 +81,7 @@ export function sessionKey(name: string): Bytes {
  * mark at the start of the name. Throws DecodeError if the name is not UTF-8.
  */
 export function sessionNameOf(key: Bytes): string | undefined {
-  if (key[0] !== sessionByte) return undefined;
+  if (key[0] !== sessionByte || idempotencyBatchOf(key) !== undefined) return undefined;
   const name = fromUtf8Strict(key.subarray(1));
   if (name === undefined) throw new DecodeError("the name of a session is no UTF-8");
   return name;

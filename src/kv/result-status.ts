@@ -35,6 +35,8 @@
  * - `ErrQuota`          the leader is over its quota or a disk is full, and the write needs space; nothing was appended
  * - `ErrStandby`        the cluster follows a source, or cannot change its role like this; nothing was changed
  * - `ErrFenced`         the cluster has stopped for its successor; nothing was changed
+ * - `ErrKeyReused`      the HTTP header Idempotency-Key was used with another request; nothing was changed
+ * - `ErrKeyLimit`       the user has too many recent idempotency keys; nothing was appended
  */
 export const statuses = [
   "OK",
@@ -68,6 +70,8 @@ export const statuses = [
   "ErrQuota",
   "ErrStandby",
   "ErrFenced",
+  "ErrKeyReused",
+  "ErrKeyLimit",
 ] as const;
 
 export type Status = (typeof statuses)[number];
@@ -108,6 +112,8 @@ const decided = {
   ErrQuota: false,
   ErrStandby: false,
   ErrFenced: false,
+  ErrKeyReused: true,
+  ErrKeyLimit: false,
 } as const satisfies Record<Status, boolean>;
 
 export type DecidedStatus = { [Each in Status]: (typeof decided)[Each] extends true ? Each : never }[Status];

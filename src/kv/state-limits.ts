@@ -5,6 +5,8 @@
 
 /** A client's session expires after this many ms without a command, measured on the cluster's lease clock. */
 export const sessionLifeMs = 600_000;
+/** An idempotency key is remembered for at least this many ms of the lease clock. */
+export const idempotencyLifeMs = 600_000;
 /**
  * The maximum number of open sessions. When one more opens, the least recently used session ends.
  * A session takes about 400 bytes of memory, besides its unacknowledged results (session-table.ts).

@@ -60,6 +60,7 @@ import type { HistoryListener } from "./history/event-log.ts";
 import { type Event, MissingEvents } from "./history/event-reader.ts";
 import type { RowHead } from "./history/event-row.ts";
 import { type ChangeOrigin, originFrom } from "./history/origin.ts";
+import { IdempotencyTable } from "./idempotency-table.ts";
 import type { KeyRecord } from "./key-record.ts";
 import {
   bootsKey,
@@ -127,6 +128,7 @@ const loadedRowsMax = 2048;
 export class StateMachine {
   readonly #state: State;
   #sessions!: SessionTable;
+  #idempotency!: IdempotencyTable;
   #applied = 0;
   /** The revision before the entry `#applied`. */
   #revisionBefore = 0;
@@ -204,6 +206,7 @@ export class StateMachine {
       this.#hash = meta.hash;
       this.#sessions = new SessionTable(this.#sessionRecords, meta.bornFloorMs);
       this.#sessions.load(readSessions(store));
+      this.#idempotency = new IdempotencyTable(state);
       const boots = store.get(bootsKey);
       state.boots = boots === undefined ? new Map() : decodeBoots(boots);
       state.bootsChanges++;
@@ -436,6 +439,10 @@ export class StateMachine {
     return new Deadline(this.#state, { lastSerial, isWhole: this.areLeasesWhole }, leaseMs);
   }
 
+  get idempotencyKeys(): Pick<IdempotencyTable, "bytes" | "bytesOf" | "answerTo" | "hasExpired"> {
+    return this.#idempotency;
+  }
+
   get sessionCount(): number {
     return this.#sessions.size;
   }
@@ -475,8 +482,13 @@ export class StateMachine {
       state.clockMs = clockMs;
       return this.#noteResult(data, plainResult(roleRefusalOf(state.role).status, state.revision));
     }
-    if (state.users.meta.isEnabled && !isStillPermitted(state.users, command))
-      return this.#deny(index, data, command, clockMs);
+    if (state.users.meta.isEnabled && !isStillPermitted(state.users, command)) {
+      state.usersListener?.denied(command.type, principal);
+      return this.#skip(index, data, command, plainResult("ErrPermissionLost", state.revision));
+    }
+    const earlier =
+      command.idempotency && this.#idempotency.answerTo(command.idempotency, principal, clockMs);
+    if (earlier !== undefined) return this.#skip(index, data, command, earlier);
     state.events.principal =
       state.users.meta.isEnabled && principal !== clusterLogin.principal ? principal : 0;
     if (isLong(command)) {
@@ -494,9 +506,9 @@ export class StateMachine {
       command.type === "purge"
         ? executePurge(state, command, index)
         : execute(state, command, this.#sessions);
-    if (state.purgeIndex === index) this.#sessions.dropPayloadsOf("all");
-    if (losing !== undefined && result.status === "OK") this.#sessions.dropPayloadsOf(losing);
-    if (session !== undefined) this.#sessions.record(session, principal, index, clockMs, result);
+    if (state.purgeIndex === index) this.#dropPayloadsOf("all");
+    if (losing !== undefined && result.status === "OK") this.#dropPayloadsOf(losing);
+    this.#record(index, command, result);
     return this.#noteResult(data, result);
   }
 
@@ -665,6 +677,7 @@ export class StateMachine {
     for (const change of this.#sessions.takeChanges(sessionsMax)) this.#sessionRecords.write(change);
     if (this.#sessions.hasChanges) return false;
     if (featureLevel < historyLevel) store.raiseHistoryFloor(revision);
+    this.#idempotency.save();
     events.save(revision);
     saveGaps(store, revision);
     const meta = {
@@ -708,6 +721,7 @@ export class StateMachine {
   #noteResult(data: Bytes, result: Result): Result {
     assert(this.#state.revision >= this.#revisionBefore, "no command lowers the revision");
     assert(this.areLeasesWhole, "a command ends with all leases loaded, and all its changes written");
+    this.#idempotency.expire();
     const { status, revision, payload } = result;
     this.#hash = mix(mix(crc32(data, this.#hash), statusNumber(status)), revision);
     if (payload.length > 0) this.#hash = crc32(payload, this.#hash);
@@ -715,17 +729,40 @@ export class StateMachine {
   }
 
   /**
-   * Skips a committed command whose sender no longer has permission to run it, and returns ErrPermissionLost. The result is
-   * still recorded in the client's session. Otherwise the session's sequence numbers would have a gap, and the client's
-   * later commands would be refused as out of order.
+   * Answers a committed command without running it. The result is still recorded in the client's session. Otherwise the
+   * session's sequence numbers would have a gap, and the client's later commands would be refused as out of order.
    */
-  #deny(index: number, data: Bytes, { type, session, principal }: LogCommand, clockMs: number): Result {
-    const denial = plainResult("ErrPermissionLost", this.revision);
+  #skip(index: number, data: Bytes, command: LogCommand, result: Result): Result {
+    const state = this.#state;
     this.#advance(index);
-    this.#state.clockMs = clockMs;
-    this.#state.usersListener?.denied(type, principal);
-    if (session !== undefined) this.#sessions.record(session, principal, index, clockMs, denial);
-    return this.#noteResult(data, denial);
+    state.clockMs = Math.max(state.clockMs, command.timeMs);
+    this.#recordInSession(index, command, result);
+    return this.#noteResult(data, result);
+  }
+
+  #dropPayloadsOf(principals: ReadonlySet<number> | "all"): void {
+    this.#sessions.dropPayloadsOf(principals);
+    this.#idempotency.dropPayloadsOf(principals);
+  }
+
+  /** Keeps the result of a command that has run, for its retries. */
+  #record(index: number, command: LogCommand, result: Result): void {
+    this.#recordInSession(index, command, result);
+    if (command.idempotency !== undefined) this.#idempotency.record(command, command.idempotency, result);
+  }
+
+  #recordInSession(index: number, command: LogCommand, result: Result): void {
+    const { session, principal } = command;
+    if (session === undefined) return;
+    const { clockMs, featureLevel } = this.#state;
+    this.#sessions.record(
+      session,
+      principal,
+      index,
+      clockMs,
+      result,
+      branchesOf(command, result, featureLevel),
+    );
   }
 
   get #shown(): AtSequence | undefined {
@@ -807,20 +844,12 @@ export class StateMachine {
   }
 
   #end({ index, data, command, execution }: Running, result: Result): Result {
-    const { clockMs, featureLevel } = this.#state;
     this.#running = undefined;
     this.#stepsLeft -= 1 + execution.finishSteps;
-    const { session, principal } = command;
     // A transaction that has met too many overdue keys is not done. Its client repeats it with the same number.
-    if (session !== undefined && isDecided(result.status))
-      this.#sessions.record(
-        session,
-        principal,
-        index,
-        clockMs,
-        result,
-        branchesOf(command, result, featureLevel),
-      );
+    if (isDecided(result.status)) this.#record(index, command, result);
+    // A standby's data comes from its source, and may lack the writes that this cluster has made as a primary.
+    if (command.type === "role" && this.role.role === "following") this.#idempotency.clear();
     return this.#noteResult(data, result);
   }
 

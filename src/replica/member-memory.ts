@@ -3,9 +3,17 @@ import type { UsedParts } from "./member-parts.ts";
 
 const askEveryMs = 2_000;
 
+/** Tests lower these limits. */
+export const idempotencyLimits = { bytesMin: 32 * 1024 * 1024, bytesMax: 160 * 1024 * 1024 };
+
+/** Returns how many bytes of idempotency keys a member can hold. */
+export function idempotencyBytesMaxFor(memoryBytes: number): number {
+  return Math.min(Math.max(memoryBytes / 8, idempotencyLimits.bytesMin), idempotencyLimits.bytesMax);
+}
+
 type Neighbours = UsedParts<"env" | "clock" | "identity" | "raft" | "machine" | "members" | "reports">;
 
-/** Tells a leader the memory limits of the members. It asks them only while the leases are large enough to matter. */
+/** Tells a leader the memory limits of the members. It asks them only while leases or idempotency keys need much. */
 export class MemberMemory {
   readonly #replica: Neighbours;
 
@@ -26,7 +34,10 @@ export class MemberMemory {
 
   tick(): void {
     const { machine, raft } = this.#replica;
-    if (raft.isLeader && leaseBytesOf(machine.leases) > leaseBytesMaxFor(0) / 2) this.#refresh();
+    const matters =
+      leaseBytesOf(machine.leases) > leaseBytesMaxFor(0) / 2 ||
+      machine.idempotencyKeys.bytes > idempotencyBytesMaxFor(0) / 4;
+    if (raft.isLeader && matters) this.#refresh();
   }
 
   #refresh(): void {

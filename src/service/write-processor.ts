@@ -13,14 +13,16 @@ import { clusterLogin, type Login } from "../kv/users/login.ts";
 import { assert } from "../lib/assert.ts";
 import { type Bytes, ownedBytes } from "../lib/bytes.ts";
 import { KvraftError } from "../lib/error.ts";
-import type { EntryId } from "../raft/types.ts";
+import type { Entry } from "../raft/types.ts";
 import type { Replica } from "../replica/replica.ts";
 import { bornAheadMsMax } from "../replica/replica-limits.ts";
 import { accessProblemOf } from "./access/access-rules.ts";
 import type { Caller, Proposer } from "./caller.ts";
 import { type KeyCommand, type Problem, sizeProblemOf } from "./command-limits.ts";
+import { idempotencyProblemOf, isRepeat } from "./idempotency-admission.ts";
 import { LeaseAdmission } from "./lease-admission.ts";
 import { workOf } from "./needs-space.ts";
+import { RecentResults } from "./recent-results.ts";
 import { RenewalBatch } from "./renewal-batch.ts";
 import { RenewalForecast } from "./renewal-forecast.ts";
 import { busyText, type RequestContext, roleChanged } from "./request-context.ts";
@@ -39,6 +41,7 @@ export class WriteProcessor {
   readonly pacer: WritePacer;
   readonly #leases: LeaseAdmission;
   readonly #space: SpaceAdmission;
+  readonly #recent: RecentResults;
   /** The renewals of leases that have arrived in this iteration of the event loop, and are not proposed yet. */
   #renewals: RenewalBatch | undefined;
   /** The number of lease renewal requests that are not answered yet. */
@@ -53,6 +56,7 @@ export class WriteProcessor {
     this.pacer = new WritePacer(replica.clock, replica.driver, this.#write.bind(this));
     this.#space = new SpaceAdmission(replica);
     this.#leases = new LeaseAdmission(replica);
+    this.#recent = new RecentResults(replica.machine);
   }
 
   get count(): number {
@@ -84,12 +88,13 @@ export class WriteProcessor {
     if (session !== undefined && this.#isDecided(caller, command, session)) return;
     if (!this.#hasRoomFor(command)) return caller.refused("ErrBusy", busyText);
     if (session !== undefined && this.#waiters.join(session, caller, deadlineMs, login?.principal)) return;
+    const principal = login?.principal ?? nobody.principal;
     const problem =
       this.#requests.authorizer.refusalOf(caller, command) ??
       this.#roleProblemOf(command, login) ??
       accessProblemOf(this.#replica, command, login) ??
       this.#problemOf(command, bytes.length) ??
-      this.#leases.problemOf(command) ??
+      (isRepeat(this.#replica, command, principal) ? undefined : this.#growthProblemOf(command, principal)) ??
       this.#space.problemOf(command, bytes.length);
     if (problem !== undefined) return caller.refused(problem.status, problem.text);
     if (command.type === "renew") return this.#renew(caller, command);
@@ -212,7 +217,8 @@ export class WriteProcessor {
    * proposed in the entry's term gets `result`. A request from another term gets "outcome unknown", because another leader
    * has overwritten its entry.
    */
-  applied(id: EntryId, result: Result): void {
+  applied(id: Entry, result: Result): void {
+    this.#recent.applied(id.data, result);
     const chain = this.#waiters.take(id.index);
     for (let waiter: Waiter<Proposer> | undefined = chain; waiter !== undefined; waiter = waiter.next) {
       if (waiter.reply === undefined) continue;
@@ -245,7 +251,7 @@ export class WriteProcessor {
     else if (verdict.kind === "duplicate")
       caller.done(
         resultForRetry(
-          verdict.result,
+          this.#recent.complete(session, verdict.result),
           command,
           this.#requests.authorizer.rightsOf(caller.login),
           this.#replica.machine.featureLevel,
@@ -270,17 +276,20 @@ export class WriteProcessor {
     }
   }
 
-  /**
-   * Returns why the command must be refused: it is too large, or needs more space or a higher feature level than the
-   * cluster has. Returns undefined if it may be proposed.
-   */
+  /** Returns why the command must be refused if it is too large, or needs a higher feature level than the cluster has. */
   #problemOf(command: KeyCommand, bytes: number): Problem | undefined {
-    const { machine, levelRaiser, config, quota } = this.#replica;
+    const { machine, levelRaiser, config } = this.#replica;
     const wanted = levelOf(command);
     if (wanted > machine.featureLevel) return levelRaiser.refusalOf(wanted);
-    if (quota.isExceeded && workOf(command, this.#replica.time.wallMs) === "data")
-      return { status: "ErrQuota", text: quota.problem };
     return sizeProblemOf(command, bytes, config.limits);
+  }
+
+  /** Returns why the command must be refused if it adds more than the quota or the members' memory allows. */
+  #growthProblemOf(command: KeyCommand, principal: number): Problem | undefined {
+    const { quota, time } = this.#replica;
+    if (quota.isExceeded && workOf(command, time.wallMs) === "data")
+      return { status: "ErrQuota", text: quota.problem };
+    return this.#leases.problemOf(command) ?? idempotencyProblemOf(this.#replica, command, principal);
   }
 
   /**
@@ -321,6 +330,7 @@ export class WriteProcessor {
 
   tick(nowMs: number): void {
     this.pacer.tick(nowMs);
+    this.#recent.tick(nowMs);
     for (const caller of this.#waiters.takeExpired(nowMs))
       caller.unknown("The command was proposed, and its outcome was not known in time");
   }

@@ -172,7 +172,7 @@ export class Acquisition {
    */
   async #step<T>(
     lost: AbortSignal | undefined,
-    request: (options: Required<CallOptions>) => Promise<T>,
+    request: (options: Required<Pick<CallOptions, "timeoutMs" | "signal">>) => Promise<T>,
   ): Promise<T | undefined> {
     const leftMs = this.#isWaiting ? this.#leftMs() : Infinity;
     if (leftMs <= 0) throw this.#tooLate();

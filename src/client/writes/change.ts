@@ -1,5 +1,5 @@
 import { encodeCommand } from "../../kv/command.ts";
-import type { SessionStamp } from "../../kv/command-head.ts";
+import type { IdempotencyStamp, SessionStamp } from "../../kv/command-head.ts";
 import { transactionDepthMax, transactionPartsMax } from "../../kv/state-limits.ts";
 import { isReadOnly, type Transaction } from "../../kv/transaction/transaction.ts";
 import type { UserChange } from "../../kv/users/user-change.ts";
@@ -11,7 +11,9 @@ import { type KeptBytes, pooledBytesOf } from "../arguments/given-bytes.ts";
 import type { WriteOptions } from "../call-options.ts";
 
 /** Describes what one write does, for example a put. The client encodes it as a command (kv/command.ts) for the servers. */
-export type Change =
+export type Change = Effect & { readonly idempotency?: IdempotencyStamp };
+
+type Effect =
   | { readonly type: "put"; readonly key: KeptBytes; readonly value: KeptBytes }
   | { readonly type: "delete"; readonly key: KeptBytes }
   | {
@@ -65,8 +67,9 @@ function keysIn({ ifTrue, ifFalse }: Transaction): (Bytes | undefined)[] {
   });
 }
 
+/** A change with an idempotency key is never a mere read, because the log must record its outcome. */
 export function onlyReads(change: Change): boolean {
-  return change.type === "transaction" && isReadOnly(change.transaction);
+  return change.type === "transaction" && change.idempotency === undefined && isReadOnly(change.transaction);
 }
 
 export function methodOf({ type }: Change): Method {
@@ -79,7 +82,7 @@ export function methodOf({ type }: Change): Method {
  * in.
  */
 export function encodeChange(body: ByteWriter, change: Change, session: SessionStamp | undefined): void {
-  const { type } = change;
+  const { type, idempotency } = change;
   // Puts and transactions, the most frequent writes, avoid the object spread below, which costs more than their encoding.
   if (type === "put") {
     const key = pooledBytesOf(change.key);
@@ -88,6 +91,7 @@ export function encodeChange(body: ByteWriter, change: Change, session: SessionS
       type,
       timeMs: 0,
       session,
+      idempotency,
       principal: 0,
       userGeneration: 0,
       permissionRevision: 0,
@@ -100,12 +104,13 @@ export function encodeChange(body: ByteWriter, change: Change, session: SessionS
       type,
       timeMs: 0,
       session,
+      idempotency,
       principal: 0,
       userGeneration: 0,
       permissionRevision: 0,
       transaction: change.transaction,
     });
-  const head = { timeMs: 0, session, principal: 0, userGeneration: 0, permissionRevision: 0 };
+  const head = { timeMs: 0, session, idempotency, principal: 0, userGeneration: 0, permissionRevision: 0 };
   if (type === "delete") encodeCommand(body, { type, ...head, key: pooledBytesOf(change.key) });
   else if (type === "users") encodeCommand(body, { type, ...head, change: change.change });
   else encodeCommand(body, { type, ...head, revision: change.revision });

@@ -7,8 +7,13 @@ import type { Bytes } from "../../lib/bytes.ts";
 export class Sha256 {
   readonly #hasher = new Bun.CryptoHasher("sha256");
 
-  update(bytes: Bytes): void {
+  update(bytes: Bytes | string): void {
     this.#hasher.update(bytes);
+  }
+
+  /** After this call the object cannot be used any more. */
+  digest(): Bytes {
+    return this.#hasher.digest();
   }
 
   /** Returns the hash as 64 hexadecimal digits. After this call the object cannot be used any more. */

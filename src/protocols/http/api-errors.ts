@@ -23,6 +23,8 @@ const statusByCode = new Map<string, number>([
   ["ErrTooMuch", 413],
   ["ErrStandby", 421],
   ["ErrFenced", 421],
+  ["ErrKeyReused", 422],
+  ["ErrKeyLimit", 429],
   ["ErrBusy", 503],
   ["ErrLevelDB", 503],
   ["ErrSnapshot", 503],

@@ -7,6 +7,7 @@ import { HttpListener } from "../http1/http-listener.ts";
 import { IterationBudget } from "../http1/iteration-budget.ts";
 import type { HttpRequestHead } from "../http1/request-head.ts";
 import type { HttpResponse } from "../http1/response.ts";
+import { idempotencyKeyOf, writeOptionsOf } from "./api/idempotency.ts";
 import { checkUnusedBody, type GivenParameters, parseParameters } from "./api/parameters.ts";
 import { checkNoCondition } from "./api/preconditions.ts";
 import { findRoute } from "./api/routes.ts";
@@ -17,6 +18,8 @@ import { consoleFile } from "./console/console-files.ts";
 import { lockKeysOf, meteredOf, withCountedBody } from "./http-meter.ts";
 import { LocalClients } from "./local-clients.ts";
 import { hasCredentials, RequestGuard } from "./request-guard.ts";
+
+const noOptions = {};
 
 /** The HTTP port of a server. It checks each request, and passes it to its route. */
 export class HttpServer {
@@ -98,6 +101,7 @@ export class HttpServer {
     const given = turns.mayRun(urlBytes) ? parse() : await turns.run(parse, urlBytes);
     this.#checkKey(given);
     checkNoCondition(route, head.headers);
+    const idempotencyKey = idempotencyKeyOf(route, head.headers);
     const bytesMax = route.body === "application/octet-stream" ? host.limits.valueBytes : jsonBytesMax;
     const body = await exchange.readBody(route.isPublic ? publicBodyBytesMax : bytesMax);
     if (route.body === undefined && body.length > 0) checkUnusedBody(body, given, route.query ?? []);
@@ -122,6 +126,8 @@ export class HttpServer {
         exchange,
         turns,
         guard,
+        login,
+        writeOptions: idempotencyKey === undefined ? noOptions : writeOptionsOf(idempotencyKey, head, body),
         get client() {
           client ??= clients.of({ login, readsStale: given.stale === true }, exchange);
           return client;

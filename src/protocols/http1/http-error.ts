@@ -20,7 +20,7 @@ export class HttpError extends Error {
     this.status = status;
     this.code = code;
     this.outcome = outcome;
-    if (status === 503) this.headers["Retry-After"] = "1";
+    if (status === 503 || code === "ErrKeyLimit") this.headers["Retry-After"] = "1";
   }
 
   get json(): object {

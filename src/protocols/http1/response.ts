@@ -39,6 +39,7 @@ export const reasonPhrases: Readonly<Record<number, string>> = {
   413: "Content Too Large",
   414: "URI Too Long",
   421: "Misdirected Request",
+  422: "Unprocessable Content",
   429: "Too Many Requests",
   431: "Request Header Fields Too Large",
   499: "Client Closed Request",

@@ -92,7 +92,7 @@ test("a failure that apply decides is done: it has a status, and the repeated co
   await world.stop();
 });
 
-test("a repeated transaction gets its old results; those over 1 KiB are gone, and nothing is applied twice", async () => {
+test("a repeated transaction gets its old results; those over 1 KiB only for ten seconds, and nothing is applied twice", async () => {
   const { world, client } = await started(1);
   await answered(world, client.put("large", "x".repeat(1100)));
   const bornMs = client.serverTimeMs;
@@ -111,6 +111,8 @@ test("a repeated transaction gets its old results; those over 1 KiB are gone, an
 
   const large = commandOf(transactionOf(add("n", 1n), get("large")), session(2));
   expect(await answered(world, client.propose(large))).toEqual(["OK"]);
+  expect(await answered(world, client.propose(large))).toEqual(["OK"]);
+  await world.run(10_100);
   expect(await answered(world, client.propose(large))).toEqual(["ErrResultGone"]);
   const n = client.get("n");
   await answered(world, n);

@@ -12,13 +12,42 @@ afterAll(cleanUp);
 
 const programs = await installPythonPackages("requests==2.32.5");
 const manual = await Bun.file(join(import.meta.dir, "../../../docs/http.md")).text();
+const examples = [...manual.matchAll(/```python\n(.*?)```/gs)].map(([, program]) => program);
+
+test("the retry loop of the manual applies a write once, although a proxy loses two answers", async () => {
+  await using cluster = new Cluster({ nodes: 1 });
+  const [url] = await startWithHttp(cluster);
+  let requests = 0;
+  await using proxy = Bun.serve({
+    hostname: "127.0.0.1",
+    port: 0,
+    async fetch(request) {
+      const { method, headers } = request;
+      const response = await fetch(url + new URL(request.url).pathname, {
+        method,
+        headers,
+        body: await request.text(),
+      });
+      return ++requests <= 2
+        ? new Response("Bad Gateway", { status: 502 })
+        : new Response(await response.text());
+    },
+  });
+  const program = examples[0].replace("http://127.0.0.1:8001", proxy.url.origin);
+  const child = track(Bun.spawn([join(programs, "python"), "-c", program], { stdout: "pipe" }));
+  expect([await child.stdout.text(), requests, await cluster.client().get("balance")]).toEqual([
+    "10\n",
+    3,
+    "10",
+  ]);
+});
 
 test("the Python example of the manual works", async () => {
   await using cluster = new Cluster({ nodes: 1 });
   const [url] = await startWithHttp(cluster);
   const client = cluster.client({ timeoutMs: 30_000 });
   const lock = await client.lock("import", { ttlMs: 600_000 });
-  const program = /```python\n(.*?)```/s.exec(manual)![1]!.replace("http://127.0.0.1:8001", url!);
+  const program = examples.at(-1).replace("http://127.0.0.1:8001", url!);
   const options = { env: { PYTHONUTF8: "1" }, stdout: "pipe", stderr: "pipe" } as const;
   const child = track(Bun.spawn([join(programs, "python"), "-c", program], options));
   await until(

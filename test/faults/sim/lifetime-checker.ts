@@ -91,7 +91,8 @@ export class LifetimeChecker {
   ): Map<string, ModelRecord | undefined> | undefined {
     const model = this.#model;
     const isTimed =
-      ["transaction", "renew", "expire"].includes(command.type) && levelOf(command) >= leaseLevel;
+      ["transaction", "renew", "expire"].includes(command.type) &&
+      levelOf({ ...command, idempotency: undefined }) >= leaseLevel;
     const before = isTimed ? new Map(model.records) : undefined;
     this.#isInUse ||= before !== undefined;
     model.clockMs = machine.clockMs;

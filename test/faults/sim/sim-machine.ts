@@ -8,6 +8,7 @@ import { assert } from "../../../src/lib/assert.ts";
 import type { Bytes } from "../../../src/lib/bytes.ts";
 import { KvraftError } from "../../../src/lib/error.ts";
 import { openEtcdPort } from "../../../src/server/assembly/etcd-port.ts";
+import { openHttpPort } from "../../../src/server/assembly/http-port.ts";
 import { KVServer } from "../../../src/server/kv-server.ts";
 import { MemoryTables } from "../../support/simulated/memory-tables.ts";
 import { quickPasswords } from "../../support/simulated/quick-passwords.ts";
@@ -17,6 +18,7 @@ import type { Fate, MachinePlan, Plan } from "./plan.ts";
 import { preparedFiles } from "./restored-founders.ts";
 import { PowerCut, SimDisk } from "./sim-disk.ts";
 import { etcdPort } from "./sim-etcd-client.ts";
+import { httpPort } from "./sim-http-client.ts";
 import type { SimNet } from "./sim-net.ts";
 import { SimProcess } from "./sim-process.ts";
 import { fileSystemsOf, SimVolume } from "./sim-volume.ts";
@@ -257,6 +259,12 @@ export class SimMachine {
         ...(this.#world.plan.guests ? { clusterKey: ["cluster.key"] } : {}),
         ...(this.#world.plan.etcdClients && {
           etcd: { ...defaultEtcd, listen: [{ host: this.host, port: etcdPort }] },
+          http: {
+            listen: { host: this.host, port: httpPort },
+            allowWrites: true,
+            hosts: [],
+            connections: 64,
+          },
         }),
       };
       const server = KVServer.start(config, {
@@ -270,6 +278,7 @@ export class SimMachine {
       if (!process.isAlive) return;
       this.server = server;
       if (config.etcd) openEtcdPort(server, config, log, env);
+      if (config.http) openHttpPort(server, config, log, env);
       if (isByUrl) void updatePeerUrls(this, env.clock, this.#world.machines);
       void server.stopped.then((failure) => this.#stopped(server, failure));
     } catch (error) {

@@ -53,6 +53,7 @@ import { restoredBase } from "./restored-founders.ts";
 import { Scene, type Script } from "./scene.ts";
 import { SimClient } from "./sim-client.ts";
 import { countsOf, SimEtcdClient } from "./sim-etcd-client.ts";
+import { SimHttpClient } from "./sim-http-client.ts";
 import { SimLockHolder } from "./sim-lock-holder.ts";
 import { endsWithLogin, root, worker } from "./sim-logins.ts";
 import { type Ended, SimMachine } from "./sim-machine.ts";
@@ -104,6 +105,7 @@ export class Simulation implements Observer {
   readonly #lockHolders: readonly SimLockHolder[];
   readonly #holders: readonly LeaseHolder[];
   readonly #etcdClients: readonly SimEtcdClient[];
+  readonly #httpClients: readonly SimHttpClient[];
   readonly #watchers: SimWatchers;
   /** Undefined in a world without users. */
   readonly #users: SimUsers | undefined;
@@ -232,6 +234,7 @@ export class Simulation implements Observer {
       { length: plan.etcdClients ?? 0 },
       (_, place) => new SimEtcdClient(served, place, prng.fork()),
     );
+    this.#httpClients = plan.etcdClients ? [new SimHttpClient(served, prng.fork())] : [];
     const visited = { ...world, checker: this.#state.permissions };
     if (plan.guests) this.#users = new SimUsers(visited, this.#loop, plan.guests, prng.fork());
   }
@@ -287,6 +290,7 @@ export class Simulation implements Observer {
       ...this.#state.lifetimes.counts,
       ...this.#watchers.counts,
       ...countsOf(this.#etcdClients),
+      ...this.#httpClients[0]?.counts,
       ...this.#state.permissions.counts,
       dropped: this.#logs.dropped,
       hangingLeaders: this.#stores.hangingLeaders,
@@ -471,6 +475,7 @@ export class Simulation implements Observer {
       ...this.#holders,
       ...this.#lockHolders,
       ...this.#etcdClients,
+      ...this.#httpClients,
       ...users,
     ];
   }

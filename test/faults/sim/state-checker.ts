@@ -6,7 +6,7 @@ import { isDecided } from "../../../src/kv/result-status.ts";
 import type { StateMachine } from "../../../src/kv/state-machine.ts";
 import { decodeTransactionResult } from "../../../src/kv/transaction/transaction-result.ts";
 import { assert } from "../../../src/lib/assert.ts";
-import { type Bytes, emptyBytes, fromUtf8, toUtf8 } from "../../../src/lib/bytes.ts";
+import { type Bytes, emptyBytes, fromUtf8, toHex, toUtf8 } from "../../../src/lib/bytes.ts";
 import { crc32 } from "../../../src/lib/checksum.ts";
 import { ByteReader, ByteWriter } from "../../../src/lib/codec.ts";
 import type { EntryId } from "../../../src/raft/types.ts";
@@ -246,9 +246,11 @@ export class StateChecker {
   }
 
   /** Whether the command was applied before. Then its result must be that of the first time. */
-  #isDuplicate(index: number, { session }: LogCommand, found: Applied): boolean {
+  #isDuplicate(index: number, { session, idempotency }: LogCommand, found: Applied): boolean {
     if (session === undefined) return false;
-    const name = `${session.name} ${session.bornMs} ${session.sequence}`;
+    const name = idempotency
+      ? toHex(idempotency.key)
+      : `${session.name} ${session.bornMs} ${session.sequence}`;
     const first = this.#results.get(name);
     if (first === undefined) {
       this.#results.set(name, found);

@@ -1,11 +1,12 @@
 import { lifetimeOf } from "../../../client/arguments/given-lifetime.ts";
 import type { KeyRecord } from "../../../client/kv-client.ts";
-import { KVError } from "../../../client/kv-error.ts";
+import { hasCode, KVError } from "../../../client/kv-error.ts";
 import { deleteOf, putOf, transactionOf } from "../../../client/writes/compound-writes.ts";
 import { NewTransaction } from "../../../client/writes/transaction-builder.ts";
 import { isUtf8 } from "../../../env/is-utf8.ts";
+import { rangeOfPrefix } from "../../../kv/key-range.ts";
 import type { Relation, TxnComparison } from "../../../kv/transaction/comparison.ts";
-import type { TxnOperation } from "../../../kv/transaction/transaction.ts";
+import type { Transaction, TxnOperation } from "../../../kv/transaction/transaction.ts";
 import type { TransactionResult } from "../../../kv/transaction/transaction-result.ts";
 import { type Bytes, emptyBytes } from "../../../lib/bytes.ts";
 import { KvraftError } from "../../../lib/error.ts";
@@ -13,11 +14,13 @@ import { badRequest, HttpError } from "../../http1/http-error.ts";
 import { type HttpResponse, jsonResponse } from "../../http1/response.ts";
 import { parseTransaction } from "../../json/transaction.ts";
 import { resultJson } from "../../json/transaction-result.ts";
+import { hasIdempotencyKey, notHonoured } from "./idempotency.ts";
 import { largeJsonResponse } from "./large-json.ts";
 import { type Tags, tagsOf } from "./preconditions.ts";
 import type { ApiCall, Route } from "./route.ts";
 
 const ofKey = { path: "/v1/kv/{key}", headers: ["If-Match", "If-None-Match"] } as const;
+const ofWrite = { ...ofKey, headers: [...ofKey.headers, "Idempotency-Key"] } as const;
 
 export const keyRoutes: readonly Route[] = [
   {
@@ -31,7 +34,7 @@ export const keyRoutes: readonly Route[] = [
     answer: get,
   },
   {
-    ...ofKey,
+    ...ofWrite,
     method: "PUT",
     name: "put",
     kind: "put",
@@ -42,7 +45,7 @@ export const keyRoutes: readonly Route[] = [
     answer: put,
   },
   {
-    ...ofKey,
+    ...ofWrite,
     method: "DELETE",
     name: "delete",
     kind: "delete",
@@ -58,6 +61,7 @@ export const keyRoutes: readonly Route[] = [
     kind: "delete",
     summary: "Delete the keys with a prefix. More than 10,000 keys take several transactions",
     query: ["prefix", "all", "encoding"],
+    headers: ["Idempotency-Key"],
     responses: { 200: "Deleted" },
     answer: deletePrefix,
   },
@@ -67,6 +71,7 @@ export const keyRoutes: readonly Route[] = [
     name: "transaction",
     kind: "transaction",
     summary: "Run a transaction. A false condition is no error: the field branch says which branch ran",
+    headers: ["Idempotency-Key"],
     body: "Transaction",
     responses: { 200: "TransactionResult" },
     answer: transaction,
@@ -111,27 +116,21 @@ function withRecord(
 }
 
 async function put(call: ApiCall): Promise<HttpResponse> {
-  const { client, given, body } = call;
+  const { given, body } = call;
   const key = given.key!;
-  const lifetime = { ttlMs: given.ttl, lease: given.lease };
-  // This nested transaction only tests whether the key is new, because a put that creates the key must get HTTP status 201.
-  // The put could return the key's previous record instead. But the servers store each result in order to answer retries,
-  // and a result that contains a record may be too large to store.
-  const isNew = isMissing(key);
-  try {
-    const done = await tryConditions(call, [isNew, putOf(key, body, lifetimeOf(lifetime))], []);
-    if (!done.isTrue) throw conditionFalse(done.revision);
-    return written(done.revision, done.results[0]!.transaction!.isTrue ? 201 : 200);
-  } catch (error) {
-    // The `isNew` test above needs read permission. If the user has only write permission, retry as a plain put.
-    if (
-      !(error instanceof KVError && error.code === "ErrPermission") ||
-      error.outcome !== "refused" ||
-      isConditional(call)
-    )
-      throw error;
-    return written(await client.put(key, body, lifetime), 200);
-  }
+  const write = putOf(key, body, lifetimeOf({ ttlMs: given.ttl, lease: given.lease }));
+  // A put that creates the key must get HTTP status 201. The put could return the key's previous record instead of this
+  // test. But the servers store each result in order to answer retries, and a record may be too large to store.
+  const exists = testOf(modified(key, "not-equal", 0));
+  const done = await tryConditions(call, [exists, write], []).catch((error: unknown) => {
+    const isRefused =
+      error instanceof KVError && error.code === "ErrPermission" && error.outcome === "refused";
+    if (!isRefused || isConditional(call)) throw error;
+    // The test needs read permission. The result keeps its form, because a repeat may come with other permissions.
+    return tryConditions(call, [testOf(), write], []);
+  });
+  if (!done.isTrue) throw conditionFalse(done.revision);
+  return written(done.revision, done.results[0]!.transaction!.isTrue ? 200 : 201);
 }
 
 function written(revision: number, status: number): HttpResponse {
@@ -144,30 +143,43 @@ async function deleteKey(call: ApiCall): Promise<HttpResponse> {
   const { isTrue, results, revision } = await tryConditions(
     call,
     [deleteOf(key)],
-    isConditional(call) ? [isMissing(key)] : [],
+    isConditional(call) ? [testOf(modified(key, "equal", 0))] : [],
   );
   if (!isTrue) throw results[0]!.transaction!.isTrue ? noKey(revision) : conditionFalse(revision);
   if (results[0]!.status !== "OK") throw noKey(revision);
   return jsonResponse({ revision }, 200, { "Kvraft-Revision": `${revision}` });
 }
 
-async function deletePrefix({ client, given: { prefix = emptyBytes, all } }: ApiCall): Promise<HttpResponse> {
+async function deletePrefix(call: ApiCall): Promise<HttpResponse> {
+  const { prefix = emptyBytes, all } = call.given;
   // An empty prefix is mostly an unset variable of a script.
   if (prefix.length === 0 && all !== true)
     throw badRequest("prefix is empty or missing; give one, or add all=1 to delete all keys");
-  return jsonResponse({ deleted: await client.deleteRange({ prefix }) });
+  if (!hasIdempotencyKey(call)) return jsonResponse({ deleted: await call.client.deleteRange({ prefix }) });
+  const deletion = { type: "delete-range", range: rangeOfPrefix(prefix), returnsPrevious: false } as const;
+  const { results } = await run(call, transactionOf([], [deletion])).catch((error: unknown) => {
+    throw hasCode(error, "ErrTooMuch") ? notHonoured("a deletion that needs several transactions") : error;
+  });
+  return jsonResponse({ deleted: results[0]!.count });
 }
 
 async function transaction(call: ApiCall): Promise<HttpResponse> {
-  const { client, body, turns } = call;
+  const { body, turns } = call;
   const asked = await turns
     .run(() => parseTransaction(body))
     .catch((error: unknown) => {
       throw error instanceof KvraftError ? new HttpError(400, "BadRequest", error.message) : error;
     });
   call.host.services.counter?.touchAll(call.metered, asked);
-  const done = await NewTransaction.run(client.transaction(), asked);
+  const done = await run(call, asked);
   return largeJsonResponse(call, () => resultJson(asked, done), { "Kvraft-Revision": `${done.revision}` });
+}
+
+function run(
+  { client, writeOptions }: ApiCall,
+  asked: Transaction,
+): Promise<TransactionResult & { readonly revision: number }> {
+  return NewTransaction.run(client.transaction(writeOptions), asked);
 }
 
 /**
@@ -175,14 +187,16 @@ async function transaction(call: ApiCall): Promise<HttpResponse> {
  * so each ETag of If-Match gets its own. The revision of a key only rises, so tries in rising order cannot miss it.
  */
 async function tryConditions(
-  { client, given, headers }: ApiCall,
+  call: ApiCall,
   ifTrue: readonly TxnOperation[],
   ifFalse: readonly TxnOperation[],
 ): Promise<TransactionResult & { readonly revision: number }> {
-  const tries = conditionsOf(given.key!, headers);
+  const tries = conditionsOf(call.given.key!, call.headers);
+  if (tries.length > 1 && hasIdempotencyKey(call))
+    throw notHonoured("a write with several ETags in If-Match", "send one ETag");
   for (let at = 0; ; at++) {
     const asked = { continuesAfterFailure: false, comparisons: tries[at]!, ifTrue, ifFalse };
-    const done = await NewTransaction.run(client.transaction(), asked);
+    const done = await run(call, asked);
     if (done.isTrue || at === tries.length - 1) return done;
   }
 }
@@ -208,9 +222,9 @@ function isConditional({ headers }: ApiCall): boolean {
   return headers.has("if-match") || headers.has("if-none-match");
 }
 
-/** Returns an operation whose result says in `isTrue` whether the key is missing. */
-function isMissing(key: Bytes): TxnOperation {
-  return { type: "transaction", transaction: transactionOf([modified(key, "equal", 0)], []) };
+/** Returns an operation whose result says in `isTrue` whether all comparisons are true. */
+function testOf(...comparisons: TxnComparison[]): TxnOperation {
+  return { type: "transaction", transaction: transactionOf(comparisons, []) };
 }
 
 function noKey(revision: number): HttpError {

@@ -2,6 +2,7 @@ import type { ListedLease } from "../../../client/kv-client.ts";
 import { badRequest, HttpError } from "../../http1/http-error.ts";
 import { jsonResponse } from "../../http1/response.ts";
 import { jsonField } from "../../json/records.ts";
+import { repeatableLeaseIdOf } from "./idempotency.ts";
 import { largeJsonResponse } from "./large-json.ts";
 import { ListPage } from "./list-page.ts";
 import { leaseTtl } from "./parameters.ts";
@@ -30,11 +31,18 @@ export const leaseRoutes: readonly Route[] = [
     summary: "Make a lease",
     query: ["ttl"],
     required: { ttl: leaseTtl },
+    headers: ["Idempotency-Key"],
     responses: { 201: "Lease" },
-    answer: async ({ client, host, metered, given: { ttl: ttlMs } }) => {
+    answer: async (call) => {
+      const { client, host, metered, writeOptions } = call;
+      const ttlMs = call.given.ttl;
       if (typeof ttlMs !== "number") throw badRequest("a lease needs a TTL, such as ?ttl=30s");
       host.services.counter?.askedForLease(metered);
-      return jsonResponse({ id: await client.leases.grant({ ttlMs }), ttlMs }, 201);
+      const id = repeatableLeaseIdOf(call);
+      return jsonResponse(
+        { id: await client.leases.grant({ ...writeOptions, ...(id && { id }), ttlMs }), ttlMs },
+        201,
+      );
     },
   },
   {
@@ -58,9 +66,10 @@ export const leaseRoutes: readonly Route[] = [
     name: "revokeLease",
     isCoordination: true,
     summary: "End a lease, and delete its keys",
+    headers: ["Idempotency-Key"],
     responses: { 200: "Done" },
-    answer: async ({ client, given }) =>
-      jsonResponse({ ok: (await client.leases.revoke(given.id!)) || noLease() }),
+    answer: async ({ client, given, writeOptions }) =>
+      jsonResponse({ ok: (await client.leases.revoke(given.id!, writeOptions)) || noLease() }),
   },
   {
     method: "POST",

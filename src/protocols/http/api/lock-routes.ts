@@ -40,6 +40,7 @@ export const lockRoutes: readonly Route[] = [
     name: "unlock",
     summary: "Release a lock, or stop waiting for it. The lease stays",
     query: ["lease", "encoding"],
+    headers: ["Idempotency-Key"],
     responses: { 200: "Revision" },
     answer: unlock,
   },
@@ -63,7 +64,11 @@ async function unlock(call: ApiCall): Promise<HttpResponse> {
   const key = queue.keyOf(lease);
   // Check the key's lease, because the client library reuses the key of an ended lease with a new lease.
   const isOwn = compare.leaseOf(key).is(lease);
-  const { isTrue, revision } = await call.client.transaction().if(isOwn).then(operations.delete(key)).run();
+  const { isTrue, revision } = await call.client
+    .transaction(call.writeOptions)
+    .if(isOwn)
+    .then(operations.delete(key))
+    .run();
   if (isTrue) return jsonResponse({ revision });
   const text =
     "This lease neither holds the lock nor waits for it; the lock was released, or the lease has ended";

@@ -1,5 +1,6 @@
 import { reasonPhrases } from "../../http1/response.ts";
 import { named } from "../../json/schema.ts";
+import { idempotencyKeyLengthMax } from "./idempotency.ts";
 import { type ParameterName, parameters } from "./parameters.ts";
 import type { Route } from "./route.ts";
 import { schemas } from "./schemas.ts";
@@ -13,6 +14,15 @@ const requestHeaders = {
   "If-None-Match": {
     description: "The key must have none of these ETags. With *, the key must not exist.",
     schema: etag,
+  },
+  "Idempotency-Key": {
+    description:
+      "A new random key for each write, such as a UUID. For ten minutes, a repeat of the request gets the first " +
+      "outcome, and changes nothing.",
+    schema: {
+      type: "string",
+      pattern: `^[!#-+\\--~]{1,${idempotencyKeyLengthMax}}$|^"[ !#-\\[\\]-~]{1,${idempotencyKeyLengthMax}}"$`,
+    },
   },
   "Last-Event-ID": {
     description: "Continues after the event with this id. It overrides the parameter from.",
@@ -43,6 +53,8 @@ const failures = {
   413: "A key, a value, the body or the result is too large.",
   414: "The URL is too long.",
   421: "This cluster is a standby or fenced. The message names the one to use. Nothing was changed.",
+  422: "The Idempotency-Key was used for another request. Nothing was changed.",
+  429: "The user has too many recent idempotency keys. Nothing was changed.",
   431: "The path and the headers are too large.",
   503: "Nothing was done. The request can be sent again.",
   504: "The write may have been applied, or may still be applied.",

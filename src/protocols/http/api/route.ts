@@ -1,4 +1,6 @@
+import type { CallOptions } from "../../../client/call-options.ts";
 import type { KVClient } from "../../../client/kv-client.ts";
+import type { Login } from "../../../kv/users/login.ts";
 import type { Bytes } from "../../../lib/bytes.ts";
 import type { MeteredRequest } from "../../../service/activity/metered-request.ts";
 import type { HttpHost } from "../../../service/port-host.ts";
@@ -19,6 +21,9 @@ export interface ApiCall {
   readonly guard: RequestGuard;
   readonly turns: IterationBudget;
   readonly metered: MeteredRequest;
+  readonly login: Login | undefined;
+  /** The options for the write of a route that takes the header Idempotency-Key. */
+  readonly writeOptions: CallOptions;
   /** A KVClient connected to this server, logged in as the request's user. It is opened on first access. */
   readonly client: KVClient;
 }
@@ -36,7 +41,7 @@ export interface Route {
   readonly required?: {
     readonly [Name in ParameterName]?: { readonly description: string; readonly schema: object };
   };
-  readonly headers?: readonly ("If-Match" | "If-None-Match" | "Last-Event-ID")[];
+  readonly headers?: readonly ("If-Match" | "If-None-Match" | "Last-Event-ID" | "Idempotency-Key")[];
   readonly body?: SchemaName | "application/octet-stream";
   /** Maps each non-error HTTP status to the schema name or media type of its body, or to "" if it has no body. */
   readonly responses: Readonly<Record<number, SchemaName | `${string}/${string}` | "">>;

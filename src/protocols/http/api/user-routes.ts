@@ -82,7 +82,7 @@ export const userRoutes: readonly Route[] = [
   ),
   change(
     { method: "DELETE", path: "/v1/users/{user}", name: "deleteUser", summary: "Delete a user" },
-    ({ client, given }) => client.users.delete(given.user!),
+    ({ client, given, writeOptions }) => client.users.delete(given.user!, writeOptions),
   ),
   change(
     {
@@ -110,11 +110,11 @@ export const userRoutes: readonly Route[] = [
   ),
   change(
     { method: "POST", path: "/v1/roles", name: "addRole", summary: "Add a role", body: "NewRole" },
-    async (call) => call.client.roles.add((await bodyOf(call, schemas.NewRole)).name),
+    async (call) => call.client.roles.add((await bodyOf(call, schemas.NewRole)).name, call.writeOptions),
   ),
   change(
     { method: "DELETE", path: "/v1/roles/{role}", name: "deleteRole", summary: "Delete a role" },
-    ({ client, given }) => client.roles.delete(given.role!),
+    ({ client, given, writeOptions }) => client.roles.delete(given.role!, writeOptions),
   ),
   ...(["grant", "revoke"] as const).flatMap((verb) => [
     change(
@@ -124,7 +124,7 @@ export const userRoutes: readonly Route[] = [
         name: `${verb}Role`,
         summary: verb === "grant" ? "Give a role to a user" : "Take a role from a user",
       },
-      ({ client, given }) => client.users[verb](given.user!, given.role!),
+      ({ client, given, writeOptions }) => client.users[verb](given.user!, given.role!, writeOptions),
     ),
     change(
       {
@@ -141,6 +141,7 @@ export const userRoutes: readonly Route[] = [
           call.given.role!,
           access,
           asBadRequest(() => boundsOf(fields)),
+          call.writeOptions,
         );
       },
     ),
@@ -169,7 +170,9 @@ function change(route: Omit<Route, "responses" | "answer">, run: (call: ApiCall)
     });
     return jsonResponse({ ok: true });
   };
-  return { ...route, responses: { 200: "Done" }, answer };
+  // The fingerprint of a request is a fast hash, which would weaken the slow hash of a password.
+  const hasPassword = route.body === "NewUser" || route.body === "Password" || route.body === "OwnPassword";
+  return { ...route, headers: hasPassword ? [] : ["Idempotency-Key"], responses: { 200: "Done" }, answer };
 }
 
 async function bodyOf<Schema extends TObject>(

@@ -2,6 +2,7 @@ import { assert } from "../../../../src/lib/assert.ts";
 import { GrpcConnection } from "../grpc-connection.ts";
 import type { Scene } from "../scene.ts";
 import { etcdPort } from "../sim-etcd-client.ts";
+import { sendPut } from "../sim-http-client.ts";
 import type { SimMachine } from "../sim-machine.ts";
 import { SimProcess } from "../sim-process.ts";
 import { type Story, smallLimits } from "../story.ts";
@@ -156,5 +157,39 @@ export const outcomeHiddenBySnapshot: Story = {
     scene.start(n1);
     scene.awaitInStep();
     scene.wait(500);
+  },
+};
+
+export const repeatsAfterRestarts: Story = {
+  title:
+    "the repeat of a put with an idempotency key gets the first answer, also after all members have started again",
+  world: { etcdClients: 1 },
+  script(scene, all) {
+    const process = new SimProcess(scene.world.timeline, { name: "p1" });
+    const env = { clock: process, net: scene.world.net.of(process, "p1") };
+    const put = { operation: "put", key: "kp1", value: "p1.1" };
+    const answerOf = ({ host }: SimMachine): string => {
+      const answers = [];
+      sendPut(env, host, put, (answer) => answers.push(answer));
+      scene.until("the put is answered", () => answers.length > 0, 5000);
+      return JSON.stringify(answers[0]);
+    };
+    scene.elect(all[0]);
+    const start = scene.world.timeline.stamp();
+    const first = answerOf(all[1]);
+    assert(first.includes("201"), `the put creates its key: found ${first}`);
+    scene.world.history.push({
+      ...put,
+      client: "p1",
+      start,
+      end: scene.world.timeline.stamp(),
+      outcome: "ok",
+    });
+    scene.compactBeyond(scene.stateOf(all[0]).commit, all, 3000);
+    for (const machine of all) machine.kill();
+    for (const machine of all) scene.start(machine);
+    scene.elect(all[2]);
+    for (const machine of all)
+      assert(answerOf(machine) === first, `${machine.name} repeats the first answer`);
   },
 };

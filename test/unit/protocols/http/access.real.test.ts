@@ -304,3 +304,29 @@ test("roles also limit stale reads, counts, locks and the deletion of a prefix",
     expect(all, line).toEqual([401, 403, 200]);
   }
 });
+
+test("an idempotency key belongs to its user, and a repeat needs the permissions again", async () => {
+  const world = await HttpWorld.start(1);
+  const { users, roles, auth } = world.client();
+  const setUp = async () => {
+    for (const name of ["root", "ann"]) await users.add(name, "secret");
+    await users.grant("root", "admin");
+    await roles.add("r");
+    await roles.grant("r", "readwrite", { prefix: "a" });
+    await users.grant("ann", "r");
+    await auth.enable();
+  };
+  await world.wait(setUp());
+  const ask = (user: string, key: string, line: string, body = "") =>
+    world.ask(line, { body, headers: { ...as(user).headers, "Idempotency-Key": key } });
+  const increment = (user: string) =>
+    ask(user, "i", "POST /v1/txn", '{"then":[{"type":"increment","key":"a"}]}');
+  const sums = [];
+  for (const user of ["ann", "root", "ann", "root"]) sums.push((await increment(user)).json.results[0].value);
+  expect(sums).toEqual(["1", "2", "1", "2"]);
+  expect((await ask("ann", "p", "PUT /v1/kv/ab")).status).toBe(201);
+  await ask("root", "r", "POST /v1/roles/r/revoke", '{"access":"read","prefix":"a"}');
+  expect([(await increment("ann")).status, (await ask("ann", "p", "PUT /v1/kv/ab")).status]).toEqual([
+    403, 201,
+  ]);
+});

@@ -125,7 +125,7 @@ test("the metrics count a request once, by its own kind, with all the time that 
   expect(value("proposals_failed_total")).toBe(1);
 });
 
-test("a transaction whose result is lost gets 504 with its branch and its revision", async () => {
+test("a transaction whose reply is lost with the leader still gets its large result", async () => {
   const world = await HttpWorld.start(3);
   const [at, leader] = [world.follower, world.leader!];
   const { revision } = (await world.ask("PUT /v1/kv/task", { body: "x".repeat(2048) })).json;
@@ -139,8 +139,8 @@ test("a transaction whose result is lost gets 504 with its branch and its revisi
   leader.crash();
   for (const machine of [at, other]) machine.isDiskHung = false;
   await sent.end();
-  expect([sent.status, sent.json.error]).toMatchObject([
-    504,
-    { code: "ErrResultGone", outcome: "done", branch: "else", revision },
+  expect([sent.status, sent.json]).toMatchObject([
+    200,
+    { branch: "else", revision, results: [{ value: "x".repeat(2048) }] },
   ]);
 });
