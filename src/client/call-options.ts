@@ -2,6 +2,7 @@ import { Scope } from "../env/tasks/scope.ts";
 import type { IdempotencyStamp } from "../kv/command-head.ts";
 import type { GivenBytes } from "./arguments/given-bytes.ts";
 import type { GivenLifetime } from "./arguments/given-lifetime.ts";
+import type { CounterBounds } from "./arguments/given-numbers.ts";
 import { checkTimeout, shown } from "./arguments/given-options.ts";
 import type { ModifiedLifetime } from "./arguments/modified-lifetime.ts";
 import { KVError, unchanged, withCaller } from "./kv-error.ts";
@@ -47,6 +48,9 @@ export interface WriteOptions extends CallOptions {
 
 /** Options of a call that sets the value of a key. */
 export interface PutOptions extends WriteOptions, GivenLifetime {}
+
+/** Options of `increment`. */
+export interface IncrementOptions extends PutOptions, CounterBounds {}
 
 /** Options of `modify` and `update`. */
 export interface ModifyOptions extends WriteOptions, ModifiedLifetime {}

@@ -5,12 +5,13 @@ import type { AnswerHead } from "../rpc/reply.ts";
 import { withLife } from "../rpc/request.ts";
 import { type GivenBytes, type KeptBytes, keepBytes } from "./arguments/given-bytes.ts";
 import { givesLifetime } from "./arguments/given-lifetime.ts";
-import { checkI64, checkRevision, checkWhole } from "./arguments/given-numbers.ts";
+import { additionOf, checkRevision, checkWhole } from "./arguments/given-numbers.ts";
 import { type GivenRange, isRange, keyOf, rangeToDelete } from "./arguments/given-range.ts";
 import { checkOptions, optionsOf, refusalOf } from "./arguments/unknown-options.ts";
 import {
   abortable,
   type CallOptions,
+  type IncrementOptions,
   type ModifyOptions,
   type PutOptions,
   type RenameOptions,
@@ -276,12 +277,15 @@ export class KeyClient {
    * Adds `by` to a key's value, and resolves with the sum. The value is a signed 64-bit integer, stored as decimal text. A
    * missing key counts as 0. The key keeps its TTL and its lease; if it has neither, it gets those of `options`.
    *
-   * Rejects as `put` does. Also rejects if the value is not such an integer (`ErrNotNumber`), or if the sum does not fit
-   * (`ErrOverflow`). In these two cases the key is unchanged, but the error's `outcome` is `done`, because the servers ran
-   * the call.
+   * Rejects as `put` does. Also rejects if the sum would be below `min` or above `max` (`ErrOutOfBounds`), if the value is
+   * not such an integer (`ErrNotNumber`), or if the sum does not fit (`ErrOverflow`). In these cases the key is unchanged,
+   * but the error's `outcome` is `done`, because the servers ran the call.
+   *
+   * @example
+   * const seat = await client.increment("seats/taken", 1, { max: 20 });
    */
-  increment(key: GivenBytes, by: bigint | number = 1, options: PutOptions = {}): Promise<bigint> {
-    const refusal = refusalOf("increment", options, optionsOf.put);
+  increment(key: GivenBytes, by: bigint | number = 1, options: IncrementOptions = {}): Promise<bigint> {
+    const refusal = refusalOf("increment", options, optionsOf.increment);
     if (refusal !== undefined) return refusal;
     if (givesLifetime(options)) return this.#incrementWithLifetime(key, by, options);
     return this.#compound.increment(key, by, options);
@@ -435,8 +439,12 @@ export class KeyClient {
     });
   }
 
-  async #incrementWithLifetime(key: GivenBytes, by: bigint | number, options: PutOptions): Promise<bigint> {
-    const asked = transactionOf([], [{ type: "add", key: keyOf(key), by: checkI64(by) }]);
+  async #incrementWithLifetime(
+    key: GivenBytes,
+    by: bigint | number,
+    options: IncrementOptions,
+  ): Promise<bigint> {
+    const asked = transactionOf([], [additionOf(keyOf(key), by, options)]);
     return (await runWithLifetime(this.#core.send, "increment", asked, options)).results[0]!.sum!;
   }
 

@@ -32,7 +32,7 @@ import { checkAddress, type GivenServers } from "./arguments/given-options.ts";
 import { type GivenRange, isRange } from "./arguments/given-range.ts";
 import { checkPrefix, type PrefixOptions } from "./arguments/open-prefix.ts";
 import { checkOptions, optionsOf } from "./arguments/unknown-options.ts";
-import type { CallOptions, HeldLock, PutOptions, WriteOptions } from "./call-options.ts";
+import type { CallOptions, HeldLock, IncrementOptions, PutOptions, WriteOptions } from "./call-options.ts";
 import { ClientCore } from "./client-core.ts";
 import { clientEndsOf, tryConnect } from "./client-ends.ts";
 import { attemptTimeoutMs } from "./client-limits.ts";
@@ -182,6 +182,7 @@ export type {
   GrantOptions,
   HeldLock,
   KeyCache,
+  IncrementOptions,
   KeyRecord,
   KeySpace,
   KeyVersion,

@@ -1,6 +1,13 @@
 import type { Failure } from "../api/call-reply.ts";
 import type { DecidedStatus, Status } from "../kv/result-status.ts";
-import { leasesMax, visitedKeysMax, wideLeaseKeysMax } from "../kv/state-limits.ts";
+import {
+  changedBytesMax,
+  leasesMax,
+  readBytesMax,
+  returnedBytesMax,
+  visitedKeysMax,
+  wideLeaseKeysMax,
+} from "../kv/state-limits.ts";
 import { type Bytes, fromUtf8 } from "../lib/bytes.ts";
 import { recognizeCopies } from "../lib/copies.ts";
 
@@ -153,6 +160,7 @@ const reasons: Record<Exclude<DecidedStatus, "OK" | "ErrResultGone">, string> = 
   ErrNoKey: "a key whose value should stay the same does not exist",
   ErrNotNumber: "the present value is not a decimal number of 64 bits, for example -12",
   ErrOverflow: "the sum does not fit into 64 bits",
+  ErrOutOfBounds: "the sum would be below min or above max",
   ErrRevision: "history is already compacted beyond this revision, or the revision does not exist yet",
   ErrNoLease: "the lease has expired, was revoked, or never existed; grant a new one",
   ErrLeaseExists: "a lease with this id exists already; choose another id",
@@ -163,6 +171,7 @@ const reasons: Record<Exclude<DecidedStatus, "OK" | "ErrResultGone">, string> = 
   ErrPermissionLost: "the user has lost the permission while the call was under way",
   ErrUsers: "users or roles cannot be changed like this",
   ErrTooMuch:
-    `it visits more than ${visitedKeysMax} keys, or reads, changes or returns too many bytes; ` +
+    `it visits more than ${visitedKeysMax} keys, reads more than ${readBytesMax / 2 ** 20} MiB of stored values, ` +
+    `changes more than ${changedBytesMax / 2 ** 20} MiB, or returns more than ${returnedBytesMax / 2 ** 20} MiB; ` +
     "divide it into smaller parts",
 };

@@ -5,6 +5,7 @@ import { checkPrefix, type PrefixOptions } from "./arguments/open-prefix.ts";
 import type {
   CallContext,
   CallOptions,
+  IncrementOptions,
   ModifyOptions,
   PutOptions,
   RenameOptions,
@@ -148,7 +149,7 @@ export class Namespace implements Omit<KeyClient, "compact" | "revisionBefore"> 
     return this.#client.putIfRevision(this.#key(key), value, revision, options);
   }
 
-  async increment(key: GivenBytes, by: bigint | number = 1, options: PutOptions = {}): Promise<bigint> {
+  async increment(key: GivenBytes, by: bigint | number = 1, options: IncrementOptions = {}): Promise<bigint> {
     return this.#client.increment(this.#key(key), by, options);
   }
 

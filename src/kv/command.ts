@@ -88,6 +88,7 @@ type EncodedType =
   | LogCommand["type"]
   | "timed-transaction"
   | "wide-transaction"
+  | "number-transaction"
   | "wide-users"
   | "root-role"
   | "passwords";
@@ -117,6 +118,7 @@ const typeNumbers: Record<EncodedType, number> = {
   role: 17,
   follow: 18,
   passwords: 19,
+  "number-transaction": 21,
   purge: 20,
 };
 const typesByNumber: readonly (EncodedType | undefined)[] = typesInOrder();
@@ -139,6 +141,7 @@ const typeLevels: Record<EncodedType, number> = {
   expire: 3,
   users: 4,
   "wide-transaction": 5,
+  "number-transaction": 9,
   sweep: 5,
   "wide-users": 5,
   "root-role": 6,
@@ -356,6 +359,7 @@ function decodeBody(type: EncodedType, reader: ByteReader): LogCommand {
       return new BootsCommand(reader);
     case "transaction":
     case "timed-transaction":
+    case "number-transaction":
     case "wide-transaction": {
       const command = new TransactionCommand(reader);
       checkType(type, levelOfTransaction(command.transaction));
@@ -406,6 +410,7 @@ function checkBody(type: EncodedType, reader: ByteReader): void {
       return checkBoots(reader);
     case "transaction":
     case "timed-transaction":
+    case "number-transaction":
     case "wide-transaction":
       return checkType(type, checkTransaction(reader));
     case "level":
@@ -449,6 +454,7 @@ function encodedTypeOf(command: LogCommand): EncodedType {
   if (command.type === "users") return typeOfUserChange(command.change);
   if (command.type !== "transaction") return command.type;
   const level = levelOfTransaction(command.transaction);
+  if (level === typeLevels["number-transaction"]) return "number-transaction";
   return level > leaseLevel ? "wide-transaction" : level === leaseLevel ? "timed-transaction" : "transaction";
 }
 

@@ -79,6 +79,12 @@ export const idempotencyLevel = 9;
 /** From this feature level on, the state has the index of the last purge. */
 export const purgeLevel = 9;
 
+/**
+ * The feature level that adds the transactions of type `number-transaction` (command.ts). From this level on, a comparison
+ * that reads no value is not charged the value's size.
+ */
+export const numbersLevel = 9;
+
 /** The feature level that a cluster needs for the command `test`. Only tests start servers that support this level. */
 export const testLevel: FeatureLevel = supportedLevel + 1;
 
@@ -87,7 +93,9 @@ const releases: Readonly<Record<FeatureLevel, { readonly version: string; readon
   [minSupportedLevel]: { version: minSupportedRelease },
   9: {
     version: "0.16.0",
-    adds: "password rotation, Idempotency-Key, compact --purge, writes of etcd's API that survive a change of the leader",
+    adds:
+      "password rotation, conditions on numbers and on the number of keys, counters with bounds, " +
+      "Idempotency-Key, compact --purge, writes of etcd's API that survive a change of the leader",
   },
 };
 

@@ -15,7 +15,7 @@
  * - `ErrMembers`        the members cannot be changed like this; nothing was changed
  * - `ErrSnapshot`       the requested snapshot no longer exists
  * - `ErrBehind`         a learner cannot become a voter yet: it has not caught up; nothing was changed
- * - `ErrNotNumber`      the value is not a signed 64-bit decimal number, so nothing can be added to it; nothing was changed
+ * - `ErrNotNumber`      a value that is added to, or compared as a number, is no 64-bit integer; nothing was changed
  * - `ErrOverflow`       the sum does not fit into 64 bits; nothing was changed
  * - `ErrTooMuch`        the command visits too many keys, or changes or returns too many bytes; nothing was changed
  * - `ErrResultGone`     the command was applied before, and its answer is not kept any more
@@ -37,6 +37,7 @@
  * - `ErrFenced`         the cluster has stopped for its successor; nothing was changed
  * - `ErrKeyReused`      the HTTP header Idempotency-Key was used with another request; nothing was changed
  * - `ErrKeyLimit`       the user has too many recent idempotency keys; nothing was appended
+ * - `ErrOutOfBounds`    the sum would be below the counter's `min` or above its `max`; nothing was changed
  */
 export const statuses = [
   "OK",
@@ -72,6 +73,7 @@ export const statuses = [
   "ErrFenced",
   "ErrKeyReused",
   "ErrKeyLimit",
+  "ErrOutOfBounds",
 ] as const;
 
 export type Status = (typeof statuses)[number];
@@ -96,6 +98,7 @@ const decided = {
   ErrBehind: false,
   ErrNotNumber: true,
   ErrOverflow: true,
+  ErrOutOfBounds: true,
   ErrTooMuch: true,
   ErrResultGone: true,
   ErrLevel: false,

@@ -69,7 +69,8 @@ export const effortOf = {
 export const returnedRowsMax = 50_000;
 /**
  * One transaction may read at most this many bytes of values from the store, including the reads for its comparisons.
- * Reading that much takes about 30 ms.
+ * Reading that much takes about 30 ms. A value counts also if only its metadata is read, except, from level 9 on, by a
+ * comparison.
  */
 export const readBytesMax = 64 * 1024 * 1024;
 /** One transaction may change at most this many bytes of keys and values. That is twice the default maximum value size. */

@@ -1,8 +1,11 @@
 // The client of transact.ts. For each line "ACCOUNTS CALLERS SECONDS" on stdin, it moves money, and prints what it has measured.
+// With one account, it takes units from a bounded counter instead.
 import { createInterface } from "node:readline";
 import { Etcd3 } from "etcd3";
 
 const [kind, endpoints] = process.argv.slice(2);
+
+const countMax = 1e9;
 
 /** Both stores read the two accounts together, and retry without a limit on the number of attempts. */
 async function connect() {
@@ -14,16 +17,23 @@ async function connect() {
       const [one, other] = await Promise.all([tx.get(from).number(), tx.get(to).number()]);
       await Promise.all([tx.put(from).value(`${(one ?? 0) - 1}`), tx.put(to).value(`${(other ?? 0) + 1}`)]);
     };
-    return (from, to) => client.stm(options).transact((tx) => move(tx, from, to));
+    const count = async (tx) => {
+      const sum = ((await tx.get("counter").number()) ?? 0) + 1;
+      if (sum > countMax) throw new Error("sold out");
+      await tx.put("counter").value(`${sum}`);
+    };
+    return (from, to) => client.stm(options).transact((tx) => (from === to ? count(tx) : move(tx, from, to)));
   }
   const { makeKVClient } = await import(new URL("../../dist/library/client/kv-client.js", import.meta.url));
   const client = makeKVClient(endpoints.split(","));
   return (from, to) =>
-    client.transact(async (tx) => {
-      const [one, other] = await Promise.all([tx.getJson(from), tx.getJson(to)]);
-      tx.putJson(from, (one ?? 0) - 1);
-      tx.putJson(to, (other ?? 0) + 1);
-    });
+    from === to
+      ? client.increment("counter", 1, { max: countMax })
+      : client.transact(async (tx) => {
+          const [one, other] = await Promise.all([tx.getJson(from), tx.getJson(to)]);
+          tx.putJson(from, (one ?? 0) - 1);
+          tx.putJson(to, (other ?? 0) + 1);
+        });
 }
 
 const transfer = await connect();

@@ -1,6 +1,6 @@
 /**
- * @benchmark Transfers with `transact` compared with the STM of etcd3 on etcd, and the job queue's recipe (needs Go):
- * ROUNDS=3, SECONDS=3, ONLY=transfers or queue, RUNTIME=node (of the clients)
+ * @benchmark Transfers and a bounded counter compared with etcd3's STM on etcd, and the job queue's recipe (needs Go):
+ * ROUNDS=3, SECONDS=3, ONLY=transfers, counter or queue, RUNTIME=node (of the clients)
  */
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -17,13 +17,16 @@ import { namesOption, numberOption } from "./options.ts";
 
 const root = join(import.meta.dir, "../..");
 const [rounds, seconds] = [numberOption("ROUNDS", 3), numberOption("SECONDS", 3)];
-const callers = 32;
 /** The number of accounts, and that of client processes. */
-const workloads = [
+const transferLoads = [
   [1000, 1],
   [10, 1],
   [2, 1],
   [2, 4],
+];
+const counterLoads = [
+  [1, 1],
+  [1, 4],
 ];
 const jobCount = 400;
 
@@ -52,7 +55,7 @@ async function startEtcd() {
   throw new Error("etcd has no leader");
 }
 
-async function measure({ kind, clients }, accounts, processes) {
+async function measure({ kind, clients }, callers, accounts, processes) {
   const results = await Promise.all(
     clients.slice(0, processes).map((run) => run(accounts, callers / processes, seconds)),
   );
@@ -65,26 +68,27 @@ async function measure({ kind, clients }, accounts, processes) {
   };
 }
 
-async function transfers(cluster) {
+async function compareWithStm(cluster, title, callers, workloads) {
   const stores = Object.entries({ kvraft: cluster.endpoints, etcd: await startEtcd() }).map(
     ([kind, endpoints]) => ({
       kind,
       clients: [1, 2, 3, 4].map(() => startClient(kind, endpoints)),
     }),
   );
-  for (const store of stores) for (const processes of [4, 1]) await measure(store, 1000, processes);
+  for (const store of stores) for (const processes of [4, 1]) await measure(store, callers, 1000, processes);
   const rows = [];
   for (const [accounts, processes] of workloads) {
     const figures = stores.map(() => []);
     for (let round = 0; round < rounds; round++)
-      for (const [at, store] of stores.entries()) figures[at].push(await measure(store, accounts, processes));
+      for (const [at, store] of stores.entries())
+        figures[at].push(await measure(store, callers, accounts, processes));
     const [rates, p99s, slowest] = ["rate", "p99", "slowest"].map((name) =>
       figures.map((each) => each.map((figure) => figure[name])),
     );
     const cells = [...rates.map(withSpread), ratioWithSpread(...rates), ...p99s.map(withSpread)];
     rows.push([`${accounts}`, `${processes}`, ...cells, Math.max(...slowest[0]).toFixed(0)]);
   }
-  console.log(`Transfers by ${callers} callers on three servers.\n`);
+  console.log(`${title} by ${callers} callers on three servers.\n`);
   const rateHeads = ["kvraft, commits/s", "etcd, commits/s", "kvraft / etcd"];
   printTable(
     ["accounts", "clients", ...rateHeads, "kvraft, p99 ms", "etcd, p99 ms", "kvraft, slowest ms"],
@@ -128,7 +132,10 @@ async function queue(cluster) {
   );
 }
 
+const transfers = (cluster) => compareWithStm(cluster, "Transfers", 32, transferLoads);
+const counter = (cluster) => compareWithStm(cluster, "Changes of one bounded counter", 64, counterLoads);
+
 await runBenchmark(async () => {
-  const [cluster, parts] = [await Cluster.start({ nodes: 3 }), { transfers, queue }];
+  const [cluster, parts] = [await Cluster.start({ nodes: 3 }), { transfers, counter, queue }];
   for (const name of namesOption("ONLY", Object.keys(parts))) await parts[name](cluster);
 });

@@ -1,13 +1,15 @@
+import { compare } from "../../client/writes/comparisons.ts";
+import { operations } from "../../client/writes/operations.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import { defineCommand, usageError } from "../args.ts";
 import type { Call, Client, Context } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
 import { withUndoHint } from "../history/undo-hint.ts";
-import { hintAtSemicolon, tellError } from "../output/messages.ts";
+import { hintAtSemicolon, tellError, tellProblem } from "../output/messages.ts";
 import { decodeArgument, printDone } from "../output/output.ts";
 import { quoteWord } from "../prompt/quoting.ts";
 import { withBriefClient, withClient } from "../with-client.ts";
-import { bytesFlag, prefixFlag } from "./range-flags.ts";
+import { bytesFlag, numberFlag, prefixFlag } from "./range-flags.ts";
 
 export const deleteCommand = defineCommand({
   name: "delete",
@@ -21,6 +23,7 @@ export const deleteCommand = defineCommand({
   keyArguments: Number.POSITIVE_INFINITY,
   flags: [
     { ...prefixFlag, summary: "remove all keys that begin with P" },
+    { name: "if-revision", value: "N", summary: "remove the key only if it was last changed at revision N" },
     { name: "yes", summary: "do not ask before keys are removed" },
   ],
   details: [
@@ -31,8 +34,15 @@ export const deleteCommand = defineCommand({
     "",
     "Several keys are removed one after the other. When a request fails after some keys were deleted, stderr tells how",
     "many, and the exit status is 5.",
+    "",
+    "--if-revision takes one key. If that key is missing or has another revision, nothing is changed, and the status is 1.",
   ].join("\n"),
-  examples: ["kvraft delete greeting", "kvraft delete a b c", "kvraft delete --prefix session/ --yes"],
+  examples: [
+    "kvraft delete greeting",
+    "kvraft delete a b c",
+    "kvraft delete --if-revision 120 greeting",
+    "kvraft delete --prefix session/ --yes",
+  ],
   run: async (context, call): Promise<number> => {
     const { positionals, settings } = call;
     const prefix = bytesFlag(call, "prefix");
@@ -46,11 +56,44 @@ export const deleteCommand = defineCommand({
         deleteCommand,
       );
     const keys = positionals.map((text) => decodeArgument(text, settings.encoding, "key"));
+    const revision = numberFlag(call, "if-revision", deleteCommand);
+    if (revision !== undefined && keys.length !== 1)
+      throw usageError(
+        "--if-revision needs exactly one key; for several keys, use kvraft txn",
+        deleteCommand,
+      );
+    if (revision !== undefined)
+      return withBriefClient(context, settings, (client) =>
+        deleteIf(context, client, call, keys[0]!, revision),
+      );
     return prefix === undefined
       ? withBriefClient(context, settings, (client) => deleteKeys(context, client, call, keys))
       : withClient(context, settings, (client) => deletePrefix(context, client, call, prefix));
   },
 });
+
+async function deleteIf(
+  context: Context,
+  client: Client,
+  call: Call,
+  key: Bytes,
+  revision: number,
+): Promise<number> {
+  const { isTrue } = await client
+    .transaction()
+    .if(compare.modifiedOf(key).is(revision))
+    .then(operations.delete(key));
+  if (!isTrue) {
+    tellProblem(
+      context,
+      "ConditionFalse",
+      `not deleted: the key is missing, or was not last changed at revision ${revision}`,
+    );
+    return exitStatus.negative;
+  }
+  printDone(context, call.settings, context.prompt?.isForPeople === true ? "deleted" : "1", { deleted: 1 });
+  return exitStatus.done;
+}
 
 async function deleteKeys(
   context: Context,

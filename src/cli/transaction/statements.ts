@@ -1,14 +1,16 @@
 import { lifetimeOf } from "../../client/arguments/given-lifetime.ts";
+import { ambiguityOf } from "../../client/writes/ambiguous-conditions.ts";
 import { operations } from "../../client/writes/operations.ts";
 import { type KeyRange, rangeWithin } from "../../kv/key-range.ts";
 import { noLease } from "../../kv/lease/lease-rows.ts";
 import { type Relation, relationBySign, type TxnComparison } from "../../kv/transaction/comparison.ts";
 import type { TxnOperation } from "../../kv/transaction/transaction.ts";
 import type { Bytes } from "../../lib/bytes.ts";
+import { KvraftError } from "../../lib/error.ts";
 import { usageError } from "../args.ts";
 import type { Call, Flag, Syntax } from "../context.ts";
 import { deleteCommand } from "../kv/delete.ts";
-import { incrementCommand, summandOf } from "../kv/increment.ts";
+import { additionIn, counterFlags, incrementCommand, parseInt64, wantedInt64 } from "../kv/increment.ts";
 import { lifetimeFlags, lifetimeIn, parseLeaseId, parseTtl } from "../kv/lifetime-flags.ts";
 import { listCommand } from "../kv/list.ts";
 import { putKeyCommand } from "../kv/put.ts";
@@ -66,24 +68,34 @@ function condition(
   return self;
 }
 
-const numberSubjects = ["created", "modified", "count"] as const;
+const signs = "= | != | < | >";
 
 export const conditions: readonly Condition[] = [
-  condition("value", `(${rangeUsage}) = | != | < | > <value>`, 3, (call, self) => {
-    const { keys, relation, text } = comparisonOf(call, self);
-    return {
-      subject: "value",
-      relation,
-      keys,
-      operand: decodeArgument(text, call.settings.encoding, "value"),
-    };
-  }),
-  ...numberSubjects.map((subject) =>
-    condition(subject, `(${rangeUsage}) = | != | < | > <number>`, 3, (call, self) => {
+  ...(["value", "bytes"] as const).map((name) =>
+    condition(name, `(${rangeUsage}) ${signs} <value>`, 3, (call, self) => {
       const { keys, relation, text } = comparisonOf(call, self);
-      const operand = wholeNumber(text);
-      if (operand !== undefined) return { subject, relation, keys, operand };
-      throw usageError(`${self.name} found ${shown(text)}, wanted a whole number from 0`, self);
+      const operand = decodeArgument(text, call.settings.encoding, "value");
+      const asked = { subject: "value", relation, keys, operand } as const;
+      return name === "value" ? unambiguous(asked) : asked;
+    }),
+  ),
+  condition("number", `(${rangeUsage}) ${signs} <number>`, 3, (call, self) => {
+    const { keys, relation, text } = comparisonOf(call, self);
+    const operand = parseInt64(text);
+    if (operand !== undefined) return { subject: "number", relation, keys, operand };
+    throw usageError(`${self.name} found ${shown(text)}, wanted ${wantedInt64}`, self);
+  }),
+  condition("keys", `--prefix P ${signs} <number>`, 3, (call, self) => {
+    const { keys, relation, text } = comparisonOf(call, self);
+    if (keys instanceof Uint8Array) throw usageError(`${self.name} found a key, but it counts a range`, self);
+    return { subject: "keys", relation, keys, operand: wholeOperand(text, self) };
+  }),
+  ...(["created", "modified", "version", "count"] as const).map((name) =>
+    condition(name, `(${rangeUsage}) ${signs} <number>`, 3, (call, self) => {
+      const { keys, relation, text } = comparisonOf(call, self);
+      const subject = name === "version" ? "count" : name;
+      const asked = { subject, relation, keys, operand: wholeOperand(text, self) } as const;
+      return name === "count" ? unambiguous(asked) : asked;
     }),
   ),
   condition("lease", `(${rangeUsage}) = | != (<id> | 0)`, 3, (call, self) => {
@@ -144,10 +156,7 @@ export const actions: readonly Action[] = [
       ? { type: "delete", key: keys, returnsPrevious: false }
       : { type: "delete-range", range: keys, returnsPrevious: false };
   }),
-  action("increment", "<key> [by]", 2, 1, [], (call, self) => {
-    const [, by] = call.positionals;
-    return { type: "add", key: keyOf(call), by: by === undefined ? 1n : summandOf(by, self) };
-  }),
+  action("increment", "<key> [by]", 2, 1, counterFlags, additionIn),
 ];
 
 function action<Name extends string = never>(
@@ -227,6 +236,18 @@ function comparisonOf(
   const relation = relationBySign.get(sign!);
   if (relation !== undefined) return { keys, relation, text: text! };
   throw usageError(`${self.name} found ${shown(sign!)}, wanted =, !=, < or >`, self);
+}
+
+function wholeOperand(text: string, self: Condition): number {
+  const operand = wholeNumber(text);
+  if (operand !== undefined) return operand;
+  throw usageError(`${self.name} found ${shown(text)}, wanted a whole number from 0`, self);
+}
+
+function unambiguous(comparison: TxnComparison): TxnComparison {
+  const problem = ambiguityOf(comparison, (form) => `"if ${form}"`);
+  if (problem === undefined) return comparison;
+  throw new KvraftError("USAGE", problem);
 }
 
 function shown(text: string): string {

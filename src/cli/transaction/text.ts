@@ -23,10 +23,7 @@ import { parseCommandLine, UsageError } from "../args.ts";
 import { escapeBytes } from "../argument-bytes.ts";
 import type { Call, Settings } from "../context.ts";
 import { splitWords } from "../prompt/quoting.ts";
-import { warningOfCondition } from "./misleading-conditions.ts";
 import { type Statement, statements } from "./statements.ts";
-
-type Warn = (text: string) => void;
 
 const lineFeed = 0x0a;
 const numberSign = 0x23;
@@ -35,13 +32,8 @@ const numberSign = 0x23;
 const allStatements = [...new Set(statements.map(({ name }) => name.split(" ")[0]))].join(", ");
 
 /** Parses a transaction with one statement on each line. Throws a KvraftError with the number of the first invalid line. */
-export function parseText(
-  text: Bytes,
-  settings: Settings,
-  path: string | undefined,
-  warn?: Warn,
-): Transaction {
-  const reader = new TextReader(settings, new TransactionSource(path), warn);
+export function parseText(text: Bytes, settings: Settings, path: string | undefined): Transaction {
+  const reader = new TextReader(settings, new TransactionSource(path));
   let line = 0;
   for (let start = 0; start <= text.length; ) {
     line++;
@@ -86,11 +78,9 @@ interface Level {
 class TextReader {
   readonly #settings: Settings;
   readonly #source: TransactionSource;
-  readonly #warn: Warn | undefined;
   readonly #levels: Level[] = [{ parts: new Parts(1), section: "if" }];
 
-  constructor(settings: Settings, source: TransactionSource, warn: Warn | undefined) {
-    this.#warn = warn;
+  constructor(settings: Settings, source: TransactionSource) {
     this.#settings = settings;
     this.#source = source;
   }
@@ -134,19 +124,15 @@ class TextReader {
     const level = this.#levels.at(-1)!;
     const { parts, section } = level;
     switch (statement.kind) {
-      case "condition": {
+      case "condition":
         if (section !== "if")
           throw this.#source.error(
             line,
             "found if after the first operation, wanted all conditions before it",
           );
         this.#source.countPart(line);
-        const comparison = statement.compare(call);
-        parts.comparisons.push(comparison);
-        const warning = warningOfCondition(comparison);
-        if (warning !== undefined) this.#warn?.(`line ${line}: ${warning}`);
+        parts.comparisons.push(statement.compare(call));
         break;
-      }
       case "action":
         this.#source.countPart(line);
         this.#operationsOf(level).push(statement.operate(call));

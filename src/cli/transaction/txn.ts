@@ -7,10 +7,9 @@ import { usageError } from "../args.ts";
 import type { Call, Command, Context } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
 import { decodedContent, inputBytesMax, readAll } from "../input.ts";
-import { tellProblem, tellWarning } from "../output/messages.ts";
+import { tellProblem } from "../output/messages.ts";
 import { jsonLine } from "../output/output.ts";
 import { withBriefClient, withClient } from "../with-client.ts";
-import { warningOfCondition } from "./misleading-conditions.ts";
 import { printResults } from "./results.ts";
 import { parseText } from "./text.ts";
 
@@ -26,24 +25,24 @@ export const txnCommand: Command = {
     "Reads a transaction from a file, or from stdin. Either all of its changes are made, or none. Its lines:",
     "",
     "  if value KEY = TEXT        a condition; also with !=, < or >",
-    "  if modified KEY = N        also created (both are revisions) and count (the number of versions)",
+    "  if number KEY > N          the value as a whole number of 64 bits; other text fails the transaction",
+    "  if bytes KEY > TEXT        the order of bytes, in which 5 is greater than 10; if value refuses < or > with a number",
+    "  if keys --prefix P < N     the number of keys in a range",
+    "  if modified KEY = N        also created (both are revisions), and version or count (the key's number of versions)",
     "  if lease KEY = ID          0 stands for no lease",
     "  if exists KEY, if missing KEY",
     "  then                       the operations below run if all conditions are true",
     "  else                       the operations below run otherwise",
-    "  get KEY, put KEY VALUE, increment KEY [BY], delete KEY, delete --prefix P, delete --all",
+    "  get KEY, put KEY VALUE, delete KEY, delete --prefix P, delete --all",
     "  put --ttl DURATION --lease ID KEY VALUE, expire KEY DURATION, persist KEY",
+    "  increment KEY [BY]         with --min, --max and --ttl; a sum beyond a bound fails the transaction",
     "  list [PREFIX]              with the flags --start, --end, --limit, --keys and --count of kvraft list",
     "  txn ... end                a transaction inside of this one, with conditions of its own",
     "",
     "Quotes are those of the REPL. In a condition, --prefix P in place of KEY means every key that begins with P. All",
-    "conditions look at the data before the transaction. For a missing key, created, modified and count are 0, and every",
-    "condition on its value is false, also with !=. Lines that begin with # are skipped. In the REPL, type txn, then",
+    "conditions look at the data before the transaction. For a missing key, number, created, modified and version are 0,",
+    "and if value and if bytes are false, also with !=. Lines that begin with # are skipped. In the REPL, type txn, then",
     "the lines, then end.",
-    "",
-    "Values are compared as bytes and not as numbers, so 5 is greater than 10. To test a number, get it first, and then",
-    "write with if value KEY = THAT_VALUE. With --prefix, count is each key's number of versions, and not the",
-    "number of keys.",
     "",
     "Each operation prints what the command with its name prints, and get also prints the key. A program can give the",
     "transaction as JSON, and get the result with -o json. docs/reference/cli.md describes both.",
@@ -95,18 +94,8 @@ async function readTransaction(context: Context, { positionals, settings }: Call
   if (content === undefined)
     throw new KvraftError("NOT_FOUND", `Cannot read ${JSON.stringify(path)}: there is no such file`);
   const text = await decodedContent(content);
-  if (text[endOfBlanks(text, 0)] !== 0x7b)
-    return parseText(text, settings, path, (warning) => tellWarning(context, warning));
+  if (text[endOfBlanks(text, 0)] !== 0x7b) return parseText(text, settings, path);
   eraseComments(text);
   const { parseTransaction } = await import("../../protocols/json/transaction.ts");
-  const transaction = parseTransaction(text, path);
-  for (const warning of new Set(warningsOf(transaction))) tellWarning(context, warning);
-  return transaction;
-}
-
-function warningsOf({ comparisons, ifTrue, ifFalse }: Transaction): string[] {
-  const inner = [...ifTrue, ...ifFalse].flatMap((operation) =>
-    operation.type === "transaction" ? warningsOf(operation.transaction) : [],
-  );
-  return [...comparisons.flatMap((comparison) => warningOfCondition(comparison) ?? []), ...inner];
+  return parseTransaction(text, path);
 }

@@ -1,3 +1,5 @@
+import type { AddOperation } from "../../kv/transaction/add-operation.ts";
+import type { Bytes } from "../../lib/bytes.ts";
 import { shown } from "./given-options.ts";
 
 /**
@@ -20,11 +22,29 @@ export function checkWhole(what: string, given: number, least: number): number {
   );
 }
 
-/** Converts `given` to a signed 64-bit integer. Throws TypeError when this is not possible. */
-export function checkI64(given: bigint | number): bigint {
+/** Converts `given` to a signed 64-bit integer. Throws TypeError when this is not possible. `action` follows "Cannot". */
+export function checkI64(given: bigint | number, action = "add"): bigint {
   const number = typeof given === "number" && Number.isSafeInteger(given) ? BigInt(given) : given;
   if (typeof number === "bigint" && BigInt.asIntN(64, number) === number) return number;
   throw new TypeError(
-    `Cannot add ${shown(given)}: wanted a whole number above -2^53 and below 2^53, or a bigint of 64 bits with its sign`,
+    `Cannot ${action} ${shown(given)}: wanted a whole number above -2^53 and below 2^53, ` +
+      "or a bigint of 64 bits with its sign",
   );
+}
+
+/** The bounds of a counter. An addition whose sum lies beyond them changes nothing, and fails with `ErrOutOfBounds`. */
+export interface CounterBounds {
+  /** The lowest sum that is allowed. */
+  readonly min?: bigint | number | undefined;
+  /** The highest sum that is allowed. */
+  readonly max?: bigint | number | undefined;
+}
+
+/** Throws TypeError if a number is not a 64-bit integer, or if the bounds allow no sum. */
+export function additionOf(key: Bytes, by: bigint | number, bounds: CounterBounds): AddOperation {
+  const min = bounds.min === undefined ? undefined : checkI64(bounds.min, "set min to");
+  const max = bounds.max === undefined ? undefined : checkI64(bounds.max, "set max to");
+  if (min !== undefined && max !== undefined && min > max)
+    throw new TypeError(`Cannot add within the bounds: min is ${min}, which is above the max of ${max}`);
+  return { type: "add", key, by: checkI64(by), min, max };
 }

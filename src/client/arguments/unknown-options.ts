@@ -108,6 +108,7 @@ const login = ["user", "password", "token", "usesCertificate"];
 const noLimit = trap(limitNames, ["limit"], "it deletes the whole range, so give start and end");
 
 const put = knows([...write, ...lives], ...lifetime, ...conditions, ifRevision);
+const counterBounds = trap(/^(min|max|floor|ceiling|limit|bounds?$|cap$)/, [], "use min and max");
 const rangeComesFirst = { ...range, advice: "give prefix, start and end in the first argument" };
 const oneRevision = trap(
   /^(rev(ision)?|atrevision|asof|snapshot|stale|maxagems)$/,
@@ -162,6 +163,7 @@ export const optionsOf = {
     range,
   ),
   put,
+  increment: knows([...put.names, "min", "max"], ...put.traps, counterBounds),
   collectionPut: { ...put, names: new Set([...put.names, "replace"]) },
   modify: knows([...write, ...modifiedLives], ...modifiedLifetime, ...conditions, ifRevision),
   prefix: knows(["openPrefix"]),
@@ -213,7 +215,8 @@ export const optionsOf = {
   touchOperation: knows(lives, ...lifetime, ...conditions),
   deleteOperation: knows(["returnsPrevious"], ...conditions, previous, oneKey),
   addOperation: knows(
-    [],
+    ["min", "max"],
+    counterBounds,
     trap(ttlNames, ["ttlMs", "lease"], "give ttlMs to client.transaction(), or add operations.expire"),
     ...conditions,
   ),

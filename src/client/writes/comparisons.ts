@@ -1,10 +1,11 @@
 import type { TxnComparison as WireComparison } from "../../kv/transaction/comparison.ts";
 import { recognizeCopies } from "../../lib/copies.ts";
 import { bytesOf, type GivenBytes, keepBytes } from "../arguments/given-bytes.ts";
-import { checkWhole } from "../arguments/given-numbers.ts";
+import { checkI64, checkWhole } from "../arguments/given-numbers.ts";
 import { shown } from "../arguments/given-options.ts";
 import { type GivenRange, isRange, keyOf, rangeOf } from "../arguments/given-range.ts";
 import { checkOptions, optionsOf } from "../arguments/unknown-options.ts";
+import { ambiguityOf } from "./ambiguous-conditions.ts";
 
 /** A condition for a transaction's `if`. Create one with `compare`, for example `compare.valueOf("a").is("1")`. */
 export class Comparison {
@@ -32,38 +33,62 @@ export interface Comparable<Operand> {
  * Makes the conditions of a transaction, for example `compare.valueOf("a").is("1")`. With a range instead of a key, every
  * key of the range must fulfil the condition.
  *
- * For a missing key, `createdOf`, `modifiedOf`, `countOf` and `leaseOf` see 0, and each condition on its value is false.
- * A range without keys counts as one missing key.
+ * For a missing key, `numberOf`, `createdOf`, `modifiedOf`, `versionOf` and `leaseOf` see 0, and each condition of `valueOf`
+ * and `bytesOf` is false. A range without keys counts as one missing key.
  */
 export const compare = {
   /** True if the key does not exist, or if the range has no key. */
   missing(keys: GivenBytes | GivenRange): Comparison {
-    return numberOf("created")(keys).is(0);
+    return metadataOf("created")(keys).is(0);
   },
   /** True if the key exists, or if the range has a key. */
   exists(keys: GivenBytes | GivenRange): Comparison {
-    return numberOf("created")(keys).isGreater(0);
+    return metadataOf("created")(keys).isGreater(0);
   },
   /**
-   * Starts a condition on a key's value, as in `compare.valueOf("a").is("1")`. **Values are compared byte by byte, and not
-   * as numbers**, so "5" is greater than "10". To test a number, use `client.transact`.
+   * Starts a condition on a key's value, as in `compare.valueOf("a").is("1")`. `isLess` and `isGreater` throw TypeError for
+   * an operand that looks like a number: use `numberOf` or `bytesOf`.
    */
   valueOf(keys: GivenBytes | GivenRange): Comparable<GivenBytes> {
+    return comparable(keys, (asked, operand) => unambiguous(ofValue(asked, operand)));
+  },
+  /** Compares a key's value byte by byte, so "5" is greater than "10". */
+  bytesOf(keys: GivenBytes | GivenRange): Comparable<GivenBytes> {
+    return comparable(keys, ofValue);
+  },
+  /**
+   * Compares a key's value as a signed 64-bit integer in decimal text, as in `compare.numberOf("stock").isGreater(10)`. For
+   * any other value, the whole transaction fails with the code `ErrNotNumber`.
+   */
+  numberOf(keys: GivenBytes | GivenRange): Comparable<bigint | number> {
     return comparable(keys, (asked, operand) => ({
       ...asked,
-      subject: "value",
-      operand: bytesOf(keepBytes("value", operand)),
+      subject: "number",
+      operand: checkI64(operand, "compare with"),
+    }));
+  },
+  /** Compares the number of keys in a range, as in `compare.keysOf({ prefix: "slots/" }).isLess(3)`. */
+  keysOf(range: GivenRange): Comparable<number> {
+    const keys = rangeOf(range);
+    return comparable(range, ({ relation }, operand) => ({
+      subject: "keys",
+      relation,
+      keys,
+      operand: checkWhole("the number of keys", operand, 0),
     }));
   },
   /** Compares the revision at which the key was created. */
-  createdOf: numberOf("created"),
+  createdOf: metadataOf("created"),
   /** Compares the revision at which the key was last changed. */
-  modifiedOf: numberOf("modified"),
-  /**
-   * Compares the number of writes to the key since it was created. **For a range, that is each key's number of versions,
-   * and not the number of keys.** To count keys, use `tx.count` in `client.transact`.
-   */
-  countOf: numberOf("count"),
+  modifiedOf: metadataOf("modified"),
+  /** Compares a key's number of versions, which is the number of writes to the key since it was created. */
+  versionOf: metadataOf("count"),
+  /** Does the same as `versionOf`, but throws TypeError where it could be mistaken for `keysOf`. */
+  countOf(keys: GivenBytes | GivenRange): Comparable<number> {
+    return comparable(keys, (asked, operand) =>
+      unambiguous({ ...asked, subject: "count", operand: checkWhole("count", operand, 0) }),
+    );
+  },
   /** Compares the id of the key's lease: 16 hexadecimal digits, or 0 for a key without a lease. */
   leaseOf(keys: GivenBytes | GivenRange): Comparable<string | 0> {
     return comparable(keys, (asked, operand) => ({
@@ -76,7 +101,17 @@ export const compare = {
 
 type Asked = Pick<WireComparison, "keys" | "relation">;
 
-function numberOf(subject: "created" | "modified" | "count") {
+function ofValue(asked: Asked, operand: GivenBytes): WireComparison {
+  return { ...asked, subject: "value", operand: bytesOf(keepBytes("value", operand)) };
+}
+
+function unambiguous(comparison: WireComparison): WireComparison {
+  const problem = ambiguityOf(comparison, (form) => `compare.${form}Of`);
+  if (problem === undefined) return comparison;
+  throw new TypeError(`Cannot make the condition: ${problem}`);
+}
+
+function metadataOf(subject: "created" | "modified" | "count") {
   return (keys: GivenBytes | GivenRange): Comparable<number> =>
     comparable(keys, (asked, operand) => ({ ...asked, subject, operand: checkWhole(subject, operand, 0) }));
 }

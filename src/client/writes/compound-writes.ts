@@ -11,11 +11,11 @@ import {
   lifetimeOr,
   type PutLifetime,
 } from "../arguments/given-lifetime.ts";
-import { checkI64, checkWhole } from "../arguments/given-numbers.ts";
+import { additionOf, checkWhole } from "../arguments/given-numbers.ts";
 import { shown } from "../arguments/given-options.ts";
 import { keyOf } from "../arguments/given-range.ts";
 import { checkOptions, optionsOf } from "../arguments/unknown-options.ts";
-import type { PutOptions, WriteOptions } from "../call-options.ts";
+import type { IncrementOptions, PutOptions, WriteOptions } from "../call-options.ts";
 import { changeOf, type SendChange } from "./change.ts";
 
 /** A change of one key, as a part of a batch. */
@@ -90,8 +90,8 @@ export class CompoundWrites {
     return this.#putIf({ subject: "modified", relation: "equal", keys: keyOf(key), operand }, value, options);
   }
 
-  async increment(key: GivenBytes, by: bigint | number, options: WriteOptions): Promise<bigint> {
-    const add = { type: "add", key: keyOf(key), by: checkI64(by) } as const;
+  async increment(key: GivenBytes, by: bigint | number, options: IncrementOptions): Promise<bigint> {
+    const add = additionOf(keyOf(key), by, options);
     return this.#send("increment", changeOf(transactionOf([], [add])), readSum, options);
   }
 

@@ -2,7 +2,7 @@ import type { OperationResult, Row } from "../../kv/transaction/transaction-resu
 import { type Bytes, copyBytes, emptyBytes } from "../../lib/bytes.ts";
 import { bytesOf, type GivenBytes, keepBytes } from "../arguments/given-bytes.ts";
 import { checkTtl, type GivenLifetime, lifetimeOf } from "../arguments/given-lifetime.ts";
-import { checkI64, checkLimit } from "../arguments/given-numbers.ts";
+import { additionOf, type CounterBounds, checkLimit } from "../arguments/given-numbers.ts";
 import { type GivenRange, isRange, keyOf, rangeOf, rangeToDelete } from "../arguments/given-range.ts";
 import { checkOptions, optionsOf } from "../arguments/unknown-options.ts";
 import { type FoundRecord, RecordOfKey, ScannedRecord } from "../reads/scanned-record.ts";
@@ -78,12 +78,12 @@ export const operations = {
 
   /**
    * Adds `by` to a key's value, a signed 64-bit integer stored as decimal text. A missing key counts as 0. The result is
-   * the sum. When the value is not a number, the whole transaction fails with the code `ErrNotNumber`; when the sum is
-   * too large, with `ErrOverflow`.
+   * the sum. The whole transaction fails with the code `ErrOutOfBounds` if the sum would be below `min` or above `max`,
+   * with `ErrNotNumber` if the value is not a number, and with `ErrOverflow` if the sum does not fit.
    */
-  add(key: GivenBytes, by: bigint | number = 1, noOptions?: undefined): Operation<bigint> {
-    checkOptions("add", noOptions, optionsOf.addOperation);
-    return new Operation({ type: "add", key: keyOf(key), by: checkI64(by) }, ({ sum }) => sum!);
+  add(key: GivenBytes, by: bigint | number = 1, bounds: CounterBounds = {}): Operation<bigint> {
+    checkOptions("add", bounds, optionsOf.addOperation);
+    return new Operation(additionOf(keyOf(key), by, bounds ?? {}), ({ sum }) => sum!);
   },
 
   /**

@@ -18,10 +18,11 @@ export function prefixedTransaction(transaction: Transaction, prefix: Bytes): Tr
   };
   return {
     ...transaction,
-    comparisons: transaction.comparisons.map((each) => ({
-      ...each,
-      keys: each.keys instanceof Uint8Array ? keyOf(each.keys) : rangeOf(each.keys),
-    })),
+    comparisons: transaction.comparisons.map((each) =>
+      each.subject === "keys" || !(each.keys instanceof Uint8Array)
+        ? { ...each, keys: rangeOf(each.keys as KeyRange) }
+        : { ...each, keys: keyOf(each.keys) },
+    ),
     ifTrue: transaction.ifTrue.map(operationOf),
     ifFalse: transaction.ifFalse.map(operationOf),
   };

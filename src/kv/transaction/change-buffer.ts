@@ -81,6 +81,7 @@ export class ChangeBuffer {
   readonly #changes: BufferedChange[] = [];
   readonly #undo: (Undo | "clearance")[] = [];
   #readBytes = 0;
+  #headBytes = 0;
   #changesMade = 0;
   #lastPlace = 0;
 
@@ -89,9 +90,14 @@ export class ChangeBuffer {
     this.#owner = owner;
   }
 
-  /** Bytes of the values of the keys that were read from the store. They count for a limit, also if only a head was read. */
+  /** Bytes of the values of the keys that were read from the store. They count also if only a head was read. */
   get readBytes(): number {
     return this.#readBytes;
+  }
+
+  /** The part of `readBytes` that belongs to keys of which only a head was read. */
+  get headBytes(): number {
+    return this.#headBytes;
   }
 
   get(key: Bytes): Bytes | undefined {
@@ -214,6 +220,7 @@ export class ChangeBuffer {
         return false;
       if (!filter!(row)) return false;
       this.#readBytes += row.valueBytes;
+      this.#headBytes += row.valueBytes;
       return true;
     };
     const { stored, mayHaveOverdue } = this.#owner;
@@ -278,7 +285,9 @@ export class ChangeBuffer {
 
   #readStored<Part extends keyof Parts>(key: Bytes, part: Part): Parts[Part] | undefined {
     const found = this.#owner.isOverdue(key) ? undefined : this.#owner.stored.get(key, part);
-    if (found !== undefined) this.#readBytes += valueBytesOf(found);
+    const bytes = found === undefined ? 0 : valueBytesOf(found);
+    this.#readBytes += bytes;
+    if (part !== "record") this.#headBytes += bytes;
     return found;
   }
 

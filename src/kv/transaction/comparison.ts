@@ -3,14 +3,17 @@
  * (the operand).
  *
  *     comparison := subject u8, relation u8, scope u8, key bytes | range, operand
- *     subject    = value 1 | created 2 | modified 3 | count 4 | lease 5
+ *     subject    = value 1 | created 2 | modified 3 | count 4 | lease 5 | number 6 | keys 7
  *     relation   = equal 1 | not equal 2 | less 3 | greater 4
  *     scope      = key 1 | range 2
- *     operand    = bytes for a value, a varint for a number, an id for a lease
+ *     operand    = bytes for a value, an id for a lease, an i64 for a number, and otherwise a varint
  *
  * `created` and `modified` are the revisions at which the key was created and last written. `count` is its number of
  * versions. For a missing key, all three are 0, and a comparison of its value is always false. A range without keys gives
  * the same result as one missing key.
+ *
+ * `number` reads a value as a signed 64-bit decimal number, and a missing key as 0. `keys` is the number of keys in a range,
+ * and has no other scope. Both need feature level 9.
  *
  * Example: 02 01 01 01 61 00 tests that `created` of the key "a" equals 0, that is, that "a" does not exist.
  */
@@ -18,8 +21,10 @@
 import type { StoreRecord } from "../../leveldb/record.ts";
 import { type Bytes, compareBytes } from "../../lib/bytes.ts";
 import { type ByteReader, type ByteWriter, DecodeError } from "../../lib/codec.ts";
+import { type FeatureLevel, historyLevel, numbersLevel } from "../feature-level.ts";
 import { checkRange, decodeRange, encodeRange, type KeyRange } from "../key-range.ts";
 import { noLease } from "../lease/lease-rows.ts";
+import { numberIn } from "./decimal-number.ts";
 
 export type Relation = "equal" | "not-equal" | "less" | "greater";
 
@@ -41,7 +46,7 @@ export interface ValueComparison extends Compared {
   readonly operand: Bytes;
 }
 
-export interface NumberComparison extends Compared {
+export interface MetadataComparison extends Compared {
   readonly subject: "created" | "modified" | "count";
   readonly operand: number;
 }
@@ -52,7 +57,20 @@ export interface LeaseComparison extends Compared {
   readonly operand: string;
 }
 
-export type TxnComparison = ValueComparison | NumberComparison | LeaseComparison;
+export interface NumberComparison extends Compared {
+  readonly subject: "number";
+  readonly operand: bigint;
+}
+
+export interface KeyCountComparison extends Compared {
+  readonly subject: "keys";
+  readonly keys: KeyRange;
+  readonly operand: number;
+}
+
+/** A comparison that each of its keys must fulfil. */
+export type RecordComparison = ValueComparison | MetadataComparison | LeaseComparison | NumberComparison;
+export type TxnComparison = RecordComparison | KeyCountComparison;
 type Subject = TxnComparison["subject"];
 
 const subjects: readonly (Subject | undefined)[] = [
@@ -62,9 +80,15 @@ const subjects: readonly (Subject | undefined)[] = [
   "modified",
   "count",
   "lease",
+  "number",
+  "keys",
 ];
 const relations: readonly (Relation | undefined)[] = [undefined, "equal", "not-equal", "less", "greater"];
 const [keyScope, rangeScope] = [1, 2];
+
+export function levelOfSubject(subject: Subject): FeatureLevel {
+  return subject === "number" || subject === "keys" ? numbersLevel : historyLevel;
+}
 
 export function encodeComparison(writer: ByteWriter, comparison: TxnComparison): void {
   const { subject, relation, keys } = comparison;
@@ -79,30 +103,37 @@ export function encodeComparison(writer: ByteWriter, comparison: TxnComparison):
   }
   if (comparison.subject === "value") writer.bytes(comparison.operand);
   else if (comparison.subject === "lease") writer.id(comparison.operand);
+  else if (comparison.subject === "number") writer.i64(comparison.operand);
   else writer.varint(comparison.operand);
 }
 
 export function decodeComparison(reader: ByteReader): TxnComparison {
   const subject = decodeSubject(reader);
   const relation = decodeRelation(reader);
-  const keys = decodeScope(reader) === keyScope ? reader.bytes() : decodeRange(reader);
+  const keys = decodeScope(reader, subject) === keyScope ? reader.bytes() : decodeRange(reader);
+  if (subject === "keys") return { subject, relation, keys: keys as KeyRange, operand: reader.varint() };
+  if (subject === "number") return { subject, relation, keys, operand: reader.i64() };
   if (subject === "value") return { subject, relation, keys, operand: reader.bytes() };
   if (subject === "lease") return { subject, relation, keys, operand: reader.id() };
   return { subject, relation, keys, operand: reader.varint() };
 }
 
-/** Checks an encoded comparison. Throws the same errors as `decodeComparison`, but creates no objects. */
-export function checkComparison(reader: ByteReader): void {
+/**
+ * Checks an encoded comparison, and returns the feature level that it needs. Throws the same errors as `decodeComparison`,
+ * but creates no objects.
+ */
+export function checkComparison(reader: ByteReader): FeatureLevel {
   const subject = decodeSubject(reader);
   decodeRelation(reader);
-  if (decodeScope(reader) === keyScope) reader.skip();
+  if (decodeScope(reader, subject) === keyScope) reader.skip();
   else checkRange(reader);
   if (subject === "value") reader.skip();
-  else if (subject === "lease") checkId(reader);
+  else if (subject === "lease" || subject === "number") checkEightBytes(reader);
   else reader.varint();
+  return levelOfSubject(subject);
 }
 
-function checkId(reader: ByteReader): void {
+function checkEightBytes(reader: ByteReader): void {
   reader.u32();
   reader.u32();
 }
@@ -111,7 +142,16 @@ function checkId(reader: ByteReader): void {
  * Returns whether a comparison is true for one key. `record` has at least the subject of the comparison, and is undefined
  * when there is no such key.
  */
-export function isTrueFor(comparison: TxnComparison, record: Partial<StoreRecord> | undefined): boolean {
+export function isTrueFor(
+  comparison: RecordComparison,
+  record: Partial<StoreRecord> | undefined,
+): boolean | "ErrNotNumber" {
+  if (comparison.subject === "number") {
+    const number = numberIn(record?.value);
+    return number === undefined
+      ? "ErrNotNumber"
+      : isRelated(comparison.relation, Number(number - comparison.operand));
+  }
   if (comparison.subject === "value") return isValueTrue(comparison, record?.value);
   if (comparison.subject === "lease") {
     const lease = record?.lease ?? noLease;
@@ -136,7 +176,7 @@ function isValueTrue(
  * Whether `relation` holds between two values. `order` is the result of comparing them: negative if the first is less than
  * the second, 0 if they are equal, and positive if the first is greater.
  */
-function isRelated(relation: Relation, order: number): boolean {
+export function isRelated(relation: Relation, order: number): boolean {
   switch (relation) {
     case "equal":
       return order === 0;
@@ -163,9 +203,9 @@ function decodeRelation(reader: ByteReader): Relation {
   return relation;
 }
 
-function decodeScope(reader: ByteReader): number {
+function decodeScope(reader: ByteReader, subject: Subject): number {
   const scope = reader.u8();
-  if (scope !== keyScope && scope !== rangeScope)
+  if (scope !== rangeScope && (scope !== keyScope || subject === "keys"))
     throw new DecodeError(`a comparison has the unknown scope ${scope}`);
   return scope;
 }

@@ -1,4 +1,5 @@
 import { type Bytes, toUtf8 } from "../../lib/bytes.ts";
+import type { AddOperation } from "./add-operation.ts";
 
 /** The maximum length of a signed 64-bit number as text: "-9223372036854775808" has 20 characters. */
 const digitsMax = 20;
@@ -10,15 +11,18 @@ const decimal = /^(0|-?[1-9][0-9]*)$/;
  */
 export function addToNumber(
   value: Bytes | undefined,
-  by: bigint,
-): { readonly number: bigint; readonly text: Bytes } | "ErrNotNumber" | "ErrOverflow" {
-  const present = value === undefined ? 0n : numberIn(value);
+  { by, min, max }: AddOperation,
+): { readonly number: bigint; readonly text: Bytes } | "ErrNotNumber" | "ErrOutOfBounds" | "ErrOverflow" {
+  const present = numberIn(value);
   if (present === undefined) return "ErrNotNumber";
   const number = present + by;
+  if ((min !== undefined && number < min) || (max !== undefined && number > max)) return "ErrOutOfBounds";
   return isI64(number) ? { number, text: toUtf8(`${number}`) } : "ErrOverflow";
 }
 
-function numberIn(value: Bytes): bigint | undefined {
+/** Returns 0 for a missing value, and undefined for a value that is no signed 64-bit decimal number. */
+export function numberIn(value: Bytes | undefined): bigint | undefined {
+  if (value === undefined) return 0n;
   if (value.length > digitsMax) return undefined;
   const text = String.fromCharCode(...value);
   if (!decimal.test(text)) return undefined;

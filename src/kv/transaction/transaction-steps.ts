@@ -3,7 +3,7 @@ import { type Bytes, emptyBytes } from "../../lib/bytes.ts";
 import { ByteReader, ByteWriter } from "../../lib/codec.ts";
 import { type Steps, stepBytes } from "../execution.ts";
 import type { Overdue } from "../expiry/overdue.ts";
-import { wideLevel } from "../feature-level.ts";
+import { numbersLevel, wideLevel } from "../feature-level.ts";
 import { isInRange, type KeyRange } from "../key-range.ts";
 import { encodeKeyRecord, type KeyRecord } from "../key-record.ts";
 import { userKey } from "../keys.ts";
@@ -25,7 +25,7 @@ import {
 import type { AtSequence } from "../state-store.ts";
 import type { RowFilter } from "../store-walk.ts";
 import { type BufferOwner, ChangeBuffer, valueBytesOf } from "./change-buffer.ts";
-import { isTrueFor, type TxnComparison } from "./comparison.ts";
+import { isRelated, isTrueFor, type KeyCountComparison, type RecordComparison } from "./comparison.ts";
 import { addToNumber } from "./decimal-number.ts";
 import { LeaseChanges, type LeaseLimits } from "./lease-changes.ts";
 import type { PutExpiry } from "./put-operation.ts";
@@ -68,6 +68,7 @@ const shortBytes = 1024;
 
 const comparedParts = {
   value: "record",
+  number: "record",
   created: "wholeHead",
   count: "wholeHead",
   modified: "head",
@@ -142,6 +143,11 @@ export class TransactionSteps {
     return this.buffer.readBytes + this.#before.readBytes + this.#pastBytes;
   }
 
+  /** The part of `readBytes` that counts towards `readBytesMax`. */
+  get #chargedBytes(): number {
+    return this.readBytes - (this.#state.featureLevel >= numbersLevel ? this.#before.headBytes : 0);
+  }
+
   /** What it has spent of `effortMax` so far. */
   get effort(): number {
     return this.#effort;
@@ -184,7 +190,14 @@ export class TransactionSteps {
     const { payload, buffer } = this;
     const { comparisons } = transaction;
     let isTrue = true;
-    for (let at = 0; isTrue && at < comparisons.length; at++) isTrue = yield* this.#isTrue(comparisons[at]!);
+    for (let at = 0; isTrue && at < comparisons.length; at++) {
+      const comparison = comparisons[at]!;
+      const answer = yield* comparison.subject === "keys"
+        ? this.#hasKeys(comparison)
+        : this.#isTrue(comparison);
+      if (typeof answer === "string") return answer;
+      isTrue = answer;
+    }
     payload.u8(isTrue ? 1 : 0);
     for (const operation of isTrue ? transaction.ifTrue : transaction.ifFalse) {
       const mark = buffer.mark;
@@ -204,7 +217,20 @@ export class TransactionSteps {
     return "OK";
   }
 
-  *#isTrue(comparison: TxnComparison): Steps<boolean> {
+  /** Stops at the first key beyond the operand, because further keys cannot change the answer. */
+  *#hasKeys({ keys, relation, operand }: KeyCountComparison): Steps<boolean> {
+    let count = 0;
+    yield;
+    for (const key of this.#before.keysIn(keys)) {
+      yield;
+      if (key === undefined) continue;
+      this.#visit();
+      if (++count > operand) break;
+    }
+    return isRelated(relation, count - operand);
+  }
+
+  *#isTrue(comparison: RecordComparison): Steps<boolean | "ErrNotNumber"> {
     const { keys } = comparison;
     const before = this.#before;
     const part = comparedParts[comparison.subject];
@@ -216,7 +242,7 @@ export class TransactionSteps {
     }
     let isEmpty = true;
     const holds: RowFilter = (row) => {
-      if (!isTrueFor(comparison, row)) return false;
+      if (isTrueFor(comparison, row) !== true) return false;
       this.#visit();
       isEmpty = false;
       return true;
@@ -227,7 +253,8 @@ export class TransactionSteps {
       this.#visit();
       isEmpty = false;
       while (!this.#load(key, part, before)) yield;
-      if (!isTrueFor(comparison, before.getPart(key, part))) return false;
+      const answer = isTrueFor(comparison, before.getPart(key, part));
+      if (answer !== true) return answer;
     }
     return !isEmpty || isTrueFor(comparison, undefined);
   }
@@ -366,11 +393,14 @@ export class TransactionSteps {
     return "OK";
   }
 
-  #add({ key, by }: AddOperation): Status {
-    const sum = addToNumber(this.buffer.get(key), by);
+  #add(operation: AddOperation): Status {
+    const { key, ttlMs } = operation;
+    const sum = addToNumber(this.buffer.get(key), operation);
     if (typeof sum === "string") return sum;
     this.payload.i64(sum.number);
-    return this.#set(key, sum.text, "keep", "keep");
+    const getsTtl =
+      ttlMs !== undefined && this.#leaseOf(key) === undefined && this.#expiresOf(key, "keep") === undefined;
+    return this.#set(key, sum.text, "keep", getsTtl ? { ttlMs } : "keep");
   }
 
   *#range({ range, reads, limit }: RangeOperation): Steps<Status> {
@@ -519,7 +549,7 @@ export class TransactionSteps {
    * keys, or has read more than `readBytesMax` bytes of values.
    */
   #visit(): void {
-    if (++this.#visitedKeys > visitedKeysMax || this.readBytes > readBytesMax)
+    if (++this.#visitedKeys > visitedKeysMax || this.#chargedBytes > readBytesMax)
       throw new TransactionLimitExceeded();
   }
 
@@ -527,7 +557,7 @@ export class TransactionSteps {
   #scan(cleared?: Bytes): void {
     this.#clearedBytes += cleared?.length ?? 0;
     const isTooMuch = ++this.#scannedKeys > scannedKeysMax || this.#clearedBytes > clearedBytesMax;
-    if (isTooMuch || this.readBytes > readBytesMax) throw new TransactionLimitExceeded();
+    if (isTooMuch || this.#chargedBytes > readBytesMax) throw new TransactionLimitExceeded();
   }
 
   #spend(effort: number): void {

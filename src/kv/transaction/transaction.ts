@@ -8,18 +8,19 @@
  *                  | put 3, put (put-operation.ts)
  *                  | delete 4, flags u8 (1: returnsPrevious), key bytes
  *                  | delete-range 5, flags u8 (1: returnsPrevious), range
- *                  | add 6, key bytes, by i64
+ *                  | add 6, add (add-operation.ts)
  *                  | transaction 7, transaction
  *                  | grant 8, lease id, ttlMs varint
  *                  | revoke 9, lease id
  *                  | query 10, query (../query.ts)
  *                  | clear 11, flags u8 (1: returnsPrevious), range
+ *                  | bounded-add 12, bounded-add (add-operation.ts)
  *
  * The number after an operation's name is its type byte. A transaction's `flags` is 1 if it continues after a failed
  * operation, and 0 if the first failure aborts it.
  *
  * Grants, revocations, and puts with a lease or an expiry need feature level 3. Queries, clears and puts that pin their key
- * need level 5.
+ * need level 5. Bounded additions, and comparisons of numbers and of the number of keys, need level 9.
  *
  * Example, put "a" = "b" without a comparison: 00 00 01 03 00 01 61 01 62 00.
  */
@@ -28,12 +29,19 @@ import { unreachable } from "../../lib/assert.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import { type ByteReader, type ByteWriter, DecodeError } from "../../lib/codec.ts";
 import type { FeatureLevel } from "../feature-level.ts";
-import { historyLevel, leaseLevel, wideLevel } from "../feature-level.ts";
+import { historyLevel, leaseLevel, numbersLevel, wideLevel } from "../feature-level.ts";
 import { checkRange, decodeRange, encodeRange, type KeyRange } from "../key-range.ts";
 import { decodeTtl, noLease } from "../lease/lease-rows.ts";
 import { decodeQuery, encodeQuery, type Query } from "../query.ts";
 import { transactionDepthMax, transactionPartsMax } from "../state-limits.ts";
-import { checkComparison, decodeComparison, encodeComparison, type TxnComparison } from "./comparison.ts";
+import { type AddOperation, decodeBoundedAdd, encodeAddOperation, isPlainAdd } from "./add-operation.ts";
+import {
+  checkComparison,
+  decodeComparison,
+  encodeComparison,
+  levelOfSubject,
+  type TxnComparison,
+} from "./comparison.ts";
 import {
   checkPutOperation,
   decodePutOperation,
@@ -67,7 +75,7 @@ export interface RangeOperation {
   readonly limit: number;
 }
 
-export type { PutOperation };
+export type { AddOperation, PutOperation };
 
 export interface DeleteOperation {
   readonly type: "delete";
@@ -89,16 +97,6 @@ export interface DeleteRangeOperation {
   readonly type: "delete-range" | "clear";
   readonly range: KeyRange;
   readonly returnsPrevious: boolean;
-}
-
-/**
- * Adds `by` to the value of `key`, which must be a signed 64-bit integer in decimal text. A missing key counts as 0. The
- * key keeps its lease and expiry.
- */
-export interface AddOperation {
-  readonly type: "add";
-  readonly key: Bytes;
-  readonly by: bigint;
 }
 
 /** Creates a lease. Fails with ErrLeaseExists or ErrLeaseLimit. A grant alone does not increase the revision. */
@@ -135,7 +133,7 @@ export type TxnOperation =
   | RevokeOperation
   | NestedTransaction;
 
-type OperationType = TxnOperation["type"];
+type OperationType = TxnOperation["type"] | "bounded-add";
 
 /** The types of operations. The position of a type in this list is its number in an encoded transaction. */
 const types: readonly (OperationType | undefined)[] = [
@@ -151,6 +149,7 @@ const types: readonly (OperationType | undefined)[] = [
   "revoke",
   "query",
   "clear",
+  "bounded-add",
 ];
 const reads = ["records", "keys", "count"] as const;
 const returnsPreviousFlag = 1;
@@ -193,9 +192,10 @@ function onlyReads(operation: TxnOperation): boolean {
     : type === "get" || type === "range" || type === "query";
 }
 
-/** Returns the lowest feature level that has all operations of both branches. */
-export function levelOfTransaction({ ifTrue, ifFalse }: Transaction): FeatureLevel {
+/** Returns the lowest feature level that has all comparisons, and all operations of both branches. */
+export function levelOfTransaction({ comparisons, ifTrue, ifFalse }: Transaction): FeatureLevel {
   let level = historyLevel;
+  for (const { subject } of comparisons) level = Math.max(level, levelOfSubject(subject));
   for (const operation of ifTrue) level = Math.max(level, levelOfOperation(operation));
   for (const operation of ifFalse) level = Math.max(level, levelOfOperation(operation));
   return level;
@@ -217,8 +217,9 @@ function levelOfOperation(operation: TxnOperation): FeatureLevel {
     case "range":
     case "delete":
     case "delete-range":
-    case "add":
       return historyLevel;
+    case "add":
+      return isPlainAdd(operation) ? historyLevel : numbersLevel;
     default:
       return unreachable(operation);
   }
@@ -231,7 +232,7 @@ function levelOfOperation(operation: TxnOperation): FeatureLevel {
 export function checkTransaction(reader: ByteReader, size = new Size()): number {
   size.enter();
   decodeFlags(reader, 1);
-  for (let count = size.take(reader.varint()); count > 0; count--) checkComparison(reader);
+  for (let count = size.take(reader.varint()); count > 0; count--) size.need(checkComparison(reader));
   for (let branch = 0; branch < 2; branch++)
     for (let count = size.take(reader.varint()); count > 0; count--) checkOperation(reader, size);
   size.leave();
@@ -243,10 +244,14 @@ export function checkTransaction(reader: ByteReader, size = new Size()): number 
  * exceeds its limit. The limits are needed because decoding blocks the event loop.
  */
 class Size {
-  /** The feature level that the operations need which `checkTransaction` has seen. */
+  /** The feature level that the parts need which `checkTransaction` has seen. */
   level = historyLevel;
   #parts = transactionPartsMax;
   #depth = transactionDepthMax;
+
+  need(level: FeatureLevel): void {
+    this.level = Math.max(this.level, level);
+  }
 
   take(count: number): number {
     this.#parts -= count;
@@ -266,7 +271,9 @@ class Size {
 }
 
 function encodeOperation(writer: ByteWriter, operation: TxnOperation): void {
-  writer.u8(types.indexOf(operation.type));
+  writer.u8(
+    types.indexOf(operation.type === "add" && !isPlainAdd(operation) ? "bounded-add" : operation.type),
+  );
   switch (operation.type) {
     case "get":
       return writer.bytes(operation.key);
@@ -291,8 +298,7 @@ function encodeOperation(writer: ByteWriter, operation: TxnOperation): void {
       writer.u8(operation.returnsPrevious ? 1 : 0);
       return encodeRange(writer, operation.range);
     case "add":
-      writer.bytes(operation.key);
-      return writer.i64(operation.by);
+      return encodeAddOperation(writer, operation);
     case "transaction":
       return encodeTransaction(writer, operation.transaction);
     default:
@@ -337,6 +343,8 @@ function decodeOperation(reader: ByteReader, size: Size): TxnOperation {
       };
     case "add":
       return { type, key: reader.bytes(), by: reader.i64() };
+    case "bounded-add":
+      return decodeBoundedAdd(reader);
     case "transaction":
       return { type, transaction: decodeTransaction(reader, size) };
     default:
@@ -356,24 +364,21 @@ function checkOperation(reader: ByteReader, size: Size): void {
       reader.varint();
       return;
     case "put":
-      size.level = Math.max(size.level, checkPutOperation(reader));
-      return;
+      return size.need(checkPutOperation(reader));
     case "grant":
     case "revoke":
       decodeLeaseOperation(type, reader);
-      size.level = Math.max(size.level, leaseLevel);
-      return;
+      return size.need(leaseLevel);
     case "delete":
       decodeFlags(reader, returnsPreviousFlag);
       reader.skip();
       return;
     case "query":
       decodeQuery(reader);
-      size.level = wideLevel;
-      return;
+      return size.need(wideLevel);
     case "clear":
     case "delete-range":
-      if (type === "clear") size.level = wideLevel;
+      if (type === "clear") size.need(wideLevel);
       decodeFlags(reader, returnsPreviousFlag);
       return checkRange(reader);
     case "add":
@@ -381,6 +386,9 @@ function checkOperation(reader: ByteReader, size: Size): void {
       reader.u32();
       reader.u32();
       return;
+    case "bounded-add":
+      decodeBoundedAdd(reader);
+      return size.need(numbersLevel);
     case "transaction":
       checkTransaction(reader, size);
       return;

@@ -1,6 +1,7 @@
 /** The conditions and operations of a transaction in JSON: the schema of each, and what it means. */
 import { type Static, type TObject, type TProperties, type TSchema, Type } from "@sinclair/typebox";
 import { lifetimeOf } from "../../client/arguments/given-lifetime.ts";
+import { ambiguityOf } from "../../client/writes/ambiguous-conditions.ts";
 import { operations as ofLibrary } from "../../client/writes/operations.ts";
 import { durationPattern } from "../../config/units.ts";
 import { type KeyRange, rangeWithin } from "../../kv/key-range.ts";
@@ -64,7 +65,7 @@ const durationOrKeep = Type.String({
   pattern: `^(keep|${durationPattern})$`,
   description: `keep, or ${wantedTtl}`,
 });
-const summand = Type.Integer({ format: "int64", description: "a whole number of 64 bits" });
+const int64 = Type.Integer({ format: "int64", description: "a whole number of 64 bits" });
 const operator = oneOf(...relationBySign.keys());
 const key = givenBytes("key");
 const range = { ...givenBytes("prefix"), ...givenBytes("start"), ...givenBytes("end") };
@@ -74,25 +75,68 @@ function compared(sign: string, given: GivenFields): Pick<TxnComparison, "relati
   return { relation: relationBySign.get(sign)!, keys: keysOf(given) };
 }
 
+function unambiguous(comparison: TxnComparison): TxnComparison {
+  const problem = ambiguityOf(comparison, (form) => `the type "${form}"`);
+  if (problem === undefined) return comparison;
+  throw mistake(problem);
+}
+
+const metadata = {
+  created: "Compares the revision at which the key was created.",
+  modified: "Compares the revision at which the key was last changed.",
+  version: "Compares each key's number of versions.",
+  count: "The same as version, but refused where it could be mistaken for the number of keys.",
+};
+
 export const jsonConditions: readonly JsonStatement<TxnComparison>[] = [
-  statement(
-    "value",
-    { ...keys, operator, ...givenBytes("operand") },
-    ({ operator }, given): TxnComparison => {
-      return { subject: "value", ...compared(operator, given), operand: needed(given, "operand") };
-    },
-    "Compares the value byte by byte, and not as a number: 5 is greater than 10.",
-  ),
-  ...(["created", "modified", "count"] as const).map((subject) =>
+  ...(["value", "bytes"] as const).map((type) =>
     statement(
-      subject,
+      type,
+      { ...keys, operator, ...givenBytes("operand") },
+      ({ operator }, given): TxnComparison => {
+        const asked = {
+          subject: "value",
+          ...compared(operator, given),
+          operand: needed(given, "operand"),
+        } as const;
+        return type === "value" ? unambiguous(asked) : asked;
+      },
+      type === "value"
+        ? "Compares the value. With < or >, an operand that looks like a number is refused: use number or bytes."
+        : "Compares the value byte by byte, so 5 is greater than 10.",
+    ),
+  ),
+  statement(
+    "number",
+    { ...keys, operator, operand: int64 },
+    ({ operator }, given): TxnComparison => {
+      return { subject: "number", ...compared(operator, given), operand: int64Of(given, "operand")! };
+    },
+    "Compares the value as a whole number of 64 bits. A missing key is 0, and other text fails the transaction.",
+  ),
+  statement(
+    "keys",
+    { ...range, operator, operand: whole(0) },
+    ({ operator, operand }, given): TxnComparison => {
+      const keys = rangeOf(given);
+      if (keys === undefined) throw mistake('if keys needs the field "prefix", "start" or "end"');
+      return { subject: "keys", relation: relationBySign.get(operator)!, keys, operand };
+    },
+    "Compares the number of keys in a range.",
+  ),
+  ...(["created", "modified", "version", "count"] as const).map((type) =>
+    statement(
+      type,
       { ...keys, operator, operand: whole(0) },
       ({ operator, operand }, given): TxnComparison => {
-        return { subject, ...compared(operator, given), operand };
+        const asked = {
+          subject: type === "version" ? "count" : type,
+          ...compared(operator, given),
+          operand,
+        } as const;
+        return type === "count" ? unambiguous(asked) : asked;
       },
-      subject === "count"
-        ? "Compares each key's number of versions, also in a range, and never the number of keys."
-        : undefined,
+      metadata[type],
     ),
   ),
   statement(
@@ -159,11 +203,18 @@ export const jsonOperations: readonly JsonStatement<TxnOperation>[] = [
       return { type: "delete-range", range: keys, returnsPrevious: false };
     },
   ),
-  statement("increment", { ...key, by: Optional(summand) }, (_, given): TxnOperation => {
-    const by = BigInt(given.digits("by") ?? 1);
-    if (BigInt.asIntN(64, by) !== by) throw new FieldError("by", `"by" must be ${summand.description}`);
-    return { type: "add", key: needed(given, "key"), by };
-  }),
+  statement(
+    "increment",
+    { ...key, by: Optional(int64), min: Optional(int64), max: Optional(int64), ttl: Optional(duration) },
+    ({ ttl }, given): TxnOperation => {
+      const [by = 1n, min, max] = ["by", "min", "max"].map((name) => int64Of(given, name));
+      if (min !== undefined && max !== undefined && min > max)
+        throw new FieldError("min", '"min" is above "max", so no sum is allowed');
+      const ttlMs = ttl === undefined ? undefined : ttlOf(ttl);
+      return { type: "add", key: needed(given, "key"), by, min, max, ttlMs };
+    },
+    "A sum below min or above max fails the transaction. ttl is for a key that has neither a TTL nor a lease.",
+  ),
 ];
 
 const branch = Optional(Type.Array(named("Operation")));
@@ -197,6 +248,14 @@ function needed(given: GivenFields, name: string): Bytes {
   const bytes = given.bytes(name);
   if (bytes === undefined) throw mistake(`${given.subject} needs the field "${name}"`);
   return bytes;
+}
+
+function int64Of(given: GivenFields, name: string): bigint | undefined {
+  const digits = given.digits(name);
+  if (digits === undefined) return undefined;
+  const number = BigInt(digits);
+  if (BigInt.asIntN(64, number) === number) return number;
+  throw new FieldError(name, `"${name}" must be ${int64.description}`);
 }
 
 function keysOf(given: GivenFields): Bytes | KeyRange {

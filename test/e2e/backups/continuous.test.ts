@@ -1,6 +1,7 @@
 // The setting `backup.continuous` and the flag `--to`, with the binary. test/cluster/backup has the faults.
 import { afterAll, expect, test } from "bun:test";
 import { existsSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { compare, operations } from "../../../src/client/kv-client.ts";
 import { checkRoomBeside } from "../../../src/env/storage/shared-disk.ts";
 import { kvraft } from "../../support/processes/binary.ts";
 import { Cluster } from "../../support/processes/cluster.ts";
@@ -63,6 +64,33 @@ test("three servers come back at the moment before a mistake, after their saver 
   expect((await snapshot("inspect", file, "--to", "latest")).stdout).toContain(`revision ${revision},`);
   expect(await snapshot("inspect", backup.to)).toMatchObject(
     says(2, /kvraft snapshot inspect \S+ --to latest\n/),
+  );
+});
+
+test("a restore has the effects of conditions on numbers and of bounded counters", async () => {
+  const backup = { to: temporaryDirectory(), continuous: "100ms" };
+  await using cluster = await Cluster.start({ nodes: 1, backup });
+  const client = cluster.client({ timeoutMs: 60_000 });
+  await awaitSaved(client, await client.put("stock", "10"));
+  const conditions = [
+    compare.numberOf("stock").isGreater(2),
+    compare.keysOf({ prefix: "orders/" }).isLess(2),
+  ];
+  for (const id of [1, 2, 3])
+    await client
+      .transaction()
+      .if(...conditions)
+      .then(operations.add("stock", -3, { min: 0 }), operations.put(`orders/${id}`, ""));
+  expect(await client.increment("stock", -5, { min: 0 }).catch(({ code }) => code)).toBe("ErrOutOfBounds");
+  await awaitSaved(client, await client.put("end", ""));
+  await cluster.kill9(0);
+
+  await using next = new Cluster({ nodes: 1 });
+  expect((await snapshot("restore", backup.to, next.servers[0].configPath)).code).toBe(0);
+  next.servers[0].start();
+  const records = await next.client({ timeoutMs: 60_000 }).scan().toArray();
+  expect(records.map(({ keyText, valueText }) => `${keyText}=${valueText}`).join()).toBe(
+    "end=,orders/1=,orders/2=,stock=4",
   );
 });
 

@@ -2,6 +2,7 @@
 import { afterAll, expect, test } from "bun:test";
 import { readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { compare, operations } from "../../../src/client/kv-client.ts";
 import { kvraft } from "../../support/processes/binary.ts";
 import { Cluster } from "../../support/processes/cluster.ts";
 import { cleanUp, temporaryDirectory } from "../../support/processes/processes.ts";
@@ -56,6 +57,15 @@ async function writeEveryKind(client, name: string) {
   for (const value of ["1", "2", "3"]) await client.put(`${name}/versions`, value);
   await client.rename(`${name}/versions`, `${name}/renamed`);
   await client.increment(`${name}/counter`, 5);
+  const [hasStock, hasRoom] = [
+    compare.numberOf(`${name}/counter`).isGreater(3),
+    compare.keysOf({ prefix: `${name}/slots/` }).isLess(1),
+  ];
+  const { isTrue } = await client
+    .transaction()
+    .if(hasStock, hasRoom)
+    .then(operations.add(`${name}/counter`, -3, { min: 0 }), operations.put(`${name}/slots/1`, ""));
+  expect(isTrue).toBe(true);
   await client.roles.add(name);
   await client.roles.grant(name, "read", { prefix: `${name}/` });
   await client.users.add(name, `the password of ${name}`);
@@ -86,7 +96,7 @@ test("with TLS and a user, it has the source's keys, leases, users and roles", a
   const atStandby = standby.client(patient);
   await atStandby.get("");
   const state = await stateOf(atSource);
-  expect(state.records).toHaveLength(8);
+  expect(state.records).toHaveLength(10);
   expect(await stateOf(atStandby)).toEqual(state);
   const reader = standby.client({ ...patient, user: "followed", password: "the password of followed" });
   expect(await reader.get("followed/renamed")).toBe("3");

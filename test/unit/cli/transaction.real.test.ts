@@ -39,26 +39,33 @@ describe("txn", () => {
   });
 
   test.each([
-    ["if value bob > 10", /^kvraft: warning: line 2: if value compares bytes.*if value KEY = .*\n$/],
-    ["txn\nif value alice < 20.5\nend", /^kvraft: warning: line 3: if value compares bytes/],
-    [
-      "if count --start a < 2",
-      /^kvraft: warning: line 2: if count .* number of versions.*if missing KEY.*\n$/,
-    ],
-    ["if value bob = 5\nif value bob > 0010\nif value bob < x", /^$/],
-    ["if count bob < 3\nif count --prefix b > 0\nif count --prefix c < 1", /^$/],
-  ])("warns about a condition that is easy to misread, and runs it: %j", async (conditions, warning) => {
-    const { status, out, err } = await txn(await withBalances(), `# Sell.\n${conditions}\nincrement bob -11`);
-    expect([status, out]).toEqual([0, expect.stringMatching(/-6\n$/)]);
-    expect(err).toMatch(warning);
+    ["if value bob > 10", /line 2: "if value" compares bytes.*"if number".*"if bytes"/],
+    ["txn\nif value alice < 20.5\nend", /line 3: "if value" compares bytes/],
+    ["if count --start a < 2", /line 2: "if count" does not count the keys.*"if keys".*"if version"/],
+    ["if keys bob < 2", /line 2: if keys found a key, but it counts a range; wanted: .*--prefix P/],
+    ["if number bob < 2.5", /line 2: if number found "2.5", wanted a whole number of 64 bits/],
+  ])("refuses a condition that is easy to misread: %j", async (conditions, problem) => {
+    const world = await withBalances();
+    const { revision } = world.client.database;
+    const { status, out, err } = await txn(world, `# Sell.\n${conditions}\nincrement bob -11`);
+    expect([status, out, world.client.database.revision]).toEqual([2, "", revision]);
+    expect(err).toMatch(problem);
   });
 
-  test("warns about such a condition in JSON, too", async () => {
+  test.each([
+    "if value bob = 5\nif value bob > 0010\nif value bob < x",
+    "if count bob < 3\nif count --prefix b > 0\nif count --prefix c < 1",
+    "if bytes bob > 10\nif version --start a < 2",
+    "if number bob < 10\nif number bob > -1\nif number carl = 0\nif keys --start a = 2",
+  ])("runs a condition that has one meaning: %j", async (conditions) => {
+    const done = await txn(await withBalances(), `${conditions}\nincrement bob -11`);
+    expect(done).toEqual({ status: 0, out: "-6\n", err: "" });
+  });
+
+  test("refuses such a condition in JSON, too", async () => {
     const inner = { type: "txn", if: [{ type: "count", prefix: "b", operator: "<", operand: 3 }] };
-    const asked = { if: [{ type: "value", key: "bob", operator: ">", operand: "10" }], else: [inner] };
-    const { status, err } = await txn(await withBalances(), JSON.stringify(asked));
-    expect(status).toBe(0);
-    expect(err).toMatch(/^kvraft: warning: if value compares .*\nkvraft: warning: if count compares .*\n$/);
+    const { status, err } = await txn(await withBalances(), JSON.stringify({ else: [inner] }));
+    expect([status, err]).toEqual([2, expect.stringContaining('use the type "keys" for that')]);
   });
 
   test("takes the other names of the commands", async () => {
@@ -98,8 +105,8 @@ describe("txn", () => {
     const golden: [condition: string, isTrue: boolean][] = [
       ["value alice = 100", true],
       ["value alice != 100", false],
-      ["value bob > 5", true],
-      ["value bob < 5", false],
+      ["bytes bob > 5", true],
+      ["bytes bob < 5", false],
       ["value no != x", false],
       ["created bob = 2", true],
       ["modified bob = 3", true],
@@ -168,7 +175,10 @@ describe("a mistake in a transaction", () => {
     ["put a", 'put takes 2 arguments, found "a"; wanted: put <key> <value>'],
     ["put a b --raw", "Unknown flag --raw"],
     ['get "a', 'the quote " is not closed'],
-    ["if", '"if" needs a second word, one of: value, created, modified, count, lease, exists, missing'],
+    [
+      "if",
+      '"if" needs a second word, one of: value, bytes, number, keys, created, modified, version, count, lease, exists, missing',
+    ],
     ["if valu a = 1", 'Unknown command "if valu"; did you mean "if value"?'],
     ["if value a == 1", 'if value found "==", wanted =, !=, < or >'],
     ["if modified a = x", 'if modified found "x", wanted a whole number from 0'],

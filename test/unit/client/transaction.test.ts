@@ -81,8 +81,8 @@ test("conditions compare numbers, leases and whole ranges", () =>
     await client.put("a1", "5");
     await client.put("a2", "6");
     const holds = async (condition: Comparison) => (await client.transaction().if(condition).then()).isTrue;
-    expect(await holds(compare.valueOf({ prefix: "a" }).isGreater("4"))).toBe(true);
-    expect(await holds(compare.valueOf({ prefix: "a" }).isLess("6"))).toBe(false);
+    expect(await holds(compare.bytesOf({ prefix: "a" }).isGreater("4"))).toBe(true);
+    expect(await holds(compare.bytesOf({ prefix: "a" }).isLess("6"))).toBe(false);
     expect(await holds(compare.valueOf("missing").isNot("4"))).toBe(false);
     expect(await holds(compare.createdOf("a1").is(2))).toBe(true);
     expect(await holds(compare.modifiedOf("a2").isGreater(2))).toBe(true);

@@ -36,10 +36,15 @@ function randomRange(prng: Prng, drawn: Drawn): KeyRange {
   };
 }
 
+const numbers = [0n, 1n, -1n, -5n, 7n, 2n ** 63n - 2n, 2n ** 63n - 1n, -(2n ** 63n)];
+
 function randomComparison(prng: Prng, drawn: Drawn): TxnComparison {
   const relation = prng.pick(["equal", "not-equal", "less", "greater"] as const);
   const keys = prng.chance(1, 4) ? randomRange(prng, drawn) : drawn.key();
-  const subject = prng.pick(["value", "created", "modified", "count", "lease"] as const);
+  const subject = prng.pick(["value", "created", "modified", "count", "lease", "number", "keys"] as const);
+  if (subject === "number") return { subject, relation, keys, operand: prng.pick(numbers) };
+  if (subject === "keys")
+    return { subject, relation, keys: randomRange(prng, drawn), operand: prng.int(0, 4) };
   if (subject === "value") return { subject, relation, keys, operand: drawn.value() };
   if (subject === "lease")
     return { subject, relation, keys, operand: prng.pick(["0000000000000000", "00000000000000a1"]) };
@@ -98,8 +103,13 @@ function randomOperation(prng: Prng, drawn: Drawn, depth: number): TxnOperation 
       return { type, key: drawn.key(), returnsPrevious };
     case "delete-range":
       return { type, range: randomRange(prng, drawn), returnsPrevious };
-    case "add":
-      return { type, key: drawn.key(), by: prng.pick([1n, -1n, 7n, 2n ** 63n - 1n, -(2n ** 63n)]) };
+    case "add": {
+      const add = { type, key: drawn.key(), by: prng.pick([1n, -1n, 7n, 2n ** 63n - 1n, -(2n ** 63n)]) };
+      if (prng.chance(1, 2)) return add;
+      const [min, max] = [0, 1].map(() => (prng.chance(1, 2) ? prng.pick(numbers) : undefined));
+      const ttlMs = prng.chance(1, 2) ? drawn.timed?.ttlMs() : undefined;
+      return (min ?? max ?? ttlMs) === undefined ? add : { ...add, min, max, ttlMs };
+    }
     case "transaction":
       return { type, transaction: randomTransaction(prng, drawn, depth - 1) };
   }

@@ -95,8 +95,15 @@ class Run {
 
   #isTrue({ subject, relation, keys, operand }: TxnComparison): boolean {
     const names = keys instanceof Uint8Array ? [fromUtf8(keys)] : namesIn(this.#before, keys);
+    const holds = (found, wanted) => {
+      if (relation === "equal") return found === wanted;
+      if (relation === "not-equal") return found !== wanted;
+      return relation === "less" ? found < wanted : found > wanted;
+    };
+    if (subject === "keys") return holds(names.length, operand);
     return (names.length === 0 ? [""] : names).every((name) => {
       const record = this.#before.get(name);
+      if (subject === "number") return holds(numberOf(record), operand);
       if (subject === "value" && record === undefined) return false;
       const found =
         subject === "value"
@@ -104,10 +111,7 @@ class Run {
           : subject === "lease"
             ? (record?.lease ?? "0000000000000000")
             : (record?.[subject] ?? 0);
-      const wanted = operand instanceof Uint8Array ? fromUtf8(operand) : operand;
-      if (relation === "equal") return found === wanted;
-      if (relation === "not-equal") return found !== wanted;
-      return relation === "less" ? found < wanted : found > wanted;
+      return holds(found, operand instanceof Uint8Array ? fromUtf8(operand) : operand);
     });
   }
 
@@ -179,12 +183,16 @@ class Run {
       }
       case "add": {
         const key = fromUtf8(operation.key);
-        const text = fromUtf8(this.records.get(key)?.value ?? toUtf8("0"));
-        if (!/^-?\d+$/.test(text) || `${BigInt(text)}` !== text || !fits(BigInt(text)))
-          throw new Failure("ErrNotNumber");
-        const sum = BigInt(text) + operation.by;
+        const record = this.records.get(key);
+        const sum = numberOf(record) + operation.by;
+        if (sum < (operation.min ?? sum) || sum > (operation.max ?? sum)) throw new Failure("ErrOutOfBounds");
         if (!fits(sum)) throw new Failure("ErrOverflow");
-        this.#put(key, toUtf8(`${sum}`), this.records.get(key) ?? {});
+        const getsTtl = operation.ttlMs !== undefined && (record?.lease ?? record?.expires) === undefined;
+        this.#put(
+          key,
+          toUtf8(`${sum}`),
+          getsTtl ? { expires: this.#model.wallMs + operation.ttlMs } : record,
+        );
         return { status: "OK", sum };
       }
       case "grant": {
@@ -204,7 +212,7 @@ class Run {
     }
   }
 
-  #put(key: string, value: Bytes, lifetime: Lifetime): void {
+  #put(key: string, value: Bytes, lifetime: Lifetime | undefined): void {
     putAt(this.records, key, value, this.#revision, lifetime);
     this.touched.add(key);
   }
@@ -225,6 +233,12 @@ function putAt(records: Records, key: string, value: Bytes, revision: number, li
 function namesIn(records: Records, { start, end }: KeyRange): string[] {
   const [from, to] = [fromUtf8(start), end === undefined ? undefined : fromUtf8(end)];
   return [...records.keys()].filter((name) => name >= from && (to === undefined || name < to)).sort();
+}
+
+function numberOf(record: KeyRecord | undefined): bigint {
+  const text = record === undefined ? "0" : fromUtf8(record.value);
+  if (/^-?\d+$/.test(text) && `${BigInt(text)}` === text && fits(BigInt(text))) return BigInt(text);
+  throw new Failure("ErrNotNumber");
 }
 
 function fits(number: bigint): boolean {

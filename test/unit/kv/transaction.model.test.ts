@@ -132,6 +132,6 @@ test("random transactions behave like a simple model, also after restarts and st
     expect(late.machine.hash).toBe(steady.machine.hash);
     for (const replica of [steady, restarting, late]) replica.db.close();
   });
-  for (const status of ["OK", "ErrNoKey", "ErrNotNumber", "ErrOverflow"])
+  for (const status of ["OK", "ErrNoKey", "ErrNotNumber", "ErrOverflow", "ErrOutOfBounds"])
     expect(statuses.get(status) ?? 0).toBeGreaterThan(10);
 });

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { encodeCommand } from "../../../src/kv/command.ts";
+import { encodeCommand, featureLevelCommand } from "../../../src/kv/command.ts";
 import { nobody, type SessionStamp } from "../../../src/kv/command-head.ts";
 import { rangeOfPrefix } from "../../../src/kv/key-range.ts";
 import { plainResult, type Result } from "../../../src/kv/result.ts";
@@ -166,6 +166,23 @@ test("the bytes of values that a transaction reads are limited, also in comparis
   expect(result.status).toBe("OK");
   expect(pauses).toBeGreaterThanOrEqual(most);
   expect(applyWhole(machine, 3, comparing(most + 1)).status).toBe("ErrTooMuch");
+});
+
+test("from level 9 on, only the comparisons that read a value pay for it", () => {
+  const replica = new Replica();
+  const apply = (data: Bytes) => replica.apply(data).status;
+  apply(encoded(transactionOf(put("a", new Uint8Array(4 << 20)))));
+  const statuses = () =>
+    [toUtf8("a"), everything].flatMap((keys) =>
+      [
+        { subject: "modified", relation: "equal", keys, operand: 2 },
+        { subject: "value", relation: "greater", keys, operand: emptyBytes },
+      ].map((comparison) => apply(encoded({ ...transactionOf(), comparisons: Array(20).fill(comparison) }))),
+    );
+  apply(featureLevelCommand(8));
+  expect(statuses()).toEqual(["ErrTooMuch", "ErrTooMuch", "ErrTooMuch", "ErrTooMuch"]);
+  apply(featureLevelCommand(9));
+  expect(statuses()).toEqual(["OK", "ErrTooMuch", "OK", "ErrTooMuch"]);
 });
 
 test("a long transaction pauses, and until its end the state stays as it was before", () => {

@@ -124,6 +124,34 @@ test("a transaction has the JSON of kvraft txn", async () => {
   expect([failed.status, failed.json.error.code]).toEqual([409, "ErrNotNumber"]);
 });
 
+test("a transaction tests numbers, counts keys and bounds a counter, and an ambiguous one is refused", async () => {
+  const ask = async (condition, fields = "") => {
+    const body = `{"if":[${condition}],"then":[{"type":"increment","key":"n/a"${fields}}]}`;
+    const { status, json } = await world.ask("POST /v1/txn", { body });
+    return `${status} ${json.error?.code ?? json.results[0]?.value ?? json.branch}`;
+  };
+  const of = (type, keys, operand) => `{"type":"${type}",${keys},"operator":"<","operand":${operand}}`;
+  const [key, prefix] = ['"key":"n/a"', '"prefix":"n/"'];
+  const cases = [
+    [of("keys", prefix, 1), ',"by":9,"ttl":"1h"', "200 9"],
+    [of("keys", prefix, 1), "", "200 else"],
+    [of("bytes", key, '"10"'), "", "200 else"],
+    [of("number", key, 10), ',"max":9', "409 ErrOutOfBounds"],
+    [of("version", prefix, 3), ',"by":9007199254740983,"min":0', "200 9007199254740992"],
+    [of("number", key, "9007199254740993"), "", "200 9007199254740993"],
+    [of("number", key, '"9007199254740993"'), "", "200 else"],
+    [of("value", key, '"10"'), "", "400 BadRequest"],
+    [of("count", prefix, 3), "", "400 BadRequest"],
+    [of("keys", key, 3), "", "400 BadRequest"],
+    [of("number", key, 1.5), "", "400 BadRequest"],
+    [of("number", key, "9223372036854775808"), "", "400 BadRequest"],
+    ["", ',"min":2,"max":1', "400 BadRequest"],
+  ];
+  for (const [condition, fields, answer] of cases)
+    expect([condition, await ask(condition, fields)]).toEqual([condition, answer]);
+  expect((await world.ask("GET /v1/kv/n/a")).header("Kvraft-Expires")).toBeString();
+});
+
 test("a lease is granted, renewed, shown and revoked", async () => {
   const { id } = await json("POST /v1/leases?ttl=1m");
   await world.ask(`PUT /v1/kv/leased?lease=${id}`);
