@@ -86,6 +86,7 @@ import { type RegisterOptions, Registration } from "./registration/registration.
 import { Registrations } from "./registration/registrations.ts";
 import type { KeyRecord } from "./remaining-time.ts";
 import { CommitQueues } from "./transact/commit-queues.ts";
+import { LateReads } from "./transact/late-reads.ts";
 import {
   TransactCall,
   type TransactContext,
@@ -181,8 +182,8 @@ export type {
   GivenRange,
   GrantOptions,
   HeldLock,
-  KeyCache,
   IncrementOptions,
+  KeyCache,
   KeyRecord,
   KeySpace,
   KeyVersion,
@@ -388,7 +389,12 @@ export class KVClient extends KeyClient implements KeySpace {
     this.#ownLeases = new OwnLeases(core, this.leases);
     this.#registrations = new Registrations(core, this.#ownLeases);
     this.#watches = new ClientWatches(core);
-    this.#transacts = { core, queues: new CommitQueues(), jitter: new Jitter(core.newName) };
+    this.#transacts = {
+      core,
+      queues: new CommitQueues(),
+      jitter: new Jitter(core.newName),
+      lateReads: new LateReads(),
+    };
     const ranges = new RangeReads(core);
     this.#reader = { scan: (given = {}) => ranges.scan(given), watch: (given) => this.#watches.watch(given) };
   }

@@ -18,7 +18,7 @@ import type { TransactionScan } from "./transaction-scan.ts";
 /**
  * The `tx` that the function of `transact` gets. All its reads see one revision of the database, and the writes that the
  * function has made so far. Writes return nothing, and are applied together after the function has returned. Using `tx`
- * after the commit is a TypeError. After an attempt has failed, its reads never settle, and its writes have no effect.
+ * after the commit is a TypeError. After an attempt has failed, its reads are still answered, and its writes have no effect.
  *
  * The options `timeoutMs`, `signal` and `whileHeld` belong to `transact`, and not to these methods.
  */

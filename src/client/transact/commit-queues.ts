@@ -1,5 +1,5 @@
 import { newPromise } from "../../env/new-promise.ts";
-import { keyAsMapKey } from "../../lib/bytes.ts";
+import { type Bytes, keyAsMapKey } from "../../lib/bytes.ts";
 import { contestedSliceMs, soleSliceMs } from "../client-limits.ts";
 import type { TransactAttempt } from "./transact-attempt.ts";
 
@@ -57,6 +57,16 @@ export class CommitQueues {
     for (const [name, use] of uses)
       if (use !== "write" && this.#queues.get(name)!.revision > revision) return true;
     return false;
+  }
+
+  /** Returns a key for which the transaction still waits. For a range, that is its start. */
+  awaitedKey(ticket: Ticket): Bytes | undefined {
+    for (const name of ticket.uses.keys()) {
+      const { entries, holders } = this.#queues.get(name)!;
+      if (entries.findIndex((entry) => entry.ticket === ticket) >= holders)
+        return Uint8Array.from(name.split(rangeMark)[0]!, (character) => character.charCodeAt(0));
+    }
+    return undefined;
   }
 
   /** Tells the later holders what a commit has written. */

@@ -1,26 +1,35 @@
 import { type RangeRead, rangeReadBytes } from "../../kv/range-read.ts";
 import { type Bytes, keyAsMapKey } from "../../lib/bytes.ts";
 import type { ClientCore } from "../client-core.ts";
+import { hasCode } from "../kv-error.ts";
 import { inRequests, rangeRead } from "../reads/range-reads.ts";
 import { type RowPage, readRecords, type ScannedRecord } from "../reads/scanned-record.ts";
+import type { LateReads } from "./late-reads.ts";
 
 type Page = RowPage<ScannedRecord>;
 
 /** The stored records of some keys, by `keyAsMapKey`. */
 type Found = ReadonlyMap<string, ScannedRecord>;
 
+/** The least time that a read gets once the deadline has passed. */
+const lateReadMs = 500;
+
 /** Sends the reads of one attempt. The first one is linearizable, and all others read at its revision. */
 export class RevisionReader {
   /** 0 until the first read is answered. */
   revision = 0;
   readonly #core: ClientCore;
-  readonly #deadlineMs: number;
-  readonly #aborts = new Set<() => void>();
+  readonly #lateReads: LateReads;
+  #deadlineMs: number;
+  readonly #onLate: (error: unknown) => void;
   #first: Promise<unknown> | undefined;
   #batch: { readonly keys: Bytes[]; readonly found: Promise<Found> } | undefined;
-  #isClosed = false;
+  #isLate = false;
 
-  constructor(core: ClientCore, deadlineMs: number) {
+  /** `onLate` gets the error of a read that was not answered by the deadline. */
+  constructor(core: ClientCore, deadlineMs: number, lateReads: LateReads, onLate: (error: unknown) => void) {
+    this.#lateReads = lateReads;
+    this.#onLate = onLate;
     this.#core = core;
     this.#deadlineMs = deadlineMs;
   }
@@ -48,33 +57,32 @@ export class RevisionReader {
     return page;
   }
 
-  page(name: string, request: Bytes): Promise<Page> {
-    const { reads, env } = this.#core;
-    return new Promise((resolve, reject) => {
-      const abort = (): void => reads.abort(read);
-      this.#aborts.add(abort);
-      const read = reads.readPage<Page>({
-        name,
-        page: request,
-        decode: (payload, head) => readRecords(payload, "records", head.wallMs),
-        timeoutMs: Math.max(1, this.#deadlineMs - env.clock.monotonicMs()),
-        resolve: (page) => {
-          this.#aborts.delete(abort);
-          resolve(page as Page);
-        },
-        reject: (error) => {
-          this.#aborts.delete(abort);
-          reject(error);
-        },
-      });
-      if (this.#isClosed) abort();
-    });
+  /** A read outlasts the deadline, so that the code that waits for it can finish. */
+  async page(name: string, request: Bytes): Promise<Page> {
+    for (;;) {
+      const [wasLate, restMs] = [this.#isLate, this.#deadlineMs - this.#core.env.clock.monotonicMs()];
+      try {
+        return await this.#send(name, request, Math.max(wasLate ? lateReadMs : 1, restMs));
+      } catch (error) {
+        if (!hasCode(error, "Deadline") || (wasLate && this.#lateReads.isFull)) throw error;
+        this.#isLate = true;
+        if (wasLate) this.#deadlineMs = await this.#lateReads.nextDeadline();
+        else this.#onLate(error);
+      }
+    }
   }
 
-  /** Rejects the reads that are under way, and all later ones. */
-  close(): void {
-    this.#isClosed = true;
-    for (const abort of this.#aborts) abort();
+  #send(name: string, page: Bytes, timeoutMs: number): Promise<Page> {
+    return new Promise((resolve, reject) => {
+      this.#core.reads.readPage<Page>({
+        name,
+        page,
+        decode: (payload, head) => readRecords(payload, "records", head.wallMs),
+        timeoutMs,
+        resolve: (found) => resolve(found as Page),
+        reject,
+      });
+    });
   }
 
   async #readBatch(keys: Bytes[]): Promise<Found> {

@@ -4,13 +4,17 @@ import type { PutLifetime } from "../arguments/given-lifetime.ts";
 import type { ClientCore } from "../client-core.ts";
 import { hasCode } from "../kv-error.ts";
 import type { ScannedRecord } from "../reads/scanned-record.ts";
+import type { LateReads } from "./late-reads.ts";
 import { bufferedRecord, MergingCursor, type MergingCursorOptions } from "./merging-cursor.ts";
 import { ReadSet } from "./read-set.ts";
 import { RevisionReader } from "./revision-reader.ts";
 import { SeenKeys } from "./seen-keys.ts";
 import { lifetimeAfter, WriteBuffer } from "./write-buffer.ts";
 
-/** A read that fails with one of these codes ends its attempt, as all other reads would fail too. */
+/**
+ * A read that fails with one of these codes ends its attempt, as all other reads would fail too. That read never settles:
+ * it has no true answer, and an error in code that nobody awaits any more would end the process.
+ */
 const endingCodes = ["ErrCompacted", "Deadline", "Closed"];
 
 /** One run of the function of `transact`: what it has read, and what it wants to write. */
@@ -28,15 +32,15 @@ export class TransactAttempt {
    * - `open`: the function runs.
    * - `returned`: the function has returned. A use of `tx` prevents the commit.
    * - `sealed`: the commit has begun. A use of `tx` throws, because nothing else can report it.
-   * - `discarded`: the attempt has failed. Reads never settle and writes have no effect, because an error in code that
-   *   nobody awaits any more would end the process.
+   * - `discarded`: the attempt has failed. Reads are still answered, so that the code that waits for them releases what
+   *   it holds. Writes have no effect.
    */
   #state: "open" | "returned" | "sealed" | "discarded" = "open";
   #isUsedLate = false;
 
-  constructor(core: ClientCore, deadlineMs: number) {
+  constructor(core: ClientCore, deadlineMs: number, lateReads: LateReads) {
     this.core = core;
-    this.#reader = new RevisionReader(core, deadlineMs);
+    this.#reader = new RevisionReader(core, deadlineMs, lateReads, (error) => this.#fail(error));
   }
 
   /** The revision of all reads. 0 if no stored key was read. */
@@ -71,21 +75,18 @@ export class TransactAttempt {
     } catch (error) {
       reject(error);
     }
-    if (this.#state !== "open") return promise;
+    if (this.#state === "sealed") return promise;
     const read = run();
     this.#reads.add(read);
     read.then(
       (result) => {
         this.#reads.delete(read);
-        if (this.#state !== "discarded") resolve(result);
+        resolve(result);
       },
       (error: unknown) => {
         this.#reads.delete(read);
-        if (this.#state === "discarded") return;
-        if (endingCodes.some((code) => hasCode(error, code))) {
-          this.discard();
-          this.#failure.reject(error);
-        } else {
+        if (endingCodes.some((code) => hasCode(error, code))) this.#fail(error);
+        else {
           promise.catch(() => {});
           reject(error);
         }
@@ -148,13 +149,12 @@ export class TransactAttempt {
     this.#state = "sealed";
   }
 
-  /** Gives up the attempt. Its requests continue until `close`. */
   discard(): void {
     this.#state = "discarded";
   }
 
-  /** Aborts the requests that are under way. */
-  close(): void {
-    this.#reader.close();
+  #fail(error: unknown): void {
+    this.discard();
+    this.#failure.reject(error);
   }
 }

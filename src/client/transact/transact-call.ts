@@ -1,21 +1,24 @@
 import type { Timer } from "../../env/clock.ts";
 import { backoffMs } from "../../env/tasks/backoff.ts";
-import { changedBytesMax, visitedKeysMax } from "../../kv/state-limits.ts";
+import { changedBytesMax, readBytesMax, visitedKeysMax } from "../../kv/state-limits.ts";
 import type { TxnComparison } from "../../kv/transaction/comparison.ts";
-import { emptyBytes } from "../../lib/bytes.ts";
+import { emptyBytes, fromUtf8 } from "../../lib/bytes.ts";
 import type { ByteReader } from "../../lib/codec.ts";
 import type { AnswerHead } from "../../rpc/reply.ts";
+import { shown } from "../arguments/given-options.ts";
 import { abandonable, type TimedOptions, timeoutOf, type WriteOptions } from "../call-options.ts";
 import type { ClientCore } from "../client-core.ts";
 import { conflictPauseMsMax, firstHoldMs, lastMomentMs } from "../client-limits.ts";
 import { traced } from "../diagnostics.ts";
-import { hasCode, KVError, unchanged } from "../kv-error.ts";
+import { hasCode, KVError, unchanged, withKey } from "../kv-error.ts";
 import { checkListener, notify } from "../notify.ts";
 import { changeOf } from "../writes/change.ts";
 import { transactionOf } from "../writes/compound-writes.ts";
 import type { Jitter } from "../writes/jitter.ts";
 import { ActiveTransaction } from "./active-transaction.ts";
 import type { CommitQueues, Ticket } from "./commit-queues.ts";
+import { ConflictReport } from "./conflict-report.ts";
+import type { LateReads } from "./late-reads.ts";
 import { TransactAttempt } from "./transact-attempt.ts";
 import { TransactionKeys } from "./transaction-keys.ts";
 
@@ -37,6 +40,7 @@ export interface TransactContext {
   readonly core: ClientCore;
   readonly queues: CommitQueues;
   readonly jitter: Jitter;
+  readonly lateReads: LateReads;
 }
 
 /** A call of this age tries again without a pause. */
@@ -53,7 +57,9 @@ export class TransactCall<Result> {
   readonly #work: TransactFunction<Result>;
   readonly #options: TransactOptions;
   readonly #timeoutMs: number;
+  readonly #startMs: number;
   readonly #deadlineMs: number;
+  readonly #conflicts = new ConflictReport();
   #ticket: Ticket | undefined;
   #holdMs = firstHoldMs;
   #holdTimer: Timer | undefined;
@@ -71,7 +77,8 @@ export class TransactCall<Result> {
     this.#work = work;
     this.#options = options;
     this.#timeoutMs = timeoutOf(options, context.core.timeoutMs);
-    this.#deadlineMs = this.#nowMs + this.#timeoutMs;
+    this.#startMs = this.#nowMs;
+    this.#deadlineMs = this.#startMs + this.#timeoutMs;
   }
 
   async run(): Promise<Result> {
@@ -93,9 +100,11 @@ export class TransactCall<Result> {
   }
 
   async #attempt(): Promise<Result> {
-    const { core } = this.#context;
+    const { core, lateReads } = this.#context;
     if (this.#lostCommitMs !== undefined) await this.#pause(this.#lostCommitMs);
-    const attempt = new TransactAttempt(core, this.#deadlineMs);
+    lateReads.resume(this.#deadlineMs);
+    const attempt = new TransactAttempt(core, this.#deadlineMs, lateReads);
+    this.#conflicts.began(attempt.readSet);
     try {
       const result = await this.#resultOf(attempt);
       const revision = await this.#commit(attempt);
@@ -105,8 +114,6 @@ export class TransactCall<Result> {
     } catch (error) {
       attempt.discard();
       throw error;
-    } finally {
-      attempt.close();
     }
   }
 
@@ -124,11 +131,11 @@ export class TransactCall<Result> {
       attempt.discard();
       if (!hasCode(error, "Deadline") || this.#nowMs < this.#deadlineMs - 1) throw error;
       // A read has the same deadline, and its error says what is wrong with the servers. A compaction is no such fault.
-      const reads = await Promise.allSettled(attempt.reads);
-      const failed = reads
-        .filter((read) => read.status === "rejected")
-        .find(({ reason }) => !hasCode(reason, "ErrCompacted"));
-      throw this.#withConflicts(failed?.reason ?? error);
+      const failure = await Promise.race([attempt.failure, Promise.allSettled(attempt.reads)]).then(
+        () => error,
+        (reason: unknown) => (hasCode(reason, "ErrCompacted") ? error : reason),
+      );
+      throw this.#withConflicts(failure);
     }
   }
 
@@ -186,6 +193,7 @@ export class TransactCall<Result> {
     if (revision !== undefined) return revision;
     this.#lostCommitMs = this.#nowMs - startMs;
     if (this.#ticket !== undefined) this.#context.queues.lost(this.#ticket, this.#nowMs);
+    this.#conflicts.lost(attempt.readSet, attempt.buffer.isEmpty && this.#options.whileHeld === undefined);
     throw conflict();
   }
 
@@ -199,12 +207,17 @@ export class TransactCall<Result> {
       await abandonable(core.scope, name, ticket.admitted.promise, this.#rest(), late).catch(
         (error: unknown) => {
           const { lastFailure } = core.search;
-          if (!hasCode(error, "Deadline") || lastFailure === undefined) throw error;
-          throw unchanged("not-done", "Deadline", name, `${late}: ${lastFailure}`);
+          if (!hasCode(error, "Deadline")) throw error;
+          const key = queues.awaitedKey(ticket);
+          const where = key === undefined ? "" : ` at ${shown(fromUtf8(key))}`;
+          const why = lastFailure === undefined ? "" : `: ${lastFailure}`;
+          throw withKey(unchanged("not-done", "Deadline", name, late + where + why), key);
         },
       );
     }
-    if (queues.isOutdated(ticket, attempt.revision)) throw conflict();
+    if (!queues.isOutdated(ticket, attempt.revision)) return;
+    this.#conflicts.lost(attempt.readSet, false);
+    throw conflict();
   }
 
   /**
@@ -233,7 +246,7 @@ export class TransactCall<Result> {
     const mostMs = backoffMs(commitMs, conflictPauseMsMax, Math.min(this.#lostCommits++, 2));
     const rest = this.#rest();
     // An older call pauses less, so that it wins the next race before its time is up.
-    const youth = Math.max(0, 1 - (this.#timeoutMs - rest.timeoutMs) / starvingMs);
+    const youth = Math.max(0, 1 - (this.#nowMs - this.#startMs) / starvingMs);
     const pause = core.scope.sleep(Math.min(mostMs * jitter.next() * youth, rest.timeoutMs));
     // The next step reports the deadline, together with the conflicts.
     await abandonable(core.scope, name, pause, { ...rest, timeoutMs: Number.POSITIVE_INFINITY }, "");
@@ -256,11 +269,7 @@ export class TransactCall<Result> {
 
   #withConflicts(error: unknown): unknown {
     if (this.#repeats === 0 || !(error instanceof KVError) || error.code !== "Deadline") return error;
-    const count = this.#repeats === 1 ? "1 attempt" : `${this.#repeats} attempts`;
-    const text =
-      `${error.message}. Before that, ${count} had conflicts with other writes; ` +
-      "if the servers are healthy, read fewer keys, shorten the function, or raise timeoutMs";
-    return new KVError(error.outcome, error.code, text);
+    return this.#conflicts.explain(error, this.#repeats);
   }
 }
 
@@ -283,7 +292,9 @@ function tooMuch(): KVError {
     "A get, a write or a key of a deleted range is one visit, and each key of a scan or a count is two. " +
     "So a transaction can get and write " +
     `${visitedKeysMax / 2} keys, scan about ${visitedKeysMax / 2} keys, or scan and write about ` +
-    `${Math.floor(visitedKeysMax / 300) * 100}. One that only reads can see ${visitedKeysMax} keys with a TTL or a lease; ` +
+    `${Math.floor(visitedKeysMax / 300) * 100}. One that only reads can see ${visitedKeysMax} keys with a TTL or a lease. ` +
+    `The stored values of the keys that it deletes, or whose TTL it keeps, may have ${readBytesMax / 1024 / 1024} MiB ` +
+    "together; below feature level 9, each visit of a key that it has read counts towards that limit, too; " +
     "divide the work into several transactions";
   return unchanged("refused", "ErrTooMuch", name, why);
 }

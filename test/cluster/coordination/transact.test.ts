@@ -1,4 +1,4 @@
-import { describe, expect, test } from "bun:test";
+import { describe, expect, spyOn, test } from "bun:test";
 import { z } from "zod";
 import { errorOf, onStage } from "./stage.ts";
 
@@ -184,6 +184,36 @@ describe("what repeats the function", () => {
   );
 
   test.each([
+    ["a TTL", async () => ({ ttlMs: 30_000 })],
+    ["a lease", async (client) => ({ lease: (await client.lease({ ttlMs: 30_000 })).id })],
+  ])("the refresh of a key with %s does not repeat a function that only reads", (_, lifetimeOf) =>
+    onStage(async ({ client }) => {
+      const lifetime = await lifetimeOf(client);
+      await fill(client, "k/", 3, lifetime);
+      let attempts = 0;
+      const work = async (tx) => {
+        const found = [await tx.count({ prefix: "k/" }), await tx.get("k/1")];
+        await client.put("k/1", `${++attempts}`, lifetime);
+        return found;
+      };
+      expect([await client.transact(work), attempts]).toEqual([[3, ""], 1]);
+    })(),
+  );
+
+  test(
+    "a key that has expired and was put again repeats a function that only reads",
+    onStage(async ({ client, sleep }) => {
+      await client.put("a", "old", { ttlMs: 100 });
+      const work = async (tx) => {
+        const value = await tx.get("a");
+        if (value === "old") await sleep(200).then(() => client.put("a", "new", { ttlMs: 30_000 }));
+        return value;
+      };
+      expect(await client.transact(work)).toBe("new");
+    }),
+  );
+
+  test.each([
     [false, false],
     [true, false],
     [false, true],
@@ -237,8 +267,75 @@ describe("errors", () => {
       for (let timeoutMs = 300; timeoutMs < 320; timeoutMs += 3) {
         const { outcome, code, message } = await errorOf(client.transact(work, { timeoutMs }));
         expect([outcome, code]).toEqual(["not-done", "Deadline"]);
-        expect(message).toMatch(/\d+ attempts had conflicts with other writes; if the servers are healthy/);
+        expect(message).toMatch(
+          /\d+ attempts had conflicts with other writes at the key "a".*not client.put/,
+        );
+        expect(message).not.toContain("timeoutMs");
       }
+    }),
+  );
+
+  test.each([
+    ["an update", (client) => client.increment("k/5"), /^k\/5$/],
+    ["an insertion", (client, attempt) => client.put(`k/new${attempt}`, ""), /^k\/new/],
+    ["a deletion", (client, attempt) => client.delete(`k/${100 + attempt}`), /^k\/1\d\d$/],
+  ])("a timeout names the key of %s in a range that was counted", (_, interfere, key) =>
+    onStage(async ({ client, sleep }) => {
+      await fill(client, "k/", 200);
+      await client.put("k/5", "0");
+      let attempts = 0;
+      const work = async (tx) => {
+        tx.put("count", `${await tx.count({ prefix: "k/" })}`);
+        await Promise.all([interfere(client, attempts++), sleep(50)]);
+      };
+      const error = await errorOf(client.transact(work, { timeoutMs: 300 }));
+      expect(error.key).toMatch(key);
+      expect(error.message).toMatch(new RegExp(`at the key "${error.key}".*raise timeoutMs`));
+    })(),
+  );
+
+  test(
+    "a timeout behind other transactions of the client names their key",
+    onStage(async ({ client, sleep }) => {
+      let attempts = 0;
+      const holder = client.transact(async (tx) => {
+        tx.put("a", `${await tx.get("a")}`);
+        await (++attempts === 1 ? client.put("a", "1") : sleep(400));
+      });
+      while (attempts < 2) await sleep(1);
+      const waiter = client.transact(async (tx) => tx.put("a", `${await tx.get("a")}`), { timeoutMs: 100 });
+      const { key, message } = await errorOf(waiter);
+      expect([key, message]).toEqual(["a", expect.stringContaining('have used up the time at "a"')]);
+      await holder;
+    }),
+  );
+
+  test(
+    "without a time limit, the pauses after conflicts are those of a call with one",
+    onStage(async ({ world, client }) => {
+      const { clock } = world;
+      const [after, waitsMs] = [clock.after.bind(clock), []];
+      const spy = spyOn(clock, "after").mockImplementation((ms, run) => waitsMs.push(ms) && after(ms, run));
+      let attempts = 0;
+      const work = async (tx) => {
+        tx.put("b", `${await tx.get("a")}`);
+        if (++attempts < 4) await client.increment("a");
+      };
+      await client.transact(work, { timeoutMs: Number.POSITIVE_INFINITY });
+      spy.mockRestore();
+      expect([attempts, waitsMs.length > 0, waitsMs.filter(Number.isNaN)]).toEqual([4, true, []]);
+    }),
+  );
+
+  test(
+    "conditions do not pay for the values, and the error names the limit that deletions meet",
+    onStage(async ({ client }) => {
+      const [value, keys] = [new Uint8Array(1_000_000), Array.from({ length: 70 }, (_, at) => `k/${at}`)];
+      for (const key of keys) await client.put(key, value);
+      await client.transact(async (tx) => tx.put("count", `${await tx.count({ prefix: "k/" })}`));
+      expect(await client.get("count")).toBe("70");
+      const { code, message } = await errorOf(client.transact((tx) => keys.map((key) => tx.delete(key))));
+      expect([code, message]).toEqual(["ErrTooMuch", expect.stringContaining("64 MiB")]);
     }),
   );
 
@@ -434,6 +531,38 @@ describe("an attempt that ends leaves no unhandled rejection", () => {
       deliver();
       await sleep(200);
       expect([error.code, await client.count()]).toEqual([code, 0]);
+    })(),
+  );
+
+  test.each([
+    ["a throw", 10, () => Promise.reject({ code: "Own" })],
+    ["the time limit", 10, (tx) => tx.count()],
+    ["the signal", 10, (tx, controller) => Promise.all([tx.count(), controller.abort()])],
+    ["an outage, with the next transaction", 5000, (tx) => tx.count()],
+  ])("and its helpers finish with the attempt's data after %s", (_, outageMs, rest) =>
+    onStage(async ({ client, program, sleep }) => {
+      await client.put("price", "1");
+      const [other, controller, finished] = [await program(), new AbortController(), []];
+      let deliver;
+      const helper = async (tx) => {
+        const prices = [await tx.get("price"), await tx.get("price")];
+        tx.put("late", "");
+        finished.push(prices);
+      };
+      const work = async (tx) => {
+        await tx.get("stock");
+        deliver = other.holdAnswers();
+        void helper(tx);
+        void sleep(100).then(() => helper(tx));
+        await rest(tx, controller);
+      };
+      await errorOf(other.client.transact(work, { timeoutMs: 50, signal: controller.signal }));
+      await client.put("price", "2");
+      await sleep(outageMs);
+      deliver();
+      if (outageMs > 1000) await other.client.transact(() => {});
+      await sleep(2000);
+      expect([finished.flat(), await client.get("late")]).toEqual([["1", "1", "1", "1"], undefined]);
     })(),
   );
 
