@@ -46,7 +46,7 @@ export interface ValueComparison extends Compared {
   readonly operand: Bytes;
 }
 
-export interface MetadataComparison extends Compared {
+export interface NumberComparison extends Compared {
   readonly subject: "created" | "modified" | "count";
   readonly operand: number;
 }
@@ -57,7 +57,7 @@ export interface LeaseComparison extends Compared {
   readonly operand: string;
 }
 
-export interface NumberComparison extends Compared {
+export interface DecimalComparison extends Compared {
   readonly subject: "number";
   readonly operand: bigint;
 }
@@ -69,7 +69,7 @@ export interface KeyCountComparison extends Compared {
 }
 
 /** A comparison that each of its keys must fulfil. */
-export type RecordComparison = ValueComparison | MetadataComparison | LeaseComparison | NumberComparison;
+export type RecordComparison = ValueComparison | NumberComparison | LeaseComparison | DecimalComparison;
 export type TxnComparison = RecordComparison | KeyCountComparison;
 type Subject = TxnComparison["subject"];
 
