@@ -120,6 +120,18 @@ describe("the command line", () => {
   );
 
   test(
+    "the TTL of an increment in a transaction is for a key without a lease",
+    onStage(async (stage) => {
+      const { client } = stage;
+      await client.put("leased", "1", { lease: await client.leases.grant({ ttlMs: 60_000 }) });
+      await client.put("plain", "1");
+      await shellOf(stage)("txn", "increment leased --ttl 1s\nincrement plain --ttl 1s");
+      await stage.sleep(1100);
+      expect([await client.get("leased"), await client.get("plain")]).toEqual(["2", undefined]);
+    }),
+  );
+
+  test(
     "delete --if-revision removes only the version that it names",
     onStage(async (stage) => {
       const [run, { client }] = [shellOf(stage), stage];
